@@ -1,12 +1,17 @@
+import { firstPassing, isAtLeast, lowerBound } from "./binary-search.ts";
+
 /** A block with more keys is split in two. It is small enough for cheap insertions, and large enough for few blocks. */
 const MAX_KEYS_PER_BLOCK = 512;
 
-/** A set of strings, ordered by UTF-16 code units. The keys are kept in blocks, so that adding one moves few others. */
-export class SortedKeys {
+/**
+ * A sorted set of numbers, or of strings, which are ordered by UTF-16 code units. The keys are kept in blocks, so that
+ * adding one moves few others.
+ */
+export class SortedKeys<Key extends string | number = string> {
   /** In order, and none of them empty. */
-  readonly #blocks: string[][] = [];
+  readonly #blocks: Key[][] = [];
 
-  constructor(keys: Iterable<string> = []) {
+  constructor(keys: Iterable<Key & string> = []) {
     const sorted = [...keys].sort();
     for (let at = 0; at < sorted.length; at += MAX_KEYS_PER_BLOCK / 2) {
       this.#blocks.push(sorted.slice(at, at + MAX_KEYS_PER_BLOCK / 2));
@@ -14,7 +19,7 @@ export class SortedKeys {
   }
 
   /** Adds a key. Does nothing if the set has it. */
-  add(key: string): void {
+  add(key: Key): void {
     const number = Math.min(this.#blockOf(key), this.#blocks.length - 1);
     const block = this.#blocks[number];
     if (block === undefined) {
@@ -28,7 +33,7 @@ export class SortedKeys {
   }
 
   /** Removes a key. Does nothing if the set does not have it. */
-  delete(key: string): void {
+  delete(key: Key): void {
     const number = this.#blockOf(key);
     const block = this.#blocks[number];
     if (block === undefined) return;
@@ -38,10 +43,10 @@ export class SortedKeys {
   }
 
   /** Removes the keys from `from` up to, but not including, `to`. @returns them. */
-  deleteRange(from: string, to: string): string[] {
-    const removed: string[] = [];
+  deleteRange(from: Key, to: Key): Key[] {
+    const removed: Key[] = [];
     for (let number = this.#blockOf(from), isLast = from >= to; number < this.#blocks.length && !isLast; ) {
-      const block = this.#blocks[number] as string[];
+      const block = this.#blocks[number] as Key[];
       const [start, end] = [lowerBound(block, from), lowerBound(block, to)];
       isLast = end < block.length;
       removed.push(...block.splice(start, end - start));
@@ -51,30 +56,37 @@ export class SortedKeys {
     return removed;
   }
 
-  copy(): SortedKeys {
-    const copy = new SortedKeys();
+  copy(): SortedKeys<Key> {
+    const copy = new SortedKeys<Key>();
     for (const block of this.#blocks) copy.#blocks.push(block.slice());
     return copy;
   }
 
   /** The smallest key that is not less than `from`. */
-  first(from: string): string | undefined {
+  first(from: Key): Key | undefined {
     const block = this.#blocks[this.#blockOf(from)];
     return block?.[lowerBound(block, from)];
   }
 
   /** The greatest key that is less than `key`. */
-  before(key: string): string | undefined {
+  before(key: Key): Key | undefined {
     const number = this.#blockOf(key);
     const block = this.#blocks[number] ?? [];
     return block[lowerBound(block, key) - 1] ?? this.#blocks[number - 1]?.at(-1);
   }
 
+  /** The first `limit` keys from `from` on, or all of them. */
+  list(from: Key, limit = Number.POSITIVE_INFINITY): Key[] {
+    const keys: Key[] = [];
+    this.visit(from, (key) => keys.length < limit && keys.push(key) > 0);
+    return keys;
+  }
+
   /** The keys from `from` on, in order. The set must not change while they are read. */
-  *from(from: string): Generator<string> {
+  *from(from: Key): Generator<Key> {
     for (let number = this.#blockOf(from); number < this.#blocks.length; number++) {
       const block = this.#blocks[number] ?? [];
-      for (let at = lowerBound(block, from); at < block.length; at++) yield block[at] ?? "";
+      for (let at = lowerBound(block, from); at < block.length; at++) yield block[at] as Key;
     }
   }
 
@@ -82,36 +94,18 @@ export class SortedKeys {
    * Calls `visit` for each key starting at `from`, in order, until it returns false. The set must not change during the
    * call. Several times faster than the generator `from`.
    */
-  visit(from: string, visit: (key: string) => boolean): void {
+  visit(from: Key, visit: (key: Key) => boolean): void {
     let number = this.#blockOf(from);
     let at = lowerBound(this.#blocks[number] ?? [], from);
     for (; number < this.#blocks.length; number++, at = 0) {
       const block = this.#blocks[number] ?? [];
-      for (; at < block.length; at++) if (!visit(block[at] ?? "")) return;
+      for (; at < block.length; at++) if (!visit(block[at] as Key)) return;
     }
   }
 
   /** The first block whose last key is not less than `key`. */
-  #blockOf(key: string): number {
-    let low = 0;
-    let high = this.#blocks.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#blocks[middle]?.at(-1) ?? "") < key) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+  #blockOf(key: Key): number {
+    const blocks = this.#blocks;
+    return firstPassing(0, blocks.length, (number) => isAtLeast((blocks[number] as Key[]).at(-1) as Key, key));
   }
-}
-
-/** The position of the first key that is not less than `key`. */
-function lowerBound(sorted: readonly string[], key: string): number {
-  let low = 0;
-  let high = sorted.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((sorted[middle] ?? "") < key) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

@@ -1,3 +1,4 @@
+import { firstPassing } from "../base/binary-search.ts";
 import type { Clock } from "../base/clock.ts";
 import { fromErrorData } from "../base/error-data.ts";
 import type { RaftError } from "../base/errors.ts";
@@ -254,13 +255,7 @@ export class Channel {
 
   /** The position of the last batch that begins at or before `id`; -1 if there is none. */
   #find(id: number): number {
-    let low = 0;
-    for (let high = this.#inFlight.length; low < high; ) {
-      const middle = (low + high) >>> 1;
-      if ((this.#inFlight[middle] as Batch).firstId <= id) low = middle + 1;
-      else high = middle;
-    }
-    return low - 1;
+    return firstPassing(0, this.#inFlight.length, (at) => (this.#inFlight[at] as Batch).firstId > id) - 1;
   }
 }
 

@@ -10,9 +10,9 @@ import type { Layout, Manifest } from "./layout.ts";
  */
 
 /** About how many bytes of batches one request reads. */
-const PAGE_BYTES = 1 << 20;
+const LOG_READ_BYTES = 1 << 20;
 /** The assumed size of a batch whose key does not record it. */
-const UNKNOWN_BYTES = PAGE_BYTES / 2;
+const UNKNOWN_BYTES = LOG_READ_BYTES / 2;
 /** How many keys one request lists. etcd reads their values too. */
 const LISTED_KEYS = 256;
 
@@ -116,7 +116,7 @@ function pagesOf(keys: readonly string[], layout: Layout): string[][] {
   let bytes = Number.POSITIVE_INFINITY;
   for (const key of keys) {
     const more = key.length + (layout.bytesOf(key) ?? UNKNOWN_BYTES);
-    if (bytes + more > PAGE_BYTES) {
+    if (bytes + more > LOG_READ_BYTES) {
       pages.push([]);
       bytes = 0;
     }

@@ -1,3 +1,4 @@
+import { type KeyedRecord, type PagedTable, readRange } from "../base/sorted-records.ts";
 import { pack, packTransient } from "./codec.ts";
 import { joinRows } from "./rows.ts";
 import { joinContent } from "./snapshot-content.ts";
@@ -20,13 +21,7 @@ export const MARK = "flotilla/durable-state/1";
 const RECORDS_PER_PIECE = 256;
 
 /** A view of that table, which does not change while its content is read. */
-export interface OnDiskState {
-  /** Reads the first records of a range. */
-  page(range: {
-    readonly from: string;
-    readonly to: string;
-    readonly limit: number;
-  }): readonly { readonly key: string; readonly value: Uint8Array }[];
+export interface OnDiskState extends PagedTable {
   /** Throws if the table should have another number of records, sessions included. */
   checkCount?(found: number): void;
 }
@@ -80,13 +75,11 @@ export function* contentOf(onDisk: OnDiskState): Generator<Uint8Array> {
   }
 }
 
-type OnDiskRecord = ReturnType<OnDiskState["page"]>[number];
-
 /**
  * Reads all records of the state lazily, with their keys as the state machine sees them.
  * @throws what `onDisk` throws: after the last record, if some were not found.
  */
-export function* stateRecords(onDisk: OnDiskState): Generator<OnDiskRecord> {
+export function* stateRecords(onDisk: OnDiskState): Generator<KeyedRecord> {
   let found = 0;
   for (const { key, value } of recordsUnder(onDisk, STATE)) {
     found++;
@@ -97,14 +90,8 @@ export function* stateRecords(onDisk: OnDiskState): Generator<OnDiskRecord> {
 }
 
 /** Reads the records whose keys begin with a letter, a page at a time. */
-export function* recordsUnder(onDisk: OnDiskState, letter: typeof STATE | typeof SESSION): Generator<OnDiskRecord> {
-  for (let from: string = letter; ; ) {
-    const records = onDisk.page({ from, to: after(letter), limit: RECORDS_PER_PIECE });
-    const last = records.at(-1);
-    if (last === undefined) return;
-    yield* records;
-    from = `${last.key}\0`;
-  }
+export function recordsUnder(onDisk: OnDiskState, letter: typeof STATE | typeof SESSION): Generator<KeyedRecord> {
+  return readRange(onDisk, { from: letter, to: after(letter), limit: RECORDS_PER_PIECE });
 }
 
 /** The smallest key after all that begin with this letter. */

@@ -1,5 +1,6 @@
 import { inspect } from "node:util";
 import { SortedKeys } from "../base/sorted-keys.ts";
+import { mergeChanges, type PagedTable, readRange } from "../base/sorted-records.ts";
 import { type BuiltInWriter, DEFER, ERASE, INSERT, PUT_TEXT } from "./built-in-writer.ts";
 import { decodeWithin, encode } from "./codec.ts";
 import type { StateRange, StateReader, StateWriter } from "./state-machine.ts";
@@ -21,21 +22,8 @@ const MIN_PAGE = 8;
 const MAX_PAGE = 512;
 
 /** The store's table beneath an overlay: encoded values under string keys, ordered by the keys' UTF-16 units. */
-export interface StateTable {
+export interface StateTable extends PagedTable {
   get(key: string): Uint8Array | undefined;
-  /**
-   * The first `limit` records from the key `from` on and before `to`. There are fewer only if no more follow, or if the
-   * records are large. With `reverse`, the last ones, in descending order.
-   */
-  page(range: {
-    readonly from: string;
-    readonly to: string;
-    readonly limit: number;
-    readonly reverse?: boolean;
-  }): readonly {
-    readonly key: string;
-    readonly value: Uint8Array;
-  }[];
   /** Called with the error for a value that cannot be decoded, before the reader gets it. */
   onUndecodable?(key: string, error: unknown): void;
 }
@@ -235,71 +223,14 @@ export class Overlay {
     }
   }
 
-  /** Merges the records of the table with the changes. A change hides the record that it replaces. */
   *#entries({ prefix = "", from = "", to, reverse }: StateRange = {}): Generator<readonly [string, unknown]> {
     this.settle();
     const end = shortened(smaller(to ?? AFTER_ALL_KEYS, endOf(prefix)));
-    let next = shortened(from > prefix ? from : prefix);
-    if (reverse) return yield* this.#descending(next, end);
-    const records = new Records(this.#table, end);
-    for (;;) {
-      const record = records.at(next);
-      const key = smaller(record?.key ?? AFTER_ALL_KEYS, this.sortedKeys.first(next) ?? AFTER_ALL_KEYS);
-      if (key >= end) return;
-      const value = this.#changes.has(key) ? this.#changes.get(key) : record?.value;
-      if (value !== undefined) yield [key, this.#decode(key, value)];
-      // The smallest string after `key`.
-      next = `${key}\0`;
-    }
-  }
-
-  *#descending(from: string, to: string): Generator<readonly [string, unknown]> {
-    let page: ReturnType<StateTable["page"]> | undefined;
-    for (let [end, at, limit] = [to, 0, MIN_PAGE]; end > from; ) {
-      if (page === undefined || (at > 0 && at === page.length)) {
-        page = this.#table.page({ from, to: end, limit, reverse: true });
-        [at, limit] = [0, Math.min(2 * limit, MAX_PAGE)];
-      }
-      const record = page[at];
-      const changed = this.sortedKeys.before(end);
-      const key = changed === undefined || (record !== undefined && record.key > changed) ? record?.key : changed;
-      if (key === undefined || key < from) return;
-      if (key === record?.key) at++;
-      const value = this.#changes.has(key) ? this.#changes.get(key) : record?.value;
-      if (value !== undefined) yield [key, this.#decode(key, value)];
-      end = key;
-    }
-  }
-}
-
-/** Reads the records of a table in order, a page at a time. */
-class Records {
-  readonly #table: StateTable;
-  readonly #end: string;
-  #page: ReturnType<StateTable["page"]> = [];
-  #at = 0;
-  #limit = MIN_PAGE;
-  /** Whether no record follows the page. */
-  #isLast = false;
-
-  constructor(table: StateTable, end: string) {
-    this.#table = table;
-    this.#end = end;
-  }
-
-  /** The first record from the key `from` on. `from` must not be less than in an earlier call. */
-  at(from: string): { readonly key: string; readonly value: Uint8Array } | undefined {
-    for (;;) {
-      while (this.#at < this.#page.length) {
-        const record = this.#page[this.#at];
-        if (record !== undefined && record.key >= from) return record;
-        this.#at++;
-      }
-      if (this.#isLast) return undefined;
-      this.#page = this.#table.page({ from, to: this.#end, limit: this.#limit });
-      this.#isLast = this.#page.length === 0;
-      this.#at = 0;
-      this.#limit = Math.min(2 * this.#limit, MAX_PAGE);
+    const range = { from: shortened(from > prefix ? from : prefix), to: end, limit: MIN_PAGE, reverse };
+    // The reader may write between two steps.
+    const changes = { keys: () => this.sortedKeys, value: (key: string) => this.#changes.get(key), isLive: true };
+    for (const { key, value } of mergeChanges(readRange(this.#table, range, MAX_PAGE), changes, range)) {
+      yield [key, this.#decode(key, value)];
     }
   }
 }

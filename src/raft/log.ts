@@ -1,3 +1,4 @@
+import { firstPassing } from "../base/binary-search.ts";
 import { invariant } from "../base/errors.ts";
 import type { Save } from "./effects.ts";
 import { type Batch, batchPosition, sliceBatch, stampPosition } from "./entry.ts";
@@ -349,15 +350,9 @@ export class Log {
 
   /** The position in `#terms` of the run that contains `index`. Almost always it is the last one. */
   #runAt(index: number): number {
-    let low = 0;
-    let high = this.#terms.length - 1;
-    if ((this.#terms[high]?.firstIndex ?? 0) <= index) return high;
-    while (low < high) {
-      const middle = (low + high + 1) >>> 1;
-      if ((this.#terms[middle]?.firstIndex ?? 0) <= index) low = middle;
-      else high = middle - 1;
-    }
-    return low;
+    const last = this.#terms.length - 1;
+    if ((this.#terms[last]?.firstIndex ?? 0) <= index) return last;
+    return firstPassing(1, last, (at) => (this.#terms[at]?.firstIndex ?? 0) > index) - 1;
   }
 }
 
@@ -381,14 +376,7 @@ function readFrom(source: readonly Batch[], from: number, to: number, maxBytes: 
 
 /** The position of the batch that contains `index`, among consecutive ones. */
 function findBatch(batches: readonly Batch[], index: number): number {
-  let low = 0;
-  let high = batches.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((batches[middle]?.lastIndex ?? 0) < index) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return firstPassing(0, batches.length, (at) => (batches[at]?.lastIndex ?? 0) >= index);
 }
 
 /** Consecutive batches without the entries from `index` on. `kept` replaces the batch that was split. */

@@ -1,3 +1,4 @@
+import { firstPassing } from "../base/binary-search.ts";
 import { isStreamed, type SnapshotInfo } from "./snapshot-info.ts";
 import type { State } from "./state.ts";
 
@@ -61,12 +62,5 @@ function limitAge(state: State, info: SnapshotInfo, keepFrom: number, minBytes: 
 
 /** The lowest index from `from` on that passes a monotonic test; `to` if none below it does. */
 function lowestIndex(from: number, to: number, passes: (index: number) => boolean): number {
-  if (from === to || passes(from)) return from;
-  let [low, high] = [from, to];
-  while (low < high) {
-    const middle = Math.floor((low + high) / 2);
-    if (passes(middle)) high = middle;
-    else low = middle + 1;
-  }
-  return low;
+  return from === to || passes(from) ? from : firstPassing(from, to, passes);
 }

@@ -1,15 +1,17 @@
 import { eachAfter } from "../base/each-after.ts";
 import { RaftError } from "../base/errors.ts";
+import { SortedKeys } from "../base/sorted-keys.ts";
+import { mergeChanges } from "../base/sorted-records.ts";
 import { decodeWithin, pack, packTransient } from "../machine/codec.ts";
 import { MARK, recordsUnder, SESSION, STATE, stateRecords } from "../machine/durable-content.ts";
 import { BORROWS_BYTES, IMPORT_SNAPSHOT, type SnapshotImport, type StateRecord } from "../machine/offers.ts";
-import { AFTER_ALL_KEYS, Overlay, type StateTable } from "../machine/overlay.ts";
+import { AFTER_ALL_KEYS, Overlay } from "../machine/overlay.ts";
 import { joinRows, RowFinder, type RowPlace } from "../machine/rows.ts";
 import type { SessionChange, Sessions } from "../machine/sessions.ts";
 import type { ApplyContext, DurableStateMachine, StateReader } from "../machine/state-machine.ts";
 import type { AppliedState, GradualTable, MachineChange } from "../storage/store.ts";
 import { corrupt } from "../storage/tables/codec.ts";
-import type { FrozenTable, KeyedRecord } from "../storage/tables/records.ts";
+import type { FrozenTable, KeyedRecord, KeyRange } from "../storage/tables/records.ts";
 
 /** A state that is being built from the chunks of a snapshot. */
 export interface StateRestoration {
@@ -39,11 +41,10 @@ export class DurableState {
   constructor(machine: DurableStateMachine, table: GradualTable) {
     this.#machine = machine;
     this.#table = table;
-    const { page } = within(table, STATE);
     this.#overlay = new Overlay(
       {
         get: (key) => this.#read(() => table.get(STATE + key)),
-        page: (range) => this.#read(() => page(range)),
+        page: (range) => this.#read(() => pageOfState(table, range)),
         onUndecodable: (key, error) => {
           if (isStackOverflow((error as Error).cause ?? error)) return;
           this.#failure ??= corrupt(`the record ${JSON.stringify(key)} of the state cannot be decoded`, error);
@@ -144,7 +145,10 @@ export class DurableState {
   freeze(): FrozenState {
     this.settle();
     const frozen = this.#table.freeze();
-    const records = withChanges(stateRecords(frozen), new Map(this.#overlay.changes));
+    const dirty = new Map(this.#overlay.changes);
+    let sorted: SortedKeys | undefined;
+    const changes = { keys: () => (sorted ??= new SortedKeys(dirty.keys())), value: (key: string) => dirty.get(key) };
+    const records = mergeChanges(stateRecords(frozen), changes, { from: "", to: AFTER_ALL_KEYS });
     return { pieces: snapshotOf(records), release: () => frozen.release() };
   }
 
@@ -235,34 +239,10 @@ function isSettled(result: unknown): boolean {
   return typeof (result as { then?: unknown } | null | undefined)?.then !== "function";
 }
 
-/** The part of a table whose keys start with `prefix`, with the prefix stripped. */
-function within(table: Pick<StateTable, "page">, prefix: string): Pick<StateTable, "page"> {
-  return {
-    page: ({ from, to, ...others }) =>
-      table
-        .page({ from: prefix + from, to: prefix + to, ...others })
-        .map(({ key, value }) => ({ key: key.slice(prefix.length), value })),
-  };
-}
-
-/** Merges changes into records that are in key order. A change without a value removes its record. */
-function* withChanges(
-  records: Iterable<KeyedRecord>,
-  changes: ReadonlyMap<string, Uint8Array | undefined>,
-): Generator<KeyedRecord> {
-  const keys = [...changes.keys()].sort();
-  let next = 0;
-  function* changedBefore(end: string): Generator<KeyedRecord> {
-    for (let key = keys[next]; key !== undefined && key < end; key = keys[++next]) {
-      const value = changes.get(key);
-      if (value !== undefined) yield { key, value };
-    }
-  }
-  for (const record of records) {
-    if (next < keys.length) yield* changedBefore(record.key);
-    if (!changes.has(record.key)) yield record;
-  }
-  yield* changedBefore(AFTER_ALL_KEYS);
+/** Reads a page of the state, with the keys as the state machine sees them. */
+function pageOfState(table: GradualTable, { from, to, limit, reverse }: KeyRange): KeyedRecord[] {
+  const records = table.page({ from: STATE + from, to: STATE + to, limit, reverse });
+  return records.map(({ key, value }) => ({ key: key.slice(STATE.length), value }));
 }
 
 /**

@@ -1,5 +1,6 @@
 import { lenientOptions } from "../base/option-names.ts";
 import { processWarning } from "../base/process-warning.ts";
+import { SortedKeys } from "../base/sorted-keys.ts";
 import { PackedTable } from "./packed-table.ts";
 import type { StoreOptions } from "./store.ts";
 import { storageError } from "./tables/codec.ts";
@@ -14,7 +15,6 @@ import type {
   RecordWrite,
   Table,
 } from "./tables/records.ts";
-import { SortedNumbers } from "./tables/sorted-numbers.ts";
 
 const OPEN = lenientOptions<MemoryStoreOptions>("MemoryStore.open: ", {
   identity: true,
@@ -62,12 +62,7 @@ export class MemoryDisk implements Records {
   latencyMs: () => number = () => 0;
   /** Called before a commit that takes time, with its duration in milliseconds. A simulator advances its clock here. */
   onDelay: (ms: number) => void = () => {};
-  readonly #tables: Readonly<Record<Exclude<Table, "machine">, MemoryTable>> = {
-    meta: new MemoryTable(),
-    log: new MemoryTable(),
-    terms: new MemoryTable(),
-    snapshot: new MemoryTable(),
-  };
+  readonly #tables = { meta: emptyTable(), log: emptyTable(), terms: emptyTable(), snapshot: emptyTable() };
   readonly #machine = new PackedTable();
   /** The writes that undo all unsynced commits, oldest first. */
   #undo: RecordWrite[] = [];
@@ -111,15 +106,15 @@ export class MemoryDisk implements Records {
   }
 
   get(table: Table, key: string | number): Uint8Array | undefined {
-    return table === "machine" ? this.#machine.get(String(key)) : this.#tables[table].get(key)?.slice();
+    return table === "machine" ? this.#machine.get(String(key)) : this.#tables[table].values.get(key)?.slice();
   }
 
   floor(table: NumberedTable, key: number): number | undefined {
-    return this.#tables[table].floor(key);
+    return this.#tables[table].numbers.before(key + 1);
   }
 
   keysFrom(table: NumberedTable, key: number, limit?: number): number[] {
-    return this.#tables[table].keysFrom(key, limit);
+    return this.#tables[table].numbers.list(key, limit);
   }
 
   page(range: KeyRange): KeyedRecord[] {
@@ -153,9 +148,16 @@ export class MemoryDisk implements Records {
   async close(): Promise<void> {}
 
   #apply({ table, key, value }: RecordWrite): void {
-    if (table === "machine") this.#machine.set(String(key), value);
-    else if (value === undefined) this.#tables[table].delete(key);
-    else this.#tables[table].set(key, copyOf(value));
+    if (table === "machine") {
+      this.#machine.set(String(key), value);
+      return;
+    }
+    const { values, numbers } = this.#tables[table];
+    if (value === undefined) values.delete(key);
+    else values.set(key, copyOf(value));
+    if (typeof key !== "number") return;
+    if (value === undefined) numbers.delete(key);
+    else numbers.add(key);
   }
 }
 
@@ -178,29 +180,7 @@ function copyOf(bytes: Uint8Array): Uint8Array {
   return copy;
 }
 
-/** A map that can also list its numeric keys in order. */
-class MemoryTable {
-  readonly #values = new Map<string | number, Uint8Array>();
-  readonly #indices = new SortedNumbers();
-
-  get(key: string | number): Uint8Array | undefined {
-    return this.#values.get(key);
-  }
-
-  set(key: string | number, value: Uint8Array): void {
-    if (typeof key === "number") this.#indices.add(key);
-    this.#values.set(key, value);
-  }
-
-  delete(key: string | number): void {
-    if (this.#values.delete(key) && typeof key === "number") this.#indices.delete(key);
-  }
-
-  floor(key: number): number | undefined {
-    return this.#indices.floor(key);
-  }
-
-  keysFrom(key: number, limit?: number): number[] {
-    return this.#indices.from(key, limit);
-  }
+/** The records of a table, and those of its keys that are numbers. */
+function emptyTable() {
+  return { values: new Map<string | number, Uint8Array>(), numbers: new SortedKeys<number>() };
 }

@@ -1,5 +1,5 @@
-import { type KeyedRecord, type KeyRange, PAGE_BYTES } from "./tables/records.ts";
-import { lowerBound } from "./tables/sorted-numbers.ts";
+import { firstPassing, lowerBound } from "../base/binary-search.ts";
+import { type KeyedRecord, type KeyRange, RANGE_READ_BYTES } from "./tables/records.ts";
 
 /** A block with more records is split in two. It is small enough for cheap insertions and copies. */
 const MAX_BLOCK = 256;
@@ -15,6 +15,8 @@ interface Block {
 /**
  * Bytes under string keys, in memory and in key order. A record takes about 50 bytes besides its key and value: a
  * `Uint8Array` would take more than that alone, and a view would keep all its neighbours in a pool alive.
+ *
+ * It is not a `Map` with `SortedKeys`, since a copy of those takes time and memory for each record.
  */
 export class PackedTable {
   /** In order, and none of them empty. */
@@ -66,37 +68,26 @@ export class PackedTable {
   page(range: KeyRange): KeyedRecord[] {
     const records: KeyedRecord[] = [];
     let bytes = 0;
-    for (const [key, text] of range.reverse ? this.#descending(range) : this.#between(range)) {
+    for (const [key, text] of this.#scan(range)) {
       records.push({ key, value: bytesOf(text) });
       bytes += text.length;
-      if (bytes >= PAGE_BYTES) break;
+      if (bytes >= RANGE_READ_BYTES) break;
     }
     return records;
   }
 
   keys(range: KeyRange): string[] {
-    return Array.from(this.#between(range), ([key]) => key);
+    return Array.from(this.#scan({ ...range, reverse: false }), ([key]) => key);
   }
 
-  *#between({ from, to, limit }: KeyRange): Generator<readonly [key: string, text: string]> {
+  *#scan({ from, to, limit, reverse }: KeyRange): Generator<readonly [key: string, text: string]> {
+    const [start, step] = reverse ? [to, -1] : [from, 1];
     let count = 0;
-    for (let number = this.#blockOf(from); number < this.#blocks.length; number++) {
+    for (let number = this.#blockOf(start); number >= 0 && number < this.#blocks.length; number += step) {
       const { keys, values } = this.#blocks[number] as Block;
-      for (let at = lowerBound(keys, from); at < keys.length; at++) {
+      for (let at = lowerBound(keys, start) - (reverse ? 1 : 0); at >= 0 && at < keys.length; at += step) {
         const key = keys[at] as string;
-        if (key >= to || count++ >= limit) return;
-        yield [key, values[at] as string];
-      }
-    }
-  }
-
-  *#descending({ from, to, limit }: KeyRange): Generator<readonly [key: string, text: string]> {
-    let count = 0;
-    for (let number = Math.min(this.#blockOf(to), this.#blocks.length - 1); number >= 0; number--) {
-      const { keys, values } = this.#blocks[number] as Block;
-      for (let at = lowerBound(keys, to) - 1; at >= 0; at--) {
-        const key = keys[at] as string;
-        if (key < from || count++ >= limit) return;
+        if ((reverse ? key < from : key >= to) || count++ >= limit) return;
         yield [key, values[at] as string];
       }
     }
@@ -104,13 +95,8 @@ export class PackedTable {
 
   /** The last block that begins at or before the key, or else the first. */
   #blockOf(key: string): number {
-    let [low, high] = [0, this.#blocks.length - 1];
-    while (low < high) {
-      const middle = (low + high + 1) >>> 1;
-      if (((this.#blocks[middle] as Block).keys[0] as string) <= key) low = middle;
-      else high = middle - 1;
-    }
-    return low;
+    const blocks = this.#blocks;
+    return firstPassing(1, blocks.length, (number) => ((blocks[number] as Block).keys[0] as string) > key) - 1;
   }
 
   /** A block that may be changed. An empty table gets its first one. */

@@ -25,6 +25,7 @@ test("keys are in the same order as in a sorted array, from any key on, whatever
         const expected = [...twin].sort().filter((key) => key >= String(from));
         expect([...keys.from(String(from))]).toEqual(expected);
         expect(keys.first(String(from))).toBe(expected[0]);
+        expect(keys.list(String(from), 600)).toEqual(expected.slice(0, 600));
         const copy = keys.copy();
         const inRange = (key: string) => key >= String(from) && key < String(count);
         expect(copy.deleteRange(String(from), String(count))).toEqual(expected.filter(inRange));

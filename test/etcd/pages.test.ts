@@ -5,7 +5,7 @@ import { Holds } from "../../src/etcd/member/holds.ts";
 import { fillGaps } from "../../src/etcd/member/pages.ts";
 import type { Fields } from "../../src/etcd/proto/messages.ts";
 import { decode, encode } from "../../src/etcd/proto/protobuf.ts";
-import { PAGE_BYTES } from "../../src/etcd/store/results.ts";
+import { ANSWER_BYTES } from "../../src/etcd/store/results.ts";
 import { whole } from "../../src/etcd/transport/call.ts";
 import { Peer } from "./peer.ts";
 
@@ -28,7 +28,7 @@ function fill(
 ) {
   const readPage = async (method: "RangePage" | "EventsPage", request: Uint8Array) => {
     const [, page] = peer.answer([method, request, null]);
-    expect(page.length).toBeLessThan(PAGE_BYTES + 301_000);
+    expect(page.length).toBeLessThan(ANSWER_BYTES + 301_000);
     return page;
   };
   return fillGaps({ holds, readPage }, response, gaps, signal);

@@ -9,10 +9,10 @@ import { Overlay, type StateTable } from "../../src/machine/overlay.ts";
 function tableOf(content: Map<string, Uint8Array>): StateTable {
   return {
     get: (key) => content.get(key),
-    page: ({ from, to, limit }) =>
+    page: ({ from, to, limit, reverse }) =>
       [...content]
         .filter(([key]) => key >= from && key < to)
-        .sort(([left], [right]) => (left < right ? -1 : 1))
+        .sort(([left], [right]) => ((reverse ? left > right : left < right) ? -1 : 1))
         .slice(0, limit)
         .map(([key, value]) => ({ key, value })),
   };
@@ -91,6 +91,8 @@ describe("an overlay", () => {
               ([key]) => key.startsWith(prefix) && key >= from && (to === null || key < to),
             );
             expect(read(overlay.reader.entries({ prefix, from, to: to ?? undefined }))).toEqual(sorted(inRange));
+            const descending = overlay.reader.entries({ prefix, from, to: to ?? undefined, reverse: true });
+            expect(read(descending)).toEqual(sorted(inRange).toReversed());
             for (const key of ["", "a", "é"]) expect(overlay.reader.get(key)).toBe(kept.get(key));
           }
         },

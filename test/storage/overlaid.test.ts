@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
+import { MachineChanges } from "../../src/storage/buffer/machine-changes.ts";
 import { MemoryDisk } from "../../src/storage/index.ts";
 import { OverlaidRecords } from "../../src/storage/journal/overlaid.ts";
 import type { RecordWrite } from "../../src/storage/tables/records.ts";
@@ -15,37 +16,37 @@ const range = fc.record({
   from: fc.nat(KEYS).map((n) => `k${n}`),
   to: fc.nat(KEYS).map((n) => `k${n}`),
   limit: fc.integer({ min: 1, max: KEYS }),
+  reverse: fc.boolean(),
 });
 
 /** Records with writes laid over them, and records with the same writes in them. */
-function both(
-  below: RecordWrite[],
-  above: RecordWrite[],
-): { base: MemoryDisk; overlaid: OverlaidRecords; whole: MemoryDisk } {
+function both(below: RecordWrite[], above: RecordWrite[]) {
   const [base, whole] = [new MemoryDisk(), new MemoryDisk()];
   base.commit(below);
   whole.commit(below);
   whole.commit(above);
+  const changes = new MachineChanges();
+  for (const { table, key, value } of above) if (table === "machine") changes.set(String(key), value);
   const overlaid = new OverlaidRecords(base);
-  overlaid.add(above);
-  return { base, overlaid, whole };
+  overlaid.add(above.filter(({ table }) => table !== "machine"));
+  return { base, overlaid, changes, state: changes.over(base), whole };
 }
 
 describe("records with writes laid over them", () => {
   it("are read as if they contained the writes", () => {
     fc.assert(
-      fc.property(writes, writes, range, fc.nat(KEYS), (below, above, { from, to, limit }, key) => {
-        const { overlaid, whole } = both(below, above);
+      fc.property(writes, writes, range, fc.nat(KEYS), (below, above, { from, to, limit, reverse }, key) => {
+        const { overlaid, state, whole } = both(below, above);
         for (const table of ["log", "terms", "snapshot"] as const) {
           expect(overlaid.get(table, key)).toEqual(whole.get(table, key));
           expect(overlaid.floor(table, key)).toBe(whole.floor(table, key));
           expect(overlaid.keysFrom(table, key)).toEqual(whole.keysFrom(table, key));
           expect(overlaid.keysFrom(table, key, limit)).toEqual(whole.keysFrom(table, key, limit));
         }
-        for (const table of ["meta", "machine"] as const)
-          expect(overlaid.get(table, `k${key}`)).toEqual(whole.get(table, `k${key}`));
-        expect(overlaid.machineKeys({ from, to, limit })).toEqual(whole.machineKeys({ from, to, limit }));
-        expect(overlaid.page({ from, to, limit })).toEqual(whole.page({ from, to, limit }));
+        expect(overlaid.get("meta", `k${key}`)).toEqual(whole.get("meta", `k${key}`));
+        expect(state.get("machine", `k${key}`)).toEqual(whole.get("machine", `k${key}`));
+        expect(state.machineKeys({ from, to, limit })).toEqual(whole.machineKeys({ from, to, limit }));
+        expect(state.page({ from, to, limit, reverse })).toEqual(whole.page({ from, to, limit, reverse }));
       }),
       { numRuns: 2_000 },
     );
@@ -56,12 +57,8 @@ describe("records with writes laid over them", () => {
       fc.property(writes, writes, (below, above) => {
         const { base, overlaid, whole } = both(below, above);
         base.commit(overlaid.writes());
-        overlaid.clear();
-        expect(overlaid.writes()).toEqual([]);
-        const all = { from: "", to: "z", limit: 1_000 };
-        expect(base.page(all)).toEqual(whole.page(all));
         for (const table of ["log", "terms", "snapshot"] as const) {
-          expect(overlaid.keysFrom(table, 0)).toEqual(whole.keysFrom(table, 0));
+          expect(base.keysFrom(table, 0)).toEqual(whole.keysFrom(table, 0));
           for (const key of whole.keysFrom(table, 0)) expect(base.get(table, key)).toEqual(whole.get(table, key));
         }
         for (let key = 0; key <= KEYS; key++) expect(base.get("meta", `k${key}`)).toEqual(whole.get("meta", `k${key}`));
@@ -75,14 +72,15 @@ describe("records with writes laid over them", () => {
     });
     fc.assert(
       fc.property(steps, (all) => {
-        const { base, overlaid, whole } = both([], []);
+        const { base, whole } = both([], []);
+        let overlaid = new OverlaidRecords(base);
         for (const [at, step] of all.entries()) {
           const keys = whole.keysFrom("log", 0);
           const append = step === "append";
           const key = append ? (keys.at(-1) ?? 0) + 1 : keys.at(step === "compact" ? 0 : -1);
           if (step === "move") {
             base.commit(overlaid.writes());
-            overlaid.clear();
+            overlaid = new OverlaidRecords(base);
           } else if (key !== undefined) {
             const value = append || step === "rewrite" ? Uint8Array.of(at) : undefined;
             whole.commit([{ table: "log", key, value, append }]);
@@ -115,12 +113,10 @@ describe("records with writes laid over them", () => {
   it("do not change in a frozen view when more is written", () => {
     fc.assert(
       fc.property(writes, writes, writes, range, (below, above, later, { from, to, limit }) => {
-        const own = above.map((each) => ({ ...each, value: each.value?.slice() }));
-        const { base, overlaid, whole } = both(below, own);
-        const frozen = overlaid.freeze();
-        for (const { value: bytes } of own) bytes?.fill(0xee);
+        const { base, changes, whole } = both(below, above);
+        const frozen = changes.freezeOver(base.freeze());
         base.commit(later);
-        overlaid.clear();
+        changes.drop("", "z");
         expect(frozen.page({ from, to, limit }).map(({ key }) => key)).toEqual(
           whole.page({ from, to, limit }).map(({ key }) => key),
         );
@@ -132,11 +128,18 @@ describe("records with writes laid over them", () => {
 
   it("return copies, which do not change when the memory of the writes is reused", () => {
     const bytes = Uint8Array.of(1, 2, 3);
-    const { overlaid } = both([], [{ table: "machine", key: "k1", value: bytes }]);
+    const { base, overlaid, changes, state } = both(
+      [],
+      [
+        { table: "machine", key: "k1", value: bytes },
+        { table: "log", key: 1, value: bytes },
+      ],
+    );
     const read = [
-      overlaid.get("machine", "k1"),
-      overlaid.page({ from: "k", to: "l", limit: 9 })[0]?.value,
-      overlaid.freeze().page({ from: "k", to: "l", limit: 9 })[0]?.value,
+      overlaid.get("log", 1),
+      state.get("machine", "k1"),
+      state.page({ from: "k", to: "l", limit: 9 })[0]?.value,
+      changes.freezeOver(base).page({ from: "k", to: "l", limit: 9 })[0]?.value,
     ];
     bytes.fill(0);
     for (const value of read) expect(value).toEqual(Uint8Array.of(1, 2, 3));
@@ -151,10 +154,10 @@ describe("records with writes laid over them", () => {
       { table: "machine", key: "k3a", value: Uint8Array.of(9) },
       { table: "machine", key: "k9", value: Uint8Array.of(9) },
     ];
-    const { overlaid } = both(below, above);
+    const { state } = both(below, above);
     const keys: string[] = [];
     for (let from = "k"; ; ) {
-      const page = overlaid.page({ from, to: "l", limit: 100 });
+      const page = state.page({ from, to: "l", limit: 100 });
       const last = page.at(-1);
       if (last === undefined) break;
       keys.push(...page.map(({ key }) => key));

@@ -21,6 +21,8 @@ test("a packed table and its copies behave like sorted maps", () => {
         const keys = [...expected.keys()].sort().filter((key) => key >= "2" && key < "8");
         const page = one.page({ from: "2", to: "8", limit: 300 }).map(({ key, value }) => [key, [...value]]);
         expect(page).toEqual(keys.slice(0, 300).map((key) => [key, expected.get(key)]));
+        const last = one.page({ from: "2", to: "8", limit: 300, reverse: true }).map(({ key }) => key);
+        expect(last).toEqual(keys.toReversed().slice(0, 300));
         expect(one.get("500") && [...(one.get("500") ?? [])]).toEqual(expected.get("500"));
       }
     }),

@@ -10,10 +10,8 @@ export function fencedStore(store: PeerStore, pass: () => void): PeerStore {
   return {
     state: store.state,
     machine: {
-      get: (key) => machine.get(key),
-      page: (range) => machine.page(range),
-      freeze: () => machine.freeze(),
-      prepare: (change) => machine.prepare?.(change) ?? [].values(),
+      // Reads need no fence, so they call the store directly.
+      ...machine,
       // The store writes these records in many steps, so the fence is checked before each.
       replace: (records, applied) => machine.replace(eachAfter(pass, records), applied),
       beginReplacement() {

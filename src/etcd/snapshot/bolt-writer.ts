@@ -16,7 +16,7 @@ import {
 } from "./bolt-format.ts";
 
 /** A page is written as soon as it is full, so it has at most 257 elements, and their count fits its 16 bits. */
-const PAGE_BYTES = 4_096;
+const BOLT_PAGE_BYTES = 4_096;
 /** The free list, which is empty. */
 const FREE_LIST_PAGE = 2;
 /** bbolt cannot rebalance a branch that has fewer children. */
@@ -45,7 +45,7 @@ export class BoltWriter {
   /** Pages that are not written yet. */
   #run: Buffer[] = [];
   #runBytes = 0;
-  #at = this.#nextPage * PAGE_BYTES;
+  #at = this.#nextPage * BOLT_PAGE_BYTES;
 
   /** @param file must be empty. */
   constructor(file: FileHandle) {
@@ -71,7 +71,7 @@ export class BoltWriter {
       page(FREE_LIST_PAGE, FREE_LIST, 0, Buffer.alloc(0)),
     ]);
     await this.#write(first, 0);
-    return this.#nextPage * PAGE_BYTES;
+    return this.#nextPage * BOLT_PAGE_BYTES;
   }
 
   /** Writes the entries of a bucket, and the branches above them. @returns the number of the first page. */
@@ -81,7 +81,7 @@ export class BoltWriter {
     let bytes = HEADER_BYTES;
     for await (const [key, value] of entries) {
       const more = ELEMENT_BYTES + key.length + value.length;
-      if (leaf.length > 0 && bytes + more > PAGE_BYTES) {
+      if (leaf.length > 0 && bytes + more > BOLT_PAGE_BYTES) {
         await this.#attach(levels, 0, leaf, flags);
         leaf = [];
         bytes = HEADER_BYTES;
@@ -106,7 +106,7 @@ export class BoltWriter {
     levels[height] = level;
     level.children.push({ key, value: EMPTY, page });
     level.bytes += ELEMENT_BYTES + key.length;
-    if (level.bytes <= PAGE_BYTES || level.children.length < 2 * MIN_CHILDREN) return;
+    if (level.bytes <= BOLT_PAGE_BYTES || level.children.length < 2 * MIN_CHILDREN) return;
     // Hold back some children, so that the last branch has enough.
     const full = level.children.splice(0, level.children.length - MIN_CHILDREN);
     for (const child of full) level.bytes -= ELEMENT_BYTES + child.key.length;
@@ -116,7 +116,7 @@ export class BoltWriter {
   async #page(kind: number, elements: readonly Element[], flags: number): Promise<number> {
     const number = this.#nextPage;
     const written = page(number, kind, elements.length, contentOf(kind, elements, flags));
-    this.#nextPage += written.length / PAGE_BYTES;
+    this.#nextPage += written.length / BOLT_PAGE_BYTES;
     this.#run.push(written);
     this.#runBytes += written.length;
     if (this.#runBytes >= RUN_BYTES) await this.#flush();
@@ -165,8 +165,8 @@ function contentOf(kind: number, elements: readonly Element[], flags: number): B
 
 /** A page, or several when the content is longer than one. */
 function page(number: number, kind: number, elements: number, content: Buffer): Buffer {
-  const pages = Math.ceil((HEADER_BYTES + content.length) / PAGE_BYTES);
-  const written = Buffer.alloc(pages * PAGE_BYTES);
+  const pages = Math.ceil((HEADER_BYTES + content.length) / BOLT_PAGE_BYTES);
+  const written = Buffer.alloc(pages * BOLT_PAGE_BYTES);
   written.writeBigUInt64LE(BigInt(number));
   written.writeUInt16LE(kind, 8);
   written.writeUInt16LE(elements, 10);
@@ -180,7 +180,7 @@ function meta(root: number, pages: number, transaction: number): Buffer {
   const written = Buffer.alloc(META_BYTES);
   written.writeUInt32LE(MAGIC);
   written.writeUInt32LE(VERSION, 4);
-  written.writeUInt32LE(PAGE_BYTES, 8);
+  written.writeUInt32LE(BOLT_PAGE_BYTES, 8);
   written.writeBigUInt64LE(BigInt(root), 16);
   written.writeBigUInt64LE(BigInt(FREE_LIST_PAGE), 32);
   written.writeBigUInt64LE(BigInt(pages), 40);

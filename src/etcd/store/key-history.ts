@@ -1,3 +1,5 @@
+import { firstPassing } from "../../base/binary-search.ts";
+
 /** A version of a key, without its value, which stays in the store. */
 export interface Version {
   /** The versions of a key share one string. */
@@ -33,15 +35,12 @@ export function after(revision: number): Position {
  * @param versions of one key, oldest first.
  */
 export function versionAt(versions: readonly Version[], position: Position): Version | undefined {
-  let high = versions.length;
+  const { length } = versions;
   // Most reads are of the current revision.
-  let low = isBefore(versions[high - 1] as Version, position) ? high : 0;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (isBefore(versions[middle] as Version, position)) low = middle + 1;
-    else high = middle;
-  }
-  const version = low === 0 ? undefined : versions[low - 1];
+  const end = isBefore(versions[length - 1] as Version, position)
+    ? length
+    : firstPassing(0, length, (at) => !isBefore(versions[at] as Version, position));
+  const version = end === 0 ? undefined : versions[end - 1];
   return version?.version === 0 ? undefined : version;
 }
 

@@ -1,3 +1,4 @@
+import { firstPassing } from "../../base/binary-search.ts";
 import { type Position, type Version, versionAt } from "./key-history.ts";
 
 /** A leaf with more keys is split in two. It is small enough for cheap insertions, and large enough for few leaves. */
@@ -86,7 +87,7 @@ export class KeyTree {
     if (history.versions.length > 0) return removed;
     const { histories } = history.leaf;
     if (histories.length === 1) this.#leaves.splice(this.#leafOf(key), 1);
-    else histories.splice(lowerBound(histories, key), 1);
+    else histories.splice(lowerBoundByKey(histories, key), 1);
     this.#histories.delete(key);
     return removed;
   }
@@ -99,7 +100,7 @@ export class KeyTree {
     const { histories } = leaf;
     const history = { key, versions: [version], leaf };
     this.#histories.set(key, history);
-    const at = lowerBound(histories, key);
+    const at = lowerBoundByKey(histories, key);
     if (at === histories.length) histories.push(history);
     else histories.splice(at, 0, history);
     leaf.live += liveness(version);
@@ -119,22 +120,16 @@ export class KeyTree {
     for (let step = 0; step <= high - low; step++) {
       const number = isDescending ? high - step : low + step;
       const leaf = this.#leaves[number] as Leaf;
-      const from = number === low ? lowerBound(leaf.histories, first) : 0;
-      const to = number === high ? lowerBound(leaf.histories, end) : leaf.histories.length;
+      const from = number === low ? lowerBoundByKey(leaf.histories, first) : 0;
+      const to = number === high ? lowerBoundByKey(leaf.histories, end) : leaf.histories.length;
       if (!visit(leaf, from, to)) return;
     }
   }
 
   /** The leaf in which a key belongs: the last whose first key is not greater, or else the first. */
   #leafOf(key: string): number {
-    let low = 0;
-    let high = this.#leaves.length - 1;
-    while (low < high) {
-      const middle = (low + high + 1) >>> 1;
-      if (((this.#leaves[middle] as Leaf).histories[0] as History).key <= key) low = middle;
-      else high = middle - 1;
-    }
-    return low;
+    const leaves = this.#leaves;
+    return firstPassing(1, leaves.length, (at) => ((leaves[at] as Leaf).histories[0] as History).key > key) - 1;
   }
 }
 
@@ -155,13 +150,6 @@ function split(leaf: Leaf): Leaf {
 }
 
 /** The position of the first item whose key is not less than `key`. */
-export function lowerBound(sorted: readonly { readonly key: string }[], key: string): number {
-  let low = 0;
-  let high = sorted.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((sorted[middle] as { readonly key: string }).key < key) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+export function lowerBoundByKey(sorted: readonly { readonly key: string }[], key: string): number {
+  return firstPassing(0, sorted.length, (at) => (sorted[at] as { readonly key: string }).key >= key);
 }

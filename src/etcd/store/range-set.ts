@@ -1,3 +1,4 @@
+import { firstPassing } from "../../base/binary-search.ts";
 import { boundsOf, type KeyRange } from "./key-index.ts";
 
 /** A union of key ranges, with lookups in logarithmic time. */
@@ -36,13 +37,7 @@ export class RangeSet {
 
   /** The end of the last range that begins at or before a key; "" if there is none. */
   #endFrom(key: string): string {
-    let low = 0;
-    let high = this.#firsts.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#firsts[middle] as string) <= key) low = middle + 1;
-      else high = middle;
-    }
-    return this.#ends[low - 1] ?? "";
+    const after = firstPassing(0, this.#firsts.length, (at) => (this.#firsts[at] as string) > key);
+    return this.#ends[after - 1] ?? "";
   }
 }

@@ -13,8 +13,8 @@ import type { View } from "./view.ts";
  * no step of a peer reads more than a page, and the whole response is never in memory.
  */
 
-/** The approximate size of a page. */
-export const PAGE_BYTES = 1 << 20;
+/** The approximate size of one answer of the state machine: a page of a range, or of a watch's events. */
+export const ANSWER_BYTES = 1 << 20;
 /** The cost of a key-value on top of its bytes, since reading many small ones is slow too. */
 const OVERHEAD_BYTES = 256;
 
@@ -57,7 +57,7 @@ export function* rangePage(view: View, request: Message<"RangePageRequest">): St
   const add = (version: Version) => {
     page.push(version);
     bytes += bytesOf(version, range.keys_only);
-    return bytes < request.bytes && bytes + page.length * OVERHEAD_BYTES < PAGE_BYTES;
+    return bytes < request.bytes && bytes + page.length * OVERHEAD_BYTES < ANSWER_BYTES;
   };
   if (range.sort_target === "KEY") visitInKeyOrder(view, range, request, add);
   else for (let all = yield* sorted(view, range, request), at = offset; add(all[at] as Version); at++);

@@ -1,7 +1,7 @@
 import { refusal } from "../errors.ts";
 import type { Message } from "../proto/messages.ts";
 import { boundsOf } from "./key-index.ts";
-import { lowerBound } from "./key-tree.ts";
+import { lowerBoundByKey } from "./key-tree.ts";
 
 /*
  * A transaction must not put a key twice, or put a key that it deletes. Only one of two branches is executed, so they
@@ -53,12 +53,12 @@ class Writes {
     for (const { request_delete_range } of branch) {
       if (request_delete_range === undefined) continue;
       const [first, end] = boundsOf(request_delete_range);
-      if (first < end) this.#add([lowerBound(this.#puts, first), lowerBound(this.#puts, end)]);
+      if (first < end) this.#add([lowerBoundByKey(this.#puts, first), lowerBoundByKey(this.#puts, end)]);
     }
     for (const { request_txn } of branch) if (request_txn !== undefined) this.addTxn(request_txn);
     for (const { request_put } of branch) {
       if (request_put === undefined) continue;
-      const at = lowerBound(this.#puts, request_put.key);
+      const at = lowerBoundByKey(this.#puts, request_put.key);
       if (this.#countAt(at) > 0) throw refusal("duplicateKey");
       this.#add([at, at + 1]);
     }

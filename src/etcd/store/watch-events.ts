@@ -4,7 +4,7 @@ import { encode } from "../proto/protobuf.ts";
 import { EMPTY, fieldBytes } from "../proto/protobuf-fields.ts";
 import { after, type Version } from "./key-history.ts";
 import { isWithin } from "./key-index.ts";
-import { PAGE_BYTES } from "./results.ts";
+import { ANSWER_BYTES } from "./results.ts";
 import { type Found, MAX_BYTES, MAX_VERSIONS, recordOf, recordsFrom } from "./versions.ts";
 import type { View } from "./view.ts";
 
@@ -131,7 +131,7 @@ class Step {
 
   get isFull(): boolean {
     if (this.#versions < this.#least && this.answerBytes < FEW.bytes) return false;
-    return this.#versions >= MAX_VERSIONS || this.#readBytes >= MAX_BYTES || this.answerBytes >= PAGE_BYTES;
+    return this.#versions >= MAX_VERSIONS || this.#readBytes >= MAX_BYTES || this.answerBytes >= ANSWER_BYTES;
   }
 
   add({ bytes }: Version, answerBytes: number): void {

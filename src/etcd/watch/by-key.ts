@@ -1,5 +1,5 @@
 import { boundsOf, type KeyRange } from "../store/key-index.ts";
-import { lowerBound } from "../store/key-tree.ts";
+import { lowerBoundByKey } from "../store/key-tree.ts";
 
 /** Finds the items whose keys are in a range, in O(log n) time plus the cost of the result. */
 export class ByKey<Item extends { readonly key: string }> {
@@ -15,8 +15,8 @@ export class ByKey<Item extends { readonly key: string }> {
     const items = this.#items;
     this.#sorted ??= items.map(({ key }, at) => ({ key, at })).sort((one, other) => (one.key < other.key ? -1 : 1));
     const [first, end] = boundsOf(range);
-    const from = lowerBound(this.#sorted, first);
-    const to = lowerBound(this.#sorted, end);
+    const from = lowerBoundByKey(this.#sorted, first);
+    const to = lowerBoundByKey(this.#sorted, end);
     if (to - from === items.length) return items;
     if (from >= to) return NONE;
     return this.#sorted

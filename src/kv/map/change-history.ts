@@ -1,4 +1,5 @@
 import { inspect } from "node:util";
+import { firstPassing } from "../../base/binary-search.ts";
 import { packTransient } from "../../machine/codec.ts";
 import { rowAt } from "./key-value-row.ts";
 import type { KeyValueChange, KeyValueChanges } from "./key-value-types.ts";
@@ -110,7 +111,7 @@ export class ChangeHistory {
     if (this.#first === this.#next) return;
     const latest = this.#firstOfEntry(this.#next - 1);
     // The changes from `between` to `latest` are within the limits. The entry of the change before them stays as the oldest.
-    const between = search(
+    const between = firstPassing(
       this.#first + 1,
       latest + 1,
       (from) =>
@@ -237,25 +238,15 @@ export class ChangeHistory {
 
   /** The number of the first change after log entry `after`. */
   #firstAfter(after: number): number {
-    return search(this.#first, this.#next, (number) => this.#indexOf(number) > after);
+    return firstPassing(this.#first, this.#next, (number) => this.#indexOf(number) > after);
   }
 
   /** The number of the first change that belongs to the same log entry as change `number`. */
   #firstOfEntry(number: number): number {
     // Most entries make one change.
     if (number === this.#first || this.#indexOf(number - 1) !== this.#indexOf(number)) return number;
-    return search(this.#first, number, (earlier) => this.#indexOf(earlier) === this.#indexOf(number));
+    return firstPassing(this.#first, number, (earlier) => this.#indexOf(earlier) === this.#indexOf(number));
   }
-}
-
-/** Binary search for the first number from `low` on that passes a monotonic test; `high` if none does. */
-function search(low: number, high: number, passes: (number: number) => boolean): number {
-  while (low < high) {
-    const middle = Math.floor((low + high) / 2);
-    if (passes(middle)) high = middle;
-    else low = middle + 1;
-  }
-  return low;
 }
 
 /** An approximate upper bound on a value's memory, in bytes. A string takes one or two bytes per UTF-16 unit. */

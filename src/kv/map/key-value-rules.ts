@@ -28,7 +28,7 @@ import {
 const DEFAULT_PAGE = 100;
 const MAX_PAGE = 1_000;
 /** A page ends when its entries take more than about this many bytes. */
-const PAGE_BYTES = 1 << 20;
+const LISTING_BYTES = 1 << 20;
 
 /**
  * Applies a command. If it throws, nothing was changed.
@@ -193,7 +193,7 @@ function scan(cells: Cells, { prefix = "", from = "", to, limit = DEFAULT_PAGE }
   for (const cell of beginningWith(cells, from > prefix ? from : prefix, prefix)) {
     const { key } = cell;
     if (to !== undefined && key >= to) break;
-    if (entries.length >= limit || bytes > PAGE_BYTES) return { entries, next: key };
+    if (entries.length >= limit || bytes > LISTING_BYTES) return { entries, next: key };
     const entry = entryOf(cell);
     entries.push(entry);
     bytes += key.length + sizeOf(entry.value);

@@ -15,11 +15,11 @@ export type BackupOrigin = Omit<BackupHeader, "state" | "lastIndex" | "machineKi
 
 /** About how many bytes of the log are read at a time. */
 const LOG_BYTES = 256 << 10;
-/** The size of a block of a saved state. */
+/** The size of a block of an on-disk state. */
 const STATE_BYTES = 128 << 10;
 
 /**
- * Encodes a backup of a store: the current snapshot, or the saved state that serves as one, and the log after that.
+ * Encodes a backup of a store: the current snapshot, or the on-disk state that serves as one, and the log after that.
  * @param records a consistent view of the store.
  * @yields the next bytes. There may be none, which gives the caller a chance to pause.
  * @throws RaftError `ERR_STORAGE_CORRUPT` if a record is missing or damaged.
@@ -30,7 +30,7 @@ export function* backupOf(records: ReadableRecords, origin: BackupOrigin): Gener
   const { lastIndex } = log;
   const { currentTerm } = readMeta(records, "hardState");
   const { state, content } = isStreamed(pointer?.info)
-    ? yield* savedState(records, log)
+    ? yield* onDiskState(records, log)
     : storedState(records, log, pointer);
   const encoder = new BackupEncoder();
   yield encoder.begin({
@@ -65,18 +65,18 @@ function* chunksOf(records: ReadableRecords, pointer: SnapshotPointer): Generato
 }
 
 /** The header has the size of the state, so the state is read twice. */
-function* savedState(records: ReadableRecords, log: LogBounds): Generator<readonly Uint8Array[], Base> {
+function* onDiskState(records: ReadableRecords, log: LogBounds): Generator<readonly Uint8Array[], Base> {
   const machine = readMeta(records, "machine");
   const term = machine === null ? undefined : termAt(log, machine.applied.index);
   if (machine === null || term === undefined) throw corrupt(`the machine's state does not fit ${describeLog(log)}`);
-  const saved = viewOf(records, machine.side);
+  const onDisk = viewOf(records, machine.side);
   let bytes = 0;
-  for (const piece of contentOf(saved)) {
+  for (const piece of contentOf(onDisk)) {
     bytes += piece.byteLength;
     yield [];
   }
   const { index, time, version } = machine.applied;
-  return { state: { index, term, time, version, bytes }, content: inBlocks(contentOf(saved)) };
+  return { state: { index, term, time, version, bytes }, content: inBlocks(contentOf(onDisk)) };
 }
 
 /** Splits the state into blocks of equal size, since each becomes a chunk of the restored snapshot. */

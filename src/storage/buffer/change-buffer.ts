@@ -1,7 +1,8 @@
+import { invariant } from "../../base/errors.ts";
 import { fitted } from "../../base/memory-limit.ts";
 import { metaWrite } from "../tables/layout.ts";
 import { BUFFER_FORMAT } from "../tables/opening.ts";
-import { areSameWrites, byKey, type FrozenTable, type ReadableRecords, type RecordWrite } from "../tables/records.ts";
+import { areSameWrites, byKey, type FrozenTable, type MachineReads, type RecordWrite } from "../tables/records.ts";
 import { MachineChanges } from "./machine-changes.ts";
 import { type Progress, planRun, planRunRemoval, RUNS, readRuns, type Span, type StoredRun } from "./runs.ts";
 
@@ -24,7 +25,7 @@ export interface BufferLimits {
 const LIMITS: BufferLimits = { directLeaves: 64, minMergeCost: 16 * LEAF_COST, maxCost: fitted(32 << 20) };
 
 /** The table `machine` as LMDB has it. */
-export interface Tree extends Pick<ReadableRecords, "get" | "page" | "machineKeys"> {
+export interface Tree extends MachineReads {
   /** The first key of the leaf after the one in which `key` belongs; undefined if that one is the last. */
   leafEnd(key: string): string | undefined;
 }
@@ -51,7 +52,7 @@ interface Plan {
 
 /**
  * Holds back scattered changes of the table `machine`, so that each leaf of LMDB's tree is rewritten once for several of
- * them. A save must be short, so it has few changes, and in a large state each would cost a leaf of its own.
+ * them. A write-back must be short, so it has few changes, and in a large state each would cost a leaf of its own.
  *
  * A commit writes the changes of a leaf to the tree if they are worth that leaf. It appends the others to the table as a
  * run (runs.ts), and keeps them in memory. It also moves a cursor over the buffered keys, and merges those that the cursor
@@ -61,9 +62,11 @@ interface Plan {
  * - The table's content is the tree's, overlaid with the buffer. The buffer is the result of replaying the runs.
  * - Runs are removed oldest first, once the cursor has made a full lap since they were written.
  * - The cost of a commit is proportional to that of its changes, by a factor that varies slowly. So a peer can size its
- *   saves by the duration of the last one.
+ *   write-backs by the duration of the last one.
  */
 export class ChangeBuffer {
+  /** Reads the tree with the buffered changes. */
+  readonly reads: MachineReads;
   readonly #tree: Tree;
   readonly #limits: BufferLimits;
   readonly #changes = new MachineChanges();
@@ -74,20 +77,14 @@ export class ChangeBuffer {
   constructor(tree: Tree, limits = LIMITS) {
     this.#tree = tree;
     this.#limits = limits;
+    this.reads = this.#changes.over(tree);
     for (const run of readRuns(tree)) this.#replay(run);
   }
 
-  readonly get: ReadableRecords["get"] = (table, key) =>
-    table === "machine" ? this.#changes.get(this.#tree, String(key)) : this.#tree.get(table, key);
-
-  readonly page: ReadableRecords["page"] = (range) => this.#changes.page(this.#tree, range);
-
-  readonly machineKeys: ReadableRecords["machineKeys"] = (range) => this.#changes.keys(this.#tree, range);
-
   /** The table as it is now. @param tree a view of the tree as it is now. */
-  over(tree: Pick<FrozenTable, "page">): Omit<FrozenTable, "release"> {
+  freezeOver(tree: Pick<FrozenTable, "page">): Required<Pick<FrozenTable, "page" | "uncounted">> {
     const pieces = this.#runs.reduce((sum, run) => sum + run.pieces, 0);
-    return this.#changes.over({ page: (range) => tree.page(range), uncounted: () => -pieces });
+    return this.#changes.freezeOver({ page: (range) => tree.page(range), uncounted: () => -pieces });
   }
 
   /** See `Records.prepare`. @returns what the commit will write in place of these changes. */
@@ -131,11 +128,19 @@ export class ChangeBuffer {
     }
     for (const { writes } of direct) for (const change of writes) planned.push(change);
     const removed = this.#runs.slice(0, MAX_REMOVALS).filter((run) => hasLapped(progress, run));
+    invariant(
+      removed.every((run, at) => run === this.#runs[at]),
+      () => `run ${removed.at(-1)?.number} would be removed before an older one`,
+    );
     for (const run of removed) planRunRemoval(planned, run);
     const number = (this.#runs.at(-1)?.number ?? 0) + 1;
     const [keys, values] = [held.map(({ key }) => String(key)), held.map(({ value }) => value)];
     // A run without changes only supersedes parts of earlier ones.
     const isNeeded = held.length > 0 || removed.length < this.#runs.length;
+    invariant(
+      isNeeded || (span[0] === "" && span[1] === RUNS),
+      () => `the last run would be removed when only ${JSON.stringify(span)} is merged`,
+    );
     const run = isNeeded ? planRun(planned, { number, ...progress, merged, keys, values }) : undefined;
     const finish = () => {
       this.#runs.splice(0, removed.length);
@@ -152,6 +157,7 @@ export class ChangeBuffer {
     for (const change of changes) {
       const key = String(change.key);
       if (group === undefined || key >= group.span[1]) {
+        invariant(key < RUNS, () => `the key ${JSON.stringify(key)} is on neither side of the state`);
         group = { span: [key, this.#leafEnd(key)], writes: [], cost: 0 };
         groups.push(group);
       }
@@ -166,8 +172,7 @@ export class ChangeBuffer {
     const { lap, cursor } = this.#runs.at(-1) ?? { lap: 0, cursor: "" };
     const { minMergeCost, maxCost } = this.#limits;
     const fill = this.#runs.reduce((sum, { cost }) => sum + cost, 0) / maxCost;
-    // The factor is a little above 1 while the buffer is nearly empty, and about the cost of a leaf for each change when it is full.
-    let budget = minMergeCost + addedCost * (1.25 + 16 * fill ** 4);
+    let budget = minMergeCost + addedCost * mergeFactor(fill);
     let leafEnd = "";
     let end = RUNS;
     this.#changes.visit(cursor, (key, value) => {
@@ -190,6 +195,8 @@ export class ChangeBuffer {
   }
 
   #replay({ number, lap, cursor, merged, keys, values, pieces }: StoredRun): void {
+    const last = this.#runs.at(-1)?.number;
+    invariant(last === undefined || number === last + 1, () => `run ${number} is replayed after run ${last}`);
     for (const [from, to] of merged) this.#changes.drop(from, to);
     let cost = 0;
     for (const [at, key] of keys.entries()) {
@@ -205,6 +212,19 @@ const FORMAT = metaWrite("format", BUFFER_FORMAT);
 
 function costOf(key: string, value: Uint8Array | undefined): number {
   return CHANGE_COST + key.length + (value?.length ?? 0);
+}
+
+/**
+ * How much a commit spends on merging, as a multiple of the cost of the changes that it buffers. The buffer stops growing
+ * once the cursor merges as many changes as are added. With `n` changes of cost `c` in each leaf, that takes a factor of
+ * `1 + LEAF_COST / (n * c)`: always more than 1, and about 17 if changes of 64 bytes each have a leaf to themselves.
+ *
+ * So the factor goes from 1.25 in an empty buffer to 17.25 in a full one, and keeps rising beyond. The fourth power keeps
+ * it low meanwhile, 2.25 at half, so that changes gather in their leaves. The exact curve affects only the speed.
+ * @param fill the cost of all runs, as a fraction of `maxCost`.
+ */
+function mergeFactor(fill: number): number {
+  return 1.25 + 16 * fill ** 4;
 }
 
 function hasLapped(now: Progress, then: Progress): boolean {

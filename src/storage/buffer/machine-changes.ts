@@ -1,28 +1,26 @@
 import { SortedKeys } from "../../base/sorted-keys.ts";
+import { type Changes, firstKeyIn, mergeChanges, readRange } from "../../base/sorted-records.ts";
 import {
   type FrozenTable,
   type KeyedRecord,
   type KeyRange,
-  PAGE_BYTES,
-  type ReadableRecords,
+  type MachineReads,
+  RANGE_READ_BYTES,
 } from "../tables/records.ts";
 
-type Pages = Pick<FrozenTable, "page">;
+type Values = Map<string, Uint8Array | undefined>;
 
 const NO_VALUE = new Uint8Array();
+/** If removals hide many records, the pages that are read from beneath grow to this length. */
+const MAX_PAGE = 512;
 
 /**
- * The latest change of each key in the table `machine`, and reads of a table as if it had them. An undefined value
- * removes its key. The values must not be modified, and readers get copies.
+ * The latest change of each key in the table `machine`. An undefined value removes its key. The values must not be
+ * modified, and readers get copies.
  */
 export class MachineChanges {
-  readonly #values: Map<string, Uint8Array | undefined>;
-  readonly #keys: SortedKeys;
-
-  constructor(original?: MachineChanges) {
-    this.#values = original === undefined ? new Map() : new Map(original.#values);
-    this.#keys = original === undefined ? new SortedKeys() : original.#keys.copy();
-  }
+  readonly #values: Values = new Map();
+  readonly #keys = new SortedKeys();
 
   get size(): number {
     return this.#values.size;
@@ -43,69 +41,64 @@ export class MachineChanges {
     this.#keys.visit(from, (key) => visit(key, this.#values.get(key)));
   }
 
-  get(base: Pick<ReadableRecords, "get">, key: string): Uint8Array | undefined {
-    const value = this.#values.get(key);
-    if (value !== undefined) return new Uint8Array(value);
-    return this.#values.has(key) ? undefined : base.get("machine", key);
-  }
-
-  page(base: Pages, range: KeyRange): KeyedRecord[] {
-    return this.#merge(base, range, PAGE_BYTES, undefined);
-  }
-
-  keys(base: Pick<ReadableRecords, "machineKeys">, range: KeyRange): string[] {
-    const page = (part: KeyRange) => base.machineKeys(part).map((key) => ({ key, value: NO_VALUE }));
-    return this.#merge({ page }, range, Number.POSITIVE_INFINITY, undefined).map(({ key }) => key);
+  /** Reads `base` as if it had the changes, including later ones. */
+  over(base: MachineReads): MachineReads {
+    const values = this.#values;
+    const changes = changesOf(this.#keys, values);
+    const withoutValues = {
+      page: (range: KeyRange) => base.machineKeys(range).map((key) => ({ key, value: NO_VALUE })),
+    };
+    return {
+      get(table, key) {
+        if (table !== "machine" || !values.has(String(key))) return base.get(table, key);
+        return changes.value(String(key), false);
+      },
+      page: (range) => mergedPage(base, changes, range, RANGE_READ_BYTES),
+      machineKeys: (range) => mergedPage(withoutValues, changes, range, Number.POSITIVE_INFINITY).map(({ key }) => key),
+    };
   }
 
   /** A view of a table that does not change, with the changes as they are now. */
-  over(base: Omit<FrozenTable, "release">): Omit<FrozenTable, "release"> {
-    const changes = new MachineChanges(this);
+  freezeOver(base: Omit<FrozenTable, "release">): Required<Pick<FrozenTable, "page" | "uncounted">> {
+    const values = new Map(this.#values);
     const hidden = new Set<string>();
+    const changes = changesOf(this.#keys.copy(), values, hidden);
     return {
-      page: (range) => changes.#merge(base, range, PAGE_BYTES, hidden),
+      page: (range) => mergedPage(base, changes, range, RANGE_READ_BYTES),
       uncounted() {
         let count = (base.uncounted?.() ?? 0) - hidden.size;
-        for (const value of changes.#values.values()) if (value !== undefined) count++;
+        for (const value of values.values()) if (value !== undefined) count++;
         return count;
       },
     };
   }
+}
 
-  /** @param hidden collects the keys of the records of `base` that the page has replaced or left out. */
-  #merge(base: Pages, range: KeyRange, maxBytes: number, hidden: Set<string> | undefined): KeyedRecord[] {
-    const { limit, reverse } = range;
-    let { from, to } = range;
-    let changed = this.#first(from, to, reverse);
-    if (changed === undefined) return base.page(range);
-    const merged: KeyedRecord[] = [];
-    let stored: KeyedRecord[] | undefined;
-    for (let at = 0, bytes = 0; merged.length < limit && bytes < maxBytes; ) {
-      if (stored === undefined || (at > 0 && at === stored.length)) {
-        // The pages grow, in case many records are removed.
-        stored = base.page({ from, to, limit: Math.max(limit, 2 * at), reverse });
-        at = 0;
-      }
-      const record = stored[at];
-      const isStoredFirst =
-        record !== undefined && (changed === undefined || (reverse ? record.key > changed : record.key < changed));
-      const key: string | undefined = isStoredFirst ? record.key : changed;
-      if (key === undefined) break;
-      if (key === record?.key) at++;
-      if (changed === record?.key) hidden?.add(key);
-      if (reverse) to = key;
-      else from = `${key}\0`;
-      const value = isStoredFirst ? record.value : this.#values.get(key);
-      if (!isStoredFirst) changed = this.#first(from, to, reverse);
-      if (value !== undefined) merged.push(isStoredFirst ? record : { key, value: new Uint8Array(value) });
-      bytes += value?.length ?? 0;
-    }
-    return merged;
-  }
+/** @param hidden collects the keys of the stored records that reads have replaced or left out. */
+function changesOf(keys: SortedKeys, values: Values, hidden?: Set<string>): Changes<Uint8Array> {
+  return {
+    keys: () => keys,
+    value(key, isStored) {
+      if (isStored) hidden?.add(key);
+      const value = values.get(key);
+      return value && new Uint8Array(value);
+    },
+  };
+}
 
-  /** The first changed key of a range, in the direction of reading. */
-  #first(from: string, to: string, reverse: boolean | undefined): string | undefined {
-    const key = reverse ? this.#keys.before(to) : this.#keys.first(from);
-    return key !== undefined && key >= from && key < to ? key : undefined;
+function mergedPage(
+  base: Pick<FrozenTable, "page">,
+  changes: Changes<Uint8Array>,
+  range: KeyRange,
+  maxBytes: number,
+): KeyedRecord[] {
+  const { limit } = range;
+  if (limit < 1 || firstKeyIn(changes.keys(), range) === undefined) return base.page(range);
+  const page: KeyedRecord[] = [];
+  let bytes = 0;
+  for (const record of mergeChanges(readRange(base, range, Math.max(limit, MAX_PAGE)), changes, range)) {
+    bytes += record.value.length;
+    if (page.push(record) >= limit || bytes >= maxBytes) break;
   }
+  return page;
 }

@@ -1,4 +1,6 @@
 import { getUint32, setUint32 } from "../../base/bytes.ts";
+import { readRange } from "../../base/sorted-records.ts";
+import { PAGE_BYTES, PAGE_HEADER_BYTES } from "../lmdb/page-format.ts";
 import { CHECKSUM_BYTES, corrupt, sealMachineRecord, unsealMachineRecord } from "../tables/codec.ts";
 import type { FrozenTable, RecordWrite } from "../tables/records.ts";
 
@@ -17,8 +19,8 @@ import type { FrozenTable, RecordWrite } from "../tables/records.ts";
 export const RUNS = "c";
 export const AFTER_RUNS = "d";
 
-/** A piece fills a page of 16 KiB, so LMDB need not find adjacent free pages for it. The page's header takes 24 bytes. */
-const PIECE_BYTES = (16 << 10) - 24 - CHECKSUM_BYTES;
+/** A piece fills one page, so LMDB need not find adjacent free pages for it. */
+const PIECE_BYTES = PAGE_BYTES - PAGE_HEADER_BYTES - CHECKSUM_BYTES;
 const LENGTH_BYTES = 4;
 const NUMBER_DIGITS = 12;
 const PIECE_DIGITS = 6;
@@ -80,20 +82,15 @@ export function planRunRemoval(writes: RecordWrite[], { number, pieces }: Pick<S
 export function* readRuns(table: Pick<FrozenTable, "page">): Generator<StoredRun> {
   let number: number | undefined;
   let pieces: Uint8Array[] = [];
-  for (let from = RUNS; ; ) {
-    const records = table.page({ from, to: AFTER_RUNS, limit: Number.POSITIVE_INFINITY });
-    if (records.length === 0) break;
-    for (const { key, value } of records) {
-      number ??= Number.parseInt(key.slice(RUNS.length, RUNS.length + NUMBER_DIGITS), 16);
-      if (pieces.length > 0 && key === pieceKey(number + 1, 0)) {
-        yield parseRun(number++, pieces);
-        pieces = [];
-      }
-      const piece = key === pieceKey(number, pieces.length) ? unsealMachineRecord(key, value) : undefined;
-      if (piece === undefined) throw broken(number);
-      pieces.push(piece);
-      from = `${key}\0`;
+  for (const { key, value } of readRange(table, { from: RUNS, to: AFTER_RUNS, limit: Number.POSITIVE_INFINITY })) {
+    number ??= Number.parseInt(key.slice(RUNS.length, RUNS.length + NUMBER_DIGITS), 16);
+    if (pieces.length > 0 && key === pieceKey(number + 1, 0)) {
+      yield parseRun(number++, pieces);
+      pieces = [];
     }
+    const piece = key === pieceKey(number, pieces.length) ? unsealMachineRecord(key, value) : undefined;
+    if (piece === undefined) throw broken(number);
+    pieces.push(piece);
   }
   if (number !== undefined) yield parseRun(number, pieces);
 }

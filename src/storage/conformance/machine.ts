@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { readRange } from "../../base/sorted-records.ts";
 import { EMPTY_SAVE } from "../../raft/effects.ts";
 import type { MachineTable, Store } from "../store.ts";
 import type { FrozenTable } from "../tables/records.ts";
@@ -27,14 +28,7 @@ const ALL = { from: "", to: "\uffff\uffff", limit: 1_000 };
 
 /** Reads the whole table. Values become strings, so that they can be compared. */
 function contentOf(table: Pick<FrozenTable, "page">): [key: string, value: string][] {
-  const content: [string, string][] = [];
-  for (let from = ALL.from; ; ) {
-    const page = table.page({ ...ALL, from, limit: 3 });
-    for (const { key, value } of page) content.push([key, textOf(value)]);
-    const last = page.at(-1);
-    if (last === undefined) return content;
-    from = `${last.key}\0`;
-  }
+  return Array.from(readRange(table, { ...ALL, limit: 3 }), ({ key, value }) => [key, textOf(value)]);
 }
 
 function textOf(bytes: Uint8Array): string {

@@ -1,7 +1,8 @@
 import { accessSync, existsSync } from "node:fs";
 import { basename } from "node:path";
-import { InvariantError, RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import { ChangeBuffer } from "../buffer/change-buffer.ts";
+import { MachineChanges } from "../buffer/machine-changes.ts";
 import { readBookmark } from "../files/bookmark.ts";
 import { inheritOwner } from "../files/owner.ts";
 import { OverlaidRecords } from "../journal/overlaid.ts";
@@ -16,7 +17,7 @@ import { brokenFile } from "../lmdb/lmdb-records.ts";
 import { MAX_TABLES } from "../lmdb/lmdb-tables.ts";
 import { loadLmdb } from "../lmdb/load-lmdb.ts";
 import { checkCount } from "../lmdb/record-count.ts";
-import type { NumberedTable, ReadableRecords, Table } from "../tables/records.ts";
+import type { MachineReads, NumberedTable, ReadableRecords, Table } from "../tables/records.ts";
 
 /** The records of a store, as they were when it was opened. */
 export interface RecordReader extends ReadableRecords {
@@ -80,20 +81,17 @@ export async function openForReading(path: string, isShared = true): Promise<Rec
     };
     const { writes, places, journalProblem } = readConsistently(tables, path);
     const { reader } = tables;
-    const state = bufferedState(reader);
+    const state = stateOf(reader, writes);
     const records = overlaid(reader, state, writes, "keysFrom");
     const unchecked = overlaid(reader, state, writes, "uncheckedKeysFrom");
     return {
+      ...state,
       get: (table, key) => {
         const place = places.find(table, key);
         return place === undefined ? records.get(table, key) : readPlace(path, place);
       },
       floor: (table, key) => records.floor(table, key),
       keysFrom: (table, key, limit) => records.keysFrom(table, key, limit),
-      page: (range) => records.page(range),
-      machineKeys: (range) => records.machineKeys(range),
-      uncounted: state.uncounted,
-      freeze: () => records.freeze(),
       uncheckedKeysFrom: (table, key, limit) => unchecked.keysFrom(table, key, limit),
       count: (table) => reader.size(table),
       checkCount: () => checkCount(reader),
@@ -130,35 +128,41 @@ function readConsistently(tables: CheckedTables, path: string): Pending & { jour
   }
 }
 
-/** Reads `machine` with its buffered changes. Their runs are read on first use, so damage there hides no other table. */
-function bufferedState(
-  reader: CheckedReader,
-): Required<Pick<ReadableRecords, "get" | "page" | "machineKeys" | "uncounted">> {
+/**
+ * Reads `machine` with its buffered changes, and with the pending ones that only the journal of an earlier version has.
+ * The runs are read on first use, so damage there hides no other table.
+ */
+function stateOf(reader: CheckedReader, writes: Pending["writes"]): MachineReads & { uncounted(): number } {
   let buffer: ChangeBuffer | undefined;
-  let view: ReturnType<ChangeBuffer["over"]> | undefined;
+  let view: ReturnType<ChangeBuffer["freezeOver"]> | undefined;
   const bufferOf = () => (buffer ??= new ChangeBuffer(reader));
-  const viewOf = () => (view ??= bufferOf().over(reader));
-  return {
-    get: (table, key) => (table === "machine" ? bufferOf() : reader).get(table, key),
+  const viewOf = () => (view ??= bufferOf().freezeOver(reader));
+  const pending = new MachineChanges();
+  for (const { table, key, value } of writes) if (table === "machine") pending.set(String(key), value);
+  const reads = pending.over({
+    get(table, key) {
+      // The stored count does not include pending changes.
+      if (key === "machineRecords" && pending.size > 0) return undefined;
+      return (table === "machine" ? bufferOf().reads : reader).get(table, key);
+    },
     page: (range) => viewOf().page(range),
-    machineKeys: (range) => bufferOf().machineKeys(range),
-    uncounted: () => viewOf().uncounted?.() ?? 0,
-  };
+    machineKeys: (range) => bufferOf().reads.machineKeys(range),
+  });
+  return { ...reads, uncounted: () => viewOf().uncounted() };
 }
 
 function overlaid(
   reader: CheckedReader,
-  state: ReturnType<typeof bufferedState>,
+  { get }: MachineReads,
   writes: Pending["writes"],
   keysFrom: "keysFrom" | "uncheckedKeysFrom",
-) {
+): OverlaidRecords {
   const records = new OverlaidRecords({
-    ...state,
+    get,
     floor: (table, key) => reader.floor(table, key),
     keysFrom: (table, key, limit) => reader[keysFrom](table, key, limit),
-    freeze: refuseToFreeze,
   });
-  records.add(writes);
+  records.add(writes.filter(({ table }) => table !== "machine"));
   return records;
 }
 
@@ -170,10 +174,6 @@ function problemWith(path: string, places: ValueLocations): string | undefined {
     if (error instanceof RaftError) return error.message;
     throw error;
   }
-}
-
-function refuseToFreeze(): never {
-  throw new InvariantError("a store that was opened for reading does not change, and cannot be frozen");
 }
 
 /** The content of the table `places`, or nothing if it cannot be read. */

@@ -1,7 +1,9 @@
 import { closeSync, fdatasyncSync, openSync, readFileSync, statSync, writeSync } from "node:fs";
 import { join } from "node:path";
+import { invariant } from "../../base/errors.ts";
 import { writeZeros } from "../files/free-space.ts";
 import { syncFile, syncFolder } from "../files/sync.ts";
+import { BLOCK_BYTES } from "./journal-format.ts";
 
 /** The size of a journal file. A store with a journal keeps its content in memory too. */
 export const JOURNAL_BYTES = 1 << 20;
@@ -40,6 +42,11 @@ export class JournalFile {
 
   /** Writes the range [`from`, `to`) of `journal` to the same offsets in the file. It is durable on return. */
   write(journal: Uint8Array, from: number, to: number): void {
+    // A torn write then damages no earlier record, and the file never grows.
+    invariant(
+      from % BLOCK_BYTES === 0 && to % BLOCK_BYTES === 0 && from < to && to <= JOURNAL_BYTES,
+      () => `the bytes ${from}..${to} are not whole blocks of the journal`,
+    );
     for (let at = from; at < to; ) at += writeSync(this.#descriptor, journal, at, to - at, at);
     fdatasyncSync(this.#descriptor);
   }

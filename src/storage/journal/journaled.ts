@@ -8,15 +8,7 @@ import { checkFlushes } from "../files/sync.ts";
 import type { Gate } from "../gate.ts";
 import { type EnvironmentOptions, openEnvironment, type TableRecords } from "../lmdb/lmdb-records.ts";
 import { type JournalPointer, metaWrite, type ValueRow } from "../tables/layout.ts";
-import type {
-  FrozenTable,
-  KeyedRecord,
-  KeyRange,
-  NumberedTable,
-  Records,
-  RecordWrite,
-  Table,
-} from "../tables/records.ts";
+import type { NumberedTable, Records, RecordWrite, Table } from "../tables/records.ts";
 import { JOURNAL_BYTES, JournalFile } from "./journal-file.ts";
 import {
   BLOCK_BYTES,
@@ -133,6 +125,11 @@ interface Files {
  * Long values are written to a value file and stay there; the table `places` records where they are.
  */
 class JournaledRecords implements Records {
+  // The table `machine` bypasses the journal, so these are the tables' own functions.
+  readonly page: Records["page"];
+  readonly machineKeys: Records["machineKeys"];
+  readonly freeze: Records["freeze"];
+  readonly prepare: TableRecords["prepare"];
   readonly #base: TableRecords;
   readonly #files: Files;
   readonly #places: ValueLocations;
@@ -142,7 +139,8 @@ class JournaledRecords implements Records {
   readonly #journal = new Uint8Array(JOURNAL_BYTES);
   /** A buffer reused for the headers of records in value files. */
   readonly #block = new Uint8Array(BLOCK_BYTES);
-  readonly #overlaid: OverlaidRecords;
+  /** The pending writes. Each checkpoint replaces it. */
+  #overlaid: OverlaidRecords;
   /** The number of the last journal record, or of the last commit that bypassed the journal. */
   #number = 0;
   /** Where the next record begins in the journal. */
@@ -151,6 +149,10 @@ class JournaledRecords implements Records {
   readonly #hasReaders = () => this.#base.hasReaders();
 
   constructor(base: TableRecords, files: Files, places: ValueLocations, id: Buffer, gate: Gate) {
+    this.page = base.page;
+    this.machineKeys = base.machineKeys;
+    this.freeze = base.freeze;
+    this.prepare = base.prepare;
     this.#base = base;
     this.#files = files;
     this.#places = places;
@@ -160,6 +162,7 @@ class JournaledRecords implements Records {
   }
 
   commit(writes: readonly RecordWrite[]): void {
+    invariant(!this.#hasFailed, () => `a commit follows a failed one, after record ${this.#number}`);
     try {
       let long = 0;
       let short = 0;
@@ -179,10 +182,6 @@ class JournaledRecords implements Records {
     }
   }
 
-  prepare(writes: readonly RecordWrite[]): void {
-    this.#base.prepare(writes);
-  }
-
   get(table: Table, key: string | number): Uint8Array | undefined {
     if (table === "machine") return this.#base.get(table, key);
     const place = this.#places.find(table, key);
@@ -195,18 +194,6 @@ class JournaledRecords implements Records {
 
   keysFrom(table: NumberedTable, key: number, limit?: number): number[] {
     return this.#overlaid.keysFrom(table, key, limit);
-  }
-
-  page(range: KeyRange): KeyedRecord[] {
-    return this.#base.page(range);
-  }
-
-  machineKeys(range: KeyRange): string[] {
-    return this.#base.machineKeys(range);
-  }
-
-  freeze(): FrozenTable {
-    return this.#base.freeze();
   }
 
   /**
@@ -254,7 +241,11 @@ class JournaledRecords implements Records {
     while (!values.findSpace(header.byteLength + long, this.#hasReaders, () => this.#places.files))
       this.#checkpoint([]);
     const record = encodeJournalRecord(header, 0, this.#id, this.#number + 1, writes, false);
-    invariant(record !== undefined, () => `a record takes more than its ${header.byteLength} bytes`);
+    // Recovery computes from the record where its long values are, and where the next record begins.
+    invariant(
+      record?.end === roundUpToBlock(header.byteLength + long),
+      () => `a record of ${header.byteLength} bytes, with ${long} bytes of long values, ends at ${record?.end}`,
+    );
     const parts: Uint8Array[] = [header];
     for (const write of writes) if (write.value !== undefined && isLong(write)) parts.push(write.value);
     this.#afterWrite(record, values.write(parts));
@@ -262,6 +253,7 @@ class JournaledRecords implements Records {
 
   /** Makes the writes of a journal record pending. @param from where the record begins, if it is in a value file. */
   #afterWrite({ number, writes, long }: JournalRecord, from?: Parameters<ValueLocations["update"]>[2]): void {
+    invariant(number === this.#number + 1, () => `record ${number} of the journal follows record ${this.#number}`);
     this.#overlaid.add(writes);
     this.#places.update(writes, long, from);
     this.#number = number;
@@ -282,7 +274,7 @@ class JournaledRecords implements Records {
       [...this.#overlaid.writes(), ...writes, metaWrite("journal", pointer)],
       this.#places.takeChanges(),
     );
-    this.#overlaid.clear();
+    this.#overlaid = new OverlaidRecords(this.#base);
     this.#at = 0;
     values.removeUnused(this.#places.files, this.#hasReaders);
   }

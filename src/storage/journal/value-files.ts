@@ -177,7 +177,10 @@ export class ValueFiles {
       if (isNew && this.#unused(used(), this.#row).length >= ENOUGH_UNUSED && !hasReaders()) this.#row = [];
     }
     const [file] = this.#row;
-    if (file !== undefined && this.#at === 0 && this.#existing.has(file) && hasReaders()) this.#row = [];
+    if (file !== undefined && this.#at === 0 && this.#existing.has(file)) {
+      invariant(!used().has(file), () => `value file ${file} is in use, and would be overwritten`);
+      if (hasReaders()) this.#row = [];
+    }
     return this.#row.length > 0;
   }
 
@@ -191,6 +194,7 @@ export class ValueFiles {
     invariant(file !== undefined, () => "no value file was chosen");
     const byteLength = parts.reduce((sum, part) => sum + part.byteLength, 0);
     const end = roundUpToBlock(at + byteLength);
+    invariant(at === 0 || end <= VALUE_FILE_BYTES, () => `value file ${file} has no space for the bytes ${at}..${end}`);
     this.#gate.run(() => {
       if (this.#descriptor === undefined) {
         this.#descriptor = this.#open(file);

@@ -1,3 +1,4 @@
+import { invariant } from "../../base/errors.ts";
 import { isLongTable, type LongTable, type RecordWrite, type Table } from "../tables/records.ts";
 import type { LongValue } from "./journal-format.ts";
 
@@ -92,7 +93,8 @@ export class ValueLocations {
     this.#places.delete(key);
     if (this.#changed.get(key) === false) this.#changed.delete(key);
     else this.#changed.set(key, true);
-    const left = (this.#used.get(place.file) ?? 1) - 1;
+    const left = (this.#used.get(place.file) ?? 0) - 1;
+    invariant(left >= 0, () => `value file ${place.file} holds a value, but counts as unused`);
     if (left === 0) this.#used.delete(place.file);
     else this.#used.set(place.file, left);
   }

@@ -1,3 +1,4 @@
+import { invariant } from "../../base/errors.ts";
 import { BATCH_HEADER_BYTES, batchHeader } from "../../raft/entry.ts";
 import { placeKey, type ValueLocation } from "../journal/value-locations.ts";
 import { isIntact, isIntactInPlace } from "../tables/codec.ts";
@@ -5,7 +6,7 @@ import {
   type KeyedRecord,
   type KeyRange,
   type NumberedTable,
-  PAGE_BYTES,
+  RANGE_READ_BYTES,
   type ReadableRecords,
   type Table,
 } from "../tables/records.ts";
@@ -13,7 +14,7 @@ import { type Change, CheckedTree, type RecordCheck } from "./checked-tree.ts";
 import { decodePlace } from "./lmdb-tables.ts";
 import { keyBytes, keyText, transientKeyBytes } from "./machine-keys.ts";
 import { orderedBytes, orderedNumber } from "./ordered-keys.ts";
-import { damaged, type NamedTree, type PageFile } from "./page-file.ts";
+import { damaged, type NamedTree, type PageFile, type Version } from "./page-file.ts";
 import { byBytes, NO_PAGE, type Page, type Position, type TableTree } from "./page-format.ts";
 
 export type TableName = Table | "places";
@@ -32,6 +33,8 @@ function named(table: TableName) {
   return { key: Buffer.from(`${table}\0`), name: `the table "${table}"` };
 }
 
+const outdated = () => "a reader is used after a commit, which may have freed its pages";
+
 const NO_KEY = Buffer.alloc(0);
 const EMPTY = { flags: 0, depth: 0, entries: 0, root: NO_PAGE };
 
@@ -40,14 +43,16 @@ const EMPTY = { flags: 0, depth: 0, entries: 0, root: NO_PAGE };
  * outdated record. This class reads the file itself, and checks each page on the way; see page-file.ts and
  * checked-tree.ts. Every method throws `ERR_STORAGE_CORRUPT` if it finds damage, and passes on file system errors.
  */
-export class CheckedReader implements Omit<ReadableRecords, "freeze"> {
+export class CheckedReader implements ReadableRecords {
   readonly #file: PageFile;
+  readonly #version: Version;
   /** The tables that were used so far. A commit that no read follows thus reads the table of tables only once. */
   readonly #trees = new Map<TableName, CheckedTree>();
 
   /** @param file must stay at its version while this reader is in use. */
   constructor(file: PageFile) {
     this.#file = file;
+    this.#version = file.version;
   }
 
   get(table: Table, key: string | number): Uint8Array | undefined {
@@ -85,7 +90,7 @@ export class CheckedReader implements Omit<ReadableRecords, "freeze"> {
     const visit = (record: Position) => {
       const value = tree.value(record, Buffer.allocUnsafe);
       bytes += value.length;
-      return records.push({ key: textAt(record), value }) < limit && bytes < PAGE_BYTES;
+      return records.push({ key: textAt(record), value }) < limit && bytes < RANGE_READ_BYTES;
     };
     if (reverse) tree.descend(keyBytes(from), keyBytes(to), visit);
     else tree.ascend(keyBytes(from), keyBytes(to), visit);
@@ -137,6 +142,7 @@ export class CheckedReader implements Omit<ReadableRecords, "freeze"> {
   }
 
   #tree(table: TableName): CheckedTree {
+    invariant(this.#file.version === this.#version, outdated);
     let tree = this.#trees.get(table);
     if (tree === undefined) {
       const check: RecordCheck = table === "log" ? (record, log) => this.#isBatch(record, log) : CHECKS[table];

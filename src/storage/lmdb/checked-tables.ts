@@ -26,8 +26,8 @@ export class CheckedTables {
   readonly #descriptor: number;
   readonly #file: PageFile;
   /**
-   * Reads the pages anew for each commit, since LMDB sees the file and not the cache. Its own small cache keeps a save
-   * from evicting the pages that lookups need.
+   * Reads the pages anew for each commit, since LMDB sees the file and not the cache. Its own small cache keeps a
+   * write-back from evicting the pages that lookups need.
    */
   readonly #commitFile: PageFile;
   #freeList: FreeList;

@@ -1,3 +1,4 @@
+import { firstPassing } from "../../base/binary-search.ts";
 import { damaged, type NamedTree, type PageFile } from "./page-file.ts";
 import { NO_PAGE, type Page, type Position } from "./page-format.ts";
 
@@ -256,8 +257,9 @@ export class CheckedTree {
 }
 
 /**
- * In a leaf, the first record that is not less than the key. In a branch, the child that the key belongs in. It looks
- * at the same nodes as LMDB's `mdb_node_search`, so both find the same record even if a key is out of order.
+ * In a leaf, the first record that is not less than the key. In a branch, the child that the key belongs in. Unlike
+ * `firstPassing`, it looks at the same nodes as LMDB's `mdb_node_search`, so both find the same record even if a key is
+ * out of order.
  */
 function search(page: Page, key: Buffer, parent: Position | undefined): Position {
   const skipped = page.isLeaf ? 0 : 1;
@@ -280,14 +282,9 @@ function endOfDense(
   bytesOf: (key: Change["key"]) => Buffer,
 ): number | undefined {
   const isInside = (at: number) => leaf.compare(leaf.count - 1, bytesOf((changes[at] as Change).key)) >= 0;
-  let low = first + Math.ceil(leaf.count * DENSE_SHARE);
+  const low = first + Math.ceil(leaf.count * DENSE_SHARE);
   if (low >= changes.length || !isInside(low)) return undefined;
-  for (let high = changes.length; low < high; ) {
-    const middle = (low + high) >>> 1;
-    if (isInside(middle)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return firstPassing(low, changes.length, (at) => !isInside(at));
 }
 
 function mayMerge({ hasRemoval, fill }: ChangedLeaf): boolean {

@@ -1,3 +1,4 @@
+import { invariant } from "../../base/errors.ts";
 import { damaged, type NamedTree, PageFile, type Version } from "./page-file.ts";
 import {
   byNumber,
@@ -58,6 +59,11 @@ export class FreeList {
    */
   update(meta: Meta, onFreed: (first: number, count: number) => void): Version {
     const file = this.#file;
+    const last = file.version.meta;
+    invariant(
+      meta.transaction === last.transaction || meta.transaction === last.transaction + 1,
+      () => `the free list of transaction ${meta.transaction} is read after that of ${last.transaction}`,
+    );
     file.version = { meta, free: NONE };
     const { flags, depth, root } = meta.free;
     const tree: NamedTree = { flags, depth, root, name: "the list of free pages", order: byNumber };
@@ -102,6 +108,7 @@ export class FreeList {
     if (tree.root !== NO_PAGE) read(undefined);
 
     if (this.#free.length <= meta.lastPage) {
+      // It grows by a quarter more than it must, so that a growing file rarely causes a copy.
       const larger = new Uint8Array(Math.ceil(1.25 * (meta.lastPage + 1)));
       larger.set(this.#free);
       this.#free = larger;

@@ -17,13 +17,8 @@ import { encodePlace, MAX_TABLES, openTables, type Tables } from "./lmdb-tables.
 import { loadLmdb } from "./load-lmdb.ts";
 import { openForWriting, type Root, waitForLocks, withReaderLock } from "./lock-limit.ts";
 import { transientKeyBytes } from "./machine-keys.ts";
+import { PAGE_BYTES } from "./page-format.ts";
 import { keepCount } from "./record-count.ts";
-
-/**
- * The page size of a new store that flushes. The duration of a commit of scattered keys depends on the number of
- * separate writes, which larger pages reduce. An existing store keeps its size.
- */
-const PAGE_BYTES = 16 << 10;
 
 /**
  * How much of the free list LMDB has in memory, in entries, each of which is a page or a run of pages. Each commit goes
@@ -169,7 +164,7 @@ function lmdbRecords(environment: Environment): TableRecords {
   const apply = ({ table, key, value, append }: RecordWrite): unknown => {
     if (table === "machine") {
       if (value !== undefined) return tables.machine.putSync(transientKeyBytes(String(key)), value);
-      // The key may be missing, since a key that was set and removed between two saves was never written.
+      // The key may be missing, since a key that was set and removed between two write-backs was never written.
       tables.machine.removeSync(transientKeyBytes(String(key)));
       return true;
     }

@@ -20,6 +20,11 @@ import { readSync } from "node:fs";
  * lie between the separators in the pages above, and a page is never newer than the one that refers to it.
  */
 export const PAGE_HEADER_BYTES = 24;
+/**
+ * The page size of a new store that flushes. The duration of a commit of scattered keys depends on the number of
+ * separate writes, which larger pages reduce. An existing store keeps its size.
+ */
+export const PAGE_BYTES = 16 << 10;
 const NODE_HEADER_BYTES = 8;
 const TREE_BYTES = 48;
 const OVERFLOW_BYTES = 24;

@@ -9,8 +9,8 @@ import { parseMeta } from "./page-format.ts";
  */
 
 /** All page sizes that a system can have. */
-const PAGE_BYTES = [12, 13, 14, 15, 16].map((bits) => 1 << bits);
-const MAX_BYTES = 3 * Math.max(...PAGE_BYTES);
+const SYSTEM_PAGE_SIZES = [12, 13, 14, 15, 16].map((bits) => 1 << bits);
+const MAX_BYTES = 3 * Math.max(...SYSTEM_PAGE_SIZES);
 
 /**
  * Removes the data file in the folder `path` if the power failed while it was created. LMDB could not open such a file.
@@ -19,7 +19,7 @@ const MAX_BYTES = 3 * Math.max(...PAGE_BYTES);
 export function removeUnfinished(path: string): void {
   if (!hasDataFile(path) || statSync(dataFile(path)).size > MAX_BYTES) return;
   const bytes = readFileSync(dataFile(path));
-  if (PAGE_BYTES.some((pageBytes) => isUnfinished(bytes, pageBytes))) rmSync(dataFile(path));
+  if (SYSTEM_PAGE_SIZES.some((pageBytes) => isUnfinished(bytes, pageBytes))) rmSync(dataFile(path));
 }
 
 function isUnfinished(bytes: Buffer, pageBytes: number): boolean {

@@ -67,7 +67,7 @@ export interface LogPointer {
 }
 
 /**
- * The current snapshot. The keys of its chunks begin with `firstKey`. It has none if the saved state serves as the
+ * The current snapshot. The keys of its chunks begin with `firstKey`. It has none if the on-disk state serves as the
  * snapshot.
  */
 export interface SnapshotPointer {

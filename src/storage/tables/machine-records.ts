@@ -1,4 +1,5 @@
 import { invariant } from "../../base/errors.ts";
+import { readRange } from "../../base/sorted-records.ts";
 import type { AppliedState, MachineChange } from "../store.ts";
 import { CHECKSUM_BYTES, corrupt, sealMachineRecord, unsealMachineRecord } from "./codec.ts";
 import { findMeta, type MachinePointer, metaWrite, type Side } from "./layout.ts";
@@ -71,14 +72,11 @@ export function viewOf(
 /** Counts the records of a side. Their checksums prove that they belong to it. */
 function countOf(table: Pick<FrozenTable, "page">, side: Side): number {
   let count = 0;
-  for (let range = rangeOf(side, RECORDS_PER_COUNT); ; ) {
-    const page = table.page(range);
-    const last = page.at(-1);
-    if (last === undefined) return count;
-    for (const { key, value } of page) unseal(key, value);
-    count += page.length;
-    range = { ...range, from: `${last.key}\0` };
+  for (const { key, value } of readRange(table, rangeOf(side, RECORDS_PER_COUNT))) {
+    unseal(key, value);
+    count++;
   }
+  return count;
 }
 
 /**
@@ -111,8 +109,10 @@ export function planChange(
     applied.index >= (before?.applied.index ?? 0),
     () => `a state up to entry ${applied.index} cannot replace one up to entry ${before?.applied.index}`,
   );
-  for (const change of changes) writes.push(change);
   const pointer = { side: sideOf(before), applied };
+  const key = String(changes[0]?.key ?? pointer.side);
+  invariant(key.startsWith(pointer.side), () => `the change of ${JSON.stringify(key)} was prepared for the other side`);
+  for (const change of changes) writes.push(change);
   writes.push(metaWrite("machine", pointer));
   return pointer;
 }

@@ -13,7 +13,7 @@ import type { Bounds } from "./sweeping.ts";
 
 /** The format of a new store, which earlier versions can open too. A store gets a later one when it first needs it. */
 const FIRST_FORMAT = 1;
-/** The saved state of a durable state machine may serve as the snapshot. */
+/** The on-disk state of a durable state machine may serve as the snapshot. */
 export const STATE_FORMAT = 2;
 /** That state may have buffered changes; see buffer/change-buffer.ts. */
 export const BUFFER_FORMAT = 3;

@@ -94,7 +94,7 @@ export class RecordStore implements PeerStore {
       const { writes, bounds } = this.#plan(save, change);
       if (writes.length === 0) return;
       this.#configurations = planConfigurations(writes, this.#configurations, save);
-      const swept = planSweep(this.#records, this.#unswept, this.#bounds, writes);
+      const swept = this.#planSweep(writes);
       this.#records.commit([...writes, ...swept.writes]);
       this.#unswept = swept.tables;
       for (const table of tablesWithUnused(this.#bounds, bounds)) swept.tables.add(table);
@@ -104,7 +104,7 @@ export class RecordStore implements PeerStore {
 
   sweep(): boolean {
     return this.#write(() => {
-      const { writes, tables } = planSweep(this.#records, this.#unswept, this.#bounds);
+      const { writes, tables } = this.#planSweep([]);
       if (writes.length > 0) this.#records.commit(writes);
       this.#unswept = tables;
       return tables.size > 0;
@@ -192,6 +192,7 @@ export class RecordStore implements PeerStore {
       finish: (applied) => {
         assertCurrent();
         const { writes, pointer } = plan.finish(applied);
+        invariant(pointer.side !== sideOf(this.#bounds.machine), () => "a new state was written over the current one");
         commit(writes);
         this.#bounds = { ...this.#bounds, machine: pointer };
         this.#prepared = undefined;
@@ -231,6 +232,12 @@ export class RecordStore implements PeerStore {
     this.#prepared = { change, writes };
     yield;
     this.#write(() => this.#records.prepare?.(writes));
+  }
+
+  #planSweep(added: readonly RecordWrite[]): ReturnType<typeof planSweep> {
+    const isSafe = this.#replacement === undefined || !this.#unswept.has("machine");
+    invariant(isSafe, () => "a sweep would remove the new state that is being written");
+    return planSweep(this.#records, this.#unswept, this.#bounds, added);
   }
 
   #plan(save: Save, change: MachineChange | undefined): { writes: RecordWrite[]; bounds: Bounds } {

@@ -1,3 +1,7 @@
+import type { KeyedRecord, KeyRange } from "../../base/sorted-records.ts";
+
+export type { KeyedRecord, KeyRange };
+
 /**
  * The tables of a store. A table record is a key with a value.
  *
@@ -42,27 +46,8 @@ export function byKey(a: Pick<RecordWrite, "key">, b: Pick<RecordWrite, "key">):
   return a.key < b.key ? -1 : Number(a.key !== b.key);
 }
 
-/**
- * A range of keys in the table `machine`: from `from` up to, but not including, `to`, in the order of their UTF-16
- * units.
- */
-export interface KeyRange {
-  readonly from: string;
-  readonly to: string;
-  /** The maximum number of records to return. */
-  readonly limit: number;
-  /** Whether `page` returns the last records, in descending order. Default false. */
-  readonly reverse?: boolean | undefined;
-}
-
 /** The approximate maximum size of the values that `page` returns. */
-export const PAGE_BYTES = 1 << 20;
-
-/** A record of the table `machine`. */
-export interface KeyedRecord {
-  readonly key: string;
-  readonly value: Uint8Array;
-}
+export const RANGE_READ_BYTES = 1 << 20;
 
 /** A point-in-time view of the table `machine`. Later commits do not affect it. */
 export interface FrozenTable {
@@ -94,11 +79,14 @@ export interface ReadableRecords extends Pick<FrozenTable, "uncounted"> {
   page(range: KeyRange): KeyedRecord[];
   /** The keys of the range, without their values. */
   machineKeys(range: KeyRange): string[];
-  freeze(): FrozenTable;
 }
+
+/** The reads that changes of the table `machine` affect. */
+export type MachineReads = Pick<ReadableRecords, "get" | "page" | "machineKeys">;
 
 /** Reads and writes the tables of a store. A store needs nothing else from its disk. */
 export interface Records extends ReadableRecords {
+  freeze(): FrozenTable;
   /** Applies all writes atomically and in order. They are durable on return. */
   commit(writes: readonly RecordWrite[]): void;
   /** Plans and checks writes to `machine`. That spares the next commit to this table the work, if it has the same ones. */

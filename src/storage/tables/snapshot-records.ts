@@ -52,7 +52,7 @@ export function planChunk(
   return { pointer: bounds.pointer, stagedFrom, stagedBytes: stagedBytes + data.byteLength, nextKey: nextKey + 1 };
 }
 
-/** Whether the saved state serves as the snapshot, but lacks entries that the snapshot covers. */
+/** Whether the on-disk state serves as the snapshot, but lacks entries that the snapshot covers. */
 export function lacksState(info: SnapshotInfo | undefined, applied: AppliedState | undefined): boolean {
   return info !== undefined && isStreamed(info) && (applied?.index ?? 0) < info.index;
 }

@@ -46,7 +46,7 @@ export function planSweep(
   records: ReadableRecords,
   tables: ReadonlySet<SweptTable>,
   bounds: Bounds,
-  added: readonly RecordWrite[] = [],
+  added: readonly RecordWrite[],
 ): { writes: RecordWrite[]; tables: Set<SweptTable> } {
   const writes: RecordWrite[] = [];
   const remaining = new Set<SweptTable>();

@@ -1,3 +1,4 @@
+import { lowerBound } from "../../base/binary-search.ts";
 import { RaftError } from "../../base/errors.ts";
 import type { KeyValueWrite } from "../../kv/map/key-value-types.ts";
 import { inspectShort } from "../inspect-short.ts";
@@ -276,14 +277,7 @@ function survey(operations: readonly Operation[]): Survey {
 
 /** Whether a string of `sorted` begins with `text`. If any does, so does the first one that is not less than `text`. */
 function beginsOneOf(sorted: readonly string[], text: string): boolean {
-  let low = 0;
-  let high = sorted.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((sorted[middle] ?? "") < text) low = middle + 1;
-    else high = middle;
-  }
-  return sorted[low]?.startsWith(text) === true;
+  return sorted[lowerBound(sorted, text)]?.startsWith(text) === true;
 }
 
 function describeKeyValue(input: KeyValueInput, output: OrUnknown<KeyValueOutput>): string {
