@@ -1,0 +1,32 @@
+import type { MessagePort } from "node:worker_threads";
+import { deferred } from "../../base/deferred.ts";
+import type { LogEnd } from "../../raft/log-end.ts";
+import type { PeerControl } from "../shared/protocol.ts";
+
+/** The control messages that only a running peer acts on. */
+export type PeerOrder = Exclude<PeerControl, { kind: "enable-network" | "floor" }>;
+
+/**
+ * Receives the supervisor's control messages, and keeps the latest floor and roster. Until the peer's loop runs, the
+ * messages arrive through the event loop.
+ */
+export class Control {
+  readonly #started = deferred();
+  /** Resolves when the peer may send to other peers. */
+  readonly started = this.#started.promise;
+  floor: LogEnd | undefined;
+  lastRoster: (PeerControl & { kind: "roster" }) | undefined;
+  /** Set when the peer runs. Earlier orders are dropped. */
+  onOrder: ((order: PeerOrder) => void) | undefined;
+
+  constructor(supervisor: MessagePort) {
+    supervisor.on("message", (message: PeerControl) => this.handle(message));
+  }
+
+  handle(message: PeerControl): void {
+    if (message.kind === "roster") this.lastRoster = message;
+    if (message.kind === "enable-network") this.#started.resolve();
+    else if (message.kind === "floor") this.floor = message.floor;
+    else this.onOrder?.(message);
+  }
+}

@@ -1,0 +1,293 @@
+import { availableParallelism } from "node:os";
+import type { MessagePort } from "node:worker_threads";
+import { errorData } from "../../base/error-data.ts";
+import { monotonicNow } from "../../base/monotonic.ts";
+import { hashSeed, seededRandom } from "../../base/random.ts";
+import { PeerEnd } from "../../client/channel-ends.ts";
+import type { ChannelRequest } from "../../client/protocol.ts";
+import type { AnyStateMachine } from "../../machine/state-machine.ts";
+import type { Configuration } from "../../raft/entry.ts";
+import { DEFAULT_LIMITS } from "../../raft/options.ts";
+import type { PeerStore } from "../../storage/store.ts";
+import type { MachineCalls } from "../../threads/machine-calls.ts";
+import { setImmediate, wallNow } from "../../timers.ts";
+import type { RaftFactory } from "../recording/traced-raft.ts";
+import { ArchiveCell } from "../shared/archive-cell.ts";
+import { freezeIfAsked, isFrozen } from "../shared/pause.ts";
+import type { PeerControl, PeerData, PeerEvent } from "../shared/protocol.ts";
+import { StatusTable } from "../shared/status-table.ts";
+import { deliverySources, Inbox, IncomingRings, messagesOf } from "../transport/inbox.ts";
+import { ThreadLinks } from "../transport/outbox.ts";
+import { sleep, spin, wakeupCount } from "../transport/wakeup.ts";
+import { handleAdminRequest, handleDigestRequest } from "./admin-requests.ts";
+import { committedPage } from "./committed-page.ts";
+import type { Control, PeerOrder } from "./control.ts";
+import { Driver } from "./driver.ts";
+import { freeBuffer } from "./free-buffer.ts";
+import { timingOf } from "./timing.ts";
+
+/**
+ * How often the peer's loop yields to the event loop. Only the state machine's console output depends on that, and
+ * yielding costs more than a heartbeat, so a peer whose state machine was not called in the meantime yields less often.
+ * While it is quiescent too, it does not yield at all: V8 would begin a garbage collection to shrink the heap, which
+ * costs as much as minutes of probes, and would leave it half done from one probe to the next.
+ */
+const EVENT_LOOP_EVERY_MS = 250;
+const IDLE_EVENT_LOOP_EVERY_MS = 1_000;
+
+/**
+ * After it has answered only queries, a peer spins for this long before it sleeps, since the next ones tend to follow at
+ * once. That nearly doubles the rate of reads. It slows commands, whose followers need the cores.
+ */
+const SPIN_MS = availableParallelism() > 1 ? 0.1 : 0;
+
+/** The ids of the clients: the app's thread, and the relay of attached processes. */
+const APP = 1;
+const RELAY = 2;
+
+/** The file of the option `record`. */
+export interface Recording {
+  readonly createRaft: RaftFactory;
+  close(): void;
+}
+
+/** What a peer's thread has opened and loaded. */
+interface OpenedPeer {
+  readonly data: PeerData;
+  readonly supervisor: MessagePort;
+  readonly control: Control;
+  readonly store: PeerStore;
+  /** Blocks until this cluster is certain to own the directory. */
+  readonly pass: () => void;
+  readonly machine: AnyStateMachine;
+  readonly calls: MachineCalls;
+  /** The peer's position in the shared memory. */
+  readonly position: number;
+  readonly record: Recording | undefined;
+}
+
+/** Connects a driver to the other threads, and runs it in a loop until the supervisor stops it. */
+export class RunningPeer {
+  readonly #opened: OpenedPeer;
+  readonly #statusTable: StatusTable;
+  readonly #pauses: Int32Array;
+  readonly #wakeups: Int32Array;
+  readonly #watchers: Int32Array;
+  readonly #archiveCell: ArchiveCell;
+  readonly #links: ThreadLinks;
+  readonly #rings: IncomingRings;
+  readonly #channels = new Map<number, PeerEnd>();
+  readonly #driver: Driver;
+  readonly #inbox: Inbox;
+  #reported: { readonly latest: Configuration; readonly committed: Configuration } | undefined;
+  #expectsQueries = false;
+  #isStopped = false;
+
+  constructor(opened: OpenedPeer) {
+    this.#opened = opened;
+    const { data, supervisor, control, store } = opened;
+    const { id, shared, rpc } = data;
+    const { roster, links: memory } = control.lastRoster ?? { roster: data.roster, links: shared.links };
+    this.#statusTable = new StatusTable(shared.statusTable, roster);
+    this.#pauses = new Int32Array(shared.pauses);
+    this.#wakeups = new Int32Array(shared.wakeups);
+    this.#watchers = new Int32Array(shared.watchers);
+    this.#archiveCell = new ArchiveCell(shared.archive);
+    const endpoint = { memory, roster, id, incarnation: store.state.incarnation, port: rpc };
+    this.#links = new ThreadLinks({ ...endpoint, wakeups: this.#wakeups, now: monotonicNow });
+    this.#rings = new IncomingRings(endpoint);
+    this.#channels.set(APP, new PeerEnd(data.channel, data.channelMemory));
+    this.#driver = this.#createDriver();
+    this.#inbox = new Inbox([
+      { next: messagesOf(supervisor), receive: (message) => control.handle(message as PeerControl) },
+      ...deliverySources(rpc, this.#rings, (delivery) => this.#driver.deliver(delivery)),
+      ...[APP, RELAY].map((client) => ({
+        next: () => this.#channels.get(client)?.receive(),
+        receive: (message: unknown) => this.#driver.request(client, message as ChannelRequest),
+        weigh: (message: unknown) => bytesOf(message as ChannelRequest),
+      })),
+    ]);
+  }
+
+  /** Runs the first iteration, reports that the peer is up, and enters the loop. */
+  start(): void {
+    this.#opened.control.onOrder = (order) => this.#obey(order);
+    this.#driver.addClient(APP);
+    this.#watch();
+    this.#reportingFailure(() => this.#driver.iterate());
+    this.#report({ kind: "up" });
+    this.#run();
+  }
+
+  #createDriver(): Driver {
+    const { data, control, store, pass, machine, calls, record } = this.#opened;
+    const { id, settings, coldStart } = data;
+    const { snapshotEvery, maxPendingBytes, cacheBytes, seed, trace, archive } = settings;
+    const { incarnation } = store.state;
+    const random = seededRandom(hashSeed(seed, id, incarnation));
+    const isRunning = (other: number) => !isFrozen(this.#pauses, other);
+    return new Driver({
+      raft: { ...DEFAULT_LIMITS, ...timingOf(settings), id, incarnation, coldStart, cacheBytes, random },
+      store,
+      machine,
+      clock: { now: monotonicNow, wall: wallNow },
+      links: this.#links,
+      // The threads of a process share a clock. Without a reachable majority the lease is not used, so that queries are
+      // subject to the injected faults.
+      trustsLease: () => this.#links.reachesMajority(this.#driver.raft.configuration.voters, isRunning),
+      floor: () => control.floor,
+      writeBackLock: new Int32Array(data.shared.writeBackLock),
+      release: freeBuffer,
+      reply: (client, replies) => {
+        pass();
+        this.#channels.get(client)?.send(replies);
+        this.#expectsQueries = replies.every(({ kind }) => kind === "answers");
+      },
+      calls,
+      snapshotEvery,
+      hold: archive && (() => ({ index: this.#archiveCell.hold, maxBytes: archive.maxLogBytes })),
+      maxPendingBytes,
+      onSnapshot: ({ index, bytes }, installed) => this.#report({ kind: "snapshot", index, bytes, installed }),
+      onSnapshotFailed: (error) =>
+        this.#report({ kind: "snapshot-failed", error: errorData(error, "ERR_MACHINE_THREW") }),
+      publish: () => this.#publish(),
+      trace,
+      createRaft: record?.createRaft,
+    });
+  }
+
+  #run(): void {
+    this.#reportingFailure(() => this.#loop());
+    if (!this.#isStopped) setImmediate(() => this.#run());
+  }
+
+  /** Runs the peer until it is stopped, or it is time to yield to the event loop. */
+  #loop(): void {
+    const { calls, position } = this.#opened;
+    const driver = this.#driver;
+    const wakeups = this.#wakeups;
+    const began = monotonicNow();
+    const called = calls.count;
+    for (;;) {
+      const seenWakeups = wakeupCount(wakeups, position);
+      // After the count was read, so that the wake-up for a later pause request is not lost.
+      freezeIfAsked(this.#pauses, position);
+      this.#watch();
+      // Messages come before timers. After a pause, a heartbeat may be waiting that shows that the leader is alive.
+      const isEmpty = this.#inbox.drain();
+      if (this.#isStopped) return;
+      driver.iterate();
+      const now = monotonicNow();
+      const isUncalled = calls.count === called;
+      const yieldAt = began + (isUncalled ? IDLE_EVENT_LOOP_EVERY_MS : EVENT_LOOP_EVERY_MS);
+      if (now >= yieldAt && !(isUncalled && driver.raft.isQuiescent)) return;
+      if (!isEmpty || driver.isBusy) continue;
+      if (this.#expectsQueries && driver.raft.commitIndex === driver.raft.log.lastIndex) {
+        spin(wakeups, position, seenWakeups, SPIN_MS);
+      }
+      this.#expectsQueries = false;
+      // A quiescent peer sleeps for seconds, and its state machine's console output must not wait that long.
+      sleep(wakeups, position, seenWakeups, (isUncalled ? driver.wakeAt : Math.min(driver.wakeAt, yieldAt)) - now);
+    }
+  }
+
+  #watch(): void {
+    this.#driver.watch(Atomics.load(this.#watchers, 0) > 0);
+  }
+
+  #obey(order: PeerOrder): void {
+    const { machine, supervisor } = this.#opened;
+    const driver = this.#driver;
+    const isStopped = this.#isStopped;
+    switch (order.kind) {
+      case "snapshot":
+        if (!driver.requestSnapshot()) this.#report({ kind: "snapshot-kept", index: driver.raft.snapshot?.index ?? 0 });
+        break;
+      case "digest":
+        if (!isStopped) this.#reportingFailure(() => handleDigestRequest(order.request, driver, machine, this.#report));
+        break;
+      case "roster":
+        this.#statusTable.setRoster(order.roster);
+        this.#links.setRoster(order.roster, order.links);
+        this.#rings.setRoster(order.roster, order.links);
+        break;
+      case "admin-request": {
+        const answer = isStopped ? "not-leader" : handleAdminRequest(driver, order.request, order.term, monotonicNow());
+        this.#reportConfiguration();
+        this.#report({ kind: "admin-answer", answer });
+        break;
+      }
+      case "read-log": {
+        const { from, maxBytes } = order;
+        const page = isStopped ? undefined : this.#reportingFailure(() => committedPage(driver.raft, from, maxBytes));
+        supervisor.postMessage({ kind: "log-page", page } satisfies PeerEvent, page && [page.bytes.buffer]);
+        break;
+      }
+      case "relay":
+        this.#channels.set(RELAY, new PeerEnd(order.port, order.memory));
+        driver.addClient(RELAY);
+        break;
+      case "stop":
+        this.#stop();
+        break;
+      default:
+        order satisfies never;
+    }
+  }
+
+  #stop(): void {
+    this.#isStopped = true;
+    this.#opened.record?.close();
+    try {
+      this.#driver.writeBack();
+    } catch {
+      // The next start replays these changes from the log.
+    }
+    const reportStopped = () => this.#report({ kind: "stopped" });
+    this.#opened.store.close().then(reportStopped, reportStopped);
+  }
+
+  readonly #report = (event: PeerEvent) => this.#opened.supervisor.postMessage(event);
+
+  #reportingFailure<T>(step: () => T): T {
+    try {
+      return step();
+    } catch (error) {
+      // The uncaught error terminates the thread, but the supervisor would see only its message.
+      this.#report({ kind: "failed", error: errorData(error, "ERR_STOPPED") });
+      throw error;
+    }
+  }
+
+  #reportConfiguration(): void {
+    const { configuration: latest, committedConfiguration: committed, log } = this.#driver.raft;
+    if (this.#reported?.latest === latest && this.#reported.committed === committed) return;
+    this.#reported = { latest, committed };
+    this.#report({ kind: "configuration", latest, committed, lastTerm: log.lastTerm, lastIndex: log.lastIndex });
+  }
+
+  #publish(): void {
+    this.#reportConfiguration();
+    const { data, store } = this.#opened;
+    const { role, currentTerm, votedFor, leader, commitIndex, log, snapshot } = this.#driver.raft;
+    this.#statusTable.publish(data.id, {
+      role,
+      currentTerm,
+      votedFor,
+      leader,
+      commitIndex,
+      lastApplied: this.#driver.lastApplied,
+      firstIndex: log.firstIndex,
+      lastIndex: log.lastIndex,
+      snapshotIndex: snapshot?.index ?? 0,
+      logBytes: log.bytes,
+      incarnation: store.state.incarnation,
+    });
+    if (data.settings.archive === undefined) return;
+    this.#archiveCell.publishCommit(commitIndex, role === "leader" && log.termAt(commitIndex) === currentTerm);
+  }
+}
+
+function bytesOf(message: ChannelRequest): number {
+  return "packed" in message ? message.packed.byteLength : 0;
+}
