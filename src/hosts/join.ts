@@ -1,5 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { type Clock, sleep } from "../base/clock.ts";
+import { tagged } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
 import { OBJECT_VERSIONS } from "../machine/offers.ts";
 import { is, type RetryingClient } from "./etcd.ts";
@@ -9,10 +10,6 @@ import { type KeyValue, type Outline, readOutline } from "./stored-log.ts";
 /** How long hosts running the old code may take for each chunk of their final snapshot, in milliseconds. */
 const HAND_OVER_MS = 60_000;
 const POLL_MS = 200;
-
-/** A message prefix that the upgrade of replicated objects matches on. */
-export const NO_FORMER_HOST =
-  "the log in etcd has commands from another version of the state machine, and no host with that version is up";
 
 /** Where a host starts reading. */
 export interface StartPoint {
@@ -94,10 +91,10 @@ export async function join(options: JoinOptions): Promise<StartPoint> {
       // The last host may have written the snapshot and stopped since the outline was read.
       if ((await readOutline(options)).manifest?.mod_revision !== outline.manifest?.mod_revision) continue;
       if (guard.isClosing) await put(options, found, { ...guard, isClosing: false });
-      throw new RaftError(
-        "ERR_MACHINE_MODULE",
-        `${NO_FORMER_HOST}. Start the app once more with the previous version, and stop it with stop(); then start it with this one`,
-      );
+      const message =
+        "the log in etcd has commands from another version of the state machine, and no host with that version is up. " +
+        "Start the app once more with the previous version, and stop it with stop(); then start it with this one";
+      throw tagged(new RaftError("ERR_MACHINE_MODULE", message), "no-former-host");
     }
     if (!guard.isClosing) await put(options, found, { ...guard, isClosing: true });
     await sleep(clock, POLL_MS);

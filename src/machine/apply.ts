@@ -1,4 +1,5 @@
 import { inspect, types } from "node:util";
+import { type ErrorTag, errorTagOf, tagged } from "../base/error-data.ts";
 import { type Outcome, RaftError, type RaftErrorCode } from "../base/errors.ts";
 import { printed, unlessThrown } from "../base/thrown.ts";
 import { beginCommand, endCommand } from "./command-clock.ts";
@@ -29,8 +30,9 @@ const CANNOT_APPLY: unique symbol = Symbol.for("flotilla.cannotApply");
 export class CannotApply extends RaftError {
   readonly [CANNOT_APPLY] = true;
 
-  constructor(message: string) {
+  constructor(message: string, tag?: ErrorTag) {
     super("ERR_MACHINE_MODULE", message);
+    tagged(this, tag);
   }
 }
 
@@ -44,7 +46,7 @@ export function applyCommand(machine: Pick<StateMachine, "apply">, command: unkn
     const result = machine.apply(command, context);
     return isObject(result) ? unlessPromise(result, "apply") : { result, threw: undefined };
   } catch (error) {
-    if (types.isNativeError(error) && CANNOT_APPLY in error) throw new CannotApply(error.message);
+    if (types.isNativeError(error) && CANNOT_APPLY in error) throw new CannotApply(error.message, errorTagOf(error));
     return { result: undefined, threw: toThrown(error) };
   } finally {
     endCommand();

@@ -1,5 +1,6 @@
+import { inspect } from "node:util";
 import { expect, it } from "vitest";
-import { errorData, fromErrorData } from "../../src/base/error-data.ts";
+import { errorData, errorTagOf, fromErrorData, tagged } from "../../src/base/error-data.ts";
 import { RaftError } from "../../src/base/errors.ts";
 
 const refused = Object.assign(new TypeError("EACCES: permission denied, open '/a/journal'"), { code: "EACCES" });
@@ -36,4 +37,15 @@ it.each([
 
 it("an error without a cause stays without one", () => {
   expect(sent(new RaftError("ERR_PEER_DOWN", "it is down")).cause).toBeUndefined();
+});
+
+it("a tag survives threads and causes, and is not printed", () => {
+  const refusal = tagged(new RaftError("ERR_MACHINE_MODULE", "no"), "needs-replay");
+  const foreign = tagged(new Error("of another copy of flotilla"), "needs-import");
+  const wrapped = (cause: unknown) => sent(new RaftError("ERR_STOPPED", "it has failed", { cause }));
+  expect(errorTagOf(wrapped(sent(refusal)))).toBe("needs-replay");
+  expect(errorTagOf(wrapped(wrapped(foreign)))).toBe("needs-import");
+  expect(errorTagOf(sent(foreign))).toBe("needs-import");
+  expect(errorTagOf(wrapped(refused))).toBeUndefined();
+  expect(inspect(sent(refusal))).not.toContain("needs-replay");
 });

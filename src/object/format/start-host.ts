@@ -1,7 +1,6 @@
+import { errorTagOf } from "../../base/error-data.ts";
 import { Host } from "../../hosts/host.ts";
-import { NO_FORMER_HOST } from "../../hosts/join.ts";
 import type { HostOptions } from "../../hosts/options.ts";
-import { NEEDS_IMPORT, NEEDS_REPLAY, says } from "../store/format-errors.ts";
 import { type Command, HEAD, type Head, IMPORTED, RELEASE } from "../store/protocol.ts";
 
 /** Starts a host of the object store. @throws RaftError as `Host.start` does; see also {@link needsUpgrade}. */
@@ -20,5 +19,6 @@ export async function startStoreHost(options: HostOptions): Promise<Host> {
 
 /** Whether a host has failed to start because its prefix may hold data of an older format. */
 export function needsUpgrade(error: unknown): boolean {
-  return [NEEDS_REPLAY, NEEDS_IMPORT, NO_FORMER_HOST].some((text) => says(error, text));
+  const tag = errorTagOf(error);
+  return tag === "needs-replay" || tag === "needs-import" || tag === "no-former-host";
 }

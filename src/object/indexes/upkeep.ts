@@ -9,13 +9,14 @@ import { unbuiltIndex } from "../common/read-only.ts";
 import { OPEN_MS } from "../executor/executor.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { ask } from "../executor/store-reads.ts";
-import { oldOwner, UNKNOWN_QUERY } from "../store/format-errors.ts";
+import { oldOwner } from "../store/format-errors.ts";
 import { findIndex, nextToBuild } from "../store/indexes.ts";
 import {
   DEFINE_INDEX,
   DEFINE_VERIFIED_INDEX,
   DROP_INDEX,
   EACH_FORMAT,
+  FILTER_FORMAT,
   HEAD,
   type Head,
   INDEX_FORMAT,
@@ -251,7 +252,9 @@ export function askIndex(
   const { consistency: _, ...limits } = options;
   return async (query) => {
     for (let progress = -1, progressAt = 0; ; await delay(POLL_MS)) {
-      const { answer } = await session.read<Awaited<ReturnType<AskIndex>>>(query, options).catch(explainOldOwner);
+      const { answer } = await session
+        .read<Awaited<ReturnType<AskIndex>>>(query, options)
+        .catch((error) => explainOldOwner(error, session, query, limits));
       if (isReadOnly && "refusal" in answer && answer.refusal === "unknown") {
         const isDeclared = descriptions.get(query.class)?.indexes.some(({ name }) => name === query.index);
         if (isDeclared) throw unbuiltIndex(query.class, query.index);
@@ -268,10 +271,16 @@ export function askIndex(
   };
 }
 
-function explainOldOwner(error: RaftError): never {
-  throw error.code === "ERR_MACHINE_THREW" && error.message.includes(UNKNOWN_QUERY)
-    ? oldOwner("filters and sums")
-    : error;
+/** A store throws at a query that it does not know. If its format cannot be read, the error stays as it is. */
+async function explainOldOwner(
+  error: RaftError,
+  session: FeatureHost["session"],
+  query: Parameters<AskIndex>[0],
+  limits: QueryOptions,
+): Promise<never> {
+  if (error.code !== "ERR_MACHINE_THREW" || (query.ask !== "search" && query.ask !== "total")) throw error;
+  const { format = 0 } = await ask<Head>(session, HEAD, limits).catch(() => Promise.reject(error));
+  throw format < FILTER_FORMAT ? oldOwner("filters and sums") : error;
 }
 
 function isBuilding(answer: object): answer is IndexRefusal & { refusal: "building" } {

@@ -5,7 +5,7 @@ import { noteBuiltIn } from "../../machine/kinds.ts";
 import { CODE, LOAD } from "../../machine/load.ts";
 import { RowFinder } from "../../machine/rows.ts";
 import type { ApplyContext, StateMachine } from "../../machine/state-machine.ts";
-import { IS_UPGRADED, NEEDS_REPLAY, SEE_MANUAL } from "../store/format-errors.ts";
+import { OLD_CALLS, SEE_MANUAL } from "../store/format-errors.ts";
 import { Changes, type Undoable } from "./changes.ts";
 import { TrackedMap } from "./collections.ts";
 import { Field, type Fields, trackFields } from "./fields.ts";
@@ -79,13 +79,14 @@ export default class ObjectMachine implements StateMachine, Undoable {
       if (begin === undefined && this.#state.code === undefined) {
         throw new CannotApply(
           `entry ${index} is not that of a replicated object: check the directory or the prefix. ${SEE_MANUAL}`,
+          "not-an-object",
         );
       }
       if (seed !== undefined) setCommandSeed(seed);
       this.#tryBegin(command as Begin);
       return;
     }
-    if (typeof command[0] === "number") throw new CannotApply(IS_UPGRADED);
+    if (typeof command[0] === "number") throw new CannotApply("the object is upgraded already", "is-upgraded");
     if (this.#class.spec.skipEntries.includes(index)) return;
     if (this.#object === undefined) throw this.#refusal(index, this.#mismatch);
     if (this.#state.seed !== undefined) setCommandSeed(this.#state.seed);
@@ -243,7 +244,8 @@ export default class ObjectMachine implements StateMachine, Undoable {
           "flotilla always needs that"
         : `${mismatch}. Give the class as it was in \`upgrade.module\``;
     return new CannotApply(
-      `${NEEDS_REPLAY} from entry ${index} on, and ${name} of ${spec.class} cannot replay them: ${advice}. ${SEE_MANUAL}`,
+      `${OLD_CALLS} from entry ${index} on, and ${name} of ${spec.class} cannot replay them: ${advice}. ${SEE_MANUAL}`,
+      "needs-replay",
     );
   }
 }

@@ -1,12 +1,12 @@
 import { Supervisor } from "../../actors/supervisor.ts";
 import { removeTree } from "../../base/busy-files.ts";
+import { errorTagOf } from "../../base/error-data.ts";
 import type { SupervisorOptions } from "../../options/supervisor-options.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { majority } from "../../raft/quorum.ts";
 import { readMarker, writeMarker } from "../format/format-marker.ts";
 import type { Upgrading } from "../format/upgrade-options.ts";
 import { storeMachine } from "../store/engine-options.ts";
-import { NEEDS_REPLAY, says } from "../store/format-errors.ts";
 import { STORE_FORMAT, type Version } from "../store/protocol.ts";
 import { PeerWatch } from "./peer-watch.ts";
 import { explainReplay, replayMachine } from "./replay.ts";
@@ -39,7 +39,7 @@ export async function upgradeDirectory(
       divergent = await running(options, sealUnlessDivergent);
       if (divergent.length === 0) return;
     } catch (error) {
-      if (hasReplayed || !says(error, NEEDS_REPLAY)) throw error;
+      if (hasReplayed || errorTagOf(error) !== "needs-replay") throw error;
       await replay(upgrading);
       [divergent, hasReplayed] = [[], true];
     }
@@ -54,7 +54,7 @@ async function replay({ options, stuckMs, upgrade }: Upgrading<SupervisorOptions
 
 /** @returns the peers that must be rebuilt first: a minority, since no more can be rebuilt at once. */
 async function sealUnlessDivergent(supervisor: Supervisor, watch: PeerWatch): Promise<readonly PeerId[]> {
-  const refusing = [...watch.failures].flatMap(([peer, error]) => (says(error, NEEDS_REPLAY) ? [peer] : []));
+  const refusing = [...watch.failures].flatMap(([peer, error]) => (errorTagOf(error) === "needs-replay" ? [peer] : []));
   const divergent = [...refusing, ...divergentPeers(await watch.versions())];
   if (divergent.length === 0) await seal(supervisor, watch);
   return divergent.slice(0, majority(supervisor.peers.length) - 1);

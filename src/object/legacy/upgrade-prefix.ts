@@ -1,3 +1,4 @@
+import { errorTagOf } from "../../base/error-data.ts";
 import { RaftError } from "../../base/errors.ts";
 import { Host } from "../../hosts/host.ts";
 import { type Code, decodeJson, type Guard, type Manifest } from "../../hosts/layout.ts";
@@ -9,7 +10,7 @@ import { delay, performance } from "../../timers.ts";
 import { needsUpgrade, startStoreHost } from "../format/start-host.ts";
 import type { Upgrading } from "../format/upgrade-options.ts";
 import { storeMachine } from "../store/engine-options.ts";
-import { IS_UPGRADED, NEEDS_REPLAY, SEE_MANUAL, says } from "../store/format-errors.ts";
+import { OLD_CALLS, SEE_MANUAL } from "../store/format-errors.ts";
 import { STORE_FORMAT } from "../store/protocol.ts";
 
 /*
@@ -51,7 +52,7 @@ export async function upgradePrefix(upgrading: Upgrading<HostOptions>, refusal: 
     const status = await statusOf(options.etcd);
     // A prefix that was moved from a directory does not record its code, so the store encounters the calls itself.
     // If the code is not old, this store has taken over meanwhile.
-    const format = says(error, NEEDS_REPLAY) ? 1 : earlierFormatOf(status.code);
+    const format = errorTagOf(error) === "needs-replay" ? 1 : earlierFormatOf(status.code);
     if (attempt === MAX_ATTEMPTS) throw format === undefined ? error : noSnapshot(error);
     imports ||= format === 1 || status.hasOldSnapshot;
     if (format !== undefined) await replay(upgrading, status, format);
@@ -86,7 +87,7 @@ async function replay(
     const host = await Host.start({ ...options, ...old, logger: undefined, trace: false });
     await host.stop();
   } catch (error) {
-    if (says(error, IS_UPGRADED) || (await statusOf(options.etcd)).progress !== progress) return;
+    if (errorTagOf(error) === "is-upgraded" || (await statusOf(options.etcd)).progress !== progress) return;
     throw legacy?.explainReplay(error) ?? error;
   }
 }
@@ -100,7 +101,7 @@ function earlierFormatOf(code: Code | undefined): number | undefined {
 
 function noSnapshot(cause: unknown): RaftError {
   const message =
-    `${NEEDS_REPLAY}. They were replayed, but no snapshot of the result was written. ` +
+    `${OLD_CALLS}. They were replayed, but no snapshot of the result was written. ` +
     `Make sure that etcd has free space for one, and start a single host. ${SEE_MANUAL}`;
   return new RaftError("ERR_STORAGE_FAILED", message, { cause });
 }

@@ -1,4 +1,5 @@
 import { Supervisor } from "../../actors/supervisor.ts";
+import { errorTagOf } from "../../base/error-data.ts";
 import type { Identity } from "../../directory/identity.ts";
 import { findIdentity } from "../../directory/identity-file.ts";
 import type { SupervisorOptions } from "../../options/supervisor-options.ts";
@@ -6,7 +7,6 @@ import { readMarker, writeMarker } from "../format/format-marker.ts";
 import { seal } from "../format/seal.ts";
 import { mayBeFormat1 } from "../format/stored-format.ts";
 import type { Upgrading } from "../format/upgrade-options.ts";
-import { NEEDS_IMPORT, NEEDS_REPLAY, says } from "../store/format-errors.ts";
 import { STORE_FORMAT } from "../store/protocol.ts";
 
 // The code in legacy/ is loaded only for data of an older format.
@@ -44,7 +44,7 @@ export async function startSpread(
   try {
     supervisor = await Supervisor.start(options);
   } catch (error) {
-    if (!says(error, NEEDS_IMPORT) && !says(error, NEEDS_REPLAY)) throw error;
+    if (errorTagOf(error) !== "needs-import" && errorTagOf(error) !== "needs-replay") throw error;
   }
   for (const directory of supervisor === undefined ? directories : [supervisor.directory]) {
     const identity = identityIn(directory);

@@ -2,24 +2,12 @@ import { RaftError } from "../../base/errors.ts";
 import { OBJECT_VERSIONS } from "../../machine/offers.ts";
 import { STORE_FORMAT } from "./protocol.ts";
 
-// Why data of format 1 is not opened. Errors from other threads keep only their codes and messages, so these are
-// distinguished by their text.
+// The errors about data and owners of an earlier format. Those that an upgrade recovers from have an `ErrorTag`.
 
-/** The object store encountered a command of format 1. */
-export const NEEDS_REPLAY = "the log has calls of an earlier flotilla";
-
-/** The object store encountered a snapshot of format 1, or of another state machine that keeps its state in memory. */
-export const NEEDS_IMPORT = "the snapshot is that of an earlier flotilla or of another state machine";
-
-/** The old machine encountered a command of format 2. */
-export const IS_UPGRADED = "the object is upgraded already";
+/** How every message about a log of format 1 begins. */
+export const OLD_CALLS = "the log has calls of an earlier flotilla";
 
 export const SEE_MANUAL = "See docs/guides/upgrading.md in the package";
-
-/** Whether the error's message contains this text. A host or peer that has stopped repeats the message of the cause. */
-export function says(error: unknown, text: string): boolean {
-  return error instanceof RaftError && error.message.includes(text);
-}
 
 /** The error of an attached process that uses what the directory's owner lacks. */
 export function oldOwner(feature: string): RaftError {
@@ -49,6 +37,3 @@ export function wouldUpgrade(place: string, version = 0): RaftError {
   const advice = "use the version of flotilla that wrote it, or open it or a copy once without readOnly";
   return new RaftError("ERR_READ_ONLY", `${problem}: ${advice}. ${SEE_MANUAL}`);
 }
-
-/** What every version of the store says of a query that it does not know. */
-export const UNKNOWN_QUERY = "is not a query of the object store";

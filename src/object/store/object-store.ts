@@ -15,7 +15,7 @@ import { DueFloors } from "./due-floors.ts";
 import { applyEffects } from "./effects.ts";
 import { keptIn, readEventPage } from "./event-log.ts";
 import { expire, nextExpiry } from "./expiry.ts";
-import { NEEDS_IMPORT, NEEDS_REPLAY, SEE_MANUAL, UNKNOWN_QUERY } from "./format-errors.ts";
+import { OLD_CALLS, SEE_MANUAL } from "./format-errors.ts";
 import { buildHeldIndex, hasHeldIndex } from "./held-timers.ts";
 import { find } from "./index-reads.ts";
 import { verifyIndexes } from "./index-verification.ts";
@@ -132,7 +132,8 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
 
   /** Only legacy/importing-store.ts has the code for that. */
   [IMPORT_SNAPSHOT](): SnapshotImport {
-    throw new CannotApply(`${NEEDS_IMPORT}. ${SEE_MANUAL}`);
+    const problem = "the snapshot is that of an earlier flotilla or of another state machine";
+    throw new CannotApply(`${problem}. ${SEE_MANUAL}`, "needs-import");
   }
 
   /**
@@ -161,7 +162,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
     const { index, time } = context;
     if (state.get(FORMAT) !== 2) {
       if (typeof command?.[0] !== "number")
-        throw new CannotApply(`${NEEDS_REPLAY} from entry ${index} on. ${SEE_MANUAL}`);
+        throw new CannotApply(`${OLD_CALLS} from entry ${index} on. ${SEE_MANUAL}`, "needs-replay");
       state.put(FORMAT, 2);
     }
     switch (command?.[0]) {
@@ -262,7 +263,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
       case "total":
         return withLayouts(this.#totals.step(state, query, versionOf(state)), state, query.class);
       default:
-        throw new TypeError(`${inspect(query)} ${UNKNOWN_QUERY}: call the object's methods`);
+        throw new TypeError(`${inspect(query)} is not a query of the object store: call the object's methods`);
     }
   }
 

@@ -22,6 +22,7 @@ export const VERIFICATION_FORMAT = 11;
 export const LAYOUT_FORMAT = 11;
 export const HELD_FORMAT = 11;
 export const EACH_FORMAT = 10;
+export const FILTER_FORMAT = 10;
 export const RATE_FORMAT = 10;
 export const FREE_KEYS_FORMAT = 9;
 export const TERMS_FORMAT = 9;

@@ -1,5 +1,6 @@
 import { describe, expect, expectTypeOf, test, vi } from "vitest";
-import { find, schedule } from "../../../src/index.ts";
+import { find, RaftError, schedule } from "../../../src/index.ts";
+import type { Query } from "../../../src/object/store/protocol.ts";
 import { openInMemory } from "../../../src/testing/memory/open-in-memory.ts";
 import classes, { Ticket } from "../fixtures/help-desk.ts";
 import { MemoryCluster, poseAsFormat7 } from "../memory-cluster.ts";
@@ -255,4 +256,11 @@ test("an owner with an earlier format is asked for nothing that it would ignore"
   await using app = await cluster.openMany({ Plain });
   await expect(app.Plain.get("a").first()).rejects.toThrow("which has no queries in methods");
   await expect(app.work("mail", () => {}, { rate: { max: 1, perMs: 1 } })).rejects.toThrow("which has no rates");
+
+  const read = cluster.store.read;
+  cluster.store.read = (query, options) =>
+    (query as Query).ask === "total"
+      ? Promise.reject(new RaftError("ERR_MACHINE_THREW", "what?"))
+      : read(query, options);
+  await expect(app.Plain.sum("byNumber", "number")).rejects.toThrow("which has no filters and sums");
 });
