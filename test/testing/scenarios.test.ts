@@ -24,7 +24,7 @@ describe("The lab's scenarios", () => {
     ]);
   });
 
-  test("belong to the part that their name ends with", () => {
-    for (const { name, part } of scenarios) expect(name.endsWith(part)).toBe(true);
+  test("belong to a part of the labs", () => {
+    expect([...new Set(scenarios.map(({ part }) => part))].sort().join(" ")).toBe("3A 3B 3C 3D 4A 4B 4C");
   });
 });

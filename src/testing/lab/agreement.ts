@@ -1,14 +1,11 @@
 import { ELECTION_MS, expect, type Lab } from "./lab.ts";
-import type { Scenario } from "./scenario.ts";
+import type { ScenarioSpec } from "./scenario.ts";
 
 /** Part 3B, first half: agreement on commands while peers disconnect and reconnect. */
-export const agreement: readonly Scenario[] = [
+export const agreement: readonly ScenarioSpec[] = [
   {
     name: "BasicAgree3B",
     title: "basic agreement",
-    part: "3B",
-    peers: 3,
-    unreliable: false,
     mit: { seconds: 0.9, rpcs: 16, bytes: 4_572, commands: 3 },
     async run(lab) {
       let before: { readonly index: number; readonly term: number | undefined } | undefined;
@@ -29,9 +26,6 @@ export const agreement: readonly Scenario[] = [
   {
     name: "RPCBytes3B",
     title: "RPC byte count",
-    part: "3B",
-    peers: 3,
-    unreliable: false,
     mit: { seconds: 1.7, rpcs: 48, bytes: 114_536, commands: 11 },
     async run(lab) {
       const length = 5_000;
@@ -53,10 +47,6 @@ export const agreement: readonly Scenario[] = [
   {
     name: "FollowerFailure3B",
     title: "progressive failure of followers",
-    part: "3B",
-    peers: 3,
-    unreliable: false,
-    mit: undefined,
     async run(lab) {
       await lab.agree(101, 3);
       lab.step("cut off a follower: the others continue");
@@ -76,10 +66,6 @@ export const agreement: readonly Scenario[] = [
   {
     name: "LeaderFailure3B",
     title: "failure of leaders",
-    part: "3B",
-    peers: 3,
-    unreliable: false,
-    mit: undefined,
     async run(lab) {
       await lab.agree(101, 3);
       lab.step("cut off the leader: the others continue");
@@ -97,9 +83,6 @@ export const agreement: readonly Scenario[] = [
   {
     name: "FailAgree3B",
     title: "agreement after follower reconnects",
-    part: "3B",
-    peers: 3,
-    unreliable: false,
     mit: { seconds: 3.6, rpcs: 78, bytes: 22_131, commands: 7 },
     async run(lab) {
       await lab.agree(101, 3);
@@ -121,9 +104,7 @@ export const agreement: readonly Scenario[] = [
   {
     name: "FailNoAgree3B",
     title: "no agreement if too many followers disconnect",
-    part: "3B",
     peers: 5,
-    unreliable: false,
     mit: { seconds: 3.8, rpcs: 172, bytes: 40_935, commands: 3 },
     async run(lab) {
       const agreed = await lab.agree(10, 5);
@@ -150,9 +131,6 @@ export const agreement: readonly Scenario[] = [
   {
     name: "Rejoin3B",
     title: "rejoin of partitioned leader",
-    part: "3B",
-    peers: 3,
-    unreliable: false,
     mit: { seconds: 5.1, rpcs: 152, bytes: 37_021, commands: 4 },
     async run(lab) {
       await lab.cluster.one(101, 3, { retry: true });

@@ -1,13 +1,12 @@
 import type { LabHelpers } from "../lab-helpers.ts";
 import { ELECTION_MS, expect, type Lab } from "./lab.ts";
-import type { Scenario } from "./scenario.ts";
+import type { ScenarioSpec } from "./scenario.ts";
 
 /** Part 3C, second half: clients that keep running while the network and the peers fail. */
-export const churn: readonly Scenario[] = [
+export const churn: readonly ScenarioSpec[] = [
   {
     name: "UnreliableAgree3C",
     title: "unreliable agreement",
-    part: "3C",
     peers: 5,
     unreliable: true,
     mit: { seconds: 1.7, rpcs: 1_044, bytes: 366_392, commands: 246 },
@@ -33,16 +32,13 @@ export const churn: readonly Scenario[] = [
   {
     name: "ReliableChurn3C",
     title: "churn",
-    part: "3C",
     peers: 5,
-    unreliable: false,
     mit: { seconds: 16.1, rpcs: 8_864, bytes: 44_771_259, commands: 1_544 },
     run: churning,
   },
   {
     name: "UnreliableChurn3C",
     title: "unreliable churn",
-    part: "3C",
     peers: 5,
     unreliable: true,
     mit: { seconds: 16.5, rpcs: 4_220, bytes: 6_414_632, commands: 906 },

@@ -1,26 +1,21 @@
 import { ELECTION_MS, expect, type Lab, MAX_TRIES } from "./lab.ts";
-import type { Scenario } from "./scenario.ts";
+import type { ScenarioSpec } from "./scenario.ts";
 
 /** The delay before a part of a scenario is retried. */
 const PAUSE_MS = 3_000;
 
 /** Part 3B, second half: many commands at once, and how many requests they take. */
-export const economy: readonly Scenario[] = [
+export const economy: readonly ScenarioSpec[] = [
   {
     name: "ConcurrentStarts3B",
     title: "concurrent Start()s",
-    part: "3B",
-    peers: 3,
-    unreliable: false,
     mit: { seconds: 1.1, rpcs: 24, bytes: 7_379, commands: 6 },
     run: (lab) => inOneTerm(lab, concurrentStarts),
   },
   {
     name: "Backup3B",
     title: "leader backs up quickly over incorrect follower logs",
-    part: "3B",
     peers: 5,
-    unreliable: false,
     mit: { seconds: 17.2, rpcs: 2_080, bytes: 1_587_388, commands: 102 },
     async run(lab) {
       await lab.cluster.one(lab.number(), 5, { retry: true });
@@ -54,9 +49,6 @@ export const economy: readonly Scenario[] = [
   {
     name: "Count3B",
     title: "RPC counts aren't too high",
-    part: "3B",
-    peers: 3,
-    unreliable: false,
     mit: { seconds: 2.2, rpcs: 60, bytes: 20_119, commands: 12 },
     async run(lab) {
       lab.step("elect a leader");

@@ -1,14 +1,11 @@
 import { ELECTION_MS, expect } from "./lab.ts";
-import type { Scenario } from "./scenario.ts";
+import type { ScenarioSpec } from "./scenario.ts";
 
 /** Part 3A: the election of leaders. */
-export const elections: readonly Scenario[] = [
+export const elections: readonly ScenarioSpec[] = [
   {
     name: "InitialElection3A",
     title: "initial election",
-    part: "3A",
-    peers: 3,
-    unreliable: false,
     mit: { seconds: 3.5, rpcs: 58, bytes: 16_840, commands: 0 },
     async run(lab) {
       lab.step("elect a leader");
@@ -26,9 +23,6 @@ export const elections: readonly Scenario[] = [
   {
     name: "ReElection3A",
     title: "election after network failure",
-    part: "3A",
-    peers: 3,
-    unreliable: false,
     mit: { seconds: 5.4, rpcs: 118, bytes: 25_269, commands: 0 },
     async run(lab) {
       const leader1 = await lab.leader();
@@ -54,9 +48,7 @@ export const elections: readonly Scenario[] = [
   {
     name: "ManyElections3A",
     title: "multiple elections",
-    part: "3A",
     peers: 7,
-    unreliable: false,
     mit: { seconds: 7.3, rpcs: 624, bytes: 138_014, commands: 0 },
     async run(lab) {
       await lab.leader();

@@ -5,7 +5,7 @@ import { elections } from "./elections.ts";
 import { keyValue } from "./kv-scenarios.ts";
 import { persistence } from "./persistence.ts";
 import { rsm } from "./rsm.ts";
-import type { Scenario } from "./scenario.ts";
+import { type Scenario, scenarioOf } from "./scenario.ts";
 import { snapshots } from "./snapshots.ts";
 
 export { runScenario } from "./run.ts";
@@ -21,4 +21,4 @@ export const scenarios: readonly Scenario[] = [
   ...snapshots,
   ...rsm,
   ...keyValue,
-];
+].map(scenarioOf);

@@ -3,7 +3,7 @@ import { KvClients } from "./kv-clients.ts";
 import { genericTest, type KvTest, MAX_LOG_BYTES } from "./kv-generic.ts";
 import { versionedPuts } from "./kv-versions.ts";
 import { ELECTION_MS, expect, type Lab } from "./lab.ts";
-import type { LabColumns, Scenario } from "./scenario.ts";
+import type { LabColumns, ScenarioSpec } from "./scenario.ts";
 
 /** How many entries are applied between two snapshots. Logs then hold a few thousand bytes. */
 const SNAPSHOT_EVERY = 20;
@@ -29,7 +29,15 @@ function mit([seconds, rpcs, commands]: Figures): Partial<LabColumns> {
   return { seconds, rpcs, commands };
 }
 
-function generic(name: string, title: string, peers: number, varied: Partial<KvTest>, figures: Figures): Scenario {
+/** How a test differs from `PLAIN`. It has 5 peers by default. */
+type Variation = Partial<KvTest> & { readonly peers?: number };
+
+function generic(
+  name: ScenarioSpec["name"],
+  title: string,
+  { peers = 5, ...varied }: Variation,
+  figures: Figures,
+): ScenarioSpec {
   const test = { ...PLAIN, ...varied };
   return {
     name,
@@ -38,7 +46,6 @@ function generic(name: string, title: string, peers: number, varied: Partial<KvT
     unreliable: test.unreliable,
     machine: "key-value",
     mit: mit(figures),
-    part: test.snapshots ? "4B" : "4A",
     ...(test.snapshots ? { snapshotEvery: SNAPSHOT_EVERY } : {}),
     run: (lab) => genericTest(lab, test),
   };
@@ -51,16 +58,14 @@ const snapshots = { snapshots: true };
 const random = { randomKeys: true, clients: 15 };
 
 /** Parts 4A and 4B: the key-value service, with the figures of MIT's handout of 2022. */
-export const keyValue: readonly Scenario[] = [
-  generic("Basic4A", "one client", 5, {}, [15.5, 4_576, 903]),
-  speed("Speed4A", "4A", [15.7, 3_022, 0]),
-  generic("Concurrent4A", "many clients", 5, { clients: 5 }, [15.9, 5_884, 1_160]),
-  generic("Unreliable4A", "unreliable net, many clients", 5, { ...bad, clients: 5 }, [19.2, 3_083, 441]),
+export const keyValue: readonly ScenarioSpec[] = [
+  generic("Basic4A", "one client", {}, [15.5, 4_576, 903]),
+  speed("Speed4A", [15.7, 3_022, 0]),
+  generic("Concurrent4A", "many clients", { clients: 5 }, [15.9, 5_884, 1_160]),
+  generic("Unreliable4A", "unreliable net, many clients", { ...bad, clients: 5 }, [19.2, 3_083, 441]),
   {
     name: "UnreliableOneKey4A",
     title: "concurrent appends to same key, unreliable",
-    part: "4A",
-    peers: 3,
     unreliable: true,
     machine: "key-value",
     mit: mit([2.5, 218, 52]),
@@ -69,49 +74,37 @@ export const keyValue: readonly Scenario[] = [
   {
     name: "OnePartition4A",
     title: "progress in majority, none in minority",
-    part: "4A",
     peers: 5,
-    unreliable: false,
     machine: "key-value",
     mit: mit([3.9, 275, 8]),
     run: onePartition,
   },
-  generic("ManyPartitionsOneClient4A", "partitions, one client", 5, partitions, [23.8, 4_501, 765]),
-  generic(
-    "ManyPartitionsManyClients4A",
-    "partitions, many clients",
-    5,
-    { ...partitions, clients: 5 },
-    [23.5, 5_692, 974],
-  ),
-  generic("PersistOneClient4A", "restarts, one client", 5, crash, [22.2, 4_721, 908]),
-  generic("PersistConcurrent4A", "restarts, many clients", 5, { ...crash, clients: 5 }, [22.5, 5_490, 1_033]),
+  generic("ManyPartitionsOneClient4A", "partitions, one client", partitions, [23.8, 4_501, 765]),
+  generic("ManyPartitionsManyClients4A", "partitions, many clients", { ...partitions, clients: 5 }, [23.5, 5_692, 974]),
+  generic("PersistOneClient4A", "restarts, one client", crash, [22.2, 4_721, 908]),
+  generic("PersistConcurrent4A", "restarts, many clients", { ...crash, clients: 5 }, [22.5, 5_490, 1_033]),
   generic(
     "PersistConcurrentUnreliable4A",
     "unreliable net, restarts, many clients",
-    5,
     { ...crash, ...bad, clients: 5 },
     [26.5, 3_532, 474],
   ),
   generic(
     "PersistPartition4A",
     "restarts, partitions, many clients",
-    5,
     { ...crash, ...partitions, clients: 5 },
     [29.7, 6_122, 1_060],
   ),
   generic(
     "PersistPartitionUnreliable4A",
     "unreliable net, restarts, partitions, many clients",
-    5,
     { ...crash, ...partitions, ...bad, clients: 5 },
     [32.9, 2_967, 317],
   ),
   generic(
     "PersistPartitionUnreliableLinearizable4A",
     "unreliable net, restarts, partitions, random keys, many clients",
-    7,
-    { ...crash, ...partitions, ...bad, ...random },
+    { ...crash, ...partitions, ...bad, ...random, peers: 7 },
     [35.0, 8_249, 746],
   ),
   versioned("VersionedPutReliable4A", "puts with versions, many clients (2025)", { clients: 5 }),
@@ -123,10 +116,7 @@ export const keyValue: readonly Scenario[] = [
   {
     name: "SnapshotRPC4B",
     title: "InstallSnapshot RPC",
-    part: "4B",
-    peers: 3,
     snapshotEvery: SNAPSHOT_EVERY,
-    unreliable: false,
     machine: "key-value",
     mit: mit([4.0, 289, 63]),
     run: snapshotRpc,
@@ -134,74 +124,61 @@ export const keyValue: readonly Scenario[] = [
   {
     name: "SnapshotSize4B",
     title: "snapshot size is reasonable",
-    part: "4B",
-    peers: 3,
-    unreliable: false,
     machine: "key-value",
     snapshotEvery: SNAPSHOT_EVERY,
     mit: mit([2.6, 2_418, 800]),
     run: snapshotSize,
   },
-  { ...speed("Speed4B", "4B", [3.2, 3_025, 0]), snapshotEvery: SNAPSHOT_EVERY },
-  generic("SnapshotRecover4B", "restarts, snapshots, one client", 5, { ...crash, ...snapshots }, [21.9, 29_266, 5_820]),
+  { ...speed("Speed4B", [3.2, 3_025, 0]), snapshotEvery: SNAPSHOT_EVERY },
+  generic("SnapshotRecover4B", "restarts, snapshots, one client", { ...crash, ...snapshots }, [21.9, 29_266, 5_820]),
   generic(
     "SnapshotRecoverManyClients4B",
     "restarts, snapshots, many clients",
-    5,
     { ...crash, ...snapshots, clients: 20 },
     [21.5, 33_115, 6_420],
   ),
   generic(
     "SnapshotUnreliable4B",
     "unreliable net, snapshots, many clients",
-    5,
     { ...bad, ...snapshots, clients: 5 },
     [17.4, 3_233, 482],
   ),
   generic(
     "SnapshotUnreliableRecover4B",
     "unreliable net, restarts, snapshots, many clients",
-    5,
     { ...bad, ...crash, ...snapshots, clients: 5 },
     [22.7, 3_337, 471],
   ),
   generic(
     "SnapshotUnreliableRecoverConcurrentPartition4B",
     "unreliable net, restarts, partitions, snapshots, many clients",
-    5,
     { ...bad, ...crash, ...partitions, ...snapshots, clients: 5 },
     [30.4, 2_725, 274],
   ),
   generic(
     "SnapshotUnreliableRecoverConcurrentPartitionLinearizable4B",
     "unreliable net, restarts, partitions, snapshots, random keys, many clients",
-    7,
-    { ...bad, ...crash, ...partitions, ...snapshots, ...random },
+    { ...bad, ...crash, ...partitions, ...snapshots, ...random, peers: 7 },
     [37.7, 8_378, 681],
   ),
 ];
 
-function versioned(name: string, title: string, varied: Partial<KvTest>): Scenario {
+function versioned(name: ScenarioSpec["name"], title: string, varied: Partial<KvTest>): ScenarioSpec {
   const test = { ...PLAIN, ...varied };
   return {
     name,
     title,
-    part: "4A",
     peers: 5,
     unreliable: test.unreliable,
     machine: "key-value",
-    mit: undefined,
     run: (lab) => versionedPuts(lab, test),
   };
 }
 
-function speed(name: string, part: "4A" | "4B", figures: Figures): Scenario {
+function speed(name: ScenarioSpec["name"], figures: Figures): ScenarioSpec {
   return {
     name,
     title: "ops complete fast enough",
-    part,
-    peers: 3,
-    unreliable: false,
     machine: "key-value",
     mit: mit(figures),
     async run(lab) {

@@ -1,14 +1,11 @@
 import { ELECTION_MS, type Lab } from "./lab.ts";
-import type { Scenario } from "./scenario.ts";
+import type { ScenarioSpec } from "./scenario.ts";
 
 /** Part 3C, first half: persistent state, while threads crash and restart. */
-export const persistence: readonly Scenario[] = [
+export const persistence: readonly ScenarioSpec[] = [
   {
     name: "Persist13C",
     title: "basic persistence",
-    part: "3C",
-    peers: 3,
-    unreliable: false,
     mit: { seconds: 5.0, rpcs: 86, bytes: 22_849, commands: 6 },
     async run(lab) {
       await lab.cluster.one(11, 3, { retry: true });
@@ -35,9 +32,7 @@ export const persistence: readonly Scenario[] = [
   {
     name: "Persist23C",
     title: "more persistence",
-    part: "3C",
     peers: 5,
-    unreliable: false,
     mit: { seconds: 17.6, rpcs: 952, bytes: 218_854, commands: 16 },
     async run(lab) {
       let command = 10;
@@ -64,9 +59,6 @@ export const persistence: readonly Scenario[] = [
   {
     name: "Persist33C",
     title: "partitioned leader and one follower crash, leader restarts",
-    part: "3C",
-    peers: 3,
-    unreliable: false,
     mit: { seconds: 2.0, rpcs: 34, bytes: 8_937, commands: 4 },
     async run(lab) {
       await lab.cluster.one(101, 3, { retry: true });
@@ -89,9 +81,7 @@ export const persistence: readonly Scenario[] = [
   {
     name: "Figure83C",
     title: "Figure 8",
-    part: "3C",
     peers: 5,
-    unreliable: false,
     mit: { seconds: 31.2, rpcs: 580, bytes: 130_675, commands: 32 },
     async run(lab) {
       await lab.cluster.one(lab.number(), 1, { retry: true });
@@ -124,7 +114,6 @@ export const persistence: readonly Scenario[] = [
   {
     name: "Figure8Unreliable3C",
     title: "Figure 8 (unreliable)",
-    part: "3C",
     peers: 5,
     unreliable: true,
     mit: { seconds: 33.6, rpcs: 10_700, bytes: 33_695_245, commands: 308 },

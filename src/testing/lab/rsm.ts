@@ -1,11 +1,12 @@
 import { backoff } from "../../base/backoff.ts";
 import { RaftError } from "../../base/errors.ts";
+import { withTimeout } from "../../base/with-timeout.ts";
 import type { PeerId } from "../../raft/message.ts";
-import { clearTimeout, performance, setTimeout } from "../../timers.ts";
+import { performance } from "../../timers.ts";
 import { LabError } from "../lab-error.ts";
 import type { CounterCommand } from "./counter-machine.ts";
 import { ELECTION_MS, expect, type Lab, MAX_TRIES } from "./lab.ts";
-import type { Scenario } from "./scenario.ts";
+import type { ScenarioSpec } from "./scenario.ts";
 
 /** How many commands are submitted at once to a leader that cannot commit them. */
 const SUBMITTED_COUNT = 100;
@@ -25,16 +26,15 @@ const SNAPSHOT_EVERY = 10;
 /** The maximum size of a log: twice the size at which the lab takes a snapshot. */
 const MAX_LOG_BYTES = 2 * 1_000;
 
-function scenario(name: string, title: string, run: Scenario["run"]): Scenario {
-  const common = { part: "4A", machine: "counter", peers: 3, unreliable: false, mit: undefined } as const;
-  return { name, title, ...common, run };
+function scenario(name: ScenarioSpec["name"], title: string, run: ScenarioSpec["run"]): ScenarioSpec {
+  return { name, title, machine: "counter", run };
 }
 
 /**
  * The lab's tests of 2025 of the layer between Raft and a service, which the handout calls rsm. A client submits a
  * command to one peer. It receives the result, or a notification that there will be none. Every peer runs a counter.
  */
-export const rsm: readonly Scenario[] = [
+export const rsm: readonly ScenarioSpec[] = [
   scenario("RsmBasic4A", "all peers count the same", async (lab) => {
     await new Counter(lab).countTo(10);
   }),
@@ -75,7 +75,6 @@ export const rsm: readonly Scenario[] = [
   scenario("RsmRestartSubmit4A", "commands pending at a crash apply at most once", restartSubmit),
   {
     ...scenario("RsmSnapshot4C", "snapshots keep the log short, and peers restart from them", snapshot),
-    part: "4C",
     snapshotEvery: SNAPSHOT_EVERY,
   },
 ];
@@ -188,12 +187,7 @@ async function expectNoneSettled(lab: Lab, { ends }: Submitted): Promise<number>
 }
 
 async function expectAllSettled({ ends, all }: Submitted, limitMs: number): Promise<readonly End[]> {
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<void>((resolve) => {
-    timer = setTimeout(resolve, limitMs);
-  });
-  await Promise.race([all, late]);
-  clearTimeout(timer);
+  await withTimeout(all, limitMs);
   expect(
     ends.length === SUBMITTED_COUNT,
     () => `After ${limitMs} ms ${SUBMITTED_COUNT - ends.length} of ${SUBMITTED_COUNT} commands have not settled.`,

@@ -6,13 +6,15 @@ export interface LabColumns extends Totals {
   readonly seconds: number;
 }
 
+type Part = "3A" | "3B" | "3C" | "3D" | "4A" | "4B" | "4C";
+
 /** One of the tests of the 6.5840 labs. */
 export interface Scenario {
   /** The name of the test in the lab. */
   readonly name: string;
   /** What is tested, in a few words. */
   readonly title: string;
-  readonly part: "3A" | "3B" | "3C" | "3D" | "4A" | "4B" | "4C";
+  readonly part: Part;
   /** The state machine of the peers. Default `log`, whose state is the list of all commands. */
   readonly machine?: "log" | "counter" | "key-value";
   readonly peers: number;
@@ -27,4 +29,16 @@ export interface Scenario {
   readonly mit: Partial<LabColumns> | undefined;
   /** @throws LabError if the scenario fails. */
   run(lab: Lab): Promise<void>;
+}
+
+/** A scenario as it is written. Its name ends with its part. By default it has 3 peers and a reliable network. */
+export interface ScenarioSpec extends Partial<Omit<Scenario, "part">> {
+  readonly name: `${string}${Part}`;
+  readonly title: string;
+  readonly run: Scenario["run"];
+}
+
+/** Fills in the defaults. */
+export function scenarioOf(spec: ScenarioSpec): Scenario {
+  return { part: spec.name.slice(-2) as Part, peers: 3, unreliable: false, mit: undefined, ...spec };
 }

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { inspectShort } from "../inspect-short.ts";
 import { expect, type Lab } from "./lab.ts";
 import type { Applied } from "./log-machine.ts";
-import type { Scenario } from "./scenario.ts";
+import type { ScenarioSpec } from "./scenario.ts";
 
 /** How many entries are applied between two snapshots: the lab's SnapShotInterval. */
 const SNAPSHOT_EVERY = 10;
@@ -15,13 +15,10 @@ const ITERATIONS = 30;
 const retry = { retry: true };
 
 /** Part 3D: snapshots that replace the beginning of the log. */
-export const snapshots: readonly Scenario[] = [
+export const snapshots: readonly ScenarioSpec[] = [
   {
     name: "SnapshotBasic3D",
     title: "snapshots basic",
-    part: "3D",
-    peers: 3,
-    unreliable: false,
     snapshotEvery: SNAPSHOT_EVERY,
     mit: { seconds: 11.6, rpcs: 176, bytes: 61_716, commands: 192 },
     run: (lab) => manySnapshots(lab, undefined),
@@ -29,9 +26,6 @@ export const snapshots: readonly Scenario[] = [
   {
     name: "SnapshotInstall3D",
     title: "install snapshots (disconnect)",
-    part: "3D",
-    peers: 3,
-    unreliable: false,
     snapshotEvery: SNAPSHOT_EVERY,
     mit: { seconds: 64.2, rpcs: 878, bytes: 320_610, commands: 336 },
     run: (lab) => manySnapshots(lab, "cut off"),
@@ -39,8 +33,6 @@ export const snapshots: readonly Scenario[] = [
   {
     name: "SnapshotInstallUnreliable3D",
     title: "install snapshots (disconnect+unreliable)",
-    part: "3D",
-    peers: 3,
     unreliable: true,
     snapshotEvery: SNAPSHOT_EVERY,
     mit: { seconds: 81.1, rpcs: 1_059, bytes: 375_850, commands: 341 },
@@ -49,9 +41,6 @@ export const snapshots: readonly Scenario[] = [
   {
     name: "SnapshotInstallCrash3D",
     title: "install snapshots (crash)",
-    part: "3D",
-    peers: 3,
-    unreliable: false,
     snapshotEvery: SNAPSHOT_EVERY,
     mit: { seconds: 53.5, rpcs: 601, bytes: 256_638, commands: 339 },
     run: (lab) => manySnapshots(lab, "crash"),
@@ -59,8 +48,6 @@ export const snapshots: readonly Scenario[] = [
   {
     name: "SnapshotInstallUnCrash3D",
     title: "install snapshots (unreliable+crash)",
-    part: "3D",
-    peers: 3,
     unreliable: true,
     snapshotEvery: SNAPSHOT_EVERY,
     mit: { seconds: 63.5, rpcs: 687, bytes: 288_294, commands: 336 },
@@ -69,9 +56,6 @@ export const snapshots: readonly Scenario[] = [
   {
     name: "SnapshotAllCrash3D",
     title: "crash and restart all servers",
-    part: "3D",
-    peers: 3,
-    unreliable: false,
     snapshotEvery: SNAPSHOT_EVERY,
     mit: { seconds: 19.5, rpcs: 268, bytes: 81_352, commands: 58 },
     async run(lab) {
@@ -91,11 +75,7 @@ export const snapshots: readonly Scenario[] = [
   {
     name: "SnapshotInit3D",
     title: "snapshot initialization after crash",
-    part: "3D",
-    peers: 3,
-    unreliable: false,
     snapshotEvery: SNAPSHOT_EVERY,
-    mit: undefined,
     async run(lab) {
       lab.step("enough commands for a snapshot");
       await commit(lab, 1 + SNAPSHOT_EVERY + 1);
