@@ -5,10 +5,10 @@ import { backup as writeBackup } from "../actors/backups.ts";
 import type { BackupResult } from "../backup/make-backup.ts";
 import { isUrl, refuseArchives } from "./archives.ts";
 import { ETCD_HELP, ETCD_OPTIONS, type EtcdValues, etcdOptionsOf } from "./etcd-client-flags.ts";
-import { listenForInterrupt } from "./interrupt.ts";
+import { interruptible } from "./interrupt.ts";
 import { isDirectory, withoutUnmounted } from "./is-directory.ts";
 import { inTemporaryFolder } from "./temporary-folder.ts";
-import { parseWithArguments, UsageError } from "./usage.ts";
+import { parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
 const HELP = `flotilla backup <directory>... <file>: copies a cluster to one file
 flotilla backup --etcd <addresses> --prefix <prefix> <file>: copies the data of hosts
@@ -39,10 +39,7 @@ export async function backup(args: string[]): Promise<number> {
     ...ETCD_OPTIONS,
     help: { type: "boolean", default: false },
   });
-  if (values.help) {
-    process.stdout.write(HELP);
-    return 0;
-  }
+  if (values.help) return printAnswer(HELP);
   const isOnEtcd = Object.keys(ETCD_OPTIONS).some((option) => option in values);
   const [sources, file] = [positionals.slice(0, -1), positionals.at(-1)];
   if (file === undefined && !isOnEtcd) throw new UsageError("backup: a directory is missing");
@@ -50,19 +47,12 @@ export async function backup(args: string[]): Promise<number> {
   if (file === undefined || (sources.length === 0 && !isOnEtcd))
     throw new UsageError('backup: say which file to write, or "-" for stdout');
   if (isUrl(file)) throw new UsageError('backup: expected a file, got a URL. To upload a backup, give "-" and pipe it');
-  const interrupt = listenForInterrupt();
-  try {
-    const report = await (isOnEtcd ? fromEtcd : fromDirectories)(sources, file, values, interrupt.signal);
+  return interruptible("flotilla backup: ended early, and there is no backup\n", async (signal) => {
+    const report = await (isOnEtcd ? fromEtcd : fromDirectories)(sources, file, values, signal);
     // Not to stdout: the backup may go there.
     process.stderr.write(report);
     return 0;
-  } catch (error) {
-    if (!interrupt.signal.aborted) throw error;
-    process.stderr.write("flotilla backup: ended early, and there is no backup\n");
-    return interrupt.exitCode;
-  } finally {
-    interrupt.release();
-  }
+  });
 }
 
 interface Values extends EtcdValues {

@@ -11,8 +11,8 @@ import { type CheckResult, checkLinearizable } from "../testing/linearizability/
 import { explain } from "../testing/linearizability/explain.ts";
 import { keyValueModel } from "../testing/linearizability/key-value.ts";
 import { drawHistory } from "../testing/linearizability/picture.ts";
-import { listenForInterrupt } from "./interrupt.ts";
-import { parseNumber, parseWithArguments, UsageError } from "./usage.ts";
+import { interruptible } from "./interrupt.ts";
+import { parseNumber, parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
 const HELP = `flotilla check <history>: checks whether a history of a key-value map is linearizable
 
@@ -58,21 +58,17 @@ async function checkFile(args: string[]): Promise<number> {
     json: { type: "boolean", default: false },
     help: { type: "boolean", default: false },
   });
-  if (values.help) {
-    process.stdout.write(HELP);
-    return 0;
-  }
+  if (values.help) return printAnswer(HELP);
   const [file, ...others] = positionals;
   if (file === undefined) throw new UsageError("check: a file is missing");
   if (others.length > 0) throw new UsageError(`check: expected one file, got also "${others.join('", "')}"`);
   const limit =
     values.timeout === undefined ? {} : { timeoutMs: 1_000 * parseNumber("timeout", values.timeout, 0, 1e6) };
 
-  const interrupt = listenForInterrupt();
-  try {
-    const { operations, isTimed } = readHistory(await readInput(file, interrupt.signal));
+  return interruptible("flotilla check: ended early\n", async (signal) => {
+    const { operations, isTimed } = readHistory(await readInput(file, signal));
     if (operations.length === 0) process.stderr.write("flotilla check: the history has no operations\n");
-    const result = await checkLinearizable(operations, keyValueModel, { ...limit, signal: interrupt.signal });
+    const result = await checkLinearizable(operations, keyValueModel, { ...limit, signal });
     process.stdout.write(`${result.verdict}\n${values.json ? `${toJsonText(result, 2)}\n` : inText(result)}`);
     if (values.html !== undefined && result.verdict === "illegal") {
       await writeFile(values.html, drawHistory(result.violations, keyValueModel));
@@ -81,13 +77,7 @@ async function checkFile(args: string[]): Promise<number> {
       process.stderr.write("flotilla check: the file has no timestamps: the values shown in ns are line numbers\n");
     }
     return EXIT_CODES[result.verdict];
-  } catch (error) {
-    if (!interrupt.signal.aborted) throw error;
-    process.stderr.write("flotilla check: ended early\n");
-    return interrupt.exitCode;
-  } finally {
-    interrupt.release();
-  }
+  });
 }
 
 function inText(result: Result): string {

@@ -1,5 +1,5 @@
 import { VERSION } from "../version.ts";
-import { UsageError } from "./usage.ts";
+import { printAnswer, UsageError } from "./usage.ts";
 
 /** A subcommand of `flotilla`. */
 interface Command {
@@ -82,14 +82,9 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 130 interrupted; check has diff
  */
 export async function flotilla([name, ...args]: readonly string[]): Promise<number> {
   if (name === undefined) throw new UsageError("a command is missing");
-  if (name === "--help" || name === "-h") return print(HELP);
-  if (name === "--version" || name === "-v") return print(`${VERSION}\n`);
+  if (name === "--help" || name === "-h") return printAnswer(HELP);
+  if (name === "--version" || name === "-v") return printAnswer(`${VERSION}\n`);
   const command = Object.hasOwn(COMMANDS, name) ? COMMANDS[name] : undefined;
   if (command !== undefined) return command.run(args);
   throw new UsageError(name.startsWith("-") ? `there is no option "${name}"` : `there is no command "${name}"`);
-}
-
-function print(text: string): number {
-  process.stdout.write(text);
-  return 0;
 }

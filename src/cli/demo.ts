@@ -8,7 +8,7 @@ import { type Run, run } from "./demo/run.ts";
 import { judge } from "./demo/verdict.ts";
 import { lineView, liveView, type View } from "./demo/view.ts";
 import { listenForInterrupt } from "./interrupt.ts";
-import { parseInteger, parseNumber, parseOptions } from "./usage.ts";
+import { parseInteger, parseNumber, parseOptions, printAnswer } from "./usage.ts";
 
 const HELP = `flotilla demo: runs five durable peers under load and faults, and checks all guarantees
 
@@ -35,10 +35,7 @@ export async function demo(args: string[]): Promise<number> {
     slow: { type: "boolean", default: false },
     help: { type: "boolean", default: false },
   });
-  if (options.help) {
-    process.stdout.write(HELP);
-    return 0;
-  }
+  if (options.help) return printAnswer(HELP);
   const seconds = parseNumber("seconds", options.seconds, 1, 3_600);
   const clients = parseInteger("clients", options.clients, 1, 1_000);
   const seed = parseInteger("seed", options.seed, 0, 2 ** 32 - 1);

@@ -7,7 +7,7 @@ import { storedPeers } from "../etcd/stored-peers.ts";
 import { failureLogger, report, untilNoneIsLeft } from "./etcd-failures.ts";
 import { flagsWithoutEffect, parseFlags } from "./etcd-flags.ts";
 import { listenForInterrupt } from "./interrupt.ts";
-import { parseInteger, UsageError } from "./usage.ts";
+import { parseInteger, printAnswer, UsageError } from "./usage.ts";
 
 /** Joins names with commas, wrapped to fit a terminal. */
 function wrapped(names: readonly string[]): string {
@@ -74,14 +74,8 @@ const INTERVAL = "watch-progress-notify-interval";
 /** The subcommand `etcd`. @returns the exit code. @throws UsageError; what `startEtcd` throws. */
 export async function etcd(args: string[]): Promise<number> {
   const values = parseFlags(args, process.env, report);
-  if (values.help) {
-    process.stdout.write(HELP);
-    return 0;
-  }
-  if (values.version) {
-    process.stdout.write(`etcd Version: ${ETCD_VERSION}\n`);
-    return 0;
-  }
+  if (values.help) return printAnswer(HELP);
+  if (values.version) return printAnswer(`etcd Version: ${ETCD_VERSION}\n`);
   try {
     return await serve(values);
   } catch (error) {

@@ -8,7 +8,7 @@ import { type Entry, readEntry } from "./inspect/entries.ts";
 import { backupInText, backupToJson, type Inspected, inText, toJson } from "./inspect/report.ts";
 import { type FoundStore, findStores, problemsOf } from "./inspect/stores.ts";
 import { isDirectory, isFile, withoutUnmounted } from "./is-directory.ts";
-import { parseWithArguments, UsageError } from "./usage.ts";
+import { parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
 const HELP = `flotilla inspect <directory>...: shows what is in the stores of a cluster, and whether they are sound
 flotilla inspect <file>: shows the same for a backup; "-" reads it from stdin
@@ -40,10 +40,7 @@ export async function inspect(args: string[]): Promise<number> {
     json: { type: "boolean", default: false },
     help: { type: "boolean", default: false },
   });
-  if (values.help) {
-    process.stdout.write(HELP);
-    return 0;
-  }
+  if (values.help) return printAnswer(HELP);
   const [directory, ...others] = withoutUnmounted(positionals);
   if (directory === undefined) throw new UsageError("inspect: a directory is missing");
   if (isArchive(directory)) {

@@ -43,3 +43,20 @@ export function listenForInterrupt(): Interrupt {
     },
   };
 }
+
+/**
+ * Runs a command until it ends or is interrupted. @returns the exit code.
+ * @param notice goes to stderr instead of the error of an interrupted command.
+ */
+export async function interruptible(notice: string, run: (signal: AbortSignal) => Promise<number>): Promise<number> {
+  const interrupt = listenForInterrupt();
+  try {
+    return await run(interrupt.signal);
+  } catch (error) {
+    if (!interrupt.signal.aborted) throw error;
+    process.stderr.write(notice);
+    return interrupt.exitCode;
+  } finally {
+    interrupt.release();
+  }
+}

@@ -6,9 +6,9 @@ import { recordMoments } from "../page/record-moments.ts";
 import { recordingHtml } from "../page/recording.ts";
 import { runScenario, type Scenario, scenarios } from "../testing/lab/index.ts";
 import { timeline } from "../testing/timeline.ts";
-import { listenForInterrupt } from "./interrupt.ts";
+import { interruptible } from "./interrupt.ts";
 import { HEADING, type LabRun, row } from "./lab/table.ts";
-import { parseInteger, parseWithArguments, UsageError } from "./usage.ts";
+import { parseInteger, parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
 const HELP = `flotilla lab [name...]: runs the tests of MIT's 6.5840 labs 3 and 4, and prints their figures beside MIT's
 
@@ -63,15 +63,10 @@ export async function lab(args: string[]): Promise<number> {
     page: { type: "string" },
     help: { type: "boolean", default: false },
   });
-  if (values.help) {
-    process.stdout.write(HELP);
-    return 0;
-  }
+  if (values.help) return printAnswer(HELP);
   const times = parseInteger("times", values.times, 1, 10_000);
   const seed = values.seed === undefined ? undefined : parseInteger("seed", values.seed, 0, 2 ** 32 - 1);
   const selected = select(positionals);
-
-  const interrupt = listenForInterrupt();
 
   const traced = values.json ? process.stderr : process.stdout;
   const trace = values.trace ? (line: string) => void traced.write(`${line.trimEnd()}\n`) : undefined;
@@ -79,22 +74,16 @@ export async function lab(args: string[]): Promise<number> {
   const keep = (run: KeptRun) => {
     if (kept === undefined || !("error" in kept.run)) kept = run;
   };
-  try {
+  return interruptible("flotilla lab: ended early\n", async (signal) => {
     const print = values.json ? undefined : (line: string) => void process.stdout.write(`${line}\n`);
     const tested = await testAll(
-      { selected, times, seed, trace, keep: values.page === undefined ? undefined : keep, signal: interrupt.signal },
+      { selected, times, seed, trace, keep: values.page === undefined ? undefined : keep, signal },
       print,
     );
     if (values.page !== undefined && kept !== undefined) await writeFile(values.page, await pageOf(kept));
     if (values.json) process.stdout.write(`${JSON.stringify(tested.map(asJson), undefined, 2)}\n`);
     return tested.every(({ runs }) => runs.every((run) => "columns" in run)) ? 0 : 1;
-  } catch (error) {
-    if (!interrupt.signal.aborted) throw error;
-    process.stderr.write("flotilla lab: ended early\n");
-    return interrupt.exitCode;
-  } finally {
-    interrupt.release();
-  }
+  });
 }
 
 /** The tests whose names contain one of `names`. @throws UsageError when no test has such a name. */

@@ -1,10 +1,10 @@
 import { moveFromEtcd, moveToEtcd } from "../hosts/index.ts";
 import { refuseArchives } from "./archives.ts";
 import { ETCD_HELP, ETCD_OPTIONS, etcdOptionsOf } from "./etcd-client-flags.ts";
-import { listenForInterrupt } from "./interrupt.ts";
+import { interruptible } from "./interrupt.ts";
 import { isDirectory, withoutUnmounted } from "./is-directory.ts";
 import { parsePeers, resumedInText } from "./restore.ts";
-import { parseWithArguments, UsageError } from "./usage.ts";
+import { parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
 const HELP = `flotilla move <directory>... --etcd <addresses> --prefix <prefix>: moves a stopped cluster to etcd
 
@@ -30,10 +30,7 @@ export async function move(args: string[]): Promise<number> {
     peers: { type: "string" },
     help: { type: "boolean", default: false },
   });
-  if (values.help) {
-    process.stdout.write(HELP);
-    return 0;
-  }
+  if (values.help) return printAnswer(HELP);
   // A cluster is moved back only into directories that all exist.
   const [first, ...others] = values.back ? positionals : withoutUnmounted(positionals);
   if (first === undefined) throw new UsageError("move: a directory is missing");
@@ -44,9 +41,7 @@ export async function move(args: string[]): Promise<number> {
   if (values.peers !== undefined && !values.back) throw new UsageError("move: --peers goes only with --back");
   const peers = values.peers === undefined ? undefined : parsePeers(values.peers);
   const etcd = await etcdOptionsOf("move", values);
-  const interrupt = listenForInterrupt();
-  try {
-    const { signal } = interrupt;
+  return interruptible("flotilla move: ended early; run it again\n", async (signal) => {
     if (values.back) {
       const moved = await moveFromEtcd(etcd, directory, { signal, peers });
       process.stdout.write(
@@ -62,11 +57,5 @@ export async function move(args: string[]): Promise<number> {
       );
     }
     return 0;
-  } catch (error) {
-    if (!interrupt.signal.aborted) throw error;
-    process.stderr.write("flotilla move: ended early; run it again\n");
-    return interrupt.exitCode;
-  } finally {
-    interrupt.release();
-  }
+  });
 }

@@ -13,7 +13,7 @@ import { showIds, showObject, showOverview } from "./objects/show.ts";
 import { inArchive, inBackup, inDirectories, type Source } from "./objects/source.ts";
 import { exportTo, importFrom } from "./objects/transfer.ts";
 import { parsePeers } from "./restore.ts";
-import { parseWithArguments, UsageError } from "./usage.ts";
+import { parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
 const HELP = `flotilla objects <directory>: shows the classes, indexes, timers, queues and consumers of open() or replicate()
 flotilla objects <directory> <class>: lists the ids of a class; "" shows the object of replicate()
@@ -65,10 +65,7 @@ export async function objects(args: string[]): Promise<number> {
     ...QUERY_OPTIONS,
     help: { type: "boolean" },
   });
-  if (values.help) {
-    process.stdout.write(HELP);
-    return 0;
-  }
+  if (values.help) return printAnswer(HELP);
   const [directory, ...address] = positionals;
   if (directory === undefined) throw new UsageError("objects: a directory is missing");
   checkUsage(values, address);

@@ -1,6 +1,6 @@
 import { rebuildPeers } from "../backup/rebuild.ts";
 import { refuseArchives } from "./archives.ts";
-import { parseWithArguments, UsageError } from "./usage.ts";
+import { parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
 const HELP = `flotilla rebuild <directory> <peer>...: creates new stores for peers that have lost theirs
 
@@ -21,10 +21,7 @@ Exit codes: 0 all of these peers have new stores, 1 it failed, 2 wrong usage.
 /** The subcommand `rebuild`. @returns the exit code. @throws UsageError; RaftError as `rebuildPeers` does. */
 export async function rebuild(args: string[]): Promise<number> {
   const { values, positionals } = parseWithArguments(args, { help: { type: "boolean", default: false } });
-  if (values.help) {
-    process.stdout.write(HELP);
-    return 0;
-  }
+  if (values.help) return printAnswer(HELP);
   const [directory, ...others] = positionals;
   const directories = others.filter((word) => /[\\/]/.test(word));
   const lost = others.filter((word) => !directories.includes(word));

@@ -7,9 +7,9 @@ import { withSource } from "../etcd/snapshot/source.ts";
 import { parseOptions } from "../options/supervisor-options.ts";
 import { storageError } from "../storage/tables/codec.ts";
 import { isArchive, isUrl, needsArchive, reportingToStderr } from "./archives.ts";
-import { listenForInterrupt } from "./interrupt.ts";
+import { interruptible } from "./interrupt.ts";
 import { isDirectory } from "./is-directory.ts";
-import { parseWithArguments, UsageError } from "./usage.ts";
+import { parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
 const HELP = `flotilla restore <file> <directory>...: creates a new cluster from a backup or from a snapshot of etcd
 flotilla restore <archive> <directory>...: creates one from an archive, which is s3://bucket/prefix or its folder
@@ -46,10 +46,7 @@ export async function restore(args: string[]): Promise<number> {
     "take-over": { type: "boolean" },
     help: { type: "boolean", default: false },
   });
-  if (values.help) {
-    process.stdout.write(HELP);
-    return 0;
-  }
+  if (values.help) return printAnswer(HELP);
   const [file, directory, ...others] = positionals;
   if (file === undefined) throw new UsageError("restore: a backup is missing");
   if (directory === undefined) throw new UsageError("restore: a directory is missing");
@@ -62,31 +59,25 @@ export async function restore(args: string[]): Promise<number> {
   const isArchived = isArchive(file);
   if (!isArchived && at !== undefined) throw needsArchive("restore", "at", file);
   if (!isArchived && takeOver) throw needsArchive("restore", "take-over", file);
-  const interrupt = listenForInterrupt();
-  try {
+  const advice = takeOver ? "the old writer may have been stopped already; run the same command again\n" : "";
+  const notice = `flotilla restore: ended early, and there is no cluster\n${advice}`;
+  return interruptible(notice, async (signal) => {
     const peers = values.peers === undefined ? undefined : parsePeers(values.peers);
     if (isArchived) {
-      const options = { peers, at, takeOver, signal: interrupt.signal, ...reportingToStderr() };
+      const options = { peers, at, takeOver, signal, ...reportingToStderr() };
       const restored = await restoreCluster(file, target, options);
       process.stdout.write(archiveReport(restored, file, takeOver === true) + resumedInText(restored));
       return 0;
     }
     const source = file === "-" ? process.stdin : file;
     const names = peers === undefined ? undefined : parseOptions({ peers }).peers;
-    const restored = await withSource(source, interrupt.signal, (backup) => {
+    const restored = await withSource(source, signal, (backup) => {
       const isNumbered = typeof peers === "number" && isEtcdSnapshot(backup.header);
-      return restoreInto(target, backup, isNumbered ? memberNames(peers) : names, interrupt.signal);
+      return restoreInto(target, backup, isNumbered ? memberNames(peers) : names, signal);
     });
     process.stdout.write(report(restored, target) + resumedInText(restored));
     return 0;
-  } catch (error) {
-    if (!interrupt.signal.aborted) throw storageError(`${resolve(directory)} cannot be restored`, error);
-    process.stderr.write("flotilla restore: ended early, and there is no cluster\n");
-    if (takeOver) process.stderr.write("the old writer may have been stopped already; run the same command again\n");
-    return interrupt.exitCode;
-  } finally {
-    interrupt.release();
-  }
+  }).catch((error: unknown) => Promise.reject(storageError(`${resolve(directory)} cannot be restored`, error)));
 }
 
 function report({ cluster, lastIndex, peers, backup }: RestoreResult, directory: string | string[]): string {

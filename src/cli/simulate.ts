@@ -7,7 +7,7 @@ import { drawFailure } from "../testing/simulator/draw-failure.ts";
 import type { SimulationFailure } from "../testing/simulator/investigate.ts";
 import { type SimulateOptions, type SimulationReport, simulate } from "../testing/simulator/simulate.ts";
 import { listenForInterrupt } from "./interrupt.ts";
-import { parseInteger, parseOptions, UsageError } from "./usage.ts";
+import { parseInteger, parseOptions, printAnswer, UsageError } from "./usage.ts";
 
 const HELP = `flotilla simulate: runs clusters with faults in virtual time, one for each seed, and checks every property of Raft
 
@@ -51,10 +51,7 @@ export async function simulateSeeds(args: string[]): Promise<number> {
     json: { type: "boolean", default: false },
     help: { type: "boolean", default: false },
   });
-  if (values.help) {
-    process.stdout.write(HELP);
-    return 0;
-  }
+  if (values.help) return printAnswer(HELP);
   const seeds = parseSeeds(values.seeds);
   const count = seeds[1] - seeds[0] + 1;
   const { keep, quiet, until } = values;

@@ -78,3 +78,9 @@ export function parseInteger(name: string, text: string, min: number, max: numbe
   if (Number.isInteger(value)) return value;
   throw new UsageError(`--${name}: expected a whole number, got "${text}"`);
 }
+
+/** Prints a text that is the whole answer, such as the help. @returns the exit code. */
+export function printAnswer(text: string): number {
+  process.stdout.write(text);
+  return 0;
+}

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { messageOf } from "../../../base/thrown.ts";
 import { toText } from "../../../testing/history-file/text.ts";
 import { listenForInterrupt } from "../../interrupt.ts";
-import { parseWithArguments, UsageError } from "../../usage.ts";
+import { parseWithArguments, printAnswer, UsageError } from "../../usage.ts";
 import { drawCharts } from "../report/charts.ts";
 import { drawReport } from "../report/page.ts";
 import type { Bench } from "./bench.ts";
@@ -64,10 +64,7 @@ export async function runCommand(command: BenchCommand, args: string[]): Promise
   const texts = Object.fromEntries([...names].map((name) => [name, { type: "string" as const }]));
   const { values, positionals } = parseWithArguments(args, { ...texts, ...COMMON_OPTIONS });
   const { quick, json, report, from, directory, help } = values;
-  if (help) {
-    process.stdout.write(helpText(command));
-    return 0;
-  }
+  if (help) return printAnswer(helpText(command));
   if (from !== undefined) {
     if (report === undefined) throw new UsageError("--from: --report is missing, which names the output folder");
     const others = Object.entries({ ...values, from: undefined, report: undefined });
