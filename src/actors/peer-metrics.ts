@@ -7,8 +7,8 @@ import {
   type Metric,
 } from "../monitoring/metrics.ts";
 import type { PeerId } from "../raft/message.ts";
-import type { Role } from "../raft/state.ts";
-import type { PeerState, PeerStatus } from "./shared/status-table.ts";
+import type { PeerStatus } from "./shared/status-table.ts";
+import { ROLES, STATES } from "./shared/status-table.ts";
 import type { Counters } from "./transport/network.ts";
 
 /** What all metrics of a cluster are computed from. */
@@ -16,10 +16,6 @@ export interface MetricSources extends AppMetricSources {
   readonly statuses: readonly PeerStatus[];
   readonly network: Counters;
 }
-
-const STATES: readonly PeerState[] = ["down", "up", "paused", "wedged", "given-up"];
-
-const ROLES: readonly Role[] = ["follower", "pre-candidate", "candidate", "leader"];
 
 /** The gauges that are a number in a peer's status: the field, the metric's name, its description, and its unit. */
 const GAUGES = [

@@ -1,10 +1,10 @@
 import { randomUUID } from "node:crypto";
-import { lchown, link, mkdir, open, readdir, readFile, rename, rm, rmdir, stat, unlink } from "node:fs/promises";
+import { link, mkdir, readdir, readFile, rename, rm, rmdir, stat, unlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { platform } from "../base/platform.ts";
 import { messageOf } from "../base/thrown.ts";
-import { canFlush, codeOf } from "../storage/files/sync.ts";
+import { codeOf } from "../storage/files/sync.ts";
 import { performance, wallNow } from "../timers.ts";
+import { flushFolder, ignoring, inheritOwner, writeDurably } from "./async-files.ts";
 import type { Bucket } from "./bucket.ts";
 import { bucketAborted, bucketFailure, isArchiveName } from "./bucket-rules.ts";
 import { FileQueue } from "./file-queue.ts";
@@ -166,17 +166,6 @@ async function publishByClaim(draft: string, file: string, bytes: Uint8Array): P
   }
 }
 
-async function writeDurably(file: string, bytes: Uint8Array): Promise<void> {
-  const handle = await open(file, "wx");
-  try {
-    await inheritOwner(file);
-    await handle.writeFile(bytes);
-    if (canFlush()) await handle.sync();
-  } finally {
-    await handle.close();
-  }
-}
-
 /** Creates a folder durably, unless it exists. */
 async function makeFolder(folder: string): Promise<void> {
   if (await exists(folder)) return;
@@ -185,33 +174,6 @@ async function makeFolder(folder: string): Promise<void> {
   await flushFolder(dirname(folder));
 }
 
-/** Like that of `storage`, without blocking: a takeover by root must leave nothing that the app cannot write. */
-async function inheritOwner(path: string): Promise<void> {
-  if (process.geteuid?.() !== 0) return;
-  const { uid, gid } = await stat(dirname(path));
-  if (uid !== 0) await lchown(path, uid, gid).catch(() => undefined);
-}
-
-/** Like `syncFolder`, without blocking. */
-async function flushFolder(folder: string): Promise<void> {
-  const handle = await ignoring(["EISDIR", "EPERM", "EACCES", "EBUSY"], open(folder, platform.flushFlags));
-  try {
-    if (handle !== undefined && canFlush()) await ignoring(["EINVAL", "EPERM", "ENOTSUP", "EISDIR"], handle.sync());
-  } finally {
-    await handle?.close();
-  }
-}
-
 async function exists(path: string): Promise<boolean> {
   return (await ignoring(["ENOENT"], stat(path))) !== undefined;
-}
-
-/** The operation's result, or undefined if it fails with one of the codes. */
-async function ignoring<Result>(codes: readonly string[], operation: Promise<Result>): Promise<Result | undefined> {
-  try {
-    return await operation;
-  } catch (error) {
-    if (codes.includes(codeOf(error) ?? "")) return undefined;
-    throw error;
-  }
 }

@@ -1,11 +1,10 @@
 import { randomUUID } from "node:crypto";
-import { open, readFile, rename } from "node:fs/promises";
+import { readFile, rename } from "node:fs/promises";
 import { join } from "node:path";
 import { RaftError } from "../base/errors.ts";
 import { withTimeout } from "../base/with-timeout.ts";
 import { checkedText, isIntact } from "../directory/checked-json.ts";
-import { inheritOwner } from "../storage/files/owner.ts";
-import { canFlush } from "../storage/files/sync.ts";
+import { flushFolder, writeDurably } from "./async-files.ts";
 import type { LogSegment } from "./format.ts";
 
 /*
@@ -141,21 +140,11 @@ export function writerFiles(present: () => Promise<readonly string[]>): WriterSt
   };
 }
 
-/** Like `replaceSynced`, which would block the supervisor's thread on a disk that hangs. */
+/** Replaces the file in a directory atomically, unless it has this text. */
 async function replace(directory: string, text: string): Promise<void> {
   const [file, temporary] = [join(directory, WRITERS_FILE), join(directory, `.${WRITERS_FILE}.new`)];
   if ((await readFile(file, "utf8").catch(() => undefined)) === text) return;
-  const handle = await open(temporary, "w");
-  try {
-    inheritOwner(temporary);
-    await handle.writeFile(text);
-    if (canFlush()) await handle.sync();
-  } finally {
-    await handle.close();
-  }
+  await writeDurably(temporary, text, "w");
   await rename(temporary, file);
-  // Windows cannot open a folder, and needs no flush of it.
-  const folder = await open(directory, "r").catch(() => undefined);
-  await folder?.sync().catch(() => {});
-  await folder?.close();
+  await flushFolder(directory).catch(() => {});
 }

@@ -58,3 +58,8 @@ export function copyShared(source: Uint8Array, target: Uint8Array, at: number): 
   if (source.length < MIN_FILLED_BYTES) target.set(source, at);
   else Buffer.prototype.fill.call(target, source, at, at + source.length);
 }
+
+/** Whether a text is longer than this in UTF-8. A UTF-16 code unit takes at most 3 bytes, so short ones are not counted. */
+export function exceedsBytes(text: string, maxBytes: number): boolean {
+  return text.length * 3 > maxBytes && Buffer.byteLength(text) > maxBytes;
+}

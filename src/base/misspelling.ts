@@ -12,6 +12,7 @@ export function intendedName(name: string, known: Iterable<string>): string | un
 
 /** The known name that is most similar to `name`, if it is similar enough for a suggestion. */
 export function similarName(name: string, known: Iterable<string>): string | undefined {
+  // One edit in three characters. A short name may have two, as long as half of it is right.
   return nearest(name, known, Math.max(Math.min(2, name.length / 2), name.length / 3));
 }
 

@@ -158,6 +158,7 @@ export class Decoder {
   /** Returns a short key from the cache, or decodes and caches it. */
   #known(start: number, length: number): string {
     const source = this.#source;
+    // A cheap hash of the length and both ends. A collision only costs a decoding.
     const place =
       (length * 31 + (source[start] as number) * 7 + (source[start + length - 1] as number)) % KNOWN_STRINGS;
     const bytes = knownBytes[place] as Uint8Array;

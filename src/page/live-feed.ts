@@ -1,5 +1,6 @@
 import type { ServerResponse } from "node:http";
 import type { Supervisor } from "../actors/supervisor.ts";
+import { deferred } from "../base/deferred.ts";
 import { monotonicNow } from "../base/monotonic.ts";
 import type { PeerId } from "../raft/message.ts";
 import { clearTimeout, setTimeout } from "../timers.ts";
@@ -22,15 +23,15 @@ const MAX_UNSENT_BYTES = 1 << 20;
  * supervisor's latest events are kept.
  */
 export class LiveFeed {
+  readonly #watched = deferred();
   /** Resolves when the first browser connects, or when the feed ends. */
-  readonly watched: Promise<void>;
+  readonly watched = this.#watched.promise;
   /** Resolves when the supervisor has stopped or `end` was called. */
   readonly ended: Promise<void>;
   readonly #supervisor: Supervisor;
   readonly #setup: Setup;
   readonly #viewers = new Set<ServerResponse>();
   readonly #over = new AbortController();
-  #onWatched = () => {};
   #recent: Moment[] = [];
   /** What happened since the last frame. */
   readonly #pending = new Moments();
@@ -43,9 +44,6 @@ export class LiveFeed {
   constructor(supervisor: Supervisor, setup: Setup) {
     this.#setup = setup;
     this.#supervisor = supervisor;
-    this.watched = new Promise((resolve) => {
-      this.#onWatched = resolve;
-    });
     this.ended = this.#follow();
   }
 
@@ -63,7 +61,7 @@ export class LiveFeed {
     viewer.on("close", () => this.#viewers.delete(viewer));
     // A connection may break while a frame is written to it.
     viewer.on("error", () => this.#viewers.delete(viewer));
-    this.#onWatched();
+    this.#watched.resolve();
     if (this.#timer === undefined) this.#show();
   }
 
@@ -83,7 +81,7 @@ export class LiveFeed {
     }
     this.#over.abort();
     clearTimeout(this.#timer);
-    this.#onWatched();
+    this.#watched.resolve();
     for (const viewer of this.#viewers) viewer.end(messageOf("over", {}));
   }
 

@@ -319,3 +319,14 @@ export function configurationIn({ bytes, firstIndex: index }: Batch): Configurat
 export function parseConfiguration(data: Uint8Array): Configuration {
   return JSON.parse(new TextDecoder().decode(data)) as Configuration;
 }
+
+/** Copies batches into one new buffer. The inverse of {@link parseBatches}. */
+export function joinBatches(batches: readonly Batch[]): Uint8Array<ArrayBuffer> {
+  const bytes = new Uint8Array(batches.reduce((sum, batch) => sum + batch.bytes.byteLength, 0));
+  let offset = 0;
+  for (const batch of batches) {
+    bytes.set(batch.bytes, offset);
+    offset += batch.bytes.byteLength;
+  }
+  return bytes;
+}

@@ -1,3 +1,4 @@
+import { joinBatches } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { PackedPage } from "../shared/protocol.ts";
 
@@ -13,12 +14,5 @@ export function committedPage(
 ): PackedPage | undefined {
   const previousTerm = log.termAt(from - 1);
   if (previousTerm === undefined || from > commitIndex) return undefined;
-  const batches = log.read(from, commitIndex, maxBytes);
-  const bytes = new Uint8Array(batches.reduce((sum, batch) => sum + batch.bytes.byteLength, 0));
-  let offset = 0;
-  for (const batch of batches) {
-    bytes.set(batch.bytes, offset);
-    offset += batch.bytes.byteLength;
-  }
-  return { bytes, previousTerm };
+  return { bytes: joinBatches(log.read(from, commitIndex, maxBytes)), previousTerm };
 }

@@ -4,8 +4,8 @@ import { majority } from "../../raft/quorum.ts";
 import type { Role } from "../../raft/state.ts";
 import { POSITIONS, type Roster, type Slot } from "../transport/roster.ts";
 
-const STATES = ["down", "up", "paused", "wedged", "given-up"] as const;
-const ROLES: readonly Role[] = ["follower", "pre-candidate", "candidate", "leader"];
+export const STATES = ["down", "up", "paused", "wedged", "given-up"] as const;
+export const ROLES: readonly Role[] = ["follower", "pre-candidate", "candidate", "leader"];
 
 /**
  * The state of a peer's thread.
@@ -47,22 +47,23 @@ export interface PeerStatus extends PeerFields {
 }
 
 /**
- * The order of a report's fields. Each takes one f64. A peer is written as the serial of its slot, and 0 stands
- * for none. A peer that was removed reads as none.
+ * The fields of a report, in the order in which they are written. Each takes one f64. A peer is written as the serial of
+ * its slot, and 0 stands for none. A peer that was removed reads as none.
  */
-const FIELDS = [
-  "role",
-  "currentTerm",
-  "votedFor",
-  "leader",
-  "commitIndex",
-  "lastApplied",
-  "firstIndex",
-  "lastIndex",
-  "snapshotIndex",
-  "logBytes",
-  "incarnation",
-] as const satisfies (keyof PeerFields)[];
+const NO_REPORT: PeerFields = {
+  role: "follower",
+  currentTerm: 0,
+  votedFor: undefined,
+  leader: undefined,
+  commitIndex: 0,
+  lastApplied: 0,
+  firstIndex: 0,
+  lastIndex: 0,
+  snapshotIndex: 0,
+  logBytes: 0,
+  incarnation: 0,
+};
+const FIELD_COUNT = Object.keys(NO_REPORT).length;
 
 /**
  * Each peer has a block of the table, which fills whole cache lines:
@@ -77,21 +78,7 @@ const VERSION_WORD = 1;
 const SERIAL_WORD = 2;
 const LEARNER_WORD = 3;
 const SLOTS_AT = 2;
-const BLOCK_FLOATS = Math.ceil((SLOTS_AT + 2 * FIELDS.length) / 8) * 8;
-
-const NO_REPORT: PeerFields = {
-  role: "follower",
-  currentTerm: 0,
-  votedFor: undefined,
-  leader: undefined,
-  commitIndex: 0,
-  lastApplied: 0,
-  firstIndex: 0,
-  lastIndex: 0,
-  snapshotIndex: 0,
-  logBytes: 0,
-  incarnation: 0,
-};
+const BLOCK_FLOATS = Math.ceil((SLOTS_AT + 2 * FIELD_COUNT) / 8) * 8;
 
 /** Allocates the shared memory of a status table, in which all peers are down and have not reported yet. */
 export function createStatusTable(roster: Roster): SharedArrayBuffer {
@@ -251,5 +238,5 @@ export class StatusTable {
 }
 
 function bufferAt(block: number, version: number): number {
-  return block + SLOTS_AT + (version & 1) * FIELDS.length;
+  return block + SLOTS_AT + (version & 1) * FIELD_COUNT;
 }

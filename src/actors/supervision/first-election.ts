@@ -1,3 +1,4 @@
+import { deferred } from "../../base/deferred.ts";
 import type { EventData } from "../../monitoring/cluster-event.ts";
 import { compareLogs, type LogEnd } from "../../raft/log-end.ts";
 import type { PeerId } from "../../raft/message.ts";
@@ -25,14 +26,14 @@ const UNREACHABLE: LogEnd = { lastTerm: Number.MAX_SAFE_INTEGER, lastIndex: 0 };
  * timeout. So two of those that have reached the floor get a head start.
  */
 export class FirstElection {
+  readonly #ready = deferred();
   /** Resolves once every store has opened or failed. */
-  readonly ready: Promise<void>;
+  readonly ready = this.#ready.promise;
   readonly #awaited: Set<PeerId>;
   readonly #ends = new Map<PeerId, LogEnd>();
   readonly #peers: readonly PeerId[];
   readonly #onLowered: () => void;
   #isHeadStart = true;
-  #onReady = (): void => {};
 
   /**
    * @param onLowered called when a floor may have dropped: the head start is over, or a peer has had one of the
@@ -42,9 +43,6 @@ export class FirstElection {
     this.#peers = peers;
     this.#awaited = new Set(peers);
     this.#onLowered = onLowered;
-    this.ready = new Promise((resolve) => {
-      this.#onReady = resolve;
-    });
     void this.ready.then(() => setTimeout(() => this.#endHeadStart(), HEAD_START_MS).unref());
   }
 
@@ -75,6 +73,6 @@ export class FirstElection {
 
   #settle(peer: PeerId): void {
     this.#awaited.delete(peer);
-    if (this.#awaited.size === 0) this.#onReady();
+    if (this.#awaited.size === 0) this.#ready.resolve();
   }
 }

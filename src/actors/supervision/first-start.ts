@@ -1,5 +1,5 @@
+import { deferred } from "../../base/deferred.ts";
 import { type ErrorData, fromErrorData } from "../../base/error-data.ts";
-import type { RaftError } from "../../base/errors.ts";
 import { salvageAdvice } from "../../directory/advice.ts";
 import { describeAbsences } from "../../directory/copies.ts";
 import type { EventData } from "../../monitoring/cluster-event.ts";
@@ -19,8 +19,9 @@ const MAX_DEATHS = 10;
  * limit. This class therefore counts all crashes until the peer is up.
  */
 export class FirstStart {
+  readonly #outcome = deferred();
   /** Resolves once a majority of the voters is up. Rejects with the error of a failed peer once that has become impossible. */
-  readonly settled: Promise<void>;
+  readonly settled = this.#outcome.promise;
   readonly #peers: readonly PeerId[];
   /** What each peer's log says about the members. */
   readonly #reports = new Map<PeerId, ConfigurationReport>();
@@ -36,8 +37,6 @@ export class FirstStart {
   readonly #failed = new Map<PeerId, ErrorData>();
   /** How many times each peer has died since it was last up. */
   readonly #deaths = new Map<PeerId, number>();
-  #resolve = (): void => {};
-  #reject = (_reason: RaftError): void => {};
 
   /**
    * @param peers the recorded peers.
@@ -48,10 +47,6 @@ export class FirstStart {
     this.#peers = peers;
     this.#confirm = confirm;
     this.#maxDeaths = restart === false ? 0 : 1 + (Number.isFinite(restart.intensity) ? restart.intensity : MAX_DEATHS);
-    this.settled = new Promise((resolve, reject) => {
-      this.#resolve = resolve;
-      this.#reject = reject;
-    });
   }
 
   /** Call this before the peer's `up` event. */
@@ -98,7 +93,7 @@ export class FirstStart {
     }
     if (confirm !== undefined && this.#up.size > 0 && !this.#isConfirming) {
       this.#isConfirming = true;
-      confirm().then(() => this.#succeed(), this.#reject);
+      confirm().then(() => this.#succeed(), this.#outcome.reject);
     }
     const voters = confirm === undefined ? this.#peers : this.#latestVoters();
     const isPossible = (peer: PeerId) => this.#peers.includes(peer) && !this.#failed.has(peer);
@@ -109,12 +104,12 @@ export class FirstStart {
       "ERR_STORAGE_LOST",
       `the voters are ${voters.join(", ")}, but most of them have no store here`,
     );
-    this.#reject(fromErrorData(withLastResort(withAbsences(reason ?? lost, [...this.#failed.values()]))));
+    this.#outcome.reject(fromErrorData(withLastResort(withAbsences(reason ?? lost, [...this.#failed.values()]))));
   }
 
   #succeed(): void {
     this.#isOver = true;
-    this.#resolve();
+    this.#outcome.resolve();
   }
 
   /**

@@ -1,4 +1,5 @@
 import { types } from "node:util";
+import { exceedsBytes } from "../../base/bytes.ts";
 import { isWellFormed } from "../../machine/well-formed.ts";
 import { MAX_ELEMENTS, MAX_INDEX_KEY_BYTES } from "../common/limits.ts";
 import type { IndexDefinition } from "./index-definition.ts";
@@ -124,7 +125,7 @@ function isSamePlacement(one: Placement, other: Placement): boolean {
 }
 
 export function isTooLong(key: string): boolean {
-  return key.length * 3 > MAX_INDEX_KEY_BYTES && Buffer.byteLength(key) > MAX_INDEX_KEY_BYTES;
+  return exceedsBytes(key, MAX_INDEX_KEY_BYTES);
 }
 
 /** Undefined for a value that cannot be a key. */

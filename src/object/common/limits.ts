@@ -1,4 +1,5 @@
 import { inspect } from "node:util";
+import { exceedsBytes } from "../../base/bytes.ts";
 import { RaftError } from "../../base/errors.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { isWellFormed } from "../../machine/well-formed.ts";
@@ -45,7 +46,7 @@ export function checkName(what: string, name: unknown, maxBytes: number): string
     const expected = typeof name === "string" ? "1 character or more, without NUL or lone surrogates" : "a string";
     throw invalidOption(what, expected, name);
   }
-  if (name.length * 3 <= maxBytes || Buffer.byteLength(name) <= maxBytes) return name;
+  if (!exceedsBytes(name, maxBytes)) return name;
   const message = `${what}: expected at most ${maxBytes} bytes, got ${Buffer.byteLength(name)}: ${quote(name)}; use its hash`;
   throw new RaftError("ERR_LIMIT_EXCEEDED", message);
 }

@@ -168,6 +168,7 @@ export class OpenBatch implements TransactionHost, KeySource {
     const { timers, calls, dueBy } = this.#work;
     if (timers.length === 0) return [];
     const queue = new DueTimers(timers, dueBy, this.effects);
+    // Timers run first, and leave half of the batch to the calls.
     for (let count = 0; count < PAGE_TIMERS && (count === 0 || !this.#isFull(0.5)); count++) {
       const next = queue.take();
       if (next === undefined || (next.position === undefined && !this.#isOptimistic)) break;

@@ -1,4 +1,5 @@
 import { forgetAbort, whenAborted } from "../../base/abort.ts";
+import { deferred } from "../../base/deferred.ts";
 import { RaftError } from "../../base/errors.ts";
 import { machineThrew } from "../../client/call-errors.ts";
 import { invalidFreshness, invalidTimeout, type Proposed, type QueryOptions } from "../../client/call-options.ts";
@@ -16,8 +17,9 @@ import { PackedTable } from "../../storage/packed-table.ts";
  * encoded as on their way to and from a peer, so what fails there fails here.
  */
 export class InMemoryObjectStore {
+  readonly #ended = deferred();
   /** Resolves after `stop`. */
-  readonly ended: Promise<void>;
+  readonly ended = this.#ended.promise;
   readonly #store = new ObjectStore({ isShared: true });
   /** The engine of `open` has the default limit; see `withObjectStore`. */
   readonly #maxBytes = parseOptions({}).maxCommandBytes;
@@ -28,16 +30,12 @@ export class InMemoryObjectStore {
   readonly #waiting = new Set<() => void>();
   #index = 0;
   #isStopped = false;
-  #end = () => {};
 
   /** @param from a store whose data is copied. */
   constructor(wallNow: () => number, from?: InMemoryObjectStore) {
     this.#table = from === undefined ? new PackedTable() : from.#table.copy();
     this.#overlay = new Overlay(this.#table);
     this.#wallNow = wallNow;
-    this.ended = new Promise((resolve) => {
-      this.#end = resolve;
-    });
   }
 
   get state(): StateReader {
@@ -82,7 +80,7 @@ export class InMemoryObjectStore {
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#wakeAll();
-    this.#end();
+    this.#ended.resolve();
   }
 
   #answer(query: Query): unknown {

@@ -1,6 +1,6 @@
 import { Inbox, messagesOf } from "../../../actors/transport/inbox.ts";
 import { sleep, wake, wakeupCount } from "../../../actors/transport/wakeup.ts";
-import { type Batch, parseBatches, stampBatch } from "../../../raft/entry.ts";
+import { type Batch, joinBatches, parseBatches, stampBatch } from "../../../raft/entry.ts";
 import { noGate } from "../../../storage/gate.ts";
 import { openJournaled } from "../../../storage/journal/journaled.ts";
 import { prepareFolder } from "../../../storage/lmdb/lmdb-file.ts";
@@ -91,7 +91,8 @@ function lead({ position, peers, router, client, wakeups }: PeerTask, records: R
     const seen = wakeupCount(words, position);
     mailbox.drain();
     if (unwritten.length > 0) {
-      for (let to = 1; to < peers; to++) send({ kind: "entries", to, lastIndex, batches: concatenate(unwritten) });
+      // Each message needs its own copy, since its buffer is transferred.
+      for (let to = 1; to < peers; to++) send({ kind: "entries", to, lastIndex, batches: joinBatches(unwritten) });
       write(records, unwritten);
       unwritten = [];
       matchIndex[0] = lastIndex;
@@ -132,15 +133,4 @@ function write(records: Records, batches: readonly Batch[]): void {
   records.commit(
     batches.map(({ firstIndex, bytes }) => ({ table: "log", key: firstIndex, value: bytes, append: true })),
   );
-}
-
-/** Copies the batches into one buffer. Each message needs its own copy, since its buffer is transferred. */
-function concatenate(batches: readonly Batch[]): Uint8Array {
-  const bytes = new Uint8Array(batches.reduce((sum, batch) => sum + batch.bytes.byteLength, 0));
-  let offset = 0;
-  for (const batch of batches) {
-    bytes.set(batch.bytes, offset);
-    offset += batch.bytes.byteLength;
-  }
-  return bytes;
 }
