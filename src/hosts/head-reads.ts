@@ -5,7 +5,7 @@ import type { LogReader } from "./log-reader.ts";
 export interface HeadReadsOptions {
   readonly requests: RetryingClient;
   readonly layout: Layout;
-  readonly reader: LogReader;
+  readonly reader: Pick<LogReader, "head" | "revision" | "expect" | "restored">;
   /** The query with this id may be answered from the current state. */
   readonly release: (id: number) => void;
   readonly onFailed: (error: unknown) => void;

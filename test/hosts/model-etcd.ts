@@ -51,6 +51,8 @@ export class ModelEtcd {
   forbidden: readonly MethodName[] = [];
   /** The members that accept connections and requests, and never answer. */
   silent: readonly number[] = [];
+  /** The method whose next request is lost. Undefined again afterwards. */
+  losesNext: MethodName | undefined;
   /** The member that has got the last transaction. */
   lastWrittenAt = 0;
   /** The speed of the link to the hosts. */
@@ -195,6 +197,10 @@ export class ModelEtcd {
     return new Promise((resolve, reject) => {
       const fail = () => reject(new EtcdError("DEADLINE_EXCEEDED", "Deadline exceeded"));
       this.#time.after(timeoutMs, fail);
+      if (name === this.losesNext) {
+        this.losesNext = undefined;
+        return;
+      }
       if (this.#random() < loseRequest) return;
       if (this.#random() < exhausted) return reject(refusal("tooManyRequests"));
       if (this.#random() < exhausted) reject(new EtcdError("RESOURCE_EXHAUSTED", "Bandwidth exhausted"));

@@ -59,3 +59,15 @@ it("does not tell apart what may differ between hosts with the same code", () =>
   expect(differ(threw("TypeError", "on Node 20"), threw("TypeError", "on Node 24"))).toBe(false);
   expect(differ(ok(circle), ok(circle))).toBe(false);
 });
+
+it("compares only the results of the same batches, which differ after a restore of etcd", () => {
+  const after = (key: string, result: number) => {
+    const digest = new ResultDigest();
+    digest.begin(2, key);
+    digest.add({ result, threw: undefined });
+    digest.end(1);
+    return digest;
+  };
+  const contradicts = (other: ResultDigest) => other.marks.some((mark) => after("a", 1).contradicts(mark));
+  expect([contradicts(after("a", 2)), contradicts(after("b", 2))]).toEqual([true, false]);
+});

@@ -25,16 +25,7 @@ describe("a host", () => {
     return host;
   }
 
-  async function settled<Value>(promise: Promise<Value>, limitMs = 60_000): Promise<Value> {
-    let isSettled = false;
-    const settle = () => {
-      isSettled = true;
-    };
-    promise.then(settle, settle);
-    await time.until(() => isSettled, limitMs, "an answer");
-    return promise;
-  }
-
+  const settled = <Value>(promise: Promise<Value>, limitMs?: number) => time.settled(promise, limitMs);
   const append = (host: SimHost, value: string): Promise<Outcome> =>
     settled(host.propose({ op: "append", key: "text", value }));
   const text = (host: SimHost): Promise<Outcome> => settled(host.query({ op: "get", key: "text" }));
@@ -203,6 +194,19 @@ describe("a host", () => {
     await time.until(() => host.failure !== undefined, 60_000, "the failure");
     expect(host.failure).toMatchObject({ code: "ERR_STORAGE_LOST" });
     expect(await text(next)).toEqual({ result: "acdefgh" });
+  });
+
+  it("that has installed a snapshot does not replay the log of a restored backup on top of it", async () => {
+    const first = await start({ machine: new Sum(1) });
+    await settled(first.propose(100));
+    const backup = etcd.changes;
+    await settled(first.stop());
+    const machine = new Sum(1);
+    const next = new SimHost("next", etcd, time, { machine });
+    await time.until(() => machine.query() === 99, 60_000, "the snapshot");
+    etcd.restore(backup);
+    await time.until(() => next.isUp || next.failure !== undefined, 60_000, "a start");
+    expect([next.failure, machine.query()]).toMatchObject([{ code: "ERR_STORAGE_LOST" }, 99]);
   });
 
   it("that was disconnected for longer than etcd's history must reload", async () => {
@@ -442,6 +446,35 @@ describe("a host", () => {
       }
       expect(wanted).toMatch(/[a-h]/);
       expect(await text(host)).toEqual({ result: wanted });
+    });
+
+    it("recovers within seconds although a compaction is not answered", async () => {
+      etcd.quotaBytes = 1_000_000;
+      const host = await start({ quotaBytes: etcd.quotaBytes });
+      etcd.losesNext = "Compact";
+      etcd.bytes = etcd.quotaBytes;
+      void host.propose({ op: "put", key: "k", value: 1 });
+      await time.until(() => etcd.losesNext === undefined, 60_000, "a compaction");
+      expect(etcd.counts.alarms).toBe(1);
+      etcd.bytes = 0;
+      await time.pass(30_000);
+      expect(await append(host, "a")).toEqual({ result: 1 });
+    });
+
+    // The model applies the transaction that crosses its quota if it draws a low number.
+    it.each([
+      ["comes up if etcd has stored", 0.1, { isUp: true, failure: undefined }],
+      [
+        "fails if etcd has dropped",
+        0.9,
+        { isUp: false, failure: { message: expect.stringContaining("space exceeded") } },
+      ],
+    ])("that is the first %s the guard that it has refused", async (_name, drawn, outcome) => {
+      etcd = new ModelEtcd(time, () => drawn);
+      etcd.bytes = etcd.quotaBytes = 1_000_000;
+      const { isUp, failure } = await start({ quotaBytes: etcd.quotaBytes, compacts: false });
+      expect(etcd.counts.alarms).toBe(1);
+      expect({ isUp, failure }).toMatchObject(outcome);
     });
 
     it("changes its advice when etcd raises the alarm while commands are refused", async () => {

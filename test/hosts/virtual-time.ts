@@ -36,6 +36,17 @@ export class VirtualTime {
     }
   }
 
+  /** Lets time pass until a promise has settled. */
+  async settled<Value>(promise: Promise<Value>, limitMs = 60_000): Promise<Value> {
+    let isSettled = false;
+    const settle = () => {
+      isSettled = true;
+    };
+    promise.then(settle, settle);
+    await this.until(() => isSettled, limitMs, "an answer");
+    return promise;
+  }
+
   async pass(ms: number): Promise<void> {
     let isOver = false;
     this.after(ms, () => {

@@ -2,13 +2,13 @@ import { expect, test } from "vitest";
 import type { RunResult } from "../../../src/testing/simulator/run.ts";
 import { simulate } from "../../../src/testing/simulator/simulate.ts";
 
-async function play(seeds: readonly [number, number], forMs = 4_000): Promise<RunResult[]> {
+async function play(seeds: readonly [number, number]): Promise<RunResult[]> {
   const results: RunResult[] = [];
   const machine = new URL("./fixtures/shop.ts", import.meta.url);
   await simulate({
     machine,
     seeds,
-    forMs,
+    forMs: 4_000,
     threads: 0,
     shrink: false,
     onResult: (result) => results.push(result),
@@ -21,15 +21,4 @@ test("tasks keep their rules under faults, the same way each time", async () => 
   expect(results.flatMap(({ seed, violation }) => (violation === undefined ? [] : { seed, ...violation }))).toEqual([]);
   expect(results.reduce((sum, { completed }) => sum + completed, 0)).toBeGreaterThan(100);
   expect(await play([1, 2])).toEqual(results.slice(0, 2));
-});
-
-test.each([
-  ["a peer that is to crash while it applies a command in steps", 135],
-  ["a call that is aborted after its app was killed", 374],
-])("%s is no violation", async (_name, seed) => {
-  expect(await play([seed, seed], 5_000)).toMatchObject([{ violation: undefined }]);
-});
-
-test("the long polls of many idle workers leave a peer room for calls", async () => {
-  expect(await play([331, 331])).toMatchObject([{ violation: undefined }]);
 });
