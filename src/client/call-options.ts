@@ -1,7 +1,7 @@
 import type { RaftError } from "../base/errors.ts";
 import { invalidOption } from "../base/invalid-option.ts";
 import type { PeerId } from "../raft/message.ts";
-import type { Consistency } from "./protocol.ts";
+import { CONSISTENCIES, type Consistency } from "./protocol.ts";
 
 /** The options of all calls that wait for an answer. */
 export interface WaitOptions {
@@ -56,8 +56,6 @@ export type QueryInput = { readonly [Name in keyof QueryOptions]?: QueryOptions[
 export const WAIT_NAMES = { timeoutMs: true, signal: true };
 /** The names of the options of a session's queries. */
 export const QUERY_NAMES = { ...WAIT_NAMES, consistency: true, via: true, minIndex: true };
-
-const CONSISTENCIES: readonly Consistency[] = ["linearizable", "lease", "local"];
 
 /** The error of an invalid `timeoutMs`, if it is one. */
 export function invalidTimeout(timeoutMs: unknown): RaftError | undefined {

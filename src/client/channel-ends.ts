@@ -1,7 +1,7 @@
 import { type MessagePort, receiveMessageOnPort } from "node:worker_threads";
 import { small } from "../base/bytes.ts";
 import { CHANNEL_RING_BYTES, ChannelRingReader, ChannelRingWriter } from "./channel-ring.ts";
-import type { ChannelReply, ChannelRequest, Consistency } from "./protocol.ts";
+import { type ChannelReply, type ChannelRequest, CONSISTENCIES, type Consistency } from "./protocol.ts";
 
 /*
  * The two ends of a client channel: a MessagePort, with a ring buffer in each direction (channel-ring.ts) for these messages:
@@ -17,7 +17,6 @@ const PROPOSE = 0;
 const QUERY = 1;
 const RESULTS = 2;
 const ANSWERS = 3;
-const CONSISTENCIES: readonly Consistency[] = ["linearizable", "lease", "local"];
 
 const REQUESTS_AT = 0;
 const REPLIES_AT = CHANNEL_RING_BYTES;

@@ -1,4 +1,5 @@
 import { forgetAbort, whenAborted } from "../base/abort.ts";
+import { deferred } from "../base/deferred.ts";
 import type { RaftError } from "../base/errors.ts";
 import type { PeerId } from "../raft/message.ts";
 import { aborted } from "./call-errors.ts";
@@ -11,16 +12,11 @@ export interface Leader<Route> {
   readonly channel: Route;
 }
 
-interface Waiter {
-  readonly resolve: (leader: PeerId) => void;
-  readonly reject: (error: RaftError) => void;
-}
-
 /** Finds the leader from what the peers report, and tracks the callers that wait for one. */
 export class Leaders<Route extends Pick<Channel, "peer">> {
   /** The leader that the peer of each channel reports. */
   readonly #views = new Map<Route, { readonly term: number; readonly leader: PeerId | undefined }>();
-  readonly #waiters = new Set<Waiter>();
+  readonly #waiters = new Set<ReturnType<typeof deferred<PeerId>>>();
   #current: Leader<Route> | undefined;
   /** The latest term in which a leader was known. */
   #latestTerm = 0;
@@ -54,35 +50,26 @@ export class Leaders<Route extends Pick<Channel, "peer">> {
   }
 
   /** Resolves with the leader, as soon as one is known. @throws RaftError `ERR_ABORTED`, or the error given to `end`. */
-  wait(signal: AbortSignal | undefined): Promise<PeerId> {
-    if (this.#ended !== undefined) return Promise.reject(this.#ended);
-    if (signal?.aborted) return Promise.reject(aborted(signal));
-    if (this.#current !== undefined) return Promise.resolve(this.#current.peer);
-    return new Promise((resolve, reject) => {
-      const waiter: Waiter = {
-        resolve: (leader) => {
-          forgetAbort(signal, onAbort);
-          resolve(leader);
-        },
-        reject: (error) => {
-          forgetAbort(signal, onAbort);
-          reject(error);
-        },
-      };
-      const onAbort = () => {
-        this.#waiters.delete(waiter);
-        if (signal !== undefined) reject(aborted(signal));
-      };
-      whenAborted(signal, onAbort);
-      this.#waiters.add(waiter);
-    });
+  async wait(signal: AbortSignal | undefined): Promise<PeerId> {
+    if (this.#ended !== undefined) throw this.#ended;
+    if (signal?.aborted) throw aborted(signal);
+    if (this.#current !== undefined) return this.#current.peer;
+    const waiter = deferred<PeerId>();
+    const onAbort = () => waiter.reject(aborted(signal as AbortSignal));
+    whenAborted(signal, onAbort);
+    this.#waiters.add(waiter);
+    try {
+      return await waiter.promise;
+    } finally {
+      this.#waiters.delete(waiter);
+      forgetAbort(signal, onAbort);
+    }
   }
 
   /** Rejects all callers that wait for a leader, now and later, with this error. */
   end(error: RaftError): void {
     this.#ended = error;
     for (const { reject } of this.#waiters) reject(error);
-    this.#waiters.clear();
   }
 
   #find(): Leader<Route> | undefined {
@@ -97,7 +84,6 @@ export class Leaders<Route extends Pick<Channel, "peer">> {
     this.#current = found;
     if (found === undefined || (before?.channel === found.channel && before.term === found.term)) return undefined;
     for (const { resolve } of this.#waiters) resolve(found.peer);
-    this.#waiters.clear();
     return found;
   }
 }

@@ -1,5 +1,5 @@
 import { forgetAbort } from "../base/abort.ts";
-import type { RaftError } from "../base/errors.ts";
+import { invariant, type RaftError } from "../base/errors.ts";
 import { Numbered } from "../base/numbered.ts";
 import { CallMeter, type CallOutcome } from "../monitoring/meter.ts";
 import type { Call } from "./call.ts";
@@ -46,6 +46,7 @@ export class PendingCalls {
 
   /** Detaches the caller, who is about to get the outcome. The call stays until {@link remove}. */
   detach(call: Call, outcome: CallOutcome): void {
+    invariant(call.isAwaited, () => "a call is settled twice");
     call.resolve = call.reject = undefined;
     if (call.onAbort !== undefined) forgetAbort(call.options.signal, call.onAbort);
     if (call.weight === 0) return;
@@ -56,7 +57,8 @@ export class PendingCalls {
 
   remove(call: Call): void {
     call.state = "done";
-    this.#calls.take(call.place);
+    const taken = this.#calls.take(call.place);
+    invariant(taken === call, () => "a call that is not pending is removed");
   }
 
   /** A copy of the list, so that callers may run while it is traversed. */

@@ -1,7 +1,7 @@
 import { whenAborted } from "../base/abort.ts";
 import { backoff } from "../base/backoff.ts";
 import { type Clock, NODE_CLOCK } from "../base/clock.ts";
-import type { RaftError, RaftErrorCode } from "../base/errors.ts";
+import { invariant, type RaftError, type RaftErrorCode } from "../base/errors.ts";
 import type { Applied } from "../machine/apply.ts";
 import type { PeerDebugState } from "../monitoring/debug-state.ts";
 import type { AppliedEntry, TraceStep } from "../monitoring/trace.ts";
@@ -170,6 +170,7 @@ export class Proposer implements ChannelOwner {
   /** Makes an attempt. Without a suitable peer, the call waits for {@link reroute}. */
   send(call: Call): void {
     if (this.#ended !== undefined) return;
+    invariant(call.state !== "done", () => "a call that is done is sent");
     const { route } = call.options;
     const channel = this.#channelFor(call);
     call.channel?.withdraw(call);
@@ -308,6 +309,7 @@ export class Proposer implements ChannelOwner {
   }
 
   #enqueue(call: Call, channel: Channel): void {
+    invariant(call.indeterminate === 0 || !call.isCommand || mayMove(call), () => "a plain command is sent twice");
     const { peer, inFlightBytes } = channel;
     if (inFlightBytes === 0 || inFlightBytes + call.bytes <= this.#maxPendingBytes) channel.add(call);
     else this.#refused(call, callError("ERR_OVERLOADED", `${peer} has not answered ${inFlightBytes} bytes of calls`));

@@ -6,6 +6,8 @@ import type { PeerId } from "../raft/message.ts";
 /** How fresh the answer to a query must be; see `QueryOptions.consistency`. */
 export type Consistency = "linearizable" | "lease" | "local";
 
+export const CONSISTENCIES: readonly Consistency[] = ["linearizable", "lease", "local"];
+
 export type ChannelRequest =
   | {
       readonly kind: "propose";

@@ -1,4 +1,4 @@
-import type { RaftError } from "../base/errors.ts";
+import { invariant, type RaftError } from "../base/errors.ts";
 import { Fifo } from "../base/fifo.ts";
 import { Numbered } from "../base/numbered.ts";
 import { MAX_RESULTS, packOpenSession, SESSION_HEADER_BYTES, writeSessionHeader } from "../machine/sessions.ts";
@@ -125,6 +125,7 @@ export class SessionPipeline implements Pipeline {
     writeSessionHeader(bytes, start + SESSION_HEADER_BYTES, { session, sequence, acknowledged, owner });
     call.sequence = sequence;
     window.push(call);
+    invariant(window.at(sequence - (window.first as Call).sequence) === call, () => "a session's window has a gap");
     current.windowBytes += call.bytes;
     proposer.send(call);
   }
@@ -158,9 +159,8 @@ export class SessionPipeline implements Pipeline {
     const registered = ({ result }: Proposed<number>) => {
       this.#registering = undefined;
       this.#noteUse();
-      const window = new Fifo<Call>();
-      const counters = { windowBytes: 0, nextSequence: 1, isBroken: false };
-      this.#current = { id: result, owner, restarts: restarts?.count, window, ...counters };
+      const empty = { window: new Fifo<Call>(), windowBytes: 0, nextSequence: 1, isBroken: false };
+      this.#current = { id: result, owner, restarts: restarts?.count, ...empty };
       this.#advance();
     };
     const failed = (error: RaftError) => {

@@ -8,7 +8,7 @@ import {
 } from "../storage/backup/backup-format.ts";
 import { wallNow } from "../timers.ts";
 import { VERSION } from "../version.ts";
-import { decodeBatch, decodeJson, type Guard, type Layout, type Manifest } from "./layout.ts";
+import { asText, decodeBatch, decodeJson, type Guard, type Layout, type Manifest } from "./layout.ts";
 import { type KeyValue, type Outline, type PrefixReader, readBatches, readChunks } from "./stored-log.ts";
 
 /** The peers of a cluster that is created from the data in etcd. */
@@ -80,7 +80,7 @@ function stampLog(log: readonly KeyValue[], state: BackupState, layout: Layout):
 function guardOf({ guard: found }: Outline, layout: Layout): Guard {
   const guard = found && decodeJson<Guard>(layout.guard, found.value);
   if (guard !== undefined && !guard.isFilling) return guard;
-  const text = Buffer.from(layout.prefix, "latin1").toString();
+  const text = asText(layout.prefix);
   const prefix = JSON.stringify(text);
   const slash = text.endsWith("/") ? "" : ", and whether it ends with a slash";
   const problem =

@@ -1,10 +1,7 @@
-import type { RetryingClient } from "./etcd.ts";
-import type { Layout } from "./layout.ts";
 import type { LogReader } from "./log-reader.ts";
+import type { PrefixClient } from "./stored-log.ts";
 
-export interface HeadReadsOptions {
-  readonly requests: RetryingClient;
-  readonly layout: Layout;
+export interface HeadReadsOptions extends PrefixClient {
   readonly reader: Pick<LogReader, "head" | "revision" | "expect" | "restored">;
   /** The query with this id may be answered from the current state. */
   readonly release: (id: number) => void;

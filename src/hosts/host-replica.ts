@@ -1,6 +1,6 @@
 import { type Clock, sleep } from "../base/clock.ts";
 import { errorData } from "../base/error-data.ts";
-import { RaftError } from "../base/errors.ts";
+import { invariant, RaftError } from "../base/errors.ts";
 import type { ChannelReply, ChannelRequest } from "../client/protocol.ts";
 import { encodeResults } from "../machine/codec.ts";
 import type { FormerCluster } from "../machine/command-clock.ts";
@@ -129,14 +129,12 @@ export class HostReplica {
       if (!warned.has(message)) options.onWarning(message);
       warned.add(message);
     };
-    const lease = () => this.#membership.lease;
+    const shared = { requests, layout, clock, host, lease: () => this.#membership.lease };
     this.#replies = new Replies((_client, replies) => options.reply(replies));
     this.#answerer = new Answerer({ replica, queries: this.#queries, replies: this.#replies, now: () => clock.now() });
     this.#writer = new LogWriter({
+      ...shared,
       etcd,
-      layout,
-      clock,
-      host,
       stamp: () => this.#time.stamp(clock.now(), clock.wall()),
       onPut: (batch, previous) => this.#reader.put(batch, previous),
       onFound: (revision) => this.#reader.expect(revision),
@@ -144,9 +142,7 @@ export class HostReplica {
       onRefused: (proposals, error) => this.#refuse(proposals, refusalOf(error)),
     });
     this.#reader = new LogReader({
-      requests,
-      layout,
-      clock,
+      ...shared,
       onPut: (kv) => this.#onPut(kv),
       onHost: (kv) => this.#presence.take(kv),
       onGap: (kv) => this.#checkGuard(decodeJson<Guard>(kv.key, kv.value)),
@@ -154,8 +150,7 @@ export class HostReplica {
       onLost: (error) => this.#fail(error),
     });
     this.#headReads = new HeadReads({
-      requests,
-      layout,
+      ...shared,
       reader: this.#reader,
       release: (id) => {
         this.#queries.release(id, replica.lastApplied);
@@ -165,18 +160,12 @@ export class HostReplica {
     });
     this.#membership = new HostLease(requests, clock, (isNew) => this.#tick(isNew));
     this.#presence = new Presence({
-      requests,
-      layout,
-      clock,
-      host,
-      lease,
+      ...shared,
       report: () => this.#report(),
       onReport: (report, other) => this.#compare(report, other),
     });
     this.#quota = new Quota({
-      requests,
-      layout,
-      clock,
+      ...shared,
       quotaBytes: options.quotaBytes,
       compacts: options.compacts,
       sizes: () => ({ ...this.#sizes }),
@@ -199,12 +188,8 @@ export class HostReplica {
       write: () => this.#writeDueSnapshot(),
     });
     this.#snapshots = new SnapshotWriter({
-      requests,
-      layout,
-      clock,
+      ...shared,
       replica,
-      host,
-      lease,
       compacts: options.compacts,
       confirm: async () => {
         await this.#presence.requestReports().catch(() => {});
@@ -254,8 +239,9 @@ export class HostReplica {
     this.#scheduleReplies();
   }
 
-  /** Handles a request from the app. `begin` must have resolved. */
+  /** Handles a request from the app. */
   request(request: ChannelRequest): void {
+    invariant(this.#isUp, () => "a host got a request before it had read the log");
     switch (request.kind) {
       case "propose":
         if (this.#guard?.isClosing) this.#refuse([request], replaced());
@@ -296,7 +282,7 @@ export class HostReplica {
   async #writeFinalSnapshot(): Promise<void> {
     const { clock, etcd, layout } = this.#options;
     // These requests are not retried: stopping must not wait for an unavailable etcd.
-    const { reports } = await this.#presence.requestReports();
+    const reports = await this.#presence.requestReports();
     const head = (await etcd.call("Range", { key: layout.head, keys_only: true })).kvs[0]?.mod_revision ?? 0;
     this.#reader.expect(head);
     const isLast = reports.every(({ isLeaving }) => isLeaving);
@@ -365,7 +351,7 @@ export class HostReplica {
    */
   async #exchangeReports(): Promise<void> {
     const { clock } = this.#options;
-    const { reports } = await this.#presence.requestReports().catch(() => ({ reports: [] }));
+    const reports = await this.#presence.requestReports().catch(() => []);
     this.#over.signal.throwIfAborted();
     if (reports.every(({ time }) => time === undefined)) this.#time.advance(clock.wall(), clock.now());
     this.#knowsTime = true;
@@ -538,8 +524,8 @@ export class HostReplica {
   }
 
   async #writeSnapshot(): Promise<boolean> {
-    const guard = this.#guard;
-    return guard !== undefined && this.#snapshots.write(guard, this.#generation, this.#sizes.generation);
+    invariant(this.#guard !== undefined, () => "a snapshot is due before the log was found");
+    return this.#snapshots.write(this.#guard, this.#generation, this.#sizes.generation);
   }
 }
 

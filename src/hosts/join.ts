@@ -3,9 +3,9 @@ import { type Clock, sleep } from "../base/clock.ts";
 import { tagged } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
 import { OBJECT_VERSIONS } from "../machine/offers.ts";
-import { is, type RetryingClient } from "./etcd.ts";
-import { type Code, decodeJson, encodeJson, type Guard, isSameCode, type Layout, type Manifest } from "./layout.ts";
-import { type KeyValue, type Outline, readOutline } from "./stored-log.ts";
+import { is } from "./etcd.ts";
+import { asText, type Code, decodeJson, encodeJson, type Guard, isSameCode, type Manifest } from "./layout.ts";
+import { type KeyValue, type Outline, type PrefixClient, readOutline } from "./stored-log.ts";
 
 /** How long hosts running the old code may take for each chunk of their final snapshot, in milliseconds. */
 const HAND_OVER_MS = 60_000;
@@ -21,9 +21,7 @@ export interface StartPoint {
   readonly manifest: Manifest | undefined;
 }
 
-interface JoinOptions {
-  readonly requests: RetryingClient;
-  readonly layout: Layout;
+interface JoinOptions extends PrefixClient {
   readonly clock: Clock;
   readonly host: string;
   /** The code of this host. */
@@ -147,10 +145,9 @@ async function create({ requests, layout, host, code }: JoinOptions): Promise<vo
 
 /** The error for a prefix that holds something else. @param key one of its keys. */
 export function occupied(key: string): RaftError {
-  const name = Buffer.from(key, "latin1").toString();
   return new RaftError(
     "ERR_INVALID_OPTION",
-    `etcd.prefix: expected a prefix without other keys, but found the key ${name}`,
+    `etcd.prefix: expected a prefix without other keys, but found the key ${asText(key)}`,
   );
 }
 

@@ -19,6 +19,9 @@ import type { FormerCluster } from "../machine/command-clock.ts";
 /** The format of the guard, the manifest and the batches. */
 const FORMAT = 1;
 
+/** The keys from `key` up to but not including `range_end`. */
+type KeyRange = { readonly key: string; readonly range_end: string };
+
 /** The keys under one prefix. A key is a string with one character per byte, as everywhere in `src/etcd`. */
 export class Layout {
   readonly prefix: string;
@@ -54,10 +57,8 @@ export class Layout {
   }
 
   /** The batches of the generations from `first` up to but not including `end`. */
-  batches(first = 0, end?: number): { readonly key: string; readonly range_end: string } {
-    const all = `${this.prefix}log/`;
-    // "g" sorts after every hex digit, and before "guard" and "manifest".
-    return { key: all + digits(first), range_end: all + (end === undefined ? "g" : digits(end)) };
+  batches(first = 0, end?: number): KeyRange {
+    return generations(`${this.prefix}log/`, first, end);
   }
 
   chunk(generation: number, number: number): string {
@@ -65,30 +66,29 @@ export class Layout {
   }
 
   /** The snapshot chunks of the generations from `first` up to but not including `end`. */
-  chunks(first: number, end?: number): { readonly key: string; readonly range_end: string } {
-    const all = `${this.prefix}state/`;
-    return { key: all + digits(first), range_end: all + (end === undefined ? "g" : digits(end)) };
+  chunks(first: number, end?: number): KeyRange {
+    return generations(`${this.prefix}state/`, first, end);
   }
 
   host(name: string): string {
     return `${this.prefix}hosts/${asKey(name)}`;
   }
 
-  get hosts(): { readonly key: string; readonly range_end: string } {
+  get hosts(): KeyRange {
     return startingWith(`${this.prefix}hosts/`);
   }
 
   /** The guard, the manifest and all batches. */
-  get log(): { readonly key: string; readonly range_end: string } {
+  get log(): KeyRange {
     return startingWith(`${this.prefix}log/`);
   }
 
   /** What a host watches: the hosts, the lock and the log. */
-  get watched(): { readonly key: string; readonly range_end: string } {
+  get watched(): KeyRange {
     return { key: this.hosts.key, range_end: this.log.range_end };
   }
 
-  get everything(): { readonly key: string; readonly range_end: string } {
+  get everything(): KeyRange {
     return startingWith(this.prefix);
   }
 }
@@ -98,13 +98,23 @@ function asKey(text: string): string {
   return Buffer.from(text, "utf8").toString("latin1");
 }
 
+/** The inverse of {@link asKey}. */
+export function asText(key: string): string {
+  return Buffer.from(key, "latin1").toString();
+}
+
+function generations(prefix: string, first: number, end: number | undefined): KeyRange {
+  // "g" sorts after every hex digit, and before "guard" and "manifest".
+  return { key: prefix + digits(first), range_end: prefix + (end === undefined ? "g" : digits(end)) };
+}
+
 /** Formats a number so that lexical order equals numeric order. */
 function digits(number: number): string {
   return number.toString(16).padStart(14, "0");
 }
 
 /** The range of all keys with a prefix; all keys if it is empty. */
-function startingWith(prefix: string): { readonly key: string; readonly range_end: string } {
+function startingWith(prefix: string): KeyRange {
   const end = prefix.replace(/\xff+$/, "");
   if (end === "") return { key: prefix === "" ? "\0" : prefix, range_end: "\0" };
   return { key: prefix, range_end: end.slice(0, -1) + String.fromCharCode(end.charCodeAt(end.length - 1) + 1) };
@@ -170,11 +180,7 @@ export function decodeJson<Value extends Guard | Manifest>(key: string, value: U
     found = {};
   }
   if (found.format === FORMAT) return found as Value;
-  const name = Buffer.from(key, "latin1").toString();
-  throw new RaftError(
-    "ERR_STORAGE_LOST",
-    `the key ${name} in etcd has a value that this version of flotilla cannot read: ${text.slice(0, 100)}`,
-  );
+  throw unreadable(key, `has a value that this version of flotilla cannot read: ${text.slice(0, 100)}`);
 }
 
 /*
@@ -204,9 +210,9 @@ export function encodeBatch(time: number, packed: readonly Uint8Array[]): Uint8A
 export function decodeBatch(key: string, value: Uint8Array): { readonly time: number; readonly entries: Uint8Array } {
   const format = value.length < BATCH_HEADER_BYTES ? undefined : getUint32(value, 0);
   if (format === FORMAT) return { time: getFloat64(value, 8), entries: value.subarray(BATCH_HEADER_BYTES) };
-  const name = Buffer.from(key, "latin1").toString();
-  throw new RaftError(
-    "ERR_STORAGE_LOST",
-    `the key ${name} in etcd is not a batch that this version of flotilla can read`,
-  );
+  throw unreadable(key, "is not a batch that this version of flotilla can read");
+}
+
+function unreadable(key: string, problem: string): RaftError {
+  return new RaftError("ERR_STORAGE_LOST", `the key ${asText(key)} in etcd ${problem}`);
 }

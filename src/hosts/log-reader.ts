@@ -1,6 +1,6 @@
 import { backoff } from "../base/backoff.ts";
 import { type Clock, sleep } from "../base/clock.ts";
-import { RaftError } from "../base/errors.ts";
+import { invariant, RaftError } from "../base/errors.ts";
 import type { Message } from "../etcd/proto/messages.ts";
 import { is } from "./etcd.ts";
 import { decodeJson, type Manifest } from "./layout.ts";
@@ -99,6 +99,7 @@ export class LogReader {
    * @throws Replaced, before anything was delivered.
    */
   async begin(outline: Outline): Promise<void> {
+    invariant(this.revision === 0, () => `a reader begins although it has read up to revision ${this.revision}`);
     const batches = await readBatches(this.#options, outline, this.#manifestOf(outline)?.generation ?? 0);
     for (const batch of batches) this.#take(batch);
     this.#head = seenOf(outline.head);
@@ -208,6 +209,7 @@ export class LogReader {
   }
 
   #takeNext(kv: KeyValue): void {
+    invariant(kv.mod_revision > this.#revision, () => "a put of the log is read twice, or out of order");
     this.#revision = kv.mod_revision;
     this.#take(kv);
   }

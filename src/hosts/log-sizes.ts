@@ -1,3 +1,4 @@
+import { invariant } from "../base/errors.ts";
 import type { Manifest } from "./layout.ts";
 
 /** etcd's approximate overhead per batch. Counting it lets many small batches trigger a snapshot too. */
@@ -33,5 +34,6 @@ export class LogSizes implements Sizes {
       this.#byGeneration.delete(generation);
       this.log -= bytes;
     }
+    invariant(this.#byGeneration.size > 0 || this.log === 0, () => `an empty log takes ${this.log} bytes`);
   }
 }

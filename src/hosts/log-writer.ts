@@ -1,5 +1,6 @@
 import { backoff } from "../base/backoff.ts";
 import { type Clock, sleep } from "../base/clock.ts";
+import { invariant } from "../base/errors.ts";
 import { EtcdError } from "../etcd/errors.ts";
 import type { Fields } from "../etcd/proto/messages.ts";
 import { type Etcd, is, isRefusal, RETRY_MS, timeoutOf } from "./etcd.ts";
@@ -81,7 +82,7 @@ export class LogWriter<Given extends Commands> {
     const put = this.#unseen.get(key);
     if (put === undefined) return undefined;
     this.#unseen.delete(key);
-    if (put === this.#inFlight) this.#end(put);
+    this.#end(put);
     return put.commands;
   }
 
@@ -176,6 +177,7 @@ export class LogWriter<Given extends Commands> {
         const isLost = !isIndeterminate && (!is(error, "noSpace") || (await this.#isAbsent(put, generation)));
         if (isOver()) return;
         if (isLost) {
+          invariant(this.#unseen.has(put.key), () => `${put.key} is refused, although it was applied or sent again`);
           this.#unseen.delete(put.key);
           onRefused(put.commands, error);
           this.#end(put);

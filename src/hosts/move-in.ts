@@ -55,7 +55,7 @@ export class Mover {
     // Without a snapshot the backup begins at entry 2. Entry 1 was the peers' configuration.
     if (header.state === null) await this.#addBatch(stampBatch(packEntries(EntryKind.noop, [new Uint8Array()]), FIRST));
     for await (const part of parts) {
-      if (part.kind === "state") await this.#addChunk(part.data);
+      if (part.kind === "state") await this.#add(layout.chunk(this.#guard, this.#chunks++), part.data);
       else
         for (const batch of part.batches)
           for (const piece of inPieces(withoutMembers(batch))) await this.#addBatch(piece);
@@ -93,11 +93,6 @@ export class Mover {
         success: [{ request_delete_range: layout.everything }],
       });
     }
-  }
-
-  async #addChunk(data: Uint8Array): Promise<void> {
-    const key = this.#place.layout.chunk(this.#guard, this.#chunks++);
-    await this.#add(key, data);
   }
 
   async #addBatch({ bytes }: Batch): Promise<void> {

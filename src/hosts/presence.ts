@@ -1,4 +1,5 @@
 import { type Clock, sleep } from "../base/clock.ts";
+import { asText } from "./layout.ts";
 import type { Mark } from "./result-digest.ts";
 import type { KeyValue, PrefixClient } from "./stored-log.ts";
 
@@ -62,12 +63,8 @@ export class Presence {
     if (!this.#isPublishing) void this.#publishDue();
   }
 
-  /**
-   * Requests the other hosts' reports, and waits briefly for them.
-   * @returns the reports, and the revision of the request.
-   * @throws EtcdError; it does not retry.
-   */
-  async requestReports(): Promise<{ readonly reports: Report[]; readonly revision: number }> {
+  /** Requests the other hosts' reports, and waits briefly for them. @throws EtcdError; it does not retry. */
+  async requestReports(): Promise<Report[]> {
     const { requests, layout, clock } = this.#options;
     const request = { reports: new Map<string, Published>(), onReport() {} };
     this.#pending.add(request);
@@ -84,7 +81,7 @@ export class Presence {
         request.onReport();
         void sleep(clock, REPORT_TIMEOUT_MS).then(resolve);
       });
-      return { reports: others.flatMap(reportOf), revision };
+      return others.flatMap(reportOf);
     } finally {
       this.#pending.delete(request);
     }
@@ -94,7 +91,7 @@ export class Presence {
   take({ key, value, mod_revision }: KeyValue): void {
     const report = key === this.#key ? undefined : parse(value);
     if (report === undefined) return;
-    this.#options.onReport(report, Buffer.from(key.slice(this.#options.layout.hosts.key.length), "latin1").toString());
+    this.#options.onReport(report, asText(key.slice(this.#options.layout.hosts.key.length)));
     if (report.isAsking) {
       this.#lastRequest = Math.max(this.#lastRequest, mod_revision);
       this.publish();

@@ -1,5 +1,5 @@
 import { type Clock, sleep } from "../base/clock.ts";
-import { RaftError } from "../base/errors.ts";
+import { invariant, RaftError } from "../base/errors.ts";
 import { isRefusal } from "./etcd.ts";
 import type { Sizes } from "./log-sizes.ts";
 import { compactInSteps, compactionRefused, disarm, sweep } from "./reclaim.ts";
@@ -137,6 +137,7 @@ export class Quota {
   }
 
   #setError(error: RaftError | undefined): void {
+    invariant(error === undefined || this.#isHeld, () => "commands are refused although etcd has space");
     if (error?.message === this.#error?.message) return;
     this.#error = error;
     this.#options.onChange(error);

@@ -1,17 +1,17 @@
 import { type Clock, sleep } from "../base/clock.ts";
+import { invariant } from "../base/errors.ts";
 import type { Fields } from "../etcd/proto/messages.ts";
 import type { Replica } from "../replica/replica.ts";
 import { Snapshotter } from "../replica/snapshotter.ts";
-import { is, isRefusal, type RetryingClient } from "./etcd.ts";
-import { decodeJson, encodeJson, type Guard, type Layout, type Manifest } from "./layout.ts";
+import { is, isRefusal } from "./etcd.ts";
+import { decodeJson, encodeJson, type Guard, type Manifest } from "./layout.ts";
 import { compact, compactionRefused, sweep } from "./reclaim.ts";
+import type { PrefixClient } from "./stored-log.ts";
 
 /** The size of a snapshot chunk. */
 export const CHUNK_BYTES = 512 << 10;
 
-export interface SnapshotWriterOptions {
-  readonly requests: RetryingClient;
-  readonly layout: Layout;
+export interface SnapshotWriterOptions extends PrefixClient {
   readonly clock: Clock;
   readonly replica: Replica;
   readonly host: string;
@@ -72,8 +72,7 @@ export class SnapshotWriter {
       const captured = (await this.#beginGeneration(guard, generation)) ? await frozen : undefined;
       return captured !== undefined && (await this.#writeFrozen(captured, before));
     } finally {
-      this.#options.replica.releaseSnapshot();
-      await this.#releaseLock();
+      await this.#release();
     }
   }
 
@@ -97,8 +96,7 @@ export class SnapshotWriter {
     try {
       return isClosed() && (await this.#writeFrozen(this.#freeze(generation), before));
     } finally {
-      this.#options.replica.releaseSnapshot();
-      await this.#releaseLock();
+      await this.#release();
     }
   }
 
@@ -126,6 +124,7 @@ export class SnapshotWriter {
     let manifest: Omit<Manifest, "format"> | undefined;
     const sink = {
       stageChunk(number: number, data: Uint8Array): boolean {
+        invariant(chunk === undefined, () => `chunk ${number} is staged before the previous one was written`);
         chunk = { number, data: data.slice() };
         return true;
       },
@@ -195,7 +194,9 @@ export class SnapshotWriter {
     return this.#lock !== undefined;
   }
 
-  async #releaseLock(): Promise<void> {
+  /** Releases the frozen state and the lock. */
+  async #release(): Promise<void> {
+    this.#options.replica.releaseSnapshot();
     const key = this.#options.layout.lock;
     this.#onFrozen = undefined;
     try {
@@ -225,6 +226,7 @@ export class SnapshotWriter {
     failure: Fields<"RequestOp">[] = [],
   ) {
     const { requests, layout } = this.#options;
+    invariant(this.isWriting, () => "a snapshot is written without the lock");
     const key = layout.lock;
     const hasLastPut = { target: "MOD", result: "GREATER", key, mod_revision: this.#lockPut - 1 } as const;
     const putAgain = { request_put: { key, ignore_value: true, ignore_lease: true } };

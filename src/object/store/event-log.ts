@@ -1,3 +1,4 @@
+import { invariant } from "../../base/errors.ts";
 import { erase } from "../../machine/built-in-writer.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { consumersIn } from "./consumers.ts";
@@ -44,7 +45,7 @@ export function appendEvents(state: StateWriter, events: readonly StoredEvent[],
     length -= eventAt(state, first)[1].length;
     erase(state, eventKey(first++));
   }
-  state.put(EVENTS, [first, last, length] satisfies KeptEvents);
+  saveKept(state, [first, last, length]);
 }
 
 /** Drops up to `limit` of the oldest events, as far as they are no later than `time` and all consumers have handled them. */
@@ -57,7 +58,7 @@ export function dropEvents(state: StateWriter, time: number, limit: number): voi
     length -= event[1].length;
     erase(state, eventKey(first));
   }
-  state.put(EVENTS, [first, last, length] satisfies KeptEvents);
+  saveKept(state, [first, last, length]);
 }
 
 /** The time of the event that {@link dropEvents} would drop first; Infinity if there is none. */
@@ -89,6 +90,11 @@ export function readEventPage(state: StateReader, after: number | undefined): Ev
 
 export function keptIn(state: StateReader): KeptEvents {
   return (state.get(EVENTS) as KeptEvents | undefined) ?? NONE;
+}
+
+function saveKept(state: StateWriter, kept: KeptEvents): void {
+  invariant(kept[0] <= kept[1] + 1, () => `events up to ${kept[0] - 1} are dropped, but the last is ${kept[1]}`);
+  state.put(EVENTS, kept);
 }
 
 /** The number up to which all consumers have handled the events. */

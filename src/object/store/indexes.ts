@@ -1,3 +1,4 @@
+import { invariant } from "../../base/errors.ts";
 import { erase } from "../../machine/built-in-writer.ts";
 import { beginStep } from "../../machine/command-clock.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
@@ -128,7 +129,8 @@ export class IndexUpdate {
       const stored = new StoredObject(this.#state, object);
       for (const [index, before] of keysBefore) {
         const after = placementsOf(index, stored);
-        const writer = writers.get(index) as IndexWriter;
+        const writer = writers.get(index);
+        invariant(writer !== undefined, () => `a commit changes ${object} in an index that it has not read`);
         for (const placement of placementsBeyond(before, after)) writer.remove(idIn(object), placement);
         for (const placement of placementsBeyond(after, before)) additions.push([writer, idIn(object), placement]);
       }
@@ -166,7 +168,9 @@ function build(state: StateWriter, index: StoredIndex): StoredIndex {
   }
   const progress = { visited: index.visited + visited, problems: writer.result().problems };
   if (visited === objects.length && visited < STEP) return { ...index, ...progress, phase: "ready", last: "" };
-  return { ...index, ...progress, last: objects[visited - 1] as string };
+  const last = objects[visited - 1];
+  invariant(last !== undefined, () => `a step of the build of index ${index.id} has made no progress`);
+  return { ...index, ...progress, last };
 }
 
 /** Deletes the next records. @returns whether none is left. */

@@ -97,6 +97,9 @@ type Result = boolean | readonly boolean[] | number | Consumer | null | readonly
 /**
  * The state machine behind replicated objects: their rows of text, indexes, timers, tasks, events and receipts. One version covers all
  * of it, so commits are serial. It runs no application code.
+ *
+ * Whatever `apply` throws is the command's result, an `InvariantError` too. So the store asserts only what holds for
+ * every command, however malformed: any other assertion would change how a log replays.
  */
 export default class ObjectStore implements DurableStateMachine<Command, Result, Query> {
   readonly durable = true;

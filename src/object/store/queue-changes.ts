@@ -1,3 +1,5 @@
+import { invariant } from "../../base/errors.ts";
+
 /** How many changes are retained. It also bounds an answer. */
 const MAX_CHANGES = 4_096;
 
@@ -19,6 +21,7 @@ export class QueueChanges {
   /** @param object the queue's pseudo-object. */
   add(index: number, object: string): void {
     const last = this.#changes.at(-1);
+    invariant(index >= (last?.[0] ?? index), () => `entry ${index} is applied after entry ${last?.[0]}`);
     if (last?.[0] === index && last[1] === object) return;
     if (this.#changes.push([index, object]) <= MAX_CHANGES) return;
     for (const [dropped] of this.#changes.splice(0, MAX_CHANGES / 2)) this.#after = dropped;

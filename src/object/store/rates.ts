@@ -1,3 +1,4 @@
+import { invariant } from "../../base/errors.ts";
 import { erase, insert } from "../../machine/built-in-writer.ts";
 import { beginStep } from "../../machine/command-clock.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
@@ -71,7 +72,9 @@ function forgetUntil(state: StateWriter, object: string, rate: StoredRate, time:
   let { first, used } = rate;
   for (; first < rate.end; first++) {
     beginStep();
-    const [at, attempts] = state.get(handoutKey(object, first)) as Handout;
+    const handout = state.get(handoutKey(object, first)) as Handout | undefined;
+    invariant(handout !== undefined, () => `the rate of ${object} lacks its handout ${first}`);
+    const [at, attempts] = handout;
     if (at > time) break;
     erase(state, handoutKey(object, first));
     used -= attempts;
