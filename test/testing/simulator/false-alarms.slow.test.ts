@@ -43,10 +43,11 @@ it("a peer that is to crash before a command does not crash between the steps of
     }
   }
   const applied = vi.spyOn(Replica.prototype, "apply");
-  // One command passes the crash point, so the next candidate is its step.
-  const where = { victims: [0, 1, 2], point: "before apply", role: "follower", skip: 1 } as const;
-  const crash: PlannedFault = { kind: "crash", atMs: 1_000, ...where, downMs: 5, lingerMs: 0, newsLateMs: 0 };
-  const plan = { ...calmPlan(3), forMs: 2_000, commandsPerSecond: 100, queries: 0, faults: [crash] };
+  // Each crash lets one more candidate pass, so that one of them would meet a step.
+  const where = { victims: [0, 1, 2], point: "before apply", role: "follower" } as const;
+  const how = { kind: "crash", downMs: 5, lingerMs: 0, newsLateMs: 0 } as const;
+  const faults = [1, 2, 3].map((skip): PlannedFault => ({ ...how, ...where, atMs: 600 * skip, skip }));
+  const plan = { ...calmPlan(3), forMs: 2_400, commandsPerSecond: 100, queries: 0, faults };
   const { violation, deaths } = await runPlan(plan, { createMachine: () => new InSteps(), workload: simulation });
   expect({ seen, violation }).toEqual({ seen: [], violation: undefined });
   expect(deaths["before apply / follower"]).toBeGreaterThan(0);
