@@ -2,7 +2,7 @@ import { setImmediate as nextIteration } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import { NODE_CLOCK } from "../../../src/base/clock.ts";
 import { cancelTask, enqueue, RaftError, type WorkOptions } from "../../../src/index.ts";
-import { COMMIT, type Command, EXCHANGE } from "../../../src/object/store/protocol.ts";
+import { COMMIT, type Command, EXCHANGE, TASK } from "../../../src/object/store/protocol.ts";
 import { openInMemory } from "../../../src/testing/index.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 
@@ -62,6 +62,11 @@ async function start(options: WorkOptions = {}, isAlone = true) {
     begun,
     ends,
     commands: () => propose.mock.calls.map(([command]) => (command as Command)[0]),
+    committedTasks: () =>
+      propose.mock.calls
+        .map(([command]) => command as Command)
+        .flatMap((command) => (command[0] === COMMIT ? command[6] : []))
+        .flatMap((effect) => (effect[0] === TASK ? [effect[3]] : [])),
     async expectBegun(...expected: string[]) {
       await until(() => expect(begun).toEqual(expected));
       await settle();
@@ -110,7 +115,9 @@ test("a worker of a shared store asks for its task", async () => {
   await using run = await start({}, false);
   await run.order.place(["a"]);
   await run.expectBegun("a 1");
-  expect(run.commands()).toEqual([COMMIT, EXCHANGE]);
+  // Its watch may report the queue later, and make it ask again.
+  expect(run.commands().slice(run.commands().indexOf(COMMIT))).toContain(EXCHANGE);
+  expect(run.committedTasks()).toEqual([expect.not.objectContaining({ lease: expect.anything() })]);
 });
 
 test.each([
