@@ -1,4 +1,4 @@
-import { execFileSync, spawnSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
@@ -8,6 +8,7 @@ import { exportLines } from "../../src/object/data/export.ts";
 import { importLines } from "../../src/object/data/import.ts";
 import { readObjects } from "../../src/object/data/stored-objects.ts";
 import { temporaryFolder } from "../actors/fixtures/cluster.ts";
+import { isInstalled } from "../fixtures/programs.ts";
 
 class Money {
   cents = 30;
@@ -39,7 +40,7 @@ class Shop {
 
 const KEY = { idempotencyKey: "first order" };
 const { signal } = new AbortController();
-const hasJq = spawnSync("jq", ["--version"]).status === 0;
+const hasJq = isInstalled("jq");
 const manual = readFileSync(new URL("../../docs/guides/object-data.md", import.meta.url), "utf8");
 
 const importText = (text: string, directory: string) =>

@@ -4,18 +4,19 @@ import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { findProgram, freePorts, startProcess } from "../../src/cli/bench/harness/process.ts";
+import { freePorts, startProcess } from "../../src/cli/bench/harness/process.ts";
 import { etcdMachine, type StartOptions, startEtcd } from "../../src/etcd/index.ts";
 import { encode } from "../../src/etcd/proto/protobuf.ts";
 import type { Entry } from "../../src/etcd/snapshot/bolt-format.ts";
 import { backup, Supervisor } from "../../src/index.ts";
 import { temporaryFolder } from "../actors/fixtures/cluster.ts";
 import { command } from "../built/command.ts";
+import { isInstalled } from "../fixtures/programs.ts";
 import { boltFile, keyAt, manyKeys, putAt, withHash } from "./bolt-files.ts";
 import { EtcdClient, type Reply } from "./client.ts";
 
 const run = promisify(execFile);
-const hasPrograms = findProgram("etcd") !== undefined && findProgram("etcdctl") !== undefined;
+const hasPrograms = isInstalled("etcd", "etcdctl");
 const ALL = { key: Buffer.of(0), range_end: Buffer.of(0) };
 
 const flotilla = (...args: string[]) => run(process.execPath, [command(), ...args]);

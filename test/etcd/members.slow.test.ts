@@ -1,4 +1,4 @@
-import { execFile, spawnSync } from "node:child_process";
+import { execFile } from "node:child_process";
 import { mkdtemp, rm } from "node:fs/promises";
 import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
@@ -7,6 +7,7 @@ import { promisify } from "node:util";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { type Etcd, type StartOptions, startEtcd } from "../../src/etcd/index.ts";
 import { allFollow, STEADY } from "../actors/fixtures/cluster.ts";
+import { isInstalled } from "../fixtures/programs.ts";
 import { EtcdClient, type Reply } from "./client.ts";
 
 const POLL = { timeout: 20_000 };
@@ -171,7 +172,7 @@ describe("etcd's member calls", () => {
     ).toHaveLength(2);
   });
 
-  it.skipIf(spawnSync("etcdctl", ["version"]).error !== undefined)("work with etcdctl", async () => {
+  it.skipIf(!isInstalled("etcdctl"))("work with etcdctl", async () => {
     const etcd = await start({ ...STEADY, peers: 1 });
     const etcdctl = async (peer: string, ...args: string[]) => {
       const flags = ["--endpoints", etcd.host(peer), "--command-timeout", "20s", "--dial-timeout", "20s"];

@@ -3,11 +3,12 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { Etcd3 } from "etcd3";
 import { expect, onTestFinished, test } from "vitest";
-import { findProgram, freePorts, startProcess } from "../../src/cli/bench/harness/process.ts";
+import { freePorts, startProcess } from "../../src/cli/bench/harness/process.ts";
 import { startEtcd } from "../../src/etcd/index.ts";
 import { temporaryFolder } from "../actors/fixtures/cluster.ts";
+import { isInstalled } from "../fixtures/programs.ts";
 
-const hasPrograms = findProgram("etcd") !== undefined && findProgram("etcdctl") !== undefined;
+const hasPrograms = isInstalled("etcd", "etcdctl");
 
 /** Runs etcdctl at a host. @returns what it says. */
 async function etcdctl(host: string, ...args: string[]): Promise<string> {

@@ -5,10 +5,11 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { type EtcdMember, etcdMembers } from "../../src/cli/bench/harness/etcd-members.ts";
-import { findProgram, type Program } from "../../src/cli/bench/harness/process.ts";
+import type { Program } from "../../src/cli/bench/harness/process.ts";
+import { isInstalled } from "../fixtures/programs.ts";
 
 /** Whether etcd is installed here. */
-export const hasEtcd = findProgram("etcd") !== undefined;
+export const hasEtcd = isInstalled("etcd");
 
 /** Members of an etcd cluster, each a process with its data in a temporary folder. */
 export class EtcdServers {

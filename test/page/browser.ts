@@ -3,13 +3,14 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";
+import { reportMissing } from "../fixtures/programs.ts";
 
 // Drives Chromium through a pair of pipes, over which it speaks its DevTools protocol: JSON, with a zero byte behind each message.
 
 /** The program of the browser. Undefined if it is not installed. */
-export const CHROMIUM: string | undefined = ["chromium", "chromium-browser", "google-chrome"].find(
-  (name) => spawnSync(name, ["--version"]).status === 0,
-);
+export const CHROMIUM: string | undefined =
+  ["chromium", "chromium-browser", "google-chrome"].find((name) => spawnSync(name, ["--version"]).status === 0) ??
+  reportMissing("chromium");
 
 interface Reply {
   readonly id?: number;

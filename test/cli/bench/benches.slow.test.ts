@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
@@ -7,6 +7,7 @@ import { type Bench, CannotRun } from "../../../src/cli/bench/harness/bench.ts";
 import { runBenches } from "../../../src/cli/bench/harness/run.ts";
 import { flotilla } from "../../../src/cli/commands.ts";
 import { UsageError } from "../../../src/cli/usage.ts";
+import { isInstalled } from "../../fixtures/programs.ts";
 
 /** A generous limit, since the machine may be busy and these tests do not measure time. */
 const LONG_MS = 120_000;
@@ -152,8 +153,7 @@ describe("a comparison with others", { timeout: LONG_MS }, () => {
   const SHORT = { seconds: "0.2", "warm-up": "0.2", outstanding: "4" };
 
   test.for(Object.entries(RIVALS))("runs the same loop with %s", async ([rivals, [name, ...paths]], { skip }) => {
-    const missing = paths.find((path) => !existsSync(path));
-    skip(missing !== undefined, `${rivals} is not installed: ${missing} is missing`);
+    skip(!isInstalled(...paths), `${rivals} is not installed`);
     // The library for C has no reads.
     const operations = rivals === "c-raft" ? ["put"] : ["put", "read"];
     const { document } = await run(versus, { ...SHORT, operations: operations.join(), rivals });
@@ -173,7 +173,7 @@ describe("a comparison with others", { timeout: LONG_MS }, () => {
 
   test("leaves out a rival that has no such operation, and says so", async ({ skip }) => {
     const [, ...paths] = RIVALS["c-raft"];
-    skip(!paths.every((path) => existsSync(path)), "c-raft is not installed");
+    skip(!isInstalled(...paths), "c-raft is not installed");
     const { document } = await run(versus, { ...SHORT, operations: "read", rivals: "c-raft" });
     expect(document.skipped.map(({ reason }) => reason.replace(/ [\d.]+/, ""))).toEqual([
       'c-raft: has no operation "read" to compare',

@@ -1,4 +1,4 @@
-import { execFileSync, spawnSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, inject, test } from "vitest";
@@ -6,6 +6,7 @@ import { seededRandom } from "../../../src/base/random.ts";
 import { open } from "../../../src/index.ts";
 import { encodeValue } from "../../../src/object/classes/index-key.ts";
 import { temporaryFolder } from "../../actors/fixtures/cluster.ts";
+import { isInstalled } from "../../fixtures/programs.ts";
 import classes from "../fixtures/help-desk.ts";
 import { exportOf } from "../transfer.ts";
 
@@ -17,7 +18,7 @@ const TAGS = ["a", "b", "c"];
 
 const literal = (value: unknown) => (typeof value === "string" ? `'${value}'` : String(value));
 
-describe.skipIf(spawnSync("sqlite3", ["-version"]).status !== 0)("beside SQLite", () => {
+describe.skipIf(!isInstalled("sqlite3"))("beside SQLite", () => {
   test("pages, counts and sums agree, with writes and crashes between the pages", async () => {
     const random = seededRandom(inject("seed"));
     const below = (limit: number) => Math.floor(random() * limit);

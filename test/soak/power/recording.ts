@@ -2,6 +2,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { isInstalled } from "../../fixtures/programs.ts";
 
 /** A change that a process made to the files below a folder, or its output. */
 export type DiskEvent =
@@ -33,13 +34,7 @@ const HEADER_BYTES = 32;
 
 /** Where what is loaded into processes can be built, there is a compiler for C. */
 export function canRecord(): boolean {
-  if (process.platform !== "linux") return false;
-  try {
-    execFileSync("cc", ["--version"], { stdio: "ignore" });
-    return true;
-  } catch {
-    return false;
-  }
+  return process.platform === "linux" && isInstalled("cc");
 }
 
 export interface RecordingOptions {
