@@ -1,3 +1,4 @@
+import { deepStrictEqual, strictEqual } from "node:assert";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { InvariantError } from "../../src/base/errors.ts";
@@ -143,12 +144,13 @@ class Pair {
     this.disk.save({ ...EMPTY_SAVE, chunks, snapshot: this.#snapshot, ...this.log.takeUnsaved() });
     this.#snapshot = undefined;
     this.log.evict();
-    expect(texts(this.disk.batches)).toEqual(this.twin.texts(this.twin.base + 1, this.log.lastIndex));
+    // One test compares millions of entries here, for which `expect` is too slow.
+    deepStrictEqual(texts(this.disk.batches), this.twin.texts(this.twin.base + 1, this.log.lastIndex));
     const first = this.disk.batches[0];
     const start = first === undefined ? 0 : batchPosition(first);
     let position = start;
     for (const each of this.disk.batches) {
-      expect(batchPosition(each)).toBe(position);
+      strictEqual(batchPosition(each), position);
       position += each.bytes.byteLength;
     }
     expect(this.log.bytes).toBe(position - start);

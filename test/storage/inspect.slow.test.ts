@@ -1,3 +1,4 @@
+import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -170,7 +171,8 @@ describe("an inspection", () => {
     onTestFinished(() => store.close());
     appendSingles(store, lastBatch(store, 59), 3, 3);
     const crashed = join(folder(), "crashed");
-    cpSync(path, crashed, { recursive: true });
+    // In another process, since one that closes any descriptor of LMDB's lock file loses its locks on that file.
+    execFileSync(process.execPath, ["-e", "fs.cpSync(...process.argv.slice(1), { recursive: true })", path, crashed]);
     return { path, crashed };
   }
   const WITH_JOURNAL = { ...FOUND, incarnation: 2, log: { ...FOUND.log, lastIndex: 62, batches: 26 } };

@@ -121,13 +121,15 @@ describe("the history of changes", () => {
             }
             if (at % readEvery === 0) history.part(at, 0, all);
           }
-          while (kept.length > 1 && kept.slice(1, -1).flat().length + 2 > maxChanges) kept.shift();
+          const count = (lists: readonly unknown[][]) => lists.reduce((sum, { length }) => sum + length, 0);
+          while (kept.length > 1 && count(kept.slice(1, -1)) + 2 > maxChanges) kept.shift();
           const after = made.length - kept.length;
           expect(history.part(after, 0, all)).toMatchObject({
             firstIndex: after + 1,
-            changes: { length: kept.flat().length },
+            changes: { length: count(kept) },
           });
-          expect(chunks.map(({ isRead }) => isRead)).toEqual(chunks.map((chunk) => kept.flat().includes(chunk)));
+          const held = new Set(kept.flat());
+          expect(chunks.map(({ isRead }) => isRead)).toEqual(chunks.map((chunk) => held.has(chunk)));
         },
       ),
       { seed: 7 },
