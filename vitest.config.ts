@@ -39,6 +39,9 @@ const replacements: Plugin = {
   },
 };
 
+// No test connects to another machine, and loading extra certificates doubles the time that each process takes to start.
+delete process.env["NODE_EXTRA_CA_CERTS"];
+
 const common = {
   // Processes and not threads, so that a crash in native code fails one file and not the whole run.
   pool: "forks",

@@ -10,7 +10,8 @@ export function spawnThread(module: string, options: WorkerOptions, flags = appF
   const url = new URL(`src/${module}.js`, inject("built"));
   const data =
     module === "actors/supervision/supervisor-thread" ? withQuiescence(options.workerData) : options.workerData;
-  return new Worker(url, { ...options, ...onlyWith(flags), workerData: withBuiltMachine(data) });
+  const workerData = module === "object/runner/runner-thread" ? withBuiltClasses(data) : withBuiltMachine(data);
+  return new Worker(url, { ...options, ...onlyWith(flags), workerData });
 }
 
 /** With FLOTILLA_TEST_QUIESCE=1 every cluster may sleep, also those of `spawnCluster` and the lab. */
@@ -29,6 +30,11 @@ function withBuiltMachine(data: {
   const built = { ...machine, module: builtOf(module) };
   if (isObjectSpec(options)) built.options = { ...options, class: builtOf(options.class) };
   return { ...data, settings: { ...data.settings, machine: built } };
+}
+
+/** Does the same for the module of classes that an object's thread runs. */
+function withBuiltClasses(data: { readonly module: string }): unknown {
+  return { ...data, module: builtOf(data.module) };
 }
 
 function isObjectSpec(options: unknown): options is { readonly class: string } {
