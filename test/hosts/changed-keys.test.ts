@@ -1,0 +1,180 @@
+import { beforeEach, describe, expect, it } from "vitest";
+import { seededRandom } from "../../src/base/random.ts";
+import { RetryingClient } from "../../src/hosts/etcd.ts";
+import { join } from "../../src/hosts/join.ts";
+import { encodeBatch, encodeJson, Layout } from "../../src/hosts/layout.ts";
+import { Mover } from "../../src/hosts/move-in.ts";
+import { type PrefixClient, Replaced, readBatches, readOutline } from "../../src/hosts/stored-log.ts";
+import { EntryKind, packEntries, stampBatch } from "../../src/raft/entry.ts";
+import type { BackupPart, OpenBackup } from "../../src/storage/backup/read-backup.ts";
+import { ModelEtcd } from "./model-etcd.ts";
+import { PREFIX, SimHost } from "./sim-host.ts";
+import { VirtualTime } from "./virtual-time.ts";
+
+// The keys of a prefix are changed by an operator, a newer version, or another process.
+
+const layout = new Layout(PREFIX);
+const GUARD = { cluster: "another", code: { version: 0, hash: "" }, former: [], isClosing: false, by: "h0" };
+const lost = (text: string) => ({ code: "ERR_STORAGE_LOST", message: expect.stringContaining(text) });
+
+let time: VirtualTime;
+let etcd: ModelEtcd;
+let place: PrefixClient;
+
+beforeEach(() => {
+  time = new VirtualTime();
+  etcd = new ModelEtcd(time, seededRandom(1));
+  place = { requests: new RetryingClient(etcd.client(), time.clock(), new AbortController().signal), layout };
+});
+
+async function settled<Value>(promise: Promise<Value>): Promise<Value> {
+  let isSettled = false;
+  void Promise.allSettled([promise]).then(() => (isSettled = true));
+  await time.pass(0);
+  await time.until(() => isSettled, 60_000, "an answer");
+  return promise;
+}
+
+/** Starts a host, and waits until it is up or has failed. */
+async function start(name: string): Promise<SimHost> {
+  const host = new SimHost(name, etcd, time);
+  await time.until(() => host.isUp || host.failure !== undefined, 60_000, "a start");
+  return host;
+}
+
+const put = (key: string, value: Uint8Array | string) => etcd.change("Put", { key, value: Buffer.from(value) });
+const keysIn = (range: { key: string; range_end: string }) => etcd.read(range).kvs.map(({ key }) => key);
+
+/** Calls `act` before each request of `place`, which may send the request itself. */
+function beforeRequests(
+  act: (name: string, request: object, isLarge: boolean, send: () => Promise<unknown>) => unknown,
+) {
+  const call = place.requests.call.bind(place.requests);
+  place.requests.call = async (name, request, isLarge = false) => {
+    await act(name, request, isLarge, () => call(name, request, isLarge));
+    return call(name, request, isLarge);
+  };
+}
+
+describe("a host", () => {
+  async function withCommand(): Promise<SimHost> {
+    const host = await start("h1");
+    await settled(host.propose({ op: "put", key: "a", value: 1 }));
+    return host;
+  }
+
+  it("does not start from a snapshot that lacks a chunk", async () => {
+    await settled((await withCommand()).stop());
+    etcd.change("DeleteRange", layout.chunks(0));
+    expect((await start("h2")).failure).toMatchObject(lost("chunk 0 of the snapshot in etcd is missing"));
+  });
+
+  it.each([
+    ["no JSON", "hello"],
+    ["a later format", JSON.stringify({ ...GUARD, format: 2 })],
+  ])("does not start on a guard with %s", async (_, value) => {
+    put(layout.guard, value);
+    expect((await start("h1")).failure).toMatchObject(lost(`cannot read: ${value.slice(0, 5)}`));
+  });
+
+  it.each<[string, (value: Uint8Array) => Uint8Array]>([
+    ["a later format", (value) => Buffer.from(value).fill(2, 0, 1)],
+    ["half a header", (value) => value.subarray(0, 8)],
+  ])("does not apply a batch with %s", async (_, change) => {
+    (await withCommand()).kill();
+    const { key, value } = etcd.read(layout.batches()).kvs[0] ?? expect.unreachable();
+    put(key, change(value));
+    expect((await start("h2")).failure).toMatchObject(lost("is not a batch that this version of flotilla can read"));
+  });
+
+  it("stops when another state machine takes its prefix", async () => {
+    const host = await withCommand();
+    put(layout.guard, encodeJson(GUARD));
+    await time.pass(1_000);
+    expect(host.failure).toMatchObject(lost("no longer in etcd"));
+  });
+
+  const rejoin = () => settled(join({ ...place, clock: time.clock(), host: "h1", code: GUARD.code, cluster: "mine" }));
+
+  it("that reloads does not begin a new log where its own was deleted", async () => {
+    await expect(rejoin()).rejects.toMatchObject(lost("no longer in etcd"));
+    expect(keysIn(layout.everything)).toEqual([]);
+  });
+
+  it("that reloads does not continue with the log of another state machine", async () => {
+    put(layout.guard, encodeJson(GUARD));
+    await expect(rejoin()).rejects.toMatchObject(lost("no longer in etcd"));
+  });
+});
+
+describe("reading a log", () => {
+  function fill(count: number): string[] {
+    const keys = Array.from({ length: count }, (_, number) => layout.batch(1, "h1", number, 16));
+    for (const key of keys) put(key, encodeBatch(0, []));
+    return keys;
+  }
+  const read = () => settled(readOutline(place).then((outline) => readBatches(place, outline, 0)));
+
+  it("finds more batches than one request lists", async () => {
+    const keys = fill(300);
+    expect((await read()).map(({ key }) => key)).toEqual(keys);
+  });
+
+  it("fails if a batch is deleted after it was listed", async () => {
+    const [, key = ""] = fill(3);
+    beforeRequests((_name, _request, isLarge) => isLarge && etcd.change("DeleteRange", { key }));
+    await expect(read()).rejects.toMatchObject(lost("a part of the log in etcd is missing"));
+  });
+
+  it("starts over if a snapshot has replaced the batches before they were listed", async () => {
+    fill(3);
+    const outline = await settled(readOutline(place));
+    put(layout.manifest, "a newer one");
+    etcd.change("DeleteRange", layout.batches());
+    await expect(settled(readBatches(place, outline, 0))).rejects.toBeInstanceOf(Replaced);
+  });
+});
+
+describe("a move into a prefix", () => {
+  /** A backup with the entries from 2 to `lastIndex`. @param atEnd runs when all of them have been written. */
+  function backupOf(cluster: string, lastIndex: number, atEnd = () => {}): OpenBackup {
+    async function* parts(): AsyncGenerator<BackupPart> {
+      for (let firstIndex = 2; firstIndex <= lastIndex; firstIndex++) {
+        const packed = packEntries(EntryKind.noop, [new Uint8Array()]);
+        yield { kind: "log", batches: [stampBatch(packed, { firstIndex, term: 1, time: 0 })] };
+      }
+      atEnd();
+    }
+    const header = { flotilla: "1.2.3", time: "", cluster, peers: ["a"], currentTerm: 1, state: null, lastIndex };
+    return { header, parts: parts() };
+  }
+  const move = (backup: OpenBackup) => settled(new Mover(place).fill(backup));
+
+  it("writes each key once if every transaction arrives twice", async () => {
+    beforeRequests((name, _request, _isLarge, send) => name === "Txn" && send());
+    await move(backupOf("c1", 3));
+    expect(etcd.read(layout.batches()).kvs.map(({ version }) => version)).toEqual([1, 1, 1]);
+    expect((await start("h1")).isUp).toBe(true);
+  });
+
+  it("fails if what it reads back differs, and no host starts there", async () => {
+    const damage = () => put(keysIn(layout.batches())[1] as string, "other bytes");
+    await expect(move(backupOf("c1", 3, damage))).rejects.toThrow("differs from what was written");
+    expect((await start("h1")).failure).toMatchObject({ message: expect.stringContaining("is being moved there") });
+  });
+
+  it("fails if another move has taken the prefix", async () => {
+    const take = () => put(layout.guard, encodeJson({ ...GUARD, isFilling: true }));
+    await expect(move(backupOf("c1", 3, take))).rejects.toThrow("another move into the same prefix has begun");
+  });
+
+  it("replaces a complete move only with as much of the same cluster, until a host has opened it", async () => {
+    await move(backupOf("c1", 3));
+    await expect(move(backupOf("c2", 4))).rejects.toThrow("Choose another prefix");
+    await expect(move(backupOf("c1", 2))).rejects.toThrow("already moved there");
+    await move(backupOf("c1", 4));
+    expect(keysIn(layout.batches())).toHaveLength(4);
+    await start("h1");
+    await expect(move(backupOf("c1", 5))).rejects.toThrow("already moved there");
+  });
+});

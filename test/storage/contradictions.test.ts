@@ -1,0 +1,92 @@
+import { describe, expect, it } from "vitest";
+import { EMPTY_SAVE } from "../../src/raft/effects.ts";
+import { type Batch, stampPosition } from "../../src/raft/entry.ts";
+import { backupOf } from "../../src/storage/backup/write-backup.ts";
+import { MemoryDisk, MemoryStore } from "../../src/storage/index.ts";
+import { batchWrite, metaWrite, termWrite } from "../../src/storage/tables/layout.ts";
+import type { RecordWrite } from "../../src/storage/tables/records.ts";
+import { batchAfter, infoOf, lastBatch, saveBatches } from "./fixtures/batches.ts";
+import { OPTIONS } from "./fixtures/options.ts";
+
+// Each record passes its checksum, but contradicts another. A lost write or a stale page leaves a store like that.
+
+const corrupt = (text: string) =>
+  expect.objectContaining({ code: "ERR_STORAGE_CORRUPT", message: expect.stringContaining(text) });
+
+/** Entries 2 to 6, each in its own batch. Their terms are 1, 2, 2, 3 and 3. */
+function filled() {
+  const disk = new MemoryDisk();
+  const store = MemoryStore.open({ ...OPTIONS, disk });
+  for (const [at, term] of [1, 2, 2, 3, 3].entries())
+    saveBatches(store, batchAfter(lastBatch(store, at + 1), { term }));
+  return { disk, store, reopen: () => MemoryStore.open({ ...OPTIONS, disk, born: true }) };
+}
+
+describe("a log", () => {
+  it("is not read across a batch of an earlier term", () => {
+    const { disk, store } = filled();
+    disk.commit([batchWrite(batchAfter(lastBatch(store, 3), { term: 1 }), 0)]);
+    expect(() => store.read(2, 1e9)).toThrow(corrupt("entry 4 does not fit the one before it"));
+  });
+
+  it("is not read across a batch that has followed other entries", () => {
+    const { disk, store } = filled();
+    const stale = batchAfter(lastBatch(store, 3));
+    stampPosition(stale, 1e6);
+    disk.commit([batchWrite(stale, 0)]);
+    expect(() => store.read(2, 1e9)).toThrow(corrupt("entry 4 does not fit the one before it"));
+  });
+
+  it.each<[string, (bytes: Uint8Array) => Uint8Array, string]>([
+    ["less than a batch", (bytes) => bytes.slice(0, -1), "entry 4 cannot be read"],
+    ["more than a batch", (bytes) => Buffer.concat([bytes, bytes]), "entry 4 holds 4..4"],
+  ])("refuses a record with %s", (_, change, text) => {
+    const { disk, store } = filled();
+    const batch = lastBatch(store, 4);
+    disk.commit([batchWrite({ ...batch, bytes: change(batch.bytes) } satisfies Batch, 0)]);
+    expect(() => store.read(4, 1)).toThrow(corrupt(text));
+  });
+
+  it("reports its first batch as missing", () => {
+    const { disk, store } = filled();
+    disk.commit([{ table: "log", key: 1, value: undefined }]);
+    expect(() => store.read(1, 1)).toThrow(corrupt("entry 1 of the log is missing"));
+  });
+
+  it("is not opened if its terms do not ascend", () => {
+    const { disk, reopen } = filled();
+    disk.commit([termWrite({ firstIndex: 3, term: 7 }, 0)]);
+    expect(reopen).toThrow(corrupt("inconsistent terms"));
+  });
+
+  it("is not opened without the term of the entry before its first", () => {
+    const { disk, store, reopen } = filled();
+    const chunks = [{ number: 0, data: Buffer.from("state") }];
+    store.save({ ...EMPTY_SAVE, chunks, snapshot: infoOf(4, 2, [Buffer.from("state")]), compactTo: 2 });
+    disk.commit([1, 2].map((key): RecordWrite => ({ table: "terms", key, value: undefined })));
+    expect(reopen).toThrow(corrupt("inconsistent terms"));
+  });
+});
+
+describe("a saved state that serves as the snapshot", () => {
+  /** The state and the snapshot are those of entry 4, and the log begins after it. */
+  function compacted() {
+    const all = filled();
+    const applied = { index: 4, time: 0, version: 1 };
+    all.store.save({ ...EMPTY_SAVE, snapshot: infoOf(4, 2, []), compactTo: 4 }, { applied, records: [] });
+    expect(all.reopen().state.applied).toEqual(applied);
+    return all;
+  }
+  const pointer = (index: number) => ({ side: "a", applied: { index, time: 0, version: 1 } }) as const;
+  const origin = { flotilla: "1.2.3", time: "", cluster: "c1", peers: ["a"], currentTerm: 3 };
+
+  it.each([
+    ["is older than the log", pointer(3)],
+    ["is missing", null],
+  ])("is neither opened nor backed up if it %s", (_, machine) => {
+    const { disk, reopen } = compacted();
+    disk.commit([metaWrite("machine", machine)]);
+    expect(reopen).toThrow(corrupt("the machine's state must include entry 4"));
+    expect(() => [...backupOf(disk, origin)]).toThrow(corrupt("state does not fit a log of 5..6"));
+  });
+});
