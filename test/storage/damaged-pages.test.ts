@@ -1,0 +1,83 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, it } from "vitest";
+import { noGate } from "../../src/storage/gate.ts";
+import { CheckedTables } from "../../src/storage/lmdb/checked-tables.ts";
+import { dataFile, prepareFolder } from "../../src/storage/lmdb/lmdb-file.ts";
+import { openEnvironment } from "../../src/storage/lmdb/lmdb-records.ts";
+import { type Meta, parseMeta } from "../../src/storage/lmdb/page-format.ts";
+import { sealMachineRecord } from "../../src/storage/tables/codec.ts";
+import { type Field, liveFields } from "./fixtures/live-bits.ts";
+import { temporaryFolder } from "./fixtures/stores.ts";
+
+// Kinds of damage that random flips of single bits seldom or never produce. page-format.ts has the offsets.
+
+const KEYS = ["a1", "a2", "a\ufffd"];
+const folder = temporaryFolder();
+let intact: Buffer;
+let fields: Map<string, Field[]>;
+let meta: Meta;
+
+beforeAll(async () => {
+  prepareFolder(folder.path);
+  const records = await openEnvironment({ path: folder.path, durability: "process", gate: noGate });
+  for (const key of KEYS) records.commit([{ table: "machine", key, value: sealMachineRecord(key, Buffer.from("v")) }]);
+  await records.close();
+  intact = readFileSync(dataFile(folder.path));
+  fields = liveFields(dataFile(folder.path));
+  const first = parseMeta(intact) as Meta;
+  const second = parseMeta(intact.subarray(first.pageSize)) as Meta;
+  meta = first.transaction > second.transaction ? first : second;
+});
+afterAll(() => folder.remove());
+
+/** The offset of the last field of a kind, at a key that begins with `near`. */
+function at(kind: string, near = ""): number {
+  return (fields.get(kind)?.findLast((field) => field.near.startsWith(near)) ?? expect.unreachable(kind)).at;
+}
+
+const metaPage = () => meta.number * meta.pageSize;
+const table = () => at("main leaf value", "machine");
+const leaf = () => at("machine leaf header");
+
+/** Reads the keys of the state from a copy of the file. */
+function readAfter(damage: (bytes: Buffer) => unknown): string[] {
+  const [file, bytes] = [join(folder.path, "copy"), Buffer.from(intact)];
+  damage(bytes);
+  writeFileSync(file, bytes);
+  const tables = new CheckedTables(file);
+  try {
+    return tables.reader.page({ from: "a", to: "b", limit: 9 }).map(({ key }) => key);
+  } finally {
+    tables.close();
+  }
+}
+
+it("the intact file is read", () => expect(readAfter(() => {})).toEqual(KEYS));
+
+it.each<[string, (bytes: Buffer) => unknown, string]>([
+  ["a meta page with the number of the other", (bytes) => bytes.writeUInt8(1), "meta page 0 is broken"],
+  ["a last page beyond any file", (bytes) => bytes.writeUInt8(0x40, metaPage() + 147), "meta page"],
+  ["another order for the table of tables", (bytes) => bytes.writeUInt8(2, metaPage() + 100), "table of tables"],
+  ["a table that has lost its root", (bytes) => bytes.fill(0xff, table() + 40, table() + 48), "is broken"],
+  ["a leaf in the place of a branch", (bytes) => bytes.writeUInt16LE(2, table() + 6), "at the wrong level"],
+  ["a leaf without records", (bytes) => bytes.writeUInt16LE(0, leaf() + 20), "it is empty"],
+  ["free space that begins within a slot", (bytes) => bytes.writeUInt16LE(7, leaf() + 20), "its free space"],
+  ["free space that ends beyond its page", (bytes) => bytes.writeUInt16LE(0xfffe, leaf() + 22), "its free space"],
+  [
+    "a lone surrogate in the place of U+FFFD",
+    (bytes) => bytes.writeUInt8(0xed, at("machine leaf key") + 1),
+    "lone surrogate",
+  ],
+  [
+    "a free list of an earlier transaction",
+    (bytes) => bytes.writeUInt8(meta.transaction - 1, at("free leaf header") + 8),
+    "is outdated",
+  ],
+  ["a free list that is longer than its record", (bytes) => bytes.writeUInt8(200, at("free leaf value")), "too short"],
+  ["a meta page among the free ones", (bytes) => bytes.writeBigInt64LE(1n, at("free leaf value") + 8), "from 1 on"],
+])("%s is reported", (_, damage, text) => {
+  expect(() => readAfter(damage)).toThrow(
+    expect.objectContaining({ code: "ERR_STORAGE_CORRUPT", message: expect.stringContaining(text) }),
+  );
+});
