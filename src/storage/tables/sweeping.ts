@@ -23,14 +23,13 @@ const MIN_REMOVALS: Readonly<Record<SweptTable, number>> = { log: 128, terms: 12
 /** After a store was opened, each table may have unused records from before. */
 export const SWEPT_TABLES: ReadonlySet<SweptTable> = new Set(["log", "terms", "snapshot", "machine"] as const);
 
-/** The tables that get unused records when the bounds change from `before` to `after`. */
+/** The tables that get unused records when a save changes the bounds. It never changes the side of the state. */
 export function tablesWithUnused(before: Bounds, after: Bounds): SweptTable[] {
   const tables: SweptTable[] = [];
   if (before.log.firstIndex !== after.log.firstIndex) tables.push("log");
   if (before.log.terms[0] !== after.log.terms[0]) tables.push("terms");
   const [old, next] = [before.snapshots, after.snapshots];
   if (old.stagedFrom !== next.stagedFrom || old.pointer?.firstKey !== next.pointer?.firstKey) tables.push("snapshot");
-  if (sideOf(before.machine) !== sideOf(after.machine)) tables.push("machine");
   return tables;
 }
 
