@@ -109,8 +109,9 @@ function instrument(file, branches) {
   };
   visit(parseAst(source, { lang: "ts" }));
   const text = source.split("").map((unit, at) => (after.get(at) ?? "") + (before.get(at) ?? "") + unit);
-  const imports = `import { $hit, $hitIf } from "${relative(dirname(file), PROBES)}";`;
-  writeFileSync(join(clone, file), `// @ts-nocheck\n${text.join("")}${imports}\n`);
+  // Local constants, since vitest calls a getter at each use of an import.
+  const imports = `import * as $probes from "${relative(dirname(file), PROBES)}"; const { $hit, $hitIf } = $probes;`;
+  writeFileSync(join(clone, file), `// @ts-nocheck\n${imports}\n${text.join("")}`);
 }
 
 function run() {
