@@ -1,9 +1,10 @@
-import { beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it, vi } from "vitest";
 import { seededRandom } from "../../src/base/random.ts";
 import { RetryingClient } from "../../src/hosts/etcd.ts";
 import { join } from "../../src/hosts/join.ts";
 import { encodeBatch, encodeJson, Layout } from "../../src/hosts/layout.ts";
 import { Mover } from "../../src/hosts/move-in.ts";
+import { backupOf as moveOut } from "../../src/hosts/move-out.ts";
 import { type PrefixClient, Replaced, readBatches, readOutline } from "../../src/hosts/stored-log.ts";
 import { EntryKind, packEntries, stampBatch } from "../../src/raft/entry.ts";
 import type { BackupPart, OpenBackup } from "../../src/storage/backup/read-backup.ts";
@@ -92,6 +93,38 @@ describe("a host", () => {
     put(layout.guard, encodeJson(GUARD));
     await time.pass(1_000);
     expect(host.failure).toMatchObject(lost("no longer in etcd"));
+  });
+
+  it("starts from the newer snapshot if the one that it is reading is replaced", async () => {
+    await settled((await withCommand()).stop());
+    const writer = await start("h2");
+    await settled(writer.propose({ op: "put", key: "a", value: 2 }));
+    const client = etcd.client();
+    const call = client.call.bind(client);
+    const [oldChunk] = keysIn(layout.chunks(0));
+    client.call = async (name, request, timeoutMs) => {
+      if ("key" in request && request.key === oldChunk) {
+        // The last host that stops writes a snapshot.
+        etcd.change("DeleteRange", { key: layout.host("h3") });
+        await writer.stop();
+      }
+      return call(name, request, timeoutMs);
+    };
+    vi.spyOn(etcd, "client").mockReturnValueOnce(client);
+    const host = await start("h3");
+    expect([host.failure, keysIn(layout.chunks(0)).includes(oldChunk as string)]).toEqual([undefined, false]);
+    expect(await settled(host.query({ op: "get", key: "a" }))).toEqual({ result: 2 });
+  });
+
+  it.each([
+    ["is still up", layout.host("h2")],
+    ["has written a command and left", layout.head],
+  ])("that has started during a move out, and %s, keeps its backup from being completed", async (_, key) => {
+    await settled((await withCommand()).stop());
+    const move = async () => {
+      for await (const _ of moveOut(place)) put(key, "written");
+    };
+    await expect(settled(move())).rejects.toThrow("a host has started during the move");
   });
 
   const rejoin = () => settled(join({ ...place, clock: time.clock(), host: "h1", code: GUARD.code, cluster: "mine" }));
