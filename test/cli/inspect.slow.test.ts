@@ -15,19 +15,21 @@ const PATIENT = { timeoutMs: 60_000 };
 let stopped: string;
 let live: Supervisor;
 let root: string;
+/** The index of the last command. Each election adds an entry, so it is not known in advance. */
+let last: number;
 beforeAll(async () => {
   root = mkdtempSync(join(tmpdir(), "flotilla-inspect-test-"));
   stopped = join(root, "stopped");
   live = await Supervisor.start({ directory: stopped });
   await live.propose({ op: "put", key: "bytes", value: Uint8Array.of(1, 2, 3) }, PATIENT);
-  await live.propose({ op: "put", key: "big", value: 2n ** 60n }, PATIENT);
+  const { index } = await live.propose({ op: "put", key: "big", value: 2n ** 60n }, PATIENT);
   for (const peer of live.peers) {
-    await until(`${peer.id} has applied all`, async () => (await peer.status()).lastApplied >= 4);
+    await until(`${peer.id} has applied all`, async () => (await peer.status()).lastApplied >= index);
     await peer.snapshot();
   }
-  await live.propose({ op: "put", key: "k", value: "after" }, PATIENT);
+  last = (await live.propose({ op: "put", key: "k", value: "after" }, PATIENT)).index;
   for (const peer of live.peers) {
-    await until(`${peer.id} has applied all`, async () => (await peer.status()).lastApplied >= 5);
+    await until(`${peer.id} has applied all`, async () => (await peer.status()).lastApplied >= last);
   }
   await live.stop();
   cpSync(stopped, join(root, "live"), { recursive: true });
@@ -85,7 +87,7 @@ describe("flotilla inspect", () => {
     for (const id of ["p1", "p2", "p3"]) expect(out).toMatch(new RegExp(`^${id}: sound`, "m"));
     expect(out).toMatch(/configuration +p1, p2, p3/);
     expect(out).toMatch(/term +\d+, voted for p\d/);
-    expect(out).toMatch(/snapshot +entries 1\.\.4/);
+    expect(Number(/snapshot +entries 1\.\.(\d+)/.exec(out)?.[1])).toSatisfy((end: number) => end >= 4 && end < last);
     expect(out).toMatch(/checksums +\d+ good, 0 bad/);
   });
 
@@ -106,12 +108,14 @@ describe("flotilla inspect", () => {
     expect(entries.map(({ index }) => index)).toEqual(
       Array.from({ length: entries.length }, (_, at) => (log?.firstIndex ?? 0) + at),
     );
-    expect(entries.find(({ index }) => index === 5)).toMatchObject({
+    expect(entries.find(({ index }) => index === last)).toMatchObject({
       kind: "command",
       command: { op: "put", key: "k", value: "after" },
     });
-    const { out } = await run(directory, "--entries", "5..5");
-    expect(out).toMatch(/^ +5 +term \d+ .*command +\{ op: 'put', key: 'k', value: 'after' \}$/m);
+    const { out } = await run(directory, "--entries", `${last}..${last}`);
+    expect(out).toMatch(
+      new RegExp(`^ +${last} +term \\d+ .*command +\\{ op: 'put', key: 'k', value: 'after' \\}$`, "m"),
+    );
     expect(await run(directory, "--entries", "..0").catch((error) => error)).toBeInstanceOf(UsageError);
   });
 

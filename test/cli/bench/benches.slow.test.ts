@@ -156,7 +156,11 @@ describe("a comparison with others", { timeout: LONG_MS }, () => {
     skip(!isInstalled(...paths), `${rivals} is not installed`);
     // The library for C has no reads.
     const operations = rivals === "c-raft" ? ["put"] : ["put", "read"];
-    const { document } = await run(versus, { ...SHORT, operations: operations.join(), rivals });
+    const measure = async (seconds: number) =>
+      (await run(versus, { ...SHORT, seconds: `${seconds}`, operations: operations.join(), rivals })).document;
+    let document = await measure(0.2);
+    // On a busy machine, a contestant may stall for the whole of so short a run.
+    if (document.results.some(({ figures }) => figures["operations/s"]?.median === 0)) document = await measure(5);
     expect(document.skipped).toEqual([]);
     const results = document.results.map(({ series, parameters }) => [
       series.replace(/ [\d.]+/, ""),
