@@ -32,10 +32,12 @@ export async function nearestTime(
   time: number | undefined,
   side: "before" | "after",
 ): Promise<number | undefined> {
+  const nextBase = (at: number) => catalog.bases.find((base) => base.time > at)?.time;
   for (let at = time; at !== undefined; ) {
     const obstacle = obstacleIn(catalog, at) ?? (await findObstacle(files, catalog, at));
     if (obstacle === undefined) return at;
-    at = obstacle[side];
+    // A later base needs none of the files before it.
+    at = side === "after" && obstacle.kind === "damaged" ? nextBase(at) : obstacle[side];
   }
   return undefined;
 }

@@ -2,7 +2,7 @@ import { crc32 } from "node:zlib";
 import { describe, expect, test, vi } from "vitest";
 import { withArchivedBackup } from "../../src/archive/choose-base.ts";
 import { ArchiveFiles } from "../../src/archive/files.ts";
-import { segmentFile } from "../../src/archive/format.ts";
+import { type BaseName, baseIn, pieceFile, segmentFile } from "../../src/archive/format.ts";
 import { RaftError } from "../../src/base/errors.ts";
 import type { Entry } from "./fixtures/model-cluster.ts";
 import { idOf, isListed, timesIn } from "./fixtures/random-run.ts";
@@ -42,6 +42,15 @@ describe("a file that is missing or has a flipped bit", () => {
     }
     return { world, times };
   }
+
+  test("in the first base leaves a later time to offer for one that is too early", async () => {
+    const { world } = await history();
+    const first = baseIn(world.store.names("bases")[0] as string) as BaseName;
+    expect(world.store.files.delete(pieceFile(first.id, 0))).toBe(true);
+    const offered = timesIn((await world.restore(first.time - 1)) as RaftError);
+    expect(offered).toHaveLength(1);
+    expect(await world.restore(offered[0])).not.toBeInstanceOf(RaftError);
+  });
 
   test.each(["is missing", "fails its checksum"])("never gives a wrong state if it %s", async (problem) => {
     const { world, times } = await history();
