@@ -1,21 +1,24 @@
 import { fileURLToPath } from "node:url";
 import { defineConfig, type Plugin } from "vitest/config";
-import { pureTests } from "./test/built/pure.ts";
+import { sharingTests } from "./test/built/isolation.ts";
 import { chooseSeed } from "./test/built/seed.ts";
 import { SlowFirst } from "./test/built/sequencer.ts";
 
 /** The tests which show that threads can start from source, under vitest as under tsx. */
-const FROM_SOURCE = ["test/actors/supervisor.slow.test.ts"];
+const FROM_SOURCE = ["test/actors/supervisor.slow.test.ts", "test/threads/pool.slow.test.ts"];
 
-const PURE = pureTests(fileURLToPath(new URL(".", import.meta.url)));
+/** Test clusters keep their heartbeats by default. These tests inject faults, and must also pass if the clusters sleep. */
+const ALSO_QUIESCENT = ["test/lab/{elections,agreement,persistence}.slow.test.ts", "test/testing/cluster.slow.test.ts"];
+
+const SHARING = sharingTests(fileURLToPath(new URL(".", import.meta.url)));
 
 /** Modules that tests replace: the importing folder, the end of the specifier, and the replacement in test/built. */
 const REPLACED = [
   ["test", "fast-check", "fast-check.ts"],
-  ...["actors", "directory", "object", "threads"].map(
-    (folder) => [`src/${folder}`, "/thread.ts", "thread.ts"] as const,
+  ["src", "/thread.ts", "thread.ts"],
+  ...["threads", "storage/inspection", "cli/bench", "page"].map(
+    (folder) => [`src/${folder}`, "/home.ts", "home.ts"] as const,
   ),
-  ["src/storage", "/reading-program.ts", "reading-program.ts"],
   ["test/storage", "/fixtures/thread.ts", "storage-thread.ts"],
   ["test/soak/apps", "/program.ts", "app.ts"],
   ["test/soak", "/apps/program.ts", "app.ts"],
@@ -63,17 +66,36 @@ export default defineConfig(({ mode }) => ({
     // Most tests wait for elections and for threads to start, so two files at once share two cores well.
     maxWorkers: 2,
     sequence: { sequencer: SlowFirst },
+    globalSetup: ["test/built/build.ts"],
     projects: [
       { test: { ...common, name: "source", include: FROM_SOURCE, exclude: leftOut(mode) } },
-      { plugins: [replacements], test: { ...common, name: "pure", include: PURE, isolate: false } },
       {
         plugins: [replacements],
         test: {
           ...common,
-          name: "built",
+          name: "shared",
+          include: SHARING,
+          exclude: [...FROM_SOURCE, ...leftOut(mode)],
+          isolate: false,
+        },
+      },
+      {
+        plugins: [replacements],
+        test: {
+          ...common,
+          name: "isolated",
           include: ["test/**/*.test.ts"],
-          exclude: [...FROM_SOURCE, ...PURE, ...leftOut(mode)],
-          globalSetup: ["test/built/build.ts"],
+          exclude: [...FROM_SOURCE, ...SHARING, ...leftOut(mode)],
+        },
+      },
+      {
+        plugins: [replacements],
+        test: {
+          ...common,
+          name: "quiescent",
+          include: ALSO_QUIESCENT,
+          exclude: leftOut(mode),
+          env: { FLOTILLA_TEST_QUIESCE: "1" },
         },
       },
     ],

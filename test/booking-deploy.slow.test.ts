@@ -3,11 +3,12 @@ import { once } from "node:events";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
-import { expect, inject, onTestFinished, test, vi } from "vitest";
+import { pathToFileURL } from "node:url";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { startProvider } from "../examples/booking-provider.ts";
+import { compiled } from "./built/compiled.ts";
 
-const CLASSES = new URL("../examples/booking-classes.ts", import.meta.url);
+const CLASSES = pathToFileURL(compiled("examples/booking-classes.ts"));
 const CUSTOMERS = 30;
 /** How an order with each card ends, and what the provider charges and refunds for it. */
 const CARDS = [
@@ -16,34 +17,29 @@ const CARDS = [
   { card: "declined", status: "declined", transfers: [] },
   { card: "silent", status: "voided", transfers: [40, -40] },
 ];
-/** With this tsconfig, imports of "flotilla" get the compiled source, as for users of the package. */
-const env = { ...process.env, TSX_TSCONFIG_PATH: fileURLToPath(new URL("tsconfig.json", inject("built"))) };
 
 /** The next release: shows get a Map and an array, with no new `version`. */
 const EDITS = {
-  "private seats = new Map<string, Seat>();":
-    "private sales = new Map(); private orders: string[] = []; report() { return [[...this.sales], this.orders]; }",
+  "seats = new Map();": "sales = new Map(); orders = []; report() { return [[...this.sales], this.orders]; }",
   "unschedule(this, seat);": "this.sales.set(customer, (this.sales.get(customer) ?? 0) + 1);",
   "const order = randomUUID();": "this.orders.push(order);",
 };
 
-async function writeNextRelease(folder: string): Promise<URL> {
+async function writeNextRelease(): Promise<URL> {
   let source = await readFile(CLASSES, "utf8");
   for (const [line, added] of Object.entries(EDITS)) {
     expect(source).toContain(line);
     source = source.replace(line, `${line} ${added}`);
   }
-  const path = join(folder, "next-release.mts");
-  await writeFile(path, source);
-  return pathToFileURL(path);
+  // Beside the first release, where it finds the package.
+  const url = new URL("next-release.js", CLASSES);
+  await writeFile(url, source);
+  return url;
 }
 
 async function startWorker(classes: URL, directory: string, providerUrl: string) {
   const args = [classes.href, directory, providerUrl];
-  const child = fork(new URL("fixtures/booking-worker.ts", import.meta.url), args, {
-    env,
-    execArgv: ["--import", import.meta.resolve("tsx")],
-  });
+  const child = fork(compiled("test/fixtures/booking-worker.ts"), args, { execArgv: [] });
   const exited = once(child, "exit");
   onTestFinished(async () => {
     child.kill("SIGKILL");
@@ -75,7 +71,7 @@ type Worker = Awaited<ReturnType<typeof startWorker>>;
 test("the booking example settles each order through a rolling deploy that adds fields, under load", async () => {
   const folder = await mkdtemp(join(tmpdir(), "flotilla-booking-deploy-"));
   onTestFinished(() => rm(folder, { recursive: true, force: true }));
-  const nextRelease = await writeNextRelease(folder);
+  const nextRelease = await writeNextRelease();
   const transfers = new Map<string, number[]>();
   const onTransfer = (order: string, amount: number) => transfers.set(order, [...(transfers.get(order) ?? []), amount]);
   const provider = await startProvider({ onTransfer, failureRate: 0, latencyMs: 20 });

@@ -5,16 +5,13 @@ import { get } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { fileURLToPath } from "node:url";
-import { expect, inject, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { providerAt, startProvider } from "../examples/booking-provider.ts";
+import { compiled } from "./built/compiled.ts";
 
-const EXAMPLE = fileURLToPath(new URL("../examples/booking.ts", import.meta.url));
 const PATIENCE = { timeout: 60_000 };
 /** The lines of the warning about an attempt that the provider has failed. */
 const FAILED_ATTEMPT = /has failed: the provider has answered 500$|--trace-warnings/;
-/** With this tsconfig, imports of "flotilla" get the compiled source, as for users of the package. */
-const env = { ...process.env, TSX_TSCONFIG_PATH: fileURLToPath(new URL("tsconfig.json", inject("built"))) };
 
 /**
  * Starts the service in a process group of its own, as a shell does, and waits for its three workers. The provider has no
@@ -22,8 +19,8 @@ const env = { ...process.env, TSX_TSCONFIG_PATH: fileURLToPath(new URL("tsconfig
  */
 async function start(holdMs: number) {
   const cwd = await mkdtemp(join(tmpdir(), "flotilla-booking-test-"));
-  const args = ["--import", import.meta.resolve("tsx"), EXAMPLE, "0", String(holdMs), "0"];
-  const child = spawn(process.execPath, args, { cwd, env, detached: true });
+  const args = [compiled("examples/booking.ts"), "0", String(holdMs), "0"];
+  const child = spawn(process.execPath, args, { cwd, detached: true });
   const closed = once(child, "close");
   const signalAll = (signal: NodeJS.Signals) => process.kill(-(child.pid as number), signal);
   onTestFinished(async () => {

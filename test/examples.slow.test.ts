@@ -3,21 +3,18 @@ import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { fileURLToPath } from "node:url";
+import { fileURLToPath, pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import fc from "fast-check";
-import { describe, expect, inject, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import Inventory, { type Command } from "../examples/inventory-machine.ts";
+import { compiled } from "./built/compiled.ts";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
-const TSX = import.meta.resolve("tsx");
 
 function pathOf(example: string): string {
-  return join(ROOT, "examples", example);
+  return compiled(`examples/${example}`);
 }
-
-/** With this tsconfig, imports of "flotilla" get the compiled source, as for users of the package. */
-const env = { ...process.env, TSX_TSCONFIG_PATH: fileURLToPath(new URL("tsconfig.json", inject("built"))) };
 
 async function temporaryFolder(): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), "flotilla-examples-test-"));
@@ -27,9 +24,9 @@ async function temporaryFolder(): Promise<string> {
 
 /** Starts an example that runs until it is ended. Resolves with the first line that has a URL. */
 async function serve(example: string, args: readonly string[] = [], nodeFlags: readonly string[] = []) {
-  const child = spawn(process.execPath, ["--import", TSX, ...nodeFlags, pathOf(example), ...args], {
+  const child = spawn(process.execPath, [...nodeFlags, pathOf(example), ...args], {
     cwd: await temporaryFolder(),
-    env: { ...env, PORT: "0" },
+    env: { ...process.env, PORT: "0" },
     stdio: ["ignore", "pipe", "inherit"],
   });
   onTestFinished(() => {
@@ -42,7 +39,7 @@ async function serve(example: string, args: readonly string[] = [], nodeFlags: r
   return { child, exited, line };
 }
 
-// package.slow.test.ts runs quickstart.ts and quickstart.js, with the package as it is published.
+// package.slow.test.ts runs quickstart.ts, quickstart.js and others under tsx, with the package as it is published.
 describe("the example", () => {
   test.each([
     ["backup.ts", /^5 peers say hello\n$/],
@@ -78,8 +75,8 @@ describe("the example", () => {
       /^6 bolts are left\nrefused, on every peer alike: .*there are 6 of bolt, not 7\nthe old leader is back\n6 bolts are left\n$/,
     ],
   ])("%s prints what it should", async (example, printed) => {
-    const args = ["--import", TSX, pathOf(example)];
-    const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { cwd: await temporaryFolder(), env });
+    const args = [pathOf(example)];
+    const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { cwd: await temporaryFolder() });
     expect(stderr).toBe("");
     expect(stdout).toMatch(printed);
   });
@@ -113,8 +110,8 @@ test("the example live-page.ts serves a page, and ends after SIGINT", async () =
 });
 
 test("the tutorial's tests pass", async () => {
-  const args = ["--import", TSX, pathOf("tutorial/order.test.ts")];
-  const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { env });
+  const args = [pathOf("tutorial/order.test.ts")];
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, args);
   expect(stdout).toMatch(/ pass 2\n.* fail 0\n/);
   expect(stderr).toContain("the provider is down");
 });
@@ -145,7 +142,7 @@ test("the tutorial's server answers its requests, and ends after SIGTERM", async
 });
 
 test("the tutorial's server answers a duplicate key with 409", async () => {
-  const preload = new URL("fixtures/tutorial-unique-index.ts", import.meta.url).href;
+  const preload = pathToFileURL(compiled("test/fixtures/tutorial-unique-index.ts")).href;
   const { line } = await serve("tutorial/server.ts", [], ["--import", preload]);
   const place = (id: string) =>
     fetch(`${line.match(/http:[^"]+/)?.[0]}/orders/${id}`, {
@@ -160,8 +157,8 @@ test("the tutorial's server answers a duplicate key with 409", async () => {
 });
 
 test("the example opentelemetry.ts exports every metric that there is", async () => {
-  const args = ["--import", TSX, pathOf("opentelemetry.ts")];
-  const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { cwd: await temporaryFolder(), env });
+  const args = [pathOf("opentelemetry.ts")];
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { cwd: await temporaryFolder() });
   expect(stderr).toBe("");
   const exported = [...stdout.matchAll(/ name: '(flotilla_\w+)'/g)].map(([, name]) => name);
   const files = ["src/monitoring/metrics.ts", "src/actors/peer-metrics.ts"];

@@ -2,8 +2,8 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { describe, expect, it, onTestFinished } from "vitest";
+import { compiled } from "../built/compiled.ts";
 import { breakWrites, DESCRIPTORS } from "./fixtures/break-writes.ts";
 import {
   allFollow,
@@ -97,8 +97,7 @@ describe.skipIf(!existsSync(DESCRIPTORS))("a write to LMDB's file that fails", (
 
   async function strike(role: "follower" | "leader"): Promise<Ended> {
     const directory = join(temporaryFolder(), "cluster");
-    const script = fileURLToPath(new URL("./fixtures/failing-lmdb.ts", import.meta.url));
-    const child = spawn(process.execPath, ["--import", import.meta.resolve("tsx"), script, directory, role]);
+    const child = spawn(process.execPath, [compiled("test/actors/fixtures/failing-lmdb.ts"), directory, role]);
     onTestFinished(() => void child.kill("SIGKILL"));
     let [stdout, stderr] = ["", ""];
     child.stdout.setEncoding("utf8").on("data", (text: string) => {

@@ -1,19 +1,19 @@
-import { fileURLToPath } from "node:url";
-import { inject } from "vitest";
+import { pathToFileURL } from "node:url";
+import { compiled } from "./compiled.ts";
 
 /** Replaces test/soak/apps/program.ts in tests. */
 export function underLoad(): readonly string[] {
-  return [fileURLToPath(new URL("test/soak/apps/under-load.js", inject("built")))];
+  return [compiled("test/soak/apps/under-load.ts")];
 }
 
 export function supervisorKiller(): URL {
-  return new URL("test/soak/apps/supervisor-killer.js", inject("built"));
+  return pathToFileURL(compiled("test/soak/apps/supervisor-killer.ts"));
 }
 
 export function laggingApp(): readonly string[] {
-  return [fileURLToPath(new URL("test/soak/apps/lagging-app.js", inject("built")))];
+  return [compiled("test/soak/apps/lagging-app.ts")];
 }
 
 export function changingApp(): readonly string[] {
-  return [fileURLToPath(new URL("test/soak/apps/changing-app.js", inject("built")))];
+  return [compiled("test/soak/apps/changing-app.ts")];
 }

@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import { cp, rm, writeFile } from "node:fs/promises";
+import { cp, readdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import type { TestProject } from "vitest/node";
@@ -17,9 +17,6 @@ declare module "vitest" {
 
 const ROOT = new URL("../../", import.meta.url);
 
-/** In programs that tsx runs with this tsconfig, imports of "flotilla" get the compiled source. */
-const PATHS = { flotilla: ["./src/index.js"], "flotilla/kv": ["./src/kv.js"], "flotilla/*": ["./src/*/index.js"] };
-
 /**
  * Compiles and bundles the source as for the package, but without checking types. The folder is unique to this run,
  * since several runs may overlap.
@@ -33,12 +30,21 @@ export async function setup(project: TestProject): Promise<() => Promise<void>> 
   await run("node_modules/.bin/tsc", "-p", config, "--outDir", outDir);
   const dist = fileURLToPath(new URL("src", built));
   await Promise.all(["page", "modules"].map((what) => run(process.execPath, `scripts/bundle-${what}.mjs`, dist)));
-  // Compiled code finds the package.json here.
+  // Compiled code finds the package.json here, and through its exports the package "flotilla".
   await cp(new URL("package.json", ROOT), new URL("package.json", built));
+  await symlink(dist, new URL("dist", built), "junction");
+  await rewriteModuleUrls(new URL("examples/", built));
   await cp(new URL("bench/rivals", ROOT), new URL("bench/rivals", built), { recursive: true });
-  await writeFile(new URL("tsconfig.json", built), JSON.stringify({ compilerOptions: { paths: PATHS } }));
   project.provide("built", built.href);
   return () => rm(outDir, { recursive: true, force: true });
+}
+
+/** The compiler rewrites the extension in imports, but not in the URL of a state machine. */
+async function rewriteModuleUrls(folder: URL): Promise<void> {
+  const files = (await readdir(folder)).filter((name) => name.endsWith(".js")).map((name) => new URL(name, folder));
+  for (const file of files) {
+    await writeFile(file, (await readFile(file, "utf8")).replaceAll('.ts", import.meta.url', '.js", import.meta.url'));
+  }
 }
 
 function run(program: string, ...args: string[]): Promise<unknown> {

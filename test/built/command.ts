@@ -1,7 +1,6 @@
-import { fileURLToPath } from "node:url";
-import { inject } from "vitest";
+import { compiled } from "./compiled.ts";
 
 /** The file of the built command `flotilla`, for `node` to run. */
 export function command(): string {
-  return fileURLToPath(new URL("src/cli/main.js", inject("built")));
+  return compiled("src/cli/main.ts");
 }

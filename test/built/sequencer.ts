@@ -1,16 +1,22 @@
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 /**
- * Runs the slow files first, so that none is left running alone at the end. The lab's tests have strict time limits
- * and mostly wait, so they are spread among the other slow files, which can use the CPU meanwhile.
+ * Runs the files that need their own process first, since each of them ends a shared process. Within both groups the
+ * slow files come first, so that none is left running alone at the end.
  */
 export class SlowFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    return slowFirst(await super.sort(files));
+    const sorted = await super.sort(files);
+    return [true, false].flatMap((isolate) =>
+      slowFirst(sorted.filter(({ project }) => project.config.isolate === isolate)),
+    );
   }
 }
 
-/** Keeps the given order among the lab's files, among the other slow files, and among the quick ones. */
+/**
+ * The lab's tests have strict time limits and mostly wait, so they are spread among the other slow files, which can use
+ * the CPU meanwhile. The given order is kept among the lab's files, the other slow files, and the quick ones.
+ */
 export function slowFirst<File extends { readonly moduleId: string }>(files: readonly File[]): File[] {
   const slow = files.filter(({ moduleId }) => moduleId.endsWith(".slow.test.ts"));
   const lab = slow.filter(({ moduleId }) => moduleId.includes("/test/lab/"));

@@ -1,7 +1,7 @@
 import { Worker } from "node:worker_threads";
-import { inject } from "vitest";
+import { compiled } from "./compiled.ts";
 
 /** Replaces test/storage/fixtures/thread.ts in tests. */
 export function startThread(name: string, workerData: unknown): Worker {
-  return new Worker(new URL(`test/storage/fixtures/${name}.js`, inject("built")), { workerData });
+  return new Worker(compiled(`test/storage/fixtures/${name}.ts`), { workerData });
 }

@@ -1,17 +1,17 @@
 import { existsSync } from "node:fs";
-import { Worker, type WorkerOptions } from "node:worker_threads";
-import { inject } from "vitest";
-import { appFlags, onlyWith } from "../../src/threads/app-flags.ts";
+import { pathToFileURL } from "node:url";
+import type { Worker, WorkerOptions } from "node:worker_threads";
+import { spawnThread as spawn, type ThreadModule } from "../../src/threads/thread.ts";
+import { compiled } from "./compiled.ts";
 
 const ROOT = new URL("../../", import.meta.url).href;
 
 /** Replaces src/threads/thread.ts in tests. */
-export function spawnThread(module: string, options: WorkerOptions, flags = appFlags().common): Worker {
-  const url = new URL(`src/${module}.js`, inject("built"));
+export function spawnThread(module: ThreadModule, options: WorkerOptions, flags?: readonly string[]): Worker {
   const data =
     module === "actors/supervision/supervisor-thread" ? withQuiescence(options.workerData) : options.workerData;
   const workerData = module === "object/runner/runner-thread" ? withBuiltClasses(data) : withBuiltMachine(data);
-  return new Worker(url, { ...options, ...onlyWith(flags), workerData });
+  return spawn(module, { ...options, workerData }, flags);
 }
 
 /** With FLOTILLA_TEST_QUIESCE=1 every cluster may sleep, also those of `spawnCluster` and the lab. */
@@ -44,6 +44,6 @@ function isObjectSpec(options: unknown): options is { readonly class: string } {
 /** The URL of the compiled version of one of this repository's modules, or `href` if there is none. */
 function builtOf(href: string): string {
   if (!href.startsWith(ROOT) || !href.endsWith(".ts")) return href;
-  const built = new URL(href.slice(ROOT.length).replace(/\.ts$/, ".js"), inject("built"));
-  return existsSync(built) ? built.href : href;
+  const built = compiled(href.slice(ROOT.length));
+  return existsSync(built) ? pathToFileURL(built).href : href;
 }

@@ -3,10 +3,10 @@ import { mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from "
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { check } from "../../src/cli/check.ts";
+import { command } from "../built/command.ts";
 
 const OK = '{"client":1,"op":"put","key":"k","value":"v","call":100,"return":250}\n';
 const ILLEGAL = `${OK}{"client":1,"op":"get","key":"k","output":"w","call":300,"return":310}\n`;
@@ -149,8 +149,7 @@ test("refuses a folder, and a file that is too large, without reading it", async
 
 /** The command, reading from stdin. */
 function fromStdin() {
-  const main = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
-  const child = spawn(process.execPath, ["--import", "tsx", main, "check", "-"]);
+  const child = spawn(process.execPath, [command(), "check", "-"]);
   return { child, ended: new Promise((resolve) => child.once("exit", resolve)) };
 }
 

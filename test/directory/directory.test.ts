@@ -4,10 +4,12 @@ import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { DirectoryOptions } from "../../src/directory/locked-cluster.ts";
 import { type OpenedCluster, openCluster } from "../../src/directory/open-cluster.ts";
 import { directoriesIn } from "../actors/fixtures/cluster-directories.ts";
+import { compiled } from "../built/compiled.ts";
 import { watchHandles } from "../storage/fixtures/failing-flush.ts";
 
 const hasBoots = existsSync("/proc/sys/kernel/random/boot_id");
@@ -188,11 +190,11 @@ describe("openCluster", () => {
   });
 
   test("can open a directory again after its process was killed", async () => {
-    const module = new URL("../../src/directory/open-cluster.ts", import.meta.url).href;
+    const module = pathToFileURL(compiled("src/directory/open-cluster.ts")).href;
     const options = { directory: join(root, "x/data"), peers: PEERS, durability: "disk" };
     const code = `const { openCluster } = await import(${JSON.stringify(module)});
       await openCluster(${JSON.stringify(options)}); console.log("open"); setInterval(() => {}, 1e6);`;
-    const args = ["--import", import.meta.resolve("tsx"), "--input-type=module", "-e", code];
+    const args = ["--input-type=module", "-e", code];
     const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "inherit"] });
     try {
       await once(child.stdout, "data");

@@ -1,12 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import type { EtcdOptions } from "../../src/hosts/options.ts";
 import { replicate } from "../../src/object/replicate.ts";
 import { EtcdServers, hasEtcd } from "../hosts/etcd-servers.ts";
 import { Money, NewShop, OldShop } from "./fixtures/deployed-shop.ts";
-
-// These tests start many hosts, whose threads start much faster from compiled code.
-vi.mock("../../src/threads/thread.ts", () => import("../built/thread.ts"));
 
 /** Generous timeouts, only to catch hangs. */
 const PATIENT = { timeoutMs: 300_000 };

@@ -2,13 +2,13 @@ import { fork } from "node:child_process";
 import { once } from "node:events";
 import { expect, onTestFinished, test } from "vitest";
 import { DATA, RST_STREAM } from "../../../src/etcd/transport/http2/frames.ts";
+import { compiled } from "../../built/compiled.ts";
 import { type Fields, frame, grpc, message, RawClient } from "./raw-client.ts";
 
 const WATCH = "/etcdserverpb.Watch/Watch";
 
 test("an app with a heap of 256 MB outlives clients that fill the default limits", async () => {
-  const execArgv = ["--max-old-space-size=256", "--import", import.meta.resolve("tsx")];
-  const app = fork(new URL("../fixtures/host-app.ts", import.meta.url), { execArgv });
+  const app = fork(compiled("test/etcd/fixtures/host-app.ts"), { execArgv: ["--max-old-space-size=256"] });
   const exited = once(app, "exit");
   onTestFinished(async () => {
     if (app.connected) app.disconnect();
