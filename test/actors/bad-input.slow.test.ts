@@ -38,7 +38,8 @@ describe("Supervisor.start", () => {
   const fixture = (name: string) => new URL(`./fixtures/${name}`, import.meta.url);
   const broken: [string, URL, string | RegExp][] = [
     ["is missing", fixture("nowhere.ts"), "nowhere.ts"],
-    ["exports no class", fixture("no-class.ts"), "no-class.ts"],
+    // Threads load the compiled fixture.
+    ["exports no class", fixture("no-class.ts"), "fixtures/no-class.js"],
     ["throws when it is made", fixture("throws-when-made.ts"), "not today"],
   ];
   it.each(broken)("rejects a state machine that %s, and leaves nothing behind", async (_what, machine, quote) => {
