@@ -3,7 +3,7 @@ import { EMPTY_SAVE } from "../../src/raft/effects.ts";
 import { type Batch, stampPosition } from "../../src/raft/entry.ts";
 import { backupOf } from "../../src/storage/backup/write-backup.ts";
 import { MemoryDisk, MemoryStore } from "../../src/storage/index.ts";
-import { batchWrite, metaWrite, termWrite } from "../../src/storage/tables/layout.ts";
+import { batchWrite, metaWrite, readTermRun, termWrite } from "../../src/storage/tables/layout.ts";
 import type { RecordWrite } from "../../src/storage/tables/records.ts";
 import { batchAfter, infoOf, lastBatch, saveBatches } from "./fixtures/batches.ts";
 import { OPTIONS } from "./fixtures/options.ts";
@@ -51,6 +51,13 @@ describe("a log", () => {
     const { disk, store } = filled();
     disk.commit([{ table: "log", key: 1, value: undefined }]);
     expect(() => store.read(1, 1)).toThrow(corrupt("entry 1 of the log is missing"));
+  });
+
+  it("reports a term whose record is missing", () => {
+    const { disk } = filled();
+    expect(readTermRun(disk, 3, 0)).toEqual({ firstIndex: 3, term: 2 });
+    disk.commit([{ table: "terms", key: 3, value: undefined }]);
+    expect(() => readTermRun(disk, 3, 0)).toThrow(corrupt("the term that begins at entry 3 is missing"));
   });
 
   it("is not opened if its terms do not ascend", () => {

@@ -1,6 +1,6 @@
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { noGate } from "../../src/storage/gate.ts";
 import { CheckedTables } from "../../src/storage/lmdb/checked-tables.ts";
 import { dataFile, prepareFolder } from "../../src/storage/lmdb/lmdb-file.ts";
@@ -36,6 +36,8 @@ function at(kind: string, near = ""): number {
   return (fields.get(kind)?.findLast((field) => field.near.startsWith(near)) ?? expect.unreachable(kind)).at;
 }
 
+const corrupt = (text: string) =>
+  expect.objectContaining({ code: "ERR_STORAGE_CORRUPT", message: expect.stringContaining(text) });
 const metaPage = () => meta.number * meta.pageSize;
 const table = () => at("main leaf value", "machine");
 const leaf = () => at("machine leaf header");
@@ -77,7 +79,28 @@ it.each<[string, (bytes: Buffer) => unknown, string]>([
   ["a free list that is longer than its record", (bytes) => bytes.writeUInt8(200, at("free leaf value")), "too short"],
   ["a meta page among the free ones", (bytes) => bytes.writeBigInt64LE(1n, at("free leaf value") + 8), "from 1 on"],
 ])("%s is reported", (_, damage, text) => {
-  expect(() => readAfter(damage)).toThrow(
-    expect.objectContaining({ code: "ERR_STORAGE_CORRUPT", message: expect.stringContaining(text) }),
-  );
+  expect(() => readAfter(damage)).toThrow(corrupt(text));
+});
+
+it("a commit that has not reached the file is reported", () => {
+  const tables = new CheckedTables(dataFile(folder.path));
+  onTestFinished(() => tables.close());
+  const committed = meta.transaction + 1;
+  expect(() => tables.advance(committed)).toThrow(corrupt(`it lacks transaction ${committed}`));
+});
+
+it("a long value is reported if the file is cut within it while it is open", async () => {
+  const { path, remove } = temporaryFolder();
+  onTestFinished(remove);
+  prepareFolder(path);
+  const value = sealMachineRecord("a", Buffer.alloc(50_000, "long"));
+  const records = await openEnvironment({ path, durability: "process", gate: noGate });
+  records.commit([{ table: "machine", key: "a", value }]);
+  await records.close();
+  const tables = new CheckedTables(dataFile(path));
+  onTestFinished(() => tables.close());
+  const read = () => tables.reader.get("machine", "a");
+  expect(read()).toHaveLength(value.length);
+  truncateSync(dataFile(path), readFileSync(dataFile(path)).indexOf(value) + 10_000);
+  expect(read).toThrow(corrupt("it is truncated"));
 });

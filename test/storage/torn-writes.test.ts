@@ -1,4 +1,5 @@
 import { readFileSync, writeFileSync } from "node:fs";
+import { crc32 } from "node:zlib";
 import { expect, it, onTestFinished } from "vitest";
 import { planRun, readRuns } from "../../src/storage/buffer/runs.ts";
 import { BookmarkWriter, bookmarkFile, readBookmark } from "../../src/storage/files/bookmark.ts";
@@ -17,6 +18,17 @@ it("a journal record is incomplete if an intact, older value of the same key is 
   expect(decodeJournalRecord(file, 0, id)).toBeUndefined();
   file.set(chunk("new"), at);
   expect(decodeJournalRecord(file, 0, id)?.number).toBe(1);
+});
+
+it("an intact journal record for an unknown table is refused, and does not pass for the end of the journal", () => {
+  const [id, file] = [new Uint8Array(ID_BYTES).fill(1), Buffer.alloc(4 << 10)];
+  encodeJournalRecord(file, 0, id, 1, [{ table: "log", key: 1, value: new Uint8Array(1) }]);
+  // The kind of the first write, and the checksum; journal-format.ts has the offsets.
+  file.writeUInt8(7, 28);
+  file.writeUInt32LE(crc32(file.subarray(4, file.readUInt32LE(4))));
+  expect(() => decodeJournalRecord(file, 0, id)).toThrow(
+    expect.objectContaining({ code: "ERR_STORAGE_CORRUPT", message: expect.stringContaining("unknown table") }),
+  );
 });
 
 it("a run of the state that ends within its header is damaged", () => {
