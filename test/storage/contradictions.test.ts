@@ -3,6 +3,7 @@ import { EMPTY_SAVE } from "../../src/raft/effects.ts";
 import { type Batch, stampPosition } from "../../src/raft/entry.ts";
 import { backupOf } from "../../src/storage/backup/write-backup.ts";
 import { MemoryDisk, MemoryStore } from "../../src/storage/index.ts";
+import { inspectRecords } from "../../src/storage/inspection/inspect.ts";
 import { batchWrite, metaWrite, readTermRun, termWrite } from "../../src/storage/tables/layout.ts";
 import type { RecordWrite } from "../../src/storage/tables/records.ts";
 import { batchAfter, infoOf, lastBatch, saveBatches } from "./fixtures/batches.ts";
@@ -95,5 +96,69 @@ describe("a saved state that serves as the snapshot", () => {
     disk.commit([metaWrite("machine", machine)]);
     expect(reopen).toThrow(corrupt("the machine's state must include entry 4"));
     expect(() => [...backupOf(disk, origin)]).toThrow(corrupt("state does not fit a log of 5..6"));
+  });
+});
+
+describe("an inspection", () => {
+  function problemsOf(disk: MemoryDisk): readonly string[] {
+    const records = Object.assign(disk, {
+      uncheckedKeysFrom: disk.keysFrom,
+      count: () => 0,
+      checkCount: () => undefined,
+      fileOf: () => "memory",
+      journalProblem: undefined,
+      close: async () => {},
+    });
+    const walk = inspectRecords(records, { depth: "all" });
+    for (let step = walk.next(); ; step = walk.next()) if (step.done) return step.value.problems;
+  }
+  const { configuration } = OPTIONS;
+
+  it("finds nothing in an intact store", () => expect(problemsOf(filled().disk)).toEqual([]));
+
+  it.each<[string, (third: Batch) => RecordWrite, string]>([
+    [
+      "a batch of an earlier term",
+      (third) => batchWrite(batchAfter(third, { term: 1 }), 0),
+      "4..4 of the log are inconsistent",
+    ],
+    [
+      "a batch of another term than its run",
+      (third) => batchWrite(batchAfter(third, { term: 3 }), 0),
+      'disagrees with the table "terms"',
+    ],
+    [
+      "a time that goes back",
+      (third) => batchWrite(batchAfter({ ...third, time: 9e12 }), 0),
+      "5..5 of the log are inconsistent",
+    ],
+    [
+      "a batch that has followed other entries",
+      (third) => {
+        const stale = batchAfter(third);
+        stampPosition(stale, 1e6);
+        return batchWrite(stale, 0);
+      },
+      "4..4 of the log are inconsistent",
+    ],
+    [
+      "a state that is ahead of the log",
+      () => metaWrite("machine", { side: "a", applied: { index: 7, time: 0, version: 1 } }),
+      "includes entry 7, but the log ends with entry 6",
+    ],
+    [
+      "a configuration before the log",
+      () => metaWrite("configurations", [{ index: 1, configuration }]),
+      "has entry 1, which it should not",
+    ],
+    [
+      "a configuration beyond the log",
+      () => metaWrite("configurations", [{ index: 7, configuration }]),
+      "has entry 7, which it should not",
+    ],
+  ])("reports %s", (_, write, text) => {
+    const { disk, store } = filled();
+    disk.commit([write(lastBatch(store, 3))]);
+    expect(problemsOf(disk)).toContainEqual(expect.stringContaining(text));
   });
 });

@@ -2,6 +2,7 @@ import { readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { noGate } from "../../src/storage/gate.ts";
+import { checkPages } from "../../src/storage/inspection/pages.ts";
 import { CheckedTables } from "../../src/storage/lmdb/checked-tables.ts";
 import { dataFile, prepareFolder } from "../../src/storage/lmdb/lmdb-file.ts";
 import { openEnvironment } from "../../src/storage/lmdb/lmdb-records.ts";
@@ -80,6 +81,46 @@ it.each<[string, (bytes: Buffer) => unknown, string]>([
   ["a meta page among the free ones", (bytes) => bytes.writeBigInt64LE(1n, at("free leaf value") + 8), "from 1 on"],
 ])("%s is reported", (_, damage, text) => {
   expect(() => readAfter(damage)).toThrow(corrupt(text));
+});
+
+/** What the verification of all pages finds in a copy of the file. */
+function problemsAfter(damage: (bytes: Buffer) => unknown): readonly string[] {
+  const { path, remove } = temporaryFolder();
+  onTestFinished(remove);
+  const bytes = Buffer.from(intact);
+  damage(bytes);
+  writeFileSync(dataFile(path), bytes);
+  const walk = checkPages(path, "all");
+  for (let step = walk.next(); ; step = walk.next()) if (step.done) return step.value.problems;
+}
+
+it("the intact file passes verification", () => expect(problemsAfter(() => {})).toEqual([]));
+
+it.each<[string, (bytes: Buffer) => unknown, string]>([
+  ["a first meta page with another number", (bytes) => bytes.writeUInt8(1), "the wrong numbers"],
+  ["a second meta page with another number", (bytes) => bytes.writeUInt8(0, meta.pageSize), "the wrong numbers"],
+  ["a last page beyond any file", (bytes) => bytes.writeUInt8(0x40, metaPage() + 149), "a meta page claims"],
+  ["a table with another order", (bytes) => bytes.writeUInt8(2, table() + 4), "has the flags 2"],
+  [
+    "a table that has lost its root",
+    (bytes) => bytes.fill(0xff, table() + 40, table() + 48),
+    "is empty, but has a depth",
+  ],
+  ["a table without levels", (bytes) => bytes.writeUInt16LE(0, table() + 6), "an impossible depth of 0"],
+  ["a table with too many levels", (bytes) => bytes.writeUInt16LE(33, table() + 6), "an impossible depth of 33"],
+  [
+    "two tables with one root",
+    (bytes) => bytes.copy(bytes, at("main leaf value", "log"), table(), table() + 48),
+    "is used twice",
+  ],
+  ["a free list that is longer than its record", (bytes) => bytes.writeUInt8(200, at("free leaf value")), "too short"],
+  [
+    "a page in use among the free ones",
+    (bytes) => bytes.copy(bytes, at("free leaf value") + 8, table() + 40, table() + 48),
+    "is in use, and listed as free",
+  ],
+])("%s fails verification", (_, damage, text) => {
+  expect(problemsAfter(damage)).toContainEqual(expect.stringContaining(text));
 });
 
 it("a commit that has not reached the file is reported", () => {
