@@ -8,7 +8,7 @@ const ISOLATING = [
   // Settings of the process.
   /\bprocess\.(on|once|chdir|umask)\(|\bprocess\.env\S* = |\bsetFlagsFromString\b/,
   // Measurements of the process.
-  /\b(memoryUsage|getHeapStatistics|resourceUsage|cpuUsage|getActiveResourcesInfo)\b|\/proc\/self\//,
+  /\b(memoryUsage|getHeapStatistics|resourceUsage|cpuUsage|getActiveResourcesInfo)\b|\/proc\/self\/|"node:inspector"/,
 ];
 
 /** An import or re-export of a module's values. It captures the specifier, if that is relative. */
