@@ -10,15 +10,16 @@ const FROM_SOURCE = ["test/actors/supervisor.slow.test.ts", "test/threads/pool.s
 /** Test clusters keep their heartbeats by default. These tests inject faults, and must also pass if the clusters sleep. */
 const ALSO_QUIESCENT = ["test/lab/{elections,agreement,persistence}.slow.test.ts", "test/testing/cluster.slow.test.ts"];
 
-const SHARING = sharingTests(fileURLToPath(new URL(".", import.meta.url)));
+/** The repository's folder, with forward slashes as in vite's module ids. It ends with one. */
+const ROOT = fileURLToPath(new URL(".", import.meta.url)).replaceAll("\\", "/");
+
+const SHARING = sharingTests(ROOT);
 
 /** Modules that tests replace: the importing folder, the end of the specifier, and the replacement in test/built. */
 const REPLACED = [
   ["test", "fast-check", "fast-check.ts"],
   ["src", "/thread.ts", "thread.ts"],
-  ...["threads", "storage/inspection", "cli/bench", "page"].map(
-    (folder) => [`src/${folder}`, "/home.ts", "home.ts"] as const,
-  ),
+  ...["threads", "storage/inspection", "cli/bench"].map((folder) => [`src/${folder}`, "/home.ts", "home.ts"] as const),
   ["test/storage", "/fixtures/thread.ts", "storage-thread.ts"],
   ["test/soak/apps", "/program.ts", "app.ts"],
   ["test/soak", "/apps/program.ts", "app.ts"],
@@ -37,7 +38,9 @@ const replacements: Plugin = {
     if (specifier === "flotilla" && importer?.includes("/examples/")) {
       return fileURLToPath(new URL("src/index.ts", import.meta.url));
     }
-    const found = REPLACED.find(([folder, file]) => importer?.includes(`/${folder}/`) && specifier.endsWith(file));
+    const found = REPLACED.find(
+      ([folder, file]) => importer?.startsWith(`${ROOT}${folder}/`) && specifier.endsWith(file),
+    );
     return found && fileURLToPath(new URL(`test/built/${found[2]}`, import.meta.url));
   },
 };

@@ -39,7 +39,7 @@ async function serve(example: string, args: readonly string[] = [], nodeFlags: r
   return { child, exited, line };
 }
 
-// package.slow.test.ts runs quickstart.ts, quickstart.js and others under tsx, with the package as it is published.
+// package.slow.test.ts runs the quickstart, and some of the examples under tsx, with the package as it is published.
 describe("the example", () => {
   test.each([
     ["backup.ts", /^5 peers say hello\n$/],
