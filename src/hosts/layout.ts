@@ -173,13 +173,13 @@ export function encodeJson(value: Omit<Guard, "format"> | Omit<Manifest, "format
 /** @throws RaftError `ERR_STORAGE_LOST` if this version of flotilla cannot read the value. */
 export function decodeJson<Value extends Guard | Manifest>(key: string, value: Uint8Array): Value {
   const text = Buffer.from(value).toString();
-  let found: Partial<Value>;
+  let found: Partial<Value> | null;
   try {
     found = JSON.parse(text);
   } catch {
-    found = {};
+    found = null;
   }
-  if (found.format === FORMAT) return found as Value;
+  if (found?.format === FORMAT) return found as Value;
   throw unreadable(key, `has a value that this version of flotilla cannot read: ${text.slice(0, 100)}`);
 }
 
