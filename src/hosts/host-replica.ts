@@ -384,7 +384,6 @@ export class HostReplica {
 
   /** Called every few seconds. @param hasNewLease if true, this host's key expired with the old lease. */
   #tick(hasNewLease: boolean): void {
-    if (this.#over.signal.aborted) return;
     if (hasNewLease || this.#presence.isDue || this.#options.replica.lastApplied > this.#published)
       this.#presence.publish();
     if (!this.#isUp) return;

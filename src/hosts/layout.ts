@@ -113,11 +113,12 @@ function digits(number: number): string {
   return number.toString(16).padStart(14, "0");
 }
 
-/** The range of all keys with a prefix; all keys if it is empty. */
+/** The range of all keys with a prefix, which is not empty. Its last byte can be raised, since UTF-8 has no 0xff. */
 function startingWith(prefix: string): KeyRange {
-  const end = prefix.replace(/\xff+$/, "");
-  if (end === "") return { key: prefix === "" ? "\0" : prefix, range_end: "\0" };
-  return { key: prefix, range_end: end.slice(0, -1) + String.fromCharCode(end.charCodeAt(end.length - 1) + 1) };
+  return {
+    key: prefix,
+    range_end: prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1),
+  };
 }
 
 /** Identifies the code that applies a log's commands. */

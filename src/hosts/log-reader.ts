@@ -180,7 +180,6 @@ export class LogReader {
           else this.#read(response);
         },
         onEnd: () => {
-          if (!isCurrent) return;
           isCurrent = false;
           requests.etcd.nextMember();
           void sleep(clock, backoff(RETRY_MS, this.#retries++)).then(

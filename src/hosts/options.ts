@@ -172,7 +172,7 @@ function memberOf(host: string): Member | undefined {
   try {
     const url = new URL(/^[a-z]+:\/\//i.test(text) ? text : `http://${text}`);
     const isPlain = url.pathname === "/" && url.search === "" && url.hash === "" && url.username === "";
-    if (!/^https?:$/.test(url.protocol) || !isPlain || url.hostname === "") return undefined;
+    if (!/^https?:$/.test(url.protocol) || !isPlain) return undefined;
     // `URL` drops the port if it is the default of the scheme.
     const port = url.port || /:0*(80|443)\/?$/.exec(text)?.[1] || "2379";
     return { protocol: url.protocol, address: `${url.hostname}:${port}` };

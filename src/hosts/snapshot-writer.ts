@@ -132,9 +132,9 @@ export class SnapshotWriter {
         manifest = { generation, index, term, time, version, chunks, bytes };
       },
     };
-    while (manifest === undefined || chunk !== undefined) {
+    while (manifest === undefined) {
       const began = clock.now();
-      if (manifest === undefined) snapshotter.step(sink, () => clock.now());
+      snapshotter.step(sink, () => clock.now());
       snapshotter.rest(clock.now(), clock.now() - began);
       if (chunk === undefined) await sleep(clock, Math.max(1, snapshotter.wakeAt - clock.now()));
       else {

@@ -1,3 +1,4 @@
+import { invariant } from "../base/errors.ts";
 import { type AppendEntries, type AppendEntriesReply, NO_ROUND } from "./message.ts";
 import type { Progress } from "./progress.ts";
 import { isQuorum } from "./quorum.ts";
@@ -33,7 +34,7 @@ export function wake(state: State): void {
     return;
   }
   resetElectionTimer(state, state.clock);
-  if (leader === undefined) return;
+  invariant(leader !== undefined, () => "a follower is quiescent without a leader");
   // A rejection that refers to no request and no round. It changes nothing at the leader but its quiescence.
   const rejection = { round: NO_ROUND, success: false, prevLogIndex: 0, matchIndex: 0, conflictIndex: 0 };
   sendAfterSave(state, leader, {

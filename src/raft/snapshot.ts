@@ -65,7 +65,7 @@ export function completeSnapshot(state: State, written: SnapshotInfo, now: numbe
  */
 export function sendChunks(state: State, progress: Progress): boolean {
   const { transfer } = progress;
-  if (transfer === undefined) return false;
+  invariant(transfer !== undefined, () => `no snapshot is being sent to ${progress.id}`);
   const { snapshot } = transfer;
   let chunk = transfer.nextChunk;
   let remaining = state.options.maxMessageBytes * (isStreamed(snapshot) ? STREAMED_RUN_FRACTION : 1);
