@@ -12,3 +12,7 @@ test.each([
 ])("the address %s means %s", (hosts, address) => {
   expect(parseEtcdOptions({ hosts, prefix: "p/" }).addresses).toEqual([address]);
 });
+
+test.each(["unix://etcd", "http://", "etcd/v3", "etcd?a", "etcd#a", "root@etcd"])("%s is no address", (hosts) => {
+  expect(() => parseEtcdOptions({ hosts, prefix: "p/" })).toThrow("expected the address of a member");
+});

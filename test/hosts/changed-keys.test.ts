@@ -1,8 +1,10 @@
+import { buffer } from "node:stream/consumers";
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { seededRandom } from "../../src/base/random.ts";
 import { RetryingClient } from "../../src/hosts/etcd.ts";
 import { join } from "../../src/hosts/join.ts";
-import { encodeBatch, encodeJson, Layout } from "../../src/hosts/layout.ts";
+import { decodeJson, encodeBatch, encodeJson, type Guard, Layout } from "../../src/hosts/layout.ts";
+import { copyPrefix } from "../../src/hosts/live-backup.ts";
 import { Mover } from "../../src/hosts/move-in.ts";
 import { backupOf as moveOut } from "../../src/hosts/move-out.ts";
 import { type PrefixClient, Replaced, readBatches, readOutline } from "../../src/hosts/stored-log.ts";
@@ -72,6 +74,7 @@ describe("a host", () => {
 
   it.each([
     ["no JSON", "hello"],
+    ["no object", "null"],
     ["a later format", JSON.stringify({ ...GUARD, format: 2 })],
   ])("does not start on a guard with %s", async (_, value) => {
     put(layout.guard, value);
@@ -127,6 +130,16 @@ describe("a host", () => {
     await expect(settled(move())).rejects.toThrow("a host has started during the move");
   });
 
+  it("is backed up again from the start if etcd is restored meanwhile", async () => {
+    const host = await withCommand();
+    const backup = etcd.changes;
+    await settled(host.propose({ op: "put", key: "a", value: 2 }));
+    host.kill();
+    beforeRequests((_name, request) => "limit" in request && etcd.changes > backup && etcd.restore(backup));
+    const [{ lastIndex }] = await settled(copyPrefix(place, buffer));
+    expect(lastIndex).toBe(1);
+  });
+
   const rejoin = () => settled(join({ ...place, clock: time.clock(), host: "h1", code: GUARD.code, cluster: "mine" }));
 
   it("that reloads does not begin a new log where its own was deleted", async () => {
@@ -137,6 +150,38 @@ describe("a host", () => {
   it("that reloads does not continue with the log of another state machine", async () => {
     put(layout.guard, encodeJson(GUARD));
     await expect(rejoin()).rejects.toMatchObject(lost("no longer in etcd"));
+  });
+});
+
+describe("a deploy to a log with commands", () => {
+  const NEWER = { version: 1, hash: "" };
+  const guard = () => decodeJson<Guard>(layout.guard, etcd.read({ key: layout.guard }).kvs[0]?.value ?? Buffer.of());
+  /** A minute passes in three polls. */
+  const fastClock = () => ({ ...time.clock(), now: () => 100 * time.now });
+  const joinWith = (code: typeof NEWER) =>
+    settled(join({ ...place, clock: fastClock(), host: "h1", code, cluster: undefined }));
+
+  beforeEach(() => {
+    put(layout.guard, encodeJson(GUARD));
+    put(layout.head, "a batch");
+  });
+
+  it("fails and reopens the log if a host of the former code never writes its last snapshot", async () => {
+    put(layout.host("h0"), "");
+    await expect(joinWith(NEWER)).rejects.toMatchObject({ code: "ERR_MACHINE_MODULE" });
+    expect(guard()).toMatchObject({ code: GUARD.code, isClosing: false, by: "h1" });
+  });
+
+  it("succeeds if the last such host has written it and left between two requests", async () => {
+    put(layout.guard, encodeJson({ ...GUARD, isClosing: true }));
+    const manifest = { generation: etcd.revision, index: 1, term: 1, time: 0, version: 0, chunks: 0, bytes: 0 };
+    beforeRequests((_name, request) => "count_only" in request && put(layout.manifest, encodeJson(manifest)));
+    expect(await joinWith(NEWER)).toMatchObject({ guard: { code: NEWER }, manifest });
+  });
+
+  it("that has died leaves a closed log, which a host of the former code reopens", async () => {
+    put(layout.guard, encodeJson({ ...GUARD, isClosing: true }));
+    expect((await joinWith(GUARD.code)).guard).toMatchObject({ code: GUARD.code, isClosing: false });
   });
 });
 
@@ -199,6 +244,11 @@ describe("a move into a prefix", () => {
   it("fails if another move has taken the prefix", async () => {
     const take = () => put(layout.guard, encodeJson({ ...GUARD, isFilling: true }));
     await expect(move(backupOf("c1", 3, take))).rejects.toThrow("another move into the same prefix has begun");
+  });
+
+  it("does not replace a complete move that does not name its source", async () => {
+    put(layout.guard, encodeJson({ ...GUARD, code: null }));
+    await expect(move(backupOf("c1", 3))).rejects.toThrow("Choose another prefix");
   });
 
   it("replaces a complete move only with as much of the same cluster, until a host has opened it", async () => {

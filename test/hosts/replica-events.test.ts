@@ -81,3 +81,37 @@ it("the calls of a host that has failed permanently name the reason", async () =
     expect(failed).toMatchObject({ code: "ERR_STOPPED", message: "the host has failed: its results differ" });
   }
 });
+
+it("a timeout blames a full etcd until it has space again", async () => {
+  await using host = await start();
+  const timeout = async () => (await raftError(host.query("any", { timeoutMs: 1 }))).message;
+  thread.tell({
+    kind: "full",
+    error: errorData(new RaftError("ERR_STORAGE_FULL", "etcd is full"), "ERR_STORAGE_FULL"),
+  });
+  expect(await timeout()).toContain("etcd is full");
+  thread.tell({ kind: "full", error: undefined });
+  expect(await timeout()).toContain("etcd has not answered");
+});
+
+it("a host without restarts does not reload after etcd was restored", async () => {
+  await using host = await start({ restart: false });
+  const waiting = raftError(host.query(1));
+  const error = new RaftError("ERR_STORAGE_LOST", "etcd was restored");
+  thread.tell({ kind: "failed", error: errorData(error, error.code) });
+  await thread.terminate();
+  expect((await waiting).message).toBe("the host has failed: etcd was restored");
+});
+
+it("a first thread that needs the app's preloads is replaced, and the start goes on", async () => {
+  const first = new Thread();
+  thread = first;
+  const starting = Host.start({ etcd: { hosts: "127.0.0.1:2379", prefix: "test/" } });
+  thread = new Thread();
+  first.tell({ kind: "needs-preloads" });
+  await first.terminate();
+  await expect.poll(() => thread.listenerCount("message")).toBeGreaterThan(0);
+  thread.tell({ kind: "up", cluster: "second" });
+  await using host = await starting;
+  expect(host.cluster).toBe("second");
+});

@@ -1,11 +1,11 @@
-import { beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it, vi } from "vitest";
 import { seededRandom } from "../../src/base/random.ts";
 import { RetryingClient } from "../../src/hosts/etcd.ts";
 import { HeadReads } from "../../src/hosts/head-reads.ts";
-import { encodeJson, Layout } from "../../src/hosts/layout.ts";
-import { LogReader } from "../../src/hosts/log-reader.ts";
+import { encodeJson, type Guard, Layout } from "../../src/hosts/layout.ts";
+import { LogReader, type LogReaderOptions } from "../../src/hosts/log-reader.ts";
 import { sweep } from "../../src/hosts/reclaim.ts";
-import { CHUNK_BYTES, SnapshotWriter } from "../../src/hosts/snapshot-writer.ts";
+import { CHUNK_BYTES, SnapshotWriter, type SnapshotWriterOptions } from "../../src/hosts/snapshot-writer.ts";
 import { type PrefixClient, readOutline } from "../../src/hosts/stored-log.ts";
 import { Replica } from "../../src/replica/replica.ts";
 import { ModelEtcd } from "./model-etcd.ts";
@@ -35,8 +35,12 @@ function put(key: string, value: string | Uint8Array = ""): void {
   etcd.change("Put", { key, value: Buffer.from(value) });
 }
 
+function guardOf(by: string): Guard {
+  return { format: 1, cluster: "c", code: null, former: [], isClosing: false, by };
+}
+
 function putGuard(by: string): void {
-  put(layout.guard, encodeJson({ cluster: "c", code: null, former: [], isClosing: false, by }));
+  put(layout.guard, encodeJson(guardOf(by)));
 }
 
 function putManifest(bytes: number): void {
@@ -59,7 +63,7 @@ function compact(): void {
 
 describe("a reader of the log", () => {
   /** Starts a reader. @returns it, the keys that it delivers, and the errors that it ends with. */
-  async function follow() {
+  async function follow(options: Partial<LogReaderOptions> = {}) {
     const read: string[] = [];
     const errors: unknown[] = [];
     const reader = new LogReader({
@@ -70,6 +74,7 @@ describe("a reader of the log", () => {
       onGap: () => {},
       lastApplied: () => 0,
       onLost: (error) => errors.push(error),
+      ...options,
     });
     await time.settled(readOutline(place).then((outline) => reader.begin(outline)));
     return { reader, read, errors };
@@ -107,6 +112,136 @@ describe("a reader of the log", () => {
     await time.pass(1_000);
     expect({ read, errors }).toMatchObject({ read: before, errors: [{ code: "ERR_STORAGE_LOST" }] });
   });
+
+  it("does not take a batch again that a compacted history has at a later revision", async () => {
+    const backup = etcd.changes;
+    putBatch("a");
+    const { read, errors } = await follow();
+    etcd.restore(backup);
+    put("elsewhere");
+    putBatch("a");
+    compact();
+    await time.pass(1_000);
+    expect({ read, errors }).toMatchObject({ read: [batchOf("a")], errors: [{ code: "ERR_STORAGE_LOST" }] });
+  });
+
+  it("stops if its keys were deleted and the history is compacted", async () => {
+    const { errors } = await follow();
+    etcd.breakWatches();
+    etcd.change("DeleteRange", layout.everything);
+    compact();
+    await time.pass(1_000);
+    expect(errors).toMatchObject([{ code: "ERR_STORAGE_LOST" }]);
+  });
+
+  it("starts over if a manifest is written while it reads what it has missed", async () => {
+    const { read, errors } = await follow();
+    etcd.breakWatches();
+    putBatch("a");
+    compact();
+    const call = place.requests.call.bind(place.requests);
+    place.requests.call = (name, request, isLarge) => {
+      if ("limit" in request && etcd.read({ key: layout.manifest }).count === 0) putManifest(1);
+      return call(name, request, isLarge);
+    };
+    await time.pass(1_000);
+    expect({ read, errors }).toEqual({ read: [batchOf("a"), layout.manifest], errors: [] });
+  });
+
+  it("reads the current keys while no watch delivers, and detects a restore that way too", async () => {
+    vi.spyOn(place.requests.etcd, "watch").mockReturnValue(() => {});
+    const { reader, read, errors } = await follow();
+    const backup = etcd.changes;
+    putBatch("a");
+    reader.expect(etcd.revision);
+    await time.pass(5_000);
+    expect({ read, errors }).toEqual({ read: [batchOf("a")], errors: [] });
+    reader.expect(etcd.revision + 1);
+    etcd.restore(backup);
+    await time.pass(5_000);
+    expect(errors).toMatchObject([{ code: "ERR_STORAGE_LOST" }]);
+  });
+
+  it("reports once that this host's own batch cannot be applied, and takes no other", async () => {
+    const failure = new Error("unreadable");
+    const onPut = vi.fn(() => {
+      throw failure;
+    });
+    const { reader, errors } = await follow({ onPut });
+    putBatch("a");
+    reader.put(etcd.read({ key: batchOf("a") }).kvs[0] ?? expect.unreachable(), undefined);
+    putBatch("b");
+    await time.pass(1_000);
+    reader.restored();
+    expect([errors, onPut.mock.calls.length]).toEqual([[failure], 1]);
+  });
+
+  it("drops the rest of a watch's response once it is ended", async () => {
+    const onPut = vi.fn((): void => reader.end());
+    const { reader } = await follow({ onPut });
+    putBatch("a");
+    putBatch("b");
+    await time.pass(1_000);
+    expect(onPut).toHaveBeenCalledOnce();
+  });
+
+  describe("whose last batch a snapshot of the same index has replaced", () => {
+    function beginGeneration(): void {
+      putGuard("second");
+      generation = etcd.revision;
+    }
+
+    function completeSnapshot(): void {
+      putManifest(1);
+      etcd.change("DeleteRange", layout.batches(0, generation));
+    }
+
+    /** The reader sees the steps of `seen`. It misses those of `missed`, and a batch after them. */
+    async function miss(seen: readonly (() => void)[], missed: readonly (() => void)[]) {
+      putBatch("a");
+      const { read, errors } = await follow();
+      for (const step of seen) step();
+      await time.pass(1_000);
+      read.length = 0;
+      etcd.breakWatches();
+      for (const step of missed) step();
+      putBatch("b");
+      compact();
+      await time.pass(1_000);
+      return { read, errors };
+    }
+
+    it("goes on if it knows the guard", async () => {
+      const outcome = await miss([beginGeneration], [completeSnapshot]);
+      expect(outcome).toEqual({ read: [layout.manifest, batchOf("b")], errors: [] });
+    });
+
+    it("goes on if it knows the manifest", async () => {
+      const outcome = await miss([beginGeneration, completeSnapshot], [beginGeneration]);
+      expect(outcome).toEqual({ read: [layout.guard, batchOf("b")], errors: [] });
+    });
+
+    it("reloads if it knows neither, since the snapshot may be of another history", async () => {
+      const outcome = await miss([], [beginGeneration, completeSnapshot]);
+      expect(outcome).toMatchObject({ read: [], errors: [{ code: "ERR_COMPACTED" }] });
+    });
+
+    it("stops if a history with the same guard and manifest lacks that batch", async () => {
+      putBatch("a");
+      const backup = etcd.changes;
+      putBatch("b");
+      beginGeneration();
+      completeSnapshot();
+      const { errors } = await follow();
+      etcd.restore(backup);
+      put("elsewhere");
+      beginGeneration();
+      completeSnapshot();
+      compact();
+      await time.pass(1_000);
+      expect(errors).toMatchObject([{ code: "ERR_STORAGE_LOST" }]);
+    });
+  });
 });
 
 it("a query stops waiting for a batch that a restore has lost", async () => {
@@ -137,11 +272,10 @@ describe("a writer of a snapshot", () => {
 
   beforeEach(() => etcd.change("LeaseGrant", { ID: LEASE, TTL: 3_600 }));
 
-  /** Writes a snapshot of three chunks. @param afterFirstChunk runs between two of its requests. */
-  function write(believed: number, afterFirstChunk = () => {}): Promise<boolean> {
+  /** A writer of snapshots of three chunks. */
+  function writerOf(options: Partial<SnapshotWriterOptions> = {}): SnapshotWriter {
     const machine = { apply() {}, query() {}, snapshot: () => new Uint8Array(2.5 * CHUNK_BYTES), restore() {} };
-    let chunks = 0;
-    const writer = new SnapshotWriter({
+    return new SnapshotWriter({
       ...place,
       clock: time.clock(),
       replica: new Replica("h", machine, { enter() {}, leave() {} }),
@@ -150,9 +284,16 @@ describe("a writer of a snapshot", () => {
       compacts: false,
       confirm: async () => {},
       onPut: () => {},
-      onProgress: () => ++chunks === 1 && afterFirstChunk(),
+      onProgress: () => {},
       warn: expect.unreachable,
+      ...options,
     });
+  }
+
+  /** Writes a snapshot. @param afterFirstChunk runs between two of its requests. */
+  function write(believed: number, afterFirstChunk = () => {}): Promise<boolean> {
+    let chunks = 0;
+    const writer = writerOf({ onProgress: () => ++chunks === 1 && afterFirstChunk() });
     return time.settled(writer.writeClosed(believed, () => true, 0));
   }
 
@@ -186,6 +327,38 @@ describe("a writer of a snapshot", () => {
     const lost = etcd.revision;
     etcd.restore(backup);
     expect([await write(lost), hasManifest(), countChunks()]).toEqual([false, false, 0]);
+  });
+
+  const expire = () => etcd.change("LeaseRevoke", { ID: LEASE });
+
+  it("reports no snapshot if its lease expires after the last chunk", async () => {
+    const writer = writerOf({ confirm: async () => expire() });
+    const isWritten = await time.settled(writer.writeClosed(generation, () => true, 0));
+    expect([isWritten, hasManifest(), countChunks()]).toEqual([false, false, 3]);
+  });
+
+  it("writes nothing, and does not fail, if its lease has expired", async () => {
+    expire();
+    expect([await write(generation), countChunks()]).toEqual([false, 0]);
+  });
+
+  it.each([
+    ["its lease expires", expire],
+    ["its keys are deleted", () => etcd.change("DeleteRange", layout.everything)],
+  ])("does not wait for a new generation if %s once it has the lock", async (_, change) => {
+    // The guard of its previous snapshot must not pass for the new one.
+    putGuard("h");
+    const writing = writerOf().write(guardOf("h"), etcd.revision, 0);
+    await time.until(() => etcd.read({ key: layout.lock }).count > 0, 1_000, "the lock");
+    change();
+    expect([await time.settled(writing), countChunks()]).toEqual([false, 0]);
+  });
+
+  it("does not share its lock with a second attempt of its own", async () => {
+    const writer = writerOf();
+    const attempts = [1, 2].map(() => writer.writeClosed(generation, () => true, 0));
+    expect(await time.settled(Promise.all(attempts))).toEqual([true, false]);
+    expect(etcd.read(layout.chunks(0)).kvs.map(({ version }) => version)).toEqual([1, 1, 1]);
   });
 
   it("of a lost generation leaves the chunks that another host is writing", async () => {

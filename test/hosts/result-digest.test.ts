@@ -71,3 +71,18 @@ it("compares only the results of the same batches, which differ after a restore 
   const contradicts = (other: ResultDigest) => other.marks.some((mark) => after("a", 1).contradicts(mark));
   expect([contradicts(after("a", 2)), contradicts(after("b", 2))]).toEqual([true, false]);
 });
+
+it("ignores the source of a function, and a result that is too large", () => {
+  expect(differ(ok({ act: () => 1 }), ok({ act: () => 2 }))).toBe(false);
+  const long = (last: number) => ok([...Array(100_000).fill(0), last]);
+  expect(differ(long(1), long(2))).toBe(false);
+});
+
+it("keeps the marks of up to 16,384 batches", () => {
+  const digests = digestsOf(ok(1));
+  const other = digestsOf(ok(2)).marks[0] as Mark;
+  for (let index = 2; index <= 16_384; index++) digests.end(index);
+  expect(digests.contradicts(other)).toBe(true);
+  digests.end(16_385);
+  expect(digests.contradicts(other)).toBe(false);
+});

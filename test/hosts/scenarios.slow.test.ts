@@ -1,6 +1,7 @@
-import { beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { seededRandom } from "../../src/base/random.ts";
 import { Layout } from "../../src/hosts/layout.ts";
+import { SnapshotWriter } from "../../src/hosts/snapshot-writer.ts";
 import { KeyValueMap } from "../../src/kv/map/key-value.ts";
 import { OBJECT_VERSIONS } from "../../src/machine/offers.ts";
 import { ModelEtcd, NONE } from "./model-etcd.ts";
@@ -282,6 +283,66 @@ describe("a host", () => {
     expect(await text(other)).toEqual({ result: "abcd" });
   });
 
+  it("tells its app where a command was appended, and traces the commands of all hosts", async () => {
+    const [host, other] = [await start({ trace: true }), await start()];
+    await append(other, "a");
+    await settled(host.propose({ op: "get", key: "text" }, true));
+    expect(host.notices).toMatchObject([
+      { kind: "applied", entries: [{ index: 1 }] },
+      { kind: "applied", entries: [{ index: 2 }] },
+      { kind: "appended", firstId: 1, count: 1, index: 2 },
+    ]);
+    expect(other.notices).toEqual([]);
+  });
+
+  describe("whose log is closed for newer code", () => {
+    const layout = new Layout(PREFIX);
+
+    /** Changes the guard as a host with newer code does, and lets the others see it. */
+    function setClosing(isClosing: boolean): Promise<void> {
+      const guard = JSON.parse(String(Buffer.from(etcd.read({ key: layout.guard }).kvs[0]?.value ?? [])));
+      etcd.change("Put", { key: layout.guard, value: Buffer.from(JSON.stringify({ ...guard, isClosing })) });
+      return time.pass(1_000);
+    }
+
+    /** Keeps the hosts from writing their last snapshot. */
+    const holdLock = () => etcd.change("Put", { key: layout.lock, value: Buffer.from("another host") });
+
+    it("refuses commands, and goes on if the deploy is abandoned", async () => {
+      const [host] = [await start(), await start()];
+      await append(host, "a");
+      holdLock();
+      await setClosing(true);
+      expect(await append(host, "b")).toEqual({ refused: "ERR_MACHINE_MODULE" });
+      await setClosing(false);
+      await append(host, "c");
+      expect(await text(host)).toEqual({ result: "ac" });
+      // It does not wait for the snapshot that nobody needs any more.
+      await settled(host.stop());
+    });
+
+    it("begins no generation for a snapshot that becomes due", async () => {
+      const write = vi.spyOn(SnapshotWriter.prototype, "write");
+      onTestFinished(() => write.mockRestore());
+      const [, other] = [await start({ minLogBytes: 1 }), await start()];
+      await append(other, "a");
+      holdLock();
+      await setClosing(true);
+      await time.pass(6_000);
+      expect(write).not.toHaveBeenCalled();
+    });
+
+    it("fails, and keeps the log, if its last snapshot cannot be taken", async () => {
+      const machine = new Sum(1);
+      machine.snapshot = () => expect.unreachable("no snapshot");
+      const host = await start({ machine });
+      await settled(host.propose(100));
+      await setClosing(true);
+      expect(host.failure).toMatchObject({ code: "ERR_MACHINE_THREW" });
+      expect(await settled((await start({ machine: new Sum(1) })).query(null))).toEqual({ result: 99 });
+    });
+  });
+
   describe("that is idle", () => {
     it("outlasts compactions and broken watches without loading the state or spinning", async () => {
       etcd.compactEvery(2_000);
@@ -372,6 +433,19 @@ describe("a host", () => {
       expect(batches()).toBe(0);
     });
 
+    it("before it has read the only command leaves one too", async () => {
+      const [killed, last] = [await start(), await start()];
+      etcd.troubles = { ...NONE, refuseWatch: 1 };
+      etcd.breakWatches();
+      await append(killed, "a");
+      killed.kill();
+      const stopped = last.stop();
+      await time.pass(3_000);
+      etcd.troubles = NONE;
+      await settled(stopped);
+      expect(batches()).toBe(0);
+    });
+
     it.each([0, 5, 10, 20, 40, 80])("%i ms into a snapshot, with commands after it, leaves one too", async (ms) => {
       const host = await start({ minLogBytes: 100 });
       await append(host, "a");
@@ -401,6 +475,22 @@ describe("a host", () => {
       await settled(old.propose(100));
       const next = await start({ machine: new Sum(2) });
       expect([next.isUp, next.failure, old.failure]).toMatchObject([false, disagreement, undefined]);
+    });
+
+    it("from those of a host that joined at the same revision stops if it has the later name", async () => {
+      // With equal delays, the hosts start in lockstep.
+      etcd = new ModelEtcd(time, () => 0.5);
+      const [two, one] = [2, 1].map((fee) => new SimHost(`h${fee}`, etcd, time, { machine: new Sum(fee) })) as [
+        SimHost,
+        SimHost,
+      ];
+      await settled(two.propose(100));
+      const reports = etcd
+        .read(new Layout(PREFIX).hosts)
+        .kvs.map(({ value }) => JSON.parse(String(Buffer.from(value))));
+      expect(reports[0].joined).toBe(reports[1].joined);
+      await time.pass(4_000);
+      expect([two.failure, one.failure]).toMatchObject([disagreement, undefined]);
     });
 
     it.each([2_000, 1])(

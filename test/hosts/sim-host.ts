@@ -19,6 +19,7 @@ export interface SimHostOptions {
   readonly aheadMs?: number;
   readonly minLogBytes?: number;
   readonly quotaBytes?: number;
+  readonly trace?: boolean;
 }
 
 /** What became of a call: its result, or the code of its error. */
@@ -32,6 +33,8 @@ export class SimHost {
   isUp = false;
   failure: unknown;
   readonly warnings: string[] = [];
+  /** What the app was told about entries, apart from their results. */
+  readonly notices: ChannelReply[] = [];
   /** The error of the last call that was refused. */
   refusal = "";
   readonly #etcd: ReturnType<ModelEtcd["client"]>;
@@ -52,6 +55,7 @@ export class SimHost {
       aheadMs,
       minLogBytes = 2_000,
       quotaBytes = 2 ** 31,
+      trace = false,
     }: SimHostOptions = {},
   ) {
     this.machine = machine;
@@ -72,7 +76,7 @@ export class SimHost {
       minLogBytes,
       onCluster: () => {},
       onFull: () => {},
-      trace: false,
+      trace,
       reply: (replies) => this.#isDead || this.#onReplies(replies),
       onFailed: (error) => {
         this.failure ??= error;
@@ -109,11 +113,9 @@ export class SimHost {
     this.#etcd.cutOff(isCutOff);
   }
 
-  propose(command: unknown): Promise<Outcome> {
+  propose(command: unknown, notifyAppended = false): Promise<Outcome> {
     const packed = packRanges(EntryKind.command, [encodeRange(command, "command", 4 << 20)]);
-    return this.#ask((firstId) =>
-      this.replica.request({ kind: "propose", firstId, count: 1, packed, notifyAppended: false }),
-    );
+    return this.#ask((firstId) => this.replica.request({ kind: "propose", firstId, count: 1, packed, notifyAppended }));
   }
 
   query(query: unknown, consistency: "linearizable" | "local" = "linearizable"): Promise<Outcome> {
@@ -139,7 +141,7 @@ export class SimHost {
       } else if (reply.kind === "refused") {
         this.refusal = reply.error.message;
         for (let at = 0; at < reply.count; at++) this.#settle(reply.firstId + at, { refused: reply.error.code });
-      }
+      } else if (reply.kind === "appended" || reply.kind === "applied") this.notices.push(reply);
     }
   }
 

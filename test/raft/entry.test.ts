@@ -4,6 +4,7 @@ import { InvariantError } from "../../src/base/errors.ts";
 import {
   BATCH_HEADER_BYTES,
   type Batch,
+  batchHeader,
   batchPosition,
   bootstrapBatch,
   ENTRY_HEADER_BYTES,
@@ -153,4 +154,10 @@ describe("batches of entries", () => {
       expect(parseConfiguration(data)).toEqual({ voters });
     });
   });
+});
+
+it("a header is not read from bytes that are too short for it", () => {
+  const { bytes } = stampBatch(packEntries(EntryKind.noop, [new Uint8Array()]), { firstIndex: 7, term: 1, time: 0 });
+  expect(batchHeader(bytes.subarray(0, BATCH_HEADER_BYTES))).toEqual({ byteLength: bytes.byteLength, firstIndex: 7 });
+  expect(batchHeader(bytes.subarray(0, BATCH_HEADER_BYTES - 1))).toBeUndefined();
 });

@@ -387,6 +387,7 @@ describe("the log (§5.3)", () => {
     const nothing = { resetTo: undefined, truncateFrom: undefined, batches: [], compactTo: undefined };
     expect(pair.log.takeUnsaved()).toEqual(nothing);
     pair.log.truncateFrom(2);
+    expect(pair.log.hasUnsaved).toBe(true);
     expect(pair.log.takeUnsaved()).toEqual({ ...nothing, truncateFrom: 2 });
     pair.append(3, true);
     pair.log.compactTo(4);

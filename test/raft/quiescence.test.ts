@@ -62,6 +62,20 @@ describe("an idle cluster", () => {
     for (const record of records()) replay(record);
   });
 
+  it("elects a follower without probeMs in the ordinary time, although its leader was quiescent", () => {
+    const cluster = Cluster.of(3);
+    cluster.run(5 * TIMEOUT_MS);
+    const leader = cluster.leader as Peer;
+    while (cluster.wire.length === 0) cluster.pass(1);
+    expect(cluster.wire.map(({ message }) => message.type)).toEqual(["AppendEntries", "AppendEntries"]);
+    for (const { message } of cluster.wire) Object.assign(message, { isQuiescent: true });
+    while (cluster.wire.length > 0) cluster.deliver(0);
+    cluster.crash(leader.id);
+    expect(cluster.running.map(({ raft }) => raft.isQuiescent)).toEqual([false, false]);
+    cluster.run(3 * TIMEOUT_MS);
+    expect(cluster.running.map(({ raft }) => raft.role)).toContain("leader");
+  });
+
   it("repeats a quiescent heartbeat that was lost", () => {
     const { cluster, leader, one, term } = sleeping();
     wake(cluster, leader);

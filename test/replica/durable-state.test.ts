@@ -1,5 +1,6 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { decodeResults, pack, packTransient } from "../../src/machine/codec.ts";
+import { Decoder } from "../../src/machine/decoder.ts";
 import { contentOf } from "../../src/machine/durable-content.ts";
 import { joinRows } from "../../src/machine/rows.ts";
 import { Sessions } from "../../src/machine/sessions.ts";
@@ -175,6 +176,17 @@ describe("the state of a durable machine", () => {
     last.replies.length = 0;
     expect(() => last.commit("a")).toThrow(corrupt);
     expect([...next.replies, ...last.replies]).toEqual([]);
+  });
+
+  it("is not taken for damaged if the stack overflows while a value is decoded", () => {
+    const state = new DurableState(new WordCount(), setUp().store.machine);
+    state.apply("a", { index: 1, term: 1, time: 0 });
+    const decode = vi.spyOn(Decoder.prototype, "decode").mockImplementationOnce(function recurse(): unknown {
+      return [recurse()];
+    });
+    onTestFinished(() => decode.mockRestore());
+    expect(() => state.query("a")).toThrow(expect.objectContaining({ cause: expect.any(RangeError) }));
+    expect(() => state.throwIfReadFailed()).not.toThrow();
   });
 
   it("can change while a snapshot of it is taken, and a peer that receives the snapshot starts from it", () => {

@@ -122,6 +122,13 @@ describe("a snapshot that arrives from the leader", () => {
     expect(machine.state).toBe("one two three");
   });
 
+  it("is restored from the store if the machine threw an error at its start", () => {
+    const { machine, receive } = setUp();
+    machine.beginRestore = () => expect.unreachable("not now");
+    for (const chunk of snapshotOf(["one ", "two"])) receive("b", chunk);
+    expect([machine.steps, machine.state]).toEqual([["restore"], "one two"]);
+  });
+
   it("is restored from the store if a subclass overrides only restore()", () => {
     class Loud extends Text {
       override restore(chunks: Iterable<Uint8Array>): void {

@@ -119,3 +119,10 @@ describe("commands applied without decoding", () => {
     compare();
   });
 });
+
+test("a query that cannot be decoded is refused, and does not stop the replica", () => {
+  const replica = new Replica("p1", new KeyValueMap(), { enter: () => {}, leave: () => {} });
+  expect(replica.answer(Uint8Array.of(0xc1), false)).toMatchObject({
+    threw: { refusal: { code: "ERR_INVALID_COMMAND", outcome: "not-applied" } },
+  });
+});
