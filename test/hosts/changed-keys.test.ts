@@ -135,9 +135,13 @@ describe("a host", () => {
     const backup = etcd.changes;
     await settled(host.propose({ op: "put", key: "a", value: 2 }));
     host.kill();
-    beforeRequests((_name, request) => "limit" in request && etcd.changes > backup && etcd.restore(backup));
+    let attempts = 0;
+    beforeRequests((_name, request) => {
+      if ("key" in request && request.key === layout.guard) attempts++;
+      if ("limit" in request && attempts === 1) etcd.restore(backup);
+    });
     const [{ lastIndex }] = await settled(copyPrefix(place, buffer));
-    expect(lastIndex).toBe(1);
+    expect({ lastIndex, attempts }).toEqual({ lastIndex: 1, attempts: 2 });
   });
 
   const rejoin = () => settled(join({ ...place, clock: time.clock(), host: "h1", code: GUARD.code, cluster: "mine" }));

@@ -120,9 +120,8 @@ it("a refusal remains the cause of a stall until the same method succeeds", asyn
 });
 
 it("a move that etcd denies says what to check", async () => {
-  const { options, next } = await setUp();
-  next.set("Range", refusal("permissionDenied"));
-  const moving = at(options, new AbortController().signal, ({ requests }) => requests.call("Range", { key: "p/" }));
+  const { options } = await setUp();
+  const moving = at(options, new AbortController().signal, () => Promise.reject(refusal("permissionDenied")));
   await expect(moving).rejects.toThrow('the user has access to the prefix "p/"');
 });
 

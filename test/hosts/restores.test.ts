@@ -232,14 +232,15 @@ describe("a reader of the log", () => {
       putBatch("b");
       beginGeneration();
       completeSnapshot();
-      const { errors } = await follow();
+      const { read, errors } = await follow();
       etcd.restore(backup);
       put("elsewhere");
       beginGeneration();
       completeSnapshot();
+      beginGeneration();
       compact();
       await time.pass(1_000);
-      expect(errors).toMatchObject([{ code: "ERR_STORAGE_LOST" }]);
+      expect({ read, errors }).toMatchObject({ read: [], errors: [{ code: "ERR_STORAGE_LOST" }] });
     });
   });
 });
