@@ -1,6 +1,7 @@
 import { randomInt } from "node:crypto";
 import type { Clock } from "../base/clock.ts";
 import { RaftError } from "../base/errors.ts";
+import { invalidOption } from "../base/invalid-option.ts";
 import { lenientOptions, type Warn } from "../base/option-names.ts";
 import { encodeRange } from "../machine/codec.ts";
 import type { ClusterEvent } from "../monitoring/cluster-event.ts";
@@ -182,6 +183,9 @@ export class Client implements SessionHost {
 
 function commandOptions(input: ProposeOptions, to: PeerId | undefined): CallOptions {
   const { signal, timeoutMs = DEFAULT_OPTIONS.timeoutMs, onAppended, client } = input;
+  if (onAppended !== undefined && onAppended !== null && typeof onAppended !== "function") {
+    throw invalidOption("onAppended", "a function", onAppended);
+  }
   return { ...DEFAULT_OPTIONS, onAppended, route: { to, via: undefined, client }, timeoutMs, signal };
 }
 

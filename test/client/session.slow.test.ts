@@ -134,5 +134,8 @@ describe("a session", () => {
     expect(() => supervisor.session({ client: 5 as never })).toThrow("client: expected a name, got 5");
     const error = await raftError(supervisor.query({ op: "size" }, { via: [] }));
     expect(error).toMatchObject({ code: "ERR_INVALID_OPTION", outcome: "not-applied" });
+    const proposal = supervisor.propose(append("a"), { onAppended: 5 as never });
+    await expect(proposal).rejects.toThrow("onAppended: expected a function, got 5");
+    expect(await text(supervisor)).toBeUndefined();
   });
 });
