@@ -104,7 +104,7 @@ export interface StateReader {
   /**
    * Iterates over keys and values in order. If a command writes while it iterates, it sees the writes to the keys that
    * it has not reached yet.
-   * @param range the keys to read. Default: all.
+   * @param range the keys to read. Default: all. Unknown properties are ignored, so a misspelt one widens the range.
    */
   entries(range?: StateRange): Iterable<readonly [key: string, value: unknown]>;
 }
@@ -121,7 +121,7 @@ export interface StateRange {
   readonly reverse?: boolean | undefined;
 }
 
-/** Reads and changes a durable state for one command. Writes throw after `apply` has returned. */
+/** Reads and changes a durable state for one command. Writes throw unless `apply` or `migrate` is running. */
 export interface StateWriter extends StateReader {
   /**
    * Stores a value, which is encoded immediately.
