@@ -1,8 +1,8 @@
 import { spawn } from "node:child_process";
-import { fileURLToPath } from "node:url";
-import { expect, inject, it, onTestFinished, vi } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { Supervisor } from "../src/index.ts";
 import { decode, encode } from "../src/machine/codec.ts";
+import { compiled } from "./built/compiled.ts";
 import { everyCall } from "./fixtures/every-call.ts";
 
 /** Everything that vitest can fake, except `process.nextTick`, which it needs to send its results. */
@@ -20,7 +20,7 @@ it("every call settles while vitest fakes the timers", async () => {
 });
 
 it.each(["node:test", "by hand"])("every call settles in an app that fakes its timers with %s", async (how) => {
-  const program = fileURLToPath(new URL("test/fixtures/faking-app.js", inject("built")));
+  const program = compiled("test/fixtures/faking-app.ts");
   const app = spawn(process.execPath, [program, how], { stdio: ["ignore", "pipe", "inherit"] });
   // If the app hangs, its last line names the call that does not settle.
   onTestFinished(() => void app.kill("SIGKILL"));

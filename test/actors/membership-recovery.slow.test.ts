@@ -1,13 +1,13 @@
 import { execFile } from "node:child_process";
 import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { expect, inject, it } from "vitest";
+import { expect, it } from "vitest";
 import { Supervisor } from "../../src/actors/supervisor.ts";
 import { SPARE_FILE } from "../../src/directory/identity-file.ts";
 import { openCluster } from "../../src/directory/open-cluster.ts";
 import { doomedName, keptName } from "../../src/directory/peer-folders.ts";
+import { compiled } from "../built/compiled.ts";
 import { expectEverywhere } from "./fixtures/appends.ts";
 import { allFollow, raftError, startCluster, temporaryFolder } from "./fixtures/cluster.ts";
 import { directoriesIn } from "./fixtures/cluster-directories.ts";
@@ -28,7 +28,7 @@ async function undoRetirement(directory: string, aside: string, peers: readonly 
 
 it("loses nothing when the process is killed at each step of a replacement", async () => {
   const directory = temporaryFolder();
-  const app = fileURLToPath(new URL("test/fixtures/changing-app.js", inject("built")));
+  const app = compiled("test/fixtures/changing-app.ts");
   const acknowledged = new Map<string, string>();
   for (const step of ["up", "added", "promoted", "transfer", "down", "removed"]) {
     const end = await promisify(execFile)(process.execPath, [app, directory, step, step]).catch((error) => error);

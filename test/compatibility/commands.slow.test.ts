@@ -2,10 +2,10 @@ import { execFile } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, describe, expect, inject, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { command } from "../built/command.ts";
+import { compiled } from "../built/compiled.ts";
 import { folderOf, keep, unpack, VERSIONS } from "./versions.ts";
 
 let folder: string;
@@ -95,7 +95,7 @@ describe.concurrent("commands that were written for 4c49051", () => {
     ));
 
   test("simulate", () => {
-    const machine = fileURLToPath(new URL("test/compatibility/programs/tally-machine.js", inject("built")));
+    const machine = compiled("test/compatibility/programs/tally-machine.ts");
     const plan = ["--seeds", "7..7", "--for", "200ms", "--peers", "3", "--threads", "1", "--machine", machine];
     const reduction = ["--keep", "0,1", "--quiet", "--until", "100ms"];
     return run(["simulate", ...plan, ...reduction, "--conformance", "--json"], (printed) =>

@@ -1,16 +1,16 @@
 import { execFile } from "node:child_process";
 import { cp, readdir } from "node:fs/promises";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, inject, test } from "vitest";
+import { afterAll, beforeAll, test } from "vitest";
+import { compiled } from "../built/compiled.ts";
 import { makeProject, type Project } from "../package/project.ts";
 import { keep } from "./versions.ts";
 
 let project: Project;
 beforeAll(async () => {
   project = await makeProject();
-  const programs = fileURLToPath(new URL("test/compatibility/programs", inject("built")));
+  const programs = compiled("test/compatibility/programs");
   for (const file of await readdir(programs)) await cp(join(programs, file), join(project.folder, file));
 });
 afterAll(() => project[Symbol.asyncDispose]());

@@ -1,8 +1,8 @@
 import { execFile } from "node:child_process";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { afterEach, expect, inject, it, vi } from "vitest";
+import { afterEach, expect, it, vi } from "vitest";
 import { checkRuntime } from "../../src/base/runtime.ts";
+import { compiled } from "../built/compiled.ts";
 
 // Other runtimes are simulated by their entries in `process.versions`.
 
@@ -14,7 +14,7 @@ function asDeno(...args: string[]): Promise<{ stdout: string }> {
 }
 
 function built(module: string): string {
-  return fileURLToPath(new URL(`src/${module}.js`, inject("built")));
+  return compiled(`src/${module}.ts`);
 }
 
 function pretendBun(bun: string): void {

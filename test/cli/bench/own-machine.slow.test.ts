@@ -2,14 +2,14 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { expect, inject, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { BenchDocument } from "../../../src/cli/bench/harness/document.ts";
 import { command } from "../../built/command.ts";
+import { compiled } from "../../built/compiled.ts";
 
 vi.setConfig({ testTimeout: 120_000 });
 
-const MACHINE = fileURLToPath(new URL("test/fixtures/refusing-machine.js", inject("built")));
+const MACHINE = compiled("test/fixtures/refusing-machine.ts");
 const BRIEFLY = "--quick --seconds 0.1 --warm-up 0 --peers 1 --outstanding 4 --fill 10 --durability process".split(" ");
 
 /** Runs `flotilla bench` in a new folder. @param commands the text of the module for `--commands`. */
