@@ -66,8 +66,8 @@ function leftOut(mode: string): string[] {
 
 export default defineConfig(({ mode }) => ({
   test: {
-    // Most tests wait for elections and for threads to start, so two files at once share two cores well.
-    maxWorkers: 2,
+    // Many tests wait for elections and timeouts, so it takes three files at once to keep two cores busy.
+    maxWorkers: 3,
     sequence: { sequencer: SlowFirst },
     globalSetup: ["test/built/build.ts"],
     projects: [
