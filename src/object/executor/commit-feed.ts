@@ -1,6 +1,6 @@
 import { forgetAbort, whenAborted } from "../../base/abort.ts";
 import type { Clock } from "../../base/clock.ts";
-import { CHANGE_TASK, type Effect, EVENT, RETRY_TASK, TASK } from "../store/protocol.ts";
+import { CHANGE_TASK, type Effect, EVENT, TASK } from "../store/protocol.ts";
 
 /** The topic of those who wait for events. That of a worker is its queue's pseudo-object. */
 export const NEW_EVENTS = "events";
@@ -47,7 +47,7 @@ export class CommitFeed {
       for (const effect of effects ?? []) {
         if (effect[0] === EVENT) listener(NEW_EVENTS);
         else if (effect[0] === TASK) listener(effect[1], effect[3]?.due ?? undefined);
-        else if (effect[0] === RETRY_TASK || effect[0] === CHANGE_TASK) listener(effect[1]);
+        else if (effect[0] === CHANGE_TASK) listener(effect[1]);
       }
     }
   }

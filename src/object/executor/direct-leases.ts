@@ -1,5 +1,5 @@
 import { nextAttempt } from "../schedules/retry.ts";
-import { CHANGE_TASK, type Effect, type Exchanged, RETRY_TASK, TASK, type Task } from "../store/protocol.ts";
+import { CHANGE_TASK, type Effect, type Exchanged, TASK, type Task } from "../store/protocol.ts";
 
 /** The terms on which a worker takes new tasks. */
 export interface DirectLease {
@@ -61,7 +61,7 @@ function leasableTasks(effects: readonly Effect[], now: number): Map<string, Exc
   const queues = new Map<string, [key: string, task: Task][]>();
   const excluded = new Set<string>();
   for (const effect of effects) {
-    if (effect[0] === CHANGE_TASK || effect[0] === RETRY_TASK) excluded.add(effect[1]);
+    if (effect[0] === CHANGE_TASK) excluded.add(effect[1]);
     if (effect[0] !== TASK) continue;
     const [, object, key, task] = effect;
     if (task === null || task.group !== undefined || !hasRetry(key, task, now)) excluded.add(object);
