@@ -69,7 +69,7 @@ export class MemoryCluster {
     isMany: boolean,
     {
       commandBytes = 1 << 20,
-      isAlone = false,
+      isAlone = false as boolean | (() => boolean),
       cacheBytes = 1 << 30,
       readOnly = false,
       runTimers = true,
@@ -84,7 +84,7 @@ export class MemoryCluster {
       session: { ...this.#session, ...(answersAtOnce && { readNow }) } as Backend["session"],
       // While it holds its timers, an executor finds none of them due. Its methods still see the right time.
       clock: { ...NODE_CLOCK, wall: () => (holdsTimers() ? 0 : this.time) },
-      isAlone: isAlone ? () => true : undefined,
+      isAlone: isAlone === true ? () => true : isAlone || undefined,
       ended: this.store.ended,
       stop: async () => {},
     };

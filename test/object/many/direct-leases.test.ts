@@ -2,7 +2,8 @@ import { setImmediate as nextIteration } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import { NODE_CLOCK } from "../../../src/base/clock.ts";
 import { cancelTask, enqueue, RaftError, type WorkOptions } from "../../../src/index.ts";
-import { COMMIT, type Command, EXCHANGE, TASK } from "../../../src/object/store/protocol.ts";
+import { DirectLeases } from "../../../src/object/executor/direct-leases.ts";
+import { CHANGE_TASK, COMMIT, type Command, type Effect, EXCHANGE, TASK } from "../../../src/object/store/protocol.ts";
 import { openInMemory } from "../../../src/testing/index.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 
@@ -209,4 +210,17 @@ test("a worker stops although the commit never ends", async () => {
   release();
   await placed;
   await run.expectBegun();
+});
+
+test("a commit leases only in a queue that has a worker, and in which it changes no other task", () => {
+  const leases = new DirectLeases();
+  for (const queue of ["free", "changed"]) leases.offerTo(queue, () => ({ lease: queue, due: DAY, settle() {} }));
+  const task = { method: "", given: "[[]]", at: 0, due: 0 };
+  const others: Effect[] = [
+    [TASK, "idle", "a", task],
+    [CHANGE_TASK, "changed", "b", "retry"],
+    [TASK, "changed", "c", task],
+  ];
+  const { effects } = leases.grant([[TASK, "free", "d", task], ...others], 0);
+  expect(effects).toEqual([[TASK, "free", "d", { ...task, lease: "free", due: DAY }], ...others]);
 });

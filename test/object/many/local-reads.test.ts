@@ -110,3 +110,25 @@ test("a local read that cannot be answered holds up no other", async () => {
   expect([await write, await first]).toEqual([undefined, [1]]);
   await cluster.store.stop();
 });
+
+test("a local read does not mix objects from before and after a commit that ends while it loads them", async () => {
+  const cluster = new MemoryCluster();
+  await using app = await cluster.openMany({ Note }, { runTimers: false });
+  const first = cluster.holdNext();
+  const writes = ["a", "b"].map((id) => app.Note.get(id, { timeoutMs: 60_000 }).set("x"));
+  await first.held;
+  const second = cluster.holdNext();
+  writes.push(app.Note.get("c", { timeoutMs: 60_000 }).set("x"));
+  const loaded = deferred();
+  // The read has got "a" from before the commit. The executor moves on, and waits for its next one.
+  cluster.beforeAnswer = async () => {
+    first.release();
+    await second.held;
+    loaded.resolve();
+  };
+  const read = app.Note.get("a", { consistency: "local", timeoutMs: 60_000 }).lengths("b");
+  await loaded.promise;
+  expect(await read).toEqual([1, 1]);
+  second.release();
+  await Promise.all(writes);
+});

@@ -1,5 +1,7 @@
+import { setImmediate } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import { deleteObject, find, objectOf, RaftError } from "../../../src/index.ts";
+import { StoreClient } from "../../../src/object/executor/store-client.ts";
 import { type Command, STAGE } from "../../../src/object/store/protocol.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 
@@ -53,6 +55,19 @@ class Hall {
     } catch {
       this.guests++;
     }
+  }
+}
+
+class Counter {
+  static reads = ["value"] as const;
+  count = 0;
+
+  add(): number {
+    return ++this.count;
+  }
+
+  value(): number {
+    return this.count;
   }
 }
 
@@ -114,4 +129,37 @@ test("a call is not applied if a part of its commit has an unknown outcome", asy
   await expect(run.hall.keep(100_000)).rejects.toMatchObject({ outcome: "not-applied" });
   expect((propose.mock.calls[0]?.[0] as Command | undefined)?.[0]).toBe(STAGE);
   expect(await run.hall.census()).toEqual([1, 1]);
+});
+
+test("an owner that is no longer alone answers no read from its cache during a commit", async () => {
+  let isAlone = true;
+  const cluster = new MemoryCluster();
+  await using owner = await cluster.openMany({ Counter }, { isAlone: () => isAlone });
+  await owner.Counter.get("read").add();
+  const { held, release } = cluster.holdNext();
+  const write = owner.Counter.get("written").add();
+  await held;
+  isAlone = false;
+  await using attached = await cluster.openMany({ Counter });
+  await attached.Counter.get("read").add();
+  const read = owner.Counter.get("read").value();
+  // The executor's chance to peek is an earlier immediate.
+  await setImmediate();
+  release();
+  expect([await read, await write]).toEqual([2, 1]);
+});
+
+test("the holders of keys in a later version are not taken for those of the executor's", async () => {
+  const answer = { version: "later", ids: ["a"] };
+  const store = new StoreClient({ propose: vi.fn(), read: async () => ({ answer, index: 1 }) }, "e", 1_024);
+  const timeouts = { timeoutMs: () => 1, progress() {} };
+  expect([await store.areFree(["key"], timeouts), store.holders]).toEqual([undefined, new Map()]);
+  store.version = "later";
+  expect([await store.areFree(["key"], timeouts), store.holders]).toEqual([false, new Map([["key", "a"]])]);
+});
+
+test("a method in another thread gets no answer, and no error, if its request fails", async () => {
+  const read = () => Promise.reject(new RaftError("ERR_TIMEOUT", "no answer"));
+  const { source } = new StoreClient({ propose: vi.fn(), read }, "e", 1_024);
+  expect(await source.read({ ask: "consumers" })).toBeUndefined();
 });

@@ -1,6 +1,8 @@
 import { EventEmitter, once } from "node:events";
 import { describe, expect, test, vi } from "vitest";
 import { cancelTask, PermanentError } from "../../../src/index.ts";
+import { downgrade } from "../../../src/object/executor/downgrade.ts";
+import { type Effect, RENEW, RETRY, TIMER } from "../../../src/object/store/protocol.ts";
 import { MemoryCluster, poseAsFormat7 } from "../memory-cluster.ts";
 import { all } from "./classes.ts";
 
@@ -90,4 +92,15 @@ test("a task that ends just before the commit was not cancelled", async () => {
     return apply();
   };
   expect(await app.cancelTask("mail", key)).toBe(false);
+});
+
+test("for a store of format 7, a timer that is retried and then renewed keeps its retry", async () => {
+  const failed = { method: "m", given: "[[]]", at: 0, due: null, everyMs: 100, failures: 3 };
+  const wanted = { method: "m", given: "[[]]", at: 150, due: 150, everyMs: 100 };
+  const commit: Effect[] = [
+    [RETRY, "Desk/a", "k"],
+    [RENEW, "Desk/a", "k", wanted],
+  ];
+  const { effects } = await downgrade(commit, 50, async () => failed);
+  expect(effects).toEqual([commit[0], [TIMER, "Desk/a", "k", { ...failed, due: 50, failures: 0 }]]);
 });

@@ -104,3 +104,56 @@ test("a sum over keys is corrected for the commits between its steps", () => {
   const { count, sum, next } = stepOfSum(store, first, options);
   expect([first.count, count, sum && resultOf(sum), next]).toEqual([4_096, 4_198, 4_296.5, undefined]);
 });
+
+/** A store whose sum takes two steps, since its objects must be read and have more than a MiB. */
+function storeOfTwoSteps(): IndexStore {
+  const store = new IndexStore();
+  for (const name of ["index", "other"])
+    store.define(DEFINE_VERIFIED_INDEX, { name, fields: ["group"], unique: false });
+  store.commit(["a", "b", "c"].map((id) => write(id, { group: "g", amount: 1, text: "x".repeat(600_000) })));
+  return store;
+}
+
+/** Changes an object that the first step has counted, and finishes the sum. */
+function sumAfterChange(store: IndexStore, first: CountStep) {
+  expect([first.count, first.next]).toEqual([2, expect.any(String)]);
+  store.commit([write("a", { group: "g", amount: 10 })]);
+  let step = first;
+  while (step.next !== undefined) step = stepOfSum(store, step);
+  return step.sum && resultOf(step.sum);
+}
+
+test("a sum restarts if the replica has stopped recording commits for it", () => {
+  const store = storeOfTwoSteps();
+  const first = stepOfSum(store);
+  store.commit([]);
+  store.time += 60_000;
+  store.objectReads = 0;
+  store.commit([write("d", { amount: 5 })]);
+  const unwatched = storeOfTwoSteps();
+  unwatched.objectReads = 0;
+  unwatched.commit([write("d", { amount: 5 })]);
+  expect(store.objectReads).toBe(unwatched.objectReads);
+  expect(sumAfterChange(store, first)).toBe(12);
+});
+
+test.each([
+  ["another path", "index", "absent"],
+  ["another index", "other", "amount"],
+])("a sum restarts on a replica that has recorded commits only for %s", (_, index, sum) => {
+  const [one, other] = [storeOfTwoSteps(), storeOfTwoSteps()];
+  other.ask({ ask: "total", ...planRange("Item", index, {}), sum, before: undefined });
+  expect(sumAfterChange(other, stepOfSum(one))).toBe(12);
+});
+
+test.each([
+  [[1, number("-Infinity")], Number.NEGATIVE_INFINITY],
+  [[number("Infinity"), number("-Infinity")], Number.NaN],
+  [[Number.MAX_VALUE, Number.MAX_VALUE, -Number.MAX_VALUE], undefined],
+])("the sum of %j is %s: only an infinite value makes it infinite", (amounts, expected) => {
+  const store = new IndexStore();
+  store.define(DEFINE_VERIFIED_INDEX, BY_GROUP);
+  store.commit(amounts.map((amount, at) => write(`${at}`, { group: at, amount })));
+  const { count, sum } = stepOfSum(store);
+  expect([count, sum && resultOf(sum)]).toEqual([amounts.length, expected]);
+});

@@ -23,6 +23,8 @@ import { PackedTable } from "../../../src/storage/packed-table.ts";
 /** An object store with objects of the class `Item`, which takes commands directly, and counts its reads of objects. */
 export class IndexStore {
   objectReads = 0;
+  /** The time of the log. */
+  time = 0;
   readonly #table = new PackedTable();
   readonly #overlay = new Overlay(this.#table);
   readonly #store = new ObjectStore();
@@ -41,7 +43,7 @@ export class IndexStore {
   }
 
   apply(command: Command): unknown {
-    const context = { index: ++this.#index, term: 1, time: 0 };
+    const context = { index: ++this.#index, term: 1, time: this.time };
     return this.change((state) => this.#store.apply(command, context, state));
   }
 
