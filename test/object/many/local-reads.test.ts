@@ -128,7 +128,7 @@ test("a local read does not mix objects from before and after a commit that ends
   };
   const read = app.Note.get("a", { consistency: "local", timeoutMs: 60_000 }).lengths("b");
   await loaded.promise;
-  expect(await read).toEqual([1, 1]);
-  second.release();
+  await read.finally(second.release);
   await Promise.all(writes);
+  expect(await read).toEqual([1, 1]);
 });

@@ -1,12 +1,14 @@
 import { expect, test } from "vitest";
 import { deleteObject, emit, enqueue, find, objectOf, schedule } from "../../../src/index.ts";
 import { readCatalog } from "../../../src/object/classes/catalog.ts";
+import { MAX_INTERRUPTIONS } from "../../../src/object/common/limits.ts";
 import { InstanceRunner, NO_WORK } from "../../../src/object/runner/instance-runner.ts";
 import type { Invocation } from "../../../src/object/runner/runner.ts";
 import { lineOf, REMOVED, WHOLE_KEY } from "../../../src/object/state/lines.ts";
 import { ROOT_KEY } from "../../../src/object/state/rows.ts";
-import { RECEIPT, ROWS } from "../../../src/object/store/protocol.ts";
+import { DEFINE_VERIFIED_INDEX, RECEIPT, ROWS } from "../../../src/object/store/protocol.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
+import { IndexStore } from "../store/index-store.ts";
 
 /** Runs the code that a test gives it as its method. */
 class Script {
@@ -210,4 +212,17 @@ test("a store before format 4 gets no task and no timer that it would run wrongl
   const refused = { thrown: { code: "ERR_MACHINE_MODULE", message: expect.stringContaining("upgrade it first") } };
   expect(outcomes).toMatchObject([refused, refused, 1]);
   expect(effects.map(([op]) => op)).toEqual([RECEIPT]);
+});
+
+test("a call whose keys are assumed to be free in each run, and never are, fails in the end", () => {
+  const store = new IndexStore();
+  store.define(DEFINE_VERIFIED_INDEX, { name: "byCount", fields: ["count"], unique: true });
+  const indexes = store.indexes.map((index) => ({ ...index, class: "Script" }));
+  const runner = runnerWith(lineOf(WHOLE_KEY, '[0,{"count":1}]'));
+  const work = { ...NO_WORK, strategy: "pessimistic", indexes, calls: [callOf((self) => self.add())] } as const;
+  for (let count = 0; count < MAX_INTERRUPTIONS; count++) {
+    runner.run(work);
+    runner.rollBack();
+  }
+  expect(runner.run(work)).toMatchObject({ outcomes: [{ thrown: { code: "ERR_LIMIT_EXCEEDED" } }], effects: [] });
 });
