@@ -30,6 +30,8 @@ export class MemoryCluster {
   beforeAnswer: (() => Promise<void>) | undefined;
   /** What the executors have warned of. */
   readonly warnings: string[] = [];
+  /** The runners of the executors that run their methods in this thread. */
+  readonly runners: InstanceRunner[] = [];
 
   /** The stored rows of the object of `replicate`, by key. */
   get rows(): Map<string, unknown> {
@@ -109,6 +111,7 @@ export class MemoryCluster {
     const catalog = readCatalog(source, isMany);
     const wallNow = () => this.time;
     const runner = new InstanceRunner({ catalog, argument: undefined, cacheBytes, now: () => 0, wallNow });
+    this.runners.push(runner);
     return { runner, descriptions: describe(catalog) };
   }
 

@@ -9,6 +9,8 @@ import { MemoryCluster } from "../memory-cluster.ts";
 
 const EXITED = new RaftError("ERR_MACHINE_THREW", "the thread has exited");
 
+const runnerOf = ({ runners }: MemoryCluster) => runners[0] as InstanceRunner;
+
 function lose(culprit: RunnerLost["culprit"]): () => never {
   return () => {
     throw new RunnerLost(culprit, EXITED);
@@ -16,22 +18,25 @@ function lose(culprit: RunnerLost["culprit"]): () => never {
 }
 
 test("a call runs again if the thread dies while its object is loaded", async () => {
-  await using app = await new MemoryCluster().openMany({ Account });
-  using update = vi.spyOn(InstanceRunner.prototype, "update").mockImplementationOnce(lose("unknown"));
+  const cluster = new MemoryCluster();
+  await using app = await cluster.openMany({ Account });
+  const update = vi.spyOn(runnerOf(cluster), "update").mockImplementationOnce(lose("unknown"));
   expect(await app.Account.get("a").add(1)).toBe(1);
   expect(update.mock.results[0]?.type).toBe("throw");
 });
 
 test("a call is not blamed, however often another request has killed the thread", async () => {
-  await using app = await new MemoryCluster().openMany({ Account });
-  using run = vi.spyOn(InstanceRunner.prototype, "run");
+  const cluster = new MemoryCluster();
+  await using app = await cluster.openMany({ Account });
+  const run = vi.spyOn(runnerOf(cluster), "run");
   for (let count = 0; count < 5; count++) run.mockImplementationOnce(lose("other"));
   expect(await app.Account.get("a").add(1)).toBe(1);
 });
 
 test("if the thread cannot be started again, the calls fail with that error and have no effect", async () => {
-  await using app = await new MemoryCluster().openMany({ Account });
-  using _ = vi.spyOn(InstanceRunner.prototype, "run").mockImplementationOnce(() => {
+  const cluster = new MemoryCluster();
+  await using app = await cluster.openMany({ Account });
+  vi.spyOn(runnerOf(cluster), "run").mockImplementationOnce(() => {
     throw new RaftError("ERR_MACHINE_MODULE", "the module cannot be loaded");
   });
   await expect(app.Account.get("a").add(1)).rejects.toMatchObject({
@@ -47,7 +52,7 @@ test("a read that kills the thread during a commit fails alone", async () => {
   const { held, release } = cluster.holdNext();
   const write = app.Account.get("a").add(1);
   await held;
-  using _ = vi.spyOn(InstanceRunner.prototype, "peek").mockImplementationOnce(() => {
+  vi.spyOn(runnerOf(cluster), "peek").mockImplementationOnce(() => {
     release();
     return lose(0)();
   });
@@ -66,11 +71,7 @@ test("local reads of which one kills the thread run one at a time, and only that
   const write = app.Account.get("b", { timeoutMs: 60_000 }).add(1);
   await held;
   const { peek } = InstanceRunner.prototype;
-  using _ = vi.spyOn(InstanceRunner.prototype, "peek").mockImplementation(function (
-    this: InstanceRunner,
-    calls,
-    visibility,
-  ) {
+  vi.spyOn(runnerOf(cluster), "peek").mockImplementation(function (this: InstanceRunner, calls, visibility) {
     if (calls.some(({ method }) => method === "name")) lose(calls.length === 1 ? 0 : "unknown")();
     return peek.call(this, calls, visibility);
   });
