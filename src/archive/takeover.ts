@@ -1,4 +1,4 @@
-import { RaftError } from "../base/errors.ts";
+import { invariant, RaftError } from "../base/errors.ts";
 import { type Catalog, listAndProbe } from "./catalog.ts";
 import { type ArchiveFiles, DamagedFile } from "./files.ts";
 import {
@@ -26,7 +26,8 @@ import { ClockWatch } from "./times.ts";
 export async function prepareTakeover(files: ArchiveFiles, { bases, unlisted }: Catalog): Promise<void> {
   for (const base of unlisted) await files.mark(baseFile(base));
   const base = bases.at(-1);
-  if (base === undefined || (await listAndProbe(files, base))) return;
+  invariant(base !== undefined, () => "an archive without a base is taken over");
+  if (await listAndProbe(files, base)) return;
   throw new RaftError(
     "ERR_ARCHIVE_FAILED",
     `${files.url} cannot be taken over: its store ignores conditional writes (If-None-Match), so the old writer could ` +

@@ -1,6 +1,6 @@
 import { type Backoff, backoff } from "../base/backoff.ts";
 import { type Clock, sleep } from "../base/clock.ts";
-import type { RaftError } from "../base/errors.ts";
+import { invariant, type RaftError } from "../base/errors.ts";
 import type { OpenBackup } from "../storage/backup/read-backup.ts";
 import type { ArchivedLog, ArchiveSettings } from "./archived-log.ts";
 import { BaseUpload, uploadBackup } from "./base.ts";
@@ -121,7 +121,7 @@ export class Upkeep {
   async #addBase(): Promise<void> {
     const { sequence, round } = this.#shipping;
     const { head, base } = sequence;
-    if (head === undefined) return;
+    invariant(head !== undefined, () => "a base is due for no history");
     const { id, time, manifest } = await this.#upload(head.position);
     await round();
     const reached = sequence.head;

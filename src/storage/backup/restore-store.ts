@@ -52,7 +52,6 @@ export async function restoreStore(
 /** Writes the content of a backup into a new store, in saves of about 1 MiB. */
 class BackupLoader {
   readonly #store: Store;
-  readonly #header: BackupHeader;
   readonly #configuration: Configuration;
   #chunks: SnapshotChunk[] = [];
   #batches: Batch[] = [];
@@ -62,20 +61,20 @@ class BackupLoader {
   #chunkCount = 0;
   /** The total size of the state's chunks so far, in bytes. */
   #stateBytes = 0;
-  #isStateSaved: boolean;
+  /** Null once the state is saved, or if the backup has none. */
+  #unsavedState: BackupHeader["state"];
   /** The position of the next batch. */
   #position: number;
 
   constructor(store: Store, header: BackupHeader, configuration: Configuration) {
     this.#store = store;
-    this.#header = header;
     this.#configuration = configuration;
-    this.#isStateSaved = header.state === null;
+    this.#unsavedState = header.state;
     this.#position = store.state.endPosition;
   }
 
   addState(data: Uint8Array): void {
-    if (this.#isStateSaved) throw corrupt("the backup continues with the state after the log has begun");
+    if (this.#unsavedState === null) throw corrupt("the backup continues with the state after the log has begun");
     this.#chunks.push({ number: this.#chunkCount++, data });
     this.#stateBytes += data.byteLength;
     this.#added(data.byteLength);
@@ -105,11 +104,11 @@ class BackupLoader {
    * Makes the state the current snapshot, and begins the log after it, as a peer does when it installs a snapshot (§7).
    */
   #endState(): void {
-    const { state } = this.#header;
-    if (this.#isStateSaved || state === null) return;
+    const state = this.#unsavedState;
+    if (state === null) return;
     const info = { ...state, bytes: this.#stateBytes, chunks: this.#chunkCount, configuration: this.#configuration };
     this.#save({ snapshot: info, resetTo: info });
-    this.#isStateSaved = true;
+    this.#unsavedState = null;
   }
 
   #save(more: Partial<Save>): void {

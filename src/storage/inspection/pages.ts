@@ -93,8 +93,8 @@ function checkMetas(descriptor: number, problems: string[]): Meta | undefined {
   const areConsecutive = (even === 0 && odd === 0) || (Math.abs(even - odd) === 1 && even % 2 === 0);
   if (!areConsecutive)
     problems.push(`the meta pages are of transactions ${even} and ${odd}, which are not consecutive`);
-  const differing = (["number", "flags", "version", "pageSize", "freeFlags", "mainFlags"] as const).filter(
-    (field) => field !== "number" && first[field] !== second[field],
+  const differing = (["flags", "version", "pageSize", "freeFlags", "mainFlags"] as const).filter(
+    (field) => first[field] !== second[field],
   );
   if (differing.length > 0) problems.push(`the meta pages differ in ${differing.join(", ")}`);
   if (first.number !== 0 || second.number !== 1) problems.push("the meta pages have the wrong numbers");
