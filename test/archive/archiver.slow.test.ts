@@ -3,6 +3,7 @@ import { describe, expect, test, vi } from "vitest";
 import { withArchivedBackup } from "../../src/archive/choose-base.ts";
 import { ArchiveFiles } from "../../src/archive/files.ts";
 import { type BaseName, baseIn, pieceFile, segmentFile } from "../../src/archive/format.ts";
+import { inspectFiles } from "../../src/archive/inspect-archive.ts";
 import { RaftError } from "../../src/base/errors.ts";
 import type { Entry } from "./fixtures/model-cluster.ts";
 import { idOf, isListed, timesIn } from "./fixtures/random-run.ts";
@@ -295,4 +296,116 @@ test("a clock that was wrong only while nothing was written makes no time ambigu
   const tip = await archive(world, run);
   await archive(world, run);
   expect(idOf(await world.restore(tip.time))).toBe(tip.id);
+});
+
+describe("a restore is refused", () => {
+  const refusal = (code: string, text: string) => ({ code, message: expect.stringContaining(text) });
+
+  test("if the archive is empty", async () => {
+    expect(await new World(1).restore()).toMatchObject(refusal("ERR_STORAGE_LOST", "holds no archive"));
+  });
+
+  test("as damaged, and not as empty, if only a damaged segment is left", async () => {
+    const world = new World(1);
+    world.store.files.set(segmentFile(1), new Uint8Array(20));
+    expect(await world.restore()).toMatchObject(refusal("ERR_STORAGE_CORRUPT", `${segmentFile(1)} fails its checksum`));
+  });
+
+  test("if its time is more than a minute ahead", async () => {
+    const { world, directory } = await begin();
+    expect(idOf(await world.restore(world.now + 60_000))).toBe(directory.tip.id);
+    expect(await world.restore(world.now + 60_001)).toMatchObject(refusal("ERR_INVALID_OPTION", "is in the future"));
+  });
+
+  test("with the nearest time that works, also if the base of that time is not listed", async () => {
+    const { world, run: first } = await begin();
+    first.process.isAlive = false;
+    const run = await world.started(await world.finish("a takeover", world.takeOver(world.now)));
+    const nearest = await archive(world, run);
+    await archive(world, run);
+    const lost = `log/${world.store.names("log").at(-1)}`;
+    const { time } = await archive(world, run);
+    run.process.isAlive = false;
+    await world.finish("a takeover", world.takeOver(world.now));
+    for (const name of [lost, `bases/${world.store.names("bases")[1]}`]) world.store.files.delete(name);
+    const [offered] = timesIn((await world.restore(time)) as RaftError);
+    expect(idOf(await world.restore(offered))).toBe(nearest.id);
+  });
+});
+
+describe("an unusual archive", () => {
+  test("whose bases cannot be fetched is not reported as damaged", async () => {
+    const { world } = await begin();
+    const [bucket, failure] = [world.store.bucket(), new RaftError("ERR_ARCHIVE_FAILED", "no answer")];
+    const get = (name: string) => (name.startsWith("data/") ? Promise.reject(failure) : bucket.get(name));
+    const files = new ArchiveFiles({ ...bucket, get }, { attempts: 1 });
+    await expect(inspectFiles(files)).rejects.toBe(failure);
+    // The search for the earliest time reads the first base.
+    await expect(withArchivedBackup(files, { at: 0, successor: undefined }, vi.fn())).rejects.toBe(failure);
+  });
+
+  test("whose last segment is damaged can be taken over at an earlier time", async () => {
+    const { world, run, directory } = await begin();
+    const { tip } = directory;
+    await archive(world, run, 2);
+    world.store.files.set(`log/${world.store.names("log").at(-1)}`, new Uint8Array());
+    const successor = await world.finish("a takeover", world.takeOver(tip.time));
+    expect(successor.tip.id).toBe(tip.id);
+    const latest = await archive(world, await world.started(successor));
+    expect(idOf(await world.restore())).toBe(latest.id);
+    expect(await world.finish("archived()", world.archived(run))).toBe(false);
+    expect(run.conflict?.message).toContain("has taken the archive");
+  });
+
+  test("whose first history lies wholly after the second lists no times for it", async () => {
+    const world = new World(1);
+    world.offset = 3_600_000;
+    const first = await world.started(world.newDirectory());
+    await archive(world, first);
+    first.process.isAlive = false;
+    world.offset = 0;
+    const run = await world.started(await world.finish("a takeover", world.takeOver(world.now + 3_600_000)));
+    await archive(world, run, 2);
+    // Otherwise the times of the second history have no end, and include all others.
+    world.store.files.delete(`log/${world.store.names("log").at(-2)}`);
+    const { ranges } = await world.inspect();
+    expect(ranges).toHaveLength(1);
+    expect(ranges[0]?.from).toBeLessThan(world.now);
+  });
+
+  test("that was emptied between two runs gets a warning and a new base", async () => {
+    const { world, run, directory } = await begin();
+    await world.finish("a stop", world.stop(run));
+    world.store.empty();
+    world.oracle.emptied();
+    const tip = await archive(world, await world.started(directory));
+    expect(world.warnings).toEqual([expect.stringContaining("is empty, although this directory has written to it")]);
+    expect(idOf(await world.restore())).toBe(tip.id);
+  });
+});
+
+test("a base whose state is ahead of the segments is not listed", async () => {
+  const { world, run, directory } = await begin({ minLogBytes: 1 });
+  const { cluster } = run;
+  await world.pass(5_000);
+  const [bases, backup] = [world.store.names("bases"), cluster.backup.bind(cluster)];
+  // A peer has applied and saved an entry, and the archiver has not heard that it is committed.
+  const ahead = vi.spyOn(cluster, "backup").mockImplementation(async () => {
+    const { compacted } = directory;
+    await world.archived(run);
+    world.entries.commit(directory, 1, world.now, world.now);
+    directory.compacted = directory.tip.index;
+    return backup().finally(() => Object.assign(directory, { tip, compacted }));
+  });
+  world.write(run, 100);
+  const { tip } = directory;
+  await world.until("the end of an upload", () => ahead.mock.calls.length > 1);
+  expect(world.store.names("bases")).toEqual(bases);
+  expect(idOf(await world.restore())).toBe(tip.id);
+});
+
+test("archived() rejects if its signal is aborted already", async () => {
+  const { world, run } = await begin();
+  const waiting = run.archiver?.archived(AbortSignal.abort()) as Promise<void>;
+  await expect(world.finish("archived()", waiting)).rejects.toMatchObject({ code: "ERR_ABORTED" });
 });

@@ -1,8 +1,11 @@
+import { randomUUID } from "node:crypto";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { ArchiveFiles } from "../../src/archive/files.ts";
 import { segmentFile, takeoverFile } from "../../src/archive/format.ts";
 import { enforceRetention } from "../../src/archive/retention.ts";
-import { Writers } from "../../src/archive/writers.ts";
+import { Writers, writerFiles } from "../../src/archive/writers.ts";
 import type { Directory } from "./fixtures/model-cluster.ts";
 import { type Run, World } from "./fixtures/world.ts";
 
@@ -128,4 +131,9 @@ test("a list of runs counts only if it is intact and of this cluster", async () 
   expect((await open("c1")).hasWritten("url")).toBe(false);
   list.texts.push(text);
   expect((await open("c1")).hasWritten("url")).toBe(true);
+});
+
+test("a list of runs that no directory has taken is not saved", async () => {
+  const storage = writerFiles(async () => [join(tmpdir(), randomUUID())]);
+  await expect(storage.save("text")).rejects.toMatchObject({ code: "ERR_STORAGE_FAILED", cause: { code: "ENOENT" } });
 });

@@ -13,6 +13,7 @@ vi.mock("node:fs/promises", async (original) => {
   const fs = await original<typeof import("node:fs/promises")>();
   async function link(from: string, to: string): Promise<void> {
     if (system.link === "is missing") throw Object.assign(new Error("no links"), { code: "ENOTSUP" });
+    if (system.link === "fails") throw Object.assign(new Error("the disk has failed"), { code: "EIO" });
     if (system.link === "is repeated") await fs.link(from, to);
     await fs.link(from, to);
   }
@@ -63,6 +64,11 @@ it("removes what a kill has left, but not another writer's draft", async () => {
 it("recognizes its own link when a file server repeats the request", async () => {
   system.link = "is repeated";
   expect(await new FolderBucket(folder).create("log/1", BYTES)).toBe(true);
+});
+
+it("does not take a link that has failed for a file that exists", async () => {
+  system.link = "fails";
+  expect((await failureOf(new FolderBucket(folder).create("log/1", BYTES))).message).toContain("the disk has failed");
 });
 
 it("without links, finishes the file of a writer that was killed after its claim", async () => {

@@ -23,6 +23,7 @@ it.each<[string | URL, string]>([
 it.each<[unknown, RegExp]>([
   [" ", /got ' '/],
   [7, /got 7/],
+  ["a\0b", /got 'a.+b'/],
   [{ secretAccessKey: "hunter2" }, /got an object/],
   ["s3://", /bucket's name/],
   ["s3://my bucket/shop", /got 'my bucket'/],

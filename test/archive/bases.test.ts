@@ -1,0 +1,65 @@
+import { expect, test, vi } from "vitest";
+import { BaseUpload, readBase } from "../../src/archive/base.ts";
+import { listBases } from "../../src/archive/catalog.ts";
+import { ArchiveFiles, all } from "../../src/archive/files.ts";
+import { baseFile, type Manifest, pieceFile, segmentFile } from "../../src/archive/format.ts";
+import { enforceRetention } from "../../src/archive/retention.ts";
+import { World } from "./fixtures/world.ts";
+
+const FACTS = { header: {} as Manifest["header"], lastTerm: 1, position: 0 };
+
+function emptyArchive() {
+  const { store, time, now } = new World(1);
+  const bucket = store.bucket();
+  const files = new ArchiveFiles(bucket, { attempts: 1, clock: time.clock() });
+  async function addBase(after: number, time: number): Promise<void> {
+    const upload = new BaseUpload(files, after);
+    await upload.finish(FACTS);
+    await files.mark(baseFile({ after, time, id: upload.id }));
+  }
+  return { store, bucket, files, now, addBase };
+}
+
+/** Uploads five pieces, which is one more than are in flight at once. */
+async function uploadLarge(upload: BaseUpload) {
+  const chunks = Array.from({ length: 9 }, (_, at) => Buffer.alloc(1 << 20, at));
+  for (const data of chunks) await upload.add({ kind: "state", data });
+  return { chunks, manifest: await upload.finish(FACTS) };
+}
+
+test("a large state is uploaded in pieces, and read in its order", async () => {
+  const { files } = emptyArchive();
+  const upload = new BaseUpload(files, 0);
+  const { chunks, manifest } = await uploadLarge(upload);
+  expect(manifest).toMatchObject({ pieces: 5, bytes: 9 << 20 });
+  const parts = await all(readBase(files, upload.id, manifest));
+  expect(parts.map((part, at) => part.kind === "state" && chunks[at]?.equals(part.data))).toEqual(Array(9).fill(true));
+});
+
+test.each([1, 5])("a base gets no manifest if the upload of piece %i fails", async (piece) => {
+  const { store, bucket, files } = emptyArchive();
+  const upload = new BaseUpload(files, 0);
+  const { create } = bucket;
+  vi.spyOn(bucket, "create").mockImplementation((name, bytes) =>
+    name === pieceFile(upload.id, piece) ? Promise.reject(new Error("no answer")) : create(name, bytes),
+  );
+  await expect(uploadLarge(upload).then(() => {})).rejects.toThrow("no answer");
+  expect(store.files.has(pieceFile(upload.id, 0))).toBe(false);
+});
+
+test("retention deletes a long log in several requests, up to the base that it keeps", async () => {
+  const { store, bucket, files, now, addBase } = emptyArchive();
+  for (let number = 1; number <= 1_003; number++) store.files.set(segmentFile(number), new Uint8Array());
+  await addBase(1_002, now);
+  const deleted = vi.spyOn(bucket, "delete");
+  await enforceRetention(files, 0, 0);
+  expect(deleted.mock.calls.map(([names]) => names.length)).toEqual([1_000, 1]);
+  expect(store.names("log").map(Number)).toEqual([1_002, 1_003]);
+});
+
+test("retention passes a base from the future, but none that is retained", async () => {
+  const { files, now, addBase } = emptyArchive();
+  for (const [at, ageMs] of [900, -900, 800, 10, 700].entries()) await addBase(at + 1, now - ageMs);
+  await enforceRetention(files, 100, 0);
+  expect((await listBases(files)).map(({ after }) => after)).toEqual([3, 4, 5]);
+});
