@@ -1,6 +1,12 @@
 import { describe, expect, test } from "vitest";
 import { type Batch, EntryKind, packEntries, sliceBatch, stampBatch, stampPosition } from "../../src/raft/entry.ts";
-import { sealBatch, trustChecksum, unsealBatch } from "../../src/storage/tables/codec.ts";
+import {
+  isIntactInPlace,
+  sealBatch,
+  sealMachineRecord,
+  trustChecksum,
+  unsealBatch,
+} from "../../src/storage/tables/codec.ts";
 
 function sealed(): Batch {
   const packed = packEntries(EntryKind.command, [Uint8Array.of(1), Uint8Array.of(2)]);
@@ -35,4 +41,9 @@ describe("the checksum of a batch", () => {
     ];
     for (const batch of changed) expect(stored(trustChecksum(batch))).toEqual(batch);
   });
+});
+
+test("a record that is shorter than a checksum is damaged, whatever follows it in its page", () => {
+  const page = Buffer.concat([Buffer.from("key"), sealMachineRecord("key", new Uint8Array())]);
+  expect([4, 3, 0].map((recordBytes) => isIntactInPlace(page, 0, 3, recordBytes))).toEqual([true, false, false]);
 });

@@ -4,6 +4,7 @@ import { type Batch, stampPosition } from "../../src/raft/entry.ts";
 import { backupOf } from "../../src/storage/backup/write-backup.ts";
 import { MemoryDisk, MemoryStore } from "../../src/storage/index.ts";
 import { inspectRecords } from "../../src/storage/inspection/inspect.ts";
+import type { RecordReader } from "../../src/storage/inspection/lmdb-reader.ts";
 import { batchWrite, metaWrite, readTermRun, termWrite } from "../../src/storage/tables/layout.ts";
 import type { RecordWrite } from "../../src/storage/tables/records.ts";
 import { batchAfter, infoOf, lastBatch, saveBatches } from "./fixtures/batches.ts";
@@ -100,7 +101,7 @@ describe("a saved state that serves as the snapshot", () => {
 });
 
 describe("an inspection", () => {
-  function problemsOf(disk: MemoryDisk): readonly string[] {
+  function problemsOf(disk: MemoryDisk, faults: Partial<RecordReader> = {}): readonly string[] {
     const records = Object.assign(disk, {
       uncheckedKeysFrom: disk.keysFrom,
       count: () => 0,
@@ -109,7 +110,7 @@ describe("an inspection", () => {
       journalProblem: undefined,
       close: async () => {},
     });
-    const walk = inspectRecords(records, { depth: "all" });
+    const walk = inspectRecords(Object.assign(records, faults), { depth: "all" });
     for (let step = walk.next(); ; step = walk.next()) if (step.done) return step.value.problems;
   }
   const { configuration } = OPTIONS;
@@ -160,5 +161,45 @@ describe("an inspection", () => {
     const { disk, store } = filled();
     disk.commit([write(lastBatch(store, 3))]);
     expect(problemsOf(disk)).toContainEqual(expect.stringContaining(text));
+  });
+
+  it("reports a state that ends before the snapshot that it serves as", () => {
+    const { disk, store } = filled();
+    const applied = { index: 4, time: 0, version: 1 };
+    store.save({ ...EMPTY_SAVE, snapshot: infoOf(4, 2, []) }, { applied, records: [] });
+    expect(problemsOf(disk)).toEqual([]);
+    disk.commit([metaWrite("machine", { side: "a", applied: { ...applied, index: 3 } })]);
+    expect(problemsOf(disk)).toEqual(["the machine's state must include entry 4, but ends with entry 3"]);
+  });
+
+  const fail = () => {
+    throw new Error("a page is broken");
+  };
+
+  it.each(["checkCount", "page"])("reports a failure of %s, and does not end with it", (method) => {
+    expect(problemsOf(filled().disk, { [method]: fail })).toEqual(["a page is broken"]);
+  });
+
+  it.each(["machineKinds", "configurations"])("reports that the optional record %s cannot be read", (broken) => {
+    const { disk } = filled();
+    const get = disk.get.bind(disk);
+    const problems = problemsOf(disk, { get: (table, key) => (key === broken ? fail() : get(table, key)) });
+    expect(problems).toEqual(["a page is broken"]);
+  });
+
+  it.each(["log", "terms", "snapshot"])("reports a key of %s that a scan finds, but a lookup does not", (broken) => {
+    const { disk } = filled();
+    const problems = problemsOf(disk, {
+      uncheckedKeysFrom: (table, from) => [...disk.keysFrom(table, from), ...(table === broken ? [99] : [])],
+    });
+    expect(problems).toEqual([expect.stringContaining(`the record 99 of "${broken}"`)]);
+  });
+
+  it.each([[[3, 2]], [[2, 2]], [[2, 2.5]]])("reports the keys %j as out of order", (keys) => {
+    const { disk } = filled();
+    const problems = problemsOf(disk, {
+      uncheckedKeysFrom: (table, from) => (table === "terms" ? keys : disk.keysFrom(table, from)),
+    });
+    expect(problems).toEqual([`the keys of "terms" are not in order at ${keys[1]}`]);
   });
 });

@@ -64,6 +64,7 @@ it.each<[string, (bytes: Buffer) => unknown, string]>([
   ["another order for the table of tables", (bytes) => bytes.writeUInt8(2, metaPage() + 100), "table of tables"],
   ["a table that has lost its root", (bytes) => bytes.fill(0xff, table() + 40, table() + 48), "is broken"],
   ["a leaf in the place of a branch", (bytes) => bytes.writeUInt16LE(2, table() + 6), "at the wrong level"],
+  ["a branch as the table of tables", (bytes) => bytes.writeUInt8(1, at("main leaf header") + 18), "table of tables"],
   ["a leaf without records", (bytes) => bytes.writeUInt16LE(0, leaf() + 20), "it is empty"],
   ["free space that begins within a slot", (bytes) => bytes.writeUInt16LE(7, leaf() + 20), "its free space"],
   ["free space that ends beyond its page", (bytes) => bytes.writeUInt16LE(0xfffe, leaf() + 22), "its free space"],
@@ -100,6 +101,12 @@ it.each<[string, (bytes: Buffer) => unknown, string]>([
   ["a first meta page with another number", (bytes) => bytes.writeUInt8(1), "the wrong numbers"],
   ["a second meta page with another number", (bytes) => bytes.writeUInt8(0, meta.pageSize), "the wrong numbers"],
   ["a last page beyond any file", (bytes) => bytes.writeUInt8(0x40, metaPage() + 149), "a meta page claims"],
+  ["a second meta page of zeros", (bytes) => bytes.fill(0, meta.pageSize, 2 * meta.pageSize), "not those of an LMDB"],
+  [
+    "a free list of transaction 0",
+    (bytes) => bytes.writeUInt8(0, fields.get("free leaf key")?.[0]?.at),
+    "is of no transaction",
+  ],
   ["a table with another order", (bytes) => bytes.writeUInt8(2, table() + 4), "has the flags 2"],
   [
     "a table that has lost its root",
@@ -121,6 +128,13 @@ it.each<[string, (bytes: Buffer) => unknown, string]>([
   ],
 ])("%s fails verification", (_, damage, text) => {
   expect(problemsAfter(damage)).toContainEqual(expect.stringContaining(text));
+});
+
+it("a read with a limit of 0 finds nothing", () => {
+  const tables = new CheckedTables(dataFile(folder.path));
+  onTestFinished(() => tables.close());
+  const range = { from: "a", to: "b", limit: 0 };
+  expect([tables.reader.page(range), tables.reader.machineKeys(range)]).toEqual([[], []]);
 });
 
 it("a commit that has not reached the file is reported", () => {

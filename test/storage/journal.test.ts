@@ -1,11 +1,12 @@
 import { cpSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { EMPTY_SAVE } from "../../src/raft/effects.ts";
 import { plainEntries } from "../../src/storage/conformance/subject.ts";
 import { LmdbStore, noGate, type StoreOptions } from "../../src/storage/index.ts";
-import { JOURNAL_BYTES } from "../../src/storage/journal/journal-file.ts";
+import { openForReading } from "../../src/storage/inspection/lmdb-reader.ts";
+import { JOURNAL_BYTES, journalFile } from "../../src/storage/journal/journal-file.ts";
 import {
   BLOCK_BYTES,
   decodeJournalRecord,
@@ -15,7 +16,9 @@ import {
   type JournalRecord,
   readJournal,
 } from "../../src/storage/journal/journal-format.ts";
-import { decodeRecord, encodeRecord } from "../../src/storage/tables/codec.ts";
+import { decodeRecord, encodeRecord, sealMachineRecord } from "../../src/storage/tables/codec.ts";
+import { metaWrite } from "../../src/storage/tables/layout.ts";
+import { viewOf } from "../../src/storage/tables/machine-records.ts";
 import type { RecordWrite } from "../../src/storage/tables/records.ts";
 import { appendSingles, batchAfter, lastBatch } from "./fixtures/batches.ts";
 import { OPTIONS } from "./fixtures/options.ts";
@@ -286,4 +289,26 @@ describe("a store with a journal", () => {
       expect(plainEntries(store.read(last.lastIndex, 1))).toEqual(plainEntries([last]));
     }
   });
+});
+
+it("a reader finds the changes of the state that an earlier version has left in its journal", async () => {
+  const { path, remove } = temporaryFolder();
+  onTestFinished(remove);
+  const [value, applied] = [Buffer.from("v"), { index: 1, time: 0, version: 1 }];
+  const store = await LmdbStore.open({ ...OPTIONS, path, durability: "disk", gate: noGate });
+  store.save(EMPTY_SAVE, { applied, records: [{ key: "1", value }] });
+  await store.close();
+  const journal = new Uint8Array(JOURNAL_BYTES);
+  encodeJournalRecord(journal, 0, ID, 1, [{ table: "machine", key: "a2", value: sealMachineRecord("a2", value) }]);
+  writeFileSync(journalFile(path), journal);
+  const pointer = metaWrite("journal", { format: JOURNAL_FORMAT, id: HEX, taken: 0, values: { files: [], at: 0 } });
+  await withTables(path, ({ meta }) => {
+    meta.putSync("journal", pointer.value as Uint8Array);
+    meta.putSync("machineRecords", encodeRecord("meta", "machineRecords", 1));
+  });
+  const reader = await openForReading(path);
+  onTestFinished(() => reader.close());
+  expect(reader.machineKeys({ from: "a", to: "b", limit: 9 })).toEqual(["a1", "a2"]);
+  // The stored number of records lacks those in the journal.
+  expect(() => viewOf(reader, "a").checkCount(2)).not.toThrow();
 });

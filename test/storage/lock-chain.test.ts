@@ -1,5 +1,6 @@
 import { spawnSync } from "node:child_process";
-import { linkSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { linkSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { holderHere, type Names, readHolder, silenceTimeoutOf } from "../../src/storage/lock/holder.ts";
 import { becomeHolder, lockFile, remainHolder } from "../../src/storage/lock/lock-chain.ts";
@@ -41,4 +42,21 @@ it("a silent holder keeps its directory if it writes a heartbeat just before it 
   await expect(becomeHolder(path, () => names("second", "b"))).rejects.toMatchObject({ code: "ERR_DIRECTORY_IN_USE" });
   expect(readHolder(lockFile(path))).toMatchObject({ owner: "first", beat: "2" });
   expect(readdirSync(path)).toEqual(["lock"]);
+});
+
+it("a holder waits for a live contender that has begun to take over, and stays if that one withdraws", async () => {
+  const { path, remove } = temporaryFolder();
+  onTestFinished(remove);
+  await becomeHolder(path, () => names("first", "a"));
+  const claim = join(path, ".lock-after-a");
+  writeFileSync(claim, JSON.stringify(holderHere(path, names("second", "b"))));
+  vi.mocked(silenceTimeoutOf)
+    .mockResolvedValueOnce(Number.POSITIVE_INFINITY)
+    .mockImplementationOnce(async () => {
+      expect(readHolder(lockFile(path))).toMatchObject({ token: "a" });
+      rmSync(claim);
+      return Number.POSITIVE_INFINITY;
+    });
+  await remainHolder(path, names("first", "c"));
+  expect(readHolder(lockFile(path))).toMatchObject({ token: "c" });
 });

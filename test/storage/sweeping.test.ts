@@ -76,6 +76,18 @@ describe("records that a store no longer uses", () => {
     expect(keys(disk)).toEqual([2_001 - 600 + 300, 1, 2_001 - 100 + 50]);
   });
 
+  it("are all removed from a state that was replaced, although that takes several commits", () => {
+    const { disk, store } = begin();
+    const applied = { index: 1, time: 0, version: 1 };
+    const records = Array.from({ length: 3_000 }, (_, at) => ({ key: `old${at}`, value: Buffer.from("x") }));
+    store.save(EMPTY_SAVE, { applied, records });
+    store.machine.replace([{ key: "new", value: Buffer.from("y") }], applied);
+    let sweeps = 1;
+    while (store.sweep()) sweeps++;
+    expect(disk.machineKeys({ from: "a", to: "c", limit: 9 })).toEqual(["bnew"]);
+    expect(sweeps).toBeGreaterThan(1);
+  });
+
   it("are found after a crash at any point, and all of them are removed", () => {
     const step = fc.oneof(
       fc.record({ do: fc.constant("append" as const), count: fc.integer({ min: 1, max: 200 }) }),

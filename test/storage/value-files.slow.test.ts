@@ -476,6 +476,15 @@ describe("a store's value files", () => {
     expect(longIn(await open(copy, { born: true }), 2)).toEqual(indices(2, end.lastIndex));
   });
 
+  it("are all moved into the tables for durability `process`, also if that takes several transactions", async () => {
+    const store = await open();
+    const last = appendLong(store, lastBatch(store, 1), Math.ceil((16 << 20) / LONG_BYTES) + 1);
+    await store.close();
+    const moved = await open(path, { born: true, durability: "process" });
+    expect(valueFiles()).toEqual([]);
+    expect(longIn(moved, 2)).toEqual(indices(2, last.lastIndex));
+  });
+
   it("are copied with a store, both after a crash and when it was closed", async () => {
     const store = await open();
     const last = appendLong(store, lastBatch(store, 1), MORE_THAN_A_FILE);
