@@ -317,19 +317,24 @@ describe("a restore is refused", () => {
     expect(await world.restore(world.now + 60_001)).toMatchObject(refusal("ERR_INVALID_OPTION", "is in the future"));
   });
 
-  test("with the nearest time that works, also if the base of that time is not listed", async () => {
+  test("with the same nearest times if their base is not listed", async () => {
     const { world, run: first } = await begin();
     first.process.isAlive = false;
     const run = await world.started(await world.finish("a takeover", world.takeOver(world.now)));
-    const nearest = await archive(world, run);
+    world.offset = 20_000;
     await archive(world, run);
-    const lost = `log/${world.store.names("log").at(-1)}`;
-    const { time } = await archive(world, run);
+    world.offset = 0;
+    await world.pass(10_000);
+    const ambiguous = world.now;
+    await world.pass(20_000);
+    await archive(world, run, 2);
     run.process.isAlive = false;
     await world.finish("a takeover", world.takeOver(world.now));
-    for (const name of [lost, `bases/${world.store.names("bases")[1]}`]) world.store.files.delete(name);
-    const [offered] = timesIn((await world.restore(time)) as RaftError);
-    expect(idOf(await world.restore(offered))).toBe(nearest.id);
+    const offered = async () => timesIn((await world.restore(ambiguous)) as RaftError);
+    const withListing = await offered();
+    expect(withListing).toHaveLength(2);
+    expect(world.store.files.delete(`bases/${world.store.names("bases")[1]}`)).toBe(true);
+    expect(await offered()).toEqual(withListing);
   });
 });
 

@@ -64,7 +64,6 @@ it.each<[string, (bytes: Buffer) => unknown, string]>([
   ["another order for the table of tables", (bytes) => bytes.writeUInt8(2, metaPage() + 100), "table of tables"],
   ["a table that has lost its root", (bytes) => bytes.fill(0xff, table() + 40, table() + 48), "is broken"],
   ["a leaf in the place of a branch", (bytes) => bytes.writeUInt16LE(2, table() + 6), "at the wrong level"],
-  ["a branch as the table of tables", (bytes) => bytes.writeUInt8(1, at("main leaf header") + 18), "table of tables"],
   ["a leaf without records", (bytes) => bytes.writeUInt16LE(0, leaf() + 20), "it is empty"],
   ["free space that begins within a slot", (bytes) => bytes.writeUInt16LE(7, leaf() + 20), "its free space"],
   ["free space that ends beyond its page", (bytes) => bytes.writeUInt16LE(0xfffe, leaf() + 22), "its free space"],
@@ -158,4 +157,25 @@ it("a long value is reported if the file is cut within it while it is open", asy
   expect(read()).toHaveLength(value.length);
   truncateSync(dataFile(path), readFileSync(dataFile(path)).indexOf(value) + 10_000);
   expect(read).toThrow(corrupt("it is truncated"));
+});
+
+it("an intact branch in the place of the table of tables is reported, and does not pass for an empty store", async () => {
+  const { path, remove } = temporaryFolder();
+  onTestFinished(remove);
+  prepareFolder(path);
+  const records = await openEnvironment({ path, durability: "process", gate: noGate });
+  const keys = Array.from({ length: 100 }, (_, n) => `a${n}`);
+  records.commit(keys.map((key) => ({ table: "machine", key, value: sealMachineRecord(key, Buffer.alloc(500)) })));
+  await records.close();
+  const [file, bytes] = [dataFile(path), readFileSync(dataFile(path))];
+  const entries = liveFields(file).get("main leaf value") ?? [];
+  const tree = entries.findLast(({ near }) => near.startsWith("machine"))?.at as number;
+  for (const page of [0, meta.pageSize]) bytes.copy(bytes, page + 96, tree, tree + 48);
+  writeFileSync(file, bytes);
+  const read = () => {
+    const tables = new CheckedTables(file);
+    onTestFinished(() => tables.close());
+    return tables.reader.get("machine", "a1");
+  };
+  expect(read).toThrow(corrupt("the table of tables is not that of transaction"));
 });
