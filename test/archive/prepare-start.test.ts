@@ -19,7 +19,8 @@ vi.mock("node:fs/promises", async (original) => {
   const fs = await original<typeof import("node:fs/promises")>();
   return { ...fs, access: vi.fn(fs.access) };
 });
-vi.mock("../../src/base/with-timeout.ts", { spy: true });
+// No wait times out unless a test says so.
+vi.mock("../../src/base/with-timeout.ts", () => ({ withTimeout: vi.fn((promise: Promise<unknown>) => promise) }));
 
 const SETTINGS = { everyMs: 1_000, retainMs: Number.POSITIVE_INFINITY, maxLogBytes: 0 };
 

@@ -159,7 +159,7 @@ it("a long value is reported if the file is cut within it while it is open", asy
   expect(read).toThrow(corrupt("it is truncated"));
 });
 
-it("an intact branch in the place of the table of tables is reported, and does not pass for an empty store", async () => {
+it("an intact branch in the place of the table of tables is reported", async () => {
   const { path, remove } = temporaryFolder();
   onTestFinished(remove);
   prepareFolder(path);
