@@ -21,8 +21,11 @@ export function readerOf(instance: object, classes: Classes): FieldReader {
       const value = valueAt(path);
       if (!isObject(value) || isEncoded(value)) return undefined;
       if (types.isSet(value)) return [...Set.prototype.values.call(value)];
-      // An array may be very sparse.
-      return Array.isArray(value) ? value.filter(() => true) : undefined;
+      if (!Array.isArray(value)) return undefined;
+      // An array may be very sparse, and its own properties may hide its methods.
+      const elements: unknown[] = [];
+      Array.prototype.forEach.call(value, (element) => elements.push(element));
+      return elements;
     },
   };
 }

@@ -6,6 +6,7 @@ import { InstanceRunner, NO_WORK } from "../../../src/object/runner/instance-run
 import type { Invocation } from "../../../src/object/runner/runner.ts";
 import { lineOf, REMOVED, WHOLE_KEY } from "../../../src/object/state/lines.ts";
 import { ROOT_KEY } from "../../../src/object/state/rows.ts";
+import { STEP_LENGTH } from "../../../src/object/store/index-reads.ts";
 import { DEFINE_VERIFIED_INDEX, RECEIPT, ROWS } from "../../../src/object/store/protocol.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 import { IndexStore } from "../store/index-store.ts";
@@ -22,6 +23,11 @@ class Script {
   add(): number {
     return ++this.count;
   }
+}
+
+/** Can be made large. */
+class Padded extends Script {
+  padding = "";
 }
 
 const scripts: ((self: Script) => unknown)[] = [];
@@ -90,6 +96,33 @@ test("an object that was frozen after its call still gets the changes of another
   Object.freeze(Object.assign(leaked, { count: 7 }));
   await other.Script.get("a").add();
   expect(await app.Script.get("a").add()).toBe(3);
+});
+
+test("an object that has outgrown one row keeps its changes if it is frozen before their commit", async () => {
+  await using app = await new MemoryCluster().openMany({ Padded }, { answersAtOnce: true });
+  const [a, b] = [app.Padded.get("a"), app.Padded.get("b")];
+  await Promise.all([a.add(), b.add()]);
+  let leaked = {};
+  const grow = script((self) => {
+    leaked = self;
+    (self as Padded).padding = "x".repeat(5_000);
+  });
+  const freeze = script(() => void Object.freeze(Object.assign(leaked, { count: 7, padding: "" })));
+  const [, , count] = await Promise.all([a.run(grow), b.run(freeze), a.add()]);
+  expect([count, await a.run(script((self) => (self as Padded).padding.length))]).toEqual([2, 5_000]);
+});
+
+test("a query that returns its own large object waits for the commit of that object's earlier changes", async () => {
+  await using app = await new MemoryCluster().openMany({ Padded }, { answersAtOnce: true });
+  const object = app.Padded.get("a");
+  const grow = script((self) => {
+    (self as Padded).padding += "x".repeat(STEP_LENGTH);
+  });
+  await object.run(grow);
+  let isCommitted = false;
+  const findSelf = script(() => [find(Padded, "byCount", { where: [1] }).items.length, isCommitted]);
+  const [, found] = await Promise.all([object.add().then(() => (isCommitted = true)), object.run(findSelf)]);
+  expect(found).toEqual([1, true]);
 });
 
 test("a method fails if a call back to it is undone while its state cannot be encoded", async () => {

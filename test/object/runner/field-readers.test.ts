@@ -10,6 +10,8 @@ const shared = () => {
   return { list, again: list };
 };
 
+const ARRAY_METHODS = Object.getOwnPropertyNames(Array.prototype).filter((name) => name !== "length");
+
 /** What the field `data` holds, the tags that an index finds in it, and its value at the path `list.count`. */
 const VALUES: Record<string, [make: () => unknown, tags: number[], count: number | null]> = {
   "an array": [() => ({ list: [2, undefined, 1, 2] }), [1, 2], null],
@@ -19,6 +21,11 @@ const VALUES: Record<string, [make: () => unknown, tags: number[], count: number
     () => ({ list: Object.assign([], { 1: 1, 9: 2, count: 7, "03": 3, 4294967295: 4 }) }),
     [1, 2],
     7,
+  ],
+  "an array whose names hide its methods": [
+    () => ({ list: Object.assign([1, 2], Object.fromEntries(ARRAY_METHODS.map((name) => [name, 3]))) }),
+    [1, 2],
+    null,
   ],
   "an array that it holds twice": [shared, [1, 2], null],
   "a primitive": [() => "text", [], null],
@@ -66,7 +73,7 @@ const OPAQUE_FILTERS = [
   { "other.bytes.0": 7 },
   { "other.bytes.0": null },
 ];
-const TAGS = { from: 0, select: [] };
+const TAGS = { from: 0, select: ["data"] };
 
 function tagsFound(): number {
   return find(Item, "byTag", TAGS as never).items.length;
