@@ -3,6 +3,7 @@ import { cp, readdir, readFile, rm, symlink, writeFile } from "node:fs/promises"
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import type { TestProject } from "vitest/node";
+import { addCodeCaches } from "./code-cache.ts";
 
 declare module "vitest" {
   interface ProvidedContext {
@@ -30,6 +31,9 @@ export async function setup(project: TestProject): Promise<() => Promise<void>> 
   await run("node_modules/.bin/tsc", "-p", config, "--outDir", outDir);
   const dist = fileURLToPath(new URL("src", built));
   await Promise.all(["page", "modules"].map((what) => run(process.execPath, `scripts/bundle-${what}.mjs`, dist)));
+  // The tests of the package get the bundles as they are published.
+  await cp(dist, new URL("published", built), { recursive: true });
+  await addCodeCaches(outDir, fileURLToPath(new URL("node_modules", ROOT)));
   // Compiled code finds the package.json here, and through its exports the package "flotilla".
   await cp(new URL("package.json", ROOT), new URL("package.json", built));
   await symlink(dist, new URL("dist", built), "junction");
