@@ -1,5 +1,6 @@
 import { performance } from "node:perf_hooks";
 import type { ClusterEvent } from "../../monitoring/cluster-event.ts";
+import { majority } from "../../raft/quorum.ts";
 import { median } from "../quantiles.ts";
 import type { Attempt } from "./attempts.ts";
 
@@ -12,10 +13,20 @@ export class Figures {
   elections = 0;
   /** The number of peer threads that died. */
   crashes = 0;
-  /** Times from the death of a leader's thread to the next acknowledged command. */
+  /**
+   * Times from the death of a leader's thread to the next acknowledged command. If no majority survives, that time is
+   * a restart's, and is left out.
+   */
   readonly failovers: number[] = [];
+  readonly #peers: number;
+  readonly #down = new Set<string>();
   #leader: { readonly peer: string; readonly term: number } | undefined;
   #death: { readonly at: number; readonly term: number } | undefined;
+
+  /** @param peers the size of the cluster. */
+  constructor(peers: number) {
+    this.#peers = peers;
+  }
 
   /** Records the outcome of a client's command. */
   onAttempt(attempt: Attempt): void {
@@ -27,9 +38,13 @@ export class Figures {
     if (event.type === "leader") {
       this.elections++;
       this.#leader = event;
+    } else if (event.type === "up") {
+      this.#down.delete(event.peer);
     } else if (event.type === "crash") {
       this.crashes++;
+      this.#down.add(event.peer);
       if (event.peer === this.#leader?.peer) this.#death = { at: performance.now(), term: this.#leader.term };
+      if (this.#peers - this.#down.size < majority(this.#peers)) this.#death = undefined;
     }
   }
 

@@ -15,8 +15,8 @@ export function report(
   const slowest = Math.max(...failovers);
   const failover =
     medianFailoverMs === undefined
-      ? "no leader died"
-      : `${failovers.length} leaders died; from the death of the thread to the next acknowledged command ` +
+      ? "no failover"
+      : `${failovers.length} failovers; from the death of the leader's thread to the next acknowledged command ` +
         `${medianFailoverMs.toFixed(1)} ms at the median, ${slowest.toFixed(1)} at most`;
   const figureLines = [
     `${acked} commands acknowledged in ${seconds.toFixed(1)} s, ${rate} a second; ${unknown} with unknown outcome`,

@@ -70,7 +70,7 @@ export async function run(options: RunOptions): Promise<Run> {
   const say = (text: string) => view.say(now(), text);
   const ended = new AbortController();
   const signal = AbortSignal.any([callerSignal, ended.signal]);
-  const figures = new Figures();
+  const figures = new Figures(PEERS);
   const problems: string[] = [];
   let step = "";
 
