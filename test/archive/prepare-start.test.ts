@@ -5,6 +5,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { openArchiver } from "../../src/archive/open-archiver.ts";
 import { prepareStart } from "../../src/archive/prepare-start.ts";
 import { restoreArchive } from "../../src/archive/restore-archive.ts";
+import { Writers, writerFiles } from "../../src/archive/writers.ts";
 import { deferred } from "../../src/base/deferred.ts";
 import type { RaftError } from "../../src/base/errors.ts";
 import { withTimeout } from "../../src/base/with-timeout.ts";
@@ -104,4 +105,22 @@ test("a backup that fails is reported, and leaves no base", async () => {
   await Promise.all([archiver.stop(false), begun]);
   expect(message).toContain("none of its peers has ever run");
   expect(existsSync(join(url, "bases"))).toBe(false);
+});
+
+test("the archiver of a directory without a readable store opens, so that the start reports the stores", async () => {
+  const { path, remove } = temporaryFolder();
+  onTestFinished(remove);
+  const [identity, url] = [newIdentity(["a"]), join(path, "archive")];
+  writeIdentity(path, identity);
+  const files = writerFiles(async () => [path]);
+  await (await Writers.open(identity.cluster, files, async () => 0)).enrol(url, undefined);
+  const opening = openArchiver({
+    settings: { ...SETTINGS, url, restore: false },
+    log: { committed: 0, read: async () => undefined, hold() {} },
+    machine: undefined,
+    stored: async () => ({ identity, present: { [identity.cluster]: path } }),
+    report() {},
+    onTakeover() {},
+  });
+  await expect(opening.then((archiver) => archiver.stop(false))).resolves.toBeUndefined();
 });

@@ -1,12 +1,13 @@
 import { readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { open } from "lmdb";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { noGate } from "../../src/storage/gate.ts";
 import { checkPages } from "../../src/storage/inspection/pages.ts";
 import { CheckedTables } from "../../src/storage/lmdb/checked-tables.ts";
 import { dataFile, prepareFolder } from "../../src/storage/lmdb/lmdb-file.ts";
 import { openEnvironment } from "../../src/storage/lmdb/lmdb-records.ts";
-import { type Meta, parseMeta } from "../../src/storage/lmdb/page-format.ts";
+import { byBytes, type Meta, Page, parseMeta } from "../../src/storage/lmdb/page-format.ts";
 import { sealMachineRecord } from "../../src/storage/tables/codec.ts";
 import { type Field, liveFields } from "./fixtures/live-bits.ts";
 import { temporaryFolder } from "./fixtures/stores.ts";
@@ -84,10 +85,10 @@ it.each<[string, (bytes: Buffer) => unknown, string]>([
 });
 
 /** What the verification of all pages finds in a copy of the file. */
-function problemsAfter(damage: (bytes: Buffer) => unknown): readonly string[] {
+function problemsAfter(damage: (bytes: Buffer) => unknown, file = intact): readonly string[] {
   const { path, remove } = temporaryFolder();
   onTestFinished(remove);
-  const bytes = Buffer.from(intact);
+  const bytes = Buffer.from(file);
   damage(bytes);
   writeFileSync(dataFile(path), bytes);
   const walk = checkPages(path, "all");
@@ -127,6 +128,33 @@ it.each<[string, (bytes: Buffer) => unknown, string]>([
   ],
 ])("%s fails verification", (_, damage, text) => {
   expect(problemsAfter(damage)).toContainEqual(expect.stringContaining(text));
+});
+
+it("the pages of a long value among the tables are verified", async () => {
+  const { path, remove } = temporaryFolder();
+  onTestFinished(remove);
+  writeFileSync(dataFile(path), intact);
+  const value = Buffer.alloc(50_000, "long");
+  const root = open({ path, encoding: "binary", noSubdir: false, overlappingSync: false });
+  root.putSync("other", value);
+  await root.close();
+  const file = readFileSync(dataFile(path));
+  expect(problemsAfter(() => {}, file)).toEqual([]);
+  const header = file.indexOf(value) - 24;
+  expect(problemsAfter((bytes) => bytes.fill(0, header, header + 8), file)).toEqual([
+    expect.stringContaining("its header is wrong"),
+  ]);
+});
+
+it("a branch with one child has no key that could lie outside its parent's separators", () => {
+  const bytes = Buffer.alloc(meta.pageSize);
+  const upper = meta.pageSize - 24 - 8;
+  for (const [word, value] of [1, 2, upper, upper].entries()) bytes.writeUInt16LE(value, 18 + 2 * word);
+  const branch = Page.parse(bytes, meta.pageSize, 0) as Page;
+  const start = leaf() - (leaf() % meta.pageSize);
+  const separators = Page.parse(intact.subarray(start, start + meta.pageSize), meta.pageSize, start / meta.pageSize);
+  const parent = { page: separators as Page, index: 1, parent: undefined };
+  expect(branch.problemBelow(parent, { ...meta.main, depth: 3 }, meta.transaction, byBytes)).toBeUndefined();
 });
 
 it("a read with a limit of 0 finds nothing", () => {

@@ -2,6 +2,7 @@ import { expect, test, vi } from "vitest";
 import { NODE_CLOCK } from "../../../src/base/clock.ts";
 import { CallQueue, QueuedCall } from "../../../src/object/executor/call-queue.ts";
 import { NO_CLASSES } from "../../../src/object/values/classes.ts";
+import { serialize } from "../../../src/object/values/copy.ts";
 
 const newQueue = () => new CallQueue({ ...NODE_CLOCK, after: () => () => {} }, 1 << 20);
 
@@ -20,6 +21,20 @@ test("a call that is aborted before its commit fails is counted once, so the nex
   controller.abort();
   queue.fail(aborted, new Error("the commit has failed"));
   expect([queue.isEmpty, queue.settled]).toEqual([false, { ok: 0, failed: 1 }]);
+});
+
+test("a call that is aborted while its result is decoded is counted once", () => {
+  const [queue, controller] = [newQueue(), new AbortController()];
+  const aborted = add(queue, false, controller.signal);
+  const outcome = {
+    // Decoding can run the user's `decode`.
+    get serialized() {
+      controller.abort();
+      return serialize([1], "result", NO_CLASSES);
+    },
+  };
+  queue.settle(aborted, outcome);
+  expect(queue.settled).toEqual({ ok: 0, failed: 1 });
 });
 
 test("the leading reads end at the first write that is still to run, or at their limit", () => {
