@@ -63,6 +63,12 @@ export function invalidTimeout(timeoutMs: unknown): RaftError | undefined {
   return invalidOption("timeoutMs", "a number of milliseconds, 0 or more", timeoutMs);
 }
 
+/** The error of an invalid `onAppended`, if it is one. */
+export function invalidOnAppended(onAppended: unknown): RaftError | undefined {
+  if (onAppended === undefined || onAppended === null || typeof onAppended === "function") return undefined;
+  return invalidOption("onAppended", "a function", onAppended);
+}
+
 /** The error of an invalid `client` or `via`, if there is one. */
 export function invalidRoute({ client, via }: { readonly client?: unknown; readonly via?: unknown }) {
   if (client !== undefined && typeof client !== "string") return invalidOption("client", "a name", client);

@@ -1,7 +1,6 @@
 import { randomInt } from "node:crypto";
 import type { Clock } from "../base/clock.ts";
 import { RaftError } from "../base/errors.ts";
-import { invalidOption } from "../base/invalid-option.ts";
 import { lenientOptions, type Warn } from "../base/option-names.ts";
 import { encodeRange } from "../machine/codec.ts";
 import type { ClusterEvent } from "../monitoring/cluster-event.ts";
@@ -13,6 +12,7 @@ import { Call, type CallOptions, DEFAULT_OPTIONS, type Reject, type Resolve } fr
 import { withCallersStack } from "./call-errors.ts";
 import {
   invalidFreshness,
+  invalidOnAppended,
   invalidRoute,
   type Proposed,
   type ProposeOptions,
@@ -183,9 +183,8 @@ export class Client implements SessionHost {
 
 function commandOptions(input: ProposeOptions, to: PeerId | undefined): CallOptions {
   const { signal, timeoutMs = DEFAULT_OPTIONS.timeoutMs, onAppended, client } = input;
-  if (onAppended !== undefined && onAppended !== null && typeof onAppended !== "function") {
-    throw invalidOption("onAppended", "a function", onAppended);
-  }
+  const invalid = invalidOnAppended(onAppended);
+  if (invalid !== undefined) throw invalid;
   return { ...DEFAULT_OPTIONS, onAppended, route: { to, via: undefined, client }, timeoutMs, signal };
 }
 
