@@ -1,6 +1,7 @@
 import { inspect, types } from "node:util";
 import { type ErrorTag, errorTagOf, tagged } from "../base/error-data.ts";
 import { type Outcome, RaftError, type RaftErrorCode } from "../base/errors.ts";
+import { isObject } from "../base/is-object.ts";
 import { printed, unlessThrown } from "../base/thrown.ts";
 import { beginCommand, endCommand } from "./command-clock.ts";
 import type { ApplyContext, StateMachine } from "./state-machine.ts";
@@ -100,10 +101,6 @@ export function prepareQuery(
     // The query itself will report the error.
     return undefined;
   }
-}
-
-function isObject(value: unknown): value is object {
-  return typeof value === "object" && value !== null;
 }
 
 /** The outcome for an object that a method returned. A promise is an error. */

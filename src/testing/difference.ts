@@ -1,4 +1,5 @@
 import { types } from "node:util";
+import { isObject } from "../base/is-object.ts";
 
 /** A difference between two pieces of plain data. */
 export interface Difference {
@@ -17,12 +18,8 @@ export function findDifference(expected: unknown, actual: unknown, path = ""): D
   }
   for (const key of new Set([...Object.keys(expected), ...Object.keys(actual)])) {
     const step = Array.isArray(expected) ? `[${key}]` : `.${key}`;
-    const found = findDifference(expected[key], actual[key], path + step);
+    const found = findDifference(Reflect.get(expected, key), Reflect.get(actual, key), path + step);
     if (found !== undefined) return found;
   }
   return undefined;
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null;
 }

@@ -1,5 +1,6 @@
 import { RaftError } from "../../base/errors.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
+import { isObject } from "../../base/is-object.ts";
 import { lenientOptions, strictOptions } from "../../base/option-names.ts";
 import { type ArchivedOptions, parseArchivedOptions } from "../../client/archived.ts";
 import { WAIT_NAMES } from "../../client/call-options.ts";
@@ -30,7 +31,6 @@ import { parseWorkOptions, type WorkOptions } from "../tasks/work-options.ts";
 import { declareRate, RunningWorker, type TaskWorker } from "../tasks/worker.ts";
 import { readTimers, type TimerAddress, type TimerInfo } from "../timers/timer-info.ts";
 import { NO_CLASSES } from "../values/classes.ts";
-import { isObject } from "../values/format.ts";
 import { warnOfArguments, warnOfOptions } from "./ignored-arguments.ts";
 import { objectMetrics } from "./metrics.ts";
 

@@ -1,7 +1,7 @@
 import { RaftError } from "../../base/errors.ts";
+import { isObject } from "../../base/is-object.ts";
 import { CLASS_NAME, MAX_NAME_BYTES, quote } from "../common/limits.ts";
 import { SINGLETON } from "../common/object-names.ts";
-import { isObject } from "../values/format.ts";
 import { type ObjectClass, readClass } from "./class-definition.ts";
 import type { Description } from "./description.ts";
 import { mistakesOfClass } from "./mistakes.ts";

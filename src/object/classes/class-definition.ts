@@ -1,9 +1,10 @@
 import { inspect } from "node:util";
 import { RaftError } from "../../base/errors.ts";
+import { isObject } from "../../base/is-object.ts";
 import { Classes } from "../values/classes.ts";
 import { CheckedCodec, type ClassCodec } from "../values/codec.ts";
 import { hasOwnKind } from "../values/encoder.ts";
-import { ENCODED, isObject } from "../values/format.ts";
+import { ENCODED } from "../values/format.ts";
 import type { ClassFields } from "./class-fields.ts";
 import { readFields } from "./declared-fields.ts";
 import { type IndexDefinition, readIndexes } from "./index-definition.ts";

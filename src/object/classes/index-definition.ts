@@ -1,5 +1,5 @@
+import { isObject } from "../../base/is-object.ts";
 import { CLASS_NAME, MAX_INDEX_FIELDS, MAX_INDEXES, MAX_NAME_BYTES, quote } from "../common/limits.ts";
-import { isObject } from "../values/format.ts";
 
 /** An index as a class declares it. It is plain data, so it works without the class. */
 export interface IndexDefinition {

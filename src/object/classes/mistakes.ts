@@ -1,7 +1,7 @@
 import { types } from "node:util";
+import { isObject } from "../../base/is-object.ts";
 import { quote } from "../common/limits.ts";
 import { SINGLETON } from "../common/object-names.ts";
-import { isObject } from "../values/format.ts";
 import type { ObjectClass } from "./class-definition.ts";
 import { type ClassFields, whyMissing } from "./class-fields.ts";
 import type { IndexDefinition } from "./index-definition.ts";

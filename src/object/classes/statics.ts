@@ -1,4 +1,4 @@
-import { isObject } from "../values/format.ts";
+import { isObject } from "../../base/is-object.ts";
 import { inheritsCompatibility, type ObjectClass } from "./class-definition.ts";
 import { readIndexes } from "./index-definition.ts";
 import { isTypo } from "./typo.ts";

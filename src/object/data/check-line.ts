@@ -1,3 +1,4 @@
+import { isObject } from "../../base/is-object.ts";
 import { areDetails } from "../../base/thrown.ts";
 import { readIndex } from "../classes/index-definition.ts";
 import { CLASS_NAME, checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES, quote } from "../common/limits.ts";
@@ -5,7 +6,7 @@ import { checkQueue } from "../methods/plan-task.ts";
 import { nextOccurrence } from "../schedules/cron.ts";
 import { readRate } from "../schedules/rate.ts";
 import { readRetryPolicy } from "../schedules/retry.ts";
-import { isObject, type Json } from "../values/format.ts";
+import type { Json } from "../values/format.ts";
 import { isRecord, mapReferences } from "../values/references.ts";
 import {
   type Address,

@@ -1,6 +1,7 @@
 import { crc32 } from "node:zlib";
 import { RaftError } from "../../base/errors.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
+import { isObject } from "../../base/is-object.ts";
 import { isWellFormed } from "../../machine/well-formed.ts";
 import { isPath } from "../classes/index-definition.ts";
 import { type EncodedFilter, encodePrefix, encodeValue, isTooLong } from "../classes/index-key.ts";
@@ -19,7 +20,6 @@ import type { Fields } from "../state/properties.ts";
 import { decodeFields, parseWhole } from "../state/whole.ts";
 import type { FindQuery, IndexRange, IndexRefusal } from "../store/protocol.ts";
 import type { Classes } from "../values/classes.ts";
-import { isObject } from "../values/format.ts";
 
 // Turns the options of a query into requests to the store, and its answers into results and errors.
 

@@ -1,13 +1,13 @@
 import { types } from "node:util";
 import { RaftError } from "../../base/errors.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
+import { isObject } from "../../base/is-object.ts";
 import { strictOptions } from "../../base/option-names.ts";
 import { describeThrown, detailsOf, isInstance, printed, STORED_LENGTH, withDetails } from "../../base/thrown.ts";
 import { checkName, MAX_KEY_BYTES } from "../common/limits.ts";
 import { type CronRule, nextOccurrence } from "../schedules/cron.ts";
 import { delayOf, failingSince, isPermanent, nextAttempt, postponed, readRetryPolicy } from "../schedules/retry.ts";
 import type { KeyedTimer, Timer } from "../store/protocol.ts";
-import { isObject } from "../values/format.ts";
 import type { ScheduleOptions } from "./in-methods.ts";
 import { asOption } from "./plan-task.ts";
 

@@ -1,11 +1,11 @@
 import { invariant } from "../../base/errors.ts";
+import { isObject } from "../../base/is-object.ts";
 import { headlineOf } from "../../base/thrown.ts";
 import type { Method, ObjectClass } from "../classes/class-definition.ts";
 import { copyExactly } from "../state/exact-copy.ts";
 import type { Declaration } from "../state/rows.ts";
 import { SmallState } from "../state/small-state.ts";
 import type { State } from "../state/state.ts";
-import { isObject } from "../values/format.ts";
 
 // The rules for an object that another release of its class has stored.
 

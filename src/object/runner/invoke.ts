@@ -1,8 +1,8 @@
 import { types } from "node:util";
+import { isObject } from "../../base/is-object.ts";
 import type { Method } from "../classes/class-definition.ts";
 import type { Classes } from "../values/classes.ts";
 import { deserialize, serialize } from "../values/copy.ts";
-import { isObject } from "../values/format.ts";
 import { Misuse } from "../values/refusal.ts";
 import type { Invocation, Outcome } from "./runner.ts";
 

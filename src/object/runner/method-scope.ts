@@ -1,4 +1,5 @@
 import { RaftError } from "../../base/errors.ts";
+import { isObject } from "../../base/is-object.ts";
 import { strictOptions } from "../../base/option-names.ts";
 import type { Catalog } from "../classes/catalog.ts";
 import type { ObjectClass } from "../classes/class-definition.ts";
@@ -26,7 +27,6 @@ import {
 } from "../store/protocol.ts";
 import { PROBED } from "../values/classes.ts";
 import { serialize, serializeSized } from "../values/copy.ts";
-import { isObject } from "../values/format.ts";
 import { Misuse, STUB_NAME } from "../values/refusal.ts";
 import { findInMethod } from "./find-in-method.ts";
 import { isCopied, resultOf } from "./invoke.ts";

@@ -1,4 +1,5 @@
 import { invariant, RaftError } from "../../base/errors.ts";
+import { isObject } from "../../base/is-object.ts";
 import { emptyContext } from "../common/async-context.ts";
 import { MAX_INTERRUPTIONS } from "../common/limits.ts";
 import { classIn, idIn } from "../common/object-names.ts";
@@ -30,7 +31,6 @@ import {
 import { PAGE_TIMERS } from "../store/timers.ts";
 import { NO_CLASSES } from "../values/classes.ts";
 import { serialize } from "../values/copy.ts";
-import { isObject } from "../values/format.ts";
 import { BatchIndexes, type KeySource } from "./batch-indexes.ts";
 import type { CachedObject } from "./cached-object.ts";
 import { type DueTimer, DueTimers } from "./due-timers.ts";

@@ -1,8 +1,8 @@
 import { types } from "node:util";
 import { RaftError } from "../../base/errors.ts";
+import { isObject } from "../../base/is-object.ts";
 import { isError, messageOf, unlessThrown } from "../../base/thrown.ts";
 import { delayOf, isPermanent, PermanentError, RetryLater } from "../schedules/retry.ts";
-import { isObject } from "../values/format.ts";
 
 // What a method throws in its dedicated thread is sent to the app's thread as data. `structuredClone` would drop an
 // error's name and properties, and reject the whole error if it contained a function.

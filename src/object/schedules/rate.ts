@@ -1,6 +1,6 @@
+import { isObject } from "../../base/is-object.ts";
 import { strictOptions } from "../../base/option-names.ts";
 import { quote } from "../common/limits.ts";
-import { isObject } from "../values/format.ts";
 
 /** A limit on the attempts of a queue's tasks. */
 export interface Rate {

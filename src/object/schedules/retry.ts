@@ -1,10 +1,10 @@
 import { crc32 } from "node:zlib";
 import { backoff } from "../../base/backoff.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
+import { isObject } from "../../base/is-object.ts";
 import { strictOptions } from "../../base/option-names.ts";
 import { unlessThrown } from "../../base/thrown.ts";
 import { quote } from "../common/limits.ts";
-import { isObject } from "../values/format.ts";
 
 /**
  * The retry policy for a timer or task that throws. Each delay is twice the one before, and is shortened by up to a

@@ -1,7 +1,7 @@
 import { types } from "node:util";
+import { isObject } from "../../base/is-object.ts";
 import type { Classes } from "../values/classes.ts";
 import { Encoder } from "../values/encoder.ts";
-import { isObject } from "../values/format.ts";
 import { Refusal } from "../values/refusal.ts";
 import { isImmutable, refuseOverlap } from "./exact-copy.ts";
 import { Field } from "./fields.ts";

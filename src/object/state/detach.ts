@@ -1,6 +1,6 @@
 import { types } from "node:util";
+import { isObject } from "../../base/is-object.ts";
 import type { Classes } from "../values/classes.ts";
-import { isObject } from "../values/format.ts";
 import { copyExactly } from "./exact-copy.ts";
 import { defineFields, type Fields } from "./properties.ts";
 

@@ -1,8 +1,9 @@
 import { types } from "node:util";
+import { isObject } from "../../base/is-object.ts";
 import type { Classes } from "../values/classes.ts";
 import { Decoder } from "../values/decoder.ts";
 import { Encoder } from "../values/encoder.ts";
-import { isObject, type Json } from "../values/format.ts";
+import type { Json } from "../values/format.ts";
 import { Refusal } from "../values/refusal.ts";
 
 /**

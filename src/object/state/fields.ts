@@ -1,5 +1,5 @@
+import { isObject } from "../../base/is-object.ts";
 import { hasSymbols } from "../values/encoder.ts";
-import { isObject } from "../values/format.ts";
 import { isPlain, lockedInstance, notAField, removeProperties } from "./properties.ts";
 import { type Declaration, FIELD_PREFIX, ROOT_KEY, Row, type Shape, type Tracker } from "./rows.ts";
 import { observerOf } from "./tracked-collection.ts";

@@ -1,5 +1,5 @@
 import { invariant } from "../../base/errors.ts";
-import { isObject } from "../values/format.ts";
+import { isObject } from "../../base/is-object.ts";
 import { Misuse } from "../values/refusal.ts";
 import { objectsIn } from "./detach.ts";
 import { Field, Root } from "./fields.ts";

@@ -1,6 +1,6 @@
 import { invariant } from "../../base/errors.ts";
+import { isObject } from "../../base/is-object.ts";
 import { withProperty } from "../values/encoder.ts";
-import { isObject } from "../values/format.ts";
 import { Misuse, Refusal } from "../values/refusal.ts";
 import { Capture } from "./capture.ts";
 import { detach } from "./detach.ts";

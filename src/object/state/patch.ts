@@ -1,7 +1,8 @@
+import { isObject } from "../../base/is-object.ts";
 import type { Classes } from "../values/classes.ts";
 import { Decoder, tagOf } from "../values/decoder.ts";
 import { encodePrimitive } from "../values/encoder.ts";
-import { isObject, type Json } from "../values/format.ts";
+import type { Json } from "../values/format.ts";
 import { isImmutable } from "./exact-copy.ts";
 import { Field } from "./fields.ts";
 import type { Graph } from "./graph.ts";

@@ -1,6 +1,6 @@
+import { isObject } from "../../base/is-object.ts";
 import { defineField } from "../values/decoder.ts";
 import { hasSymbols } from "../values/encoder.ts";
-import { isObject } from "../values/format.ts";
 import { Misuse } from "../values/refusal.ts";
 
 // The own properties of an instance, which are its fields.

@@ -1,4 +1,4 @@
-import { isObject } from "../values/format.ts";
+import { isObject } from "../../base/is-object.ts";
 import { Misuse, Refusal } from "../values/refusal.ts";
 import { detach, objectsOf } from "./detach.ts";
 import { type Lines, lineOf, WHOLE_KEY } from "./lines.ts";

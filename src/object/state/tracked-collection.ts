@@ -1,5 +1,5 @@
 import { types } from "node:util";
-import { isObject } from "../values/format.ts";
+import { isObject } from "../../base/is-object.ts";
 
 // Intercepts the methods of one Map or Set through non-enumerable own properties. Its prototype and contents are
 // unchanged, so `instanceof`, `structuredClone`, deep comparisons and debuggers see an ordinary collection.

@@ -1,3 +1,4 @@
+import { isObject } from "../../base/is-object.ts";
 import type { StateReader } from "../../machine/state-machine.ts";
 import { type FieldReader, stepsOf } from "../classes/index-key.ts";
 import { joinRows } from "../state/join-rows.ts";
@@ -5,7 +6,7 @@ import { WHOLE_KEY } from "../state/lines.ts";
 import { withPages } from "../state/pages.ts";
 import { FIELD_PREFIX, INSTANCE_ID, NODE_PREFIX, ROOT_KEY, type Shape } from "../state/rows.ts";
 import { parseWhole, stringifyWhole, type Whole } from "../state/whole.ts";
-import { ENCODED, isObject, isTagged, type Json, type Tagged } from "../values/format.ts";
+import { ENCODED, isTagged, type Json, type Tagged } from "../values/format.ts";
 import { isRecord, mapReferences } from "../values/references.ts";
 import { rowPrefix } from "./keys.ts";
 

@@ -1,4 +1,5 @@
-import { ENCODED, isObject, isTagged, type Json } from "./format.ts";
+import { isObject } from "../../base/is-object.ts";
+import { ENCODED, isTagged, type Json } from "./format.ts";
 
 /*
  * Texts by which values are compared. Two values have the same canonical text if they differ only in the order of

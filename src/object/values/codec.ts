@@ -1,8 +1,8 @@
 import { inspect, types } from "node:util";
+import { isObject } from "../../base/is-object.ts";
 import { messageOf } from "../../base/thrown.ts";
 import type { Classes, Codec } from "./classes.ts";
 import { deserialize, serialize } from "./copy.ts";
-import { isObject } from "./format.ts";
 import { Misuse, Refusal } from "./refusal.ts";
 
 /**

@@ -1,6 +1,7 @@
 import { types } from "node:util";
+import { isObject } from "../../base/is-object.ts";
 import type { Classes, Codec } from "./classes.ts";
-import { isObject, isTagged, type Json, type Tagged } from "./format.ts";
+import { isTagged, type Json, type Tagged } from "./format.ts";
 import { Misuse } from "./refusal.ts";
 
 type Fields = Record<string, unknown>;

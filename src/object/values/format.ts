@@ -43,10 +43,6 @@ export interface Tagged {
 /** Ends the stored name of a class with a codec. */
 export const ENCODED = " (encoded)";
 
-export function isObject(value: unknown): value is object {
-  return typeof value === "object" && value !== null;
-}
-
 export function isTagged(json: object): json is Tagged {
   return Object.hasOwn(json, "$");
 }

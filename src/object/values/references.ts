@@ -1,6 +1,7 @@
+import { isObject } from "../../base/is-object.ts";
 import { quote } from "../common/limits.ts";
 import { KINDS_OF_BYTES } from "./encoder.ts";
-import { isObject, isTagged, type Json, type Tagged } from "./format.ts";
+import { isTagged, type Json, type Tagged } from "./format.ts";
 
 const LOCKS: readonly unknown[] = [undefined, "freeze", "seal", "preventExtensions"];
 const PROPERTIES: readonly string[] = ["$", "of", "class", "length", "lock"];

@@ -1,5 +1,5 @@
 import { inspect, types } from "node:util";
-import { isObject } from "./format.ts";
+import { isObject } from "../../base/is-object.ts";
 
 /** A method broke the rules for methods of a replicated object. Unlike other errors, this is a bug in the class. */
 export class Misuse extends TypeError {

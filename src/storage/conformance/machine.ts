@@ -4,7 +4,7 @@ import { EMPTY_SAVE } from "../../raft/effects.ts";
 import type { MachineTable, Store } from "../store.ts";
 import type { FrozenTable } from "../tables/records.ts";
 import { withLog } from "./snapshot-steps.ts";
-import { begin, type CaseBody, crashAndCheck, dataOf, type Subject } from "./subject.ts";
+import { begin, type CaseBody, crashAndCheck, dataOf, type Subject, textOf } from "./subject.ts";
 
 /**
  * Keys with all kinds of characters, in the order of their UTF-16 units. That order puts surrogate pairs before U+E000.
@@ -29,10 +29,6 @@ const ALL = { from: "", to: "\uffff\uffff", limit: 1_000 };
 /** Reads the whole table. Values become strings, so that they can be compared. */
 function contentOf(table: Pick<FrozenTable, "page">): [key: string, value: string][] {
   return Array.from(readRange(table, { ...ALL, limit: 3 }), ({ key, value }) => [key, textOf(value)]);
-}
-
-function textOf(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString("latin1");
 }
 
 /** Saves changes to the state, and records in the subject which entries the state now includes. */

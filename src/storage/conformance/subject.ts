@@ -185,7 +185,7 @@ export class Subject {
     const firstIndex = this.base.index + 1;
     const found = this.batches.length === 0 ? [] : this.store.read(firstIndex, Number.POSITIVE_INFINITY);
     assert.deepEqual(plainEntries(found), plainEntries(this.batches), "the entries of the log");
-    assert.deepEqual([...this.store.readSnapshot()].map(plain), this.chunks.map(plain), "the chunks of the snapshot");
+    assert.deepEqual([...this.store.readSnapshot()].map(textOf), this.chunks.map(textOf), "the chunks of the snapshot");
     if (!fresh) return;
     const last = this.batches.at(-1);
     const { incarnation, used, hardState, configurations, ...state } = this.store.state;
@@ -259,7 +259,7 @@ export class Subject {
   }
 }
 
-function plain(bytes: Uint8Array): string {
+export function textOf(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString("latin1");
 }
 

@@ -1,5 +1,6 @@
 import { lowerBound } from "../../base/binary-search.ts";
 import { RaftError } from "../../base/errors.ts";
+import { isObject } from "../../base/is-object.ts";
 import type { KeyValueWrite } from "../../kv/map/key-value-types.ts";
 import { inspectShort } from "../inspect-short.ts";
 import { type Model, type ModelOperation, type NarrowModel, type OrUnknown, UNKNOWN } from "./model.ts";
@@ -87,10 +88,6 @@ function seenEntry(output: unknown): Cell {
 function unexpected(op: string, example: string, output: unknown): RaftError {
   const message = `${op}: expected an output such as ${example}, got ${inspectShort(output)}`;
   return new RaftError("ERR_INVALID_HISTORY", message);
-}
-
-function isObject(value: unknown): value is object {
-  return typeof value === "object" && value !== null;
 }
 
 function isVersion(value: unknown): value is number {

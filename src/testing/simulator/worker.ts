@@ -7,7 +7,7 @@ import { exportsClasses, loadSimulatedObject } from "./objects/load.ts";
 import { drawPlan, type PlanOptions } from "./plan.ts";
 import type { RunResult, Simulated } from "./run.ts";
 import { runChecked } from "./run-checked.ts";
-import type { Workload } from "./workload.ts";
+import { isWorkload, type Workload } from "./workload.ts";
 
 /** Seeds for a thread of the pool to run. */
 export interface Task {
@@ -74,8 +74,4 @@ async function loadWorkload({ module: href }: MachineSpec): Promise<Workload | A
     "ERR_MACHINE_MODULE",
     `${href}: simulation: expected an export such as { command: (random, count) => ... }, or { calls: { ... } } for an object, got ${inspect(workload)}`,
   );
-}
-
-function isWorkload(value: unknown): value is Workload {
-  return typeof value === "object" && value !== null && "command" in value && typeof value.command === "function";
 }

@@ -1,3 +1,4 @@
+import { isObject } from "../../base/is-object.ts";
 import type { Random } from "../../base/random.ts";
 import type { KeyValueCommand, KeyValueQuery } from "../../kv/map/key-value-types.ts";
 import type { KeyValueInput } from "../linearizability/key-value.ts";
@@ -15,6 +16,10 @@ export interface Workload {
   query?(random: Random): unknown;
   /** Checks a replica at the end of the run. @returns a description of what is wrong, or undefined if nothing is. */
   check?(machine: { query(query: unknown): unknown }): string | undefined;
+}
+
+export function isWorkload(value: unknown): value is Workload {
+  return isObject(value) && "command" in value && typeof value.command === "function";
 }
 
 /** An operation of a client: either a command or a query. */

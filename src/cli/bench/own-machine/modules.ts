@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { messageOf, unlessThrown } from "../../../base/thrown.ts";
 import { importDefault, importDefaultClass } from "../../../machine/load.ts";
-import type { Workload } from "../../../testing/simulator/workload.ts";
+import { isWorkload, type Workload } from "../../../testing/simulator/workload.ts";
 import { UsageError } from "../../usage.ts";
 import type { Parser } from "../harness/options.ts";
 
@@ -58,8 +58,4 @@ export async function loadWorkload(machine: URL, commands: URL | undefined): Pro
 
 interface Exports {
   readonly simulation?: unknown;
-}
-
-function isWorkload(value: unknown): value is Workload {
-  return typeof value === "object" && value !== null && "command" in value && typeof value.command === "function";
 }

@@ -1,5 +1,6 @@
 import { inspect } from "node:util";
 import { RaftError, type RaftErrorCode } from "../../../base/errors.ts";
+import { isObject } from "../../../base/is-object.ts";
 import type { QueryOptions } from "../../../client/call-options.ts";
 import type { Catalog } from "../../../object/classes/catalog.ts";
 import { describe } from "../../../object/classes/catalog.ts";
@@ -13,7 +14,6 @@ import { callBuiltin, stubMaker, type Target } from "../../../object/executor/st
 import { RELEASE } from "../../../object/store/protocol.ts";
 import type { Classes } from "../../../object/values/classes.ts";
 import { deserialize, serialize } from "../../../object/values/copy.ts";
-import { isObject } from "../../../object/values/format.ts";
 import { Misuse } from "../../../object/values/refusal.ts";
 import type { Completion } from "../../history.ts";
 import { Violation } from "../checks/violation.ts";

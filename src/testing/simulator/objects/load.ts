@@ -1,5 +1,6 @@
 import { inspect } from "node:util";
 import { RaftError } from "../../../base/errors.ts";
+import { isObject } from "../../../base/is-object.ts";
 import { construct, whileLoading } from "../../../machine/command-clock.ts";
 import { importDefault, type MachineSpec } from "../../../machine/load.ts";
 import { replaceClocks } from "../../../machine/replace-clocks.ts";
@@ -9,7 +10,6 @@ import { NO_WORK } from "../../../object/runner/instance-runner.ts";
 import { hasThrown } from "../../../object/runner/invoke.ts";
 import type { Lines } from "../../../object/state/lines.ts";
 import { ROWS } from "../../../object/store/protocol.ts";
-import { isObject } from "../../../object/values/format.ts";
 import { Violation } from "../checks/violation.ts";
 import type { AnyObjectWorkload } from "../object-workload.ts";
 import { creationOf, InspectedRunner } from "./inspected-runner.ts";

@@ -1,3 +1,4 @@
+import { isObject } from "../../../base/is-object.ts";
 import { beginCommand, endCommand } from "../../../machine/command-clock.ts";
 import type { Catalog } from "../../../object/classes/catalog.ts";
 import { SINGLETON } from "../../../object/common/object-names.ts";
@@ -14,7 +15,6 @@ import type {
   Work,
 } from "../../../object/runner/runner.ts";
 import { ROWS, type Version } from "../../../object/store/protocol.ts";
-import { isObject } from "../../../object/values/format.ts";
 import { Misuse } from "../../../object/values/refusal.ts";
 import { Violation } from "../checks/violation.ts";
 import type { Execution, TracedCall } from "./call-checks.ts";
