@@ -6,6 +6,7 @@ import { type Catalog, findTakeoverOf, listAndProbe, readCatalog } from "./catal
 import { type ArchiveFiles, DamagedFile } from "./files.ts";
 import {
   type BaseName,
+  baseFile,
   checksumOf,
   type LogHeader,
   type LogSegment,
@@ -233,7 +234,7 @@ export class Sequence {
   }
 
   async #connect(): Promise<void> {
-    const catalog = await readCatalog(this.#files);
+    const catalog = await this.#readCatalog();
     const head = await this.#ownHead(catalog);
     const { url } = this.#files;
     const hasShrunk = catalog.last < (this.#head?.number ?? 0);
@@ -253,6 +254,18 @@ export class Sequence {
     }
     this.#watch.record(head?.time ?? 0);
     this.#head = head;
+  }
+
+  /**
+   * An archive that is emptied between two requests seems to have lost its last segment, so such a catalog is read again.
+   * If this writer has listed its base after the base was deleted, it first deletes that listing.
+   */
+  async #readCatalog(): Promise<Catalog> {
+    const [catalog, base] = [await readCatalog(this.#files), this.#base];
+    if (!(catalog.tail instanceof DamagedFile)) return catalog;
+    const isOrphaned = base !== undefined && catalog.latest === undefined && !(await this.#hasBase());
+    if (isOrphaned) await this.#files.delete([baseFile(base.name)]);
+    return readCatalog(this.#files);
   }
 
   /** @returns undefined if the archive is empty. @throws Mismatch unless this directory has written its last segment. */

@@ -387,6 +387,25 @@ describe("an unusual archive", () => {
     expect(world.warnings).toEqual([expect.stringContaining("is empty, although this directory has written to it")]);
     expect(idOf(await world.restore())).toBe(tip.id);
   });
+
+  test.each([0, 60_000])("that is emptied at any request gets a new base, with trustMs %i", async (trustMs) => {
+    // These requests include the start, several segments and a further base.
+    for (let request = 1; request <= 60; request++) {
+      const { world, run: first, directory } = await begin({ trustMs, minLogBytes: 300 });
+      await world.finish("a stop", world.stop(first));
+      const [last, run] = [world.store.requests + request, world.start(directory)];
+      for (let ms = 0; world.store.requests < last && run.conflict === undefined; ms++) {
+        if (ms % 200 === 0) world.write(run, 3);
+        await world.pass(1);
+      }
+      world.store.empty();
+      world.oracle.emptied();
+      await world.until("a start", () => run.archiver !== undefined || run.conflict !== undefined);
+      expect(run.conflict, `request ${request}`).toBeUndefined();
+      const tip = await archive(world, run);
+      expect(idOf(await world.restore()), `request ${request}`).toBe(tip.id);
+    }
+  });
 });
 
 test("a base whose state is ahead of the segments is not listed", async () => {
