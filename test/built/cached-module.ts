@@ -2,19 +2,29 @@
 const { readFileSync } = process.getBuiltinModule("node:fs");
 const { Script } = process.getBuiltinModule("node:vm");
 
+/** The exports of the modules that this thread has loaded, by URL. */
+const loaded = new Map<string, object>();
+
 /**
- * Evaluates the script that code-cache.ts has made of a module. If this process has other V8 flags than the build had,
- * V8 ignores the cache and compiles the script.
- * @param imports the modules that it imports, by specifier, except the built-in ones.
- * @param load the module's `import()`.
- * @returns its exports.
+ * The exports of a module that code-cache.ts has turned into a script, or of a built-in one.
+ * @param parent the URL of the importing module.
  */
-export function evaluate(meta: ImportMeta, imports: Readonly<Record<string, object>>, load: object): object {
-  const filename = `${meta.filename}.cjs`;
-  const cachedData = readFileSync(`${meta.filename}.cache`);
-  const run = new Script(readFileSync(filename, "utf8"), { filename, cachedData }).runInThisContext();
+export function load(specifier: string, parent: string): object {
+  const builtin = process.getBuiltinModule(specifier);
+  if (builtin !== undefined) return builtin;
+  const url = specifier.startsWith(".") ? new URL(specifier, parent).href : import.meta.resolve(specifier);
+  const exports = loaded.get(url) ?? evaluate(url);
+  loaded.set(url, exports);
+  return exports;
+}
+
+/** If this process has other V8 flags than the build had, V8 ignores the cache and compiles the script. */
+function evaluate(url: string): object {
+  const read = (extension: string) => readFileSync(new URL(url + extension));
+  const script = new Script(read(".cjs").toString(), { filename: `${url}.cjs`, cachedData: read(".cache") });
+  const $import = (specifier: string) => import(specifier.startsWith(".") ? new URL(specifier, url).href : specifier);
+  $import.meta = { url, resolve: import.meta.resolve };
   const exports = {};
-  const require = (specifier: string) => imports[specifier] ?? process.getBuiltinModule(specifier);
-  run(exports, require, Object.assign(load, { meta }));
+  script.runInThisContext()(exports, (specifier: string) => load(specifier, url), $import);
   return exports;
 }

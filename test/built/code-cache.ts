@@ -1,5 +1,4 @@
-import { mkdir, readdir, readFile, writeFile } from "node:fs/promises";
-import { isBuiltin } from "node:module";
+import { readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { setFlagsFromString } from "node:v8";
@@ -13,36 +12,56 @@ import { build } from "rolldown";
 /** The packages that many threads load. lmdb finds its native library relative to its own modules. */
 const PACKAGES = { lmdb: "node-index.js", acorn: "dist/acorn.mjs", croner: "dist/croner.js" };
 
+/** An import from a bundle, as rolldown writes it. */
+const BUNDLE_IMPORT = /^import (\{.*\}) from ("[^"]*\.bundled\.js");$/gm;
+
 /**
- * Gives the bundles of a build, and the {@link PACKAGES} that they import, a code cache.
+ * Makes a build load its bundles, and the {@link PACKAGES}, from a code cache.
  * @param built the build's folder.
  * @param modules the folder with the installed packages.
  */
 export async function addCodeCaches(built: string, modules: string): Promise<void> {
-  const bundles = (await readdir(join(built, "src"))).filter((name) => name.endsWith(".bundled.js"));
+  const loader = pathToFileURL(join(built, "test/built/cached-module.js"));
   const packages = Object.entries(PACKAGES).map(([name, entry]) =>
-    bundlePackage(join(modules, name, entry), join(built, "node_modules", name)),
+    cachePackage(join(modules, name, entry), join(built, "node_modules", name), loader),
   );
-  const files = [...bundles.map((name) => join(built, "src", name)), ...(await Promise.all(packages))];
-  const runtime = pathToFileURL(join(built, "test/built/cached-module.js"));
-  await Promise.all(files.map((file) => addCodeCache(file, runtime)));
-}
-
-/** Makes a package of one module, which hides the installed package from the build. @returns that module's path. */
-async function bundlePackage(entry: string, folder: string): Promise<string> {
-  const file = join(folder, "index.js");
-  const define = { "import.meta.url": JSON.stringify(pathToFileURL(entry)) };
-  await mkdir(folder, { recursive: true });
-  await writeFile(join(folder, "package.json"), JSON.stringify({ type: "module", exports: "./index.js" }));
-  await build({ input: entry, platform: "node", transform: { define }, checks: { eval: false }, output: { file } });
-  return file;
+  await Promise.all([cacheBundles(join(built, "src"), loader), ...packages]);
 }
 
 /**
- * Moves the code of an ES module to `<file>.cjs`, and writes its code cache to `<file>.cache`. The module keeps its
- * imports and exports, and evaluates the script with `runtime`. It must not reassign an export after its evaluation.
+ * Replaces the bundles in a folder by scripts. A bundle must not reassign an export after its evaluation.
+ * @param loader the URL of the compiled cached-module.ts.
  */
-export async function addCodeCache(file: string, runtime: URL): Promise<void> {
+export async function cacheBundles(folder: string, loader: URL): Promise<void> {
+  const names = (await readdir(folder, { recursive: true })).filter((name) => name.endsWith(".js"));
+  for (const file of names.map((name) => join(folder, name))) {
+    if (file.endsWith(".bundled.js")) await replaceByScript(file);
+    else await loadBundlesWith(loader, file);
+  }
+}
+
+async function loadBundlesWith(loader: URL, file: string): Promise<void> {
+  const code = await readFile(file, "utf8");
+  const changed = code.replace(
+    BUNDLE_IMPORT,
+    (_, names: string, specifier) => `const ${names.replaceAll(" as ", ": ")} = $load(${specifier}, import.meta.url);`,
+  );
+  if (changed !== code) await writeFile(file, `${changed}\nimport { load as $load } from "${loader}";\n`);
+}
+
+/** Makes a package of one script, which hides the installed package from the build. */
+async function cachePackage(entry: string, folder: string, loader: URL): Promise<void> {
+  const file = join(folder, "index.js");
+  const define = { "import.meta.url": JSON.stringify(pathToFileURL(entry)) };
+  await build({ input: entry, platform: "node", transform: { define }, checks: { eval: false }, output: { file } });
+  const names = (await replaceByScript(file)).filter((name) => name !== "default");
+  const exports = `export const { ${names} } = load("./index.js", import.meta.url);`;
+  await writeFile(file, `import { load } from "${loader}";\n${exports}\n`);
+  await writeFile(join(folder, "package.json"), JSON.stringify({ type: "module", exports: "./index.js" }));
+}
+
+/** Replaces an ES module by the script `<file>.cjs`, and its code cache `<file>.cache`. @returns the names of its exports. */
+async function replaceByScript(file: string): Promise<string[]> {
   await writeFile(file, withoutImportExpressions(await readFile(file, "utf8")));
   const { output } = await build({
     input: file,
@@ -54,19 +73,10 @@ export async function addCodeCache(file: string, runtime: URL): Promise<void> {
     write: false,
     output: { format: "cjs", exports: "named" },
   });
-  const [{ code, imports, exports }] = output;
+  const [{ code, exports }] = output;
   const script = `(function (exports, require, $import) { "use strict"; ${code}\n})`;
-  await writeFile(`${file}.cjs`, script);
-  await writeFile(`${file}.cache`, codeCacheOf(script));
-  const specifiers = imports.filter((id) => !isBuiltin(id)).map((id) => JSON.stringify(id));
-  const lines = [
-    `import { evaluate } from ${JSON.stringify(runtime)};`,
-    ...specifiers.map((specifier, at) => `import * as imported${at} from ${specifier};`),
-    `const imports = { ${specifiers.map((specifier, at) => `${specifier}: imported${at}`)} };`,
-    "const exports = evaluate(import.meta, imports, (specifier, options) => import(specifier, options));",
-    ...exports.map((name, at) => `const export${at} = exports.${name}; export { export${at} as ${name} };`),
-  ];
-  await writeFile(file, lines.join("\n"));
+  await Promise.all([writeFile(`${file}.cjs`, script), writeFile(`${file}.cache`, codeCacheOf(script)), rm(file)]);
+  return exports;
 }
 
 /** Replaces `import(…)` and `import.meta`, which a script cannot resolve, by `$import(…)` and `$import.meta`. */
