@@ -63,14 +63,25 @@ function oldMachine(module: string, argument?: unknown) {
   return replayMachine({ class: module, argument, ignoreCodeHash: false, skipEntries: [] });
 }
 
+/** A cluster's directory, and its size, which is 3 by default. */
+interface Place {
+  readonly directory: string;
+  readonly peers?: number;
+}
+
+/** One peer starts in half the time, and is enough where a test is about the class and not about the peers. */
+function alone(): Place {
+  return { directory: newDirectory(), peers: 1 };
+}
+
 /** Writes calls as 1e97b49 did. Then the peers in `snapshots` take one, as at its `stop()`. */
 async function writeOld(
   module: string,
   calls: readonly unknown[][],
   snapshots: readonly string[] = ["p1", "p2", "p3"],
-  directory = newDirectory(),
-): Promise<string> {
-  await using supervisor = await Supervisor.start({ directory, machine: oldMachine(module), snapshotEvery: 0 });
+  place: Place = { directory: newDirectory() },
+): Promise<Place> {
+  await using supervisor = await Supervisor.start({ ...place, machine: oldMachine(module), snapshotEvery: 0 });
   const session = supervisor.session();
   let { index } = await session.propose({ begin: `${hashCode(module)} undefined`, seed: 7 }, PATIENT);
   for (const call of calls) ({ index } = await session.propose(send(call, "call"), PATIENT));
@@ -78,11 +89,11 @@ async function writeOld(
     await peer.query(null, { consistency: "local", minIndex: index, ...PATIENT });
     if (snapshots.includes(peer.id)) await peer.snapshot();
   }
-  return directory;
+  return place;
 }
 
-async function stateOf(module: string, directory: string, upgrade?: UpgradeOptions) {
-  await using box = await replicate<typeof Box>(module, { directory, upgrade });
+async function stateOf(module: string, place: Place, upgrade?: UpgradeOptions) {
+  await using box = await replicate<typeof Box>(module, { ...place, upgrade });
   await expectEqualPeers(box.supervisor);
   return await box.object.all();
 }
@@ -131,21 +142,21 @@ describe("a directory that was stopped", () => {
     const fields = Object.fromEntries(values.map((value, at) => [`f${at}`, value]));
     const module = moduleOf(`${Object.keys(fields).join("; ")}; map = new Map();`);
     const map = new Map(values.map((value, at) => [at < keys.length ? keys[at] : `${at}`, value]));
-    const directory = await writeOld(module, [
+    const place = await writeOld(module, [
       Object.entries(fields).map((entry) => ["set", ...entry]),
       Array.from(map, (entry) => ["put", ...entry]),
     ]);
-    await using box = await replicate<typeof Box>(module, { directory });
+    await using box = await replicate<typeof Box>(module, place);
     const state = await box.object.all();
     expect(state).toStrictEqual({ ...fields, map });
     expect([...(state["map"] as typeof map).keys()]).toEqual([...map.keys()]);
     await box.object.put("last", 1);
     await box.stop();
-    expect(await stateOf(module, directory)).toStrictEqual({ ...fields, map: map.set("last", 1) });
+    expect(await stateOf(module, place)).toStrictEqual({ ...fields, map: map.set("last", 1) });
   });
 
   test("keeps the positions of events after the oldest were dropped", async () => {
-    await using box = await replicate<typeof Box>(BOX, { directory: await writeOld(BOX, [["announce", 10_005]]) });
+    await using box = await replicate<typeof Box>(BOX, await writeOld(BOX, [["announce", 10_005]], ["p1"], alone()));
     await expect(box.events({ after: 4 }).next()).rejects.toEqual(refusal("oldest one is 6", "ERR_COMPACTED"));
     expect((await box.events({ after: 5 }).next()).value).toMatchObject({ event: 6, position: 6 });
     await box.object.announce(1);
@@ -153,9 +164,9 @@ describe("a directory that was stopped", () => {
   });
 
   test("is migrated by a class of a higher version", async () => {
-    const directory = await writeOld(BOX, [["set", "value", 3]]);
+    const place = await writeOld(BOX, [["set", "value", 3]], ["p1"], alone());
     const next = moduleOf("static version = 1; twice; migrate(from, old) { this.twice = [from, 2 * old.value]; }");
-    expect(await stateOf(next, directory)).toEqual({ twice: [0, 6] });
+    expect(await stateOf(next, place)).toEqual({ twice: [0, 6] });
   });
 
   test("without an object gives a new one", async () => {
@@ -195,8 +206,8 @@ describe("a directory with calls in its log", () => {
   );
 
   test("is not replayed by a class that would drop data, even with `ignoreCodeHash`", async () => {
-    const directory = await writeOld(BOX, [["set", "value", 1]]);
-    await writeOld(BOX, [["put", "a", 2]], [], directory);
+    const place = await writeOld(BOX, [["set", "value", 1]], ["p1"], alone());
+    await writeOld(BOX, [["put", "a", 2]], [], place);
     const upgrade = { ignoreCodeHash: true };
     const misfits = {
       'the field "value"': moduleOf("map = new Map();"),
@@ -204,25 +215,25 @@ describe("a directory with calls in its log", () => {
       "no method put": moduleOf(undefined, "all() {}"),
     };
     for (const [why, module] of Object.entries(misfits)) {
-      await expect(stateOf(module, directory, upgrade)).rejects.toEqual(refusal(why));
+      await expect(stateOf(module, place, upgrade)).rejects.toEqual(refusal(why));
     }
-    const state = await stateOf(moduleOf("value; map = new Map(); more = 3;"), directory, upgrade);
+    const state = await stateOf(moduleOf("value; map = new Map(); more = 3;"), place, upgrade);
     expect(state).toEqual({ value: 1, map: new Map([["a", 2]]), more: 3 });
   });
 
   test.each([[false], [true]])("replays a `migrate`, with ignoreCodeHash %s", async (ignoreCodeHash) => {
     const members = "static version = 1; map = new Map(); migrate(from, old) { this.map.set(from, old.value); }";
-    const directory = await writeOld(BOX, [["set", "value", 1]]);
-    await writeOld(moduleOf(members), [["put", "a", 2]], [], directory);
-    const state = await stateOf(moduleOf(ignoreCodeHash ? `${members} ` : members), directory, { ignoreCodeHash });
+    const place = await writeOld(BOX, [["set", "value", 1]], ["p1"], alone());
+    await writeOld(moduleOf(members), [["put", "a", 2]], [], place);
+    const state = await stateOf(moduleOf(ignoreCodeHash ? `${members} ` : members), place, { ignoreCodeHash });
     expect(state).toEqual({ map: new Map<unknown, unknown>().set(0, 1).set("a", 2) });
   });
 
   test("refuses again the calls that the old rules refused", async () => {
     const methods = `${METHODS} push() { this.value.push(2); } odd() { this.map.set(1, 1); return () => {}; }`;
     const module = moduleOf("value = [1]; map = new Map();", methods);
-    const directory = await writeOld(module, [[["push"], ["odd"], ["set", "unknown", 1], ["put", 2, 2]]], []);
-    expect(await stateOf(module, directory)).toEqual({ value: [1], map: new Map([[2, 2]]) });
+    const place = await writeOld(module, [[["push"], ["odd"], ["set", "unknown", 1], ["put", 2, 2]]], [], alone());
+    expect(await stateOf(module, place)).toEqual({ value: [1], map: new Map([[2, 2]]) });
   });
 
   test("names a call that hangs, and opens without it", async () => {
@@ -233,12 +244,12 @@ describe("a directory with calls in its log", () => {
   });
 
   test("stays usable for the old version after an attempt has failed", async () => {
-    const directory = await writeOld(BOX, [["put", 1, 1]]);
-    await writeOld(BOX, [["put", 2, 2]], [], directory);
+    const place = await writeOld(BOX, [["put", 1, 1]]);
+    await writeOld(BOX, [["put", 2, 2]], [], place);
     const changed = moduleOf("value; map = new Map(); ");
-    await expect(stateOf(changed, directory)).rejects.toEqual(refusal("have changed"));
-    await writeOld(BOX, [["put", 3, 3]], undefined, directory);
-    expect((await stateOf(changed, directory))["map"]).toHaveProperty("size", 3);
+    await expect(stateOf(changed, place)).rejects.toEqual(refusal("have changed"));
+    await writeOld(BOX, [["put", 3, 3]], undefined, place);
+    expect((await stateOf(changed, place))["map"]).toHaveProperty("size", 3);
   });
 });
 
@@ -253,17 +264,18 @@ describe("an upgrade that is interrupted", () => {
     ["p1", "p2"],
     ["p2", "p3"],
   ])("needs no old class if %s and %s have it", async (...peers) => {
-    const directory = await writeOld(BOX, [["set", "value", 1]], peers);
-    expect(await stateOf(moduleOf("value; map; "), directory)).toEqual(STATE);
-    expect(readdirSync(directory).sort()).toEqual(["cluster.json", "object@format", "p1", "p2", "p3"]);
+    const place = await writeOld(BOX, [["set", "value", 1]], peers);
+    expect(await stateOf(moduleOf("value; map; "), place)).toEqual(STATE);
+    expect(readdirSync(place.directory).sort()).toEqual(["cluster.json", "object@format", "p1", "p2", "p3"]);
   });
 
   test("repeats a rebuild that has left a peer without its store", async () => {
-    const directory = await writeOld(BOX, [["set", "value", 1]], ["p1", "p2"]);
+    const place = await writeOld(BOX, [["set", "value", 1]], ["p1", "p2"]);
+    const { directory } = place;
     const { cluster } = JSON.parse(readFileSync(join(directory, "cluster.json"), "utf8"));
     writeMarker(directory, { cluster, format: 1, rebuilding: ["p3"] });
     renameSync(join(directory, "p3"), join(directory, "p3.lost-1"));
-    expect(await stateOf(BOX, directory)).toEqual(STATE);
+    expect(await stateOf(BOX, place)).toEqual(STATE);
     expect(readMarker(directory, cluster)).toEqual({ cluster, format: STORE_FORMAT });
   });
 
@@ -302,21 +314,21 @@ describe("an upgrade that is interrupted", () => {
 
 describe("a directory of the present format", () => {
   test.each([
-    ["new", async () => newDirectory()],
+    ["new", async () => ({ directory: newDirectory() })],
     ["upgraded", () => writeOld(BOX, [])],
   ])("that is %s rejects old commands, and the old machine refuses it", async (_, make) => {
-    const directory = await make();
+    const place = await make();
     {
-      await using box = await replicate<typeof Box>(BOX, { directory });
+      await using box = await replicate<typeof Box>(BOX, place);
       for (const command of [{ begin: "code" }, ["set", "value", 2], [["all"]], null]) {
         await expect(box.supervisor.propose(command)).rejects.toThrow("not a command of the object store");
       }
       await box.object.set("value", 1);
     }
-    await expect(writeOld(BOX, [], [], directory)).rejects.toEqual(refusal("was written by version"));
-    expect(await stateOf(BOX, directory)).toHaveProperty("value", 1);
-    rmSync(join(directory, "object@format"));
-    expect(await stateOf(BOX, directory)).toHaveProperty("value", 1);
+    await expect(writeOld(BOX, [], [], place)).rejects.toEqual(refusal("was written by version"));
+    expect(await stateOf(BOX, place)).toHaveProperty("value", 1);
+    rmSync(join(place.directory, "object@format"));
+    expect(await stateOf(BOX, place)).toHaveProperty("value", 1);
   });
 });
 
