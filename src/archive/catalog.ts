@@ -17,7 +17,10 @@ const RECENT_TAKEOVERS = 100;
 
 /** What an archive holds at one moment. */
 export interface Catalog {
-  /** The number of the last segment; 0 if the archive is empty. */
+  /**
+   * The number of the last segment; 0 if the archive is empty. If the log has lost even the segment that the last base
+   * comes after, it is the next number, since that may be lost too. So no restore takes that base for the latest state.
+   */
   readonly last: number;
   /** The last segment after the listed bases that is missing, although a later one exists; 0 if there is none. */
   readonly missing: number;
@@ -48,7 +51,8 @@ export async function readCatalog(files: ArchiveFiles): Promise<Catalog> {
     if (start !== undefined) starts.unshift(start);
   }
   const unlisted = starts.filter(({ after }) => after > known);
-  return { last, missing, tail, latest, bases: [...listed, ...unlisted], unlisted };
+  const hasLostEnd = last === known && tail instanceof DamagedFile && tail.problem === "is missing";
+  return { last: hasLostEnd ? last + 1 : last, missing, tail, latest, bases: [...listed, ...unlisted], unlisted };
 }
 
 export function listBases(files: ArchiveFiles): Promise<BaseName[]> {

@@ -19,8 +19,11 @@ const SEGMENTS_AHEAD = 32;
 
 /** A file that is missing or fails its checksum. */
 export class DamagedFile extends RaftError {
-  constructor(where: string, problem: string) {
+  readonly problem: "is missing" | "fails its checksum" | "does not continue the segment before it";
+
+  constructor(where: string, problem: DamagedFile["problem"]) {
     super("ERR_STORAGE_CORRUPT", `${where} ${problem}`);
+    this.problem = problem;
   }
 }
 

@@ -127,9 +127,9 @@ export class Sequence {
    * @throws Mismatch if they do not follow those of `head`.
    */
   async append({ batches, previousTerm }: LogPage, since: number, committed: number): Promise<void> {
-    const [head, last] = [this.#head, batches.at(-1)];
+    const [head, first, last] = [this.#head, batches[0], batches.at(-1)];
     invariant(head !== undefined && last !== undefined, () => "entries are appended to no history");
-    invariant(batches[0]?.firstIndex === head.lastIndex + 1, () => `entries do not follow entry ${head.lastIndex}`);
+    invariant(first?.firstIndex === head.lastIndex + 1, () => `entries do not follow entry ${head.lastIndex}`);
     if (previousTerm !== head.lastTerm) throw this.#mismatch(`has another entry ${head.lastIndex} than this directory`);
     const time = this.wall();
     const position = batches.reduce((sum, { bytes }) => sum + bytes.byteLength, head.position);
@@ -139,7 +139,9 @@ export class Sequence {
     const skew = (isAhead || wasAhead) && { since: since <= time ? since : 0 };
     const end = { start: head.start, lastIndex: last.lastIndex, lastTerm: last.term, position };
     await this.#write({ time, ...end, ...skew }, batches);
-    if (this.#head !== head) this.#wasAhead = isAhead || (wasAhead && last.lastIndex < committed);
+    // The clock also catches up with entries while they wait to be sent, so only `since` proves that their times are right.
+    const hasCaughtUp = last.lastIndex >= committed && first.time <= since + TOLERANCE_MS;
+    if (this.#head !== head) this.#wasAhead = isAhead || (wasAhead && !hasCaughtUp);
   }
 
   /** Begins a history with a base that has been uploaded, unless the number is taken. */

@@ -19,7 +19,7 @@ export interface WaitOptions {
 export interface ProposeOptions extends WaitOptions {
   /**
    * Called when the leader has the command in its log, with the command's position there. The command may still be
-   * lost.
+   * lost. What it throws is an uncaught exception, and does not affect the command.
    */
   readonly onAppended?: (at: { readonly index: number; readonly term: number }) => void;
 }

@@ -93,6 +93,25 @@ describe("a file that is missing or has a flipped bit", () => {
     expect([...outcomes].sort()).toEqual(["another base", "another time", "no earlier time", "not needed"]);
   });
 
+  test("is not taken for the end of the log if the whole log is missing, and the bases are left", async () => {
+    const { world, run } = await begin();
+    await archive(world, run, 3);
+    run.process.isAlive = false;
+    for (const name of world.store.names("log")) world.store.files.delete(`log/${name}`);
+    world.oracle.emptied();
+    const refusal = await world.restore();
+    expect(refusal).toMatchObject({
+      code: "ERR_STORAGE_CORRUPT",
+      message: expect.stringMatching(/log.\d+ is missing/),
+    });
+    await expect(world.finish("a takeover", world.takeOver(LATEST))).rejects.toThrow("is missing");
+    const [time = Number.NaN] = timesIn(refusal as RaftError);
+    expect((await world.inspect()).ranges).toEqual([{ from: time, to: time }]);
+    const successor = await world.started(await world.finish("a takeover", world.takeOver(time)));
+    const tip = await archive(world, successor);
+    expect(idOf(await world.restore())).toBe(tip.id);
+  });
+
   test("makes a takeover fail before it fences the writer", async () => {
     const { world, run } = await begin();
     await archive(world, run, 3);
@@ -286,6 +305,30 @@ test("a setback is recorded although the clock has caught up before the next rou
   await world.pass(20_000);
   await archive(world, run);
   expect(idOf(await world.restore(at))).toContain("the writer's clock was wrong");
+});
+
+test("the log's time is not taken for right because an outage has delayed a segment by as much as it is ahead", async () => {
+  const { world, run } = await begin();
+  world.offset = 20_000;
+  await archive(world, run);
+  world.offset = 0;
+  await archive(world, run);
+  const writeInOutage = async () => {
+    run.process.cutOffUntil = world.time.now + 25_000;
+    world.write(run);
+    const at = world.now + 1;
+    await world.pass(30_000);
+    return { at, tip: run.cluster.directory.tip };
+  };
+  await writeInOutage();
+  const { at, tip } = await writeInOutage();
+  expect([tip.id, expect.stringContaining("the writer's clock was wrong")]).toContainEqual(
+    idOf(await world.restore(at + 2_000)),
+  );
+  await world.pass(300_000);
+  const later = await archive(world, run, 3);
+  await archive(world, run);
+  expect(idOf(await world.restore(later.time))).toBe(later.id);
 });
 
 test("a clock that was wrong only while nothing was written makes no time ambiguous", async () => {
