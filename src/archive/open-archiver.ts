@@ -23,7 +23,8 @@ export interface OpenArchiverOptions extends Pick<ArchiverOptions, "log" | "repo
 export async function openArchiver({ machine, stored, ...options }: OpenArchiverOptions): Promise<Archiver> {
   const present = async () => Object.values((await stored()).present);
   // If no store can be read, the start fails with a better message.
-  const logEnd = () => new ClusterStores(stored, undefined).choose(true).then(({ best }) => best.lastIndex, noEnd);
+  const choose = () => new ClusterStores(stored, undefined).choose(true).catch(() => undefined);
+  const logEnd = async () => (await choose())?.best.lastIndex;
   const writers = await Writers.open((await stored()).identity.cluster, writerFiles(present), logEnd);
   const withBackup: ArchiverOptions["withBackup"] = async (signal, use) => {
     const stream = new PassThrough();
@@ -43,8 +44,4 @@ export async function openArchiver({ machine, stored, ...options }: OpenArchiver
     throw error;
   });
   return archiver;
-}
-
-function noEnd(): undefined {
-  return undefined;
 }

@@ -1,6 +1,7 @@
 import { readFileSync, readlinkSync, statfsSync } from "node:fs";
 import { constants, uptime } from "node:os";
 import { wallNow } from "../timers.ts";
+import { unlessThrown } from "./thrown.ts";
 
 /*
  * What differs between operating systems, and the probes that only some of them answer. No other module reads
@@ -132,11 +133,7 @@ export function processOf(pid: number): { processStart?: string | undefined; isD
 
 /** The id of the machine's current boot. Undefined if the system has none. */
 export function readBootId(): string | undefined {
-  try {
-    return readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
-  } catch {
-    return undefined;
-  }
+  return unlessThrown(() => readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim());
 }
 
 /** A C library of Linux. */
@@ -163,11 +160,7 @@ export function isInContainer(): boolean {
 
 /** The name of this process's pid namespace. Undefined if the system has no such namespaces. */
 export function readPidNamespace(): string | undefined {
-  try {
-    return readlinkSync("/proc/self/ns/pid");
-  } catch {
-    return undefined;
-  }
+  return unlessThrown(() => readlinkSync("/proc/self/ns/pid"));
 }
 
 /**

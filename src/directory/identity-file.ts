@@ -3,6 +3,7 @@ import { dirname, join } from "node:path";
 import { inspect } from "node:util";
 import * as v from "valibot";
 import { RaftError } from "../base/errors.ts";
+import { unlessThrown } from "../base/thrown.ts";
 import { keepSynced, replaceSynced } from "../storage/files/durable-files.ts";
 import { codeOf } from "../storage/files/sync.ts";
 import { identityAdvice } from "./advice.ts";
@@ -111,11 +112,7 @@ function readSpares(path: string): Revision[] {
 }
 
 function readSpareText(folder: string): string | undefined {
-  try {
-    return readFileSync(join(folder, SPARE_FILE), "utf8");
-  } catch {
-    return undefined;
-  }
+  return unlessThrown(() => readFileSync(join(folder, SPARE_FILE), "utf8"));
 }
 
 function parseRevision(file: string, text: string): Revision {

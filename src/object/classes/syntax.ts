@@ -1,4 +1,5 @@
 import { type AnyNode, parseExpressionAt } from "acorn";
+import { unlessThrown } from "../../base/thrown.ts";
 
 // Reads the source of the user's classes.
 
@@ -16,11 +17,7 @@ export function sourceOf(code: object): string {
 
 /** The syntax tree of an expression; undefined if it cannot be parsed. */
 export function parseExpression(source: string): AnyNode | undefined {
-  try {
-    return parseExpressionAt(source, 0, OUT_OF_CONTEXT);
-  } catch {
-    return undefined;
-  }
+  return unlessThrown(() => parseExpressionAt(source, 0, OUT_OF_CONTEXT));
 }
 
 export function childrenOf(node: AnyNode): AnyNode[] {

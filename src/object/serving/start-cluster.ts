@@ -1,5 +1,6 @@
 import { Supervisor } from "../../actors/supervisor.ts";
 import { errorTagOf } from "../../base/error-data.ts";
+import { unlessThrown } from "../../base/thrown.ts";
 import type { Identity } from "../../directory/identity.ts";
 import { findIdentity } from "../../directory/identity-file.ts";
 import type { SupervisorOptions } from "../../options/supervisor-options.ts";
@@ -60,11 +61,7 @@ export async function startSpread(
 
 /** Undefined for a new directory, and for one that `Supervisor.start` will refuse. */
 function identityIn(directory: string): Identity | undefined {
-  try {
-    return findIdentity(directory);
-  } catch {
-    return undefined;
-  }
+  return unlessThrown(() => findIdentity(directory));
 }
 
 async function convert(directory: string, { cluster }: Identity, upgrading: Upgrading<SupervisorOptions>) {

@@ -15,7 +15,7 @@ import { removeFile } from "../../base/busy-files.ts";
 import { invariant } from "../../base/errors.ts";
 import type { HeldFiles } from "../files/held-files.ts";
 import { inheritOwner } from "../files/owner.ts";
-import { syncFolder } from "../files/sync.ts";
+import { codeOf, syncFolder } from "../files/sync.ts";
 import type { Gate } from "../gate.ts";
 import { corrupt } from "../tables/codec.ts";
 import type { ValueRow } from "../tables/layout.ts";
@@ -64,7 +64,7 @@ export function valueFileBytes(path: string, number: number): Uint8Array {
   try {
     return readFileSync(valueFile(path, number));
   } catch (error) {
-    if (isMissing(error)) return new Uint8Array();
+    if (codeOf(error) === "ENOENT") return new Uint8Array();
     throw error;
   }
 }
@@ -91,7 +91,7 @@ export function readPlace(path: string, { file, at, byteLength }: ValueLocation)
   try {
     descriptor = openSync(valueFile(path, file), "r");
   } catch (error) {
-    throw isMissing(error) ? corrupt(`the value file ${valueFile(path, file)} is missing`, error) : error;
+    throw codeOf(error) === "ENOENT" ? corrupt(`the value file ${valueFile(path, file)} is missing`, error) : error;
   }
   try {
     for (let read = 0; read < byteLength; ) {
@@ -241,7 +241,7 @@ export class ValueFiles {
     try {
       return openSync(file, "r+");
     } catch (error) {
-      if (!isMissing(error)) throw error;
+      if (codeOf(error) !== "ENOENT") throw error;
     }
     const descriptor = openSync(file, "w+");
     inheritOwner(file);
@@ -260,8 +260,4 @@ function writeAll(descriptor: number, parts: readonly Uint8Array[], position: nu
     while (written < end) written += writeSync(descriptor, part, written - start, end - written, position + written);
     start = end;
   }
-}
-
-function isMissing(error: unknown): boolean {
-  return (error as { code?: unknown } | undefined)?.code === "ENOENT";
 }

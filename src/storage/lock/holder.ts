@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { threadId } from "node:worker_threads";
 import { RaftError } from "../../base/errors.ts";
 import { isInContainer, isLocal, platform, processOf, readBootId, readPidNamespace } from "../../base/platform.ts";
+import { unlessThrown } from "../../base/thrown.ts";
 import { wallNow } from "../../timers.ts";
 import { probe } from "./liveness-socket.ts";
 
@@ -95,11 +96,7 @@ export function readHolder(file: string): Holder | undefined {
 
 /** The holder of a directory. Undefined if there is no readable lock file. */
 export function findHolder(directory: string): Holder | undefined {
-  try {
-    return readHolder(join(directory, "lock"));
-  } catch {
-    return undefined;
-  }
+  return unlessThrown(() => readHolder(join(directory, "lock")));
 }
 
 export function readIfExists(file: string): string | undefined {

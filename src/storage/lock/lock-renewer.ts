@@ -3,6 +3,7 @@ import { closeSync, fdatasyncSync, fstatSync, openSync, statSync, writeSync } fr
 import { RaftError } from "../../base/errors.ts";
 import { type Moment, momentNow, msSince } from "../../base/moment.ts";
 import { isLocal, platform } from "../../base/platform.ts";
+import { unlessThrown } from "../../base/thrown.ts";
 import { clearInterval, setInterval } from "../../timers.ts";
 import { isShortage } from "../files/shortage.ts";
 import { codeOf } from "../files/sync.ts";
@@ -150,11 +151,7 @@ export class LockRenewer {
 
   /** Also undefined if the lock is unreadable. */
   #readHead(): Holder | undefined {
-    try {
-      return readHolder(lockFile(this.#lock.directory));
-    } catch {
-      return undefined;
-    }
+    return unlessThrown(() => readHolder(lockFile(this.#lock.directory)));
   }
 
   #beat(): boolean {
