@@ -129,7 +129,7 @@ test("tells a directory that disappears from a store that is lost", async () => 
   mountAgain();
   await allUp(cluster);
   expect(events.all("given-up")).toEqual([]);
-  fs.rmSync(join(directories[2], "p3"), { recursive: true });
+  fs.rmSync(join(directories[2], "p3"), { recursive: true, maxRetries: 5 });
   await cluster.peer("p3").crash();
   expect(await events.wait("given-up")).toMatchObject({ peer: "p3", error: { code: "ERR_STORAGE_LOST" } });
 });

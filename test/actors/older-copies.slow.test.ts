@@ -16,8 +16,9 @@ function remember(...folders: string[]): () => void {
   for (const [at, folder] of folders.entries()) fs.cpSync(folder, join(aside, `${at}`), { recursive: true });
   return () => {
     for (const [at, folder] of folders.entries()) {
-      fs.rmSync(folder, { recursive: true });
-      fs.cpSync(join(aside, `${at}`), folder, { recursive: true });
+      // Renamed, since a running cluster may be writing its watermarks into the folder.
+      fs.renameSync(folder, join(aside, `${at}.later`));
+      fs.renameSync(join(aside, `${at}`), folder);
     }
   };
 }
