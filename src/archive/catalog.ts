@@ -18,8 +18,8 @@ const RECENT_TAKEOVERS = 100;
 /** What an archive holds at one moment. */
 export interface Catalog {
   /**
-   * The number of the last segment; 0 if the archive is empty. If the log has lost even the segment that the last base
-   * comes after, it is the next number, since that may be lost too. So no restore takes that base for the latest state.
+   * The number of the last segment; 0 if the archive is empty. If the log is missing from the last base's segment on, its
+   * end is unknown. Then this is one beyond that segment, so that a restore of any later time finds a file missing.
    */
   readonly last: number;
   /** The last segment after the listed bases that is missing, although a later one exists; 0 if there is none. */

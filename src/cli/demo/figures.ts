@@ -13,10 +13,7 @@ export class Figures {
   elections = 0;
   /** The number of peer threads that died. */
   crashes = 0;
-  /**
-   * Times from the death of a leader's thread to the next acknowledged command. If no majority survives, that time is
-   * a restart's, and is left out.
-   */
+  /** Times from the death of a leader's thread to the next acknowledged command, if a majority has survived. */
   readonly failovers: number[] = [];
   readonly #peers: number;
   readonly #down = new Set<string>();

@@ -259,6 +259,7 @@ export class Subject {
   }
 }
 
+/** Bytes as a string with one character for each, so that a failed comparison is readable. */
 export function textOf(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString("latin1");
 }

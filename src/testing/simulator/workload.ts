@@ -18,6 +18,7 @@ export interface Workload {
   check?(machine: { query(query: unknown): unknown }): string | undefined;
 }
 
+/** Whether a module's export has the `command` that a workload needs. */
 export function isWorkload(value: unknown): value is Workload {
   return isObject(value) && "command" in value && typeof value.command === "function";
 }
