@@ -9,6 +9,7 @@ import { ArchiveFiles } from "./files.ts";
 import { LaterFormat } from "./format.ts";
 import { Mismatch, Sequence } from "./sequence.ts";
 import { LEADER_POLL_MS, Upkeep, type UpkeepOptions } from "./upkeep.ts";
+import { WriterClock } from "./writer-clock.ts";
 import type { Writers } from "./writers.ts";
 
 /** The size of a segment's log when the archive catches up. */
@@ -40,6 +41,7 @@ export class Archiver {
   readonly #clock: Clock;
   readonly #files: ArchiveFiles;
   readonly #sequence: Sequence;
+  readonly #writerClock: WriterClock;
   readonly #upkeep: Upkeep;
   readonly #shippingFailures: FailureLog;
   /** Aborted with the error that ends the archiver. */
@@ -53,33 +55,32 @@ export class Archiver {
   #gapAfter: number | undefined;
   /** How long the last base has taken, if it has failed. */
   #wastedMs = 0;
-  /** When all that was committed was last known to be archived, on the monotonic clock and on the wall clock. */
-  #caughtUp: { readonly at: number; readonly wall: number | undefined };
+  /** When all that was committed was last known to be archived, on the monotonic clock. */
+  #caughtUpAt: number;
 
   constructor(options: ArchiverOptions) {
     const { bucket, clock, writers, report } = options;
     this.#options = options;
     this.#clock = clock;
     this.#files = new ArchiveFiles(bucket, { attempts: ATTEMPTS, signal: this.#ended.signal, clock });
-    this.#sequence = new Sequence({
-      files: this.#files,
-      writers,
-      trustMs: bucket.trustMs,
-      warn: (warning) => report("warn", warning),
-    });
+    const warn = (warning: RaftError) => report("warn", warning);
+    const writerClock = new WriterClock(clock, bucket.url, warn);
+    this.#writerClock = writerClock;
+    this.#sequence = new Sequence({ files: this.#files, writers, writerClock, trustMs: bucket.trustMs, warn });
     this.#shippingFailures = new FailureLog(`archiving to ${bucket.url}`, clock, report);
     this.#upkeep = new Upkeep(options, {
       files: this.#files,
       sequence: this.#sequence,
+      writerClock,
       ended: this.#ended.signal,
       failures: this.#shippingFailures,
       round: () => this.#wait("round"),
       onPoll: () => {
-        if (!this.#isBehind) this.#caughtUp = { ...this.#caughtUp, at: clock.now() };
+        if (!this.#isBehind) this.#caughtUpAt = clock.now();
         if (!this.#upkeep.needsBase) for (const waiter of this.#waiters.base) waiter.resolve();
       },
     });
-    this.#caughtUp = { at: clock.now(), wall: undefined };
+    this.#caughtUpAt = clock.now();
   }
 
   /** Why it is behind, if a request has failed since the last success. */
@@ -90,7 +91,7 @@ export class Archiver {
   /** For how long commands have been waiting at most, the requests that have failed, and the bytes that were uploaded. */
   get status(): { readonly lagMs: number; readonly failures: number; readonly bytes: number } {
     const { failures, created } = this.#files.counts;
-    return { lagMs: this.#isBehind ? this.#clock.now() - this.#caughtUp.at : 0, failures, bytes: created };
+    return { lagMs: this.#isBehind ? this.#clock.now() - this.#caughtUpAt : 0, failures, bytes: created };
   }
 
   /**
@@ -232,7 +233,8 @@ export class Archiver {
     const [{ log }, sequence] = [this.#options, this.#sequence];
     const waiters = [...this.#waiters.round];
     const target = log.committed;
-    const now = { at: this.#clock.now(), wall: sequence.wall(this.#isBehind) };
+    const began = this.#clock.now();
+    const endRound = this.#writerClock.beginRound(this.#isBehind);
     // No segment will reveal a takeover.
     if (waiters.length > 0 && !this.#isBehind) sequence.distrust();
     if (waiters.length > 0 || this.#isBehind) await sequence.check();
@@ -240,7 +242,8 @@ export class Archiver {
     await this.#sendUpTo(target).finally(() => verified);
     await this.#sendUpTo(target);
     log.hold(sequence.head?.lastIndex ?? 0);
-    this.#caughtUp = now;
+    this.#caughtUpAt = began;
+    endRound();
     this.#shippingFailures.succeeded();
     for (const waiter of waiters) waiter.resolve();
   }
@@ -259,7 +262,7 @@ export class Archiver {
     log.hold(head.lastIndex);
     const { committed } = log;
     const page = await log.read(head.lastIndex + 1, SEGMENT_BYTES);
-    if (page !== undefined) return sequence.append(page, this.#caughtUp.wall ?? head.since ?? head.time, committed);
+    if (page !== undefined) return sequence.append(page, committed);
     const problem = `the entries after ${head.lastIndex} were compacted before they reached ${this.#files.url}`;
     const message = `${problem}, so the archive has a gap, and continues from a new base. To avoid gaps, raise maxLogBytes`;
     if (this.#gapAfter !== head.lastIndex) this.#options.report("warn", new RaftError("ERR_ARCHIVE_FAILED", message));

@@ -1,5 +1,4 @@
 import { invariant, RaftError } from "../base/errors.ts";
-import type { Batch } from "../raft/entry.ts";
 import type { LogPage } from "./archived-log.ts";
 import { checkBase } from "./base.ts";
 import { type Catalog, findTakeoverOf, listAndProbe, readCatalog } from "./catalog.ts";
@@ -15,7 +14,8 @@ import {
   segmentFile,
   type TakeoverHeader,
 } from "./format.ts";
-import { ClockWatch, TOLERANCE_MS, timeText } from "./times.ts";
+import { timeText } from "./times.ts";
+import type { SegmentTimes, TimedEntries, WriterClock } from "./writer-clock.ts";
 import type { Writers } from "./writers.ts";
 
 /** The archive does not continue this directory's history. Nothing more may be written to it. */
@@ -31,6 +31,7 @@ export class Mismatch extends RaftError {
 export interface SequenceOptions {
   readonly files: ArchiveFiles;
   readonly writers: Writers;
+  readonly writerClock: WriterClock;
   /** See `Bucket.trustMs`. */
   readonly trustMs: number;
   readonly warn: (warning: RaftError) => void;
@@ -44,21 +45,14 @@ export interface SequenceOptions {
  * outcome is unknown, the writer reads its end again, and continues from there if that is its own.
  */
 export class Sequence {
-  /** Setbacks before this segment are no longer passed on. */
-  firstRetained = 0;
   readonly #options: SequenceOptions;
   readonly #files: ArchiveFiles;
-  readonly #watch = new ClockWatch();
   #base: { readonly name: BaseName; readonly manifest: Manifest } | undefined;
   #head: LogSegment | undefined;
   /** When `#head` was last seen to be the archive's end, on the monotonic clock; undefined until the catalog is read. */
   #checkedAt: number | undefined;
   #isProbed = false;
   #hasSeenEmpty = false;
-  /** Whether the next entries may have got their times while the log's time was ahead of the clock. */
-  #wasAhead: boolean | undefined;
-  /** When the wall clock was last read, on the monotonic clock. */
-  #readAt: number | undefined;
 
   constructor(options: SequenceOptions) {
     this.#options = options;
@@ -78,17 +72,6 @@ export class Sequence {
   /** Whether the archive has been read, and no request has had a surprising outcome since. */
   get isConnected(): boolean {
     return this.#checkedAt !== undefined;
-  }
-
-  /** Reads the wall clock. @param isRecorded whether the log or the archive may have a time this late. */
-  wall(isRecorded = true): number {
-    const now = this.#files.clock.wall();
-    const monotonic = this.#files.clock.now();
-    // The clock may have been set back right after the last reading, and have caught up since.
-    this.#watch.observe(now - (monotonic - (this.#readAt ?? monotonic)));
-    this.#readAt = monotonic;
-    if (isRecorded) this.#watch.record(now);
-    return now;
   }
 
   /** Ensures that `head` is the archive's last segment, as of `trustMs` ago at most. @throws Mismatch */
@@ -122,35 +105,24 @@ export class Sequence {
 
   /**
    * Appends committed entries, unless the number is taken. Call `check` before, and again afterwards if it is not connected.
-   * @param since a time before they were committed.
    * @param committed the last entry that was committed when they were read.
    * @throws Mismatch if they do not follow those of `head`.
    */
-  async append({ batches, previousTerm }: LogPage, since: number, committed: number): Promise<void> {
+  async append({ batches, previousTerm }: LogPage, committed: number): Promise<void> {
     const [head, first, last] = [this.#head, batches[0], batches.at(-1)];
     invariant(head !== undefined && last !== undefined, () => "entries are appended to no history");
     invariant(first?.firstIndex === head.lastIndex + 1, () => `entries do not follow entry ${head.lastIndex}`);
     if (previousTerm !== head.lastTerm) throw this.#mismatch(`has another entry ${head.lastIndex} than this directory`);
-    const time = this.wall();
     const position = batches.reduce((sum, { bytes }) => sum + bytes.byteLength, head.position);
-    const isAhead = last.time > time + TOLERANCE_MS;
-    // The clock may have caught up with the log's time since the first of these entries.
-    const wasAhead = this.#watch.isSetBack || (this.#wasAhead ?? head.since !== undefined);
-    const skew = (isAhead || wasAhead) && { since: since <= time ? since : 0 };
     const end = { start: head.start, lastIndex: last.lastIndex, lastTerm: last.term, position };
-    await this.#write({ time, ...end, ...skew }, batches);
-    // The clock also catches up with entries while they wait to be sent, so only `since` proves that their times are right.
-    const hasCaughtUp = last.lastIndex >= committed && first.time <= since + TOLERANCE_MS;
-    if (this.#head !== head) this.#wasAhead = isAhead || (wasAhead && !hasCaughtUp);
+    await this.#write(end, { batches, committed });
   }
 
   /** Begins a history with a base that has been uploaded, unless the number is taken. */
   async begin(id: string, time: number, manifest: Manifest): Promise<void> {
     const { header, lastTerm } = manifest;
     const start = { after: (this.#head?.number ?? 0) + 1, time, id };
-    const now = this.wall();
-    if (this.#watch.isSetBack) this.#wasAhead = true;
-    await this.#write({ time: now, start, lastIndex: header.lastIndex, lastTerm, position: 0 }, []);
+    await this.#write({ start, lastIndex: header.lastIndex, lastTerm, position: 0 });
     if (this.#head?.start.id !== id) return;
     this.#base = { name: start, manifest };
     await this.adopt(start).catch((error: unknown) => {
@@ -189,32 +161,24 @@ export class Sequence {
   }
 
   async #write(
-    facts: Omit<LogHeader, "kind" | "cluster" | "writer" | "previous" | "setbacks">,
-    batches: readonly Batch[],
+    facts: Omit<LogHeader, "kind" | "cluster" | "writer" | "previous" | keyof SegmentTimes>,
+    entries?: TimedEntries,
   ) {
-    const { writers } = this.#options;
+    const { writers, writerClock } = this.#options;
     const head = this.#head;
+    const { times, created } = writerClock.stamp(head, entries);
     const number = (head?.number ?? 0) + 1;
     await writers.enrol(this.#files.url, head?.writer);
-    const earlier = head?.setbacks.filter(({ segment }) => segment > this.firstRetained) ?? [];
-    const setbacks = this.#watch.setbacks(earlier, number, facts.time);
     const names = { cluster: writers.cluster, writer: writers.id };
-    const header: LogHeader = { kind: "log", ...names, previous: head?.checksum ?? 0, setbacks, ...facts };
-    const payload = batches.map(({ bytes }) => bytes);
+    const header: LogHeader = { kind: "log", ...names, previous: head?.checksum ?? 0, ...times, ...facts };
+    const payload = entries?.batches.map(({ bytes }) => bytes);
     const { isCreated, checksum } = await this.#files.create(segmentFile(number), header, payload);
     if (!isCreated) {
       this.#checkedAt = undefined;
       return;
     }
     [this.#head, this.#hasSeenEmpty] = [{ ...header, number, checksum }, false];
-    this.#watch.reset(facts.time);
-    for (const { segment, from, to } of setbacks) {
-      if (segment !== number) continue;
-      const problem = `the clock was set back, so the times from ${timeText(from)} to ${timeText(to)} are ambiguous`;
-      const advice =
-        "The latest state can be restored. To restore coming times in that range, start with an empty archive";
-      this.#options.warn(new RaftError("ERR_ARCHIVE_FAILED", `${problem} in ${this.#files.url}. ${advice}`));
-    }
+    created();
   }
 
   /** A missing head means that the archive was emptied, or that a successor's retention has passed it. */
@@ -254,7 +218,7 @@ export class Sequence {
     if (this.#base !== undefined && catalog.missing > this.#base.name.after) {
       this.#loseBase(new DamagedFile(`${url}/${segmentFile(catalog.missing)}`, "is missing"));
     }
-    this.#watch.record(head?.time ?? 0);
+    this.#options.writerClock.resume(head);
     this.#head = head;
   }
 

@@ -8,6 +8,7 @@ import { FailureLog, type Report } from "./failure-log.ts";
 import type { ArchiveFiles } from "./files.ts";
 import { enforceRetention } from "./retention.ts";
 import type { Sequence } from "./sequence.ts";
+import type { WriterClock } from "./writer-clock.ts";
 
 /** A base is due when the log since the last one is as large as that base and this, which bounds the replay of a restore. */
 const MIN_LOG_BYTES = 16 << 20;
@@ -35,6 +36,7 @@ export interface UpkeepOptions {
 interface Shipping {
   readonly files: ArchiveFiles;
   readonly sequence: Sequence;
+  readonly writerClock: WriterClock;
   readonly ended: AbortSignal;
   readonly failures: FailureLog;
   /** Resolves when the segments have all that is committed. */
@@ -134,15 +136,15 @@ export class Upkeep {
 
   /** Uploads the state with what is committed now. */
   async #upload(position: number) {
-    const { files, sequence, ended } = this.#shipping;
-    const [committed, began] = [this.#options.log.committed, sequence.wall()];
+    const { files, sequence, writerClock, ended } = this.#shipping;
+    const [committed, began] = [this.#options.log.committed, writerClock.wall()];
     const upload = new BaseUpload(files, sequence.head?.number ?? 0);
     try {
       const { manifest, lastTime } = await this.#options.withBackup(ended, (backup) =>
         uploadBackup(upload, backup, committed, position),
       );
       // The saved state may be later than `committed`. The log's time may be ahead of the clock.
-      const time = Math.ceil(Math.min(Math.max(began, lastTime), sequence.wall()));
+      const time = Math.ceil(Math.min(Math.max(began, lastTime), writerClock.wall()));
       this.#uploaded.add(upload.id);
       return { id: upload.id, time, manifest };
     } catch (error) {
@@ -153,7 +155,7 @@ export class Upkeep {
 
   async #retain(isEmpty: boolean): Promise<void> {
     const { log, clock, settings, report } = this.#options;
-    const { files, sequence, ended, round } = this.#shipping;
+    const { files, sequence, writerClock, ended, round } = this.#shipping;
     const failures = new FailureLog(`deleting old files in ${files.url}`, clock, report);
     const pause = async () => {
       await sleep(clock, this.#retentionMs, ended);
@@ -169,7 +171,7 @@ export class Upkeep {
         continue;
       }
       try {
-        sequence.firstRetained = await enforceRetention(files, settings.retainMs, sequence.firstRetained);
+        writerClock.firstRetained = await enforceRetention(files, settings.retainMs, writerClock.firstRetained);
         failures.succeeded();
       } catch (error) {
         if (!ended.aborted) failures.failed(error);
