@@ -8,6 +8,8 @@ export interface ArchiveSettings {
   readonly retainMs: number;
   readonly restore: boolean;
   readonly maxLogBytes: number;
+  /** Whether every conflict in the archive ends the cluster, as a takeover does. Default false: only archiving ends. */
+  readonly endsOnConflict?: boolean | undefined;
 }
 
 /** Committed entries. The first batch begins with the entry that was asked for. */

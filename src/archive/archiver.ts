@@ -3,6 +3,7 @@ import { type Backoff, backoff } from "../base/backoff.ts";
 import { type Clock, sleep } from "../base/clock.ts";
 import { deferred } from "../base/deferred.ts";
 import { RaftError } from "../base/errors.ts";
+import type { ArchiveSettings } from "./archived-log.ts";
 import type { Bucket } from "./bucket.ts";
 import { FailureLog } from "./failure-log.ts";
 import { ArchiveFiles } from "./files.ts";
@@ -21,6 +22,7 @@ const MAX_WASTED_MS = 10_000;
 const ATTEMPTS = 3;
 
 export interface ArchiverOptions extends UpkeepOptions {
+  readonly settings: UpkeepOptions["settings"] & Pick<ArchiveSettings, "endsOnConflict">;
   readonly bucket: Bucket;
   readonly writers: Writers;
   /** The cluster must stop serving. */
@@ -285,7 +287,7 @@ export class Archiver {
     this.#options.log.hold(Number.POSITIVE_INFINITY);
     this.#files.counts.failures++;
     this.#end(error);
-    if (isTakeover) this.#options.onTakeover(error);
+    if (isTakeover || this.#options.settings.endsOnConflict) this.#options.onTakeover(error);
     else this.#options.report("error", new RaftError(error.code, `archiving has stopped: ${error.message}`));
   }
 }

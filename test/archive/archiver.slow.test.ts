@@ -182,6 +182,16 @@ test("archived() of an idle writer finds a takeover", async () => {
   expect(run.conflict?.message).toContain("has taken the archive");
 });
 
+test.each([false, true])("a copy that loses ends only with endsOnConflict: %s", async (endsOnConflict) => {
+  const { world, run, directory } = await begin({ endsOnConflict });
+  await world.finish("a stop", world.stop(run));
+  const copy = world.start({ ...directory });
+  copy.process.cutOffUntil = world.time.now + 20_000;
+  await archive(world, await world.started(directory));
+  await world.until("a conflict", () => copy.conflict !== undefined);
+  expect(copy.process.isAlive).toBe(!endsOnConflict);
+});
+
 test("a writer that stays idle finds a takeover when retention runs", async () => {
   const { world, run } = await begin({ retainMs: 100_000 });
   await world.finish("a takeover", world.takeOver(LATEST));
