@@ -6,7 +6,7 @@ export interface ArchiveSettings {
   readonly url: string;
   readonly everyMs: number;
   readonly retainMs: number;
-  readonly restore: boolean;
+  readonly restore: boolean | "required";
   readonly maxLogBytes: number;
   /** Whether every conflict in the archive ends the cluster, as a takeover does. Default false: only archiving ends. */
   readonly endsOnConflict?: boolean | undefined;

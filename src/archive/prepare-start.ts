@@ -22,8 +22,8 @@ const ATTEMPTS = 3;
 /**
  * Decides what becomes of directories that hold no cluster yet, before one is created there. For any others it does nothing,
  * except that it finishes its own interrupted restore.
- * @throws RaftError `ERR_ARCHIVE_MISMATCH` if the archive has data and `restore` is not set, or is another state machine's, `ERR_ARCHIVE_FAILED` if it cannot
- * be reached; the errors of `restore`.
+ * @throws RaftError `ERR_ARCHIVE_MISMATCH` if the archive has data and `restore` is not set, if it is empty and `restore` is
+ * "required", or if it is another state machine's; `ERR_ARCHIVE_FAILED` if it cannot be reached; the errors of `restore`.
  */
 export async function prepareStart(
   { url, restore }: ArchiveSettings,
@@ -42,6 +42,7 @@ export async function prepareStart(
     const problem = `${where} holds no cluster, and none is created while it is unknown whether the archive has one`;
     throw new RaftError(cause.code, `${problem}: ${cause.message}`, { cause });
   });
+  if (last === 0 && restore === "required" && !contents.some(({ hasCluster }) => hasCluster)) throw isEmpty(url, where);
   if (last === 0) return;
   if (!restore) throw hasData(url, where);
   log(`restoring ${url} into ${where}`);
@@ -87,6 +88,14 @@ function hasData(url: string, where: string): RaftError {
     `${where} holds no cluster, but the archive ${url} has data. If the directory's disk is not mounted, mount it. To ` +
       "continue from the archive, run `flotilla restore <archive> <directory> --take-over`, or set archive.restore: true; " +
       "both stop a cluster that still writes it. To begin anew, choose an empty archive",
+  );
+}
+
+function isEmpty(url: string, where: string): RaftError {
+  return new RaftError(
+    "ERR_ARCHIVE_MISMATCH",
+    `${where} holds no cluster, and the archive ${url} is empty, but archive.restore is "required". Check the archive's ` +
+      "path or prefix, and that its disk is mounted. The first deploy has nothing to restore, and needs archive.restore: true",
   );
 }
 

@@ -63,7 +63,11 @@ function clusterOptions(options: StartOptions): SupervisorOptions {
   const fixed = { machine: etcdMachine, maxCommandBytes: limitsOf(limits).maxRequestBytes + COMMAND_BYTES };
   const { directory, archive } = parseStrictly(optionsSchema, { ...others, ...fixed });
   if (archive?.restore && options.snapshot !== undefined) {
-    throw invalidOption("archive.restore", "false, since an empty directory is filled from the snapshot", true);
+    throw invalidOption(
+      "archive.restore",
+      "false, since an empty directory is filled from the snapshot",
+      archive.restore,
+    );
   }
   const stored = directory === undefined || typeof peers === "object" ? undefined : storedPeers(directory, peers);
   return { ...others, ...fixed, snapshotEvery, peers: stored ?? peers };

@@ -155,7 +155,7 @@ const archiveWithOptions = optionsObject(
       numberThat((input) => input >= 1, "milliseconds, a number from 1 to Infinity"),
       7 * 86_400_000,
     ),
-    restore: v.optional(v.boolean("true or false"), false),
+    restore: v.optional(v.union([v.boolean(), v.literal("required")], 'true or false, or "required"'), false),
     maxLogBytes: v.optional(wholeBytes, 256 << 20),
   },
   EXPECTED_ARCHIVE,

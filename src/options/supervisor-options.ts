@@ -68,9 +68,10 @@ export interface ArchiveOptions {
   /**
    * Whether an empty directory restores the archive's latest state and takes the archive over, instead of being refused.
    * That stops a cluster that is still writing it, and loses the commands that it has not sent, so set this only in
-   * production's settings. If the archive is empty, a new cluster begins. Default false.
+   * production's settings. If the archive is empty, a new cluster begins. With `"required"` that start is refused
+   * instead, so that a mistyped URL does not start an empty service. Default false.
    */
-  readonly restore?: boolean | undefined;
+  readonly restore?: boolean | "required" | undefined;
   /**
    * How many bytes of its log each peer keeps for an archive that lags or is unreachable. Beyond that, the archive gets a
    * gap, and begins again with the whole state. Default 256 MiB.

@@ -37,7 +37,7 @@ async function place() {
     mkdirSync(dirname(join(url, name)), { recursive: true });
     writeFileSync(join(url, name), bytes);
   }
-  const prepare = (restore: boolean, log: (message: string) => void = expect.unreachable) =>
+  const prepare = (restore: boolean | "required", log: (message: string) => void = expect.unreachable) =>
     prepareStart({ ...SETTINGS, url, restore }, directory, { peers: undefined, kind: "objects" }, log);
   return { url, directory, prepare, isTakenOver: () => existsSync(join(url, "takeovers")) };
 }
@@ -47,6 +47,21 @@ test("an interrupted restore is left for the start to report, unless the archive
   await expect(prepare(false)).rejects.toMatchObject({ code: "ERR_ARCHIVE_MISMATCH" });
   beginRestore(directory, { peers: ["a"] });
   await expect(prepare(false)).resolves.toBeUndefined();
+});
+
+test("a required restore refuses an empty archive, unless the directory has a cluster, and creates nothing", async () => {
+  const { path, remove } = temporaryFolder();
+  onTestFinished(remove);
+  const settings = { ...SETTINGS, url: join(path, "mistyped"), restore: "required" } as const;
+  const prepare = (directory: string) =>
+    prepareStart(settings, directory, { peers: undefined, kind: "objects" }, expect.unreachable);
+  await expect(prepare(join(path, "data"))).rejects.toMatchObject({
+    code: "ERR_ARCHIVE_MISMATCH",
+    message: expect.stringMatching(/mistyped is empty.*first deploy .* needs archive.restore: true/),
+  });
+  expect(readdirSync(path)).toEqual([]);
+  writeIdentity(path, newIdentity(["a"]));
+  await expect(prepare(path)).resolves.toBeUndefined();
 });
 
 test("nothing is restored into a directory whose cluster.json is damaged", async () => {
