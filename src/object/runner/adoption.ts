@@ -2,12 +2,20 @@ import { invariant } from "../../base/errors.ts";
 import { isObject } from "../../base/is-object.ts";
 import { headlineOf } from "../../base/thrown.ts";
 import type { Method, ObjectClass } from "../classes/class-definition.ts";
+import { type Declarer, formatDeclared, parseDeclared } from "../state/declared.ts";
 import { copyExactly } from "../state/exact-copy.ts";
 import type { Declaration } from "../state/rows.ts";
 import { SmallState } from "../state/small-state.ts";
 import type { State } from "../state/state.ts";
 
-// The rules for an object that another release of its class has stored.
+/*
+ * The rules for an object that another release of its class has stored. Its fields must not depend on which compatible
+ * releases have loaded it, so it records which versions have declared each field:
+ *
+ * - A field gets its initial value once. If it is recorded and missing, it was deleted.
+ * - A compatible migration drops a field only if the class does not declare it, and only lower versions have.
+ * - A lower version may lack a field that it declares only if it, or a version before it, has deleted that field.
+ */
 
 const NEWER = "deploy that version or a later one, or restore a backup from before the migration";
 
@@ -26,7 +34,7 @@ export function adopt(state: State, loaded: ObjectClass, initial: object, run: M
   const { version, classes } = loaded;
   const { instance, version: from = version, compatibleSince } = state;
   const names = Reflect.ownKeys(initial) as string[];
-  if (from > version) checkCompatible(state, loaded, names);
+  if (from > version) checkCompatible(state, loaded, initial);
   const isCurrent =
     from > version || (state.version === version && names.every((field) => state.declared.includes(field)));
   if (isCurrent) {
@@ -43,12 +51,10 @@ export function adopt(state: State, loaded: ObjectClass, initial: object, run: M
   }
   state.transact(() => {
     const old: object = isOlder ? { ...instance } : {};
-    // A compatible migration may run repeatedly, so it keeps the fields that methods or higher versions have added.
-    const droppable = from >= (loaded.compatibleSince ?? version) && isOlder ? state.declared : Object.keys(old);
-    for (const field of droppable) if (!Object.hasOwn(fields, field)) Reflect.deleteProperty(instance, field);
-    const declared = state.declared.filter((field) => !isOlder || Object.hasOwn(fields, field));
-    const added = names.filter((field) => !declared.includes(field));
-    const missing = added.filter((field) => !Object.hasOwn(instance, field));
+    const before = declarersOf(state, initial);
+    const missing = names.filter((field) => !Object.hasOwn(instance, field) && versionsOf(field, before).length === 0);
+    const { dropped, kept } = isOlder ? planMigration(state, loaded, initial) : { dropped: [], kept: before };
+    for (const field of dropped) Reflect.deleteProperty(instance, field);
     const originals = missing.map((field) => fields[field]?.value);
     const values = copyExactly(originals, classes, instance);
     for (const [at, field] of missing.entries()) {
@@ -58,7 +64,7 @@ export function adopt(state: State, loaded: ObjectClass, initial: object, run: M
     state.declare({
       version,
       compatibleSince: state.version === version ? compatibleSince : loaded.compatibleSince,
-      declared: [...declared, ...added],
+      declared: formatDeclared([...kept, ...names.map((field): Declarer => [field, version])], version),
     });
     try {
       if (isOlder) run(migrate as Method, [from, old]);
@@ -71,12 +77,40 @@ export function adopt(state: State, loaded: ObjectClass, initial: object, run: M
   return isOlder;
 }
 
+/** The fields that a migration drops, and the records that remain. */
+function planMigration(state: State, { version, compatibleSince }: ObjectClass, initial: object) {
+  const { instance, version: from = version } = state;
+  const before = declarersOf(state, initial);
+  const isCompatible = compatibleSince !== undefined;
+  const dropped = Object.keys(instance).filter((field) => {
+    // It is -Infinity for a field that methods have added. A record below `from` is only that of a past deletion.
+    const latest = Math.max(...versionsOf(field, before));
+    return !Object.hasOwn(initial, field) && latest < version && (latest >= from || !isCompatible);
+  });
+  const isFirstOfDeleted = ([field, by]: Declarer) =>
+    !Object.hasOwn(instance, field) && by === Math.min(...versionsOf(field, before));
+  const kept = before.filter((declarer) => declarer[1] >= version || (isCompatible && isFirstOfDeleted(declarer)));
+  return { dropped, kept };
+}
+
+function declarersOf({ instance, version = 0, declared }: State, initial: object): Declarer[] {
+  return parseDeclared({ version, declared }, (name) => Object.hasOwn(instance, name) || Object.hasOwn(initial, name));
+}
+
+/** The versions that have declared a field. */
+function versionsOf(field: string, declarers: readonly Declarer[]): number[] {
+  return declarers.filter(([name]) => name === field).map(([, version]) => version);
+}
+
 /** @throws Error unless this code may use an object of a higher version. It must never see a default in place of a field. */
-function checkCompatible(state: State, { name, version }: ObjectClass, names: readonly string[]): void {
+function checkCompatible(state: State, { name, version }: ObjectClass, initial: object): void {
   const { compatibleSince = Number.POSITIVE_INFINITY, instance } = state;
   const problem = `the state was written by version ${state.version} of ${name}, and this is version ${version}`;
   if (compatibleSince > version) throw new Error(`${problem}: ${NEWER}`);
-  const lacking = names.find((field) => !Object.hasOwn(instance, field));
+  const declarers = declarersOf(state, initial);
+  const lacking = Object.keys(initial).find(
+    (field) => !Object.hasOwn(instance, field) && versionsOf(field, declarers).every((by) => by > version),
+  );
   if (lacking === undefined) return;
   throw new Error(`${problem}. The object lacks the field ${lacking}, which this version declares: ${NEWER}`);
 }
@@ -97,8 +131,15 @@ export function declarationAfterChange(
   if (!isNewer && stored >= promised) return undefined;
   invariant(!isNewer || initial !== undefined, () => `version ${version} has adopted one of version ${state.version}`);
   const since = Math.max(stored, promised);
-  const declared = isNewer ? Object.keys(initial as object) : state.declared;
+  const declared = isNewer ? declaredAfterLowering(state, version, initial as object) : state.declared;
   return { version, compatibleSince: since < version ? since : undefined, declared };
+}
+
+/** The fields of this version, and the records of the fields that it does not know. */
+function declaredAfterLowering(state: State, version: number, initial: object): string[] {
+  const own = Object.keys(initial).map((field): Declarer => [field, version]);
+  const others = declarersOf(state, initial).filter(([field, by]) => by < version || !Object.hasOwn(initial, field));
+  return formatDeclared([...own, ...others], version);
 }
 
 /** Extends the work of a transaction: if it changes the object, it also replaces its declaration. */

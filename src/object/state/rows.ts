@@ -40,7 +40,7 @@ export function tableText(kind: "Map" | "Set"): string {
 export interface Declaration {
   /** The `version` of the class whose fields these are. */
   readonly version: number;
-  /** The fields that a constructor of this version has ever produced. One that is missing now was deleted. */
+  /** The fields that constructors have given it; see declared.ts. One that is missing now was deleted. */
   readonly declared: readonly string[];
   /** The lowest version whose code may use the object, if that is below `version`. Format 10 has none. */
   readonly compatibleSince?: number | undefined;

@@ -85,7 +85,7 @@ describe.each([
     expect(lineIn(cluster)).toEqual(before);
 
     await one.set({ total: 4 });
-    expect(lineIn(cluster)).toMatchObject({ version: 1, declared: ["total", "padding"] });
+    expect(lineIn(cluster)).toMatchObject({ version: 1, declared: ["total", "padding", "price@2", "migrations@2"] });
     expect(lineIn(cluster).fields["price"]).toEqual(before.fields["price"]);
     expect(await two.cents()).toBe(400);
     expect(await two.fields()).toEqual({ total: 4, migrations: 2, note: "not declared" });
@@ -113,6 +113,35 @@ describe.each([
     await run.two.remove("total");
     await expect(run.one.fields()).rejects.toMatchObject(REFUSED);
     await expect(run.one.set({ total: 1 })).rejects.toThrow("The object lacks the field total");
+  });
+
+  test("admits the older code if that has itself deleted the field", async () => {
+    await using run = await start();
+    await run.one.remove("total");
+    await run.two.set({ note: "newer" });
+    expect(await run.one.fields()).toEqual({ migrations: 2, note: "newer" });
+  });
+
+  test("keeps a field of the newer code deleted, also if the older code has deleted it", async () => {
+    await using run = await start();
+    class Coupon extends Two {
+      coupon = "WELCOME";
+    }
+    const newer = await run.orderOf(Coupon);
+    expect(await newer.fields()).toHaveProperty("coupon");
+    await run.one.set({ total: 4 });
+    await run.one.remove("coupon");
+    expect(await newer.fields()).not.toHaveProperty("coupon");
+  });
+
+  test("loses the fields of a withdrawn release in the next version, also after a rollback", async () => {
+    await using run = await start();
+    class Three extends One {
+      static override version = 3;
+      static compatibleSince = 1;
+    }
+    await run.one.set({ total: 4, note: "stays" });
+    expect(await (await run.orderOf(Three)).fields()).toEqual({ total: 4, note: "stays" });
   });
 
   test("is refused for good once code without the declaration has changed it", async () => {
@@ -163,6 +192,22 @@ test("the older code uses an object that the newer one has created, but no earli
   await expect(cluster.store.read(view)).rejects.toThrow("which this process cannot read: upgrade it");
   poseAsFormat7(cluster);
   await expect(cluster.openMany({ Order: Two })).rejects.toThrow("which has no `compatibleSince`");
+  await cluster.store.stop();
+});
+
+test("a field may have a name like the record of another version", async () => {
+  class Odd extends One {
+    "total@7" = 1;
+  }
+  class Newer extends Odd {
+    static override version = 2;
+    static compatibleSince = 1;
+  }
+  const cluster = new MemoryCluster();
+  const odd = (await cluster.openMany({ Order: Odd })).Order.get("1");
+  await odd.remove("total@7");
+  expect(await (await cluster.openMany({ Order: Newer })).Order.get("1").fields()).toEqual({ total: 0 });
+  expect(await odd.fields()).toEqual({ total: 0 });
   await cluster.store.stop();
 });
 
