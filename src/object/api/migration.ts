@@ -2,7 +2,7 @@ import { RaftError } from "../../base/errors.ts";
 import type { QueryOptions } from "../../client/call-options.ts";
 import { performance } from "../../timers.ts";
 import type { Description } from "../classes/description.ts";
-import { isDoubtful, lacksAny, unmigratedWarning } from "../classes/unmigrated.ts";
+import { isBehind, unmigratedWarning } from "../classes/unmigrated.ts";
 import { randomId } from "../common/ids.ts";
 import { quote } from "../common/limits.ts";
 import { idIn, nameOf } from "../common/object-names.ts";
@@ -30,7 +30,7 @@ const MAX_FAILED = 1_000;
 
 /** What `migrateAll` has done. */
 export interface MigrationResult {
-  /** How many objects it has loaded, including those that needed no change. It is 0 if none was left to migrate. */
+  /** How many objects it has loaded, including those that needed no change. It is 0 if none can be left to migrate. */
   readonly objects: number;
   /** The first 1,000 objects whose constructor or `migrate` has thrown. They are unchanged. */
   readonly failed: readonly { readonly id: string; readonly error: RaftError }[];
@@ -40,8 +40,8 @@ export interface MigrationResult {
 export class Migration {
   readonly #served: Served;
   readonly #name: string;
-  /** The layouts that a query has last reported, and the check that has warned of them if necessary. */
-  #checked: { readonly text: LayoutsText; readonly done: Promise<void> } | undefined;
+  /** The layouts that a query has last reported. */
+  #checked: LayoutsText | undefined;
 
   constructor(served: Served, className: string) {
     this.#served = served;
@@ -53,11 +53,8 @@ export class Migration {
     return async (query) => {
       const answer = await askIndex(query);
       if ("refusal" in answer) return answer;
-      const text =
-        answer.layouts ?? (this.#hasLayouts ? undefined : (this.#checked?.text ?? (await this.#read(options))));
-      if (text === undefined) return answer;
-      if (this.#checked?.text !== text) this.#checked = { text, done: this.#warnOf(JSON.parse(text)) };
-      await this.#checked.done;
+      const text = answer.layouts ?? (this.#hasLayouts ? undefined : (this.#checked ?? (await this.#read(options))));
+      if (text !== undefined && text !== this.#checked) this.#check(text);
       return answer;
     };
   }
@@ -70,9 +67,12 @@ export class Migration {
 
   /** Loads each object, which stores its migration and its new fields. */
   async run(signal: AbortSignal | undefined): Promise<MigrationResult> {
-    const { session, refresh, declaredBy, warn } = this.#served;
+    const { session, refresh, warn } = this.#served;
     const options = signal === undefined ? {} : { signal };
-    if (!(await this.isPending(options))) return { objects: 0, failed: [] };
+    const { version, constructed } = this.#class;
+    // Unless the fields are fixed, only an object's own constructor can tell whether it lacks one.
+    const mayLack = constructed.isFixed ? await this.isPending(options) : (await this.#read(options)) !== undefined;
+    if (!mayLack) return { objects: 0, failed: [] };
     const { format = 0 } = await ask<Head>(session, HEAD, options);
     const begun =
       format >= LAYOUT_FORMAT
@@ -82,9 +82,7 @@ export class Migration {
     const { last: object, ...result } = await this.#loadAll(options);
     if (result.failed[0] !== undefined) warn(result.failed[0].error);
     else if (begun !== undefined && object !== undefined) {
-      const declared = await declaredBy(object);
-      if (declared)
-        await session.propose([END_PASS, begun.result, { object, version: this.#class.version, declared }], options);
+      await session.propose([END_PASS, begun.result, { object, version, declared: constructed.declared }], options);
     }
     return result;
   }
@@ -112,17 +110,17 @@ export class Migration {
     return first.length > 0 ? UNKNOWN_LAYOUTS : undefined;
   }
 
-  async #warnOf(layouts: Layouts): Promise<void> {
-    if (!(await this.#isBehind(layouts))) return;
+  /** Warns if objects in these layouts are not migrated. */
+  #check(text: LayoutsText): void {
+    this.#checked = text;
+    const layouts: Layouts = JSON.parse(text);
+    if (!this.#isBehind(layouts)) return;
     const [subject, message] = unmigratedWarning(this.#name, layouts.completed);
     this.#served.warnOnce(new RaftError("ERR_MACHINE_MODULE", message), subject);
   }
 
-  async #isBehind({ listed }: Layouts): Promise<boolean> {
-    const doubtful = listed.map(([, layout]) => layout).filter((layout) => isDoubtful(layout, this.#class));
-    if (doubtful.some(({ version }) => version < this.#class.version)) return true;
-    for (const layout of doubtful) if (lacksAny(layout, await this.#served.declaredBy(layout.object))) return true;
-    return false;
+  #isBehind({ listed }: Layouts): boolean {
+    return listed.some(([, layout]) => isBehind(layout, this.#class));
   }
 
   async #loadAll(options: QueryOptions): Promise<MigrationResult & { readonly last: string | undefined }> {

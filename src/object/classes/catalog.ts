@@ -34,9 +34,19 @@ export function readCatalog(source: unknown, isMany: boolean): Catalog {
 
 /** @param name its name in the catalog. */
 export function describeClass(name: string, loaded: ObjectClass): Description {
-  const { version, compatibleSince, methods, reads, classes, indexes, fields } = loaded;
+  const { version, compatibleSince, methods, reads, classes, indexes, fields, constructed } = loaded;
   const mistakes = mistakesOfClass(name, loaded);
-  return { version, compatibleSince, methods: [...methods.keys()], reads, classes, indexes, fields, mistakes };
+  return {
+    version,
+    compatibleSince,
+    methods: [...methods.keys()],
+    reads,
+    classes,
+    indexes,
+    fields,
+    constructed,
+    mistakes,
+  };
 }
 
 function refusal(problem: string): RaftError {

@@ -6,6 +6,7 @@ import { CheckedCodec, type ClassCodec } from "../values/codec.ts";
 import { hasOwnKind } from "../values/encoder.ts";
 import { ENCODED } from "../values/format.ts";
 import type { ClassFields } from "./class-fields.ts";
+import { type Constructed, readConstructed } from "./constructed-fields.ts";
 import { readFields } from "./declared-fields.ts";
 import { type IndexDefinition, readIndexes } from "./index-definition.ts";
 import { privateFieldOf } from "./private-fields.ts";
@@ -30,6 +31,8 @@ export interface ObjectClass {
   readonly classes: Classes;
   readonly indexes: readonly IndexDefinition[];
   readonly fields: ClassFields;
+  /** For the layouts of its objects. The object of `replicate` has none. */
+  readonly constructed: Constructed;
   readonly Class: Constructor;
 }
 
@@ -37,10 +40,10 @@ export interface ObjectClass {
 const NOT_REMOTE = ["constructor", "migrate"];
 
 /**
- * @param hasIndexes whether `static indexes` counts, which it does for `open`.
+ * @param isMany whether it is a class of `open`. Only those have indexes and layouts.
  * @throws RaftError `ERR_MACHINE_MODULE` for a class that cannot be replicated.
  */
-export function readClass(source: unknown, hasIndexes = false): ObjectClass {
+export function readClass(source: unknown, isMany = false): ObjectClass {
   const Class = source as Constructor & Statics;
   const { reads = [], version = 0, compatibleSince: since = version, classes = {} } = Class;
   const name = Class.name || "the class";
@@ -60,14 +63,15 @@ export function readClass(source: unknown, hasIndexes = false): ObjectClass {
   if (problem !== undefined) throw refuse(problem);
   let indexes: readonly IndexDefinition[];
   try {
-    indexes = hasIndexes ? readIndexes(Class.indexes ?? {}) : [];
+    indexes = isMany ? readIndexes(Class.indexes ?? {}) : [];
   } catch (error) {
     throw refuse((error as Error).message);
   }
   const listed = readClasses(classes, refuse);
   const fields = readFields(Class.prototype);
   const compatibleSince = since < version && !inheritsCompatibility(Class) ? since : undefined;
-  return { name, version, compatibleSince, methods, reads, indexes, classes: listed, fields, Class };
+  const constructed = isMany ? readConstructed(Class, fields) : { isFixed: false, declared: [] };
+  return { name, version, compatibleSince, methods, reads, indexes, classes: listed, fields, constructed, Class };
 }
 
 /** Whether its `compatibleSince` belongs to a base class with another `version`, and so promises nothing about this one. */

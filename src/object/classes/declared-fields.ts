@@ -8,9 +8,9 @@ import { childrenOf, functionName, nameOf, parseExpression, sourceOf } from "./s
  */
 
 /** The helpers that compilers call as `helper(this, "name", value)` in place of a field's definition. */
-const DEFINES_FIELD = /(publicField|defineProperty|define_property)\d*$/;
+export const DEFINES_FIELD = /(publicField|defineProperty|define_property)\d*$/;
 /** The functions of flotilla that take `this`. They set no field. */
-const SETS_NO_FIELD = /(^|\.)(idOf|schedule|unschedule|deleteObject)$/;
+export const SETS_NO_FIELD = /(^|\.)(idOf|schedule|unschedule|deleteObject)$/;
 
 export function readFields(prototype: object): ClassFields {
   const scan = new Scan();
@@ -103,10 +103,12 @@ function isOnlyRead(parent: AnyNode): boolean {
   );
 }
 
-function keyOf(key: AnyNode, isComputed: boolean): string | undefined {
+/** The name of a property; undefined if it is computed. */
+export function keyOf(key: AnyNode, isComputed: boolean): string | undefined {
   return stringOf(key) ?? (isComputed ? undefined : nameOf(key));
 }
 
-function stringOf(node: AnyNode | undefined): string | undefined {
+/** The value of a string literal; undefined for any other node. */
+export function stringOf(node: AnyNode | undefined): string | undefined {
   return node?.type === "Literal" && typeof node.value === "string" ? node.value : undefined;
 }

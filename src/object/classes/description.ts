@@ -3,7 +3,10 @@ import type { ObjectClass } from "./class-definition.ts";
 
 /** The metadata of a class that the app's thread needs. */
 export interface Description
-  extends Pick<ObjectClass, "version" | "compatibleSince" | "reads" | "classes" | "indexes" | "fields"> {
+  extends Pick<
+    ObjectClass,
+    "version" | "compatibleSince" | "reads" | "classes" | "indexes" | "fields" | "constructed"
+  > {
   readonly methods: readonly string[];
   /** Warnings about its declarations. */
   readonly mistakes: readonly string[];

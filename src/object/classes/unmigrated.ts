@@ -3,14 +3,12 @@ import type { ObjectClass } from "./class-definition.ts";
 
 // Compares a class with the layouts in which its objects are stored.
 
-/** Whether a layout may be out of date. If it has the class's version, only running the constructor can tell. */
-export function isDoubtful(layout: Declaration, { version, fields }: Pick<ObjectClass, "version" | "fields">): boolean {
-  return layout.version < version || !fields.isComplete || lacksAny(layout, [...fields.names]);
-}
-
-/** @param names undefined if the constructor has failed. No object can then be known to have them. */
-export function lacksAny({ declared }: Declaration, names: readonly string[] | undefined): boolean {
-  return names === undefined || names.some((name) => !declared.includes(name));
+/** Whether objects in this layout may have an older version than the class, or lack a field that it declares. */
+export function isBehind(
+  layout: Declaration,
+  { version, constructed }: Pick<ObjectClass, "version" | "constructed">,
+): boolean {
+  return layout.version < version || constructed.declared.some((name) => !layout.declared.includes(name));
 }
 
 /** The warning for a query, and its subject. It is due again after each `migrateAll`. */

@@ -9,10 +9,10 @@ import type {
   PageOptions,
 } from "../classes/index-types.ts";
 import type { ArgumentsOf, InnerMethods, Members, MethodName, Replicable } from "../classes/types.ts";
+import { perThread, type Scope } from "../common/per-thread.ts";
 import type { RetryPolicy } from "../schedules/retry.ts";
 import type { TaskError } from "../store/protocol.ts";
 import { Misuse } from "../values/refusal.ts";
-import { perThread, type Scope } from "./per-thread.ts";
 import type { TaskOptions } from "./plan-task.ts";
 import type { AnyCallback, Callback, InputOf, QueueName, ResultOf } from "./queue-types.ts";
 

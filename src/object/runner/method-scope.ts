@@ -6,25 +6,16 @@ import type { ObjectClass } from "../classes/class-definition.ts";
 import type { PageOptions } from "../classes/index-types.ts";
 import { mistakeOfPath } from "../classes/mistakes.ts";
 import type { Replicable } from "../classes/types.ts";
-import { isDoubtful, lacksAny, unmigratedWarning } from "../classes/unmigrated.ts";
+import { isBehind, unmigratedWarning } from "../classes/unmigrated.ts";
 import { checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_TIMER_BYTES, quote } from "../common/limits.ts";
 import { classIn, idIn, nameOf, SINGLETON } from "../common/object-names.ts";
+import { perThread, type Scope } from "../common/per-thread.ts";
 import { unbuiltIndex } from "../common/read-only.ts";
 import type { EnqueueOptions } from "../methods/in-methods.ts";
-import { perThread, type Scope } from "../methods/per-thread.ts";
 import { PAGE_NAMES, planPage } from "../methods/plan-query.ts";
 import { checkQueue, limitedText, planTask, TASK_NAMES, taskOf } from "../methods/plan-task.ts";
 import { planTimer } from "../methods/timer-rules.ts";
-import {
-  type Callback,
-  isRecentTimer,
-  type Layout,
-  type Layouts,
-  type LayoutsText,
-  RENEW,
-  TASK,
-  TIMER,
-} from "../store/protocol.ts";
+import { type Callback, isRecentTimer, type Layouts, type LayoutsText, RENEW, TASK, TIMER } from "../store/protocol.ts";
 import { PROBED } from "../values/classes.ts";
 import { serialize, serializeSized } from "../values/copy.ts";
 import { Misuse, STUB_NAME } from "../values/refusal.ts";
@@ -188,12 +179,10 @@ export class MethodScope implements Scope {
   #checkLayouts(name: string, text: LayoutsText): void {
     if (this.#checked.get(name) === text) return;
     this.#checked.set(name, text);
-    const { transaction, warnings } = this.#batch();
+    const { warnings } = this.#batch();
     const loaded = this.#catalog.get(name) as ObjectClass;
     const { listed, completed }: Layouts = JSON.parse(text);
-    const isBehind = (layout: Layout) =>
-      layout.version < loaded.version || lacksAny(layout, transaction.declaredBy(layout.object));
-    if (!listed.some(([, layout]) => isDoubtful(layout, loaded) && isBehind(layout))) return;
+    if (!listed.some(([, layout]) => isBehind(layout, loaded))) return;
     const [subject, message] = unmigratedWarning(name, completed);
     warnings.once(subject, "ERR_MACHINE_MODULE", message);
   }

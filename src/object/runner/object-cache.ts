@@ -2,8 +2,6 @@ import { invariant } from "../../base/errors.ts";
 import type { Catalog } from "../classes/catalog.ts";
 import type { ObjectClass } from "../classes/class-definition.ts";
 import { classIn, SINGLETON } from "../common/object-names.ts";
-import type { State } from "../state/state.ts";
-import { isSameLayout } from "../store/layouts.ts";
 import { type Effect, type Layout, ROWS } from "../store/protocol.ts";
 import { CachedObject } from "./cached-object.ts";
 import type { Update } from "./runner.ts";
@@ -110,21 +108,17 @@ export class ObjectCache {
 
   /** Ends the open batch, and appends its changed rows. @param keepsRows see `Work`. @returns `Batch.layouts`. */
   seal(effects: Effect[], keepsRows: boolean): Layout[] {
-    const layouts: Layout[] = [];
-    let last: CachedObject | undefined;
+    const layouts = new Map<ObjectClass, Layout>();
     for (const object of this.#used) {
       const rows = object.seal(keepsRows);
       if (!rows) continue;
       effects.push([ROWS, object.name, rows]);
-      const { version = 0, declared } = object.state as State;
-      const isAsLast =
-        last?.class === object.class && last.state?.version === version && last.state.declared === declared;
-      last = object;
-      if (isAsLast || object.name === SINGLETON) continue;
-      const layout = { object: object.name, version, declared };
-      if (!layouts.some((other) => isSameLayout(other, layout))) layouts.push(layout);
+      const { version, constructed } = object.class;
+      // An object of a higher version is only encoded anew, and keeps its layout.
+      if (object.name === SINGLETON || object.state?.version !== version || layouts.has(object.class)) continue;
+      layouts.set(object.class, { object: object.name, version, declared: constructed.declared });
     }
-    return layouts;
+    return [...layouts.values()];
   }
 
   /** Switches the objects that the sealed batch has only changed to their state before or after it. */

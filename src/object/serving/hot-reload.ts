@@ -1,7 +1,7 @@
 import type { SharedCluster, Supervisor } from "../../actors/supervisor.ts";
 import { RaftError } from "../../base/errors.ts";
 import type { Catalog } from "../classes/catalog.ts";
-import { type OpenDirectory, perThread } from "../methods/per-thread.ts";
+import { type OpenDirectory, perThread } from "../common/per-thread.ts";
 import { HeldRequests } from "./held-requests.ts";
 import { type Handlers, type Served, stopHandlers, stopServing } from "./serve.ts";
 

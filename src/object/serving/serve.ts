@@ -67,8 +67,6 @@ export interface Served extends Target, FeatureHost {
   readonly tally: () => Tally;
   /** Warns of a mistake in the program, unless it has warned of this subject, which by default is the message. */
   readonly warnOnce: (error: RaftError, subject?: string) => void;
-  /** See `Executor.declaredBy`. */
-  readonly declaredBy: Executor["declaredBy"];
   /** That of the store when the executor last read it. */
   readonly storeFormat: () => number;
   /** Aborts `stopping`. */
@@ -159,7 +157,6 @@ export async function serve(
     stopping: stopping.signal,
     stop: () => stopping.abort(),
     inform: (message) => logger && logText(logger, "info", message),
-    declaredBy: (object) => executor.declaredBy(object),
     storeFormat: () => store.format,
     tally: () => executor.tally,
     refresh: () => executor.refresh(),

@@ -7,7 +7,7 @@ import { type Effect, type Layout, type Layouts, type LayoutsText, ROWS } from "
 
 /*
  * The layouts in which the objects of each class may be stored. They tell a process whether any object lacks its version
- * or its fields, without a scan.
+ * or its fields, without a scan. A layout describes the class that has written or loaded the objects; see `Constructed`.
  *
  * Invariant: the layout of each object is listed, or the list has UNKNOWN. A commit adds layouts. Only a complete pass of
  * `migrateAll` removes any: those that no commit has written since it began.
@@ -19,7 +19,7 @@ const UNKNOWN: Layout = { object: "", version: -1, declared: [] };
 /** Those of a class that has objects, but no record. */
 export const UNKNOWN_LAYOUTS: LayoutsText = JSON.stringify(initial([UNKNOWN]));
 
-/** A constructor may name its fields after its id. Beyond this many layouts, only a new version is listed. */
+/** Beyond this many layouts, only a new version is listed. */
 const MAX_LAYOUTS = 32;
 
 /** Whether both are of one class, and differ at most in their example. */

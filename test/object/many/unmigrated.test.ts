@@ -1,6 +1,7 @@
 import fc from "fast-check";
-import { expect, test, vi } from "vitest";
-import { find } from "../../../src/index.ts";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { find, idOf } from "../../../src/index.ts";
+import { InstanceRunner } from "../../../src/object/runner/instance-runner.ts";
 import { parseWhole } from "../../../src/object/state/whole.ts";
 import { COMMIT, type Command } from "../../../src/object/store/protocol.ts";
 import { MemoryCluster, poseAsFormat7 } from "../memory-cluster.ts";
@@ -109,6 +110,91 @@ test("with nothing to migrate, a query runs no constructor, and migrateAll neith
   expect([constructed, run.cluster.logBytes]).toEqual(before);
   expect(await (await run.open(WithOptional)).migrateAll()).toEqual({ objects: 0, failed: [] });
   expect(run.warned()).toBe(0);
+});
+
+const isTeam = (id: string) => id.startsWith("team");
+
+/** Classes that give only teams the field `seats`. */
+const FOR_TEAMS = {
+  "a condition": class extends Old {
+    declare seats: number;
+    constructor(id = "") {
+      super();
+      if (isTeam(id)) this.seats = 5;
+    }
+  },
+  "an early return": class extends Old {
+    declare seats: number;
+    constructor(id = "") {
+      super();
+      if (isTeam(id)) this.total = 0;
+      else return;
+      this.seats = 5;
+    }
+  },
+  "a method": class extends Old {
+    declare seats: number;
+    constructor() {
+      super();
+      this.setUp();
+    }
+    setUp(): void {
+      if (isTeam(idOf(this))) this.seats = 5;
+    }
+  },
+  "a computed name": class extends Old {
+    constructor(id = "") {
+      super();
+      Reflect.set(this, isTeam(id) ? "seats" : "total", 5);
+    }
+  },
+};
+
+test.each(Object.entries(FOR_TEAMS))("a field that depends on the id through %s is migrated", async (_, New) => {
+  await using run = start();
+  const old = await run.open(Old);
+  for (const id of ["admin", "team 1", "team 2", "user"]) await old.get(id).add();
+  const orders = await run.open(New);
+  expect([await orders.sum("byTotal", "seats" as "total"), run.warned()]).toEqual([0, 1]);
+  await orders.migrateAll();
+  await orders.get("team 3").add();
+  expect([await orders.sum("byTotal", "seats" as "total"), run.warned()]).toEqual([15, 0]);
+  expect(await (await run.open(New)).gauge()).toMatchObject([{ value: 0 }]);
+
+  class ForAll extends Old {
+    seats = 5;
+  }
+  expect(await (await run.open(ForAll)).gauge()).toMatchObject([{ value: 1 }]);
+});
+
+test("fields from outside the class's source are migrated", async () => {
+  await using run = start();
+  const release = (defaults: (id: string) => object) =>
+    class extends Old {
+      constructor() {
+        super();
+        Object.assign(this, defaults(idOf(this)));
+      }
+    };
+  await (await run.open(release(() => ({})))).get("team").add();
+  expect(await (await run.open(release(() => ({})))).gauge()).toMatchObject([{ value: 0 }]);
+  expect(await (await run.open(release(() => DEFAULTS))).gauge()).toMatchObject([{ value: 1 }]);
+  const orders = await run.open(release((id) => (isTeam(id) ? { seats: 5 } : {})));
+  await orders.migrateAll();
+  expect(await orders.sum("byTotal", "seats" as "total")).toBe(5);
+});
+
+test("neither a query nor a metric needs the runner, which may be busy in another thread", async () => {
+  await using run = start();
+  await (await run.open(Old)).get("1").add();
+  const orders = await run.open(WithAssigned);
+  const before = constructed;
+  const spies = (["run", "peek", "runAside"] as const).map((name) => vi.spyOn(InstanceRunner.prototype, name));
+  onTestFinished(() => void vi.restoreAllMocks());
+  expect([await orders.count("byTotal"), run.warned()]).toEqual([1, 1]);
+  expect(await orders.gauge()).toMatchObject([{ value: 1 }]);
+  for (const spy of spies) expect(spy).not.toHaveBeenCalled();
+  expect(constructed).toBe(before);
 });
 
 test("an executor reports a layout once, and never to an earlier store", async () => {

@@ -1,13 +1,11 @@
-import type { Replicable } from "../classes/types.ts";
-
 // A thread may hold several copies of flotilla: bundlers duplicate modules, and a hot reload re-evaluates them. State
 // that the copies must share is attached to `process`, which is per thread.
 
 /** The running call, as the functions that a method imports see it. A target is `this` or a result of `objectOf`. */
 export interface Scope {
   emit(event: unknown): void;
-  objectOf(Class: Replicable, id: string): object;
-  find(Class: Replicable, index: string, options: object): object;
+  objectOf(Class: object, id: string): object;
+  find(Class: object, index: string, options: object): object;
   idOf(target: object): string;
   schedule(target: object, method: string, when: unknown, args: readonly unknown[]): string;
   unschedule(target: object, key: string): void;
