@@ -201,8 +201,11 @@ export interface SupervisorOptions {
    * - "full": reads all pages and records, and performs one write. This takes a few seconds per million entries, and
    *   `verify` events report the progress.
    * - "ends": reads only what a peer needs to start, and performs one write. This takes constant time. Damage elsewhere
-   *   is found later, and may then crash the app.
+   *   is found when it is used, or by scrubbing.
    * - false: verifies nothing.
+   *
+   * With every setting, a peer checks each page that it uses, and stops with `ERR_STORAGE_CORRUPT` instead of serving
+   * damaged data.
    *
    * Default "full". With `attach`, a process that takes over from a running owner by default checks only the ends
    * and the free list before it serves. It verifies the rest in the background, as `Supervisor.scrub` checks stores.
