@@ -177,19 +177,6 @@ export class Executor {
     return this.#store.isOwn(version) ? this.#runner.storedText?.(object) : undefined;
   }
 
-  /** The fields that the constructor gives an object; undefined if it fails. It waits for neither the queue nor the store. */
-  async declaredBy(object: string): Promise<readonly string[] | undefined> {
-    const { version, format } = this.#store;
-    const call = { object, method: "declared", isBuiltin: true, args: [], isRead: true, idempotency: undefined };
-    try {
-      const { outcomes } = await this.#runner.runAside({ calls: [call], version, format, indexes: [], pages: [] });
-      return typeof outcomes[0] === "string" ? JSON.parse(outcomes[0]) : undefined;
-    } catch {
-      // The runner's thread has died or stopped. The object's calls report why.
-      return undefined;
-    }
-  }
-
   get tally(): Tally {
     return { ...this.#queue.settled, ...this.#counts, loads: this.#counts.loads + this.#sync.loads };
   }

@@ -468,8 +468,6 @@ export class OpenBatch implements TransactionHost, KeySource {
       case "load":
         transaction.load(object);
         return undefined;
-      case "declared":
-        return JSON.stringify(transaction.declaredBy(object));
       case "delete": {
         const existed = transaction.delete(object);
         transaction.checkKeys();

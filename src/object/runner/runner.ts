@@ -18,7 +18,6 @@ import type { Idempotency } from "./idempotency.ts";
  * The operations that are ordered with calls, but run no method:
  * - `create` stores the object as its constructor makes it, unless it exists.
  * - `load` migrates the object, if it exists and needs that.
- * - `declared` runs only the constructor, without any effect, and returns the names of its fields as JSON.
  * - `exists` and `delete` return whether it exists, or existed.
  * - `cancel` takes the key of one of its timers, and `retry` and `discard` that of one which has failed permanently.
  * - `enqueue` takes a `TaskPlan` as JSON, and returns the task's key. `cancel task` and `retry task` take that key.
@@ -27,7 +26,6 @@ import type { Idempotency } from "./idempotency.ts";
 export type Builtin =
   | "create"
   | "load"
-  | "declared"
   | "exists"
   | "delete"
   | "cancel"

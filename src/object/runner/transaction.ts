@@ -184,16 +184,6 @@ export class Transaction {
     if (object.exists) this.#ready(object);
   }
 
-  /** The fields that the constructor gives an object, which need not be loaded; undefined if it throws. Nothing changes. */
-  declaredBy(name: string): string[] | undefined {
-    const object = this.#host.entryOf(name);
-    try {
-      return this.#loading(object, () => Object.keys(this.#host.enter(() => new object.class.Class(idIn(name)))));
-    } catch {
-      return undefined;
-    }
-  }
-
   /** Deletes an object, now or when its running method returns. @returns whether it exists. */
   delete(name: string): boolean {
     const object = this.use(name);
