@@ -43,7 +43,7 @@ export interface RestoreOptions {
   readonly takeOver?: boolean | undefined;
   /** For an archive: called for each part that has been read, which can be many times a second. */
   readonly onProgress?: ((progress: RestoreProgress) => void) | undefined;
-  /** For an archive: called if a damaged base was passed over. Default: a warning of the process. */
+  /** For an archive: called if it ends before `at`, or a damaged base was passed over. Default: a warning of the process. */
   readonly onWarning?: ((warning: RaftError) => void) | undefined;
 }
 

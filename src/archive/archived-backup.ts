@@ -6,7 +6,7 @@ import { BaseUpload, readBase } from "./base.ts";
 import { type Catalog, findLast } from "./catalog.ts";
 import { type ArchiveFiles, DamagedFile } from "./files.ts";
 import { type BaseName, baseFile, type Manifest } from "./format.ts";
-import { type End, History } from "./history.ts";
+import { type End, History, setbacksSeenAt } from "./history.ts";
 import { confirm, fence } from "./takeover.ts";
 
 /** For how long the old writer's retention spares the base of a takeover that goes back. */
@@ -58,7 +58,7 @@ export class ArchivedBackup implements OpenBackup {
     this.#files = files;
     this.#catalog = catalog;
     this.#goal = goal;
-    this.#history = new History(files.url, base, manifest, catalog.latest?.setbacks ?? []);
+    this.#history = new History(files.url, base, manifest, setbacksSeenAt(files.clock.wall(), catalog.latest));
     const parts = this.#read(base, manifest);
     const { at, successor } = goal;
     if (successor === undefined) this.parts = parts;

@@ -81,8 +81,12 @@ export interface LogHeader {
   readonly position: number;
   /** Those that affect the segments that are retained. */
   readonly setbacks: readonly Setback[];
-  /** Present if its entries' times are ahead of the clock, and thus wrong. They were committed between this and `time`. */
+  /** All entries that were committed before this time are in the segments up to this one. Early writers omit it. */
+  readonly through?: number;
+  /** Present if its entries' times cannot be trusted. They were committed between this and `time`. */
   readonly since?: number;
+  /** With `since`: the time by which the log's time agrees with the clock again. */
+  readonly skewedUntil?: number;
 }
 
 /**

@@ -2,7 +2,7 @@ import { readBase, readManifest } from "./base.ts";
 import { readCatalog } from "./catalog.ts";
 import { type ArchiveFiles, DamagedFile } from "./files.ts";
 import { type BaseName, FORMAT, type Manifest, type Segment, type Setback, startIn } from "./format.ts";
-import { History } from "./history.ts";
+import { History, setbacksSeenAt } from "./history.ts";
 import { withFiles } from "./open-files.ts";
 
 /** The times from one to another, both included. All times are milliseconds since 1970. */
@@ -22,9 +22,17 @@ export interface ArchiveReport {
   readonly bytes: number;
   /** Those that are sound. `bytes` is the size before compression. */
   readonly bases: readonly { readonly time: number; readonly index: number; readonly bytes: number }[];
-  readonly takeovers: readonly { readonly time: number; readonly cluster: string; readonly wentBack: boolean }[];
-  /** The times that can be restored. The last range has no end if the latest state can. */
+  readonly takeovers: readonly {
+    readonly time: number;
+    readonly cluster: string;
+    readonly wentBack: boolean;
+    /** Where the history of the writer before it ends. Times from there to the takeover give that state. */
+    readonly previousEnd: number | undefined;
+  }[];
+  /** The times that can be restored. The last range has no `to` if the latest state can. */
   readonly ranges: readonly TimeRange<number | undefined>[];
+  /** The time of the latest state, if that can be restored. Later times give that state. */
+  readonly end: number | undefined;
   /** Times among those that a wrong clock has made ambiguous, wholly or between two uploads. */
   readonly ambiguous: readonly TimeRange[];
   /** When its last segment was written. */
@@ -44,7 +52,7 @@ export async function inspectFiles(files: ArchiveFiles): Promise<ArchiveReport> 
   const catalog = await readCatalog(files);
   const first = catalog.bases[0]?.after ?? catalog.last;
   const setbacks = catalog.latest?.setbacks ?? [];
-  const survey = new Survey(files, first, setbacks);
+  const survey = new Survey(files, first, setbacksSeenAt(files.clock.wall(), catalog.latest));
   for (const base of catalog.bases) await survey.addBase(base);
   let number = first;
   if (catalog.last > 0)
@@ -59,6 +67,7 @@ export async function inspectFiles(files: ArchiveFiles): Promise<ArchiveReport> 
     bases: survey.bases.map(([{ time }, { header, bytes }]) => ({ time, index: header.lastIndex, bytes })),
     takeovers: survey.takeovers,
     ranges: merged(survey.ranges).map(({ from, to }) => ({ from, to: Number.isFinite(to) ? to : undefined })),
+    end: survey.end,
     ambiguous: merged([...setbacks, ...survey.skewed]),
     lastTime: tail?.time,
     problems: [...survey.problems],
@@ -84,6 +93,10 @@ class Survey {
     this.#setbacks = setbacks;
     this.#first = first;
     this.#files = files;
+  }
+
+  get end(): number | undefined {
+    return this.#history?.end;
   }
 
   async addBase(base: BaseName): Promise<void> {
@@ -115,7 +128,7 @@ class Survey {
     }
     const found = this.#history === undefined ? this.bases.find(([{ after }]) => after === number) : undefined;
     if (found === undefined) return;
-    this.#history = new History(this.#files.url, ...found, []);
+    this.#history = new History(this.#files.url, ...found, this.#setbacks);
     this.ranges.push({ from: found[0].time, to: Number.POSITIVE_INFINITY });
   }
 
@@ -124,15 +137,11 @@ class Survey {
     const start = startIn(segment);
     // The first segment may begin with a base that has expired.
     if (start !== undefined && start.after > this.#first) await this.addBase(start);
-    if (segment.kind === "takeover") this.takeovers.push({ time, cluster, wentBack: start !== undefined });
-    const known = this.#history?.time ?? time;
-    if (segment.kind === "log" && segment.since !== undefined && known < time) {
-      this.skewed.push({ from: Math.max(segment.since, known), to: time });
-    }
-    // As in `History`, a change that a clock which was ahead has stamped may have happened at any time since the last one.
-    const changed = segment.batches.at(-1)?.time ?? time;
-    const setback = this.#setbacks.find((one) => one.segment > segment.number && one.from < changed);
-    if (setback !== undefined) this.skewed.push({ from: known, to: Math.max(setback.to, changed) });
+    const history = this.#history;
+    if (segment.kind === "takeover")
+      this.takeovers.push({ time, cluster, wentBack: start !== undefined, previousEnd: history?.end });
+    const ambiguous = history?.ambiguousWith(segment);
+    if (ambiguous !== undefined) this.skewed.push(ambiguous);
   }
 }
 

@@ -2,7 +2,7 @@ import { readManifest } from "./base.ts";
 import type { Catalog } from "./catalog.ts";
 import { type ArchiveFiles, DamagedFile } from "./files.ts";
 import type { BaseName } from "./format.ts";
-import { type End, History } from "./history.ts";
+import { type End, History, setbacksSeenAt } from "./history.ts";
 
 /** Why an archive has no state of a time, and the times on both sides at which that reason ends. */
 export interface Obstacle {
@@ -54,7 +54,7 @@ async function findObstacle(
     if (!(error instanceof DamagedFile)) throw error;
   });
   if (manifest === undefined) return { kind: "damaged", before: base.time - 1, after: undefined };
-  const history = new History(files.url, base, manifest, catalog.latest?.setbacks ?? []);
+  const history = new History(files.url, base, manifest, setbacksSeenAt(files.clock.wall(), catalog.latest));
   for await (const segment of files.segments(base.after + 1, catalog.last)) {
     const { end } = history.advance(segment, at);
     if (end?.kind === "reached") break;

@@ -8,6 +8,7 @@ import { storageError } from "../storage/tables/codec.ts";
 import type { RestoreProgress } from "./archived-backup.ts";
 import { withArchivedBackup } from "./choose-base.ts";
 import { withFiles } from "./open-files.ts";
+import { withRestoredTime } from "./restored-time.ts";
 import { parseTime, timeText } from "./times.ts";
 
 export type { RestoreProgress };
@@ -41,13 +42,13 @@ export async function restoreArchive(
   const origin = { cluster, name: restoreName(url, at, takeOver) };
   const path = pathsOf(directories).join(", ");
   try {
-    const result = await withFiles(url, signal, (files) =>
-      withArchivedBackup(files, goal, (backup) => {
+    return await withFiles(url, signal, async (files) => {
+      const result = await withArchivedBackup(files, goal, (backup) => {
         admit?.(backup.header);
         return restoreInto(directories, backup, peers, signal, origin);
-      }),
-    );
-    return { ...result, time: new Date(Number.isFinite(at) ? at : result.backup.time) };
+      });
+      return withRestoredTime(files, goal, result);
+    });
   } catch (error) {
     if (signal?.aborted) throw new RaftError("ERR_ABORTED", `the restore into ${path} was aborted`);
     throw storageError(`${path} cannot be restored`, error);

@@ -11,7 +11,7 @@ import {
   type TakeoverHeader,
   takeoverFile,
 } from "./format.ts";
-import { ClockWatch } from "./times.ts";
+import { timesOfSuccessor } from "./writer-clock.ts";
 
 /*
  * A takeover writes two segments. The first fences the old writer, which finds its next number taken, and is never
@@ -62,13 +62,9 @@ export async function confirm(
   latestTime: number,
   end: Pick<LogHeader, "start" | "lastIndex" | "lastTerm" | "position">,
 ): Promise<void> {
-  const { cluster, time, checksum: previous } = takeover;
-  const watch = new ClockWatch();
-  watch.record(Math.max(before?.time ?? 0, latestTime));
-  const setbacks = watch.setbacks(before?.setbacks ?? [], takeover.number, time);
-  // The successor continues the log's time, which may be ahead of the clock.
-  const skew = before?.since !== undefined && { since: time };
-  const header: LogHeader = { kind: "log", cluster, writer: cluster, time, previous, setbacks, ...end, ...skew };
+  const { cluster, checksum: previous } = takeover;
+  const times = timesOfSuccessor(takeover, before, latestTime);
+  const header: LogHeader = { kind: "log", cluster, writer: cluster, previous, ...times, ...end };
   if ((await files.create(segmentFile(takeover.number + 1), header)).isCreated) return;
   const found = await files.segment(takeover.number + 1);
   if (!(found instanceof DamagedFile) && found.cluster === cluster) return;

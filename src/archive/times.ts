@@ -1,9 +1,13 @@
 import { types } from "node:util";
 import { invalidOption } from "../base/invalid-option.ts";
-import type { Setback } from "./format.ts";
 
-/** A clock that is stepped by less than this is not wrong, in milliseconds. Times are exact to within such a step. */
-export const TOLERANCE_MS = 1_000;
+/** A smaller step of a clock cannot be told from its drift, in milliseconds. Times are exact to within such a step. */
+export const TOLERANCE_MS = 50;
+
+/** How long the clock takes at most to catch up with a log whose time is this far ahead; see `EntryClock`. */
+export function catchUpMs(leadMs: number): number {
+  return 10 * leadMs;
+}
 
 const TIME =
   /^(\d{4}-\d\d-\d\d)[T\s]+(\d\d?:\d\d)(:\d\d(?:[.,]\d+)?)?\s*(?:Z|UTC|GMT|(?:UTC|GMT)?([+-])(\d\d?):?(\d\d)?)$/;
@@ -28,37 +32,4 @@ function parseText(text: string): number {
 /** A time as {@link parseTime} accepts it. */
 export function timeText(time: number): string {
   return new Date(Math.ceil(time)).toISOString();
-}
-
-/** Notices when the wall clock is set back behind a time that the log or the archive has recorded. */
-export class ClockWatch {
-  #recorded = 0;
-  #setback: Omit<Setback, "segment"> | undefined;
-
-  /** Whether the next segment will name a new setback. */
-  get isSetBack(): boolean {
-    return this.#setback !== undefined;
-  }
-
-  /** Notes a time that may be in the log or in the archive. */
-  record(time: number): void {
-    this.#recorded = Math.max(this.#recorded, time);
-  }
-
-  /** Notes what the clock shows. A setback is remembered, since the clock may catch up before the next segment. */
-  observe(now: number): void {
-    if (now >= this.#recorded - TOLERANCE_MS) return;
-    this.#setback = { from: Math.min(now, this.#setback?.from ?? now), to: this.#recorded };
-  }
-
-  /** The setbacks that a segment names, which is written at `now`. */
-  setbacks(earlier: readonly Setback[], segment: number, now: number): readonly Setback[] {
-    this.observe(now);
-    return this.#setback === undefined ? earlier : [...earlier, { segment, ...this.#setback }];
-  }
-
-  /** That segment has been written. */
-  reset(time: number): void {
-    [this.#recorded, this.#setback] = [time, undefined];
-  }
 }

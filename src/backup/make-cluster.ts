@@ -39,7 +39,10 @@ export interface RestoreResult {
    * has run in between, it keeps what it did.
    */
   readonly isResumed?: boolean;
-  /** From an archive: the time whose state the cluster has. That is `at`, or else the time of the last change. */
+  /**
+   * From an archive: the time whose state the cluster has. That is `at`, or the time at which the archive ends if that is
+   * earlier or `at` is not given. It is absent if the restore was resumed, and the archive has grown in between.
+   */
   readonly time?: Date;
 }
 

@@ -30,7 +30,8 @@ leases, users and roles are imported, and "flotilla etcd --data-dir <directory>"
 
 Options:
   --peers <n>      the number of peers, or their names: a,b,c (default: those of the old cluster; 1 for etcd's snapshot)
-  --at <time>      with an archive: its state at that time, such as 2026-12-24T10:15:00Z (default: the latest)
+  --at <time>      with an archive: its state at that time, such as 2026-12-24T10:15:00Z (default: the latest).
+                   If the archive ends earlier, you get its last state, and a warning with that time
   --take-over      with an archive: the new cluster replaces its writer
   --help           this text
 
@@ -100,7 +101,7 @@ function archiveReport({ cluster, lastIndex, peers, time }: RestoreResult, archi
     : "it is a copy: start it without that archive. To replace the archive's writer, restore with --take-over";
   return (
     `cluster ${cluster} up to entry ${lastIndex}, with the peers ${peers.join(", ")}\n` +
-    `restored from ${archive}, as it was at ${time?.toISOString()}\n${role}\n`
+    `restored from ${archive}${time === undefined ? "" : `, as it was at ${time.toISOString()}`}\n${role}\n`
   );
 }
 

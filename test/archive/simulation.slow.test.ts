@@ -29,6 +29,8 @@ const CASES = [
   "an expired time is refused",
   "a time in a gap is refused",
   "an ambiguous time is refused",
+  "a writer ends early",
+  "the archive ends early",
   "retention leaves one base",
   "an idle archiver is silent",
 ];

@@ -72,6 +72,17 @@ describe("flotilla restore", () => {
     expect((await flotilla("objects", "copy", "Product", "bolt")).out).toContain("{ cents: 250 }");
   });
 
+  test("says where the archive ends if the time is later, as objects and inspect do", async () => {
+    const { end } = JSON.parse((await flotilla("inspect", "archive", "--json")).out);
+    const at = new Date(Date.parse(end) + 1).toISOString();
+    const err = expect.stringMatching(new RegExp(`warning: .* ends at ${end}`));
+    const restored = await flotilla("restore", "archive", "late", "--at", at, "--peers", "1");
+    expect(restored).toEqual({ code: 0, out: expect.stringContaining(`as it was at ${end}`), err });
+    const viewed = await flotilla("objects", "archive", "Product", "bolt", "--at", at);
+    expect(viewed).toMatchObject({ code: 0, err });
+    expect(viewed.err).toContain(`the state of ${end}`);
+  });
+
   test("with --take-over makes the archive's next writer, which inspect lists", async () => {
     const archive = copyOfArchive("taken");
     const restored = await flotilla("restore", pathToFileURL(archive).href, "next", "--take-over", "--peers", "1");
@@ -99,7 +110,7 @@ describe("flotilla inspect", () => {
   test("lists the times that can be restored", async () => {
     const { code, out } = await flotilla("inspect", "archive");
     expect(code).toBe(0);
-    expect(out).toMatch(/^archive \S+archive: sound\n.*\n {2}restorable +\S+Z to now\n$/s);
+    expect(out).toMatch(/^archive \S+archive: sound\n.*\n {2}restorable +\S+Z to \S+Z, where the archive ends\n$/s);
     const json = JSON.parse((await flotilla("inspect", "archive", "--json")).out);
     expect(json).toMatchObject({ sound: true, ranges: [{ to: null }], gaps: [], problems: [] });
     expect(Date.parse(json.ranges[0].from)).toBeLessThan(Date.parse(before));

@@ -67,7 +67,8 @@ test("the report shows the gaps between the ranges", () => {
     bytes: 9,
     lastTime: 5_000,
     bases: [],
-    takeovers: [],
+    end: 6_000,
+    takeovers: [{ time: 4_000, cluster: "c", wentBack: false, previousEnd: 3_000 }],
     ambiguous: [{ from: 4_000, to: 5_000 }],
     problems: [],
     ranges: [
@@ -76,11 +77,17 @@ test("the report shows the gaps between the ranges", () => {
     ],
   };
   const at = (second: number) => `1970-01-01T00:00:0${second}.000Z`;
-  expect(archiveInText(inspected).split("\n").slice(-5, -1)).toEqual([
+  expect(archiveInText(inspected).split("\n").slice(-7, -1)).toEqual([
     `  restorable     ${at(1)} to ${at(2)}`,
     `  gap            ${at(2)} to ${at(3)}`,
-    `  restorable     ${at(3)} to now`,
-    `  ambiguous      ${at(4)} to ${at(5)}: the writer's clock was set back`,
+    `  restorable     ${at(3)} to ${at(6)}, where the archive ends`,
+    `  ambiguous      ${at(4)} to ${at(5)}: the writer's clock was wrong`,
+    `  unknown        ${at(3)} to ${at(4)}: the old writer sent nothing more`,
+    `  takeover       ${at(4)}, by cluster c`,
   ]);
-  expect(JSON.parse(archiveToJson(inspected)).gaps).toEqual([{ from: at(2), to: at(3) }]);
+  expect(JSON.parse(archiveToJson(inspected))).toMatchObject({
+    gaps: [{ from: at(2), to: at(3) }],
+    end: at(6),
+    takeovers: [{ previousEnd: at(3) }],
+  });
 });

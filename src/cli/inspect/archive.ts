@@ -2,7 +2,7 @@ import { type ArchiveReport, inspectArchive, type TimeRange } from "../../archiv
 import { archiveUrl } from "../../archive/location.ts";
 import { type Field, fieldLine, stringify, verdict } from "./report.ts";
 
-/** Without `to`, it lasts until now. */
+/** Without `to`, it lasts until the archive ends. */
 type Span = TimeRange<number | undefined>;
 
 /** Reads a whole archive. An empty one is a problem, so that a check of the wrong prefix does not pass. */
@@ -12,10 +12,10 @@ export async function readWholeArchive(argument: string): Promise<ArchiveReport>
   return { ...archive, problems: [archive.segments === 0 ? "it is empty" : "it has no complete base yet"] };
 }
 
-/** Writes the report on an archive as JSON, with times in ISO 8601. A range that lasts until now has `to: null`. */
+/** Writes the report on an archive as JSON, with times in ISO 8601. The range that lasts until `end` has `to: null`. */
 export function archiveToJson(archive: ArchiveReport): string {
   const { url, ...report } = archive;
-  const { bases, takeovers, ranges, ambiguous, lastTime, problems } = report;
+  const { bases, takeovers, ranges, ambiguous, end, lastTime, problems } = report;
   const dated = <Item extends { time: number }>(item: Item) => ({ ...item, time: iso(item.time) });
   const span = ({ from, to }: Span) => ({ from: iso(from), to: to === undefined ? null : iso(to) });
   return stringify({
@@ -23,17 +23,20 @@ export function archiveToJson(archive: ArchiveReport): string {
     sound: problems.length === 0,
     ...report,
     bases: bases.map(dated),
-    takeovers: takeovers.map(dated),
+    takeovers: takeovers.map((takeover) => ({ ...dated(takeover), previousEnd: isoIfAny(takeover.previousEnd) })),
     ranges: ranges.map(span),
     gaps: gapsOf(ranges).map(span),
     ambiguous: ambiguous.map(span),
-    lastTime: lastTime === undefined ? undefined : iso(lastTime),
+    end: isoIfAny(end),
+    lastTime: isoIfAny(lastTime),
   });
 }
 
 /** Writes the report on an archive as text. */
 export function archiveInText(archive: ArchiveReport): string {
   const { url, format, cluster, segments, bases, bytes, lastTime, ranges, ambiguous, takeovers, problems } = archive;
+  const spanInText = ({ from, to }: Span) =>
+    `${iso(from)} to ${to === undefined ? `${isoIfAny(archive.end)}, where the archive ends` : iso(to)}`;
   const fields: Field[] = [];
   if (cluster !== undefined) {
     fields.push(["writer", `cluster ${cluster}`]);
@@ -47,8 +50,11 @@ export function archiveInText(archive: ArchiveReport): string {
     const gap = gaps.find(({ from }) => from === range.to);
     if (gap !== undefined) fields.push(["gap", spanInText(gap)]);
   }
-  for (const span of ambiguous) fields.push(["ambiguous", `${spanInText(span)}: the writer's clock was set back`]);
-  for (const { time, cluster: by, wentBack } of takeovers) {
+  for (const span of ambiguous) fields.push(["ambiguous", `${spanInText(span)}: the writer's clock was wrong`]);
+  for (const { time, cluster: by, wentBack, previousEnd } of takeovers) {
+    if (previousEnd !== undefined && previousEnd < time) {
+      fields.push(["unknown", `${spanInText({ from: previousEnd, to: time })}: the old writer sent nothing more`]);
+    }
     fields.push(["takeover", `${iso(time)}, by cluster ${by}${wentBack ? ", which went back in time" : ""}`]);
   }
   for (const problem of problems) fields.push(["problem", problem]);
@@ -62,12 +68,12 @@ function gapsOf(ranges: readonly Span[]): Span[] {
   });
 }
 
-function spanInText({ from, to }: Span): string {
-  return `${iso(from)} to ${to === undefined ? "now" : iso(to)}`;
-}
-
 function count(number: number, noun: string): string {
   return `${number} ${noun}${number === 1 ? "" : "s"}`;
+}
+
+function isoIfAny(time: number | undefined): string | undefined {
+  return time === undefined ? undefined : iso(time);
 }
 
 function iso(time: number): string {
