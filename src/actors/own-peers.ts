@@ -1,3 +1,4 @@
+import { withTimeout } from "../base/with-timeout.ts";
 import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
 import { fromErrorData } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
@@ -38,6 +39,9 @@ import { FaultTable } from "./transport/faults.ts";
 import { createLinks, LinkTable } from "./transport/link-memory.ts";
 import { firstRoster, POSITIONS, type Roster } from "./transport/roster.ts";
 import { wake } from "./transport/wakeup.ts";
+
+/** How long a stop waits for the supervisor's thread to exit, if that may be blocked in an archive's folder. */
+const EXIT_MS = 3_000;
 
 /**
  * The backend of a `Supervisor`. It starts the supervisor's thread, which runs the peers, and follows their channels,
@@ -269,7 +273,10 @@ export class OwnPeers implements Backend, PeerBackend {
 
   async close(): Promise<void> {
     await this.thread.call("stop").catch(() => {});
-    await this.#worker.terminate();
+    // A thread cannot exit while one of its file operations hangs. Its peers have stopped, so it is safe to abandon.
+    const exited = this.#worker.terminate();
+    await (this.#options.archive === undefined ? exited : withTimeout(exited, EXIT_MS));
+    this.#worker.unref();
     this.thread.close();
     this.#endExitGuard();
     this.client.feed.end();

@@ -1,3 +1,4 @@
+import type { RaftError } from "../base/errors.ts";
 import type { ClusterEvents, EventsOptions } from "../monitoring/event-feed.ts";
 import { type AppMetricSources, appMetrics, type Metric } from "../monitoring/metrics.ts";
 import type { Proposed, ProposeOptions, QueryOptions } from "./call-options.ts";
@@ -68,6 +69,14 @@ export abstract class BaseEngine {
     const own = this.#client.metricSources();
     const { waitingCalls = 0, waitingBytes = 0 } = this.#partner?.metricSources() ?? {};
     return { ...own, waitingCalls: own.waitingCalls + waitingCalls, waitingBytes: own.waitingBytes + waitingBytes };
+  }
+
+  /**
+   * Resolves when the cluster has ended in this process, and has released what it held. It never rejects.
+   * @returns undefined after `stop`, and otherwise the reason, such as `ERR_ARCHIVE_MISMATCH` after a takeover of the archive.
+   */
+  closed(): Promise<RaftError | undefined> {
+    return this.#client.closed;
   }
 
   abstract stop(): Promise<void>;

@@ -1,3 +1,4 @@
+import { deferred } from "../base/deferred.ts";
 import { randomInt } from "node:crypto";
 import type { Clock } from "../base/clock.ts";
 import { RaftError } from "../base/errors.ts";
@@ -82,6 +83,7 @@ export class Client implements SessionHost {
   readonly feed: EventFeed;
   readonly #backend: Backend;
   readonly #logger: Logger | undefined;
+  readonly #closed = deferred<RaftError | undefined>();
   #stopped: Promise<void> | undefined;
 
   constructor(options: ClientOptions, backend: Backend) {
@@ -99,6 +101,11 @@ export class Client implements SessionHost {
   /** Whether it has begun to stop. */
   get isStopped(): boolean {
     return this.#stopped !== undefined;
+  }
+
+  /** Resolves when the backend has closed, with the failure that has ended it, if any. */
+  get closed(): Promise<RaftError | undefined> {
+    return this.#closed.promise;
   }
 
   /** @param to the only peer that the command may be sent to. Undefined: the leader. */
@@ -164,7 +171,7 @@ export class Client implements SessionHost {
   /** Rejects all calls, now and later, and closes the backend. Further calls return the same promise. */
   stop(reason: RaftError): Promise<void> {
     this.proposer.end(reason);
-    this.#stopped ??= this.#backend.close();
+    this.#stopped ??= this.#backend.close().finally(() => this.#closed.resolve(failureOf(this.proposer.stopReason)));
     return this.#stopped;
   }
 
@@ -179,6 +186,12 @@ export class Client implements SessionHost {
     if (invalid !== undefined) throw invalid;
     if (options.via !== undefined) for (const id of options.via) this.#backend.checkPeer(id);
   }
+}
+
+/** Only the error of a failure has the property `cause`. A cause that is no RaftError stays wrapped. */
+function failureOf(stopReason: RaftError | undefined): RaftError | undefined {
+  if (stopReason === undefined || !("cause" in stopReason)) return undefined;
+  return stopReason.cause instanceof RaftError ? stopReason.cause : stopReason;
 }
 
 function commandOptions(input: ProposeOptions, to: PeerId | undefined): CallOptions {

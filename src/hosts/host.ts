@@ -125,6 +125,7 @@ export class Host extends BaseEngine implements Engine {
     this.#client.publish(event);
     if (event.type !== "given-up") return;
     const reason = new RaftError("ERR_STOPPED", `the host has failed: ${event.error.message}`, { cause: event.error });
-    this.#client.proposer.end(reason);
+    // The event has been logged. A later `stop` reports a failure to close.
+    this.#client.stop(reason).catch(() => {});
   }
 }

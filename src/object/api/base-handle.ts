@@ -284,6 +284,17 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
     return this.#stopped;
   }
 
+  /**
+   * Resolves when the app has ended, and its workers, consumers and cluster or host have stopped. It never rejects. A later
+   * `open` of the directory in this thread does not end it.
+   * @returns undefined after `stop`, and otherwise the reason, such as `ERR_ARCHIVE_MISMATCH` after a takeover of the archive.
+   */
+  closed(): Promise<RaftError | undefined>;
+  closed(...ignored: unknown[]): Promise<RaftError | undefined> {
+    warnOfArguments(this.#served, "closed", ignored, "it returns a promise, so use `then` or `await`");
+    return this.#served.closed;
+  }
+
   /** Calls {@link stop}, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop();

@@ -57,6 +57,7 @@ const YIELDING: readonly string[] = [
   "metrics",
   "allMetrics",
   "archived",
+  "closed",
 ];
 
 /** @throws RaftError `ERR_MACHINE_MODULE` if the name of a class is taken. */

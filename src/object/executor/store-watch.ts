@@ -1,5 +1,5 @@
 import { forgetAbort, whenAborted } from "../../base/abort.ts";
-import { sleep } from "../../base/clock.ts";
+import { NODE_CLOCK, sleep } from "../../base/clock.ts";
 import type { RaftError } from "../../base/errors.ts";
 import type { Session } from "../../client/session.ts";
 import { emptyContext } from "../common/async-context.ts";
@@ -60,6 +60,8 @@ class StoreWatch {
   /** The last answer. Its index means nothing after a host's restart, since etcd may have been restored. */
   #seen: { readonly index: number; readonly lastEvent: number; readonly restarts: number | undefined } | undefined;
   #isPolling = false;
+  /** Replaced whenever a poll finds that the store has stopped, which ends all waits. */
+  #stop: { readonly reason: RaftError } | undefined;
   /** Pending while it follows a feed. */
   #following: Promise<void> | undefined;
 
@@ -71,13 +73,14 @@ class StoreWatch {
    * Calls `check` now, and again whenever the topic may have changed, until it returns something other than undefined.
    * @param check reads the store through the same session, and with the same signal, so that it throws after an abort.
    * If tasks were added since its last call and nothing else has changed, it gets the time at which the first is due.
-   * @throws what `check` throws.
+   * @throws what `check` throws; RaftError `ERR_STOPPED`.
    */
   async until<Found>(
     topic: string,
     signal: AbortSignal | undefined,
     check: (due: number | undefined) => Promise<Found | undefined>,
   ): Promise<Found> {
+    const earlierStop = this.#stop;
     let wake = () => {};
     let firstDue: number | undefined;
     const listener: Listener = (due) => {
@@ -95,6 +98,7 @@ class StoreWatch {
         firstDue = Number.POSITIVE_INFINITY;
         const found = await check(due);
         if (found !== undefined) return found;
+        if (this.#stop !== earlierStop) throw this.#stop?.reason;
         if (!this.#isPolling) void emptyContext().runInAsyncScope(() => this.#poll());
         await notified;
       }
@@ -116,8 +120,12 @@ class StoreWatch {
       try {
         await this.#awaitChange();
       } catch (error) {
-        const { code } = error as RaftError;
-        if (code !== "ERR_TIMEOUT" && code !== "ERR_ABORTED") break;
+        const reason = error as RaftError;
+        if (reason.code === "ERR_TIMEOUT" || reason.code === "ERR_ABORTED") continue;
+        if (reason.code === "ERR_STOPPED") this.#stop = { reason };
+        // A poll may fail at once, and a check need not read the store, so the two could starve the event loop.
+        else await sleep(this.#session.commitFeed?.()?.clock ?? NODE_CLOCK, POLL_INTERVAL_MS);
+        break;
       }
     }
     this.#isPolling = false;

@@ -1,3 +1,4 @@
+import { deferred } from "../../base/deferred.ts";
 import { types } from "node:util";
 import { RaftError } from "../../base/errors.ts";
 import { Numbered } from "../../base/numbered.ts";
@@ -39,11 +40,13 @@ export class Forwarder {
   /** Why calls are no longer accepted. */
   #stopReason: RaftError | undefined;
   readonly #stopped = new AbortController();
+  readonly #closed = deferred<RaftError | undefined>();
 
   constructor(group: ReloadGroup, evaluation: Evaluation, own: Served) {
     this.#group = group;
     this.#evaluation = evaluation;
     this.#own = own;
+    const ended = (group.closed ?? own.closed).then((failure) => ownError(failure) as RaftError | undefined);
     this.target = {
       ...own,
       forwarder: this,
@@ -61,6 +64,7 @@ export class Forwarder {
       tally: () => (group.served ?? own).tally(),
       refresh: () => group.served?.refresh(),
       handlers: new Map(),
+      closed: Promise.race([this.#closed.promise, ended]),
     };
   }
 
@@ -109,6 +113,7 @@ export class Forwarder {
     } finally {
       this.#stopped.abort();
       for (const reject of this.#rejects.values()) reject(this.#stopReason);
+      this.#closed.resolve(undefined);
     }
   }
 

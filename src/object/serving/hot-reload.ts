@@ -1,3 +1,4 @@
+import { deferred } from "../../base/deferred.ts";
 import type { SharedCluster, Supervisor } from "../../actors/supervisor.ts";
 import { RaftError } from "../../base/errors.ts";
 import type { Catalog } from "../classes/catalog.ts";
@@ -68,6 +69,9 @@ export class ReloadGroup implements OpenDirectory {
   newest: Evaluation | undefined;
   /** Why the group no longer serves, if the objects could not be reopened. */
   failure: RaftError | undefined;
+  readonly #closed = deferred<RaftError | undefined>();
+  /** Resolves when the group has ended, with the reason unless it was stopped. An earlier flotilla's group lacks it. */
+  readonly closed: Promise<RaftError | undefined> | undefined = this.#closed.promise;
   readonly #key: string;
   /** The names under which the classes of all evaluations were given. */
   readonly #names = new WeakMap<object, string>();
@@ -148,6 +152,7 @@ export class ReloadGroup implements OpenDirectory {
       if (this.served !== undefined) await stopServing(this.served, reason);
     } finally {
       perThread().opened.delete(this.#key);
+      this.#closed.resolve(this.failure ?? (await this.served?.backend.ended));
     }
   }
 

@@ -1,3 +1,4 @@
+import type { BaseEngine } from "../../client/base-engine.ts";
 import { type Clock, NODE_CLOCK } from "../../base/clock.ts";
 import { RaftError } from "../../base/errors.ts";
 import { processWarning } from "../../base/process-warning.ts";
@@ -44,8 +45,8 @@ export interface Backend {
   readonly isAlone: (() => boolean) | undefined;
   /** Whether a command takes no round trip, so that a direct lease would only delay its handler. */
   readonly isImmediate?: boolean;
-  /** Resolves when the store has stopped, for whatever reason. */
-  readonly ended: Promise<void>;
+  /** Resolves when the store has stopped, with the failure that has ended it, if any. */
+  readonly ended: Promise<RaftError | undefined>;
   /** See `Supervisor.archived`. Undefined on hosts, and in an earlier flotilla that serves after a hot reload. */
   readonly archived?: ((options: ArchivedOptions) => Promise<void>) | undefined;
   /** Those of the cluster. Undefined in memory, and in an earlier flotilla that serves after a hot reload. */
@@ -69,19 +70,21 @@ export interface Served extends Target, FeatureHost {
   readonly warnOnce: (error: RaftError, subject?: string) => void;
   /** That of the store when the executor last read it. */
   readonly storeFormat: () => number;
+  /** Resolves when the store, the executor and `handlers` have stopped; see `ObjectHandle.closed`. */
+  readonly closed: Promise<RaftError | undefined>;
   /** Aborts `stopping`. */
   readonly stop: () => void;
 }
 
 export function backendOf(
-  engine: Engine & Pick<Backend, "archived"> & { readonly supervisor?: Engine | undefined },
+  engine: Engine & Pick<BaseEngine, "closed"> & Pick<Backend, "archived"> & { readonly supervisor?: Engine | undefined },
   isAlone?: () => boolean,
 ): Backend {
   return {
     session: engine.session(),
     clock: NODE_CLOCK,
     isAlone,
-    ended: endOf(engine),
+    ended: engine.closed(),
     archived: engine.archived?.bind(engine),
     // The supervisor of a shared cluster may stop, and leave the directory to the next owner.
     metrics: () => engine.supervisor?.metrics().catch(() => engine.metrics()) ?? engine.metrics(),
@@ -160,14 +163,17 @@ export async function serve(
     storeFormat: () => store.format,
     tally: () => executor.tally,
     refresh: () => executor.refresh(),
+    closed: backend.ended.then(async (failure) => {
+      // The engine has logged the failure; an app with nothing but timers would never learn of it.
+      const stopReason = failure && backend.session.stopReason;
+      if (stopReason !== undefined && logger === undefined) warn(stopReason);
+      stopping.abort();
+      // No outcome can be stored any more, so the executor does not wait for the handlers.
+      const reason = stopReason ?? new RaftError("ERR_STOPPED", "the object's cluster has stopped");
+      await Promise.allSettled([executor.stop(reason), stopHandlers(served.handlers)]);
+      return failure;
+    }),
   };
-  void backend.ended.then(() => {
-    // Only a failure has a cause. The engine has logged it; an app with nothing but timers would never learn of it.
-    const { stopReason } = backend.session;
-    const failure = stopReason?.cause === undefined ? undefined : stopReason;
-    if (failure !== undefined && logger === undefined) warn(failure);
-    return stopExecutor(served, failure ?? new RaftError("ERR_STOPPED", "the object's cluster has stopped"));
-  });
   try {
     const { answer: first } = await session.read<string[]>(FIRST_OBJECT, { timeoutMs: OPEN_MS });
     checkDataKind(first, !descriptions.has(SINGLETON));
@@ -215,16 +221,12 @@ function withCommitFeed(session: Backend["session"], commitFeed: () => Executor[
 }
 
 /** Drains the pending calls, and stops the store. @param reason the message for later calls. */
-export async function stopServing(served: Served, reason: string): Promise<void> {
-  await stopExecutor(served, new RaftError("ERR_STOPPED", reason));
-  await served.backend.stop();
-}
-
-/** Consumers and workers stop first, since they may make calls. */
-async function stopExecutor({ executor, handlers, stop }: Served, reason: RaftError): Promise<void> {
+export async function stopServing({ executor, handlers, stop, backend }: Served, reason: string): Promise<void> {
   stop();
+  // Consumers and workers stop first, since they may make calls.
   if (handlers.size > 0) await stopHandlers(handlers);
-  await executor.stop(reason);
+  await executor.stop(new RaftError("ERR_STOPPED", reason));
+  await backend.stop();
 }
 
 function failureOf([object, key, { method, due, error, failures }]: KeyedTimer): RaftError {
@@ -255,10 +257,6 @@ function onceWarnerOf(logger: Logger | undefined): Served["warnOnce"] {
     told.add(subject);
     warn(error);
   };
-}
-
-async function endOf(engine: Engine): Promise<void> {
-  for await (const _ of engine.events({ maxUnread: 1 }));
 }
 
 export function stopHandlers(handlers: Handlers): Promise<unknown> {

@@ -172,17 +172,19 @@ export class RunningWorker implements TaskWorker {
     const onlyAwaitsCommit = this.#running.size === 0 && this.#handover && this.#handover.isApplied === undefined;
     const stopMs = onlyAwaitsCommit ? 0 : this.#settings.stopMs;
     this.#stopAt = this.#clock.now() + stopMs;
-    const giveUp = () => {
-      this.#over.abort();
-      this.#wake();
-    };
-    void this.ended.then(this.#clock.after(stopMs + FAREWELL_MS, giveUp));
+    void this.ended.then(this.#clock.after(stopMs + FAREWELL_MS, () => this.#giveUp()));
     this.#wake();
     return this.ended;
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop();
+  }
+
+  /** Ends the worker without storing anything more. Its leases expire. */
+  #giveUp(): void {
+    this.#over.abort();
+    this.#wake();
   }
 
   get #isStopping(): boolean {
@@ -197,7 +199,7 @@ export class RunningWorker implements TaskWorker {
   async #run(): Promise<void> {
     const clock = this.#clock;
     void this.#watch();
-    while (!this.#isStopping || (this.isBusy && !this.#over.signal.aborted)) {
+    while (!this.#over.signal.aborted && (!this.#isStopping || this.isBusy)) {
       if (clock.now() >= this.#stopAt) this.#releaseAll();
       this.#followClock();
       const mustRenew = this.#running.size > 0 && clock.now() >= this.#renewAt;
@@ -399,7 +401,7 @@ export class RunningWorker implements TaskWorker {
     while (!signal.aborted) {
       await watchOf(this.#host.session)
         .until(queueObject(this.queue), signal, check)
-        .catch(() => sleep(this.#clock, RETRY_MS, signal));
+        .catch(({ code }: RaftError) => (code === "ERR_STOPPED" ? this.#giveUp() : sleep(this.#clock, RETRY_MS, signal)));
     }
   }
 

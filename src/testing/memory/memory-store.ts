@@ -17,7 +17,7 @@ import { PackedTable } from "../../storage/packed-table.ts";
  * encoded as on their way to and from a peer, so what fails there fails here.
  */
 export class InMemoryObjectStore {
-  readonly #ended = deferred();
+  readonly #ended = deferred<undefined>();
   /** Resolves after `stop`. */
   readonly ended = this.#ended.promise;
   readonly #store = new ObjectStore({ isShared: true });
@@ -80,7 +80,7 @@ export class InMemoryObjectStore {
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#wakeAll();
-    this.#ended.resolve();
+    this.#ended.resolve(undefined);
   }
 
   #answer(query: Query): unknown {
