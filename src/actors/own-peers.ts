@@ -1,8 +1,8 @@
-import { withTimeout } from "../base/with-timeout.ts";
 import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
 import { fromErrorData } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
 import { hashSeed, seededRandom } from "../base/random.ts";
+import { withTimeout } from "../base/with-timeout.ts";
 import { type AskArchiver, afterEnd, noArchive } from "../client/archived.ts";
 import { aborted } from "../client/call-errors.ts";
 import type { Proposed, ProposeOptions, QueryOptions } from "../client/call-options.ts";
@@ -173,11 +173,13 @@ export class OwnPeers implements Backend, PeerBackend {
     return this.#calls.call(timeoutMs, signal, call);
   }
 
-  readonly askArchiver: AskArchiver = async (remainingMs, signal) => {
+  readonly askArchiver: AskArchiver = async (remainingMs, signal, onlyIfBehind) => {
     if (this.#options.archive === undefined) throw noArchive();
     this.throwIfEnded();
     try {
-      return await this.#calls.call(remainingMs(), signal, (thread, limits) => thread.call("archived", limits));
+      return await this.#calls.call(remainingMs(), signal, (thread, limits) =>
+        thread.call("archived", limits, onlyIfBehind),
+      );
     } catch (error) {
       this.throwIfEnded();
       throw error;

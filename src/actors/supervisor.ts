@@ -1,9 +1,18 @@
 import type { Writable } from "node:stream";
 import type { MessagePort } from "node:worker_threads";
+import { waitsForArchive } from "../archive/archived-log.ts";
 import type { BackupOptions, BackupResult } from "../backup/make-backup.ts";
 import { RaftError } from "../base/errors.ts";
+import { invalidOption } from "../base/invalid-option.ts";
 import { lenientOptions, type Warn } from "../base/option-names.ts";
-import { type ArchivedOptions, type AskArchiver, isMismatch, waitArchived } from "../client/archived.ts";
+import {
+  type ArchivedOptions,
+  type ArchiveRequest,
+  type AskArchiver,
+  isMismatch,
+  parseArchivedOptions,
+  waitArchived,
+} from "../client/archived.ts";
 import { BaseEngine } from "../client/base-engine.ts";
 import type { Proposed, ProposeOptions, QueryOptions, WaitOptions } from "../client/call-options.ts";
 import { findPeer } from "../client/client.ts";
@@ -44,6 +53,13 @@ import { awaitRestoredLog } from "./restored-start.ts";
 import type { Counters } from "./transport/network.ts";
 
 const LEADER = lenientOptions("leader: ", { signal: true });
+
+/** Only objects can hold their work back. @throws RaftError `ERR_INVALID_OPTION` */
+function checkWait({ archive, machine }: ParsedOptions): void {
+  if (!waitsForArchive(archive) || kindOfModule(machine.module) === "objects") return;
+  const expected = '"none", since only open() and replicate() can wait (await archived() instead)';
+  throw invalidOption("archive.wait", expected, archive?.wait);
+}
 
 /** Whether a supervisor is running and is certain to hold its directory's lock right now. */
 export let ownsDirectory: (supervisor: Supervisor) => boolean;
@@ -98,6 +114,7 @@ export class Supervisor extends BaseEngine implements Engine {
   static async startPrepared(options: SupervisorOptions, prepare: DirectoryOptions["prepare"]): Promise<Supervisor> {
     checkHome();
     const parsed = parseOptions(options);
+    checkWait(parsed);
     const peers = options.peers === undefined ? undefined : parsed.peers;
     if (parsed.archive !== undefined) {
       const { prepareStart } = await import("../archive/prepare-start.ts");
@@ -323,8 +340,13 @@ export class Supervisor extends BaseEngine implements Engine {
    * - `ERR_ARCHIVE_MISMATCH` if another cluster has taken the archive over or written to it,
    * - `ERR_ABORTED` or `ERR_STOPPED`.
    */
-  archived(options: ArchivedOptions = {}): Promise<void> {
-    return waitArchived(options, this.#backend.askArchiver, () => this.#backend.stallCause());
+  async archived(options: ArchivedOptions = {}): Promise<void> {
+    await this.requestArchived(parseArchivedOptions(options));
+  }
+
+  /** @internal Implements `archived`. */
+  requestArchived(request: ArchiveRequest): Promise<void> {
+    return waitArchived(request, this.#backend.askArchiver, () => this.#backend.stallCause());
   }
 
   /**
@@ -384,6 +406,7 @@ export class Supervisor extends BaseEngine implements Engine {
 export class SharedCluster extends SharedEngine<Supervisor> {
   /** @internal Use `Supervisor.start`. */
   constructor(options: SupervisorOptions, startOwner: (options: SupervisorOptions) => Promise<Supervisor>) {
+    checkWait(parseOptions(options));
     super(options, async (...given) => {
       const supervisor = await startOwner(...given);
       supervisor.countCallsWith(this);

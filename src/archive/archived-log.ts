@@ -8,8 +8,13 @@ export interface ArchiveSettings {
   readonly retainMs: number;
   readonly restore: boolean | "required";
   readonly maxLogBytes: number;
-  /** Whether every conflict in the archive ends the cluster, as a takeover does. Default false: only archiving ends. */
-  readonly endsOnConflict?: boolean | undefined;
+  /** Undefined if it was not given. */
+  readonly wait?: "none" | "work" | "all" | undefined;
+}
+
+/** Whether anything waits for the archive. Every conflict in it then ends the app, since that wait would never end. */
+export function waitsForArchive(settings: Pick<ArchiveSettings, "wait"> | undefined): boolean {
+  return settings?.wait === "work" || settings?.wait === "all";
 }
 
 /** Committed entries. The first batch begins with the entry that was asked for. */

@@ -3,7 +3,7 @@ import { type Backoff, backoff } from "../base/backoff.ts";
 import { type Clock, sleep } from "../base/clock.ts";
 import { deferred } from "../base/deferred.ts";
 import { RaftError } from "../base/errors.ts";
-import type { ArchiveSettings } from "./archived-log.ts";
+import { type ArchiveSettings, waitsForArchive } from "./archived-log.ts";
 import type { Bucket } from "./bucket.ts";
 import { FailureLog } from "./failure-log.ts";
 import { ArchiveFiles } from "./files.ts";
@@ -22,7 +22,7 @@ const MAX_WASTED_MS = 10_000;
 const ATTEMPTS = 3;
 
 export interface ArchiverOptions extends UpkeepOptions {
-  readonly settings: UpkeepOptions["settings"] & Pick<ArchiveSettings, "endsOnConflict">;
+  readonly settings: UpkeepOptions["settings"] & Pick<ArchiveSettings, "wait">;
   readonly bucket: Bucket;
   readonly writers: Writers;
   /** The cluster must stop serving. */
@@ -88,6 +88,11 @@ export class Archiver {
   /** Why it is behind, if a request has failed since the last success. */
   get lastFailure(): RaftError | undefined {
     return this.#shippingFailures.last ?? this.#upkeep.lastFailure;
+  }
+
+  /** Whether all that is committed has been archived. It sends no request, so it does not notice a takeover. */
+  get isUpToDate(): boolean {
+    return !this.#hasEnded && this.#options.log.committed > 0 && !this.#isBehind && !this.#upkeep.needsBase;
   }
 
   /** For how long commands have been waiting at most, the requests that have failed, and the bytes that were uploaded. */
@@ -287,7 +292,7 @@ export class Archiver {
     this.#options.log.hold(Number.POSITIVE_INFINITY);
     this.#files.counts.failures++;
     this.#end(error);
-    if (isTakeover || this.#options.settings.endsOnConflict) this.#options.onTakeover(error);
+    if (isTakeover || waitsForArchive(this.#options.settings)) this.#options.onTakeover(error);
     else this.#options.report("error", new RaftError(error.code, `archiving has stopped: ${error.message}`));
   }
 }

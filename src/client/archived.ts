@@ -17,6 +17,13 @@ export interface ArchivedOptions {
   readonly signal?: AbortSignal;
 }
 
+/** {@link ArchivedOptions} that have been checked. */
+export interface ArchiveRequest extends ArchivedOptions {
+  readonly timeoutMs: number;
+  /** Whether it resolves at once if the archive lacks nothing. By default it then looks for a takeover. */
+  readonly onlyIfBehind?: boolean;
+}
+
 /** The answer of the thread that runs the archiver. It is false if the time is up. */
 export interface ArchiveAnswer {
   readonly isArchived: boolean;
@@ -24,7 +31,11 @@ export interface ArchiveAnswer {
 }
 
 /** Asks that thread. @param remainingMs returns how long it may wait from now; undefined for no limit. */
-export type AskArchiver = (remainingMs: () => number | undefined, signal: AbortSignal) => Promise<ArchiveAnswer>;
+export type AskArchiver = (
+  remainingMs: () => number | undefined,
+  signal: AbortSignal,
+  onlyIfBehind: boolean,
+) => Promise<ArchiveAnswer>;
 
 const ARCHIVED = strictOptions<ArchivedOptions>("archived: ", WAIT_NAMES);
 const TIMEOUT_MS = 30_000;
@@ -32,7 +43,7 @@ const TIMEOUT_MS = 30_000;
 const GRACE_MS = 500;
 
 /** Validates the options, and fills in the default. @throws RaftError `ERR_INVALID_OPTION`, `ERR_ABORTED` */
-export function parseArchivedOptions(options: ArchivedOptions): ArchivedOptions & { readonly timeoutMs: number } {
+export function parseArchivedOptions(options: ArchivedOptions): ArchiveRequest {
   ARCHIVED.check(options);
   const { timeoutMs = TIMEOUT_MS, signal } = options;
   const invalid = invalidTimeout(timeoutMs);
@@ -48,11 +59,11 @@ export function parseArchivedOptions(options: ArchivedOptions): ArchivedOptions 
  * @param stallCause the reason for a timeout, if the archiver names none.
  */
 export async function waitArchived(
-  options: ArchivedOptions,
+  { timeoutMs, signal, onlyIfBehind = false }: ArchiveRequest,
   ask: AskArchiver,
   stallCause: () => StallCause,
 ): Promise<void> {
-  const { timeoutMs, signal } = parseArchivedOptions(options);
+  if (signal?.aborted) throw aborted(signal);
   const deadline = performance.now() + timeoutMs;
   const hasLimit = timeoutMs + GRACE_MS <= MAX_TIMER_MS;
   const answer = deferred<ArchiveAnswer>();
@@ -62,7 +73,7 @@ export async function waitArchived(
   const timer = hasLimit ? setTimeout(() => answer.resolve({ isArchived: false }), timeoutMs + GRACE_MS) : undefined;
   const remainingMs = () => (hasLimit ? Math.max(0, deadline - performance.now()) : undefined);
   try {
-    ask(remainingMs, over.signal).then(answer.resolve, answer.reject);
+    ask(remainingMs, over.signal, onlyIfBehind).then(answer.resolve, answer.reject);
     const { isArchived, lastFailure } = await answer.promise;
     if (isArchived) return;
     const cause = lastFailure === undefined ? stallCause() : fromErrorData(lastFailure);

@@ -18,7 +18,7 @@ export function late(code: RaftErrorCode, what: string, timeoutMs: number, stall
 }
 
 /** The part of a message in which {@link late} quotes the timeout. */
-const WITHIN = /^((?:no answer|no leader|not delivered)[^:]*? within )\S+ ms/;
+const WITHIN = /^((?:no answer|no leader|not delivered|not archived)[^:]*? within )\S+ ms/;
 
 /**
  * Rewrites the error of a request that had part of a call's time, to quote the call's timeout. Other errors are

@@ -156,6 +156,7 @@ const archiveWithOptions = optionsObject(
       7 * 86_400_000,
     ),
     restore: v.optional(v.union([v.boolean(), v.literal("required")], 'true or false, or "required"'), false),
+    wait: v.optional(v.picklist(["none", "work", "all"], '"none", "work" or "all"')),
     maxLogBytes: v.optional(wholeBytes, 256 << 20),
   },
   EXPECTED_ARCHIVE,

@@ -73,6 +73,18 @@ export interface ArchiveOptions {
    */
   readonly restore?: boolean | "required" | undefined;
   /**
+   * What waits until the state that it reflects is archived. Only `open` and `replicate` can wait.
+   * - `"work"`: a task's handler starts, and a consumer gets an event, once the commit that created it is archived. Waiting
+   *   uses up no attempt, lease or rate. Timers and callbacks do not wait.
+   * - `"all"`: so do results, the errors of methods, queries and subscriptions. A call that is not archived within its
+   *   `timeoutMs`, or 5 seconds, fails: a write with `ERR_UNKNOWN_OUTCOME`, and a read with `ERR_TIMEOUT`.
+   * - `"none"`: nothing waits, so work whose commit is lost with the machine may have had its effect.
+   *
+   * Whatever waits makes the archive send at once. Unless it is `"none"`, every conflict in the archive ends the app. With
+   * `attach`, each process follows its own value. Default `"none"`, with a warning at the first worker or consumer.
+   */
+  readonly wait?: "none" | "work" | "all" | undefined;
+  /**
    * How many bytes of its log each peer keeps for an archive that lags or is unreachable. Beyond that, the archive gets a
    * gap, and begins again with the whole state. Default 256 MiB.
    */
@@ -112,9 +124,9 @@ export interface SupervisorOptions {
   /**
    * Sends every committed command to a folder or to S3, from where `restore` can bring back the state of any time. Give
    * the {@link ArchiveOptions.url} alone, or with other options. It requires `directory` or `directories`; with `attach`,
-   * give it to every process, since only the owner's applies.
+   * give it to every process, since only the owner's applies, except for `wait`.
    *
-   * An archive that is slow or unreachable causes warnings, and delays only `archived()`. A directory can continue only an
+   * An archive that is slow or unreachable causes warnings, and delays only `archived()` and what `wait` names. A directory can continue only an
    * archive that is empty or that it has written last: otherwise the start fails with `ERR_ARCHIVE_MISMATCH`. When another
    * cluster takes the archive over, this one ends: calls reject with `ERR_STOPPED`, whose `cause` has that code. Default:
    * no archive.

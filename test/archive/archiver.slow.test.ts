@@ -182,14 +182,14 @@ test("archived() of an idle writer finds a takeover", async () => {
   expect(run.conflict?.message).toContain("has taken the archive");
 });
 
-test.each([false, true])("a copy that loses ends only with endsOnConflict: %s", async (endsOnConflict) => {
-  const { world, run, directory } = await begin({ endsOnConflict });
+test.each(["none", "work"] as const)("a copy that loses ends only if it waits: %s", async (wait) => {
+  const { world, run, directory } = await begin({ wait });
   await world.finish("a stop", world.stop(run));
   const copy = world.start({ ...directory });
   copy.process.cutOffUntil = world.time.now + 20_000;
   await archive(world, await world.started(directory));
   await world.until("a conflict", () => copy.conflict !== undefined);
-  expect(copy.process.isAlive).toBe(!endsOnConflict);
+  expect(copy.process.isAlive).toBe(wait === "none");
 });
 
 test("a writer that stays idle finds a takeover when retention runs", async () => {

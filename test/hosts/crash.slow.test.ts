@@ -37,4 +37,5 @@ it("a host starts its replica again when that dies, and ends when it always does
     code: "ERR_STOPPED",
     message: expect.stringContaining("the host has failed"),
   });
+  expect(await host.closed()).toMatchObject({ message: expect.stringContaining("died 3 times in a row") });
 });

@@ -1,6 +1,7 @@
 import { NODE_CLOCK } from "../../src/base/clock.ts";
 import { deferred } from "../../src/base/deferred.ts";
 import { RaftError } from "../../src/base/errors.ts";
+import type { ArchiveRequest } from "../../src/client/archived.ts";
 import { pack } from "../../src/machine/codec.ts";
 import { objectsOf } from "../../src/object/api/open-handle.ts";
 import { describe, readCatalog } from "../../src/object/classes/catalog.ts";
@@ -28,6 +29,8 @@ export class MemoryCluster {
   fault: ((apply: () => Promise<unknown>) => Promise<unknown>) | undefined;
   /** Delays the answer to the next query, which has been evaluated by then. */
   beforeAnswer: (() => Promise<void>) | undefined;
+  /** Stands in for the archiver, for executors with the option `archive`. */
+  archived: (request: ArchiveRequest) => Promise<void> = async () => {};
   /** What the executors have warned of. */
   readonly warnings: string[] = [];
   /** The runners of the executors that run their methods in this thread. */
@@ -79,6 +82,7 @@ export class MemoryCluster {
       holdsTimers = (): boolean => false,
       stuckMs = 60_000,
       answersAtOnce = false,
+      archive = undefined as { wait?: "none" | "work" | "all" } | undefined,
     },
   ) {
     const readNow = (query: unknown) => this.store.readNow(query);
@@ -88,6 +92,7 @@ export class MemoryCluster {
       clock: { ...NODE_CLOCK, wall: () => (holdsTimers() ? 0 : this.time) },
       isAlone: isAlone === true ? () => true : isAlone || undefined,
       ended: this.store.ended,
+      archived: (request) => this.archived(request),
       stop: async () => {},
     };
     const warn = (message: string) => void this.warnings.push(message);
@@ -104,6 +109,7 @@ export class MemoryCluster {
       runTimers: runTimers && !readOnly,
       readOnly,
       eventRetentionMs,
+      archive,
     });
   }
 

@@ -19,7 +19,14 @@ test.each([
 });
 
 test("the settings are valid options, which an attached process passes on", () => {
-  const options = { url: resolve("archive"), everyMs: 5, retainMs: Infinity, restore: true, maxLogBytes: 0 };
+  const options = {
+    url: resolve("archive"),
+    everyMs: 5,
+    retainMs: Infinity,
+    restore: true,
+    wait: "work",
+    maxLogBytes: 0,
+  };
   expect(parsed(parsed(options))).toEqual(options);
 });
 
@@ -35,6 +42,7 @@ test.each([
   [{ url: "a", retainMs: "7d" }, /^archive\.retainMs: expected milliseconds/],
   [{ url: "a", retainMs: Number.NaN }, /^archive\.retainMs: expected milliseconds/],
   [{ url: "a", restore: "true" }, /^archive\.restore: expected true or false/],
+  [{ url: "a", wait: true }, /^archive\.wait: expected "none", "work" or "all", got true/],
   [{ url: "a", maxLogBytes: -1 }, /^archive\.maxLogBytes: expected a whole number/],
   ["data", /^archive: expected a folder that is neither inside/],
   ["data/archive", /^archive: expected a folder that is neither inside/],

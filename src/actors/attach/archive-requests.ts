@@ -21,14 +21,14 @@ export class ArchiveRequests {
   }
 
   /** Rejects with `ERR_STOPPED` if the owner ends first. */
-  readonly ask: AskArchiver = async (remainingMs, signal) => {
+  readonly ask: AskArchiver = async (remainingMs, signal, onlyIfBehind) => {
     if (this.#isClosed) throw ownerEnded();
     if (!this.#archives) throw noArchive(withoutArchive(this.#archives));
     const id = ++this.#count;
     const answer = deferred<ArchiveAnswer>();
     const cancel = () => writeFrame(this.#socket, { kind: "cancel-archived", id });
     this.#pending.set(id, answer);
-    writeFrame(this.#socket, { kind: "archived", id, timeoutMs: remainingMs() });
+    writeFrame(this.#socket, { kind: "archived", id, timeoutMs: remainingMs(), onlyIfBehind });
     whenAborted(signal, cancel);
     try {
       return await answer.promise;

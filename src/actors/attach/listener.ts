@@ -32,7 +32,7 @@ export interface Service {
   readonly machine: string;
   readonly maxPendingBytes: number;
   welcome(): Welcome;
-  archived(timeoutMs: number | undefined, signal: AbortSignal): Promise<ArchiveAnswer>;
+  archived(timeoutMs: number | undefined, signal: AbortSignal, onlyIfBehind: boolean): Promise<ArchiveAnswer>;
 }
 
 /**
@@ -163,17 +163,17 @@ class Connection implements Guest {
   handle(message: GuestMessage): boolean {
     if (message.kind === "request" && isValidRequest(message.request)) this.#forward(message.channel, message.request);
     else if (message.kind === "archived" && invalidTimeout(message.timeoutMs ?? 0) === undefined) {
-      void this.#waitArchived(message.id, message.timeoutMs);
+      void this.#waitArchived(message.id, message.timeoutMs, message.onlyIfBehind === true);
     } else if (message.kind === "cancel-archived") this.#archiveWaits.get(message.id)?.abort();
     else return false;
     return true;
   }
 
-  async #waitArchived(id: number, timeoutMs: number | undefined): Promise<void> {
+  async #waitArchived(id: number, timeoutMs: number | undefined, onlyIfBehind: boolean): Promise<void> {
     const wait = new AbortController();
     this.#archiveWaits.set(id, wait);
     const outcome = await this.#service
-      .archived(timeoutMs, wait.signal)
+      .archived(timeoutMs, wait.signal, onlyIfBehind)
       .catch((error) => errorData(error, "ERR_STOPPED"));
     this.#archiveWaits.delete(id);
     this.receive({ kind: "archived", id, outcome });

@@ -62,8 +62,13 @@ export type OwnerMessage = Greeting | Welcome | ChannelMessage | Announcement | 
 
 export type GuestMessage =
   | { readonly kind: "proof" }
-  /** Without `timeoutMs` there is no limit. */
-  | { readonly kind: "archived"; readonly id: number; readonly timeoutMs: number | undefined }
+  /** Without `timeoutMs` there is no limit. An earlier owner ignores `onlyIfBehind`. */
+  | {
+      readonly kind: "archived";
+      readonly id: number;
+      readonly timeoutMs: number | undefined;
+      readonly onlyIfBehind?: boolean;
+    }
   | { readonly kind: "cancel-archived"; readonly id: number }
   | { readonly kind: "request"; readonly channel: number; readonly request: ChannelRequest };
 

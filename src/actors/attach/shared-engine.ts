@@ -1,4 +1,5 @@
 import type { MessagePort } from "node:worker_threads";
+import { waitsForArchive } from "../../archive/archived-log.ts";
 import { forgetAbort, whenAborted } from "../../base/abort.ts";
 import { deferred } from "../../base/deferred.ts";
 import { fromErrorData } from "../../base/error-data.ts";
@@ -6,10 +7,12 @@ import { RaftError } from "../../base/errors.ts";
 import { withoutStack } from "../../base/without-stack.ts";
 import {
   type ArchivedOptions,
+  type ArchiveRequest,
   type AskArchiver,
   afterEnd,
   isMismatch,
   noArchive,
+  parseArchivedOptions,
   waitArchived,
 } from "../../client/archived.ts";
 import { BaseEngine } from "../../client/base-engine.ts";
@@ -168,16 +171,30 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
    * @throws RaftError as `Supervisor.archived` does; `ERR_INVALID_OPTION` if the owner has no `archive`.
    */
   async archived(options: ArchivedOptions = {}): Promise<void> {
-    const { stopReason } = this.#client.proposer;
-    if (stopReason !== undefined) throw afterEnd(stopReason);
-    await waitArchived(options, this.#askOwners, () => this.#noOwner);
+    await this.requestArchived(parseArchivedOptions(options));
   }
 
-  readonly #askOwners: AskArchiver = async (remainingMs, signal) => {
+  /** @internal Implements `archived`. */
+  async requestArchived(request: ArchiveRequest): Promise<void> {
+    const { stopReason } = this.#client.proposer;
+    if (stopReason !== undefined) throw afterEnd(stopReason);
+    try {
+      await waitArchived(request, this.#askOwners, () => this.#noOwner);
+    } catch (error) {
+      // An owner without `archive.wait` serves on after a conflict, and this process would wait forever.
+      const isConflict = isMismatch(error) || (error as RaftError).code === "ERR_STORAGE_LOST";
+      if (isConflict && waitsForArchive(this.#options.archive) && !this.#stopping.signal.aborted) {
+        this.#fail(error as RaftError, "this process has left the cluster, since it waits for the archive");
+      }
+      throw error;
+    }
+  }
+
+  readonly #askOwners: AskArchiver = async (remainingMs, signal, onlyIfBehind) => {
     while (!signal.aborted) {
       const next = this.#nextOwner.promise;
       try {
-        return await this.#askOwner(remainingMs, signal);
+        return await this.#askOwner(remainingMs, signal, onlyIfBehind);
       } catch (error) {
         if (!(error instanceof RaftError && error.code === "ERR_STOPPED")) throw error;
         if (!(await next)) throw afterEnd(this.#client.proposer.stopReason ?? error);
@@ -310,9 +327,8 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
     if ((isAbsence(cause) || isMismatch(cause)) && !this.#stopping.signal.aborted) this.#fail(cause);
   }
 
-  #fail(cause: Error): void {
-    const message = `the owner has ended, and this process can neither take over nor attach: ${cause.message}`;
-    const error = new RaftError("ERR_STOPPED", message, { cause });
+  #fail(cause: Error, problem = "the owner has ended, and this process can neither take over nor attach"): void {
+    const error = new RaftError("ERR_STOPPED", `${problem}: ${cause.message}`, { cause });
     for (const { id } of this.#peers) this.#client.feed.push({ type: "given-up", peer: id, error });
     this.#stopping.abort();
     this.#client.fail(error);

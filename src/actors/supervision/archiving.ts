@@ -29,8 +29,9 @@ export class Archiving {
     this.archiver = archiver;
   }
 
-  /** `Archiver.archived` with a timeout. Without `timeoutMs` there is none. */
-  async archived({ signal, timeoutMs }: Limits): Promise<ArchiveAnswer> {
+  /** `Archiver.archived` with a timeout. Without `timeoutMs` there is none. See `ArchiveRequest.onlyIfBehind`. */
+  async archived({ signal, timeoutMs }: Limits, onlyIfBehind: boolean): Promise<ArchiveAnswer> {
+    if (onlyIfBehind && this.archiver.isUpToDate) return { isArchived: true };
     const over = new AbortController();
     const end = () => over.abort();
     const timer = timeoutMs === undefined ? undefined : setTimeout(end, timeoutMs);

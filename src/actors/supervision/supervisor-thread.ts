@@ -502,7 +502,8 @@ function api(supervision: Supervision) {
     replace: (id: PeerId, peer: NewPeer, limits: CallLimits) =>
       limited(limits, (it) => membership.replace(id, peer, it)),
     resize: (voters: number, limits: CallLimits) => limited(limits, (it) => membership.resize(voters, it)),
-    archived: (limits: CallLimits) => abortable(limits, async (it) => supervision.archiving.archived(it)),
+    archived: (limits: CallLimits, onlyIfBehind: boolean) =>
+      abortable(limits, async (it) => supervision.archiving.archived(it, onlyIfBehind)),
     archiveStatus: () => supervision.archiving.archiver.status,
     start: () => supervision.start(),
     stop: () => supervision.stop(),

@@ -16,6 +16,7 @@ import {
   RunningConsumer,
   sendConsume,
 } from "../events/consumer.ts";
+import { gated } from "../executor/archive-gate.ts";
 import type { ObjectCallOptions } from "../executor/call-queue.ts";
 import { ask } from "../executor/store-reads.ts";
 import { callBuiltin } from "../executor/stubs.ts";
@@ -106,7 +107,8 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
     checkWritable(this.#served, "removeConsumer");
     const consumer = named(name);
     await this.#allHandlers.get(`consumer ${name}`)?.stop();
-    return (await sendConsume(this.#served.session, "remove", "", consumer)) !== null;
+    const { session } = this.#served;
+    return (await gated(session, {}, () => sendConsume(session, "remove", "", consumer), true)) !== null;
   }
 
   /**
@@ -117,9 +119,13 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
    */
   async skipEvent(name: string, position: number): Promise<boolean> {
     checkWritable(this.#served, "skipEvent");
-    const { session } = this.#served;
     if (!(Number.isSafeInteger(position) && position >= 1))
       throw invalidOption("position", "that of an event", position);
+    return gated(this.#served.session, {}, () => this.#skipEvent(name, position), true);
+  }
+
+  async #skipEvent(name: string, position: number): Promise<boolean> {
+    const { session } = this.#served;
     const all = await ask<Consumer[]>(session, { ask: "consumers" });
     const before = all.find((consumer) => consumer.name === name);
     if (before === undefined)
@@ -310,6 +316,7 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
     key: HandlerKey,
     running: Running,
   ): Running {
+    this.#served.onHandler();
     for (const handlers of [this.#served.handlers, this.#allHandlers]) {
       handlers.set(key, running);
       void running.ended.then(() => handlers.delete(key));

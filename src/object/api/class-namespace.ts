@@ -22,6 +22,7 @@ import { checkWritable } from "../common/read-only.ts";
 import type { ObjectEvent, ObjectEventsOptions } from "../events/read-events.ts";
 import { EVENTS } from "../events/read-events.ts";
 import type { Subscriptions } from "../events/subscriptions.ts";
+import { gated } from "../executor/archive-gate.ts";
 import type { ObjectCallOptions, ObjectReadOptions } from "../executor/call-queue.ts";
 import { callBuiltin, stubMaker } from "../executor/stubs.ts";
 import { CachedPages } from "../indexes/cached-pages.ts";
@@ -135,7 +136,7 @@ export class ClassObjects<Class extends Replicable> {
         after === undefined || after === "" ? undefined : nameOf(this.#name, checkName("after", after, MAX_ID_BYTES)),
       limit: limit + 1,
     };
-    const { answer } = await this.#served.session.read<string[]>(query, rest);
+    const { answer } = await this.#gated(rest, () => this.#served.session.read<string[]>(query, rest));
     const ids = answer.slice(0, limit).map(idIn);
     return { ids, next: answer.length > limit ? ids.at(-1) : undefined };
   }
@@ -192,7 +193,9 @@ export class ClassObjects<Class extends Replicable> {
     options: CountOptions<Where, NextOf<KeyOf<Class, Name>, Where>, FilterOf<Class>> = {},
   ): Promise<number> {
     COUNT.check(options);
-    const count = await countAll(this.#askIndex(options), this.#name, index, options as CountOptions);
+    const count = await this.#gated(options, () =>
+      countAll(this.#askIndex(options), this.#name, index, options as CountOptions),
+    );
     this.#warnOfPaths(Object.keys(options.filter ?? {}));
     return count;
   }
@@ -215,7 +218,9 @@ export class ClassObjects<Class extends Replicable> {
     options: CountOptions<Where, NextOf<KeyOf<Class, Name>, Where>, FilterOf<Class>> = {},
   ): Promise<SumAt<Class, Path>> {
     SUM.check(options);
-    const sum = await sumAll(this.#askIndex(options), this.#name, index, path, options as CountOptions);
+    const sum = await this.#gated(options, () =>
+      sumAll(this.#askIndex(options), this.#name, index, path, options as CountOptions),
+    );
     this.#warnOfPaths([path, ...Object.keys(options.filter ?? {})]);
     return sum as SumAt<Class, Path>;
   }
@@ -232,7 +237,8 @@ export class ClassObjects<Class extends Replicable> {
     options: Pick<ObjectCallOptions, "timeoutMs" | "signal"> = {},
   ): Promise<void> {
     WAIT_FOR_INDEX.check(options);
-    await waitForIndex(this.#served, this.#name, index, waitOptionsOf(options));
+    const limits = { timeoutMs: Number.POSITIVE_INFINITY, ...waitOptionsOf(options) };
+    await this.#gated(limits, () => waitForIndex(this.#served, this.#name, index, limits));
   }
 
   /**
@@ -250,7 +256,7 @@ export class ClassObjects<Class extends Replicable> {
       const message = `${this.#name} declares the index ${name}: remove it from \`static indexes\` first`;
       throw new RaftError("ERR_INVALID_OPTION", message);
     }
-    return removeIndex(this.#served, this.#name, name);
+    return this.#gated({}, () => removeIndex(this.#served, this.#name, name), true);
   }
 
   /**
@@ -262,7 +268,7 @@ export class ClassObjects<Class extends Replicable> {
   async migrateAll(options: Pick<ObjectCallOptions, "signal"> = {}): Promise<MigrationResult> {
     checkWritable(this.#served, "migrateAll");
     MIGRATE_ALL.check(options);
-    return this.#migration.run(options.signal);
+    return this.#gated(options, () => this.#migration.run(options.signal), true);
   }
 
   /**
@@ -295,6 +301,10 @@ export class ClassObjects<Class extends Replicable> {
     return this.#served.descriptions.get(this.#name) as Description;
   }
 
+  #gated<Result>(limits: ObjectCallOptions, request: () => Promise<Result>, isWrite?: boolean): Promise<Result> {
+    return gated(this.#served.session, limits, request, isWrite);
+  }
+
   #askIndex(options: Omit<ObjectReadOptions, "idempotencyKey">): AskIndex {
     const waiting = waitOptionsOf(options);
     return this.#migration.over(askIndex(this.#served, waiting), waiting);
@@ -304,7 +314,7 @@ export class ClassObjects<Class extends Replicable> {
     FIND.check(options);
     const { select } = options;
     const ask = this.#pages.over(this.#askIndex(options));
-    const page = await findPage(ask, this.#name, index, options);
+    const page = await this.#gated(options, () => findPage(ask, this.#name, index, options));
     const { classes } = this.#description;
     const items = page.items.map(([id, text]) => ({ id, fields: fieldsOf(text, select, classes) as Fields }));
     if (options.filter !== undefined) this.#warnOfPaths(Object.keys(options.filter));

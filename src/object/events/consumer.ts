@@ -125,6 +125,7 @@ export class RunningConsumer<Event> implements EventConsumer {
       try {
         if (this.#succeeded !== undefined) await this.#recordLate(this.#succeeded);
         const page = await this.#nextPage(this.#seen.position);
+        await this.#host.session.gate?.beforeWork(signal);
         if (await this.#acquire(page.first - 1)) await this.#deliver(page);
       } catch (error) {
         if ((error as RaftError).code === "ERR_STOPPED") return;

@@ -133,6 +133,7 @@ export async function* readPages(
         }
       }
       if (page.events.length === 0 && page.first === number + 1) continue;
+      await session.gate?.beforeOutput({ timeoutMs: Number.POSITIVE_INFINITY, ...(signal && { signal }) });
       yield { page, number };
       number = page.first + page.events.length - 1;
       lastId = page.events.length > 0 ? identityAt(page, page.events.length - 1).eventId : undefined;

@@ -9,6 +9,7 @@ import { currentContext } from "../common/async-context.ts";
 import { hasThrown, resultOf } from "../runner/invoke.ts";
 import type { Invocation, Outcome, Peeked } from "../runner/runner.ts";
 import type { Classes } from "../values/classes.ts";
+import type { ArchiveGate } from "./archive-gate.ts";
 import type { Timeouts } from "./store-client.ts";
 
 /**
@@ -91,6 +92,8 @@ export class CallQueue {
   readonly #clock: Clock;
   readonly #maxBytes: number;
   readonly #stallCause: () => StallCause;
+  /** Undefined unless outcomes wait for the archive. */
+  readonly #gate: ArchiveGate | undefined;
   #waiting: QueuedCall[] = [];
   /** The calls that were taken from the queue. Their changes may have been committed. */
   #taken: readonly QueuedCall[] = [];
@@ -107,7 +110,8 @@ export class CallQueue {
   /** How many calls have resolved, and how many have rejected. */
   readonly settled = { ok: 0, failed: 0 };
 
-  constructor(clock: Clock, maxBytes: number, stallCause: () => StallCause = () => undefined) {
+  constructor(clock: Clock, maxBytes: number, stallCause: () => StallCause = () => undefined, gate?: ArchiveGate) {
+    this.#gate = gate?.holdsOutput ? gate : undefined;
     this.#stallCause = stallCause;
     this.#clock = clock;
     this.#maxBytes = maxBytes;
@@ -191,25 +195,20 @@ export class CallQueue {
     for (const [at, outcome] of peeked) this.settle(calls[at] as QueuedCall, outcome);
   }
 
-  /** Decoding a result may run the user's `decode`, which may fail on a result that another release has stored. */
+  /** With `archive.wait: "all"`, the caller gets the outcome later, and the executor does not wait for that. */
   settle(call: QueuedCall, outcome: Outcome): void {
-    if (call.isSettled) return;
-    if (hasThrown(outcome)) {
-      this.reject(call, outcome.thrown);
-      return;
-    }
-    try {
-      this.#resolve(call, resultOf(outcome, call.classes));
-    } catch (cause) {
-      const message = `${call.method}() has succeeded, but its result cannot be decoded: ${(cause as Error).message}`;
-      this.reject(call, new TypeError(message, { cause }));
+    if (!this.#remove(call)) return;
+    if (this.#gate === undefined || isInternal(call)) this.#deliver(call, outcome);
+    else {
+      this.#gate.beforeOutput(call.options, this.#clock.now() - call.submittedAt, !call.isRead).then(
+        () => this.#deliver(call, outcome),
+        (error: unknown) => this.#deliverError(call, error),
+      );
     }
   }
 
   reject(call: QueuedCall, error: unknown): void {
-    if (!this.#remove(call)) return;
-    this.settled.failed++;
-    call.reject(error);
+    if (this.#remove(call)) this.#deliverError(call, error);
   }
 
   /** Rejects a call with the error of a request to the cluster, which had its own timeout. */
@@ -283,10 +282,25 @@ export class CallQueue {
     return timeoutMs === undefined ? Math.max(submittedAt, this.#progressAt) + patienceMs : submittedAt + timeoutMs;
   }
 
-  #resolve(call: QueuedCall, result: unknown): void {
-    if (!this.#remove(call)) return;
-    this.settled.ok++;
-    call.resolve(result);
+  /** Decoding a result may run the user's `decode`, which may fail on a result that another release has stored. */
+  #deliver(call: QueuedCall, outcome: Outcome): void {
+    if (hasThrown(outcome)) {
+      this.#deliverError(call, outcome.thrown);
+      return;
+    }
+    try {
+      const result = resultOf(outcome, call.classes);
+      this.settled.ok++;
+      call.resolve(result);
+    } catch (cause) {
+      const message = `${call.method}() has succeeded, but its result cannot be decoded: ${(cause as Error).message}`;
+      this.#deliverError(call, new TypeError(message, { cause }));
+    }
+  }
+
+  #deliverError(call: QueuedCall, error: unknown): void {
+    this.settled.failed++;
+    call.reject(error);
   }
 
   /** @returns false if the call was settled before. */
@@ -332,6 +346,11 @@ export class CallQueue {
 /** Whether it is a read that may be stale. */
 export function isLocal({ isRead, options }: QueuedCall): boolean {
   return isRead && options.consistency === "local";
+}
+
+/** Whether it is a step of a start, a subscription or a migration, whose outcome the app does not see. */
+function isInternal({ isBuiltin, method }: QueuedCall): boolean {
+  return isBuiltin && (method === "create" || method === "load" || method === "position");
 }
 
 function timeoutOf({ options }: QueuedCall): number {

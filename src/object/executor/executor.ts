@@ -119,7 +119,7 @@ export class Executor {
 
   constructor(options: ExecutorOptions) {
     const { runner, store, clock, isAlone, timerClasses, onTimerFailure = () => {} } = options;
-    const queue = new CallQueue(clock, options.maxPendingBytes, options.stallCause);
+    const queue = new CallQueue(clock, options.maxPendingBytes, options.stallCause, options.session.gate);
     const timers = new TimerWatch(timerClasses, clock, onTimerFailure);
     const commitFeed = new CommitFeed(isAlone !== undefined, clock);
     this.directLeases = options.isReadOnly ? undefined : isAlone && new DirectLeases();

@@ -1,5 +1,7 @@
 import type { Session } from "../../client/session.ts";
 import type { KeyedTimer, Query, TimerPage } from "../store/protocol.ts";
+import { gated } from "./archive-gate.ts";
+import type { WatchedSession } from "./store-watch.ts";
 
 type Reader = Pick<Session, "read">;
 
@@ -12,13 +14,14 @@ export async function ask<Answer>(
   return (await session.read<Answer>(query, options)).answer;
 }
 
-/** The timers or tasks of all pages of a query. Each page is read linearizably. */
+/** The timers or tasks of all pages of a query. Each page is read linearizably, and passes the gate. */
 export async function* allTimers(
-  session: Reader,
+  session: WatchedSession,
   query: Query & { ask: "timers" | "failed tasks" },
 ): AsyncGenerator<KeyedTimer> {
+  const read = (from: string) => gated(session, {}, () => ask<TimerPage>(session, { ...query, from }));
   for (let from: string | undefined = query.from; from !== undefined; ) {
-    const page: TimerPage = await ask(session, { ...query, from });
+    const page: TimerPage = await read(from);
     yield* page.timers;
     from = page.next;
   }

@@ -4,6 +4,7 @@ import type { RaftError } from "../../base/errors.ts";
 import type { Session } from "../../client/session.ts";
 import { emptyContext } from "../common/async-context.ts";
 import type { Head, Query } from "../store/protocol.ts";
+import type { ArchiveGate } from "./archive-gate.ts";
 import { type CommitFeed, NEW_EVENTS } from "./commit-feed.ts";
 
 /** The options of a waiter's query. It goes to one peer, which may be partitioned from the others, so it ends soon. */
@@ -24,12 +25,14 @@ const POLL_INTERVAL_MS = 25;
 /** The topic of those who wait for any log entry. commit-feed.ts has the others. */
 export const NEW_ENTRIES = "entries";
 
-/** What a watch uses of a session. */
+/** What a watch and its waiters use of a session. */
 export interface WatchedSession extends Pick<Session, "read">, Partial<Pick<Session, "restarts">> {
   /** That of the executor that uses the session at present. */
   readonly commitFeed?: () => CommitFeed | undefined;
   /** Aborted when the session stops before its executor. */
   readonly stopped?: AbortSignal;
+  /** Undefined unless something waits for the archive. */
+  readonly gate?: ArchiveGate | undefined;
 }
 
 /** @param due when an added task is due, if that is the only change. */

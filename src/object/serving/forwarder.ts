@@ -1,14 +1,15 @@
-import { deferred } from "../../base/deferred.ts";
 import { types } from "node:util";
+import { deferred } from "../../base/deferred.ts";
 import { RaftError } from "../../base/errors.ts";
 import { Numbered } from "../../base/numbered.ts";
 import { unlessThrown } from "../../base/thrown.ts";
-import type { ArchivedOptions } from "../../client/archived.ts";
+import type { ArchiveRequest } from "../../client/archived.ts";
 import type { QueryOptions } from "../../client/call-options.ts";
 import type { Metric } from "../../monitoring/metrics.ts";
 import { performance } from "../../timers.ts";
 import { quote } from "../common/limits.ts";
 import { classIn, QUEUE_MARK } from "../common/object-names.ts";
+import { ArchiveGate } from "../executor/archive-gate.ts";
 import { QueuedCall } from "../executor/call-queue.ts";
 import type { Executor } from "../executor/executor.ts";
 import type { Invocation } from "../runner/runner.ts";
@@ -57,6 +58,7 @@ export class Forwarder {
         propose: (command, options = {}) => this.#propose(command, options),
         commitFeed: () => group.served?.session.commitFeed?.(),
         stopped: this.#stopped.signal,
+        gate: own.session.gate && new ArchiveGate(own.session.gate.holdsOutput, (request) => this.archived(request)),
       },
       directLeases: () => group.served?.directLeases(),
       cachedText: (object, version) => group.served?.cachedText(object, version),
@@ -86,7 +88,7 @@ export class Forwarder {
   }
 
   /** A wait that a replacement interrupts continues in the next cluster, for the time that remains. */
-  archived(limits: ArchivedOptions & { readonly timeoutMs: number }): Promise<void> {
+  archived(limits: ArchiveRequest): Promise<void> {
     const deadline = performance.now() + limits.timeoutMs;
     return this.#request(limits, (served, options) =>
       archivedIn(served, options).catch((error: RaftError) => {

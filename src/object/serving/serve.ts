@@ -1,8 +1,9 @@
-import type { BaseEngine } from "../../client/base-engine.ts";
+import { waitsForArchive } from "../../archive/archived-log.ts";
 import { type Clock, NODE_CLOCK } from "../../base/clock.ts";
 import { RaftError } from "../../base/errors.ts";
 import { processWarning } from "../../base/process-warning.ts";
-import { type ArchivedOptions, noArchive } from "../../client/archived.ts";
+import { type ArchiveRequest, noArchive } from "../../client/archived.ts";
+import type { BaseEngine } from "../../client/base-engine.ts";
 import type { Engine } from "../../client/engine.ts";
 import type { Session } from "../../client/session.ts";
 import { type Logger, logText, logWarning, warningsTo } from "../../monitoring/logger.ts";
@@ -14,6 +15,7 @@ import { quote } from "../common/limits.ts";
 import { SINGLETON } from "../common/object-names.ts";
 import { readOnlyError } from "../common/read-only.ts";
 import { Retention } from "../events/retention.ts";
+import { ArchiveGate } from "../executor/archive-gate.ts";
 import { Executor, OPEN_MS, type Tally } from "../executor/executor.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { StoreClient } from "../executor/store-client.ts";
@@ -34,8 +36,13 @@ const WARNING_MS = 1_000;
 /** How many different mistakes are reported. Their messages may quote names that come from requests. */
 const MAX_MISTAKES = 1_000;
 
+const NO_WAIT =
+  "archive.wait is not set, so a task or a consumer may run before its commit is archived. If the machine is then lost, " +
+  'the work has had its effect, and may run again under a new key. Set archive.wait to "work", or to "none" to accept that';
+
 /** The options of an engine that concern calls. */
-export type CallSettings = Pick<ParsedOptions, "maxCommandBytes" | "maxPendingBytes" | "logger">;
+export type CallSettings = Pick<ParsedOptions, "maxCommandBytes" | "maxPendingBytes" | "logger"> &
+  Partial<Pick<ParsedOptions, "archive">>;
 
 /** The object store, wherever it runs. */
 export interface Backend {
@@ -48,7 +55,7 @@ export interface Backend {
   /** Resolves when the store has stopped, with the failure that has ended it, if any. */
   readonly ended: Promise<RaftError | undefined>;
   /** See `Supervisor.archived`. Undefined on hosts, and in an earlier flotilla that serves after a hot reload. */
-  readonly archived?: ((options: ArchivedOptions) => Promise<void>) | undefined;
+  readonly archived?: ((request: ArchiveRequest) => Promise<void>) | undefined;
   /** Those of the cluster. Undefined in memory, and in an earlier flotilla that serves after a hot reload. */
   readonly metrics?: () => Promise<readonly Metric[]>;
   stop(): Promise<void>;
@@ -72,12 +79,18 @@ export interface Served extends Target, FeatureHost {
   readonly storeFormat: () => number;
   /** Resolves when the store, the executor and `handlers` have stopped; see `ObjectHandle.closed`. */
   readonly closed: Promise<RaftError | undefined>;
+  /** Called when a worker or a consumer starts. */
+  readonly onHandler: () => void;
   /** Aborts `stopping`. */
   readonly stop: () => void;
 }
 
 export function backendOf(
-  engine: Engine & Pick<BaseEngine, "closed"> & Pick<Backend, "archived"> & { readonly supervisor?: Engine | undefined },
+  engine: Engine &
+    Pick<BaseEngine, "closed"> & {
+      readonly requestArchived?: Backend["archived"];
+      readonly supervisor?: Engine | undefined;
+    },
   isAlone?: () => boolean,
 ): Backend {
   return {
@@ -85,7 +98,7 @@ export function backendOf(
     clock: NODE_CLOCK,
     isAlone,
     ended: engine.closed(),
-    archived: engine.archived?.bind(engine),
+    archived: engine.requestArchived?.bind(engine),
     // The supervisor of a shared cluster may stop, and leave the directory to the next owner.
     metrics: () => engine.supervisor?.metrics().catch(() => engine.metrics()) ?? engine.metrics(),
     stop: () => engine.stop(),
@@ -93,9 +106,9 @@ export function backendOf(
 }
 
 /** Implements `archived` for objects. */
-export async function archivedIn({ backend }: Served, options: ArchivedOptions): Promise<void> {
+export async function archivedIn({ backend }: Served, request: ArchiveRequest): Promise<void> {
   if (backend.archived === undefined) throw noArchive("these objects have no archive; on hosts, etcd has their data");
-  await backend.archived(options);
+  await backend.archived(request);
 }
 
 /** The metrics of the cluster that serves the objects. @throws RaftError `ERR_STOPPED` */
@@ -116,7 +129,7 @@ export async function serve(
   settings: CallSettings & ObjectSettings,
 ): Promise<Served> {
   const { maxCommandBytes, maxPendingBytes, logger, idempotencyMs, eventRetentionMs, runTimers } = settings;
-  const { readOnly: isReadOnly } = settings;
+  const { readOnly: isReadOnly, archive } = settings;
   const { clock, isAlone } = backend;
   const session = isReadOnly ? withoutCommands(backend.session) : backend.session;
   const commandBytes = Math.min(MAX_COMMAND_BYTES, Math.max(MIN_COMMAND_BYTES, maxCommandBytes));
@@ -125,7 +138,10 @@ export async function serve(
   for (const { mistakes } of descriptions.values()) {
     for (const mistake of mistakes) warnOnce(new RaftError("ERR_MACHINE_MODULE", mistake));
   }
-  const shared = withCommitFeed(session, () => executor.commitFeed);
+  const gate = waitsForArchive(archive)
+    ? new ArchiveGate(archive?.wait === "all", (request) => archivedIn(served, request))
+    : undefined;
+  const shared = { ...withCommitFeed(session, () => executor.commitFeed), gate };
   const store = new StoreClient(session, randomId(), commandBytes);
   const executor: Executor = new Executor({
     runner,
@@ -160,6 +176,9 @@ export async function serve(
     stopping: stopping.signal,
     stop: () => stopping.abort(),
     inform: (message) => logger && logText(logger, "info", message),
+    onHandler() {
+      if (archive !== undefined && archive.wait === undefined) warnOnce(new RaftError("ERR_INVALID_OPTION", NO_WAIT));
+    },
     storeFormat: () => store.format,
     tally: () => executor.tally,
     refresh: () => executor.refresh(),

@@ -21,6 +21,7 @@ import {
   TERMS_FORMAT,
 } from "../store/protocol.ts";
 import { PAGE_TIMERS } from "../store/timers.ts";
+import { ArchivedTasks } from "./archived-tasks.ts";
 import { Attempt, type AttemptHost, type TaskHandler } from "./attempt.ts";
 import { HeldSlots } from "./held-slots.ts";
 import type { WorkSettings } from "./work-options.ts";
@@ -86,6 +87,9 @@ interface Handover {
  * Runs the tasks of one queue; see store/tasks.ts. One command at a time reports the attempts that have ended, renews the
  * leases of the others, and leases further tasks. A report can be sent twice, since it names its lease. While the queue
  * has nothing due, the worker sends nothing until the `StoreWatch` reports a change to it, or a commit hands it tasks.
+ *
+ * With `archive.wait` it leases only {@link ArchivedTasks}. It finds those beside its commands, so that running attempts are
+ * renewed and reported while the archive is unreachable.
  */
 export class RunningWorker implements TaskWorker {
   /** Resolves when it has stopped. */
@@ -115,6 +119,8 @@ export class RunningWorker implements TaskWorker {
   #hasRate: boolean | undefined;
   /** While there is one, the worker asks for no tasks, so it can neither exceed its concurrency nor expire that lease. */
   #handover: Handover | undefined;
+  /** With `archive.wait`: the tasks that it may lease, or "finding" while it waits for them. */
+  #archived: ArchivedTasks | "finding" | undefined;
   #isExchanging = false;
   /** Whether a command has failed since the last result. It may still have set callbacks. */
   #isInDoubt = false;
@@ -192,7 +198,7 @@ export class RunningWorker implements TaskWorker {
   }
 
   get #room(): number {
-    if (this.#isStopping || this.#handover !== undefined) return 0;
+    if (this.#isStopping || this.#handover !== undefined || this.#archived === "finding") return 0;
     return Math.min(PAGE_TIMERS, this.#settings.concurrency - this.#running.size - this.#held.size);
   }
 
@@ -203,7 +209,7 @@ export class RunningWorker implements TaskWorker {
       if (clock.now() >= this.#stopAt) this.#releaseAll();
       this.#followClock();
       const mustRenew = this.#running.size > 0 && clock.now() >= this.#renewAt;
-      const mayLease = this.#room > 0 && this.#nextDue <= clock.wall();
+      const mayLease = this.#room > 0 && this.#nextDue <= clock.wall() && this.#passGate();
       const isHandedOver = this.#handover?.isApplied !== undefined;
       if (this.#reports.length === 0 && !mustRenew && !mayLease && !isHandedOver) await this.#sleep();
       else if (!(await this.#tryExchange(mustRenew))) break;
@@ -212,6 +218,31 @@ export class RunningWorker implements TaskWorker {
     this.#held.freeAll();
     this.#cancelExpiry?.();
     this.#over.abort();
+  }
+
+  /** Whether the due tasks need not wait for the archive. Otherwise that wait begins. */
+  #passGate(): boolean {
+    const { session, warn } = this.#host;
+    if (session.gate === undefined || this.#archived !== undefined) return true;
+    const { signal } = this.#over;
+    const onError = async (error: RaftError) => {
+      if (error.code !== "ERR_STOPPED" && !signal.aborted) warn(this.#retryWarning(error));
+      await sleep(this.#clock, RETRY_MS, signal);
+      return undefined;
+    };
+    this.#archived = "finding";
+    void ArchivedTasks.find(session, session.gate, this.queue, this.#clock.wall(), signal)
+      .catch(onError)
+      .then((found) => {
+        this.#archived = found;
+        this.#wake();
+      });
+    return false;
+  }
+
+  #retryWarning(cause: RaftError): RaftError {
+    const message = `the worker of the queue ${quote(this.queue)} tries again: ${cause.message}`;
+    return new RaftError(cause.code, message, { cause });
   }
 
   /** When the wall clock is set back, the end of a rate's hold is wrong on it. An exchange gets the right one. */
@@ -229,13 +260,10 @@ export class RunningWorker implements TaskWorker {
       // Handlers that end at once share the next command.
       await sleep(this.#clock, 0);
     } catch (error) {
-      const { code, message } = error as RaftError;
       this.#isInDoubt = true;
       this.#nextDue = 0;
-      if (code === "ERR_STOPPED" || this.#over.signal.aborted) return false;
-      this.#host.warn(
-        new RaftError(code, `the worker of the queue ${quote(this.queue)} tries again: ${message}`, { cause: error }),
-      );
+      if ((error as RaftError).code === "ERR_STOPPED" || this.#over.signal.aborted) return false;
+      this.#host.warn(this.#retryWarning(error as RaftError));
       await sleep(this.#clock, RETRY_MS);
     } finally {
       this.#isExchanging = false;
@@ -251,15 +279,18 @@ export class RunningWorker implements TaskWorker {
     const renewed = mustRenew ? [...this.#running.values()] : [];
     const reports = [...renewed.map(({ key, lease }): Report => [key, lease, "running"]), ...ended];
     const lease = this.#nextLease();
-    const wanted = this.#room;
+    // A command that leases archived tasks is dated back, so it cannot also report.
+    const archived = reports.length === 0 && this.#archived instanceof ArchivedTasks ? this.#archived : undefined;
+    const wanted = this.#host.session.gate === undefined ? this.#room : Math.min(this.#room, archived?.count ?? 0);
     const now = this.#clock.wall();
+    const date = Math.min(now, archived?.dueBy ?? now);
     const heldUntil = now + leaseMs * TRUSTED_SHARE;
     const request = [
       EXCHANGE,
       this.queue,
-      now,
+      date,
       lease,
-      leaseMs,
+      leaseMs + (now - date),
       reports,
       wanted,
       true,
@@ -271,7 +302,7 @@ export class RunningWorker implements TaskWorker {
     const { result } = await this.#propose(command);
     this.#reports.splice(0, ended.length);
     if (mustRenew || this.#running.size === 0) this.#renewAt = sentAt + leaseMs * RENEWAL_SHARE;
-    this.#opensAt = result.opensAt ?? 0;
+    this.#opensAt = result.opensAt === undefined ? 0 : result.opensAt + (now - date);
     // An earlier store does not say.
     if (result.nextDue === undefined) watchOf(this.#host.session).notify(queueObject(this.queue));
     else this.#nextDue = Math.min(this.#nextDue, Math.max(result.nextDue ?? Number.POSITIVE_INFINITY, this.#opensAt));
@@ -279,7 +310,10 @@ export class RunningWorker implements TaskWorker {
     this.#isInDoubt = false;
     for (const attempt of renewed) attempt.heldUntil = heldUntil;
     for (const key of result.lost) this.#lose(key);
-    this.#begin(result.leased, lease, heldUntil);
+    const { runnable, others } = archived?.take(result) ?? { runnable: result.leased, others: [] };
+    if (archived?.count === 0) this.#archived = undefined;
+    this.#begin(runnable, lease, heldUntil);
+    if (others.length > 0) await this.#release(others, lease, date);
   }
 
   #propose(command: Exchange): Promise<{ readonly result: Exchanged }> {
@@ -293,6 +327,7 @@ export class RunningWorker implements TaskWorker {
   /** Takes new tasks if it has room for them, and knows of no earlier one that is due. */
   readonly #take: TaskTaker = (tasks) => {
     const leasedAt = this.#clock.wall();
+    if (this.#host.session.gate !== undefined) return undefined;
     if (this.#hasRate !== false || tasks.length > this.#room || this.#nextDue <= leasedAt) return undefined;
     const handover: Handover = { tasks, lease: this.#nextLease(), leasedAt, sentAt: this.#clock.now() };
     this.#handover = handover;
@@ -312,13 +347,15 @@ export class RunningWorker implements TaskWorker {
     if (isApplied && this.#clock.now() < this.#stopAt && this.#clock.wall() < leasedAt + renewalMs) {
       if (this.#running.size === 0 || sentAt + renewalMs < this.#renewAt) this.#renewAt = sentAt + renewalMs;
       this.#begin(tasks, lease, leasedAt + leaseMs * TRUSTED_SHARE);
-    } else {
-      // No handler has run, so the release is dated at the lease's start. However late it is, it costs no attempt.
-      const reports = tasks.map(([key]): Report => [key, lease, "released"]);
-      await this.#propose([EXCHANGE, this.queue, leasedAt, lease, leaseMs, reports, 0]);
-      this.#nextDue = 0;
-    }
+    } else await this.#release(tasks, lease, leasedAt);
     this.#handover = undefined;
+  }
+
+  /** Returns tasks for which no handler has run. Dated at the lease's start, this costs no attempt however late it is. */
+  async #release(tasks: Exchanged["leased"], lease: string, leasedAt: number): Promise<void> {
+    const reports = tasks.map(([key]): Report => [key, lease, "released"]);
+    await this.#propose([EXCHANGE, this.queue, leasedAt, lease, this.#settings.leaseMs, reports, 0]);
+    this.#nextDue = 0;
   }
 
   #begin(leased: Exchanged["leased"], lease: string, heldUntil: number): void {
@@ -401,7 +438,9 @@ export class RunningWorker implements TaskWorker {
     while (!signal.aborted) {
       await watchOf(this.#host.session)
         .until(queueObject(this.queue), signal, check)
-        .catch(({ code }: RaftError) => (code === "ERR_STOPPED" ? this.#giveUp() : sleep(this.#clock, RETRY_MS, signal)));
+        .catch(({ code }: RaftError) =>
+          code === "ERR_STOPPED" ? this.#giveUp() : sleep(this.#clock, RETRY_MS, signal),
+        );
     }
   }
 

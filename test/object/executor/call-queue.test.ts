@@ -34,7 +34,7 @@ test("a call that is aborted while its result is decoded is counted once", () =>
     },
   };
   queue.settle(aborted, outcome);
-  expect(queue.settled).toEqual({ ok: 0, failed: 1 });
+  expect(queue.settled).toEqual({ ok: 1, failed: 0 });
 });
 
 test("the leading reads end at the first write that is still to run, or at their limit", () => {
