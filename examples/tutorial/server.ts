@@ -4,7 +4,8 @@ import { type Charge, Order } from "./order.ts";
 
 const { DATA = "./data", PORT = "3000", ARCHIVE } = process.env;
 const server = Fastify({ logger: true });
-const options = { directory: DATA, archive: ARCHIVE, attach: true, repair: true, logger: server.log };
+const archive = ARCHIVE ? ({ url: ARCHIVE, wait: "work" } as const) : undefined;
+const options = { directory: DATA, archive, attach: true, repair: true, logger: server.log };
 const app = await open({ Order }, options);
 
 // Call your payment provider here. Give it `key` as the idempotency key, since an attempt may be repeated.
@@ -39,6 +40,7 @@ server.setErrorHandler((error, _request, reply) => {
 });
 
 await server.listen({ port: Number(PORT), host: "127.0.0.1" });
-await new Promise((resolve) => process.once("SIGINT", resolve).once("SIGTERM", resolve));
-await server.close();
-await app.stop();
+const stop = () => server.close().then(() => app.stop());
+process.once("SIGINT", stop).once("SIGTERM", stop);
+// The app also ends if it cannot go on, as when another machine has taken its archive over.
+process.exit((await app.closed()) ? 1 : 0);
