@@ -91,7 +91,7 @@ export class ClusterStores {
         const moved = peers.some(({ absence }) => absence !== undefined) ? `${MOVED_ADVICE}. ` : "";
         const advice =
           best === undefined
-            ? "No store is left to salvage. Make one readable, or restore a backup"
+            ? "No store is left to salvage. Make one readable, or restore a backup or the archive"
             : `A majority of ${voters.join(", ")} is needed. ${salvageAdvice(Object.values(cluster.present))}`;
         const text = `${unusable.length} of ${peers.length} stores cannot be read: ${problems}. ${moved}${advice}`;
         throw new RaftError("ERR_STORAGE_CORRUPT", text);

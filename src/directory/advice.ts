@@ -8,8 +8,8 @@ export const MOVED_ADVICE = "If directories have moved since the cluster last ra
 export function salvageAdvice(directories: readonly string[] = []): string {
   const paths = directories.map(shellWord).join(" ") || "<directory>";
   return (
-    `If a majority of the stores is lost for good, restore a backup, or run \`flotilla backup --salvage ${paths} <file>\` ` +
-    "and restore that file into an empty directory. It may lack acknowledged commands"
+    "If a majority of the stores is lost for good, restore a backup or the archive, or run " +
+    `\`flotilla backup --salvage ${paths} <file>\` and restore that file into an empty directory. It may lack acknowledged commands`
   );
 }
 

@@ -67,7 +67,7 @@ export function refuseOtherBoot(path: string, identity: Identity): void {
   throw new RaftError(
     "ERR_STORAGE_LOST",
     `${path} was written with durability "process", and the machine went down before it was stopped: writes that ` +
-      `were not on the disk are lost, and its stores may be damaged. Start in another directory, or restore a backup${doubt}`,
+      `were not on the disk are lost, and its stores may be damaged. Start in another directory, or restore a backup or the archive${doubt}`,
   );
 }
 

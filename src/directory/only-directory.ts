@@ -127,6 +127,6 @@ export class OnlyDirectory implements ClusterDirectories {
 function gone(path: string): ErrorData {
   const message =
     `the directory ${path} was deleted, moved, unmounted or replaced while the cluster ran. Bring it back, or restore ` +
-    "a backup, and start the cluster again";
+    "a backup or the archive, and start the cluster again";
   return errorData(new RaftError("ERR_DIRECTORY_ABSENT", message), "ERR_DIRECTORY_ABSENT");
 }

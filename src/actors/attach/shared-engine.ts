@@ -418,7 +418,7 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
     throw new RaftError(
       "ERR_STORAGE_LOST",
       `${where} no longer holds the cluster ${this.#cluster}: it was deleted, moved, unmounted or replaced. Bring it ` +
-        "back, or restore a backup, and start the cluster again",
+        "back, or restore a backup or the archive, and start the cluster again",
     );
   }
 }

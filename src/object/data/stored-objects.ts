@@ -85,7 +85,7 @@ function refusingOthers(ask: Ask, origin: string): StoredObjects["ask"] {
   return async <Answer>(query: Query) => {
     const answer = await ask(query);
     if (answer !== undefined) return answer as Answer;
-    const message = `${origin} holds no objects of open() or replicate(), or holds them in format 1. In that case start the app once with this version of flotilla, which upgrades them; restore a backup to a directory for that`;
+    const message = `${origin} holds no objects of open() or replicate(), or holds them in format 1. In that case start the app once with this version of flotilla, which upgrades them; restore a backup or an archive to a directory for that`;
     throw new RaftError("ERR_INVALID_OPTION", message);
   };
 }
