@@ -17,7 +17,8 @@ import type { State } from "../state/state.ts";
  * - A lower version may lack a field that it declares only if it, or a version before it, has deleted that field.
  */
 
-const NEWER = "deploy that version or a later one, or restore a backup from before the migration";
+const NEWER =
+  "deploy that version or a later one, or restore the state from before the migration, from a backup or the archive";
 
 /** Runs `migrate` on the instance. */
 export type Migrate = (migrate: Method, args: readonly [from: number, old: object]) => void;
