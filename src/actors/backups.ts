@@ -26,7 +26,7 @@ const RESTORE = lenientOptions<RestoreOptions>("restore: ", {
 export interface RestoreOptions {
   /**
    * The peers of the new cluster: their number or their names, as in `SupervisorOptions.peers`. They may differ from
-   * those of the old cluster. Default: the voters of the backup, or numbered peers if there are more or fewer directories.
+   * those of the old cluster. Default: the voters of the restored time, or numbered peers if there are more or fewer directories.
    */
   readonly peers?: number | readonly string[] | undefined;
   /** Cancels the restore with `ERR_ABORTED`. Nothing of the new cluster is left behind. */
@@ -80,7 +80,10 @@ export async function backup(
  * in which no peer has voted. The old cluster may therefore keep running: neither accepts the other's peers, messages
  * or clients.
  *
- * If the process is killed, the same call can be repeated, and then finishes.
+ * The log of objects in an archive is applied here, once for all peers, so the new cluster has only the resulting state.
+ *
+ * If the process is killed, the same call can be repeated, and then finishes. An error after a takeover says that this
+ * has happened.
  * @param source the path of a backup, or its bytes; or an archive, as in the option `archive`.
  * @param directory a folder that is empty or does not exist. The remains of an interrupted restore are removed. Or an array, as
  * in the option `directories`: folders that exist and are empty, each of which gets one peer.
@@ -90,6 +93,7 @@ export async function backup(
  * - `ERR_STORAGE_LOST` if a later version of flotilla wrote it in another format, or the archive is empty,
  * - `ERR_ARCHIVE_FAILED` if the archive cannot be reached, or its store allows no takeover,
  * - `ERR_ARCHIVE_MISMATCH` if another takeover has come in between,
+ * - `ERR_MACHINE_MODULE` if a later version of flotilla has written the objects in the archive,
  * - `ERR_ABORTED` if the signal is aborted,
  * - `ERR_DIRECTORY_IN_USE`, `ERR_STORAGE_FULL`, `ERR_STORAGE_FAILED`.
  */
@@ -104,8 +108,8 @@ export async function restore(
   const names = peers === undefined ? undefined : parseOptions({ peers }).peers;
   if (isArchiveSource(source)) {
     const url = archiveUrl("source", source);
-    const { restoreArchive } = await import("../archive/restore-archive.ts");
-    return restoreArchive(url, directory, { peers: names, signal, at, takeOver, onProgress, onWarning });
+    const { restoreFromArchive } = await import("./archive-restore.ts");
+    return restoreFromArchive(url, directory, { peers: names, signal, at, takeOver, onProgress, onWarning });
   }
   const file: string | URL | AsyncIterable<Uint8Array> = source;
   if (at !== undefined || takeOver)

@@ -1,6 +1,7 @@
 import type { Writable } from "node:stream";
 import type { MessagePort } from "node:worker_threads";
 import { waitsForArchive } from "../archive/archived-log.ts";
+import { notingTakeover } from "../archive/takeover-note.ts";
 import type { BackupOptions, BackupResult } from "../backup/make-backup.ts";
 import { RaftError } from "../base/errors.ts";
 import { invalidOption } from "../base/invalid-option.ts";
@@ -26,12 +27,12 @@ import { kindOfModule } from "../machine/kinds.ts";
 import type { AnswerOf, AnyStateMachine, CommandOf, QueryOf, ResultOf } from "../machine/state-machine.ts";
 import { type ClusterConfiguration, scrubReportOf } from "../monitoring/cluster-event.ts";
 import type { PeerDebugState } from "../monitoring/debug-state.ts";
-import { logText } from "../monitoring/logger.ts";
 import type { Metric } from "../monitoring/metrics.ts";
 import type { ScrubReport } from "../monitoring/scrub-report.ts";
 import { type ParsedOptions, parseOptions, type SupervisorOptions } from "../options/supervisor-options.ts";
 import type { PeerId } from "../raft/message.ts";
 import { archiveMetrics } from "./archive-metrics.ts";
+import type { StartHooks } from "./archive-restore.ts";
 import type { Exchange } from "./attach/exchange.ts";
 import { SharedEngine } from "./attach/shared-engine.ts";
 import { BACKUP } from "./backups.ts";
@@ -106,23 +107,25 @@ export class Supervisor extends BaseEngine implements Engine {
    */
   static start<Class = unknown>(options?: SupervisorOptions): Promise<SupervisorFor<Class>>;
   static async start(options: SupervisorOptions = {}): Promise<Supervisor | SharedCluster> {
-    const startOwner = (own: SupervisorOptions) => Supervisor.startPrepared(own, undefined);
-    return options?.attach === true ? new SharedCluster(options, startOwner).open() : startOwner(options);
+    return notingTakeover<Supervisor | SharedCluster>((onTakeover) => {
+      const startOwner = (own: SupervisorOptions) => Supervisor.startPrepared(own, undefined, { onTakeover });
+      return options?.attach === true ? new SharedCluster(options, startOwner).open() : startOwner(options);
+    });
   }
 
   /** @internal Like `start`, with a step that prepares the locked directory. */
-  static async startPrepared(options: SupervisorOptions, prepare: DirectoryOptions["prepare"]): Promise<Supervisor> {
+  static async startPrepared(
+    options: SupervisorOptions,
+    prepare: DirectoryOptions["prepare"],
+    hooks: StartHooks = {},
+  ): Promise<Supervisor> {
     checkHome();
     const parsed = parseOptions(options);
     checkWait(parsed);
     const peers = options.peers === undefined ? undefined : parsed.peers;
     if (parsed.archive !== undefined) {
-      const { prepareStart } = await import("../archive/prepare-start.ts");
-      const { archive, directory, directories, logger } = parsed;
-      const log = (message: string) => logger && logText(logger, "info", message);
-      // A restored cluster must have the peers that `openCluster` expects.
-      const expected = { peers: directories ? peers : parsed.peers, kind: kindOfModule(parsed.machine.module) };
-      await prepareStart(archive, directories ?? (directory as string), expected, log);
+      const { restoreForStart } = await import("./archive-restore.ts");
+      await restoreForStart(parsed.archive, parsed, peers, hooks);
     }
     const directory = await openCluster({ ...parsed, peers, prepare });
     const supervisor = await Supervisor.#create(parsed, directory);

@@ -1,13 +1,16 @@
-import { formerOf } from "../backup/make-cluster.ts";
+import { formerOf, type Members } from "../backup/make-cluster.ts";
 import { invariant, RaftError } from "../base/errors.ts";
+import { type Batch, configurationIn } from "../raft/entry.ts";
 import type { BackupHeader } from "../storage/backup/backup-format.ts";
 import type { BackupPart, OpenBackup } from "../storage/backup/read-backup.ts";
 import { BaseUpload, readBase } from "./base.ts";
-import { type Catalog, findLast } from "./catalog.ts";
+import type { Catalog } from "./catalog.ts";
 import { type ArchiveFiles, DamagedFile } from "./files.ts";
-import { type BaseName, baseFile, type Manifest } from "./format.ts";
+import { type BaseName, baseFile, type Manifest, type Segment, type TakeoverHeader } from "./format.ts";
 import { type End, History, setbacksSeenAt } from "./history.ts";
+import { findLogEnd } from "./log-end.ts";
 import { confirm, fence } from "./takeover.ts";
+import type { OnTakeover } from "./takeover-note.ts";
 
 /** For how long the old writer's retention spares the base of a takeover that goes back. */
 const UPLOAD_MS = 86_400_000;
@@ -26,6 +29,12 @@ export interface RestoreGoal {
   readonly at: number;
   /** The id of the new cluster, if that takes the archive over. */
   readonly successor: string | undefined;
+  /**
+   * Called when all parts that exist have been handed over, and before a takeover. It throws to prevent that.
+   * @returns the peers of the new cluster.
+   */
+  readonly accept?: ((header: BackupHeader) => Promise<Members>) | undefined;
+  readonly onTakeover?: OnTakeover | undefined;
   readonly onProgress?: ((progress: RestoreProgress) => void) | undefined;
 }
 
@@ -53,20 +62,25 @@ export class ArchivedBackup implements OpenBackup {
   readonly #catalog: Catalog;
   readonly #goal: RestoreGoal;
   readonly #history: History;
+  /** The peers as of the parts so far. */
+  #members: Members;
 
   constructor(files: ArchiveFiles, catalog: Catalog, base: BaseName, manifest: Manifest, goal: RestoreGoal) {
     this.#files = files;
     this.#catalog = catalog;
     this.#goal = goal;
     this.#history = new History(files.url, base, manifest, setbacksSeenAt(files.clock.wall(), catalog.latest));
+    this.#members = { peers: manifest.header.peers, began: manifest.header.began };
     const parts = this.#read(base, manifest);
     const { at, successor } = goal;
-    if (successor === undefined) this.parts = parts;
+    if (successor === undefined) this.parts = this.#copy(parts);
     else this.parts = Number.isFinite(at) ? this.#goBack(parts, successor) : this.#continue(parts, successor);
   }
 
   get header(): BackupHeader {
-    return this.#history.header;
+    const { began: _began, ...header } = this.#history.header;
+    const { peers, began } = this.#members;
+    return { ...header, peers, ...(began && { began }) };
   }
 
   async *#read(base: BaseName, manifest: Manifest): AsyncGenerator<BackupPart> {
@@ -78,9 +92,19 @@ export class ArchivedBackup implements OpenBackup {
     const history = this.#history;
     for await (const segment of this.#files.segments(history.number + 1, last)) {
       const { batches, end } = history.advance(segment, this.#goal.at);
+      if (!(segment instanceof DamagedFile)) this.#followMembers(segment, batches);
       if (batches.length > 0) yield this.#reported({ kind: "log", batches });
       if (end?.kind === "reached") return;
       if (end !== undefined) throw new HistoryEnded(end, history.time);
+    }
+  }
+
+  /** The peers change with a takeover, and with the configurations in the log. @param batches those that are restored. */
+  #followMembers(segment: Segment, batches: readonly Batch[]): void {
+    const isPassed = this.#history.number === segment.number;
+    if (isPassed && segment.kind === "log") this.#members = segment.members ?? this.#members;
+    for (const { configuration } of batches.flatMap((batch) => configurationIn(batch) ?? [])) {
+      this.#members = { peers: configuration.voters, began: this.#members.began ?? this.#members.peers };
     }
   }
 
@@ -89,14 +113,30 @@ export class ArchivedBackup implements OpenBackup {
     return part;
   }
 
+  async #accept(): Promise<Members> {
+    return (await this.#goal.accept?.(this.header)) ?? this.#members;
+  }
+
+  async #fence(known: number, facts: Pick<TakeoverHeader, "cluster" | "from" | "base">) {
+    this.#goal.onTakeover?.(this.#files.url, false);
+    const takeover = await fence(this.#files, known, facts);
+    this.#goal.onTakeover?.(this.#files.url, true);
+    return takeover;
+  }
+
+  async *#copy(parts: AsyncIterable<BackupPart>): AsyncGenerator<BackupPart> {
+    yield* parts;
+    await this.#accept();
+  }
+
   /** A successor of the latest state continues the same log, so it needs no base. */
   async *#continue(parts: AsyncIterable<BackupPart>, cluster: string): AsyncGenerator<BackupPart> {
     const [files, history] = [this.#files, this.#history];
     yield* parts;
     // What was written during a long restore is checked while the old writer still serves.
-    yield* this.#follow(await findLast(files, history.number));
-    const last = await findLast(files, history.number);
-    const takeover = await fence(files, last, { cluster, from: history.header.cluster });
+    yield* this.#follow((await findLogEnd(files, history.number)).end);
+    const members = await this.#accept();
+    const takeover = await this.#fence(history.number, { cluster, from: history.header.cluster });
     yield* this.#follow(takeover.number - 1);
     const before = history.latest ?? this.#catalog.latest;
     const start = this.#catalog.bases.findLast(({ after }) => after <= history.number);
@@ -106,6 +146,7 @@ export class ArchivedBackup implements OpenBackup {
     await confirm(files, takeover, before, history.takenOverAt, {
       start,
       position,
+      members,
       lastTerm,
       lastIndex: header.lastIndex,
     });
@@ -121,7 +162,8 @@ export class ArchivedBackup implements OpenBackup {
         await upload.add(part);
         yield part;
       }
-      const header = { ...history.header, cluster, former: formerOf(history.header) };
+      const { peers, began } = await this.#accept();
+      const header = { ...history.header, peers, began, cluster, former: formerOf(history.header) };
       await upload.finish({ header, lastTerm: history.lastTerm, position: 0 });
       isUploaded = true;
     } finally {
@@ -130,7 +172,7 @@ export class ArchivedBackup implements OpenBackup {
     const { tail, latest } = catalog;
     const end = tail instanceof DamagedFile ? latest : tail;
     const from = end?.cluster ?? history.header.cluster;
-    const takeover = await fence(files, await findLast(files, catalog.last), { cluster, from, base: upload.id });
+    const takeover = await this.#fence(catalog.last, { cluster, from, base: upload.id });
     const start = { after: takeover.number, time: takeover.time, id: upload.id };
     await files.mark(baseFile(start));
     const { lastTerm, header } = history;

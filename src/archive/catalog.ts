@@ -11,6 +11,7 @@ import {
   TAKEOVER_WINDOW,
   type TakeoverHeader,
 } from "./format.ts";
+import { findLogEnd } from "./log-end.ts";
 
 /** How many takeovers are searched for the one that has replaced a writer. Each costs dozens of requests. */
 const RECENT_TAKEOVERS = 100;
@@ -52,16 +53,13 @@ export async function readCatalog(files: ArchiveFiles): Promise<Catalog> {
   }
   const unlisted = starts.filter(({ after }) => after > known);
   const hasLostEnd = last === known && tail instanceof DamagedFile && tail.problem === "is missing";
-  return { last: hasLostEnd ? last + 1 : last, missing, tail, latest, bases: [...listed, ...unlisted], unlisted };
+  // The numbers before a takeover's barrier may be free.
+  const end = missing > 0 ? Math.min(last, (await findLogEnd(files, known)).end) : last;
+  return { last: hasLostEnd ? last + 1 : end, missing, tail, latest, bases: [...listed, ...unlisted], unlisted };
 }
 
 export function listBases(files: ArchiveFiles): Promise<BaseName[]> {
   return all(files.list("bases", baseIn));
-}
-
-/** The number of the last segment. @param known that of a segment that has been written, or 0. */
-export async function findLast(files: ArchiveFiles, known: number): Promise<number> {
-  return (await listSegments(files, known)).last;
 }
 
 async function listSegments(files: ArchiveFiles, after: number): Promise<Pick<Catalog, "last" | "missing">> {

@@ -87,6 +87,8 @@ export interface LogHeader {
   readonly since?: number;
   /** With `since`: the time by which the log's time agrees with the clock again. */
   readonly skewedUntil?: number;
+  /** Present in the segment that completes a takeover: the peers of the new cluster. */
+  readonly members?: Pick<BackupHeader, "peers" | "began">;
 }
 
 /**
@@ -102,6 +104,8 @@ export interface TakeoverHeader {
   readonly time: number;
   /** If it has gone back in time: the id of the base with which it begins a history. */
   readonly base?: string;
+  /** Present in a barrier, which may stand ahead of the writer: the numbers from this one up to its own may still be free. */
+  readonly reservedFrom?: number;
 }
 
 interface Stored {

@@ -9,6 +9,7 @@ import {
   type Setback,
   segmentFile,
   startIn,
+  type TakeoverHeader,
 } from "./format.ts";
 import { catchUpMs, TOLERANCE_MS, timeText } from "./times.ts";
 
@@ -118,11 +119,13 @@ export class History {
   }
 
   /** The random numbers of a command depend on the cluster that has written it, so each one is remembered. */
-  #passTakeover({ cluster, time }: Segment): Step {
+  #passTakeover({ cluster, time, reservedFrom }: TakeoverHeader): Step {
     const { cluster: before, former = [], lastIndex } = this.#header;
     // A takeover whose request was repeated may have two segments.
     if (cluster !== before)
       this.#header = { ...this.#header, cluster, former: [...former, { cluster: before, lastIndex }] };
+    // The old writer has continued after a barrier was set, so that vouches for no time.
+    if (reservedFrom !== undefined) return { batches: [] };
     this.time = Math.max(this.time, time);
     this.takenOverAt = Math.max(this.takenOverAt, time);
     return { batches: [] };

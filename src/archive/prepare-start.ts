@@ -11,13 +11,18 @@ import { performance } from "../timers.ts";
 import type { ArchiveSettings } from "./archived-log.ts";
 import { readCatalog } from "./catalog.ts";
 import { withFiles } from "./open-files.ts";
-import { type RestoreProgress, restoreArchive, restoreName } from "./restore-archive.ts";
+import { type ArchiveRestore, type RestoreProgress, restoreArchive, restoreName } from "./restore-archive.ts";
 import { timeText } from "./times.ts";
 
 /** A disk that takes longer to answer may hold a cluster. */
 const DISK_MS = 3_000;
 const PROGRESS_MS = 5_000;
 const ATTEMPTS = 3;
+
+/** The start that may need a restore. */
+interface Start extends Pick<ArchiveRestore, "peers" | "createStore" | "check" | "onTakeover"> {
+  readonly kind: StateMachineKind;
+}
 
 /**
  * Decides what becomes of directories that hold no cluster yet, before one is created there. For any others it does nothing,
@@ -28,7 +33,7 @@ const ATTEMPTS = 3;
 export async function prepareStart(
   { url, restore }: ArchiveSettings,
   directories: Directories,
-  { peers, kind }: { readonly peers: readonly string[] | undefined; readonly kind: StateMachineKind },
+  { kind, ...start }: Start,
   log: (message: string) => void,
 ): Promise<void> {
   const paths = pathsOf(directories);
@@ -57,7 +62,15 @@ export async function prepareStart(
     const admit = ({ machineKinds = [kind] }: BackupHeader) => {
       if (!machineKinds.includes(kind)) throw otherMachine(url, machineKinds, kind);
     };
-    const { backup } = await restoreArchive(url, directories, { peers, takeOver: true, admit, onProgress, onWarning });
+    const { backup } = await restoreArchive(url, directories, {
+      ...start,
+      takeOver: true,
+      admit,
+      onProgress,
+      onWarning,
+    });
+    // An interrupted restore has taken over before it was finished here.
+    start.onTakeover?.(url, true);
     log(`${where} has the state of ${backup.time}, and has taken ${url} over`);
   } catch (error) {
     // Another process may have restored it in the meantime, or have run it since the interruption.

@@ -46,12 +46,30 @@ export interface RestoreResult {
   readonly time?: Date;
 }
 
-/**
- * A restore abandons what the old cluster did after the backup; a move continues its whole history. A restore from an
- * archive brings the new cluster's id, and a name by which it is recognized when it is repeated, since the header of its
- * backup is final only after the parts have been read.
- */
-type Purpose = "restore" | "move" | { readonly cluster: string; readonly name: string };
+/** The voters of a cluster, and the peers that it began with if those were others. */
+export type Members = Pick<BackupHeader, "peers" | "began">;
+
+/** What a restore from an archive brings, since the header of its backup is final only after the parts have been read. */
+interface ArchiveOrigin {
+  /** The new cluster's id. */
+  readonly cluster: string;
+  /** Identifies the restore when it is repeated; see `RestoreMarker.source`. */
+  readonly name: string;
+  /** Those that the final header is expected to have. */
+  readonly members: Members;
+  /** Creates the first store, of which the others are copies. Default: `restoreStore`. */
+  readonly createStore?: typeof restoreStore | undefined;
+}
+
+/** A restore abandons what the old cluster did after the backup; a move continues its whole history. */
+type Purpose = "restore" | "move" | ArchiveOrigin;
+
+/** The members of a new cluster. @param peers those that were asked for. Default: those of the old cluster. */
+export function membersAfter(old: Members, directories: Directories, peers: readonly PeerId[] | undefined): Members {
+  if (peers !== undefined) return { peers, began: undefined };
+  const isFitting = typeof directories === "string" || old.peers.length === directories.length;
+  return { peers: isFitting ? old.peers : numberedPeers(directories.length), began: old.began };
+}
 
 /**
  * Implements `restore`.
@@ -101,20 +119,17 @@ async function lockAndFill(
   purpose: Purpose,
 ): Promise<RestoreResult> {
   const paths = pathsOf(directories);
-  const { cluster, name } =
-    typeof purpose === "object"
-      ? purpose
-      : { cluster: purpose === "restore" ? restoredClusterId() : randomUUID(), name: undefined };
-  const { header } = backup;
-  const began = peers === undefined ? header.began?.slice() : undefined;
+  const origin = typeof purpose === "object" ? purpose : undefined;
+  const cluster = origin?.cluster ?? (purpose === "restore" ? restoredClusterId() : randomUUID());
+  const members = membersAfter(origin?.members ?? backup.header, directories, peers);
+  const [names, began] = [members.peers, members.began?.slice()];
+  const archive = origin && { ...origin, takesAnyPeers: peers === undefined };
   if (typeof directories === "string") {
-    const names = peers ?? header.peers;
     const identity = { ...newIdentity(names), cluster, began };
     return inDirectory(paths[0], (lock) =>
-      fill(new Map([[identity.cluster, { path: paths[0], lock }]]), identity, names, backup, signal, name),
+      fill(new Map([[identity.cluster, { path: paths[0], lock }]]), identity, names, backup, signal, archive),
     );
   }
-  const names = peers ?? (header.peers.length === paths.length ? header.peers : numberedPeers(paths.length));
   const identity = { ...newSpreadIdentity(names, paths), cluster, began };
   const targets = new Map<string, Target>();
   try {
@@ -122,7 +137,7 @@ async function lockAndFill(
       if (!existsSync(path)) throw new RaftError("ERR_INVALID_OPTION", `${path} does not exist; mount or create it`);
       targets.set(id, { path, lock: await lockAsOwner(path) });
     }
-    return await fill(targets, identity, names, backup, signal, name);
+    return await fill(targets, identity, names, backup, signal, archive);
   } finally {
     for (const { lock } of targets.values()) await lock.release();
   }
@@ -179,7 +194,7 @@ export async function fillDirectory(
 /**
  * Creates the cluster, and leaves the markers for the caller to remove.
  * @param targets the directories, by their ids.
- * @param source see `RestoreMarker.source`.
+ * @param archive with `takesAnyPeers`, an interrupted restore is finished with the peers that it has found in the archive.
  */
 async function fill(
   targets: ReadonlyMap<string, Target>,
@@ -187,18 +202,20 @@ async function fill(
   peers: readonly PeerId[],
   backup: OpenBackup,
   signal: AbortSignal | undefined,
-  source?: string,
+  archive?: ArchiveOrigin & { readonly takesAnyPeers: boolean },
 ): Promise<RestoreResult> {
+  const { name: source, createStore = restoreStore, takesAnyPeers = false } = archive ?? {};
   const paths = Array.from(targets.values(), ({ path }) => path);
   const resumed = finishCommitted(paths);
   const isSameSource = paths.some((path) => findRestoreMarker(path)?.source === source);
   if (
     resumed !== undefined &&
-    hasPeers(resumed, peers) &&
+    (takesAnyPeers || hasPeers(resumed, peers)) &&
     (source ? isSameSource : isRestoreOf(resumed, backup.header))
   ) {
     const { lastIndex } = resumed.former?.at(-1) ?? backup.header;
-    return { cluster: resumed.cluster, peers, lastIndex, backup: backup.header, isResumed: true };
+    const found = hasPeers(resumed, peers) ? peers : initialOf(resumed);
+    return { cluster: resumed.cluster, peers: found, lastIndex, backup: backup.header, isResumed: true };
   }
   if (source === undefined) refuseRepetition(paths, backup.header);
   const { cluster } = blank;
@@ -215,8 +232,7 @@ async function fill(
       signal?.throwIfAborted();
       const to = join((targets.get(homeOf(created, record)) as Target).path, peer);
       const identity = { cluster, peer, store: record.store };
-      if (firstStore === undefined)
-        await restoreStore(backup, { path: to, identity, configuration: { voters: peers } });
+      if (firstStore === undefined) await createStore(backup, { path: to, identity, configuration: { voters: peers } });
       else await copyStore(firstStore, to, { identity, hardState: hardStateAfter(backup.header), incarnation: 1 });
       firstStore ??= to;
     }

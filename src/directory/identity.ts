@@ -144,9 +144,13 @@ export function peersToOpen(path: string, identity: Identity, requested: readonl
   if (initial !== undefined && [recorded, initial, DEFAULT_PEERS].some(isRequested)) return recorded;
   const first =
     initial === undefined || sorted(initial) === sorted(recorded) ? "" : ` or ${sorted(initial)}, as it began,`;
+  const change =
+    identity.former === undefined
+      ? "To change them, add or remove peers while it runs, or restore a backup with `flotilla restore --peers`"
+      : "To get others, restore into an empty directory again, with `flotilla restore --peers` or the option peers of restore()";
   throw new RaftError(
     "ERR_INVALID_OPTION",
-    `peers: expected ${sorted(recorded)}, as ${path} has,${first} got ${sorted(requested)}`,
+    `peers: expected ${sorted(recorded)}, as ${path} has,${first} got ${sorted(requested)}. Pass the expected ones. ${change}`,
   );
 }
 

@@ -1,5 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { Supervisor } from "../actors/supervisor.ts";
+import { notingTakeover } from "../archive/takeover-note.ts";
 import { RaftError } from "../base/errors.ts";
 import { invalidOption } from "../base/invalid-option.ts";
 import { lenientOptions, strictOptions } from "../base/option-names.ts";
@@ -51,10 +52,12 @@ export async function startEtcd(options: StartOptions = {}): Promise<Etcd> {
   START.check(options, warn);
   checkServeOptions(options, warn);
   const cluster = clusterOptions(options);
-  const supervisor = await (options.snapshot === undefined
-    ? Supervisor.start(cluster)
-    : startFrom(pathOf(options.snapshot), cluster));
-  return Etcd.serve(supervisor, { ...options }, () => supervisor.stop());
+  return notingTakeover(async (onTakeover) => {
+    const start = () =>
+      cluster.attach ? Supervisor.start(cluster) : Supervisor.startPrepared(cluster, undefined, { onTakeover });
+    const supervisor = await (options.snapshot === undefined ? start() : startFrom(pathOf(options.snapshot), cluster));
+    return Etcd.serve(supervisor, { ...options }, () => supervisor.stop());
+  });
 }
 
 function clusterOptions(options: StartOptions): SupervisorOptions {

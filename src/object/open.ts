@@ -82,7 +82,7 @@ export async function open<Classes extends ClassesByName & Openable<Classes>>(
     const { served, engine } = await serveOnHosts(code, options, settings, NO_UPGRADE);
     return objectsOf(served, { host: engine });
   }
-  const { served, engines } = await serveInDirectory(code, options, settings, NO_UPGRADE);
+  const { served, engines } = await serveInDirectory(code, options, settings, NO_UPGRADE, checkClassNames);
   const key = options.attach ? "cluster" : "supervisor";
   return Object.defineProperty(await objectsOf<Classes, object>(served, {}), key, {
     get: () => engines[key],

@@ -1,3 +1,5 @@
+import { existsSync } from "node:fs";
+import { rmdir } from "node:fs/promises";
 import type { MessagePort } from "node:worker_threads";
 import { waitsForArchive } from "../../archive/archived-log.ts";
 import { forgetAbort, whenAborted } from "../../base/abort.ts";
@@ -142,9 +144,15 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
   /** @internal Becomes the owner, or attaches to the owner. @throws RaftError as `Supervisor.start` does. */
   async open(): Promise<this> {
     const { directory } = this.#options;
+    const isNew = directory !== undefined && !existsSync(directory);
     if (directory !== undefined)
       await explainErrors(`cannot open the directory ${directory}`, async () => makeDirectorySynced(directory));
-    this.#run(await this.#join(false)).then(this.#ended.resolve, this.#ended.reject);
+    const role = await this.#join(false).catch(async (error: unknown) => {
+      // A start that the archive refuses leaves nothing behind.
+      if (isNew && isMismatch(error)) await rmdir(directory).catch(() => {});
+      throw error;
+    });
+    this.#run(role).then(this.#ended.resolve, this.#ended.reject);
     // `stop()` reports a failure to close. Without this handler it would also be an unhandled rejection.
     this.#ended.promise.catch(() => {});
     return this;

@@ -1,6 +1,8 @@
 import { ownsDirectory, SharedCluster, Supervisor } from "../../actors/supervisor.ts";
+import { notingTakeover, type OnTakeover } from "../../archive/takeover-note.ts";
 import { fitted } from "../../base/memory-limit.ts";
 import { realPathOf } from "../../base/real-path.ts";
+import type { StateMachine } from "../../machine/state-machine.ts";
 import { parseOptions, type SupervisorOptions } from "../../options/supervisor-options.ts";
 import { readCatalog } from "../classes/catalog.ts";
 import type { Upgrade } from "../format/upgrade-options.ts";
@@ -18,6 +20,7 @@ const LOG_CACHE_BYTES = 4 << 20;
 /**
  * Starts or attaches to a cluster that runs the object store, and opens its objects. Classes that are given directly
  * replace those that this thread has opened the directory with; see hot-reload.ts. `engines` follows such replacements.
+ * @param checkNames throws if the caller cannot offer classes with these names.
  * @throws RaftError as `replicate` does.
  */
 export async function serveInDirectory(
@@ -25,6 +28,7 @@ export async function serveInDirectory(
   options: SupervisorOptions,
   settings: ObjectSettings,
   upgrade: Upgrade,
+  checkNames?: (names: readonly string[]) => void,
 ): Promise<Started> {
   const parsed = parseOptions(options);
   const { directory, directories, stuckMs, attach, maxPendingBytes } = parsed;
@@ -32,18 +36,22 @@ export async function serveInDirectory(
   const readOnly = settings.readOnly ? await import("./read-only-directory.ts") : undefined;
   const archive = readOnly === undefined ? options.archive : readOnly.archiveOf(parsed);
   const storeOptions = withObjectStore({ ...options, logCacheBytes, archive }, stuckMs, { isShared: attach });
-  const startOwner = async (own: SupervisorOptions) => {
+  const tryObjects = async (state: Pick<StateMachine, "apply" | "query">) =>
+    (await import("./try-objects.ts")).tryObjects(state, code, { ...parsed, ...settings });
+  const startCluster = async (own: SupervisorOptions, onTakeover: OnTakeover) => {
     if (readOnly !== undefined) return readOnly.checkFormat(parsed).then(() => Supervisor.start(own));
-    if (directories !== undefined) return startSpread(directories, { options: own, stuckMs, upgrade });
-    return directory === undefined
-      ? Supervisor.start(own)
-      : startUpgraded(directory, { options: own, stuckMs, upgrade }, code.isMany);
+    const upgrading = { options: own, stuckMs, upgrade };
+    const start = (final: SupervisorOptions) => Supervisor.startPrepared(final, undefined, { tryObjects, onTakeover });
+    if (directories !== undefined) return startSpread(directories, upgrading, start);
+    return directory === undefined ? start(own) : startUpgraded(directory, upgrading, code.isMany, start);
   };
-  const start = async (): Promise<Started> => {
+  const startObjects = async (onTakeover: OnTakeover): Promise<Started> => {
+    const startOwner = (own: SupervisorOptions) => startCluster(own, onTakeover);
     // Attaching would create the directory.
     if (attach) await readOnly?.findDirectories(parsed);
     const loaded = await loadClasses(code, settings.cacheBytes, parsed);
     try {
+      checkNames?.([...loaded.descriptions.keys()]);
       const engine = await (attach
         ? new SharedCluster({ ...storeOptions, attach }, startOwner).open()
         : startOwner(storeOptions));
@@ -55,6 +63,7 @@ export async function serveInDirectory(
       throw error;
     }
   };
+  const start = () => notingTakeover(startObjects);
   // Resolving the links of one of several disks would block this thread if that disk hangs.
   const paths = directories?.toSorted() ?? (directory === undefined ? undefined : [realPathOf(directory)]);
   if (typeof code.source === "string" || paths === undefined) return start();

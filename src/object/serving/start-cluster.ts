@@ -1,4 +1,4 @@
-import { Supervisor } from "../../actors/supervisor.ts";
+import type { Supervisor } from "../../actors/supervisor.ts";
 import { errorTagOf } from "../../base/error-data.ts";
 import { unlessThrown } from "../../base/thrown.ts";
 import type { Identity } from "../../directory/identity.ts";
@@ -9,6 +9,9 @@ import { seal } from "../format/seal.ts";
 import { mayBeFormat1 } from "../format/stored-format.ts";
 import type { Upgrading } from "../format/upgrade-options.ts";
 import { STORE_FORMAT } from "../store/protocol.ts";
+
+/** Starts a cluster in directories that may be empty, and may then be restored from an archive. */
+type Start = (options: SupervisorOptions) => Promise<Supervisor>;
 
 // The code in legacy/ is loaded only for data of an older format.
 // Data from format 2 on is valid as it is, and only needs a seal. Format 1 is converted before the cluster starts.
@@ -22,13 +25,14 @@ export async function startUpgraded(
   directory: string,
   upgrading: Upgrading<SupervisorOptions>,
   isMany: boolean,
+  start: Start,
 ): Promise<Supervisor> {
   const identity = identityIn(directory);
   if (identity !== undefined && (await mayBeFormat1(directory, identity)))
     await convert(directory, identity, upgrading);
   else if (identity !== undefined && (readMarker(directory, identity.cluster)?.format ?? STORE_FORMAT) < STORE_FORMAT)
     await (await import("../legacy/check-data-kind.ts")).checkBeforeUpgrade(directory, isMany);
-  return sealed(await Supervisor.start(upgrading.options));
+  return sealed(await start(upgrading.options));
 }
 
 /**
@@ -39,11 +43,12 @@ export async function startUpgraded(
 export async function startSpread(
   directories: readonly string[],
   upgrading: Upgrading<SupervisorOptions>,
+  start: Start,
 ): Promise<Supervisor> {
   const { options } = upgrading;
   let supervisor: Supervisor | undefined;
   try {
-    supervisor = await Supervisor.start(options);
+    supervisor = await start(options);
   } catch (error) {
     if (errorTagOf(error) !== "needs-import" && errorTagOf(error) !== "needs-replay") throw error;
   }
@@ -56,7 +61,7 @@ export async function startSpread(
     await convert(directory, identity, { ...upgrading, options: alone });
     break;
   }
-  return sealed(supervisor ?? (await Supervisor.start(options)));
+  return sealed(supervisor ?? (await start(options)));
 }
 
 /** Undefined for a new directory, and for one that `Supervisor.start` will refuse. */

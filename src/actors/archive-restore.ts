@@ -1,0 +1,90 @@
+import type { ArchiveSettings } from "../archive/archived-log.ts";
+import { prepareStart } from "../archive/prepare-start.ts";
+import { type ArchiveRestore, restoreArchive } from "../archive/restore-archive.ts";
+import { notingTakeover, type OnTakeover } from "../archive/takeover-note.ts";
+import type { RestoreResult } from "../backup/make-cluster.ts";
+import { invariant } from "../base/errors.ts";
+import type { Directories } from "../directory/stored-cluster.ts";
+import { checkHome, ownModule } from "../home.ts";
+import { kindOfModule } from "../machine/kinds.ts";
+import { OBJECT_VERSIONS } from "../machine/offers.ts";
+import type { DurableStateMachine, StateMachine } from "../machine/state-machine.ts";
+import { logText } from "../monitoring/logger.ts";
+import type { ParsedOptions } from "../options/supervisor-options.ts";
+import type { PeerId } from "../raft/message.ts";
+import type { Replay } from "../replica/replay.ts";
+import type { BackupHeader } from "../storage/backup/backup-format.ts";
+import type { OpenBackup } from "../storage/backup/read-backup.ts";
+import { type RestoredStore, restoreStore } from "../storage/backup/restore-store.ts";
+import { checkFlushes } from "../storage/files/sync.ts";
+
+// Joins a restore from an archive with the state machine: the log of objects is applied during the restore, and a start
+// tries its code before it takes over.
+
+/** What the caller of a start adds to its restore. */
+export interface StartHooks {
+  /** Throws if the objects cannot be opened on this state. What it changes there is discarded. */
+  readonly tryObjects?: (state: Pick<StateMachine, "apply" | "query">) => Promise<void>;
+  readonly onTakeover?: OnTakeover;
+}
+
+/** Implements `restore` for an archive. */
+export function restoreFromArchive(
+  url: string,
+  directories: Directories,
+  options: ArchiveRestore,
+): Promise<RestoreResult> {
+  const createStore: typeof restoreStore = async (backup, target) =>
+    holdsObjects(backup.header) ? (await replayObjects(target)).run(backup) : restoreStore(backup, target);
+  return notingTakeover((onTakeover) => restoreArchive(url, directories, { ...options, createStore, onTakeover }));
+}
+
+/**
+ * Restores the archive if a start needs that; see `prepareStart`. Whatever can refuse this release is tried before the
+ * takeover, so that the previous release keeps serving.
+ * @param peers undefined unless the option was given.
+ */
+export function restoreForStart(
+  archive: ArchiveSettings,
+  options: ParsedOptions,
+  peers: readonly PeerId[] | undefined,
+  { tryObjects, onTakeover }: StartHooks,
+): Promise<void> {
+  const { directory, directories, durability, logger, machine, stuckMs } = options;
+  const kind = kindOfModule(machine.module);
+  let replay: Replay | undefined;
+  const createStore = async (backup: OpenBackup, target: RestoredStore) => {
+    if (kind !== "objects") return restoreStore(backup, target);
+    replay = await replayObjects(target);
+    await replay.run(backup);
+  };
+  const check = async ({ state }: BackupHeader) => {
+    checkFlushes(durability);
+    if (kind === "objects") {
+      invariant(replay !== undefined, () => "objects are tried before they are restored");
+      await tryObjects?.(replay.fork());
+    } else if (kind === "own") {
+      const { probeMachine } = await import("../replica/probe-machine.ts");
+      await probeMachine({ machine, stateVersion: state?.index ? state.version : undefined }, stuckMs);
+    }
+  };
+  // A restored cluster must have the peers that `openCluster` expects.
+  const start = { peers: directories ? peers : options.peers, kind, createStore, check, onTakeover };
+  const log = (message: string) => logger && logText(logger, "info", message);
+  return prepareStart(archive, directories ?? (directory as string), start, log);
+}
+
+/** A cluster from before the kinds were recorded is recognized by the version of its state. */
+function holdsObjects({ machineKinds, state }: BackupHeader): boolean {
+  if (machineKinds !== undefined && machineKinds.join() !== "objects") return false;
+  return state?.index ? state.version >= OBJECT_VERSIONS : machineKinds !== undefined;
+}
+
+/** The object store is loaded by its URL, as in a peer. */
+async function replayObjects(target: RestoredStore): Promise<Replay> {
+  checkHome();
+  const { Replay } = await import("../replica/replay.ts");
+  const { href } = ownModule("object/store/object-store");
+  const { default: ObjectStore }: { default: new () => DurableStateMachine } = await import(/* @vite-ignore */ href);
+  return Replay.open(() => new ObjectStore(), target);
+}

@@ -1,0 +1,36 @@
+import { isError } from "../base/thrown.ts";
+
+/** Called before a restore sends its first fence, and with `isCertain` once that is in the archive. */
+export type OnTakeover = (url: string, isCertain: boolean) => void;
+
+/**
+ * Runs a restore or a start that may take an archive over. If it fails after that, nobody may be serving, so its error says
+ * so. The error keeps its class and its fields.
+ */
+export async function notingTakeover<Result>(run: (onTakeover: OnTakeover) => Promise<Result>): Promise<Result> {
+  let note: string | undefined;
+  let hasFenced = false;
+  try {
+    return await run((url, isCertain) => {
+      hasFenced ||= isCertain;
+      const effect = "which stops the previous writer for good";
+      const advice = "Repeat it once the cause is removed, or restore with a takeover in another directory";
+      note = `This attempt ${hasFenced ? "has" : "may have"} taken over the archive ${url}, ${effect}. ${advice}`;
+    });
+  } catch (error) {
+    if (note !== undefined && isError(error)) append(error, note);
+    throw error;
+  }
+}
+
+/** Node prints the stack of an uncaught error, which has a copy of the message. */
+function append(error: Error, sentence: string): void {
+  const { message, stack } = error;
+  const longer = `${message.replace(/\.$/, "")}. ${sentence}`;
+  Reflect.set(error, "message", longer);
+  Reflect.set(
+    error,
+    "stack",
+    stack?.replace(message, () => longer),
+  );
+}
