@@ -13,6 +13,9 @@ export function bucketFailure(url: string, action: string, reason: string, cause
   return new RaftError("ERR_ARCHIVE_FAILED", message, cause === undefined ? {} : { cause });
 }
 
+/** The error of a listing that is out of order. To continue that after its last name would skip files. */
+export class UnorderedListing extends RaftError {}
+
 /** The error of a bucket's method whose signal was aborted. */
 export function bucketAborted(url: string, signal: AbortSignal): RaftError {
   return new RaftError("ERR_ABORTED", `a request to the archive ${url} was aborted`, { cause: signal.reason });

@@ -22,6 +22,10 @@ export interface Bucket {
   list(folder: string, after?: string, signal?: AbortSignal): AsyncIterable<string>;
   /** Deletes files, in any order. Missing ones are ignored. */
   delete(names: readonly string[], signal?: AbortSignal): Promise<void>;
+  /** The store's clock, in milliseconds since 1970. It may be a little behind. Undefined if the store does not tell. */
+  now(signal?: AbortSignal): Promise<number | undefined>;
+  /** When a small file was created, on that clock. Undefined if there is no such file, or the store does not tell. */
+  createdAt(name: string, signal?: AbortSignal): Promise<number | undefined>;
   /** Closes its connections. */
   close(): void;
 }

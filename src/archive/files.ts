@@ -3,6 +3,7 @@ import { type Clock, NODE_CLOCK, sleep } from "../base/clock.ts";
 import { RaftError } from "../base/errors.ts";
 import { parseBatches } from "../raft/entry.ts";
 import type { Bucket } from "./bucket.ts";
+import { UnorderedListing } from "./bucket-rules.ts";
 import {
   checksumOf,
   decodeFile,
@@ -124,6 +125,16 @@ export class ArchiveFiles {
     if (names.length > 0) await this.#request(() => this.#bucket.delete(names, this.#options.signal));
   }
 
+  /** See `Bucket.now`. */
+  storeNow(): Promise<number | undefined> {
+    return this.#request(() => this.#bucket.now(this.#options.signal));
+  }
+
+  /** See `Bucket.createdAt`. */
+  createdAt(name: string): Promise<number | undefined> {
+    return this.#request(() => this.#bucket.createdAt(name, this.#options.signal));
+  }
+
   async #request<Result>(send: () => Promise<Result>): Promise<Result> {
     for (let attempt = 0; ; attempt++) {
       try {
@@ -142,7 +153,7 @@ export class ArchiveFiles {
     const { attempts, signal } = this.#options;
     if (signal?.aborted) throw error;
     this.counts.failures++;
-    if (attempt + 1 >= attempts) throw error;
+    if (attempt + 1 >= attempts || error instanceof UnorderedListing) throw error;
     await sleep(this.clock, backoff(RETRY_MS, attempt), signal);
   }
 }

@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { link, mkdir, readdir, readFile, rename, rm, rmdir, stat, unlink } from "node:fs/promises";
+import { link, mkdir, readdir, readFile, rename, rm, rmdir, stat, unlink, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { messageOf } from "../base/thrown.ts";
 import { codeOf } from "../storage/files/sync.ts";
@@ -56,8 +56,7 @@ export class FolderBucket implements Bucket {
   create(name: string, bytes: Uint8Array, signal?: AbortSignal): Promise<boolean> {
     return this.#run(`write ${name}`, signal, async () => {
       const [file, unfinished] = [join(this.url, name), join(this.url, UNFINISHED)];
-      await this.#checkParent();
-      for (const folder of [this.url, unfinished, dirname(file)]) await makeFolder(folder);
+      await this.#makeFolders(unfinished, dirname(file));
       await this.#sweep(unfinished);
       const draft = join(unfinished, randomUUID());
       try {
@@ -89,6 +88,19 @@ export class FolderBucket implements Bucket {
     }
   }
 
+  now(signal?: AbortSignal): Promise<number> {
+    return this.#run("read the clock", signal, async () => {
+      const unfinished = join(this.url, UNFINISHED);
+      await this.#makeFolders(unfinished);
+      return clockOf(unfinished);
+    });
+  }
+
+  createdAt(name: string, signal?: AbortSignal): Promise<number | undefined> {
+    const read = async () => (await this.#unlessMissing(stat(join(this.url, name))))?.mtimeMs;
+    return this.#run(`read ${name}`, signal, read);
+  }
+
   close(): void {
     // No file stays open between calls.
   }
@@ -109,6 +121,11 @@ export class FolderBucket implements Bucket {
     return result;
   }
 
+  async #makeFolders(...folders: string[]): Promise<void> {
+    await this.#checkParent();
+    for (const folder of [this.url, ...folders]) await makeFolder(folder);
+  }
+
   async #checkParent(): Promise<void> {
     const parent = dirname(this.url);
     if (!(await exists(parent))) throw new Error(`the folder ${parent} does not exist. Create it, or mount its disk`);
@@ -118,12 +135,26 @@ export class FolderBucket implements Bucket {
   async #sweep(unfinished: string): Promise<void> {
     if (performance.now() - this.#sweptAt < LEFTOVER_MS) return;
     this.#sweptAt = performance.now();
-    for (const name of await readdir(unfinished)) {
+    const names = await readdir(unfinished);
+    if (names.length === 0) return;
+    const now = Math.min(wallNow(), await clockOf(unfinished));
+    for (const name of names) {
       const path = join(unfinished, name);
       await stat(path)
-        .then(({ mtimeMs }) => (wallNow() - mtimeMs > LEFTOVER_MS ? rm(path, { recursive: true }) : undefined))
+        .then(({ mtimeMs }) => (now - mtimeMs > LEFTOVER_MS ? rm(path, { recursive: true }) : undefined))
         .catch(() => undefined);
     }
+  }
+}
+
+/** The time that a file system gives a new file. If it is too full even for an empty one, that of the folder's last change. */
+async function clockOf(folder: string): Promise<number> {
+  const probe = join(folder, randomUUID());
+  try {
+    await ignoring(["ENOSPC", "EDQUOT"], writeFile(probe, "", { flag: "wx" }));
+    return ((await ignoring(["ENOENT"], stat(probe))) ?? (await stat(folder))).mtimeMs;
+  } finally {
+    await unlink(probe).catch(() => undefined);
   }
 }
 

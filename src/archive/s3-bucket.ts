@@ -4,8 +4,9 @@ import { forgetAbort, whenAborted } from "../base/abort.ts";
 import { unlessThrown } from "../base/thrown.ts";
 import { clearTimeout, setTimeout } from "../timers.ts";
 import type { Bucket } from "./bucket.ts";
-import { bucketAborted, bucketFailure, isArchiveName } from "./bucket-rules.ts";
-import { CHECK_ENDPOINT, createClient, explained, loadSdk, statusOf } from "./s3-client.ts";
+import { bucketAborted, bucketFailure, isArchiveName, UnorderedListing } from "./bucket-rules.ts";
+import { type Connection, connect, loadSdk } from "./s3-client.ts";
+import { CHECK_ENDPOINT, explained, statusOf } from "./s3-errors.ts";
 
 const SILENCE_MS = 10_000;
 /** Files are deleted singly, this many at a time. Stores disagree on the checksum of a request for several, or lack it. */
@@ -23,7 +24,7 @@ export class S3Bucket implements Bucket {
   readonly #prefix: string;
   readonly #silenceMs: number;
   readonly #closed = new AbortController();
-  #client: Promise<Sdk.S3Client> | undefined;
+  #connection: Promise<Connection> | undefined;
   /** Whether the store accepts `If-None-Match`. Its first answer decides. */
   #acceptsConditions: boolean | undefined;
 
@@ -39,16 +40,7 @@ export class S3Bucket implements Bucket {
 
   get(name: string, signal?: AbortSignal): Promise<Uint8Array | undefined> {
     return this.#request(`read ${name}`, signal, async (client, options) => {
-      try {
-        const { Body, ETag } = await client.send(new this.#sdk.GetObjectCommand(this.#object(name)), options);
-        const bytes = await Body?.transformToByteArray();
-        checkAnswer(bytes !== undefined && ETag !== undefined);
-        return bytes;
-      } catch (error) {
-        // The status would not do: a missing bucket and a wrong endpoint have 404 too.
-        if ((error as Error).name === "NoSuchKey") return undefined;
-        throw error;
-      }
+      return (await this.#read(client, name, options))?.bytes;
     });
   }
 
@@ -88,16 +80,13 @@ export class S3Bucket implements Bucket {
         checkAnswer(answer.IsTruncated === false || Boolean(answer.NextContinuationToken));
         return answer;
       });
-      for (const { Key = "" } of page.Contents ?? []) {
-        const name = Key.slice(Prefix.length);
-        if (!isArchiveName(name)) continue;
-        if (name <= last) {
-          const reason = "the store does not list its files in order. Use a general purpose bucket";
-          throw bucketFailure(this.url, `list ${folder}/`, reason);
-        }
+      const names = (page.Contents ?? []).map(({ Key = "" }) => Key.slice(Prefix.length)).filter(isArchiveName);
+      // The whole page is checked first, since the caller may stop early.
+      for (const name of names) {
+        if (name <= last) throw this.#unordered(`${folder}/${last}`, `${folder}/${name}`);
         last = name;
-        yield name;
       }
+      yield* names;
       ContinuationToken = page.IsTruncated ? page.NextContinuationToken : undefined;
     } while (ContinuationToken !== undefined);
   }
@@ -112,12 +101,64 @@ export class S3Bucket implements Bucket {
     for (let at = 0; at < names.length; at += DELETES) await Promise.all(names.slice(at, at + DELETES).map(deleteOne));
   }
 
+  /** The `Date` header of an answer, which has whole seconds. */
+  now(signal?: AbortSignal): Promise<number | undefined> {
+    return this.#request("read the clock", signal, async (client, options) => {
+      const command = new this.#sdk.ListObjectsV2Command({
+        Bucket: this.#bucket,
+        Prefix: `${this.#prefix}bases/`,
+        MaxKeys: 1,
+      });
+      let date = "";
+      command.middlewareStack.add(
+        (next) => async (args) => {
+          const result = await next(args);
+          date = (result.response as { headers: Record<string, string> }).headers["date"] ?? "";
+          return result;
+        },
+        { step: "deserialize" },
+      );
+      await client.send(command, options);
+      return Date.parse(date) || undefined;
+    });
+  }
+
+  createdAt(name: string, signal?: AbortSignal): Promise<number | undefined> {
+    return this.#request(`read ${name}`, signal, async (client, options) => {
+      return (await this.#read(client, name, options))?.createdAt;
+    });
+  }
+
   close(): void {
     this.#closed.abort(new Error("the archive was closed"));
-    this.#client?.then(
-      (client) => client.destroy(),
+    this.#connection?.then(
+      ({ client }) => client.destroy(),
       () => undefined,
     );
+  }
+
+  async #read(client: Sdk.S3Client, name: string, options: { abortSignal: AbortSignal }) {
+    try {
+      const { Body, ETag, LastModified } = await client.send(
+        new this.#sdk.GetObjectCommand(this.#object(name)),
+        options,
+      );
+      const bytes = await Body?.transformToByteArray();
+      checkAnswer(bytes !== undefined && ETag !== undefined);
+      return { bytes, createdAt: LastModified?.getTime() };
+    } catch (error) {
+      // The status would not do: a missing bucket and a wrong endpoint have 404 too.
+      if ((error as Error).name === "NoSuchKey") return undefined;
+      throw error;
+    }
+  }
+
+  #unordered(first: string, second: string): UnorderedListing {
+    const problem = `the store of the archive ${this.url} does not list its files in order: ${second} follows ${first}`;
+    const advice =
+      "`rclone serve s3` and Amazon's directory buckets are such stores, and cannot hold an archive. Use a general " +
+      "purpose bucket, another store, or a folder";
+    return new UnorderedListing("ERR_ARCHIVE_FAILED", `${problem}. ${advice}`);
   }
 
   #object(name: string): { Bucket: string; Key: string } {
@@ -134,18 +175,18 @@ export class S3Bucket implements Bucket {
     // The timeouts of a connection do not cover this search, which may run another program.
     const waitMs = 3 * this.#silenceMs;
     const timer = setTimeout(() => attempt.abort(new Error(`no credentials within ${waitMs / 1_000} s`)), waitMs);
-    let secrets: (string | undefined)[] = [];
+    let connection: Connection | undefined;
     try {
       for (const each of signals) each?.throwIfAborted();
-      const client = await Promise.race([this.#connect(), ended]);
-      const { accessKeyId, secretAccessKey, sessionToken } = await Promise.race([client.config.credentials(), ended]);
-      secrets = [sessionToken, secretAccessKey, accessKeyId];
+      connection = await Promise.race([this.#connect(), ended]);
+      const { client } = connection;
+      await Promise.race([client.config.credentials(), ended]);
       clearTimeout(timer);
       return await Promise.race([send(client, { abortSignal: attempt.signal }), ended]);
     } catch (error) {
       const aborted = signals.find((each) => each?.aborted);
       if (aborted !== undefined) throw bucketAborted(this.url, aborted);
-      const cause = explained(error, secrets);
+      const cause = connection?.failed(error) ?? explained(error, []);
       throw bucketFailure(this.url, action, cause.message, cause);
     } finally {
       clearTimeout(timer);
@@ -153,12 +194,12 @@ export class S3Bucket implements Bucket {
     }
   }
 
-  #connect(): Promise<Sdk.S3Client> {
-    this.#client ??= createClient(this.#sdk, this.#silenceMs).catch((error: unknown) => {
-      this.#client = undefined;
+  #connect(): Promise<Connection> {
+    this.#connection ??= connect(this.#sdk, this.#silenceMs).catch((error: unknown) => {
+      this.#connection = undefined;
       throw error;
     });
-    return this.#client;
+    return this.#connection;
   }
 }
 

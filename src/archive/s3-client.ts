@@ -4,15 +4,26 @@ import type * as Sdk from "@aws-sdk/client-s3";
 import { RaftError } from "../base/errors.ts";
 import { messageOf, unlessThrown } from "../base/thrown.ts";
 import { ownModule } from "../home.ts";
+import { hasProxy, secretsOf } from "./proxy.ts";
+import { explained, statusOf } from "./s3-errors.ts";
+import { Transport } from "./s3-transport.ts";
 
-// Loads and configures the AWS SDK, and explains its errors. It is the client that finds every kind of credentials,
-// including those of roles, and renews them.
+// Loads and configures the AWS SDK. It is the client that finds every kind of credentials, including those of roles.
 
 const PACKAGE = "@aws-sdk/client-s3";
 /** Without it, the SDK warns on stderr that its later versions will need a later Node.js. */
 const QUIET = "AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED";
 /** The region that stores without regions expect or accept. */
 const DEFAULT_REGION = "us-east-1";
+/** The statuses with which stores refuse credentials. The names of their errors differ. */
+const REFUSALS = [400, 401, 403];
+
+/** A client of the SDK, with what its user needs after a failure. */
+export interface Connection {
+  readonly client: Sdk.S3Client;
+  /** Takes note of a failed request. @returns its error, as `explained` gives it. */
+  failed(error: unknown): Error;
+}
 
 /**
  * Loads the SDK from beside the installed package. Bundlers do not follow this, and so leave the SDK out of an app.
@@ -33,12 +44,14 @@ export function loadSdk(url: string): typeof Sdk {
  * @param silenceMs a request fails if its connection is silent for this long. The SDK may notice that 3 s late, and
  * in the middle of an upload Node.js waits twice as long.
  */
-export async function createClient(sdk: typeof Sdk, silenceMs: number): Promise<Sdk.S3Client> {
+export async function connect(sdk: typeof Sdk, silenceMs: number): Promise<Connection> {
   const standard = quietly(() => new sdk.S3Client({})).config;
   const endpoint = await standard.serviceConfiguredEndpoint?.();
   if (endpoint !== undefined) checkEndpoint(endpoint);
-  // An idle connection is closed, before a router can forget it silently.
-  const agent = { timeout: silenceMs };
+  const transport = new Transport(sdk, silenceMs);
+  let credentials: ReturnType<typeof standard.credentialDefaultProvider> | undefined;
+  /** Those of the latest credentials, and of the ones before, with which a request may still be in flight. */
+  let secrets: (string | undefined)[] = [];
   const client = new sdk.S3Client({
     region: await regionOf(standard.region, endpoint !== undefined),
     // Few other stores have a host name for each bucket.
@@ -47,7 +60,19 @@ export async function createClient(sdk: typeof Sdk, silenceMs: number): Promise<
     // Several stores reject the newer checksums. The signature covers a body's hash, and each file has its own checksum.
     requestChecksumCalculation: "WHEN_REQUIRED",
     responseChecksumValidation: "WHEN_REQUIRED",
-    requestHandler: { connectionTimeout: silenceMs, socketTimeout: silenceMs, httpAgent: agent, httpsAgent: agent },
+    requestHandler: transport,
+    // Node.js writes the headers of such a request before a proxy's agent can rewrite them.
+    ...(hasProxy() && { expectContinueHeader: false }),
+    credentialDefaultProvider: (init) => async (options) => {
+      // The SDK would read each file once for the life of the thread, and reach single sign-on without the proxy.
+      const settings = { ...init, ignoreCache: true, clientConfig: { requestHandler: transport } };
+      credentials ??= standard.credentialDefaultProvider(settings);
+      const found = await credentials(options);
+      const latest = [found.sessionToken, found.secretAccessKey, found.accessKeyId];
+      if (latest.some((secret, at) => secret !== secrets[at]))
+        secrets = [...latest, ...secrets.slice(0, latest.length)];
+      return found;
+    },
   });
   client.middlewareStack.add(
     (next) => async (args) => {
@@ -62,7 +87,13 @@ export async function createClient(sdk: typeof Sdk, silenceMs: number): Promise<
     },
     { step: "deserialize", priority: "low" },
   );
-  return client;
+  function failed(error: unknown): Error {
+    // The SDK renews only credentials whose expiry it knows, which those in a file lack.
+    if (REFUSALS.includes(statusOf(error) ?? 0)) credentials = undefined;
+    const { proxy } = transport;
+    return explained(error, [...secrets, ...(proxy === undefined ? [] : secretsOf(proxy))], proxy?.origin);
+  }
+  return { client, failed };
 }
 
 /** @param standard reads the profile, and then asks EC2's metadata service, which takes a second where there is none. */
@@ -97,77 +128,4 @@ function checkEndpoint(endpoint: string): void {
     "the endpoint must begin with https:// or http://, and have neither credentials nor a query. Correct " +
       "AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL or the profile's endpoint_url",
   );
-}
-
-/** The properties of the SDK's errors that are used here. */
-interface SdkError {
-  readonly name?: string;
-  readonly code?: string;
-  readonly errors?: readonly unknown[];
-  readonly $metadata?: { readonly httpStatusCode?: number };
-  readonly $response?: { readonly statusCode?: number; readonly headers?: Readonly<Record<string, string>> };
-}
-
-/** The HTTP status of the response that caused an error, if there was one. */
-export function statusOf(error: unknown): number | undefined {
-  const { $metadata, $response } = error as SdkError;
-  return $metadata?.httpStatusCode ?? $response?.statusCode;
-}
-
-/** The advice for an answer that is not S3's. */
-export const CHECK_ENDPOINT = "Check that AWS_ENDPOINT_URL is the address of the store's S3 API";
-
-/** Advice by the error's name or code. The first match counts. */
-const ADVICE: readonly (readonly [RegExp, string])[] = [
-  [/NoSuchBucket|InvalidBucketName/, "Create the bucket, or correct its name"],
-  [/InvalidAccessKeyId|SignatureDoesNotMatch/, "Check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"],
-  [/ExpiredToken|InvalidToken/, "Renew the credentials, or correct AWS_SESSION_TOKEN"],
-  [
-    /CredentialsProviderError/,
-    "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY or AWS_PROFILE, or give the app a role",
-  ],
-  [
-    /AccessDenied/,
-    "Allow s3:ListBucket on the bucket, and s3:GetObject, s3:PutObject and s3:DeleteObject on the prefix",
-  ],
-  [/RequestTimeTooSkewed/, "Correct this machine's clock"],
-  [/Redirect|AuthorizationHeaderMalformed|Region|LocationConstraint/, "Set AWS_REGION to the bucket's region"],
-  [/InvalidObjectState/, "Restore the file from cold storage, and exclude the prefix from lifecycle rules"],
-  [/StorageFull|Quota/, "Free some space, or lower retainMs"],
-  [/CERT|UNABLE_TO_VERIFY/, "Check the store's certificate. NODE_EXTRA_CA_CERTS adds a private authority"],
-  [/\bE(CONN|HOST|NET|NOTFOUND|AI_|PROTO)|TimeoutError/, "Check the network, and AWS_ENDPOINT_URL or AWS_REGION"],
-];
-
-/**
- * Replaces an error of the SDK, which has the request and the response, and with them tokens and signatures.
- * @param secrets are removed from the message, since a store may quote the request.
- * @returns an error with only a name, a `code` and a message, which says what to do.
- */
-export function explained(error: unknown, secrets: readonly (string | undefined)[]): Error {
-  const { name = "Error", code, errors, $response } = error as SdkError;
-  const status = statusOf(error);
-  // Node reports the failed connections to a host's addresses in an error without a message.
-  const [line = ""] = (messageOf(error) || messageOf(errors?.[0] ?? name)).split("\n");
-  // The command line of a credential_process may have a secret.
-  let text = line.replace(/^Command failed.*/, "the profile's credential_process failed");
-  text = text.replace("@smithy/node-http-handler - ", "").replace(" (configured by client requestHandler)", "");
-  text = text.replace(/Signature=\w+/g, "Signature=***").replace(/\.$/, "");
-  for (const secret of secrets) {
-    if (secret) text = text.replace(wholeWord(secret), "***");
-  }
-  const isForeign =
-    status !== undefined && status < 500 && code === undefined && /^(Error|Unknown|NotFound)/.test(name);
-  const region = status === 301 || status === 400 ? $response?.headers?.["x-amz-bucket-region"] : undefined;
-  const known = ADVICE.find(([pattern]) => pattern.test(`${name} ${code}`))?.[1];
-  const advice = known?.includes("bucket's region") && region !== undefined ? `${known}, ${region}` : known;
-  const parts = [
-    text.slice(0, 500) + (status === undefined ? "" : ` (${name}, HTTP ${status})`),
-    advice ?? (isForeign ? CHECK_ENDPOINT : undefined),
-  ];
-  return Object.assign(new Error(parts.filter(Boolean).join(". ")), { name, code: code ?? name });
-}
-
-/** A test server's secret can be as short as a part of a word. */
-function wholeWord(text: string): RegExp {
-  return new RegExp(`(?<![a-z])${text.replace(/[^\w]/g, "\\$&")}(?![a-z])`, "g");
 }

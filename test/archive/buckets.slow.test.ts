@@ -61,6 +61,15 @@ function conforms(newUrl: () => string, alias: (url: string, number: number) => 
     expect(await bucket.get("logs/4")).toBeUndefined();
   });
 
+  it("tells its time, and that of a file", async () => {
+    const bucket = await open(newUrl());
+    const before = await bucket.now();
+    await bucket.create("bases/1", new Uint8Array());
+    const times = [before, await bucket.createdAt("bases/1"), await bucket.now()];
+    for (const time of times) expect(Math.abs((time ?? 0) - Date.now())).toBeLessThan(600_000);
+    expect(await bucket.createdAt("bases/2")).toBeUndefined();
+  });
+
   it("lets one of several writers create a file", async () => {
     const url = newUrl();
     const writers = await Promise.all([0, 1, 2, 3].map((number) => open(alias(url, number))));
@@ -109,6 +118,7 @@ describe.each([true, false])("a folder, with hard links: %s", (hasLinks) => {
   it("leaves no temporary file", async () => {
     const bucket = await open(join(parent, "tidy"));
     for (const content of ["a", "b"]) await bucket.create("log/1", Buffer.from(content));
+    await bucket.now();
     expect((await readdir(bucket.url, { recursive: true })).sort()).toEqual([".unfinished", "log", join("log", "1")]);
   });
 });

@@ -8,7 +8,11 @@ import { FileQueue } from "../../src/archive/file-queue.ts";
 import { FolderBucket } from "../../src/archive/folder-bucket.ts";
 import { failureOf, namesIn } from "./fixtures/buckets.ts";
 
-const system = vi.hoisted(() => ({ link: "works" }));
+const system = vi.hoisted(() => ({ link: "works", aheadMs: 0 }));
+vi.mock("../../src/timers.ts", async (original) => ({
+  ...(await original<typeof import("../../src/timers.ts")>()),
+  wallNow: () => Date.now() + system.aheadMs,
+}));
 vi.mock("node:fs/promises", async (original) => {
   const fs = await original<typeof import("node:fs/promises")>();
   async function link(from: string, to: string): Promise<void> {
@@ -23,7 +27,7 @@ vi.mock("node:fs/promises", async (original) => {
 const BYTES = Buffer.from("bytes");
 let folder: string;
 beforeEach(async () => {
-  system.link = "works";
+  Object.assign(system, { link: "works", aheadMs: 0 });
   folder = await mkdtemp(join(tmpdir(), "flotilla-bucket-"));
 });
 afterEach(() => rm(folder, { recursive: true }));
@@ -52,7 +56,8 @@ it("does not list the files of systems", async () => {
   expect(await namesIn(bucket, "log")).toEqual(["1"]);
 });
 
-it("removes what a kill has left, but not another writer's draft", async () => {
+it.each([0, 86_400_000])("removes what a kill has left, but no new draft, with a clock %i ms ahead", async (ms) => {
+  system.aheadMs = ms;
   const unfinished = join(folder, ".unfinished");
   await mkdir(unfinished);
   for (const name of ["old", "new"]) await writeFile(join(unfinished, name), "");
@@ -97,6 +102,25 @@ it.skipIf(process.platform === "win32")("blocks one thread of the pool while its
   for (const { message } of errors) expect(message).toMatch(/has not answered/);
   await writeFile(pipe, "");
   await expect.poll(() => new FolderBucket(folder).get("none").catch(() => "stalled")).toBeUndefined();
+});
+
+it.skipIf(process.platform === "win32")("settles every call by its signal while its file system hangs", async () => {
+  const pipe = join(folder, "pipe");
+  execFileSync("mkfifo", [pipe]);
+  const [bucket, controller] = [new FolderBucket(folder), new AbortController()];
+  const { signal } = controller;
+  const calls = [
+    bucket.get("pipe", signal),
+    bucket.create("log/1", BYTES, signal),
+    bucket.delete(["log/1"], signal),
+    bucket.now(signal),
+    bucket.createdAt("log/1", signal),
+    namesIn(bucket, "log", undefined, signal),
+  ].map(failureOf);
+  expect(await readdir(folder)).toEqual(["pipe"]);
+  controller.abort();
+  for (const { code } of await Promise.all(calls)) expect(code).toBe("ERR_ABORTED");
+  await writeFile(pipe, "");
 });
 
 it("an abort ends the wait for a running task, and drops a waiting one", async () => {

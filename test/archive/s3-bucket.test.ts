@@ -1,37 +1,17 @@
 import { once } from "node:events";
-import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from "node:http";
-import type { AddressInfo } from "node:net";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import type { RequestListener } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { inspect } from "node:util";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { S3Bucket } from "../../src/archive/s3-bucket.ts";
+import { ArchiveFiles, all } from "../../src/archive/files.ts";
 import { failureOf, namesIn } from "./fixtures/buckets.ts";
-import { s3Env } from "./fixtures/minio.ts";
+import { refuse, serve } from "./fixtures/s3-server.ts";
 
 // The answers that a healthy MinIO does not give.
 
 const BYTES = Buffer.from("bytes");
-
-async function serve(listener: RequestListener, silenceMs = 60_000) {
-  const requests: IncomingMessage[] = [];
-  const server = createServer((request, response) => {
-    requests.push(request.resume());
-    listener(request, response);
-  }).listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address() as AddressInfo;
-  for (const [name, value] of Object.entries(s3Env(port))) vi.stubEnv(name, value);
-  const bucket = new S3Bucket("s3://bucket/shop", silenceMs);
-  onTestFinished(() => {
-    bucket.close();
-    server.close().closeAllConnections();
-    vi.unstubAllEnvs();
-  });
-  return { bucket, requests, server, port };
-}
-
-function refuse(response: ServerResponse, status: number, code: string, message = "refused"): void {
-  response.writeHead(status).end(`<Error><Code>${code}</Code><Message>${message}</Message></Error>`);
-}
 
 function page(names: readonly string[], next?: string): string {
   const files = names.map((name) => `<Contents><Key>shop/log/${name}</Key></Contents>`).join("");
@@ -83,9 +63,69 @@ it("follows the pages of a listing, also an empty one, and skips other files", a
   expect(await namesIn(bucket, "log")).toEqual(["1", "2"]);
 });
 
-it("refuses a listing that is out of order", async () => {
-  const { bucket } = await serve((_, response) => response.end(page(["2", "1"])));
-  expect((await failureOf(namesIn(bucket, "log"))).message).toMatch(/in order/);
+it.each([
+  ["in a page", [page(["2", "1"])]],
+  ["between pages", [page(["2"], "1"), page(["1"])]],
+])("refuses a listing that is out of order %s, and does not continue it", async (_, pages) => {
+  const { bucket } = await serve(({ url = "" }, response) =>
+    response.end(url.includes("start-after") ? page([]) : pages[Number(/token=(\d)/.exec(url)?.[1] ?? 0)]),
+  );
+  const listing = all(new ArchiveFiles(bucket, { attempts: 3 }).list("log", Number));
+  expect((await failureOf(listing)).message).toMatch(/in order: log.1 follows log.2.*rclone serve s3/);
+});
+
+it("reads the store's clock from its answers, if they have it", async () => {
+  const [now, createdAt] = [Date.UTC(2001, 1, 2), Date.UTC(2001, 1, 1)];
+  let headers = { Date: new Date(now).toUTCString(), "Last-Modified": new Date(createdAt).toUTCString() } as object;
+  const { bucket } = await serve((_, response) => {
+    response.sendDate = false;
+    response.writeHead(200, { ETag: "1", ...headers }).end(page([]));
+  });
+  expect([await bucket.now(), await bucket.createdAt("bases/1")]).toEqual([now, createdAt]);
+  headers = {};
+  expect([await bucket.now(), await bucket.createdAt("bases/1")]).toEqual([undefined, undefined]);
+});
+
+it.each([
+  [413, "<html><body>Request Entity Too Large</body></html>", /limits the size of a request's body/],
+  [400, "<Error><Code>EntityTooLarge</Code></Error>", /limits the size of a request's body/],
+  [408, "<html><body>Request Time-out</body></html>", /too slowly/],
+  [429, "", /limits the rate/],
+])("explains the answer %i %j", async (status, body, advice) => {
+  const { bucket } = await serve((_, response) => response.writeHead(status).end(body));
+  for (const bytes of [BYTES, Buffer.alloc(3 << 20)]) {
+    expect((await failureOf(bucket.create("log/1", bytes))).message).toMatch(advice);
+  }
+});
+
+it("a request is repeated after 408", async () => {
+  const { bucket, requests } = await serve((_, response) =>
+    response.writeHead(requests.length === 1 ? 408 : 200, { ETag: "1" }).end(),
+  );
+  expect(await new ArchiveFiles(bucket, { attempts: 2 }).mark("bases/1")).toBe(true);
+});
+
+it.each([
+  [400, "ExpiredToken"],
+  [403, "InvalidAccessKeyId"],
+  [401, "Unauthorized"],
+])("reads the file of credentials again after %i %s", async (status, code) => {
+  const folder = await mkdtemp(join(tmpdir(), "flotilla-credentials-"));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  let valid = "";
+  const issue = (key: string) => {
+    valid = key;
+    return writeFile(join(folder, "credentials"), `[default]\naws_access_key_id=${key}\naws_secret_access_key=s\n`);
+  };
+  const { bucket } = await serve(({ headers }, response) =>
+    headers.authorization?.includes(`=${valid}/`) ? refuse(response, 404, "NoSuchKey") : refuse(response, status, code),
+  );
+  vi.stubEnv("AWS_ACCESS_KEY_ID", undefined);
+  vi.stubEnv("AWS_SHARED_CREDENTIALS_FILE", join(folder, "credentials"));
+  for (const key of ["FIRST", "SECOND", "THIRD"]) {
+    await issue(key);
+    expect(await new ArchiveFiles(bucket, { attempts: 2 }).get("log/1")).toBeUndefined();
+  }
 });
 
 it.each([
@@ -124,9 +164,15 @@ it.each(["signal", "close"])("ends a request and its connection by %s", async (w
   await closed;
 });
 
-it("names the bucket's region", async () => {
+it.each([
+  [301, { "x-amz-bucket-region": "eu-west-1" }, "<Code>PermanentRedirect</Code>"],
+  [307, { "x-amz-bucket-region": "eu-west-1" }, ""],
+  [307, { Location: "https://bucket.s3.eu-west-1.amazonaws.com/shop" }, "<Code>TemporaryRedirect</Code>"],
+  [307, {}, "<Code>TemporaryRedirect</Code><Endpoint>bucket.s3-eu-west-1.amazonaws.com</Endpoint>"],
+  [400, {}, "<Code>AuthorizationHeaderMalformed</Code><Region>eu-west-1</Region>"],
+])("names the bucket's region after %i %j %s", async (status, headers, error) => {
   const { bucket } = await serve((_, response) =>
-    refuse(response.setHeader("x-amz-bucket-region", "eu-west-1"), 301, "PermanentRedirect"),
+    response.writeHead(status, headers).end(error && `<Error>${error}</Error>`),
   );
   expect((await failureOf(bucket.get("log/1"))).message).toMatch(/AWS_REGION .*eu-west-1$/);
 });
