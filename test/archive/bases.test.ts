@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { BaseUpload, readBase } from "../../src/archive/base.ts";
 import { listBases } from "../../src/archive/catalog.ts";
 import { ArchiveFiles, all } from "../../src/archive/files.ts";
-import { baseFile, type Manifest, pieceFile, segmentFile } from "../../src/archive/format.ts";
+import { baseFile, type Manifest, pieceFile, segmentFile, takeoverFile } from "../../src/archive/format.ts";
 import { enforceRetention } from "../../src/archive/retention.ts";
 import { World } from "./fixtures/world.ts";
 
@@ -15,7 +15,9 @@ function emptyArchive() {
   async function addBase(after: number, time: number): Promise<void> {
     const upload = new BaseUpload(files, after);
     await upload.finish(FACTS);
-    await files.mark(baseFile({ after, time, id: upload.id }));
+    const name = baseFile({ after, time, id: upload.id });
+    await files.mark(name);
+    store.createdAt.set(name, Math.min(time, now));
   }
   return { store, bucket, files, now, addBase };
 }
@@ -62,4 +64,43 @@ test("retention passes a base from the future, but none that is retained", async
   for (const [at, ageMs] of [900, -900, 800, 10, 700].entries()) await addBase(at + 1, now - ageMs);
   await enforceRetention(files, 100, 0);
   expect((await listBases(files)).map(({ after }) => after)).toEqual([3, 4, 5]);
+});
+
+test.each([
+  ["the writer's", 5_000, 0],
+  ["the store's", 0, 5_000],
+])("retention deletes nothing early because %s clock is ahead", async (_, writerMs, storeMs) => {
+  const { store, bucket, files, now, addBase } = emptyArchive();
+  for (const [at, ageMs] of [900, 800, 10].entries()) await addBase(at + 1, now - ageMs);
+  const ofTakeover = pieceFile(new BaseUpload(files, 0, now + 1_000).id, 1);
+  store.files.set(ofTakeover, new Uint8Array());
+  vi.spyOn(files.clock, "wall").mockReturnValue(now + writerMs);
+  vi.spyOn(bucket, "now").mockResolvedValue(now + storeMs);
+  await enforceRetention(files, 100, 0);
+  expect((await listBases(files)).map(({ after }) => after)).toEqual([2, 3]);
+  expect(store.files.has(ofTakeover)).toBe(true);
+});
+
+test("retention does not take a new base for old because the writer's clock was behind", async () => {
+  const { store, files, now, addBase } = emptyArchive();
+  for (const [at, ageMs] of [900, 800, 5_000].entries()) await addBase(at + 1, now - ageMs);
+  store.createdAt.set(`bases/${store.names("bases").at(-1)}`, now - 10);
+  await enforceRetention(files, 100, 0);
+  expect((await listBases(files)).map(({ after }) => after)).toEqual([2, 3]);
+});
+
+test("retention deletes segments before it has read all takeovers of earlier runs", async () => {
+  const { store, bucket, files, now, addBase } = emptyArchive();
+  for (let number = 1; number <= 200; number++) {
+    await files.mark(takeoverFile(number));
+    await files.create(segmentFile(number), { kind: number < 200 ? "takeover" : "log" });
+  }
+  await addBase(201, now);
+  let reads = 0;
+  const { get } = bucket;
+  vi.spyOn(bucket, "get").mockImplementation((name) =>
+    ++reads > 50 ? Promise.reject(new Error("killed")) : get(name),
+  );
+  await expect(enforceRetention(files, 0, 0)).rejects.toThrow("killed");
+  expect(store.names("log")).toHaveLength(199);
 });
