@@ -24,10 +24,11 @@ export class BaseUpload {
   /**
    * @param last the number of the archive's last segment.
    * @param until the time until which another writer's retention must spare the pieces.
+   * @param prefix hexadecimal digits that precede the random ones of the id.
    */
-  constructor(files: ArchiveFiles, last: number, until = 0) {
+  constructor(files: ArchiveFiles, last: number, until = 0, prefix = "") {
     this.#files = files;
-    this.id = `${padded(last)}-${Math.ceil(until)}-${randomBytes(8).toString("hex")}`;
+    this.id = `${padded(last)}-${Math.ceil(until)}-${prefix}${randomBytes(8).toString("hex")}`;
   }
 
   async add(part: BackupPart): Promise<void> {

@@ -1,13 +1,14 @@
 import { type Backoff, backoff } from "../base/backoff.ts";
 import { type Clock, sleep } from "../base/clock.ts";
-import { invariant, type RaftError } from "../base/errors.ts";
+import { invariant, RaftError } from "../base/errors.ts";
 import type { OpenBackup } from "../storage/backup/read-backup.ts";
 import type { ArchivedLog, ArchiveSettings } from "./archived-log.ts";
-import { BaseUpload, uploadBackup } from "./base.ts";
+import { type BaseUpload, uploadBackup } from "./base.ts";
 import { FailureLog, type Report } from "./failure-log.ts";
 import type { ArchiveFiles } from "./files.ts";
 import { enforceRetention } from "./retention.ts";
 import type { Sequence } from "./sequence.ts";
+import { abandonedPieces, writerUpload } from "./unfinished-bases.ts";
 import type { WriterClock } from "./writer-clock.ts";
 
 /** A base is due when the log since the last one is as large as that base and this, which bounds the replay of a restore. */
@@ -54,8 +55,10 @@ export class Upkeep {
   readonly #shipping: Shipping;
   readonly #baseFailures: FailureLog;
   readonly #retentionMs: number;
-  /** The ids of the bases of this run. One can be the latest before it is listed. */
-  readonly #uploaded = new Set<string>();
+  /** The ids of this run's bases, also during their upload. One can be the latest before it is listed. */
+  readonly #uploads = new Set<string>();
+  /** What {@link finish} waits for: the first turn of each loop, and a base in flight. */
+  readonly #pending = new Set<"base" | "retention">();
 
   constructor(options: UpkeepOptions, shipping: Shipping) {
     this.#options = options;
@@ -76,7 +79,7 @@ export class Upkeep {
   get needsBase(): boolean {
     const { head, base } = this.#shipping.sequence;
     if (head === undefined || base === undefined) return head !== undefined;
-    return !this.#uploaded.has(base.name.id) && (base.manifest.header.machineKinds?.includes("own") ?? true);
+    return !this.#uploads.has(base.name.id) && (base.manifest.header.machineKinds?.includes("own") ?? true);
   }
 
   /**
@@ -84,7 +87,20 @@ export class Upkeep {
    * @param isEmpty whether the archive was empty at the start, so that nothing can have expired.
    */
   async run(isEmpty: boolean): Promise<void> {
+    if (!isEmpty) this.#pending.add("base").add("retention");
     await Promise.all([this.#addBases(), this.#retain(isEmpty)]);
+  }
+
+  /**
+   * Waits for the work that a stop would cut short, unless shipping fails. Without that, an app with only short runs would
+   * never complete a base or delete a file.
+   * @param deadline on the monotonic clock.
+   */
+  async finish(deadline: number): Promise<void> {
+    const [{ clock }, { ended, failures }] = [this.#options, this.#shipping];
+    while (this.#pending.size > 0 && clock.now() < deadline && !ended.aborted && failures.last === undefined) {
+      await sleep(clock, LEADER_POLL_MS, ended);
+    }
   }
 
   /** Uploads a base, and appends a segment that begins a history with it, unless its number is taken. */
@@ -95,19 +111,31 @@ export class Upkeep {
 
   async #addBases(): Promise<void> {
     const { log, clock } = this.#options;
-    const { ended, failures, onPoll } = this.#shipping;
+    const { sequence, ended, failures, onPoll } = this.#shipping;
     while (!ended.aborted) {
-      let pauseMs = log.committed === 0 ? LEADER_POLL_MS : POLL_MS;
+      const isInformed = log.committed > 0 && sequence.isConnected;
+      let pauseMs = this.#pollMs;
       try {
-        if (log.committed > 0 && failures.last === undefined && this.#isBaseDue) await this.#addBase();
+        if (log.committed > 0 && failures.last === undefined && this.#isBaseDue) {
+          this.#pending.add("base");
+          await this.#addBase().finally(() => this.#pending.delete("base"));
+        }
       } catch (error) {
         if (ended.aborted) return;
         const maxMs = this.needsBase ? URGENT_MS : this.#retentionMs;
         pauseMs = Math.min(maxMs, backoff(RETRY_MS, this.#baseFailures.failed(error)));
       }
+      if (isInformed) this.#pending.delete("base");
       onPoll();
       await sleep(clock, pauseMs, ended);
     }
+  }
+
+  /** Short at the start, until a leader has committed and the archive has been read. */
+  get #pollMs(): number {
+    const { sequence, failures } = this.#shipping;
+    const isConnecting = this.#pending.size > 0 && !sequence.isConnected && failures.last === undefined;
+    return this.#options.log.committed === 0 || isConnecting ? LEADER_POLL_MS : POLL_MS;
   }
 
   get #isBaseDue(): boolean {
@@ -137,20 +165,34 @@ export class Upkeep {
   /** Uploads the state with what is committed now. */
   async #upload(position: number) {
     const { files, sequence, writerClock, ended } = this.#shipping;
-    const [committed, began] = [this.#options.log.committed, writerClock.wall()];
-    const upload = new BaseUpload(files, sequence.head?.number ?? 0);
+    const [committed, began, head] = [this.#options.log.committed, writerClock.wall(), sequence.head];
+    let upload: BaseUpload | undefined;
     try {
-      const { manifest, lastTime } = await this.#options.withBackup(ended, (backup) =>
-        uploadBackup(upload, backup, committed, position),
-      );
-      // The saved state may be later than `committed`. The log's time may be ahead of the clock.
-      const time = Math.ceil(Math.min(Math.max(began, lastTime), writerClock.wall()));
-      this.#uploaded.add(upload.id);
-      return { id: upload.id, time, manifest };
+      return await this.#options.withBackup(ended, async (backup) => {
+        await this.#deleteAbandoned(backup.header.cluster);
+        upload = writerUpload(files, head, backup.header.cluster);
+        this.#uploads.add(upload.id);
+        const { manifest, lastTime } = await uploadBackup(upload, backup, committed, position);
+        // The saved state may be later than `committed`. The log's time may be ahead of the clock.
+        const time = Math.ceil(Math.min(Math.max(began, lastTime), writerClock.wall()));
+        return { id: upload.id, time, manifest };
+      });
     } catch (error) {
-      await upload.discard();
+      await upload?.discard();
+      if (upload !== undefined) this.#uploads.delete(upload.id);
       throw error;
     }
+  }
+
+  async #deleteAbandoned(cluster: string): Promise<void> {
+    const { files, sequence } = this.#shipping;
+    const pieces = await abandonedPieces(files, sequence.head, cluster, (id) => this.#uploads.has(id));
+    if (pieces.length === 0) return;
+    const problem = `several uploads of a base to ${files.url} were interrupted, and old files are kept until one is complete`;
+    const advice = "If the app's runs are short, let one last for as long as the upload of its data takes";
+    this.#options.report("warn", new RaftError("ERR_ARCHIVE_FAILED", `${problem}. ${advice}`));
+    // A writer without the right to delete still needs its base. Retention reports the lack of that right.
+    await files.delete(pieces).catch(() => {});
   }
 
   async #retain(isEmpty: boolean): Promise<void> {
@@ -167,7 +209,7 @@ export class Upkeep {
     if (isEmpty) await pause();
     while (!ended.aborted) {
       if (log.committed === 0 || !sequence.isConnected) {
-        await sleep(clock, log.committed === 0 ? LEADER_POLL_MS : POLL_MS, ended);
+        await sleep(clock, this.#pollMs, ended);
         continue;
       }
       try {
@@ -176,6 +218,7 @@ export class Upkeep {
       } catch (error) {
         if (!ended.aborted) failures.failed(error);
       }
+      this.#pending.delete("retention");
       await pause();
     }
   }
