@@ -159,6 +159,7 @@ export class Archiver {
 
   /** Ends all requests, after it has tried for a few seconds to send the rest. It never rejects. */
   async stop(sendsRest: boolean): Promise<void> {
+    const deadline = this.#clock.now() + PATIENCE_MS;
     // Until a leader has committed, it is unknown what an earlier run has left.
     const hasWork = !this.#hasEnded && (this.#options.log.committed === 0 || this.#isBehind || this.#upkeep.needsBase);
     if (sendsRest && hasWork && !(await this.#within(PATIENCE_MS)) && !this.#hasEnded) {
@@ -167,6 +168,7 @@ export class Archiver {
       const message = `${problem}${cause ? `: ${cause.message}` : ""}. Keep this directory; its next start sends them`;
       this.#options.report("warn", new RaftError("ERR_ARCHIVE_FAILED", message, { cause }));
     }
+    if (sendsRest) await this.#upkeep.finish(deadline);
     this.#end(new RaftError("ERR_STOPPED", "the cluster was stopped"));
     await Promise.all(this.#tasks);
     this.#options.bucket.close();
