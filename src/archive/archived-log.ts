@@ -31,6 +31,8 @@ export interface ArchivedLog {
    * until a leader has committed an entry in this run. Reading it wakes no peer.
    */
   readonly committed: number;
+  /** Whether a read-only owner's peers have received a command. It is true before that command is acknowledged. */
+  readonly hasProposals: boolean;
   /**
    * Reads at least one entry, and about `maxBytes` at most.
    * @param from at most `committed`.

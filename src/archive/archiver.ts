@@ -8,14 +8,18 @@ import type { Bucket } from "./bucket.ts";
 import { FailureLog } from "./failure-log.ts";
 import { ArchiveFiles } from "./files.ts";
 import { LaterFormat } from "./format.ts";
-import { Mismatch, Sequence } from "./sequence.ts";
+import { hasAllCommands } from "./has-all-commands.ts";
+import { Mismatch } from "./mismatch.ts";
+import { Sequence } from "./sequence.ts";
 import { LEADER_POLL_MS, Upkeep, type UpkeepOptions } from "./upkeep.ts";
 import { WriterClock } from "./writer-clock.ts";
 import type { Writers } from "./writers.ts";
 
 /** The size of a segment's log when the archive catches up. */
 const SEGMENT_BYTES = 1 << 20;
-/** How long a start waits for a request or for its first base, and a stop for the rest of the log. */
+/** How long a start waits to learn whether it may continue the archive. */
+const CONNECT_MS = 3_000;
+/** How long it waits for that and its first base together, and a stop for the rest of the log. */
 const PATIENCE_MS = 4_000;
 const SHIPPING_RETRY_MS: Backoff = [100, 2_000];
 const MAX_WASTED_MS = 10_000;
@@ -25,6 +29,8 @@ export interface ArchiverOptions extends UpkeepOptions {
   readonly settings: UpkeepOptions["settings"] & Pick<ArchiveSettings, "wait">;
   readonly bucket: Bucket;
   readonly writers: Writers;
+  /** Whether this process changes nothing. The archiver then stands by until another process needs it. */
+  readonly isReadOnly?: boolean | undefined;
   /** The cluster must stop serving. */
   readonly onTakeover: (error: RaftError) => void;
 }
@@ -59,6 +65,10 @@ export class Archiver {
   #wastedMs = 0;
   /** When all that was committed was last known to be archived, on the monotonic clock. */
   #caughtUpAt: number;
+  /** How long the start has waited for the archive. */
+  #waitedMs = 0;
+  /** Whether it has written nothing, since it is read-only. */
+  #isStandingBy: boolean;
 
   constructor(options: ArchiverOptions) {
     const { bucket, clock, writers, report } = options;
@@ -83,6 +93,7 @@ export class Archiver {
       },
     });
     this.#caughtUpAt = clock.now();
+    this.#isStandingBy = options.isReadOnly ?? false;
   }
 
   /** Why it is behind, if a request has failed since the last success. */
@@ -92,7 +103,8 @@ export class Archiver {
 
   /** Whether all that is committed has been archived. It sends no request, so it does not notice a takeover. */
   get isUpToDate(): boolean {
-    return !this.#hasEnded && this.#options.log.committed > 0 && !this.#isBehind && !this.#upkeep.needsBase;
+    if (this.#hasEnded || this.#isStandingBy) return false;
+    return this.#options.log.committed > 0 && !this.#isBehind && !this.#upkeep.needsBase;
   }
 
   /** For how long commands have been waiting at most, the requests that have failed, and the bytes that were uploaded. */
@@ -102,12 +114,13 @@ export class Archiver {
   }
 
   /**
-   * Reads the archive before the cluster starts, for as long as it answers. If it does not, shipping makes up for that.
+   * Reads the archive before the cluster starts. If that takes longer than {@link CONNECT_MS}, it goes on beside the start.
    * @throws RaftError `ERR_ARCHIVE_MISMATCH`, or `ERR_STORAGE_LOST` if it has a later format.
    */
   async connect(): Promise<void> {
-    const settled = new AbortController();
-    let refusal: unknown;
+    if (this.#isStandingBy) return;
+    const [settled, began] = [new AbortController(), this.#clock.now()];
+    let refusal: RaftError | undefined;
     const onError = (error: unknown) => {
       if (isFinal(error)) refusal = error;
       else if (!this.#ended.signal.aborted) this.#shippingFailures.failed(error);
@@ -118,20 +131,20 @@ export class Archiver {
         .catch(onError)
         .finally(() => settled.abort()),
     );
-    for (let seen = -1; !settled.signal.aborted && seen < this.#files.counts.successes; ) {
-      seen = this.#files.counts.successes;
-      await sleep(this.#clock, PATIENCE_MS, settled.signal);
-    }
+    await sleep(this.#clock, CONNECT_MS, settled.signal);
+    this.#waitedMs = this.#clock.now() - began;
+    refusal ??= this.#sequence.refusal;
     if (refusal !== undefined) throw refusal;
-    if (!settled.signal.aborted) this.#shippingFailures.failed(new Error(`it has not answered for ${PATIENCE_MS} ms`));
-    // A failure leaves the ends of earlier runs open, which only weakens the next start's check.
-    await this.#options.writers.save().catch(() => {});
+    if (settled.signal.aborted) return;
+    const problem = `it is slow or unreachable, and was not read within ${CONNECT_MS} ms`;
+    this.#shippingFailures.failed(new RaftError("ERR_ARCHIVE_FAILED", problem));
   }
 
   /** Starts archiving. If a base is due, it waits briefly, so that the base precedes the app's first command. */
   async begin(): Promise<void> {
+    if (this.#isStandingBy) return void this.#tasks.push(this.#standBy());
     const isEmpty = this.#sequence.isConnected && this.#sequence.head === undefined;
-    const deadline = this.#clock.now() + PATIENCE_MS;
+    const deadline = this.#clock.now() + PATIENCE_MS - this.#waitedMs;
     const waits = isEmpty || this.#upkeep.needsBase;
     while (waits && this.#options.log.committed === 0 && this.#clock.now() < deadline && !this.#hasEnded) {
       await sleep(this.#clock, LEADER_POLL_MS);
@@ -145,16 +158,13 @@ export class Archiver {
 
   /**
    * Resolves when a restore would contain every command that was acknowledged before the call.
+   * @param isReadOnly whether the caller's process is. It never makes an archiver write that is standing by.
    * @throws RaftError `ERR_ARCHIVE_MISMATCH`, `ERR_STOPPED` or `ERR_ABORTED`.
    */
-  async archived(signal?: AbortSignal): Promise<void> {
+  async archived(signal?: AbortSignal, isReadOnly = false): Promise<void> {
+    if (isReadOnly && this.#isUnchanged && !this.#hasEnded) return;
     await this.#wait("round", signal);
     if (this.#upkeep.needsBase) await this.#wait("base", signal);
-  }
-
-  /** A directory that was absent needs the list of writers. */
-  peerStarted(): void {
-    if (!this.#hasEnded) this.#options.writers.save().catch(() => {});
   }
 
   /** Ends all requests, after it has tried for a few seconds to send the rest. It never rejects. */
@@ -162,7 +172,7 @@ export class Archiver {
     const deadline = this.#clock.now() + PATIENCE_MS;
     // Until a leader has committed, it is unknown what an earlier run has left.
     const hasWork = !this.#hasEnded && (this.#options.log.committed === 0 || this.#isBehind || this.#upkeep.needsBase);
-    if (sendsRest && hasWork && !(await this.#within(PATIENCE_MS)) && !this.#hasEnded) {
+    if (sendsRest && hasWork && !this.#isUnchanged && !(await this.#within(PATIENCE_MS)) && !this.#hasEnded) {
       const cause = this.lastFailure;
       const problem = `the last commands are not in the archive ${this.#files.url} after ${PATIENCE_MS} ms`;
       const message = `${problem}${cause ? `: ${cause.message}` : ""}. Keep this directory; its next start sends them`;
@@ -178,8 +188,13 @@ export class Archiver {
     return this.#ended.signal.aborted;
   }
 
+  /** Whether it is standing by, and no process has made a change. */
+  get #isUnchanged(): boolean {
+    return this.#isStandingBy && !this.#options.log.hasProposals;
+  }
+
   get #isBehind(): boolean {
-    return (this.#sequence.head?.lastIndex ?? 0) < this.#options.log.committed;
+    return !this.#isUnchanged && (this.#sequence.head?.lastIndex ?? 0) < this.#options.log.committed;
   }
 
   /** @returns whether everything was archived in time. */
@@ -214,6 +229,33 @@ export class Archiver {
     for (const waiter of [...this.#waiters.round, ...this.#waiters.base]) waiter.reject(reason);
   }
 
+  /**
+   * Writes nothing, since the directory may be a copy, whose first segment would lock the original out. It begins to archive
+   * when another process makes a change, or waits for commands that an earlier owner has not sent.
+   */
+  async #standBy(): Promise<void> {
+    const { log, writers, settings } = this.#options;
+    for (let hasAll = false; this.#isUnchanged && !this.#hasEnded; ) {
+      this.#pause = new AbortController();
+      const waiters = log.committed === 0 ? [] : [...this.#waiters.round];
+      this.#caughtUpAt = this.#clock.now();
+      try {
+        if (waiters.length > 0 && !hasAll) {
+          hasAll = await hasAllCommands(this.#files, writers, log);
+          if (!hasAll) break;
+          this.#shippingFailures.succeeded();
+        }
+        for (const waiter of waiters) waiter.resolve();
+        await sleep(this.#clock, log.committed === 0 ? LEADER_POLL_MS : settings.everyMs, this.#pause.signal);
+      } catch (error) {
+        await this.#recover(error);
+      }
+    }
+    if (this.#hasEnded) return;
+    this.#isStandingBy = false;
+    await Promise.all([this.#ship(), this.#upkeep.run(false)]);
+  }
+
   async #ship(): Promise<void> {
     const { log, settings } = this.#options;
     while (!this.#hasEnded) {
@@ -226,15 +268,20 @@ export class Archiver {
           await sleep(this.#clock, began + settings.everyMs - this.#clock.now(), this.#pause.signal);
         }
       } catch (error) {
-        if (this.#hasEnded) return;
-        if (isFinal(error)) return this.#giveUp(error);
-        this.#sequence.distrust();
-        const retryMs = backoff(SHIPPING_RETRY_MS, this.#shippingFailures.failed(error));
-        // A store that is full would otherwise keep a core busy with reading the state.
-        await sleep(this.#clock, Math.max(retryMs, this.#wastedMs), this.#ended.signal);
-        this.#wastedMs = 0;
+        await this.#recover(error);
       }
     }
+  }
+
+  /** Ends the archiver if an error is final, and otherwise waits for the next attempt. */
+  async #recover(error: unknown): Promise<void> {
+    if (this.#hasEnded) return;
+    if (isFinal(error)) return this.#giveUp(error);
+    this.#sequence.distrust();
+    const retryMs = backoff(SHIPPING_RETRY_MS, this.#shippingFailures.failed(error));
+    // A store that is full would otherwise keep a core busy with reading the state.
+    await sleep(this.#clock, Math.max(retryMs, this.#wastedMs), this.#ended.signal);
+    this.#wastedMs = 0;
   }
 
   /** Sends what is committed now. With nothing to send and nobody waiting, it makes no request. */
@@ -243,11 +290,12 @@ export class Archiver {
     const waiters = [...this.#waiters.round];
     const target = log.committed;
     const began = this.#clock.now();
-    const endRound = this.#writerClock.beginRound(this.#isBehind);
-    // No segment will reveal a takeover.
-    if (waiters.length > 0 && !this.#isBehind) sequence.distrust();
-    if (waiters.length > 0 || this.#isBehind) await sequence.check();
-    const verified = waiters.length > 0 ? sequence.verifyBase() : undefined;
+    const isBehind = this.#isBehind;
+    const endRound = this.#writerClock.beginRound(isBehind);
+    // No segment will reveal a takeover, so the check must. It covers the base too.
+    if (waiters.length > 0 && !isBehind) sequence.distrust();
+    if (waiters.length > 0 || isBehind) await sequence.check();
+    const verified = waiters.length > 0 && isBehind ? sequence.verifyBase() : undefined;
     await this.#sendUpTo(target).finally(() => verified);
     await this.#sendUpTo(target);
     log.hold(sequence.head?.lastIndex ?? 0);
@@ -290,11 +338,11 @@ export class Archiver {
   }
 
   #giveUp(error: RaftError): void {
-    const isTakeover = error instanceof Mismatch && error.isTakeover;
+    const isSuperseded = error instanceof Mismatch && error.isSuperseded;
     this.#options.log.hold(Number.POSITIVE_INFINITY);
     this.#files.counts.failures++;
     this.#end(error);
-    if (isTakeover || waitsForArchive(this.#options.settings)) this.#options.onTakeover(error);
+    if (isSuperseded || waitsForArchive(this.#options.settings)) this.#options.onTakeover(error);
     else this.#options.report("error", new RaftError(error.code, `archiving has stopped: ${error.message}`));
   }
 }

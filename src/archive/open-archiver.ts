@@ -1,5 +1,4 @@
 import { PassThrough } from "node:stream";
-import { ClusterStores } from "../backup/cluster-stores.ts";
 import { makeBackup } from "../backup/make-backup.ts";
 import { NODE_CLOCK } from "../base/clock.ts";
 import type { StoredCluster } from "../directory/stored-cluster.ts";
@@ -7,9 +6,9 @@ import { openBackup } from "../storage/backup/read-backup.ts";
 import type { ArchiveSettings } from "./archived-log.ts";
 import { Archiver, type ArchiverOptions } from "./archiver.ts";
 import { openBucket } from "./open-bucket.ts";
-import { Writers, writerFiles } from "./writers.ts";
 
-export interface OpenArchiverOptions extends Pick<ArchiverOptions, "log" | "report" | "onTakeover"> {
+export interface OpenArchiverOptions
+  extends Pick<ArchiverOptions, "log" | "writers" | "isReadOnly" | "report" | "onTakeover"> {
   readonly settings: ArchiveSettings;
   /** The URL of the state machine's module, for the header of a base. */
   readonly machine: string | undefined;
@@ -22,10 +21,6 @@ export interface OpenArchiverOptions extends Pick<ArchiverOptions, "log" | "repo
  */
 export async function openArchiver({ machine, stored, ...options }: OpenArchiverOptions): Promise<Archiver> {
   const present = async () => Object.values((await stored()).present);
-  // If no store can be read, the start fails with a better message.
-  const choose = () => new ClusterStores(stored, undefined).choose(true).catch(() => undefined);
-  const logEnd = async () => (await choose())?.best.lastIndex;
-  const writers = await Writers.open((await stored()).identity.cluster, writerFiles(present), logEnd);
   const withBackup: ArchiverOptions["withBackup"] = async (signal, use) => {
     const stream = new PassThrough();
     // Its errors reach `use` through the stream.
@@ -38,7 +33,7 @@ export async function openArchiver({ machine, stored, ...options }: OpenArchiver
     }
   };
   const bucket = await openBucket(options.settings.url);
-  const archiver = new Archiver({ ...options, bucket, writers, withBackup, clock: NODE_CLOCK });
+  const archiver = new Archiver({ ...options, bucket, withBackup, clock: NODE_CLOCK });
   await archiver.connect().catch(async (error: unknown) => {
     await archiver.stop(false);
     throw error;

@@ -1,7 +1,6 @@
 import { invariant, RaftError } from "../base/errors.ts";
 import type { LogPage } from "./archived-log.ts";
-import { checkBase } from "./base.ts";
-import { type Catalog, findTakeoverOf, listAndProbe, readCatalog } from "./catalog.ts";
+import { type Catalog, findTakeoverOf, readCatalog } from "./catalog.ts";
 import { type ArchiveFiles, DamagedFile } from "./files.ts";
 import {
   type BaseName,
@@ -10,23 +9,13 @@ import {
   type LogHeader,
   type LogSegment,
   type Manifest,
-  pieceFile,
+  type Segment,
   segmentFile,
-  type TakeoverHeader,
 } from "./format.ts";
-import { timeText } from "./times.ts";
+import { type CompleteBase, LatestBase } from "./latest-base.ts";
+import { diverged, type Mismatch, takenOver, writtenByOther } from "./mismatch.ts";
 import type { SegmentTimes, TimedEntries, WriterClock } from "./writer-clock.ts";
 import type { Writers } from "./writers.ts";
-
-/** The archive does not continue this directory's history. Nothing more may be written to it. */
-export class Mismatch extends RaftError {
-  readonly isTakeover: boolean;
-
-  constructor(message: string, isTakeover = false) {
-    super("ERR_ARCHIVE_MISMATCH", message);
-    this.isTakeover = isTakeover;
-  }
-}
 
 export interface SequenceOptions {
   readonly files: ArchiveFiles;
@@ -37,70 +26,99 @@ export interface SequenceOptions {
   readonly warn: (warning: RaftError) => void;
 }
 
+/** Where the archive ended when the writer last read or wrote it. */
+type End =
+  | { readonly kind: "unknown" }
+  | { readonly kind: "empty" }
+  | { readonly kind: "own"; readonly head: LogSegment };
+
+/**
+ * How far the writer relies on that, which determines what `check` does.
+ *
+ *     disconnected ── the catalog ends with an own segment, or is empty ──▶ trusted
+ *     disconnected ── it ends with anything else ─────────────────────────▶ refused
+ *     trusted ─────── `trustMs` pass, or `distrust` ──────────────────────▶ doubted
+ *     doubted ─────── the head is still the last segment ─────────────────▶ trusted
+ *     either ──────── a number is taken, a file is gone, or `disconnect` ─▶ disconnected
+ */
+type State =
+  | { readonly kind: "disconnected" }
+  /** `until` is on the monotonic clock. */
+  | { readonly kind: "trusted"; readonly until: number }
+  | { readonly kind: "doubted" }
+  | { readonly kind: "refused"; readonly reason: Mismatch };
+
 /**
  * Appends segments to an archive, one at a time.
  *
- * Invariant: a segment is created only under the number after one that this directory has written, or as the first. So
+ * Invariant: a segment is created only under the number after one that is of this directory's history, or as the first. So
  * whoever creates that number first fences this writer. Whenever the archive is not as expected, as after a request whose
  * outcome is unknown, the writer reads its end again, and continues from there if that is its own.
  */
 export class Sequence {
   readonly #options: SequenceOptions;
   readonly #files: ArchiveFiles;
-  #base: { readonly name: BaseName; readonly manifest: Manifest } | undefined;
-  #head: LogSegment | undefined;
-  /** When `#head` was last seen to be the archive's end, on the monotonic clock; undefined until the catalog is read. */
-  #checkedAt: number | undefined;
-  #isProbed = false;
-  #hasSeenEmpty = false;
+  readonly #base: LatestBase;
+  #end: End = { kind: "unknown" };
+  #state: State = { kind: "disconnected" };
 
   constructor(options: SequenceOptions) {
     this.#options = options;
     this.#files = options.files;
+    this.#base = new LatestBase(options.files, options.warn);
   }
 
   /** The last segment that is known to be written. Undefined if there is none, or the archive has not been read. */
   get head(): LogSegment | undefined {
-    return this.#head;
+    return this.#end.kind === "own" ? this.#end.head : undefined;
   }
 
-  /** The latest base. Undefined if there is none, or a file of it or a segment after it is missing. */
-  get base(): { readonly name: BaseName; readonly manifest: Manifest } | undefined {
-    return this.#base;
+  /** See `LatestBase.current`. */
+  get base(): CompleteBase | undefined {
+    return this.#base.current;
   }
 
   /** Whether the archive has been read, and no request has had a surprising outcome since. */
   get isConnected(): boolean {
-    return this.#checkedAt !== undefined;
+    return this.#state.kind === "trusted" || this.#state.kind === "doubted";
+  }
+
+  /** Why the archive cannot be continued. It is known before `check` has found the best explanation, and throws that. */
+  get refusal(): Mismatch | undefined {
+    return this.#state.kind === "refused" ? this.#state.reason : undefined;
   }
 
   /** Ensures that `head` is the archive's last segment, as of `trustMs` ago at most. @throws Mismatch */
   async check(): Promise<void> {
+    // Trust counts from before the requests: the store answers one, a takeover follows, and the answer arrives a minute later.
     const now = this.#files.clock.now();
-    if (this.#checkedAt !== undefined && now - this.#checkedAt < this.#options.trustMs) return;
-    if (this.#checkedAt === undefined || !(await this.#isHeadLast())) {
-      this.#checkedAt = undefined;
+    if (this.#state.kind === "trusted" && now < this.#state.until) return;
+    if (!this.isConnected || !(await this.#isHeadLast())) {
+      this.disconnect();
       await this.#connect();
     }
-    this.#checkedAt = now;
+    this.#state = { kind: "trusted", until: now + this.#options.trustMs };
   }
 
   /**
-   * Disconnects unless the base is still there. Appending to an archive that has been emptied succeeds, so it may run beside
-   * that. It never rejects.
+   * Disconnects unless the base is still there. It may run beside `append`, and never rejects.
+   *
+   * 1. Somebody empties the archive while the writer trusts its head, segment 7.
+   * 2. The writer creates segment 8. That number is free, so nothing seems wrong.
+   * 3. `archived()` would resolve, although no restore is possible.
    */
   async verifyBase(): Promise<void> {
-    if (!(await this.#hasBase().catch(() => false))) this.#checkedAt = undefined;
+    if (await this.#base.isGone().catch(() => true)) this.disconnect();
   }
 
   /** Makes the next `check` list the archive, which reveals missing files. */
   disconnect(): void {
-    this.#checkedAt = undefined;
+    this.#state = { kind: "disconnected" };
   }
 
   /** Makes the next `check` send requests. */
   distrust(): void {
-    if (this.#checkedAt !== undefined) this.#checkedAt = Number.NEGATIVE_INFINITY;
+    if (this.#state.kind === "trusted") this.#state = { kind: "doubted" };
   }
 
   /**
@@ -109,10 +127,15 @@ export class Sequence {
    * @throws Mismatch if they do not follow those of `head`.
    */
   async append({ batches, previousTerm }: LogPage, committed: number): Promise<void> {
-    const [head, first, last] = [this.#head, batches[0], batches.at(-1)];
+    const [head, first, last] = [this.head, batches[0], batches.at(-1)];
     invariant(head !== undefined && last !== undefined, () => "entries are appended to no history");
     invariant(first?.firstIndex === head.lastIndex + 1, () => `entries do not follow entry ${head.lastIndex}`);
-    if (previousTerm !== head.lastTerm) throw this.#mismatch(`has another entry ${head.lastIndex} than this directory`);
+    // 1. A copy is taken during a run. Only one of its stores has the entries that the run archives next.
+    // 2. The copy starts. That store is read, so the archive counts as its own.
+    // 3. That peer fails, and the others elect a leader, which commits other entries in their place.
+    if (previousTerm !== head.lastTerm) {
+      throw diverged(this.#files.url, `has another entry ${head.lastIndex} than this directory`);
+    }
     const position = batches.reduce((sum, { bytes }) => sum + bytes.byteLength, head.position);
     const end = { start: head.start, lastIndex: last.lastIndex, lastTerm: last.term, position };
     await this.#write(end, { batches, committed });
@@ -121,150 +144,134 @@ export class Sequence {
   /** Begins a history with a base that has been uploaded, unless the number is taken. */
   async begin(id: string, time: number, manifest: Manifest): Promise<void> {
     const { header, lastTerm } = manifest;
-    const start = { after: (this.#head?.number ?? 0) + 1, time, id };
-    await this.#write({ start, lastIndex: header.lastIndex, lastTerm, position: 0 });
-    if (this.#head?.start.id !== id) return;
-    this.#base = { name: start, manifest };
-    await this.adopt(start).catch((error: unknown) => {
-      // The next catalog finds the base.
-      this.#checkedAt = undefined;
+    const start = { after: (this.head?.number ?? 0) + 1, time, id };
+    if (!(await this.#write({ start, lastIndex: header.lastIndex, lastTerm, position: 0 }))) return;
+    await this.#base.begin({ name: start, manifest }).catch((error: unknown) => {
+      // The segment is created, and listing its base fails. Nothing else would repeat that, but the next catalog does.
+      this.disconnect();
       throw error;
     });
   }
 
-  /** Makes a base the latest one, and lists it, if it is complete. */
-  async adopt(name: BaseName, isListed = false): Promise<void> {
-    const manifest = await checkBase(this.#files, name.id);
-    if (manifest instanceof DamagedFile) return this.#loseBase(manifest);
-    if (!isListed) await this.#list(name);
-    // A store that is full may refuse the probe, and retention must still run.
-    else if (!this.#isProbed) await this.#list(name).catch(() => {});
-    this.#base = { name, manifest };
+  /** See `LatestBase.adopt`. */
+  adopt(name: BaseName): Promise<void> {
+    return this.#base.adopt(name);
   }
 
-  /** No restore from the latest base can reach the head without this file. */
-  #loseBase({ code, message }: DamagedFile): void {
-    this.#base = undefined;
-    const advice = "Check that nothing else deletes the archive's files";
-    this.#options.warn(new RaftError(code, `${message}, so a new base is uploaded. ${advice}`));
-  }
-
-  /** Lists a base. The first one also reveals whether the store can fence a writer. */
-  async #list(base: BaseName): Promise<void> {
-    const isConditional = await listAndProbe(this.#files, base);
-    if (!isConditional && !this.#isProbed) {
-      const problem = `the store of ${this.#files.url} ignores conditional writes (If-None-Match)`;
-      const advice = "Two writers would overwrite each other's files, and no takeover is possible. Run only one";
-      this.#options.warn(new RaftError("ERR_ARCHIVE_FAILED", `${problem}. ${advice}, or use another store`));
-    }
-    this.#isProbed = true;
-  }
-
+  /** @returns whether it has created the next segment. */
   async #write(
     facts: Omit<LogHeader, "kind" | "cluster" | "writer" | "previous" | keyof SegmentTimes>,
     entries?: TimedEntries,
-  ) {
+  ): Promise<boolean> {
     const { writers, writerClock } = this.#options;
-    const head = this.#head;
+    const { head } = this;
     const { times, created } = writerClock.stamp(head, entries);
     const number = (head?.number ?? 0) + 1;
-    await writers.enrol(this.#files.url, head?.writer);
+    // In the other order, the store creates the segment, the process dies, and the next start finds a stranger's segment.
+    await writers.record(this.#files.url, { term: facts.lastTerm, lastIndex: facts.lastIndex }, head);
     const names = { cluster: writers.cluster, writer: writers.id };
     const header: LogHeader = { kind: "log", ...names, previous: head?.checksum ?? 0, ...times, ...facts };
     const payload = entries?.batches.map(({ bytes }) => bytes);
     const { isCreated, checksum } = await this.#files.create(segmentFile(number), header, payload);
     if (!isCreated) {
-      this.#checkedAt = undefined;
-      return;
+      // That need not be another writer: the store creates the segment, its answer is lost, and the request is repeated.
+      // Or the last request of a killed run arrives after this run has read the catalog.
+      this.disconnect();
+      return false;
     }
-    [this.#head, this.#hasSeenEmpty] = [{ ...header, number, checksum }, false];
+    this.#end = { kind: "own", head: { ...header, number, checksum } };
     created();
-  }
-
-  /** A missing head means that the archive was emptied, or that a successor's retention has passed it. */
-  async #isHeadLast(): Promise<boolean> {
-    const head = this.#head;
-    if (head === undefined) return false;
-    const name = segmentFile(head.number);
-    const [own, next, hasBase] = await Promise.all([
-      this.#files.get(name),
-      this.#files.get(segmentFile(head.number + 1)),
-      this.#hasBase(),
-    ]);
-    return hasBase && own !== undefined && next === undefined && checksumOf(name, own) === head.checksum;
-  }
-
-  /** True also if it is known to have none. */
-  async #hasBase(): Promise<boolean> {
-    return this.#base === undefined || (await this.#files.get(pieceFile(this.#base.name.id, 0))) !== undefined;
-  }
-
-  async #connect(): Promise<void> {
-    const catalog = await this.#readCatalog();
-    const head = await this.#ownHead(catalog);
-    const { url } = this.#files;
-    const hasShrunk = catalog.last < (this.#head?.number ?? 0);
-    if (head === undefined && !this.#hasSeenEmpty && (hasShrunk || this.#options.writers.hasWritten(url))) {
-      const problem = `the archive ${url} is empty, although this directory has written to it`;
-      const advice = "It begins again with a base. If its disk is not mounted, mount it";
-      this.#options.warn(new RaftError("ERR_ARCHIVE_FAILED", `${problem}. ${advice}`));
-    } else if (head !== undefined && hasShrunk) {
-      this.#options.warn(new RaftError("ERR_ARCHIVE_FAILED", `${url} has lost the segments after ${head.number}`));
-    }
-    this.#hasSeenEmpty = head === undefined;
-    const base = catalog.bases.at(-1);
-    if (base === undefined) this.#base = undefined;
-    else await this.adopt(base, !catalog.unlisted.includes(base));
-    if (this.#base !== undefined && catalog.missing > this.#base.name.after) {
-      this.#loseBase(new DamagedFile(`${url}/${segmentFile(catalog.missing)}`, "is missing"));
-    }
-    this.#options.writerClock.resume(head);
-    this.#head = head;
+    return true;
   }
 
   /**
-   * An archive that is emptied between two requests seems to have lost its last segment, so such a catalog is read again.
-   * If this writer has listed its base after the base was deleted, it first deletes that listing.
+   * A free next number does not suffice:
+   *
+   * 1. The writer is idle after segment 7, and the archive is emptied.
+   * 2. Another cluster writes segments 1 to 7, or none does.
+   * 3. Number 8 is free. Only the head itself, with its checksum, shows that 8 would not continue it.
+   */
+  async #isHeadLast(): Promise<boolean> {
+    const { head } = this;
+    if (head === undefined) return false;
+    const name = segmentFile(head.number);
+    const [own, next, isBaseGone] = await Promise.all([
+      this.#files.get(name),
+      this.#files.get(segmentFile(head.number + 1)),
+      this.#base.isGone(),
+    ]);
+    return !isBaseGone && own !== undefined && next === undefined && checksumOf(name, own) === head.checksum;
+  }
+
+  /** Reads the end of the archive. @throws Mismatch unless that is empty, or of this directory's history. */
+  async #connect(): Promise<void> {
+    const catalog = await this.#readCatalog();
+    const end = await this.#endOf(catalog);
+    this.#warnOfLoss(end);
+    await this.#base.findIn(catalog);
+    // The head comes after the base. Upkeep polls during those requests, and would upload a base for a head without one.
+    this.#end = end;
+    this.#options.writerClock.resume(this.head);
+  }
+
+  /**
+   * A catalog whose last segment is damaged is read again, since it may describe no single moment:
+   *
+   * 1. The listing has segment 7. The archive is emptied. Reading segment 7 finds it missing.
+   *
+   * Or the writer itself has left a trace in an emptied archive, which it deletes first:
+   *
+   * 1. It finds its new base complete. The archive is emptied. It lists that base.
+   * 2. From then on, each catalog has a base whose segments are missing.
    */
   async #readCatalog(): Promise<Catalog> {
-    const [catalog, base] = [await readCatalog(this.#files), this.#base];
+    const [catalog, { base }] = [await readCatalog(this.#files), this];
     if (!(catalog.tail instanceof DamagedFile)) return catalog;
-    const isOrphaned = base !== undefined && catalog.latest === undefined && !(await this.#hasBase());
+    const isOrphaned = base !== undefined && catalog.latest === undefined && (await this.#base.isGone());
     if (isOrphaned) await this.#files.delete([baseFile(base.name)]);
     return readCatalog(this.#files);
   }
 
-  /** @returns undefined if the archive is empty. @throws Mismatch unless this directory has written its last segment. */
-  async #ownHead({ tail, latest }: Catalog): Promise<LogSegment | undefined> {
-    const { writers } = this.#options;
-    if (tail === undefined) return undefined;
-    if (tail instanceof DamagedFile) throw this.#mismatch(`cannot be continued: ${tail.message}`);
+  /** @throws Mismatch */
+  async #endOf({ tail, latest }: Catalog): Promise<End> {
+    const [{ writers }, { url }] = [this.#options, this.#files];
+    if (tail === undefined) return { kind: "empty" };
+    if (tail instanceof DamagedFile) throw diverged(url, `cannot be continued: ${tail.message}`);
     if (tail.kind === "log" && writers.owns(tail)) {
       const { batches: _batches, ...head } = tail;
-      return head;
+      return { kind: "own", head };
     }
-    const isOwnFence =
-      tail.kind === "takeover" && (tail.from === writers.cluster || latest?.cluster === writers.cluster);
-    const takeover = isOwnFence ? tail : await findTakeoverOf(this.#files, writers.cluster);
-    if (takeover !== undefined) throw this.#takenOver(takeover);
-    if (tail.cluster !== writers.cluster) {
-      throw this.#mismatch(`is written by the cluster ${tail.cluster}, and this directory has ${writers.cluster}`);
-    }
-    throw this.#mismatch("has been continued by another copy of this directory, or has entries that this one has lost");
+    // Two takeovers read that A is the writer. B fences A and writes, and then C fences B, but still names A.
+    const isOwnFence = tail.kind === "takeover" && [tail.from, latest?.cluster].includes(writers.cluster);
+    if (isOwnFence) throw takenOver(url, tail);
+    // The search takes many requests. A start that stops waiting for a slow archive must still be refused.
+    const reason = this.#mismatchWith(tail);
+    this.#state = { kind: "refused", reason };
+    const takeover = await findTakeoverOf(this.#files, writers.cluster);
+    throw takeover === undefined ? reason : takenOver(url, takeover);
   }
 
-  #takenOver({ cluster, time }: TakeoverHeader): Mismatch {
-    const problem = `the cluster ${cluster} has taken the archive ${this.#files.url} over at ${timeText(time)}`;
-    const advice =
-      "This directory is outdated, and must not serve any more. Calls that it had not archived are only here: " +
-      "`flotilla objects` reads them. To run here again, restore the archive into an empty directory with a takeover";
-    return new Mismatch(`${problem}. ${advice}`, true);
+  #mismatchWith({ cluster }: Segment): Mismatch {
+    const [{ writers }, { url }] = [this.#options, this.#files];
+    if (cluster === writers.cluster) {
+      return diverged(url, "has entries that this directory does not have, as when another copy of it has run");
+    }
+    // Two first starts find the archive empty, and each creates a cluster. The one that loses segment 1 must not serve.
+    const isNewcomer = this.#end.kind !== "own" && !writers.hasWritten(url);
+    return writtenByOther(url, cluster, writers.cluster, isNewcomer);
   }
 
-  #mismatch(problem: string): Mismatch {
-    const advice =
-      "If this directory is a copy, start it without the option archive, or with an empty archive. If it has the data that " +
-      "counts, give it an empty archive too. If the archive has, restore that into an empty directory with a takeover";
-    return new Mismatch(`the archive ${this.#files.url} ${problem}. ${advice}`);
+  /** Warns if the archive ends earlier than it did. */
+  #warnOfLoss(found: End): void {
+    const [{ writers, warn }, { url }, known] = [this.#options, this.#files, this.#end];
+    // An empty archive is read again until its first segment is written, and gets only one warning.
+    const hadSegments = known.kind === "own" || (known.kind === "unknown" && writers.hasWritten(url));
+    if (found.kind === "empty" && hadSegments) {
+      const problem = `the archive ${url} is empty, although this directory has written to it`;
+      const advice = "It begins again with a base. If its disk is not mounted, mount it";
+      warn(new RaftError("ERR_ARCHIVE_FAILED", `${problem}. ${advice}`));
+    } else if (found.kind === "own" && known.kind === "own" && found.head.number < known.head.number) {
+      warn(new RaftError("ERR_ARCHIVE_FAILED", `${url} has lost the segments after ${found.head.number}`));
+    }
   }
 }

@@ -1,29 +1,37 @@
 import { randomUUID } from "node:crypto";
-import { readFile, rename } from "node:fs/promises";
-import { join } from "node:path";
-import { RaftError } from "../base/errors.ts";
-import { withTimeout } from "../base/with-timeout.ts";
 import { checkedText, isIntact } from "../directory/checked-json.ts";
-import { flushFolder, writeDurably } from "./async-files.ts";
 import type { LogSegment } from "./format.ts";
+import { correctedBy, endsUpTo, type LogTerms, type TermEnd } from "./term-ends.ts";
 
 /*
- * Two copies of a directory have the same cluster id, and can reach the same terms and indexes. So each run that writes to
- * an archive draws an id, and records it in the directory before its first segment. A copy that was made earlier lacks that
- * id. A copy that was made during the run has it, but its log ends earlier. So the next start records where the log ends,
- * before it grows, and disowns the segments that reach further.
+ * The rule: a directory continues an archive only if its history has the archive's last entry. By the Log Matching
+ * Property it then has all earlier ones.
+ *
+ * Within one directory, a term and an index identify an entry. Two copies of a directory can reach the same ones, but only
+ * in a term that began after the copy, since every start elects a leader. So each run draws an id, and records every term
+ * in which it archives. A run and a term are what PostgreSQL calls a timeline, and where the term ends in this
+ * directory's log is where its history leaves that timeline:
+ *
+ *     the writer   run A, term 4: 1 2 3 4 5 6    the archive ends with (A, 4, 6)
+ *     a copy       run A, term 4: 1 2 3          its history has (A, 4) up to 3
+ *                         term 5:       4 5 6 7  no later run can add to term 4
+ *
+ * The log is the authority for those ends, and the list keeps them beyond its compaction. It has only entries that the
+ * directory has had. So a start that does not update it, as when it fails, or is of an earlier version, cannot make the
+ * directory claim another history, or disown its own.
  */
 
-/** No peer can have this name. It is not hidden, so that it is copied along with the stores. */
-const WRITERS_FILE = "archive@writers";
 /** Only the last writer of each archive matters. The others are kept in case a disk with an earlier archive returns. */
 const MAX_WRITERS = 100;
-const DISK_MS = 5_000;
+/** The same for the terms of one writer. */
+const MAX_TERMS = 8;
 
 interface Writer {
   readonly id: string;
   readonly url: string;
-  /** The end of the log after that run. Absent until the next start. */
+  /** The terms in which its segments end, oldest first. Absent if an earlier version has recorded it. */
+  readonly ends?: readonly TermEnd[] | undefined;
+  /** Earlier versions record only this: the end of the log at their next start with an archive. */
   readonly lastIndex?: number | undefined;
 }
 
@@ -35,32 +43,36 @@ export interface WriterStorage {
   save(text: string): Promise<void>;
 }
 
-/** The runs of a directory that have written to archives. */
+/** The runs of a directory that have written to archives, and how far its history follows each. */
 export class Writers {
   readonly cluster: string;
   /** The id of this run. */
   readonly id: string = randomUUID();
   readonly #storage: WriterStorage;
   #writers: readonly Writer[];
-  #saving: Promise<unknown> = Promise.resolve();
+  /** The latest term of this run that is durably recorded. */
+  #savedTerm: number | undefined;
+  /** Resolves when all saves so far have ended. */
+  #saved: Promise<void> = Promise.resolve();
+  /** The save that has not begun yet. Further calls share it. */
+  #nextSave: Promise<void> | undefined;
 
   /**
    * Call it before the cluster starts.
-   * @param logEnd the last index of the directory's most up-to-date log; undefined if that is unknown.
+   * @param readLog resolves to undefined if no log is sure to have every committed entry.
    */
   static async open(
     cluster: string,
     storage: WriterStorage,
-    logEnd: () => Promise<number | undefined>,
+    readLog: () => Promise<LogTerms | undefined>,
   ): Promise<Writers> {
-    const known = (await storage.load()).flatMap((text) => writersIn(text, cluster));
-    const end = known.length === 0 ? undefined : await logEnd();
     const byId = new Map<string, Writer>();
-    for (const writer of known) {
-      const ends = [writer.lastIndex, byId.get(writer.id)?.lastIndex, end].filter((one) => one !== undefined);
-      byId.set(writer.id, { ...writer, lastIndex: ends.length === 0 ? undefined : Math.min(...ends) });
+    for (const writer of (await storage.load()).flatMap((text) => writersIn(text, cluster))) {
+      byId.set(writer.id, merged(writer, byId.get(writer.id) ?? writer));
     }
-    return new Writers(cluster, storage, [...byId.values()]);
+    const log = byId.size === 0 ? undefined : await readLog();
+    const writers = Array.from(byId.values(), (writer) => (log ? { ...writer, ends: endsOf(writer, log) } : writer));
+    return new Writers(cluster, storage, writers);
   }
 
   private constructor(cluster: string, storage: WriterStorage, writers: readonly Writer[]) {
@@ -69,42 +81,57 @@ export class Writers {
     this.#writers = writers;
   }
 
-  /** Whether this directory has written a segment, and has all of its entries. A takeover writes under the cluster's id. */
-  owns({ cluster, writer, lastIndex }: LogSegment): boolean {
-    const reaches = (one: Writer) => one.id === writer && lastIndex <= (one.lastIndex ?? lastIndex);
-    return cluster === this.cluster && (writer === cluster || this.#writers.some(reaches));
+  /** Whether this directory's history has the last entry of a segment. */
+  owns(segment: Pick<LogSegment, "cluster" | "writer" | "lastTerm" | "lastIndex">): boolean {
+    const { cluster, writer, lastTerm, lastIndex } = segment;
+    if (cluster !== this.cluster) return false;
+    // A takeover writes under the cluster's id, and every copy of that cluster begins with what it has restored.
+    if (writer === cluster) return true;
+    const run = this.#writers.find(({ id }) => id === writer);
+    if (run?.ends === undefined) return run !== undefined && lastIndex <= (run.lastIndex ?? lastIndex);
+    return run.ends.some((end) => end.term === lastTerm && lastIndex <= end.lastIndex);
   }
 
-  /** Whether an earlier run has written to this archive. */
+  /** Whether an earlier run has written to this archive, or has tried to. */
   hasWritten(url: string): boolean {
     return this.#writers.some((writer) => writer.url === url && writer.id !== this.id);
   }
 
   /**
-   * Records this run. Call it before each segment.
-   * @param last the run that has written the archive's last segment. It is kept, however many runs fail to write another.
+   * Records the last entry of a segment. Call it before that is created. It waits for the disk only once in each term:
+   * if the process dies before a later entry is saved, the next start finds that in the log.
+   * @param head the archive's last segment. Its run and term are kept, however many attempts to write another fail.
    * @throws as `WriterStorage.save` does.
    */
-  async enrol(url: string, last: string | undefined): Promise<void> {
-    if (this.#writers.some(({ id }) => id === this.id)) return;
-    const before = this.#writers;
-    const kept = before.filter(({ id }, at) => id === last || at > before.length - MAX_WRITERS);
-    this.#writers = [...kept, { id: this.id, url }];
-    await this.save().catch((error: unknown) => {
-      this.#writers = before;
-      throw error;
-    });
+  async record(url: string, end: TermEnd, head?: Pick<LogSegment, "writer" | "lastTerm">): Promise<void> {
+    const own = this.#writers.find(({ id }) => id === this.id)?.ends ?? [];
+    const ends = newest(joined([...own, end]), MAX_TERMS, ({ term }) => term === head?.lastTerm);
+    const others = this.#writers.filter(({ id }) => id !== this.id);
+    this.#writers = newest([...others, { id: this.id, url, ends }], MAX_WRITERS, ({ id }) => id === head?.writer);
+    if (end.term === this.#savedTerm) return void this.save();
+    await this.#write();
+    this.#savedTerm = end.term;
   }
 
-  /** Writes the list, unless it is empty. @throws as `WriterStorage.save` does. */
+  /** Writes the list to each directory that is present. It never rejects, since the log still has what is not saved. */
   save(): Promise<void> {
-    const write = async () => {
-      if (this.#writers.length > 0)
-        await this.#storage.save(checkedText({ cluster: this.cluster, writers: this.#writers }));
-    };
-    const saved = this.#saving.then(write, write);
-    this.#saving = saved;
-    return saved;
+    void this.#write();
+    return this.#saved;
+  }
+
+  /** Resolves when no save is in flight. It never rejects. */
+  get saved(): Promise<void> {
+    return this.#saved;
+  }
+
+  #write(): Promise<void> {
+    this.#nextSave ??= this.#saved.then(async () => {
+      this.#nextSave = undefined;
+      const [cluster, writers] = [this.cluster, this.#writers];
+      if (writers.length > 0) await this.#storage.save(checkedText({ cluster, writers }));
+    });
+    this.#saved = this.#nextSave.catch(() => {});
+    return this.#nextSave;
   }
 }
 
@@ -117,34 +144,26 @@ function writersIn(text: string, cluster: string): readonly Writer[] {
   }
 }
 
-/** Keeps a copy in each directory that is present. One that fails or hangs is left out. */
-export function writerFiles(present: () => Promise<readonly string[]>): WriterStorage {
-  async function inEach<Result>(work: (directory: string) => Promise<Result>) {
-    const [results, errors]: [Result[], Error[]] = [[], []];
-    const attempt = (directory: string) =>
-      work(directory).then(
-        (result) => void results.push(result),
-        (error) => void errors.push(error),
-      );
-    await Promise.all((await present()).map((directory) => withTimeout(attempt(directory), DISK_MS)));
-    return { results, cause: errors[0] };
-  }
-  return {
-    load: async () => (await inEach((directory) => readFile(join(directory, WRITERS_FILE), "utf8"))).results,
-    async save(text) {
-      const { results, cause } = await inEach((directory) => replace(directory, text));
-      if (results.length > 0) return;
-      const message = `the file ${WRITERS_FILE} cannot be written: ${cause?.message ?? "no disk answers"}`;
-      throw new RaftError("ERR_STORAGE_FAILED", message, { cause });
-    },
-  };
+/** Combines what two disks know of a run. One may have been absent for a while. */
+function merged(one: Writer, other: Writer): Writer {
+  const bounds = [one.lastIndex, other.lastIndex].filter((index) => index !== undefined);
+  const ends = (one.ends ?? other.ends) && joined([...(one.ends ?? []), ...(other.ends ?? [])]);
+  return { id: one.id, url: one.url, ends, lastIndex: bounds.length === 0 ? undefined : Math.min(...bounds) };
 }
 
-/** Replaces the file in a directory atomically, unless it has this text. */
-async function replace(directory: string, text: string): Promise<void> {
-  const [file, temporary] = [join(directory, WRITERS_FILE), join(directory, `.${WRITERS_FILE}.new`)];
-  if ((await readFile(file, "utf8").catch(() => undefined)) === text) return;
-  await writeDurably(temporary, text, "w");
-  await rename(temporary, file);
-  await flushFolder(directory).catch(() => {});
+/** The latest end of each term, in order. */
+function joined(ends: readonly TermEnd[]): TermEnd[] {
+  const sorted = ends.toSorted((one, other) => one.term - other.term || one.lastIndex - other.lastIndex);
+  return sorted.filter(({ term }, at) => term !== sorted[at + 1]?.term);
+}
+
+/** A run that was recorded without its terms may have had any that began before its end. */
+function endsOf({ ends, lastIndex }: Writer, log: LogTerms): TermEnd[] {
+  if (ends !== undefined) return correctedBy(log, ends);
+  return lastIndex === undefined ? endsUpTo(log, log.lastIndex) : endsUpTo(log, lastIndex).slice(-MAX_TERMS);
+}
+
+/** The last `count` items, and the earlier ones that are needed. */
+function newest<Item>(items: readonly Item[], count: number, isNeeded: (item: Item) => boolean): Item[] {
+  return items.filter((item, at) => at >= items.length - count || isNeeded(item));
 }

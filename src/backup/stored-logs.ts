@@ -3,6 +3,7 @@ import { withStallLimit } from "../directory/stall-limit.ts";
 import type { StoredPeer } from "../directory/stored-cluster.ts";
 import { loadWatermarks } from "../directory/watermark-file.ts";
 import type { Configuration } from "../raft/entry.ts";
+import type { TermRun } from "../raft/log.ts";
 import { compareLogs } from "../raft/log-end.ts";
 import type { PeerId } from "../raft/message.ts";
 import { inspectStore, type StoreInspection } from "../storage/inspection/inspect-store.ts";
@@ -19,7 +20,10 @@ export interface StoredLog {
   readonly currentTerm: number;
   readonly incarnation: number;
   readonly lastTerm: number;
+  readonly firstIndex: number;
   readonly lastIndex: number;
+  /** The terms of its entries, and of the one before `firstIndex`. */
+  readonly terms: readonly TermRun[];
   /** The latest configuration in the store, committed or not. */
   readonly configuration: Configuration;
   /**
@@ -63,7 +67,9 @@ export async function readStoredLog(
   }
   const { currentTerm } = hardState;
   const reached = { incarnation, currentTerm, lastIndex: log.lastIndex };
-  return { id, path, ...reached, lastTerm: last.term, configuration, doubt: describeOlderCopy(id, reached, watermark) };
+  const doubt = describeOlderCopy(id, reached, watermark);
+  const { firstIndex, terms } = log;
+  return { id, path, ...reached, firstIndex, terms, lastTerm: last.term, configuration, doubt };
 }
 
 /**

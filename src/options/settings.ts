@@ -34,6 +34,8 @@ export interface Settings {
   readonly verify: Verify;
   /** Set for a takeover: the start leaves the verification of the stores to the scrubber. */
   readonly defersVerification?: true;
+  /** Set if this process proposes no commands, and so must not write to the archive for its own sake. */
+  readonly isReadOnly?: true;
   readonly scrub: ScrubSettings | false;
   readonly repair: boolean;
   readonly stuckMs: number;

@@ -300,6 +300,14 @@ export function forTakeover(options: SupervisorOptions): SupervisorOptions {
   return options.verify === undefined ? { ...options, ...{ [TAKEOVER]: true } } : options;
 }
 
+/** Marks the options of a read-only process in the same way. */
+const READ_ONLY = Symbol("read-only");
+
+/** The options of a process that proposes no commands. */
+export function forReading(options: SupervisorOptions): SupervisorOptions {
+  return { ...options, ...{ [READ_ONLY]: true } };
+}
+
 /** The part of the options that the cluster's threads need. The logger cannot be sent to a thread. */
 export function settingsOf(options: ParsedOptions): Settings {
   const {
@@ -345,6 +353,7 @@ export function parseOptions(options: unknown = {}): ParsedOptions {
     directory: output.directory,
     directories: output.directories,
     ...(TAKEOVER in Object(options) && { defersVerification: true }),
+    ...(READ_ONLY in Object(options) && { isReadOnly: true }),
     scrub: output.scrub ?? (output.repair && DEFAULT_SCRUB),
     record: output.record,
     logger: output.logger,

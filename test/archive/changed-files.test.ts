@@ -4,8 +4,9 @@ import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { ArchiveFiles } from "../../src/archive/files.ts";
 import { segmentFile, takeoverFile } from "../../src/archive/format.ts";
+import { writerFiles } from "../../src/archive/open-writers.ts";
 import { enforceRetention } from "../../src/archive/retention.ts";
-import { Writers, writerFiles } from "../../src/archive/writers.ts";
+import { Writers } from "../../src/archive/writers.ts";
 import type { Directory } from "./fixtures/model-cluster.ts";
 import { type Run, World } from "./fixtures/world.ts";
 
@@ -63,7 +64,7 @@ test("a copy that has written other entries without the archive does not continu
   const before = [...files.keys()];
   const second = world.start(copy);
   await world.until("a conflict", () => second.conflict !== undefined);
-  expect(second.conflict?.message).toContain(`has another entry ${directory.tip.index} than this directory`);
+  expect(second.conflict?.message).toContain("has entries that this directory does not have");
   expect([...files.keys()]).toEqual(before);
   expect(await world.restore()).toBe(directory.tip);
 });
@@ -109,7 +110,7 @@ function writerList() {
   });
   const list = { texts: [] as string[], save };
   const open = (cluster: string) =>
-    Writers.open(cluster, { load: async () => list.texts, save: list.save }, async () => 9);
+    Writers.open(cluster, { load: async () => list.texts, save: list.save }, async () => undefined);
   return { list, open };
 }
 
@@ -117,14 +118,14 @@ test("a run that could not record itself tries again before its first segment", 
   const { list, open } = writerList();
   const writers = await open("c1");
   list.save.mockRejectedValueOnce(new Error("the disk is full"));
-  await expect(writers.enrol("url", undefined)).rejects.toThrow("the disk is full");
-  await writers.enrol("url", undefined);
+  await expect(writers.record("url", { term: 1, lastIndex: 9 })).rejects.toThrow("the disk is full");
+  await writers.record("url", { term: 1, lastIndex: 9 });
   expect((await open("c1")).hasWritten("url")).toBe(true);
 });
 
 test("a list of runs counts only if it is intact and of this cluster", async () => {
   const { list, open } = writerList();
-  await (await open("c1")).enrol("url", undefined);
+  await (await open("c1")).record("url", { term: 1, lastIndex: 9 });
   const [text = ""] = list.texts;
   expect((await open("c2")).hasWritten("url")).toBe(false);
   list.texts = [text.slice(0, 20), text.replace('"id"', '"lastIndex":99,"id"')];
@@ -136,4 +137,22 @@ test("a list of runs counts only if it is intact and of this cluster", async () 
 test("a list of runs that no directory has taken is not saved", async () => {
   const storage = writerFiles(async () => [join(tmpdir(), randomUUID())]);
   await expect(storage.save("text")).rejects.toMatchObject({ code: "ERR_STORAGE_FAILED", cause: { code: "ENOENT" } });
+});
+
+test("a directory does not continue an archive whose last entry it has replaced since its start", async () => {
+  const { world, run, directory } = await begin();
+  const copy: Directory = { ...directory };
+  await archive(world, run);
+  await world.finish("a stop", world.stop(run));
+  const stale: Directory = { ...directory };
+  const second = world.start(stale);
+  await world.pass(0);
+  // The one store that had the archive's last entries has been read, and then misses the election.
+  stale.tip = copy.tip;
+  stale.compacted = copy.compacted;
+  world.entries.commit(stale, 10, world.now, world.now);
+  await world.until("a conflict", () => second.conflict !== undefined);
+  const { tip } = directory;
+  expect(second.conflict?.message).toContain(`has another entry ${tip.index} than this directory`);
+  expect(await world.restore()).toBe(tip);
 });

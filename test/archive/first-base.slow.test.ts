@@ -1,6 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { FolderBucket } from "../../src/archive/folder-bucket.ts";
 import { openArchiver } from "../../src/archive/open-archiver.ts";
+import { openWriters } from "../../src/archive/open-writers.ts";
 import { readCluster } from "../../src/directory/stored-cluster.ts";
 import { delay } from "../../src/timers.ts";
 import { startCluster } from "../actors/fixtures/cluster.ts";
@@ -23,11 +24,13 @@ test("the first base of a user's state machine that is slow to be listed does no
     return create.call(this, name, ...rest);
   });
   const identity = readCluster(directory);
+  const stored = async () => ({ identity, present: { [identity.cluster]: directory } });
   const archiver = await openArchiver({
     settings: { url, everyMs: 1_000, retainMs: Infinity, restore: false, maxLogBytes: 0 },
-    log: { committed: index, read: async () => undefined, hold() {} },
+    log: { committed: index, hasProposals: false, read: async () => undefined, hold() {} },
     machine: machine.href,
-    stored: async () => ({ identity, present: { [identity.cluster]: directory } }),
+    stored,
+    writers: await openWriters(stored),
     report() {},
     onTakeover() {},
   });

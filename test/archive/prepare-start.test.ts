@@ -3,9 +3,9 @@ import { access } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { openArchiver } from "../../src/archive/open-archiver.ts";
+import { openWriters } from "../../src/archive/open-writers.ts";
 import { prepareStart } from "../../src/archive/prepare-start.ts";
 import { restoreArchive } from "../../src/archive/restore-archive.ts";
-import { Writers, writerFiles } from "../../src/archive/writers.ts";
 import { deferred } from "../../src/base/deferred.ts";
 import type { RaftError } from "../../src/base/errors.ts";
 import { withTimeout } from "../../src/base/with-timeout.ts";
@@ -107,11 +107,13 @@ test("a backup that fails is reported, and leaves no base", async () => {
   onTestFinished(remove);
   const [identity, url, reported] = [newIdentity(["a"]), join(path, "archive"), deferred<RaftError>()];
   writeIdentity(path, identity);
+  const stored = async () => ({ identity, present: { [identity.cluster]: path } });
   const archiver = await openArchiver({
     settings: { ...SETTINGS, url, restore: false },
-    log: { committed: 2, read: async () => undefined, hold() {} },
+    log: { committed: 2, hasProposals: false, read: async () => undefined, hold() {} },
     machine: undefined,
-    stored: async () => ({ identity, present: { [identity.cluster]: path } }),
+    stored,
+    writers: await openWriters(stored),
     report: (_, error) => reported.resolve(error),
     onTakeover() {},
   });
@@ -127,13 +129,14 @@ test("the archiver of a directory without a readable store opens, so that the st
   onTestFinished(remove);
   const [identity, url] = [newIdentity(["a"]), join(path, "archive")];
   writeIdentity(path, identity);
-  const files = writerFiles(async () => [path]);
-  await (await Writers.open(identity.cluster, files, async () => 0)).enrol(url, undefined);
+  const stored = async () => ({ identity, present: { [identity.cluster]: path } });
+  await (await openWriters(stored)).record(url, { term: 1, lastIndex: 2 });
   const opening = openArchiver({
     settings: { ...SETTINGS, url, restore: false },
-    log: { committed: 0, read: async () => undefined, hold() {} },
+    log: { committed: 0, hasProposals: false, read: async () => undefined, hold() {} },
     machine: undefined,
-    stored: async () => ({ identity, present: { [identity.cluster]: path } }),
+    stored,
+    writers: await openWriters(stored),
     report() {},
     onTakeover() {},
   });

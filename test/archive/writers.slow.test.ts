@@ -1,4 +1,4 @@
-import { cpSync, readdirSync, rmSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { durableKeyValueMap, open, restore } from "../../src/index.ts";
@@ -144,4 +144,24 @@ test("of two copies of a directory, the one that loses keeps serving and stops a
   await loser.stop();
   expect(problems).toContain(`archiving has stopped: ${error.message}`);
   expect(filesIn(url)).toEqual(before);
+});
+
+test("a start with a minority of the disks does not disown the archive", async () => {
+  const { url, unplug } = newPlace();
+  const directories = [newDirectory(), newDirectory(), newDirectory()];
+  for (const directory of directories) mkdirSync(directory);
+  const options = { directories, archive: url, logger: problemLog().logger };
+  const first = await startCluster(options);
+  await append(first, "a");
+  await first.peers[0]?.stop();
+  await append(first, "b");
+  await first.archived(PATIENT);
+  await first.stop();
+  const plugIn = unplug();
+  for (const directory of directories.slice(1)) renameSync(directory, `${directory}.away`);
+  expect(await raftError(startCluster(options))).toMatchObject({ code: "ERR_DIRECTORY_ABSENT" });
+  for (const directory of directories.slice(1)) renameSync(`${directory}.away`, directory);
+  plugIn();
+  await using second = await startCluster(options);
+  await second.archived(PATIENT);
 });

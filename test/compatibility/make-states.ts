@@ -145,6 +145,16 @@ if (existsSync(join(checkout, "dist/archive"))) {
     await draw(1, url);
     await writeFile(file, JSON.stringify(moments));
   });
+
+  await make("raffle", async (folder) => {
+    const placeOf = (name: string) => ({ directory: join(folder, name), archive: join(folder, `${name}-archive`) });
+    for (let run = 0; run < 2; run++) {
+      await using app = await built.open({ Lottery }, placeOf("stopped"));
+      await app.Lottery.get("one").draw();
+    }
+    await writeAndKill("raffle", placeOf("killed"));
+    for (const name of ["killed", "killed-copy"]) await rm(join(folder, name, "lock"), { force: true });
+  });
 }
 
 if (existsSync(join(checkout, "dist/object/open.js"))) {

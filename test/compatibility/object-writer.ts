@@ -1,7 +1,9 @@
+import { cpSync, lstatSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import type * as flotilla from "../../src/index.ts";
+import { Lottery } from "./lottery.ts";
 import { fillMill, millOf } from "./mill.ts";
 import { fillRoster, Member } from "./roster.ts";
 import { fillShop, SHOP_OPTIONS, shopOf } from "./shop.ts";
@@ -33,6 +35,17 @@ if (name === "ledger") {
   await fillMill(await built.open(millOf(built), options as flotilla.SupervisorOptions));
 } else if (name === "roster") {
   await fillRoster(await built.open({ Member }, options as flotilla.SupervisorOptions));
+} else if (name === "raffle") {
+  const app = await built.open({ Lottery }, options as flotilla.SupervisorOptions);
+  for (const isCopied of [true, false]) {
+    await app.Lottery.get("one").draw();
+    await app.archived();
+    // An idle cluster writes nothing, so the copy is as atomic as a snapshot of the disk.
+    await delay(1_500);
+    const { directory = "" } = options;
+    if (isCopied)
+      cpSync(directory, `${directory}-copy`, { recursive: true, filter: (path) => !lstatSync(path).isSocket() });
+  }
 } else if (name === "objects" || name === "map" || name === "etcd") {
   const load = (module: string) => import(pathToFileURL(join(checkout, "dist", module)).href);
   const format = name === "objects" ? ((await load("object/store/protocol.js")).STORE_FORMAT ?? 2) : 0;

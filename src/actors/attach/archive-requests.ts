@@ -11,13 +11,15 @@ import type { ArchiveReply, Welcome } from "./messages.ts";
 export class ArchiveRequests {
   readonly #socket: Socket;
   readonly #archives: Welcome["archives"];
+  readonly #isReadOnly: boolean;
   readonly #pending = new Map<number, ReturnType<typeof deferred<ArchiveAnswer>>>();
   #count = 0;
   #isClosed = false;
 
-  constructor(socket: Socket, { archives }: Welcome) {
+  constructor(socket: Socket, { archives }: Welcome, isReadOnly: boolean) {
     this.#socket = socket;
     this.#archives = archives;
+    this.#isReadOnly = isReadOnly;
   }
 
   /** Rejects with `ERR_STOPPED` if the owner ends first. */
@@ -28,7 +30,13 @@ export class ArchiveRequests {
     const answer = deferred<ArchiveAnswer>();
     const cancel = () => writeFrame(this.#socket, { kind: "cancel-archived", id });
     this.#pending.set(id, answer);
-    writeFrame(this.#socket, { kind: "archived", id, timeoutMs: remainingMs(), onlyIfBehind });
+    writeFrame(this.#socket, {
+      kind: "archived",
+      id,
+      timeoutMs: remainingMs(),
+      onlyIfBehind,
+      isReadOnly: this.#isReadOnly,
+    });
     whenAborted(signal, cancel);
     try {
       return await answer.promise;

@@ -32,7 +32,12 @@ export interface Service {
   readonly machine: string;
   readonly maxPendingBytes: number;
   welcome(): Welcome;
-  archived(timeoutMs: number | undefined, signal: AbortSignal, onlyIfBehind: boolean): Promise<ArchiveAnswer>;
+  archived(
+    timeoutMs: number | undefined,
+    signal: AbortSignal,
+    onlyIfBehind: boolean,
+    isReadOnly: boolean,
+  ): Promise<ArchiveAnswer>;
 }
 
 /**
@@ -163,17 +168,17 @@ class Connection implements Guest {
   handle(message: GuestMessage): boolean {
     if (message.kind === "request" && isValidRequest(message.request)) this.#forward(message.channel, message.request);
     else if (message.kind === "archived" && invalidTimeout(message.timeoutMs ?? 0) === undefined) {
-      void this.#waitArchived(message.id, message.timeoutMs, message.onlyIfBehind === true);
+      void this.#waitArchived(message);
     } else if (message.kind === "cancel-archived") this.#archiveWaits.get(message.id)?.abort();
     else return false;
     return true;
   }
 
-  async #waitArchived(id: number, timeoutMs: number | undefined, onlyIfBehind: boolean): Promise<void> {
+  async #waitArchived({ id, timeoutMs, onlyIfBehind, isReadOnly }: GuestMessage & { kind: "archived" }): Promise<void> {
     const wait = new AbortController();
     this.#archiveWaits.set(id, wait);
     const outcome = await this.#service
-      .archived(timeoutMs, wait.signal, onlyIfBehind)
+      .archived(timeoutMs, wait.signal, onlyIfBehind === true, isReadOnly === true)
       .catch((error) => errorData(error, "ERR_STOPPED"));
     this.#archiveWaits.delete(id);
     this.receive({ kind: "archived", id, outcome });

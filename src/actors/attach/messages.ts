@@ -62,12 +62,14 @@ export type OwnerMessage = Greeting | Welcome | ChannelMessage | Announcement | 
 
 export type GuestMessage =
   | { readonly kind: "proof" }
-  /** Without `timeoutMs` there is no limit. An earlier owner ignores `onlyIfBehind`. */
+  /** Without `timeoutMs` there is no limit. An earlier owner ignores `onlyIfBehind` and `isReadOnly`. */
   | {
       readonly kind: "archived";
       readonly id: number;
       readonly timeoutMs: number | undefined;
       readonly onlyIfBehind?: boolean;
+      /** Whether the process that asks is read-only. */
+      readonly isReadOnly?: boolean;
     }
   | { readonly kind: "cancel-archived"; readonly id: number }
   | { readonly kind: "request"; readonly channel: number; readonly request: ChannelRequest };

@@ -46,8 +46,8 @@ class Relaying {
       machine,
       maxPendingBytes,
       welcome: () => this.#welcome(begin),
-      archived: (timeoutMs, signal, onlyIfBehind) =>
-        supervisor.call(timeoutMs, signal, (thread, limits) => thread.call("archived", limits, onlyIfBehind)),
+      archived: (timeoutMs, signal, ...flags) =>
+        supervisor.call(timeoutMs, signal, (thread, limits) => thread.call("archived", limits, ...flags)),
     });
   }
 

@@ -388,7 +388,7 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
     );
     this.#adopt(welcome);
     const { archives } = welcome;
-    const requests = new ArchiveRequests(socket, welcome);
+    const requests = new ArchiveRequests(socket, welcome, this.#options.isReadOnly ?? false);
     if (!archives && this.#options.archive !== undefined) this.#warnOfNoArchive(withoutArchive(archives));
     this.#setArchiver(requests.ask, archives === true);
     listen((message) => {

@@ -103,7 +103,7 @@ export class RunningPeer {
       ...deliverySources(rpc, this.#rings, (delivery) => this.#driver.deliver(delivery)),
       ...[APP, RELAY].map((client) => ({
         next: () => this.#channels.get(client)?.receive(),
-        receive: (message: unknown) => this.#driver.request(client, message as ChannelRequest),
+        receive: (message: unknown) => this.#request(client, message as ChannelRequest),
         weigh: (message: unknown) => bytesOf(message as ChannelRequest),
       })),
     ]);
@@ -189,6 +189,11 @@ export class RunningPeer {
       // A quiescent peer sleeps for seconds, and its state machine's console output must not wait that long.
       sleep(wakeups, position, seenWakeups, (isUncalled ? driver.wakeAt : Math.min(driver.wakeAt, yieldAt)) - now);
     }
+  }
+
+  #request(client: number, request: ChannelRequest): void {
+    if (request.kind === "propose" && this.#opened.data.settings.isReadOnly) this.#archiveCell.publishProposal();
+    this.#driver.request(client, request);
   }
 
   #watch(): void {

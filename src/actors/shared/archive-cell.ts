@@ -1,13 +1,14 @@
 const HIGHEST_COMMIT = 0;
 const HAS_LEADER_COMMITTED = 1;
 const HOLD = 2;
+const HAS_PROPOSALS = 3;
 
 /** What the peers and the archiver of a cluster tell each other, in shared memory. All words begin as 0. */
 export class ArchiveCell {
   readonly buffer: SharedArrayBuffer;
   readonly #words: BigInt64Array;
 
-  constructor(buffer = new SharedArrayBuffer(3 * BigInt64Array.BYTES_PER_ELEMENT)) {
+  constructor(buffer = new SharedArrayBuffer(4 * BigInt64Array.BYTES_PER_ELEMENT)) {
     this.buffer = buffer;
     this.#words = new BigInt64Array(buffer);
   }
@@ -30,6 +31,16 @@ export class ArchiveCell {
       seen = Atomics.compareExchange(words, HIGHEST_COMMIT, seen, index);
     }
     if (isComplete) Atomics.store(words, HAS_LEADER_COMMITTED, 1n);
+  }
+
+  /** See `ArchivedLog.hasProposals`. */
+  get hasProposals(): boolean {
+    return Atomics.load(this.#words, HAS_PROPOSALS) === 1n;
+  }
+
+  /** A peer of a read-only owner calls this when it receives commands. */
+  publishProposal(): void {
+    Atomics.store(this.#words, HAS_PROPOSALS, 1n);
   }
 
   /** See `ArchivedLog.hold`. */

@@ -30,14 +30,14 @@ export class Archiving {
   }
 
   /** `Archiver.archived` with a timeout. Without `timeoutMs` there is none. See `ArchiveRequest.onlyIfBehind`. */
-  async archived({ signal, timeoutMs }: Limits, onlyIfBehind: boolean): Promise<ArchiveAnswer> {
+  async archived({ signal, timeoutMs }: Limits, onlyIfBehind: boolean, isReadOnly: boolean): Promise<ArchiveAnswer> {
     if (onlyIfBehind && this.archiver.isUpToDate) return { isArchived: true };
     const over = new AbortController();
     const end = () => over.abort();
     const timer = timeoutMs === undefined ? undefined : setTimeout(end, timeoutMs);
     whenAborted(signal, end);
     try {
-      await this.archiver.archived(over.signal);
+      await this.archiver.archived(over.signal, isReadOnly);
       return { isArchived: true };
     } catch (error) {
       if (!over.signal.aborted) throw error;

@@ -36,6 +36,10 @@ export class PeerLogs implements ArchivedLog {
     return this.#cell.committed;
   }
 
+  get hasProposals(): boolean {
+    return this.#cell.hasProposals;
+  }
+
   hold(index: number): void {
     this.#cell.hold = index;
   }

@@ -1,6 +1,8 @@
 import { dirname } from "node:path";
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import type { ArchiveSettings } from "../../archive/archived-log.ts";
+import { hasWriters } from "../../archive/has-writers.ts";
+import type { Writers } from "../../archive/writers.ts";
 import { type ErrorData, errorData } from "../../base/error-data.ts";
 import { RaftError } from "../../base/errors.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
@@ -86,6 +88,8 @@ class Supervision {
   #relay: MessagePort | undefined;
   /** Undefined without the option `archive`, and until it is open. */
   #archiving: Archiving | undefined;
+  /** The directory's history. Undefined unless it has or has had an archive, and until the start has checked it. */
+  #writers: Writers | undefined;
   #isLost = false;
   #hasStarted = false;
   #stopped: Promise<void> | undefined;
@@ -308,8 +312,7 @@ class Supervision {
 
   /** Starts all peers. Resolves when a majority of the voters is up, and rejects when that has become impossible. */
   async start(): Promise<void> {
-    const { archive } = this.#data.settings;
-    if (archive !== undefined) await this.#openArchive(archive);
+    await this.#openHistory();
     // Failures are reported as events.
     for (const peer of this.#peers.values()) peer.start().catch(() => {});
     await this.#firstStart.settled;
@@ -322,11 +325,33 @@ class Supervision {
     this.#cleanupTimer = setTimeout(() => this.#cleanUp(), CLEANUP_AFTER_MS);
   }
 
-  async #openArchive(settings: ArchiveSettings): Promise<void> {
+  /** Every start updates the directory's history before its peers can compact the log, also one without the archive. */
+  async #openHistory(): Promise<void> {
+    const { archive } = this.#data.settings;
+    const stored = () => this.#directories.stored();
+    if (archive !== undefined || (await hasWriters(Object.values((await stored()).present)))) {
+      const { openWriters } = await import("../../archive/open-writers.ts");
+      const writers = await openWriters(stored);
+      if (archive !== undefined) await this.#openArchive(archive, writers);
+      this.#writers = writers;
+      await this.#saveWriters();
+    }
+    if (this.#stopped === undefined) return;
+    await this.#archiving?.archiver.stop(false);
+    throw new RaftError("ERR_STOPPED", "the cluster has ended while it was starting");
+  }
+
+  async #saveWriters(): Promise<void> {
+    if (this.#stopped === undefined && !this.#isLost) await this.#writers?.save();
+  }
+
+  async #openArchive(settings: ArchiveSettings, writers: Writers): Promise<void> {
     const { Archiving } = await import("./archiving.ts");
     const { shared, control } = this.#data;
-    const archiving = await Archiving.open({
+    this.#archiving = await Archiving.open({
       settings,
+      writers,
+      isReadOnly: this.#data.settings.isReadOnly,
       machine: this.#data.settings.machine.module,
       stored: () => this.#directories.stored(),
       cell: shared.archive,
@@ -342,10 +367,6 @@ class Supervision {
         } satisfies ArchiveReport),
       onTakeover: (error) => this.#onTakeover(errorData(error, error.code)),
     });
-    this.#archiving = archiving;
-    if (this.#stopped === undefined) return;
-    await archiving.archiver.stop(false);
-    throw new RaftError("ERR_STOPPED", "the cluster has ended while it was starting");
   }
 
   /** Stops at once: the app's thread may be blocked, while attached processes make calls. */
@@ -442,7 +463,7 @@ class Supervision {
       archiverStopped,
     ]);
     this.#network.close();
-    await this.#watermarks.written;
+    await Promise.all([this.#watermarks.written, this.#writers?.saved]);
     for (const stop of stops) if (stop.status === "rejected") throw stop.reason;
   }
 
@@ -455,7 +476,8 @@ class Supervision {
   #emit(event: EventData): void {
     if (event.type === "up") {
       this.#openRelayChannel(event.peer);
-      this.#archiving?.archiver.peerStarted();
+      // Its directory may be new, or have been absent.
+      void this.#saveWriters();
     }
     this.#publish({ kind: "event", event });
     if (WAKING_EVENTS.has(event.type)) this.endQuiescence();
@@ -502,8 +524,9 @@ function api(supervision: Supervision) {
     replace: (id: PeerId, peer: NewPeer, limits: CallLimits) =>
       limited(limits, (it) => membership.replace(id, peer, it)),
     resize: (voters: number, limits: CallLimits) => limited(limits, (it) => membership.resize(voters, it)),
-    archived: (limits: CallLimits, onlyIfBehind: boolean) =>
-      abortable(limits, async (it) => supervision.archiving.archived(it, onlyIfBehind)),
+    /** The relay says whether an attached process is read-only. */
+    archived: (limits: CallLimits, onlyIfBehind: boolean, isReadOnly: boolean = data.settings.isReadOnly ?? false) =>
+      abortable(limits, async (it) => supervision.archiving.archived(it, onlyIfBehind, isReadOnly)),
     archiveStatus: () => supervision.archiving.archiver.status,
     start: () => supervision.start(),
     stop: () => supervision.stop(),

@@ -34,8 +34,8 @@ export async function serveInDirectory(
   const { directory, directories, stuckMs, attach, maxPendingBytes } = parsed;
   const logCacheBytes = options.logCacheBytes ?? options.cacheBytes ?? fitted(LOG_CACHE_BYTES);
   const readOnly = settings.readOnly ? await import("./read-only-directory.ts") : undefined;
-  const archive = readOnly === undefined ? options.archive : readOnly.archiveOf(parsed);
-  const storeOptions = withObjectStore({ ...options, logCacheBytes, archive }, stuckMs, { isShared: attach });
+  const clusterOptions = readOnly?.clusterOptions(options, parsed) ?? options;
+  const storeOptions = withObjectStore({ ...clusterOptions, logCacheBytes }, stuckMs, { isShared: attach });
   const tryObjects = async (state: Pick<StateMachine, "apply" | "query">) =>
     (await import("./try-objects.ts")).tryObjects(state, code, { ...parsed, ...settings });
   const startCluster = async (own: SupervisorOptions, onTakeover: OnTakeover) => {

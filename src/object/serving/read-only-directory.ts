@@ -5,7 +5,7 @@ import { lockAgainstOtherMachine } from "../../backup/make-backup.ts";
 import { RaftError } from "../../base/errors.ts";
 import { readIdentity } from "../../directory/identity-file.ts";
 import { OBJECT_VERSIONS } from "../../machine/offers.ts";
-import type { ParsedOptions, SupervisorOptions } from "../../options/supervisor-options.ts";
+import { forReading, type ParsedOptions, type SupervisorOptions } from "../../options/supervisor-options.ts";
 import { majority } from "../../raft/quorum.ts";
 import { readMarker } from "../format/format-marker.ts";
 import { type StoredVersion, storedVersion } from "../format/stored-format.ts";
@@ -15,8 +15,11 @@ import { STORE_FORMAT } from "../store/protocol.ts";
 // What precedes the start of a cluster with `readOnly`. That start neither seals the cluster nor writes a marker.
 
 /** A read-only owner needs its archive only for the commits of attached processes. It never takes one over. */
-export function archiveOf({ archive, attach }: ParsedOptions): SupervisorOptions["archive"] {
-  return attach && archive !== undefined ? { ...archive, restore: false } : undefined;
+export function clusterOptions(options: SupervisorOptions, { archive, attach }: ParsedOptions): SupervisorOptions {
+  return forReading({
+    ...options,
+    archive: attach && archive !== undefined ? { ...archive, restore: false } : undefined,
+  });
 }
 
 /** Those of the directories that hold a cluster. @throws RaftError `ERR_READ_ONLY` if a start would create one in them. */

@@ -1,0 +1,79 @@
+import { RaftError } from "../base/errors.ts";
+import { checkBase } from "./base.ts";
+import { type Catalog, listAndProbe } from "./catalog.ts";
+import { type ArchiveFiles, DamagedFile } from "./files.ts";
+import { type BaseName, type Manifest, pieceFile, segmentFile } from "./format.ts";
+
+/** A base whose pieces were all there. */
+export interface CompleteBase {
+  readonly name: BaseName;
+  readonly manifest: Manifest;
+}
+
+/** What a writer knows of the base from which a restore reaches the end of its archive. */
+export class LatestBase {
+  readonly #files: ArchiveFiles;
+  readonly #warn: (warning: RaftError) => void;
+  #base: CompleteBase | undefined;
+  /** Whether this run has found out if the store honours conditional writes. */
+  #isProbed = false;
+
+  constructor(files: ArchiveFiles, warn: (warning: RaftError) => void) {
+    this.#files = files;
+    this.#warn = warn;
+  }
+
+  /** Undefined if there is none, or a file of it or a segment after it is missing. */
+  get current(): CompleteBase | undefined {
+    return this.#base;
+  }
+
+  /** Whether its manifest has been deleted, as when the archive was emptied. False if there is no base. */
+  async isGone(): Promise<boolean> {
+    return this.#base !== undefined && (await this.#files.get(pieceFile(this.#base.name.id, 0))) === undefined;
+  }
+
+  /** Takes the last base of a catalog. */
+  async findIn({ bases, unlisted, missing }: Catalog): Promise<void> {
+    const name = bases.at(-1);
+    if (name === undefined) this.#base = undefined;
+    else await this.adopt(name, !unlisted.includes(name));
+    if (this.#base === undefined || missing <= this.#base.name.after) return;
+    this.#lose(new DamagedFile(`${this.#files.url}/${segmentFile(missing)}`, "is missing"));
+  }
+
+  /** Takes the base with which a segment has just begun a history, and lists it. */
+  begin(base: CompleteBase): Promise<void> {
+    // The segment names it, so it counts already. Upkeep polls while it is being listed, and would upload another.
+    this.#base = base;
+    return this.adopt(base.name);
+  }
+
+  /** Makes a base the latest one, and lists it, if it is complete. */
+  async adopt(name: BaseName, isListed = false): Promise<void> {
+    const manifest = await checkBase(this.#files, name.id);
+    if (manifest instanceof DamagedFile) return this.#lose(manifest);
+    if (!isListed) await this.#list(name);
+    // The store is full, the writer restarts, and the probe is refused. Only retention frees space, and it waits for this.
+    else if (!this.#isProbed) await this.#list(name).catch(() => {});
+    this.#base = { name, manifest };
+  }
+
+  /** No restore from the latest base can reach the end of the archive without this file. */
+  #lose({ code, message }: DamagedFile): void {
+    this.#base = undefined;
+    const advice = "Check that nothing else deletes the archive's files";
+    this.#warn(new RaftError(code, `${message}, so a new base is uploaded. ${advice}`));
+  }
+
+  /** Lists a base. The first one also reveals whether the store can fence a writer. */
+  async #list(base: BaseName): Promise<void> {
+    const isConditional = await listAndProbe(this.#files, base);
+    if (!isConditional && !this.#isProbed) {
+      const problem = `the store of ${this.#files.url} ignores conditional writes (If-None-Match)`;
+      const advice = "Two writers would overwrite each other's files, and no takeover is possible. Run only one";
+      this.#warn(new RaftError("ERR_ARCHIVE_FAILED", `${problem}. ${advice}, or use another store`));
+    }
+    this.#isProbed = true;
+  }
+}
