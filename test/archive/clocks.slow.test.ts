@@ -1,5 +1,8 @@
 import { describe, expect, test, vi } from "vitest";
+import { ArchiveFiles } from "../../src/archive/files.ts";
 import { decodeFile, encodeFile, type LogHeader } from "../../src/archive/format.ts";
+import { withRestoredTime } from "../../src/archive/restored-time.ts";
+import type { RestoreResult } from "../../src/backup/make-cluster.ts";
 import { RaftError } from "../../src/base/errors.ts";
 import type { Entry } from "./fixtures/model-cluster.ts";
 import { idOf, restoreWithTime } from "./fixtures/random-run.ts";
@@ -137,6 +140,18 @@ describe("a time after a writer's last upload gives the time of that upload", ()
     run.process.cutOffUntil = 0;
     await world.finish("archived()", world.archived(run));
     expect(await restored(world, at)).toEqual({ result: run.cluster.directory.tip.id, time: at });
+  });
+
+  test("also if the restore is resumed, and no time if the archive has grown since", async () => {
+    const { world, run, at, known } = await outage();
+    const files = new ArchiveFiles(world.store.bucket(), { attempts: 1, clock: world.newProcess().clock });
+    const resumed = { isResumed: true, lastIndex: world.oracle.latest.index } as RestoreResult;
+    const onWarning = vi.fn();
+    expect((await withRestoredTime(files, { at, onWarning }, resumed)).time).toEqual(new Date(known.time));
+    expect(onWarning.mock.calls).toMatchObject([[{ message: expect.stringContaining("ends at") }]]);
+    run.process.cutOffUntil = 0;
+    await world.finish("archived()", world.archived(run));
+    expect((await withRestoredTime(files, { at }, resumed)).time).toBeUndefined();
   });
 
   test.each([false, true])("also after a takeover (with that time: %s)", async (goesBack) => {
