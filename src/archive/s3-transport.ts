@@ -66,7 +66,8 @@ async function proxyAgent(protocol: string, proxy: URL, options: AgentOptions & 
   try {
     const { href } = pathToFileURL(createRequire(ownModule("home")).resolve(name));
     const { [exported]: ProxyAgent } = await import(/* @vite-ignore */ href);
-    return new ProxyAgent(proxy, options);
+    // The agent would guess the protocol from a stack trace. That fails for a connection to reuse, or if traces are short.
+    return Object.assign(new ProxyAgent(proxy, options), { isSecureEndpoint: () => protocol === "https:" });
   } catch (cause) {
     const problem = `a proxy needs the optional package ${name}, which cannot be loaded`;
     throw new Error(`${problem} (${messageOf(cause).split("\n")[0]}). Install it: npm install ${name}`);

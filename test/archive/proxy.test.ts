@@ -60,6 +60,10 @@ it.each(["HTTPS_PROXY", "https_proxy"])("tunnels through %s, and checks the stor
   );
   const store = await listen(createSecureServer({ key, cert }, isMissing));
   vi.stubEnv("AWS_ENDPOINT_URL_S3", `https://${store}`);
+  // The choice of TLS must not depend on a stack trace.
+  const { stackTraceLimit } = Error;
+  onTestFinished(() => void Object.assign(Error, { stackTraceLimit }));
+  Error.stackTraceLimit = 0;
   const failure = failureOf(bucket.get("log/1"));
   const [request, socket] = (await once(proxy, "connect")) as [IncomingMessage, Socket];
   expect(request).toMatchObject({ url: store, headers: { "proxy-authorization": AUTHORIZATION } });
