@@ -1,6 +1,7 @@
 import { forgetAbort, whenAborted } from "../../base/abort.ts";
 import { type Clock, sleep } from "../../base/clock.ts";
 import { invariant, RaftError } from "../../base/errors.ts";
+import { messageOf } from "../../base/thrown.ts";
 import { DEFAULT_OPTIONS } from "../../client/call.ts";
 import { aborted, callError, late, restated, verdict } from "../../client/call-errors.ts";
 import type { QueryOptions, WaitOptions } from "../../client/call-options.ts";
@@ -216,7 +217,7 @@ export class CallQueue {
     this.reject(call, error instanceof RaftError ? restated(error, timeoutOf(call)) : error);
   }
 
-  /** Rejects a call that has killed the runner's thread. */
+  /** Rejects a call that has caused the loss of its batch. */
   blame(call: QueuedCall, error: RaftError): void {
     const { code, message, cause } = error;
     const options = cause === undefined ? {} : { cause };
@@ -293,7 +294,7 @@ export class CallQueue {
       this.settled.ok++;
       call.resolve(result);
     } catch (cause) {
-      const message = `${call.method}() has succeeded, but its result cannot be decoded: ${(cause as Error).message}`;
+      const message = `${call.method}() has succeeded, but its result cannot be decoded: ${messageOf(cause)}`;
       this.#deliverError(call, new TypeError(message, { cause }));
     }
   }

@@ -4,7 +4,7 @@ import { DEFAULT_OPTIONS } from "../../client/call.ts";
 import { isTransient } from "../../client/call-errors.ts";
 import type { StallCause } from "../../client/stall-cause.ts";
 import { emptyContext } from "../common/async-context.ts";
-import { type Batch, type Outcome, type Runner, RunnerLost, type Work } from "../runner/runner.ts";
+import { type Batch, hasOneItem, type Outcome, type Runner, RunnerLost, type Work } from "../runner/runner.ts";
 import {
   type Cursor,
   type Effect,
@@ -17,12 +17,12 @@ import { CacheSync, type Prepared } from "./cache-sync.ts";
 import { BATCH_CALLS, CallQueue, isLocal, type QueuedCall } from "./call-queue.ts";
 import { CommitFeed } from "./commit-feed.ts";
 import { Committer } from "./committer.ts";
+import { Culprits, type Items } from "./culprits.ts";
 import { DirectLeases } from "./direct-leases.ts";
 import { LocalReads } from "./local-reads.ts";
-import { notApplied, type StoreClient, type Timeouts, type Writes } from "./store-client.ts";
+import { isRefusal, notApplied, type StoreClient, type Timeouts, type Writes } from "./store-client.ts";
 import type { WatchedSession } from "./store-watch.ts";
 import { Suspects } from "./suspects.ts";
-import { type Items, ThreadLosses } from "./thread-losses.ts";
 import { TimerWatch } from "./timer-watch.ts";
 
 /** Reads need no I/O, so a loop of them would starve the event loop. The executor yields after this long. */
@@ -107,7 +107,7 @@ export class Executor {
   readonly #sync: CacheSync;
   readonly #localReads: LocalReads;
   readonly #suspects = new Suspects();
-  readonly #losses: ThreadLosses;
+  readonly #culprits: Culprits;
   readonly #counts = { conflicts: 0, loads: 0, evictions: 0 };
   #phase: Phase = "idle";
   /** Defined once calls are no longer accepted. */
@@ -134,7 +134,7 @@ export class Executor {
     this.#committer = committer;
     this.#sync = new CacheSync({ runner, store, clock, queue, timers, committer, commitFeed, isAlone });
     this.#localReads = new LocalReads({ runner, store, queue, clock });
-    this.#losses = new ThreadLosses(queue, timers, this.#suspects);
+    this.#culprits = new Culprits(queue, timers, this.#suspects);
   }
 
   /** Finds the store's version, and starts serving calls and timers. @throws RaftError as `Session` does. */
@@ -265,7 +265,7 @@ export class Executor {
     queue.putBack(calls.length);
     if (effects.length === 0) await this.#releaseUnchanged(calls, outcomes);
     else {
-      const answers = await this.#commitCalls(batch, calls, began, timeouts);
+      const answers = await this.#commitCalls(batch, { ...work, calls }, began, timeouts);
       if (answers !== undefined) queue.release(calls, withAnswers(calls, outcomes, answers));
     }
     queue.putBack();
@@ -306,24 +306,33 @@ export class Executor {
     };
   }
 
-  /** @returns undefined if the runner's thread has died. */
+  /** @returns undefined if the batch is lost. */
   async #run(work: Items & Work): Promise<Batch | undefined> {
     let batch: Batch;
     try {
       batch = await this.#runner.run(work, this.#store.source);
     } catch (error) {
-      if (!(error instanceof RunnerLost)) throw error;
-      this.#losses.lost(error, work);
+      if (error instanceof RunnerLost) this.#culprits.lost(error, work);
+      else await this.#discard(error, work);
       return undefined;
     }
     const { length } = batch.outcomes;
     invariant(length <= work.calls.length, () => `${work.calls.length} calls have ${length} outcomes`);
-    if (length + batch.timers > 0) this.#losses.progress();
+    if (length + batch.timers > 0) this.#culprits.progress();
     this.#counts.loads += batch.loads;
     this.#counts.evictions += batch.evictions;
     for (const [code, message, subject] of batch.warnings)
       this.#options.onWarning?.(new RaftError(code, message), subject);
     return batch;
+  }
+
+  /** Handles an error of the runner outside any method. @throws that error, unless a timer or a call may have caused it. */
+  async #discard(error: unknown, work: Items & Work): Promise<void> {
+    // The cache may hold a part of the batch.
+    await this.#runner.update({ changes: undefined, pages: [] });
+    // An error from another thread keeps its name, but not its class.
+    if (error instanceof RaftError || (error as Error | undefined)?.name === "InvariantError") throw error;
+    this.#culprits.failed(error, work, hasOneItem(work));
   }
 
   /** @returns whether a batch's assumptions hold. Otherwise it is rolled back, and its work runs again without any. */
@@ -359,7 +368,7 @@ export class Executor {
   }
 
   /** @returns the answers of the commit; undefined if the calls that are still unsettled must run again. */
-  async #commitCalls(batch: Batch, calls: readonly QueuedCall[], began: number, timeouts: Timeouts) {
+  async #commitCalls(batch: Batch, { timers, dueBy, calls }: Items, began: number, timeouts: Timeouts) {
     const { effects, layouts, freeKeys, outcomes, independent } = batch;
     const queue = this.#queue;
     // A step of an index's build adds entries without changing the version, so it may have taken a key since the check.
@@ -373,6 +382,11 @@ export class Executor {
     } catch (error) {
       const { code, outcome } = error as RaftError;
       if (code === "ERR_SESSION_EXPIRED" && outcome === "not-applied") return undefined;
+      if (isRefusal(error)) {
+        const items = { timers: timers.slice(0, batch.timers), dueBy, calls };
+        this.#culprits.failed(error, items, batch.timers + calls.length === 1);
+        return undefined;
+      }
       for (const call of calls) if (!call.isRead) queue.fail(call, error);
       throw error;
     }
@@ -424,7 +438,7 @@ export class Executor {
       if (calls.length > 0) this.#queue.releasePeeked(calls, await this.#runner.peek(calls, "unchanged"));
     } catch (error) {
       // After any other error the reads run in a batch, which reports it.
-      if (error instanceof RunnerLost) this.#losses.lost(error, { ...NO_TIMERS, calls });
+      if (error instanceof RunnerLost) this.#culprits.lost(error, { ...NO_TIMERS, calls });
     }
   }
 
@@ -433,7 +447,7 @@ export class Executor {
     const queue = this.#queue;
     queue.putBack();
     if (error instanceof RunnerLost) {
-      this.#losses.lost(error, { ...NO_TIMERS, calls: queue.unsettled().slice(0, BATCH_CALLS) });
+      this.#culprits.lost(error, { ...NO_TIMERS, calls: queue.unsettled().slice(0, BATCH_CALLS) });
     } else if (isTransient(error)) {
       queue.expire(notApplied(error));
       if (!this.#isIdle) await sleep(this.#clock, RETRY_MS);

@@ -1,10 +1,10 @@
-import type { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import { callError, causeOf } from "../../client/call-errors.ts";
 import type { Proposed, QueryOptions } from "../../client/call-options.ts";
 import { pack } from "../../machine/codec.ts";
 import type { StateRecord } from "../../machine/offers.ts";
 import { queriesForHolders, queryForPages, unchangedPages } from "../runner/lookups.ts";
-import type { Batch, Source, Work } from "../runner/runner.ts";
+import type { Batch, FailedSearch, Source, Work } from "../runner/runner.ts";
 import { isSameLayout } from "../store/layouts.ts";
 import {
   ABSENT,
@@ -116,10 +116,7 @@ export class StoreClient {
   /** Local reads for the methods of a batch. */
   readonly source: Source = {
     readNow: (query) => this.#answerTo(query) ?? this.#channel.readNow?.(query, this.#lookupMs),
-    read: async (query) => {
-      const options = { consistency: "local", timeoutMs: this.#lookupMs } as const;
-      return this.#answerTo(query) ?? (await this.#channel.read(query, options).catch(() => undefined))?.answer;
-    },
+    read: async (query) => this.#answerTo(query) ?? this.#lookUp(query, this.#lookupMs).catch(() => undefined),
   };
 
   /**
@@ -127,9 +124,8 @@ export class StoreClient {
    * @returns false if the store has a later version.
    */
   async answerAhead(query: FindQuery, timeoutMs: number): Promise<boolean> {
-    const read = await this.#channel.read(query, { consistency: "local", timeoutMs });
-    const answer = read.answer as FoundPage | IndexRefusal;
-    if (!("refusal" in answer) && answer.version !== this.version) return false;
+    const answer = (await this.#lookUp(query, timeoutMs)) as FoundPage | IndexRefusal | FailedSearch;
+    if ("items" in answer && answer.version !== this.version) return false;
     const { version } = this;
     if (this.#answered.version !== version) this.#answered = { version, answers: new Map() };
     this.#answered.answers.set(JSON.stringify(query), answer);
@@ -185,7 +181,7 @@ export class StoreClient {
   /** The pages of a prefix of these objects in `version`, from a local read. Undefined if one may have changed since. */
   async pagesOf(objects: readonly Cursor[], timeoutMs: number): Promise<readonly RowPage[] | undefined> {
     const query = queryForPages(this.version, objects);
-    return unchangedPages((await this.#channel.read(query, { consistency: "local", timeoutMs })).answer as View);
+    return unchangedPages((await this.#lookUp(query, timeoutMs)) as View);
   }
 
   /** Records that the executor's objects now have this version. */
@@ -248,6 +244,16 @@ export class StoreClient {
     await this.#channel.propose([RELEASE, this.id, isAlone], { timeoutMs });
   }
 
+  /** A local read for a method. The refusal of a search concerns only that method, and so is its answer. */
+  async #lookUp(query: Query, timeoutMs: number): Promise<unknown> {
+    try {
+      return (await this.#channel.read(query, { consistency: "local", timeoutMs })).answer;
+    } catch (error) {
+      if (query.ask !== "search" || !isRefusal(error)) throw error;
+      return { failure: [error.code, error.message] } satisfies FailedSearch;
+    }
+  }
+
   #answerTo(query: Query): unknown {
     const { version, answers } = this.#answered;
     return version === this.version && answers.size > 0 ? answers.get(JSON.stringify(query)) : undefined;
@@ -294,6 +300,12 @@ function sizeOf(value: unknown): number {
   let bytes = VALUE_OVERHEAD;
   for (const part of Array.isArray(value) ? value : Object.entries(value)) bytes += sizeOf(part);
   return bytes;
+}
+
+/** Whether a request has failed for its content, and has changed nothing: it cannot be encoded, or the store has thrown. */
+export function isRefusal(error: unknown): error is RaftError {
+  if (!(error instanceof RaftError) || error.outcome === "unknown") return false;
+  return error.code === "ERR_INVALID_COMMAND" || error.code === "ERR_MACHINE_THREW";
 }
 
 /** The error of a request, for a caller whose own changes are certainly not applied. */

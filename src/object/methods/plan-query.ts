@@ -51,7 +51,9 @@ export function planPage(className: string, index: string, options: PageOptions)
   }
   const range = planRange(className, index, options);
   const subject = JSON.stringify([className, index, where.map(encodeValue), reverse]);
-  const all: FindQuery = { ask: range.filter === undefined ? "find" : "search", ...range, reverse, limit, select };
+  const ask = range.filter === undefined ? "find" : "search";
+  // The request may outlive this call and cross threads, so it must not hold the caller's array.
+  const all: FindQuery = { ask, ...range, reverse, limit, select: select && Array.from(select) };
   const query = after === undefined || after === "" ? all : restOf(all, readCursor(after, subject));
   return { query, cursorOf: (entry) => cursorOf(entry, subject) };
 }

@@ -1,3 +1,4 @@
+import { RaftError } from "../../base/errors.ts";
 import {
   type Cursor,
   type FindQuery,
@@ -11,7 +12,7 @@ import {
   type View,
 } from "../store/protocol.ts";
 import type { CachedObject } from "./cached-object.ts";
-import type { Holders, ReadNow } from "./runner.ts";
+import type { FailedSearch, Holders, ReadNow } from "./runner.ts";
 
 /** How long one batch may go on loading objects synchronously, in milliseconds. It blocks its thread meanwhile. */
 const LOADING_MS = 250;
@@ -46,9 +47,10 @@ export class Lookups {
     }
   }
 
-  /** Undefined if the store does not answer in time, or has another version. */
+  /** Undefined if the store does not answer in time, or has another version. @throws RaftError if the request has failed. */
   search(query: FindQuery): FoundPage | IndexRefusal | undefined {
-    const answer = this.#readNow?.(query) as FoundPage | IndexRefusal | undefined;
+    const answer = this.#readNow?.(query) as FoundPage | IndexRefusal | FailedSearch | undefined;
+    if (answer !== undefined && "failure" in answer) throw new RaftError(...answer.failure);
     return answer === undefined || "refusal" in answer || answer.version === this.#version ? answer : undefined;
   }
 

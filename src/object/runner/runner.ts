@@ -87,7 +87,7 @@ export interface Work {
   /** The time up to which `timers` were read. */
   readonly dueBy: number;
   readonly strategy: Strategy;
-  /** By `timerName`, the errors of timers that have killed the runner's thread. They fail without running. */
+  /** By `timerName`, the errors of timers that have caused the loss of their batch. They fail without running. */
   readonly crashed: ReadonlyMap<string, string>;
   readonly calls: readonly Invocation[];
   /** By key. The batch ends before a call whose key is not in here. */
@@ -101,6 +101,11 @@ export interface Work {
   readonly indexes: readonly StoredIndex[];
   /** What the executor has looked up. */
   readonly holders: Holders;
+}
+
+/** Whether a batch of this work runs one item at most. A timer may set another one, which an optimistic batch runs too. */
+export function hasOneItem({ strategy, timers, calls }: Work): boolean {
+  return strategy === "serial" || (timers.length === 0 && calls.length === 1);
 }
 
 export function timerName(object: string, key: string): string {
@@ -151,6 +156,11 @@ export type Peeked = readonly (readonly [position: number, outcome: Outcome])[];
 
 /** The fields of a `RaftError`, which itself cannot cross threads, and what it is about. */
 export type Warning = readonly [code: RaftErrorCode, message: string, subject: string];
+
+/** Takes the place of the answer to a search that cannot be sent, or for which the store has thrown. */
+export interface FailedSearch {
+  readonly failure: readonly [code: RaftErrorCode, message: string];
+}
 
 /** Queries a replica, and blocks meanwhile. @returns undefined if no answer arrives within a short time. */
 export type ReadNow = (query: Query) => unknown;

@@ -10,6 +10,7 @@ import {
   type Aside,
   type AsideWork,
   type Batch,
+  hasOneItem,
   type Invocation,
   type Outcome,
   type Peeked,
@@ -225,15 +226,14 @@ export class ThreadRunner implements Runner {
 function culpritOf(request: RunnerRequest, { call, error }: ThreadExit, hasWorked: boolean): RunnerLost["culprit"] {
   // The last allocation need not be that of the item which has filled the heap.
   const isOutOfMemory = (error?.cause as NodeJS.ErrnoException | undefined)?.code === "ERR_WORKER_OUT_OF_MEMORY";
-  if (hasOneItem(request)) return isOutOfMemory && hasWorked ? "unknown" : 0;
+  if (isForOneItem(request)) return isOutOfMemory && hasWorked ? "unknown" : 0;
   return call.call === "apply" && !isOutOfMemory ? call.index : "unknown";
 }
 
-function hasOneItem([kind, work]: RunnerRequest): boolean {
+function isForOneItem([kind, work]: RunnerRequest): boolean {
   if (kind === "peek") return work.length === 1;
   if (kind === "runAside") return work.calls.length === 1;
-  // A timer may have set another one, which the batch runs too.
-  return kind === "run" && (work.strategy === "serial" || (work.timers.length === 0 && work.calls.length === 1));
+  return kind === "run" && hasOneItem(work);
 }
 
 function invocationOf({ object, method, isBuiltin, args, isRead, idempotency }: Invocation): Invocation {

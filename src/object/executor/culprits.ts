@@ -1,4 +1,5 @@
-import type { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors.ts";
+import { messageOf } from "../../base/thrown.ts";
 import { type RunnerLost, timerName, type Work } from "../runner/runner.ts";
 import type { CallQueue, QueuedCall } from "./call-queue.ts";
 import type { Suspects } from "./suspects.ts";
@@ -13,10 +14,10 @@ export interface Items extends Pick<Work, "timers" | "dueBy"> {
 }
 
 /**
- * Decides which timer or call fails when the runner's thread dies; the others run again. If the runner cannot tell, as when
- * it runs out of memory, they run one at a time.
+ * Decides which timer or call fails when a whole batch is lost: the runner's thread has died, the runner has thrown, or the
+ * store has refused the commit. The others run again. If the culprit is not certain, they run one at a time.
  */
-export class ThreadLosses {
+export class Culprits {
   readonly #queue: CallQueue;
   readonly #timers: TimerWatch;
   readonly #suspects: Suspects;
@@ -29,10 +30,25 @@ export class ThreadLosses {
     this.#suspects = suspects;
   }
 
+  /** Handles the death of the runner's thread. */
   lost({ culprit, error }: RunnerLost, items: Items): void {
     if (culprit === "other" || (culprit !== "unknown" && this.#blame(items, culprit, error))) return;
     this.#suspects.add("serial", items, items.calls.at(-1)?.number);
     if (++this.#count >= MAX_LOSSES && !this.#blame(items, 0, error)) this.#timers.postpone();
+  }
+
+  /**
+   * Handles an error that would recur if the same items ran again.
+   * @param isSingle whether the batch had only the first of them.
+   */
+  failed(cause: unknown, items: Items, isSingle: boolean): void {
+    const code = cause instanceof RaftError ? cause.code : "ERR_MACHINE_THREW";
+    const error = new RaftError(code, `its changes cannot be committed: ${messageOf(cause)}`, { cause });
+    const [timer] = items.timers;
+    // Not even the timer's failure can be committed, so the cause lies elsewhere.
+    if (isSingle && timer !== undefined && this.#timers.crashed.has(timerName(timer[0], timer[1])))
+      this.#timers.postpone();
+    else this.lost({ culprit: isSingle ? 0 : "unknown", error }, items);
   }
 
   /** Records that an item has completed. */
