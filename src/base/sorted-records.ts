@@ -55,12 +55,12 @@ export interface Changes<Value> {
  * Merges changes into records, lazily. A change hides the record with its key.
  * @param records all that the table has in the range, in the range's direction.
  */
-export function* mergeChanges<Value>(
-  records: Iterator<KeyedRecord, void>,
+export function* mergeChanges<Value, Stored extends { readonly key: string }>(
+  records: Iterator<Stored, void>,
   changes: Changes<Value>,
   { from, to, reverse }: Omit<KeyRange, "limit">,
-): Generator<KeyedRecord | { readonly key: string; readonly value: Value }> {
-  let record: KeyedRecord | undefined;
+): Generator<Stored | { readonly key: string; readonly value: Value }> {
+  let record: Stored | undefined;
   let changed: string | undefined;
   // Each side advances when the last step has taken its key, and both do at the start.
   for (let key: string | undefined; ; ) {

@@ -1,12 +1,12 @@
 import type { Clock } from "../../base/clock.ts";
 import { unlessTransient } from "../../client/call-errors.ts";
 import type { Consistency } from "../../client/protocol.ts";
-import type { Runner, Work } from "../runner/runner.ts";
+import type { Batch, Runner, Work } from "../runner/runner.ts";
 import type { Cursor, Needs, View } from "../store/protocol.ts";
 import { BATCH_CALLS, type CallQueue, isLocal, type QueuedCall } from "./call-queue.ts";
 import type { CommitFeed } from "./commit-feed.ts";
 import type { Committer } from "./committer.ts";
-import type { StoreClient, Timeouts } from "./store-client.ts";
+import type { Hold, StoreClient, Timeouts } from "./store-client.ts";
 import type { TimerWatch } from "./timer-watch.ts";
 
 /**
@@ -15,8 +15,10 @@ import type { TimerWatch } from "./timer-watch.ts";
  * - `read-first`: a linearizable read comes first, and only the calls that were made before it run.
  * - `check-after`: a local read comes first, which avoids most conflicts. The commit checks the version or, if the batch
  *   changes nothing, a linearizable read does.
+ * - `snapshot`: the runner stays at the version that the replica holds for these calls. A linearizable read checks it
+ *   afterwards, unless it came from one.
  */
-type Freshness = "certain" | "read-first" | "check-after";
+type Freshness = "certain" | "read-first" | "check-after" | "snapshot";
 
 /** What a batch takes from the store, apart from objects. */
 export interface Prepared extends Pick<Work, "timers" | "dueBy" | "receipts"> {
@@ -36,9 +38,16 @@ export interface CacheSyncParts {
   readonly commitFeed: CommitFeed;
   /** See `ExecutorOptions.isAlone`. */
   readonly isAlone: (() => boolean) | undefined;
+  readonly isReadOnly: boolean;
 }
 
-/** Reads the store for an executor: keeps the runner's cache up to date, and knows for which calls it is fresh enough. */
+/**
+ * Reads the store for an executor: keeps the runner's cache up to date, and knows for which calls it is fresh enough.
+ *
+ * A method that reads the store while it runs is interrupted if the version has changed, which beside a busy writer it always
+ * has. A read-only executor cannot queue for the commit lease to prevent that. So after an interruption it has the replica
+ * hold a snapshot, and runs all calls that are waiting then on that one.
+ */
 export class CacheSync {
   /** How many stored objects it has loaded. */
   loads = 0;
@@ -47,6 +56,10 @@ export class CacheSync {
   readonly #parts: CacheSyncParts;
   /** The calls up to this number were made before the runner was last known to have the latest state. */
   #current = 0;
+  /** Whether the last batch has ended with an item that lacked an object or an answer. */
+  #wasInterrupted = false;
+  /** The calls up to this number were made before the last snapshot, and run on it. */
+  #lastInSnapshot = 0;
 
   constructor(parts: CacheSyncParts) {
     this.#parts = parts;
@@ -67,15 +80,24 @@ export class CacheSync {
     const { refreshes, dueBy, classes } = timers;
     const consistency = freshness === "read-first" && !queue.isEmpty ? "linearizable" : "local";
     const timeouts = queue.timeoutsOf(queue.waiting, dueBy !== undefined);
-    const view = await this.#catchUp({ objects, receipts: keys, classes, dueBy }, consistency, timeouts);
+    const { last } = queue;
+    const hold = freshness === "snapshot" ? "same" : this.#needsSnapshot ? "new" : undefined;
+    const view = await this.#catchUp({ objects, receipts: keys, classes, dueBy }, consistency, timeouts, hold);
+    if (hold === "new") this.#lastInSnapshot = last;
     this.missing = [];
     timers.refreshed(refreshes);
     return {
-      lastCall: freshness === "check-after" ? queue.last : this.#current,
+      lastCall: freshness === "check-after" ? queue.last : hold === "same" ? this.#lastInSnapshot : this.#current,
       timers: view.timers,
       dueBy: dueBy ?? 0,
       receipts: new Map(view.receipts.map((receipt, at) => [keys[at] as string, receipt])),
     };
+  }
+
+  /** Records what a batch has lacked. */
+  ran({ missing, unanswered }: Batch): void {
+    this.missing = missing;
+    this.#wasInterrupted = missing.length > 0 || unanswered !== undefined;
   }
 
   /** Records that a commit was applied which was proposed after the calls up to this number were made. */
@@ -108,19 +130,24 @@ export class CacheSync {
     return [...this.missing, ...uncached].slice(0, BATCH_CALLS);
   }
 
+  get #needsSnapshot(): boolean {
+    return this.#wasInterrupted && this.#parts.isReadOnly && this.#parts.isAlone === undefined;
+  }
+
   #freshness(): Freshness {
     const { isAlone, committer, queue } = this.#parts;
     if (isAlone !== undefined) return committer.standing === "clear" && isAlone() ? "certain" : "read-first";
+    if ((queue.first?.number ?? Number.POSITIVE_INFINITY) <= this.#lastInSnapshot) return "snapshot";
     return queue.waiting.every((call) => call.isRead && !isLocal(call)) ? "read-first" : "check-after";
   }
 
   /** Applies other executors' commits. If this executor is queued, it continues until it holds the commit lease. */
-  async #catchUp(needs: Needs, consistency: Consistency, timeouts: Timeouts): Promise<View> {
+  async #catchUp(needs: Needs, consistency: Consistency, timeouts: Timeouts, hold: Hold): Promise<View> {
     const { store, queue, clock, committer } = this.#parts;
     let last = 0;
     let view = await committer.readSettled(timeouts.timeoutMs, () => {
       last = queue.last;
-      return store.view(needs, { consistency, timeoutMs: timeouts.timeoutMs() });
+      return store.view(needs, { consistency, timeoutMs: timeouts.timeoutMs() }, hold);
     });
     for (let holder = "", until = 0; ; ) {
       const { turn: lease, index } = view;

@@ -118,11 +118,11 @@ export class Executor {
   #willPeek = false;
 
   constructor(options: ExecutorOptions) {
-    const { runner, store, clock, isAlone, timerClasses, onTimerFailure = () => {} } = options;
+    const { runner, store, clock, isAlone, isReadOnly = false, timerClasses, onTimerFailure = () => {} } = options;
     const queue = new CallQueue(clock, options.maxPendingBytes, options.stallCause, options.session.gate);
     const timers = new TimerWatch(timerClasses, clock, onTimerFailure);
     const commitFeed = new CommitFeed(isAlone !== undefined, clock);
-    this.directLeases = options.isReadOnly ? undefined : isAlone && new DirectLeases();
+    this.directLeases = isReadOnly ? undefined : isAlone && new DirectLeases();
     const committer = new Committer(store, clock, this.directLeases);
     this.#options = options;
     this.#runner = runner;
@@ -132,7 +132,7 @@ export class Executor {
     this.#timers = timers;
     this.commitFeed = commitFeed;
     this.#committer = committer;
-    this.#sync = new CacheSync({ runner, store, clock, queue, timers, committer, commitFeed, isAlone });
+    this.#sync = new CacheSync({ runner, store, clock, queue, timers, committer, commitFeed, isAlone, isReadOnly });
     this.#localReads = new LocalReads({ runner, store, queue, clock });
     this.#culprits = new Culprits(queue, timers, this.#suspects);
   }
@@ -258,7 +258,7 @@ export class Executor {
     const { outcomes, effects, unanswered } = batch;
     const calls = work.calls.slice(0, outcomes.length);
     const timeouts = queue.timeoutsOf(work.calls, work.timers.length > 0);
-    this.#sync.missing = batch.missing;
+    this.#sync.ran(batch);
 
     this.#enter("checking");
     if (hasAssumptions(batch) && !(await this.#check(batch, work, timeouts))) return undefined;
@@ -275,7 +275,7 @@ export class Executor {
     if (batch.isDeferred && calls.length === 0) this.#suspects.add("pessimistic", NO_TIMERS, work.calls[0]?.number);
     if (calls.length > 0 || effects.length > 0) store.forgetAnswers();
     // If another executor has committed meanwhile, an empty commit queues for the lease, during which the version stays.
-    // A read-only executor can only try again.
+    // A read-only executor gets a snapshot instead; see `CacheSync`.
     const isOutdated =
       unanswered && effects.length === 0 && !(await store.answerAhead(unanswered, timeouts.timeoutMs()));
     if (isOutdated && !work.isReadOnly) await this.#commit({ effects: [], layouts: [] }, began, timeouts);

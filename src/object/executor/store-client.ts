@@ -27,6 +27,7 @@ import {
   RELEASE,
   RENEWAL_FORMAT,
   type RowPage,
+  type SnapshotRequest,
   STAGE,
   STORE_FORMAT,
   type StoredIndex,
@@ -65,6 +66,9 @@ export interface Timeouts {
   progress(extraMs?: number): void;
 }
 
+/** Whether a view has the replica hold a snapshot: a `new` one of the latest version, or the `same` as the last view. */
+export type Hold = "new" | "same" | undefined;
+
 /** What a commit applies. */
 export type Writes = Pick<Batch, "effects" | "layouts">;
 
@@ -93,6 +97,8 @@ export class StoreClient {
   #found = { version: ABSENT, holders: new Map<string, string | null>() };
   /** By request, the answers that `answerAhead` has got, and for which version. */
   #answered = { version: ABSENT, answers: new Map<string, unknown>() };
+  /** The version of the last view, if the replica was asked to hold it. */
+  #held: Version | undefined;
   /** The layouts that it has committed since another command last changed the version. */
   #reported: readonly Layout[] = [];
 
@@ -115,7 +121,7 @@ export class StoreClient {
 
   /** Local reads for the methods of a batch. */
   readonly source: Source = {
-    readNow: (query) => this.#answerTo(query) ?? this.#channel.readNow?.(query, this.#lookupMs),
+    readNow: (query) => this.#answerTo(query) ?? this.#channel.readNow?.(this.#inSnapshot(query), this.#lookupMs),
     read: async (query) => this.#answerTo(query) ?? this.#lookUp(query, this.#lookupMs).catch(() => undefined),
   };
 
@@ -164,11 +170,12 @@ export class StoreClient {
   }
 
   /** What was committed since `version`, what the executor needs, and the log index that the answer reflects. */
-  async view(needs: Needs, options: QueryOptions): Promise<View & { readonly index: number }> {
-    const { answer, index } = await this.#channel.read(
-      { ask: "view", since: this.version, format: STORE_FORMAT, ...needs },
-      options,
-    );
+  async view(needs: Needs, options: QueryOptions, hold?: Hold): Promise<View & { readonly index: number }> {
+    const since = this.version;
+    const snapshot: SnapshotRequest | undefined = hold && { holdFor: this.id, ...(hold === "same" && { at: since }) };
+    const query: Query = { ask: "view", since, format: STORE_FORMAT, ...needs, ...snapshot };
+    const { answer, index } = await this.#channel.read(query, options);
+    this.#held = hold && (answer as View).version;
     return { ...(answer as View), index };
   }
 
@@ -247,11 +254,15 @@ export class StoreClient {
   /** A local read for a method. The refusal of a search concerns only that method, and so is its answer. */
   async #lookUp(query: Query, timeoutMs: number): Promise<unknown> {
     try {
-      return (await this.#channel.read(query, { consistency: "local", timeoutMs })).answer;
+      return (await this.#channel.read(this.#inSnapshot(query), { consistency: "local", timeoutMs })).answer;
     } catch (error) {
       if (query.ask !== "search" || !isRefusal(error)) throw error;
       return { failure: [error.code, error.message] } satisfies FailedSearch;
     }
+  }
+
+  #inSnapshot(query: Query): Query {
+    return this.#held === this.version ? ({ ...query, at: this.version } as Query) : query;
   }
 
   #answerTo(query: Query): unknown {

@@ -24,7 +24,6 @@ import { FAILED_TASK_PREFIX, FORMAT, HEIR, VERSION } from "./keys.ts";
 import { beginPass, endPass, layoutsText, recordLayouts } from "./layouts.ts";
 import { areSmallWrites, listObjects, readPages, writeSmall } from "./object-rows.ts";
 import {
-  ABSENT,
   BEGIN,
   BEGIN_PASS,
   CHANGE_TASK,
@@ -63,6 +62,7 @@ import {
   ROWS,
   SINGLE_COMMIT,
   type SingleCommit,
+  type SnapshotRead,
   STAGE,
   STORE_FORMAT,
   type StoredIndex,
@@ -79,10 +79,12 @@ import { readReceipts } from "./receipts.ts";
 import { RecentChanges } from "./recent-changes.ts";
 import { readRecords } from "./records.ts";
 import { beginHistory, historyToBegin } from "./restore-gaps.ts";
+import { Snapshots } from "./snapshots.ts";
 import { dropStaged, stage, takeStaged } from "./staging.ts";
 import { clearGroupPositions, exchange, nextTaskDue } from "./tasks.ts";
 import { argumentLength, bytesOf, dueTimers, listTimers, nextDue } from "./timers.ts";
 import { Totals } from "./totals.ts";
+import { versionOf } from "./version.ts";
 
 /** The options of {@link ObjectStore}. */
 export interface ObjectStoreOptions {
@@ -107,6 +109,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
   readonly version: number;
   readonly #isShared: boolean;
   #recent = new RecentChanges(rowLength);
+  #snapshots = new Snapshots();
   #totals = new Totals();
   #floors = new DueFloors();
   #queueChanges = new QueueChanges(0);
@@ -128,6 +131,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
   opened(_state: StateReader, index: number): void {
     this.#queueChanges = new QueueChanges(index);
     this.#recent = new RecentChanges(rowLength);
+    this.#snapshots = new Snapshots();
     this.#totals = new Totals();
     this.#floors = new DueFloors();
     this.#time = Number.POSITIVE_INFINITY;
@@ -153,7 +157,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
   apply(command: Command, context: ApplyContext, state: StateWriter): Result {
     this.#time = context.time;
     try {
-      return this.#apply(command, context, state);
+      return this.#apply(command, context, this.#snapshots.writerFor(state, context.time));
     } catch (error) {
       // The command's writes are undone, so the floors that it has raised may be too high.
       this.#floors = new DueFloors();
@@ -217,9 +221,11 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
     }
   }
 
-  query(query: Query, state: StateReader): unknown {
+  query(query: Query, latest: StateReader): unknown {
+    const state = this.#snapshots.at((query as SnapshotRead).at, latest);
     switch (query.ask) {
       case "view": {
+        if (query.holdFor !== undefined && state === latest) this.#snapshots.hold(query.holdFor, latest);
         const view = this.#view(query, state);
         if (query.format === undefined) refuseRecentFormats(view);
         if ((query.format ?? 0) < EACH_FORMAT && view.indexes?.some(({ each }) => each !== undefined)) throw tooOld();
@@ -359,10 +365,6 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
 
 function rowLength([, , rows = ""]: Change): number {
   return rows.length;
-}
-
-function versionOf(state: StateReader): Version {
-  return (state.get(VERSION) as Version | undefined) ?? ABSENT;
 }
 
 /** An executor before format 4 cannot read small objects, nor run timers with cron or a retry policy. */

@@ -413,9 +413,23 @@ export interface Needs {
   readonly dueBy: number | undefined;
 }
 
+/**
+ * Reads an earlier version; see snapshots.ts. A replica that does not hold it answers from the latest one, and so does the
+ * store of an earlier flotilla. The reader must therefore check the version of the answer.
+ */
+export interface SnapshotRead {
+  readonly at?: Version;
+}
+
+/** The snapshot for a view. */
+export interface SnapshotRequest extends SnapshotRead {
+  /** The id of an executor. If the answer has the latest version, the replica holds that version for it. */
+  readonly holdFor?: string;
+}
+
 export type Query =
   /** Answered with a {@link View}. `format` is the one that the executor reads; those before format 4 omit it. */
-  | ({ readonly ask: "view"; readonly since: Version; readonly format?: number } & Needs)
+  | ({ readonly ask: "view"; readonly since: Version; readonly format?: number } & Needs & SnapshotRequest)
   /**
    * Answered with a {@link Head}. `changedAfter` is a log index; see `Head.changedQueues`. With `now`, which is a worker's
    * wall clock, the time at which a rate allows the next task is on that clock instead of the log's.
@@ -465,7 +479,7 @@ export interface IndexRange {
 }
 
 /** Answered with a {@link FoundPage} or an {@link IndexRefusal}. */
-export interface FindQuery extends IndexRange {
+export interface FindQuery extends IndexRange, SnapshotRead {
   /** A store before format 10 would ignore a filter, and refuses a "search". */
   readonly ask: "find" | "search";
   readonly reverse: boolean;
