@@ -227,6 +227,24 @@ describe("an overlay", () => {
     expect(seen).toEqual(["a", "c", "d"]);
   });
 
+  it.each([false, true])("an iteration of the table sees writes just ahead of it (reverse: %s)", (reverse) => {
+    const overlay = new Overlay(tableOf(new Map(["a", "c", "e"].map((key) => [key, encode("old", "value", 100)]))));
+    const [first, inserted, last] = reverse ? ["e", "d", "a"] : ["a", "b", "e"];
+    const seen = overlay.change(
+      (state) =>
+        Array.from(state.entries({ reverse }), ([key, value]) => {
+          if (key === first) {
+            state.put(inserted, "new");
+            state.delete("c");
+            state.put(last, "new");
+          }
+          return `${key} ${value}`;
+        }),
+      () => true,
+    );
+    expect(seen).toEqual([`${first} old`, `${inserted} new`, `${last} new`]);
+  });
+
   it.each<[string, unknown, unknown, string]>([
     ["a key that is no string", 5, 1, "expected a string, got 5"],
     ["a lone surrogate", "\ud83d", 1, "contains a lone surrogate"],

@@ -115,6 +115,23 @@ test("a disk that returns after a takeover is verified in full before its peer s
   expect(log.matching(/^scrubbing/)).toEqual([]);
 });
 
+test("a takeover that has waited for absent disks verifies their stores before the peers start", async () => {
+  const directories = emptyDirectories();
+  await fill({ directories });
+  damageMiddle(join(directories[1], "p2"));
+  const owner = await share({ directories, verify: false, repair: false });
+  const log = keepLog();
+  const next = await share({ directories, logger: log.logger });
+  const mounts = directories.slice(1).map(unmount);
+  await owner.stop();
+  const query = () => next.query({ op: "get", key: DAMAGED }, { timeoutMs: 100 });
+  await until(() => expect(query()).rejects.toThrow("cannot take over yet"));
+  for (const mount of mounts) mount();
+  await until(() => expect(log.matching(/p2 .* is broken|^scrubbing/)).not.toEqual([]));
+  expect(log.matching(/^scrubbing/)).toEqual([]);
+  expect(await get(next, DAMAGED)).toBe(textOf(DAMAGED));
+});
+
 test("objects are verified in the background too", async () => {
   // Classes that are given directly would share one cluster in this thread.
   const classes = new URL("../../object/fixtures/help-desk.ts", import.meta.url);

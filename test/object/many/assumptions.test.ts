@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { find, objectOf, schedule } from "../../../src/index.ts";
+import { DEFINE_VERIFIED_INDEX, INDEX_STEP } from "../../../src/object/store/protocol.ts";
 import { openInMemory } from "../../../src/testing/memory/open-in-memory.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 
@@ -90,6 +91,25 @@ describe.each([
     expect(new Set(await Promise.all(duplicates))).toEqual(new Set(["ERR_DUPLICATE_KEY"]));
     await app.stop();
   });
+});
+
+test("a key that a step of a build takes between the check and the commit is a duplicate", async () => {
+  class Seat {
+    code = 0;
+    set(code: number): void {
+      this.code = code;
+    }
+  }
+  const cluster = new MemoryCluster();
+  await using app = await cluster.openMany({ Seat }, { runTimers: false });
+  await Promise.all(range(600).map((at) => app.Seat.get(`${1_000 + at}`, PATIENT).set(at)));
+  // The first step reaches the first seat, but not the last.
+  const index = { name: "byCode", fields: ["code"], unique: true };
+  const { result } = await cluster.store.propose([DEFINE_VERIFIED_INDEX, "defined", "Seat", index]);
+  expect(result).toMatchObject([{ phase: "building" }]);
+  cluster.fault = (apply) => cluster.store.propose([INDEX_STEP]).then(apply);
+  await expect(app.Seat.get("1000", PATIENT).set(599)).rejects.toMatchObject({ code: "ERR_DUPLICATE_KEY" });
+  expect((await cluster.store.propose([INDEX_STEP])).result).toMatchObject([{ phase: "ready", problems: 0 }]);
 });
 
 describe.each([

@@ -9,7 +9,6 @@ import { MemoryCluster } from "../memory-cluster.ts";
 
 const MODULE = new URL("../fixtures/bad-calls.ts", import.meta.url);
 const PATIENT = { timeoutMs: 60_000 };
-const POLL = { timeout: 60_000 };
 
 const outcomesOf = async (calls: readonly Promise<unknown>[]) =>
   (await Promise.allSettled(calls)).map((outcome) => (outcome.status === "fulfilled" ? outcome.value : "failed"));
@@ -55,7 +54,8 @@ describe.each([
     await app.Item.get(id, PATIENT).later(mistake);
     cluster.time += 1_000;
     await app.Item.get("other", PATIENT).add();
-    await expect.poll(() => app.Item.timers(id), POLL).toMatchObject([{ method: "make", failures: 1 }]);
+    const first = async () => (await app.Item.timers(id).next()).value;
+    await expect.poll(first).toMatchObject({ method: "make", failures: 1 });
     expect(await app.Item.get(id, PATIENT).add()).toBe(2);
   });
 });

@@ -45,7 +45,9 @@ class Bank {
   }
 
   byQueries(): [rounds: number, sum: number] {
-    const pages = [...IDS, ""].map((name) => find(Account, "byName", { where: [name], limit: 1_000, select: ["balance"] }));
+    const pages = [...IDS, ""].map((name) =>
+      find(Account, "byName", { where: [name], limit: 1_000, select: ["balance"] }),
+    );
     return [this.rounds, pages.flatMap(({ items }) => items).reduce((sum, { fields }) => sum + fields.balance, 0)];
   }
 
@@ -53,7 +55,12 @@ class Bank {
   byPages(): [rounds: number, sum: number] {
     let [sum, after]: [number, string | undefined] = [0, ""];
     while (after !== undefined) {
-      const { items, next } = find(Account, "byBalance", { limit: 4, reverse: true, select: ["balance"], after: after as string });
+      const { items, next } = find(Account, "byBalance", {
+        limit: 4,
+        reverse: true,
+        select: ["balance"],
+        after: after as string,
+      });
       for (const { fields } of items) sum += fields.balance;
       after = next;
     }
