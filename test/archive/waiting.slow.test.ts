@@ -12,7 +12,7 @@ import { append, newDirectory, newPlace, ON_REQUEST, problemLog } from "./fixtur
 const MISMATCH = { code: "ERR_ARCHIVE_MISMATCH" };
 
 class Order {
-  static reads = ["total"];
+  static reads = ["total"] as const;
   cents = 0;
   pay(cents: number) {
     enqueue("charge", cents);

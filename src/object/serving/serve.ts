@@ -1,4 +1,4 @@
-import { waitsForArchive } from "../../archive/archived-log.ts";
+import { type ArchiveSettings, waitsForArchive } from "../../archive/archived-log.ts";
 import { type Clock, NODE_CLOCK } from "../../base/clock.ts";
 import { RaftError } from "../../base/errors.ts";
 import { processWarning } from "../../base/process-warning.ts";
@@ -41,8 +41,9 @@ const NO_WAIT =
   'the work has had its effect, and may run again under a new key. Set archive.wait to "work", or to "none" to accept that';
 
 /** The options of an engine that concern calls. */
-export type CallSettings = Pick<ParsedOptions, "maxCommandBytes" | "maxPendingBytes" | "logger"> &
-  Partial<Pick<ParsedOptions, "archive">>;
+export interface CallSettings extends Pick<ParsedOptions, "maxCommandBytes" | "maxPendingBytes" | "logger"> {
+  readonly archive?: Pick<ArchiveSettings, "wait"> | undefined;
+}
 
 /** The object store, wherever it runs. */
 export interface Backend {
