@@ -21,6 +21,8 @@ const SEGMENT_BYTES = 1 << 20;
 const CONNECT_MS = 3_000;
 /** How long it waits for that and its first base together, and a stop for the rest of the log. */
 const PATIENCE_MS = 4_000;
+/** Replaces both for a start that calls are waiting for, since those time out after five seconds by default. */
+const OWNER_CHANGE_MS = 500;
 const SHIPPING_RETRY_MS: Backoff = [100, 2_000];
 const MAX_WASTED_MS = 10_000;
 const ATTEMPTS = 3;
@@ -31,6 +33,8 @@ export interface ArchiverOptions extends UpkeepOptions {
   readonly writers: Writers;
   /** Whether this process changes nothing. The archiver then stands by until another process needs it. */
   readonly isReadOnly?: boolean | undefined;
+  /** Whether this process takes over from another owner of the directory. */
+  readonly replacesOwner?: boolean | undefined;
   /** The cluster must stop serving. */
   readonly onTakeover: (error: RaftError) => void;
 }
@@ -65,8 +69,8 @@ export class Archiver {
   #wastedMs = 0;
   /** When all that was committed was last known to be archived, on the monotonic clock. */
   #caughtUpAt: number;
-  /** How long the start has waited for the archive. */
-  #waitedMs = 0;
+  /** How much longer the start may wait for the archive. */
+  #patienceMs: number;
   /** Whether it has written nothing, since it is read-only. */
   #isStandingBy: boolean;
 
@@ -93,6 +97,7 @@ export class Archiver {
       },
     });
     this.#caughtUpAt = clock.now();
+    this.#patienceMs = options.replacesOwner ? OWNER_CHANGE_MS : PATIENCE_MS;
     this.#isStandingBy = options.isReadOnly ?? false;
   }
 
@@ -114,7 +119,7 @@ export class Archiver {
   }
 
   /**
-   * Reads the archive before the cluster starts. If that takes longer than {@link CONNECT_MS}, it goes on beside the start.
+   * Reads the archive before the cluster starts. If that is slow, it goes on beside the start.
    * @throws RaftError `ERR_ARCHIVE_MISMATCH`, or `ERR_STORAGE_LOST` if it has a later format.
    */
   async connect(): Promise<void> {
@@ -125,26 +130,26 @@ export class Archiver {
       if (isFinal(error)) refusal = error;
       else if (!this.#ended.signal.aborted) this.#shippingFailures.failed(error);
     };
-    this.#tasks.push(
-      this.#sequence
-        .check()
-        .catch(onError)
-        .finally(() => settled.abort()),
-    );
-    await sleep(this.#clock, CONNECT_MS, settled.signal);
-    this.#waitedMs = this.#clock.now() - began;
+    const cancelWarning = this.#clock.after(CONNECT_MS, () => {
+      const problem = `it is slow or unreachable, and was not read within ${CONNECT_MS} ms`;
+      onError(new RaftError("ERR_ARCHIVE_FAILED", problem));
+    });
+    const onSettled = () => {
+      cancelWarning();
+      settled.abort();
+    };
+    this.#tasks.push(this.#sequence.check().catch(onError).finally(onSettled));
+    await sleep(this.#clock, Math.min(CONNECT_MS, this.#patienceMs), settled.signal);
+    this.#patienceMs -= this.#clock.now() - began;
     refusal ??= this.#sequence.refusal;
     if (refusal !== undefined) throw refusal;
-    if (settled.signal.aborted) return;
-    const problem = `it is slow or unreachable, and was not read within ${CONNECT_MS} ms`;
-    this.#shippingFailures.failed(new RaftError("ERR_ARCHIVE_FAILED", problem));
   }
 
   /** Starts archiving. If a base is due, it waits briefly, so that the base precedes the app's first command. */
   async begin(): Promise<void> {
     if (this.#isStandingBy) return void this.#tasks.push(this.#standBy());
     const isEmpty = this.#sequence.isConnected && this.#sequence.head === undefined;
-    const deadline = this.#clock.now() + PATIENCE_MS - this.#waitedMs;
+    const deadline = this.#clock.now() + this.#patienceMs;
     const waits = isEmpty || this.#upkeep.needsBase;
     while (waits && this.#options.log.committed === 0 && this.#clock.now() < deadline && !this.#hasEnded) {
       await sleep(this.#clock, LEADER_POLL_MS);

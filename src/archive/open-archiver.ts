@@ -8,7 +8,7 @@ import { Archiver, type ArchiverOptions } from "./archiver.ts";
 import { openBucket } from "./open-bucket.ts";
 
 export interface OpenArchiverOptions
-  extends Pick<ArchiverOptions, "log" | "writers" | "isReadOnly" | "report" | "onTakeover"> {
+  extends Pick<ArchiverOptions, "log" | "writers" | "isReadOnly" | "replacesOwner" | "report" | "onTakeover"> {
   readonly settings: ArchiveSettings;
   /** The URL of the state machine's module, for the header of a base. */
   readonly machine: string | undefined;

@@ -297,7 +297,7 @@ const TAKEOVER = Symbol("takeover");
 
 /** The options with which a process takes over from a running owner, while calls wait for it. */
 export function forTakeover(options: SupervisorOptions): SupervisorOptions {
-  return options.verify === undefined ? { ...options, ...{ [TAKEOVER]: true } } : options;
+  return { ...options, ...{ [TAKEOVER]: true } };
 }
 
 /** Marks the options of a read-only process in the same way. */
@@ -352,7 +352,8 @@ export function parseOptions(options: unknown = {}): ParsedOptions {
     cacheBytes: cacheBytesOf("logCacheBytes", logCacheBytes, output.cacheBytes) ?? fitted(16 << 20),
     directory: output.directory,
     directories: output.directories,
-    ...(TAKEOVER in Object(options) && { defersVerification: true }),
+    ...(TAKEOVER in Object(options) && { replacesOwner: true }),
+    ...(TAKEOVER in Object(options) && Object(options).verify === undefined && { defersVerification: true }),
     ...(READ_ONLY in Object(options) && { isReadOnly: true }),
     scrub: output.scrub ?? (output.repair && DEFAULT_SCRUB),
     record: output.record,

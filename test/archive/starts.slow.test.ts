@@ -165,6 +165,16 @@ describe("a slow archive", () => {
     await archive(world, run);
   });
 
+  test("delays a change of owner by less than a second", async () => {
+    const { world, writer } = await writerAndCopy();
+    Object.assign(world.settings, { replacesOwner: true });
+    const run = await startSlowly(world, writer, 2_000);
+    await world.pass(1_000);
+    expect(run.archiver).toBeDefined();
+    await archive(world, run);
+    expect(world.warnings[0]).toContain("it is slow or unreachable");
+  });
+
   test("refuses a copy as soon as its last segment is read", async () => {
     const { world, copy } = await writerAndCopy();
     const run = await startSlowly(world, copy, 850);

@@ -352,6 +352,7 @@ class Supervision {
       settings,
       writers,
       isReadOnly: this.#data.settings.isReadOnly,
+      replacesOwner: this.#data.settings.replacesOwner,
       machine: this.#data.settings.machine.module,
       stored: () => this.#directories.stored(),
       cell: shared.archive,
