@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { unlessThrown } from "../../src/base/thrown.ts";
 import { startEtcd } from "../../src/etcd/index.ts";
-import { enqueue, open, restore, Supervisor } from "../../src/index.ts";
+import { type ArchiveOptions, enqueue, open, restore, Supervisor } from "../../src/index.ts";
 import { openInMemory } from "../../src/testing/index.ts";
 import { PATIENT, raftError, startCluster } from "../actors/fixtures/cluster.ts";
 import { append, newDirectory, newPlace, ON_REQUEST, problemLog } from "./fixtures/clusters.ts";
@@ -24,7 +24,7 @@ class Order {
   }
 }
 
-async function start(directory: string, archive: object, others = {}) {
+async function start(directory: string, archive: ArchiveOptions, others = {}) {
   const options = {
     directory,
     peers: 1,
