@@ -146,7 +146,7 @@ export function peersToOpen(path: string, identity: Identity, requested: readonl
     initial === undefined || sorted(initial) === sorted(recorded) ? "" : ` or ${sorted(initial)}, as it began,`;
   const change =
     identity.former === undefined
-      ? "To change them, add or remove peers while it runs, or restore a backup with `flotilla restore --peers`"
+      ? "To change them, add or remove peers while it runs, or restore a backup or the archive with `flotilla restore --peers`"
       : "To get others, restore into an empty directory again, with `flotilla restore --peers` or the option peers of restore()";
   throw new RaftError(
     "ERR_INVALID_OPTION",
