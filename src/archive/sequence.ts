@@ -245,10 +245,10 @@ export class Sequence {
     const isOwnFence = tail.kind === "takeover" && [tail.from, latest?.cluster].includes(writers.cluster);
     if (isOwnFence) throw takenOver(url, tail);
     // The search takes many requests. A start that stops waiting for a slow archive must still be refused.
-    const reason = this.#mismatchWith(tail);
-    this.#state = { kind: "refused", reason };
+    const problem = `has been continued by the cluster ${tail.cluster}, as a copy of this directory or after a takeover`;
+    this.#state = { kind: "refused", reason: diverged(url, problem) };
     const takeover = await findTakeoverOf(this.#files, writers.cluster);
-    throw takeover === undefined ? reason : takenOver(url, takeover);
+    throw takeover === undefined ? this.#mismatchWith(tail) : takenOver(url, takeover);
   }
 
   #mismatchWith({ cluster }: Segment): Mismatch {
