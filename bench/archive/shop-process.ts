@@ -1,5 +1,7 @@
+import { readFileSync } from "node:fs";
 import { forEachIndex } from "../../src/cli/bench/harness/clients.ts";
 import { type ClosedLoop, openLoop } from "../../src/cli/bench/harness/loops.ts";
+import { loadBuild } from "../build.ts";
 import { openFlotilla } from "../service/flotilla.ts";
 import { LOADS, type Service } from "../service/service.ts";
 import { openSqlite } from "../service/sqlite.ts";
@@ -23,6 +25,13 @@ export interface Setup {
 export type Shop = Awaited<ReturnType<typeof openSubject>>;
 
 const WRITES = LOADS.mix.filter((kind) => kind === "add" || kind === "place");
+
+/** The CPU time of this process and of its children that have ended. Linux counts it in hundredths of a second. */
+function cpuSeconds(): number {
+  const stat = readFileSync("/proc/self/stat", "utf8");
+  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+  return fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0) / 100;
+}
 
 async function openSubject({ series, path, directory, orders, textBytes, env }: Setup) {
   Object.assign(process.env, env);
@@ -51,6 +60,9 @@ async function openSubject({ series, path, directory, orders, textBytes, env }: 
     },
     measure: (loop: ClosedLoop) => workload.measure(LOADS.mix, loop),
     archived: async () => void (await service().archived?.()),
+    upToDate: async () => void (await service().upToDate?.()),
+    takeOver: async (url: string) => void (await (await loadBuild(path)).restore(url, directory, { takeOver: true })),
+    cpuSeconds: async () => cpuSeconds(),
     async stop() {
       await opened?.stop();
       opened = undefined;

@@ -18,6 +18,8 @@ export interface Service {
   list(customer: string): Promise<unknown>;
   /** Resolves when the archive has every write so far. */
   archived?(): Promise<unknown>;
+  /** Resolves when every peer has applied what is in a log now. */
+  upToDate?(): Promise<void>;
   stop(): Promise<unknown>;
 }
 
