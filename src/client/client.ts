@@ -1,6 +1,6 @@
-import { deferred } from "../base/deferred.ts";
 import { randomInt } from "node:crypto";
 import type { Clock } from "../base/clock.ts";
+import { deferred } from "../base/deferred.ts";
 import { RaftError } from "../base/errors.ts";
 import { lenientOptions, type Warn } from "../base/option-names.ts";
 import { encodeRange } from "../machine/codec.ts";

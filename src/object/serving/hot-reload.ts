@@ -1,5 +1,5 @@
-import { deferred } from "../../base/deferred.ts";
 import type { SharedCluster, Supervisor } from "../../actors/supervisor.ts";
+import { deferred } from "../../base/deferred.ts";
 import { RaftError } from "../../base/errors.ts";
 import type { Catalog } from "../classes/catalog.ts";
 import { type OpenDirectory, perThread } from "../common/per-thread.ts";

@@ -63,7 +63,8 @@ describe.each([
     const calls = range(CALLS).map((at) => app.Booking.get(`call ${at}`, PATIENT)[method](`call ${at}`));
     const failures = (await Promise.allSettled(calls)).filter((outcome) => outcome.status === "rejected");
     for (const { reason } of failures) expect(reason.code).toBe("ERR_DUPLICATE_KEY");
-    await expect.poll(() => app.Booking.timers(`timer ${CALLS - 1}`)).not.toMatchObject([{ due: expect.anything() }]);
+    const lastTimer = () => app.Booking.timers(`timer ${CALLS - 1}`).next();
+    await expect.poll(async () => (await lastTimer()).value?.due).toBeUndefined();
     expect(runs.size).toBe(2 * CALLS);
     expect(Math.max(...runs.values())).toBeLessThanOrEqual(maxRuns);
     // No duplicate was stored, and no stored object was taken for a new one.
