@@ -100,7 +100,8 @@ test.each([
   const [peers, supervisors] = [threadsOf(threads, PEER), threadsOf(threads, SUPERVISOR)];
   expect([threads.length, peers.length, supervisors.length]).toEqual([3, 1, 1]);
   const ofArchive = threads.flatMap(({ modules }) => modules.filter((module) => module.startsWith("archive/")));
-  expect(ofArchive).toEqual(["archive/location"]);
+  const forEveryStart = ["archived-log", "has-writers", "location", "takeover-note"];
+  expect(ofArchive.sort()).toEqual(forEveryStart.map((module) => `archive/${module}`));
   const others = [...NOT_IN_THREADS, "object/"];
   for (const peer of peers) expectLean(peer, 10, [...others, "actors/supervision/", "options/schema"]);
   for (const supervisor of supervisors) {
