@@ -115,6 +115,27 @@ test("after a takeover a worker with a backlog is aborted, and every handle is c
   expect(signals[0]?.aborted).toBe(true);
 });
 
+test("an earlier handle follows the wait of a later open, and a read-only start ignores it", async () => {
+  const { directory, url, unplug } = newPlace();
+  const earlier = await start(directory, { url, wait: "none" });
+  const charged: unknown[] = [];
+  await earlier.work("charge", (cents) => void charged.push(cents));
+  const app = await start(directory, { url, wait: "all" });
+  await app.archived(PATIENT);
+  const plugIn = unplug();
+  const payment = earlier.Order.get("1", PATIENT).pay(1);
+  await expect
+    .poll(() => earlier.Order.list({ timeoutMs: 200 }).catch((error) => error.cause))
+    .toMatchObject({ code: "ERR_ARCHIVE_FAILED" });
+  expect(charged).toEqual([]);
+  plugIn();
+  await payment;
+  await expect.poll(() => charged).toEqual([1]);
+  await app.stop();
+  const reader = await start(directory, { url, wait: "all" }, { readOnly: true });
+  expect(await reader.Order.get("1").total()).toBe(1);
+});
+
 test("stop() abandons a thread that hangs in the archive's folder", async () => {
   const { directory, url } = newPlace();
   const cluster = await startCluster({ directory, peers: 1, archive: url, logger: problemLog().logger });

@@ -48,6 +48,14 @@ export class Forwarder {
     this.#evaluation = evaluation;
     this.#own = own;
     const ended = (group.closed ?? own.closed).then((failure) => ownError(failure) as RaftError | undefined);
+    let newest = own;
+    const archived = (request: ArchiveRequest) => this.archived(request);
+    const gates = { work: new ArchiveGate(false, archived), all: new ArchiveGate(true, archived) };
+    /** The newest `archive.wait` applies to every handle, as the other options do. */
+    const gate = () => {
+      newest = group.served ?? newest;
+      return newest.session.gate && gates[newest.session.gate.holdsOutput ? "all" : "work"];
+    };
     this.target = {
       ...own,
       forwarder: this,
@@ -58,7 +66,9 @@ export class Forwarder {
         propose: (command, options = {}) => this.#propose(command, options),
         commitFeed: () => group.served?.session.commitFeed?.(),
         stopped: this.#stopped.signal,
-        gate: own.session.gate && new ArchiveGate(own.session.gate.holdsOutput, (request) => this.archived(request)),
+        get gate() {
+          return gate();
+        },
       },
       directLeases: () => group.served?.directLeases(),
       cachedText: (object, version) => group.served?.cachedText(object, version),

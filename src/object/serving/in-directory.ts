@@ -36,6 +36,8 @@ export async function serveInDirectory(
   const readOnly = settings.readOnly ? await import("./read-only-directory.ts") : undefined;
   const clusterOptions = readOnly?.clusterOptions(options, parsed) ?? options;
   const storeOptions = withObjectStore({ ...clusterOptions, logCacheBytes }, stuckMs, { isShared: attach });
+  // A read-only process without `attach` ignores the archive, and so does not wait for it.
+  const archive = clusterOptions.archive === undefined ? undefined : parsed.archive;
   const tryObjects = async (state: Pick<StateMachine, "apply" | "query">) =>
     (await import("./try-objects.ts")).tryObjects(state, code, { ...parsed, ...settings });
   const startCluster = async (own: SupervisorOptions, onTakeover: OnTakeover) => {
@@ -56,7 +58,7 @@ export async function serveInDirectory(
         ? new SharedCluster({ ...storeOptions, attach }, startOwner).open()
         : startOwner(storeOptions));
       const isAlone = engine instanceof Supervisor ? () => ownsDirectory(engine) : undefined;
-      const served = await serve(backendOf(engine, isAlone), loaded, { ...parsed, ...settings });
+      const served = await serve(backendOf(engine, isAlone), loaded, { ...parsed, ...settings, archive });
       return { served, engines: engine instanceof Supervisor ? { supervisor: engine } : { cluster: engine } };
     } catch (error) {
       await loaded.runner.close();

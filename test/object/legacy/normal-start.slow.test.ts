@@ -18,7 +18,7 @@ const NEWER = { code: "ERR_MACHINE_MODULE", message: expect.stringContaining("wa
 
 /** Adds 1 to an account, and checks that this starts one cluster. */
 async function addIn(directory: string): Promise<number> {
-  const start = vi.spyOn(Supervisor, "start");
+  const start = vi.spyOn(Supervisor, "startPrepared");
   onTestFinished(() => start.mockRestore());
   await using app = await open({ Account }, { directory, peers: 1 });
   expect(start).toHaveBeenCalledTimes(1);

@@ -144,7 +144,11 @@ test("everyone checks again after an error of the watch, and after a restart of 
       ...("changedAfter" in (poll.query as Query) && { changedQueues: [] }),
     };
     if (typeof index === "number") poll.resolve({ answer: head, index });
-    else poll.reject(index);
+    else {
+      poll.reject(index);
+      // A pause may precede the next poll.
+      await expect.poll(() => polls.length).toBe(1);
+    }
     await nextIteration();
     return checks;
   };
