@@ -2,7 +2,7 @@ import { invariant } from "../../base/errors.ts";
 import { isObject } from "../../base/is-object.ts";
 import { headlineOf } from "../../base/thrown.ts";
 import type { Method, ObjectClass } from "../classes/class-definition.ts";
-import { type Declarer, formatDeclared, parseDeclared } from "../state/declared.ts";
+import { type Declarer, formatDeclared, METHOD, parseDeclared } from "../state/declared.ts";
 import { copyExactly } from "../state/exact-copy.ts";
 import type { Declaration } from "../state/rows.ts";
 import { SmallState } from "../state/small-state.ts";
@@ -14,6 +14,7 @@ import type { State } from "../state/state.ts";
  *
  * - A field gets its initial value once. If it is recorded and missing, it was deleted.
  * - A compatible migration drops a field only if the class does not declare it, and only lower versions have.
+ * - It never drops a field that a method had added before any class declared it.
  * - A lower version may lack a field that it declares only if it, or a version before it, has deleted that field.
  */
 
@@ -86,21 +87,29 @@ function planMigration(state: State, { version, compatibleSince }: ObjectClass, 
   const dropped = Object.keys(instance).filter((field) => {
     // It is -Infinity for a field that methods have added. A record below `from` is only that of a past deletion.
     const latest = Math.max(...versionsOf(field, before));
-    return !Object.hasOwn(initial, field) && latest < version && (latest >= from || !isCompatible);
+    const isAdded = latest < from || before.some(([name, by]) => name === field && by === METHOD);
+    return !Object.hasOwn(initial, field) && latest < version && !(isCompatible && isAdded);
   });
   const isFirstOfDeleted = ([field, by]: Declarer) =>
     !Object.hasOwn(instance, field) && by === Math.min(...versionsOf(field, before));
-  const kept = before.filter((declarer) => declarer[1] >= version || (isCompatible && isFirstOfDeleted(declarer)));
+  const isHistory = (declarer: Declarer) => declarer[1] === METHOD || isFirstOfDeleted(declarer);
+  const kept = before.filter((declarer) => declarer[1] >= version || (isCompatible && isHistory(declarer)));
   return { dropped, kept };
 }
 
+/** The stored records, and one for each field of the class that a method has added before the class declared it. */
 function declarersOf({ instance, version = 0, declared }: State, initial: object): Declarer[] {
-  return parseDeclared({ version, declared }, (name) => Object.hasOwn(instance, name) || Object.hasOwn(initial, name));
+  const isField = (name: string) => Object.hasOwn(instance, name) || Object.hasOwn(initial, name);
+  const stored = parseDeclared({ version, declared }, isField);
+  const added = Object.keys(initial).filter(
+    (field) => Object.hasOwn(instance, field) && versionsOf(field, stored).every((by) => by < version),
+  );
+  return [...stored, ...added.map((field): Declarer => [field, METHOD])];
 }
 
 /** The versions that have declared a field. */
 function versionsOf(field: string, declarers: readonly Declarer[]): number[] {
-  return declarers.filter(([name]) => name === field).map(([, version]) => version);
+  return declarers.filter(([name, by]) => name === field && by !== METHOD).map(([, version]) => version);
 }
 
 /** @throws Error unless this code may use an object of a higher version. It must never see a default in place of a field. */

@@ -134,6 +134,24 @@ describe.each([
     expect(await newer.fields()).not.toHaveProperty("coupon");
   });
 
+  test.each([false, true])("keeps a method's field that a release has declared (deleted: %s)", async (isDeleted) => {
+    await using run = await start();
+    class Canary extends Two {
+      note = "initial";
+    }
+    class Three extends Two {
+      static override version = 3;
+      static override compatibleSince = 1;
+    }
+    await run.two.set({ note: "stored" });
+    const canary = await run.orderOf(Canary);
+    await (isDeleted ? canary.remove("note") : canary.fields());
+    for (const Release of [Three, Canary]) {
+      const fields: { note?: unknown } = await (await run.orderOf(Release)).fields();
+      expect(fields.note).toBe(isDeleted ? undefined : "stored");
+    }
+  });
+
   test("loses the fields of a withdrawn release in the next version, also after a rollback", async () => {
     await using run = await start();
     class Three extends One {

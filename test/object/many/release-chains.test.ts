@@ -35,14 +35,22 @@ interface Release {
 
 const FIRST: Release = { version: 0, since: 0, initial: { total: 0, coupon: "WELCOME" }, migrated: {} };
 
-/** Each release adds a field, and is compatible at least with the one before it. */
+/**
+ * Each release adds a field, and is compatible at least with the one before it. Some also declare `memo`, which a method
+ * of the first release has added.
+ */
 const chains = fc
-  .array(fc.record({ isMigration: fc.boolean(), dropsOlder: fc.boolean() }), { minLength: 1, maxLength: 4 })
+  .array(fc.record({ isMigration: fc.boolean(), dropsOlder: fc.boolean(), hasMemo: fc.boolean() }), {
+    minLength: 1,
+    maxLength: 4,
+  })
   .map((changes) => {
     const chain = [FIRST];
-    for (const [at, { isMigration, dropsOlder }] of changes.entries()) {
+    for (const [at, { isMigration, dropsOlder, hasMemo }] of changes.entries()) {
       const last = chain.at(-1) as Release;
-      const added = { ...last, initial: { ...last.initial, [`field${at}`]: `initial ${at}` } };
+      const { memo: _, ...inherited } = last.initial;
+      const initial = { ...inherited, [`field${at}`]: `initial ${at}`, ...(hasMemo && { memo: "initial" }) };
+      const added = { ...last, initial };
       const migrated = { ...last.migrated, [`migrated${at}`]: at };
       const since = dropsOlder ? last.version : last.since;
       chain.push(isMigration ? { ...added, version: last.version + 1, since, migrated } : added);
@@ -107,17 +115,19 @@ test.each([
     fc.asyncProperty(chains, steps, async (chain, history) => {
       let run = await deploy(isMany);
       const latest = chain.at(-1) as Release;
-      const oracle: Fields = { ...latest.initial, ...latest.migrated, note: "added by a method" };
+      const oracle: Fields = { ...latest.initial, ...latest.migrated, note: "added by a method", memo: "added too" };
       /** The version that has deleted each field, and the lowest version that may still use the object. */
       const deletedBy = new Map<string, number>();
       let lowest = 0;
-      await (await run.objectOf(FIRST)).set("note", oracle["note"]);
+      for (const name of ["note", "memo"]) await (await run.objectOf(FIRST)).set(name, oracle[name]);
 
       for (const [at, { by, action, field }] of history.entries()) {
         if (action === "export") run = await run.transfer();
         const release = chain[by % chain.length] as Release;
         const known = [...Object.keys(release.initial), "note", "label"];
-        const name = action === "resize" ? "padding" : (known[field % known.length] as string);
+        // An object keeps no trace of an undeclared field that was deleted, so `memo` is only assigned.
+        const targets = action === "remove" ? known.filter((own) => own !== "memo") : [...known, "memo"];
+        const name = action === "resize" ? "padding" : (targets[field % targets.length] as string);
         const value = action === "resize" ? "x".repeat(oracle["padding"] ? 0 : 5_000) : at;
         const perform = async () => {
           const object = await run.objectOf(release);
