@@ -70,7 +70,7 @@ export function readClass(source: unknown, isMany = false): ObjectClass {
   const listed = readClasses(classes, refuse);
   const fields = readFields(Class.prototype);
   const compatibleSince = since < version && !inheritsCompatibility(Class) ? since : undefined;
-  const constructed = isMany ? readConstructed(Class, fields) : { isFixed: false, declared: [] };
+  const constructed = isMany ? readConstructed(Class) : { isFixed: false, declared: [] };
   return { name, version, compatibleSince, methods, reads, indexes, classes: listed, fields, constructed, Class };
 }
 

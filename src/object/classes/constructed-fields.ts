@@ -1,8 +1,7 @@
 import { createHash } from "node:crypto";
-import type { AnyNode } from "acorn";
+import type { AnyNode, FunctionExpression } from "acorn";
 import { unlessThrown } from "../../base/thrown.ts";
 import { perThread, type Scope } from "../common/per-thread.ts";
-import type { ClassFields } from "./class-fields.ts";
 import { DEFINES_FIELD, keyOf, SETS_NO_FIELD, stringOf } from "./declared-fields.ts";
 import { childrenOf, functionName, parseExpression, sourceOf } from "./syntax.ts";
 
@@ -26,12 +25,13 @@ type Constructor = new (id: string) => object;
 const SAMPLE_ID = "sample";
 
 /** Runs the constructor once, unless its fields are fixed. */
-export function readConstructed(Class: Constructor, { members }: ClassFields): Constructed {
-  const scan = new ConstructorScan(members);
+export function readConstructed(Class: Constructor): Constructed {
+  const scan = new ConstructorScan(Class.prototype);
   const chain: object[] = [];
-  for (let owner = Class.prototype; owner !== null && Object.getPrototypeOf(owner) !== null; ) {
-    if (Object.hasOwn(owner, "constructor")) chain.unshift(owner.constructor);
-    owner = Object.getPrototypeOf(owner);
+  // These are what `new` and `super()` call. A prototype's `constructor` may be missing, or bypass a decorator's wrapper.
+  for (let link: object = Class; link !== Function.prototype && link !== Object && link !== null; ) {
+    chain.unshift(link);
+    link = Object.getPrototypeOf(link);
   }
   for (const link of chain) scan.add(parseExpression(`(${sourceOf(link)})`));
   if (scan.isFixed) return { isFixed: true, declared: [...scan.names] };
@@ -54,18 +54,18 @@ class ConstructorScan {
   /** The fields that it sets unconditionally. */
   readonly names = new Set<string>();
   isFixed = true;
-  readonly #members: ClassFields["members"];
+  readonly #prototype: object;
   /** The statements and initializers that do more than set such a field. */
   readonly #others: AnyNode[] = [];
   readonly #methods: (readonly [name: string | undefined, code: AnyNode])[] = [];
 
-  constructor(members: ClassFields["members"]) {
-    this.#members = members;
+  constructor(prototype: object) {
+    this.#prototype = prototype;
   }
 
   /** @param code a class, or a function that serves as one; undefined if it cannot be parsed. */
   add(code: AnyNode | undefined): void {
-    if (code?.type === "FunctionExpression") this.#step(code.body);
+    if (code?.type === "FunctionExpression") this.#addConstructor(code);
     else if (code?.type === "ClassExpression") this.#addMembers(code.body.body);
     else this.isFixed = false;
   }
@@ -87,14 +87,19 @@ class ConstructorScan {
   }
 
   #addMembers(members: readonly AnyNode[]): void {
-    let body: AnyNode | undefined;
+    let code: FunctionExpression | undefined;
     for (const member of members) {
       if (member.type === "PropertyDefinition" && !member.static) this.#set(keyIn(member), member.value, member);
       if (member.type !== "MethodDefinition" || member.static) continue;
-      if (member.kind === "constructor") body = member.value.body;
+      if (member.kind === "constructor") code = member.value;
       else this.#methods.push([keyIn(member), member.value]);
     }
-    if (body !== undefined) this.#step(body);
+    if (code !== undefined) this.#addConstructor(code);
+  }
+
+  #addConstructor({ params, body }: FunctionExpression): void {
+    for (const parameter of params) if (!this.#keepsFields(parameter)) this.#addOther(parameter, false);
+    this.#step(body);
   }
 
   /** @param node always runs, unless the constructor has thrown or returned. */
@@ -109,6 +114,12 @@ class ConstructorScan {
       this.#set(this.#fieldOf(node.left), node.right, node);
     } else if (node.type === "CallExpression" && takesThis(node, DEFINES_FIELD)) {
       this.#set(stringOf(node.arguments[1]), node.arguments[2], node);
+    } else if (node.type === "CallExpression" && node.callee.type === "Super") {
+      // Only here is its result, which is `this`, certainly unused.
+      this.#addOther(
+        node,
+        node.arguments.every((argument) => this.#keepsFields(argument)),
+      );
     } else this.#addOther(node, this.#keepsFields(node));
   }
 
@@ -128,7 +139,10 @@ class ConstructorScan {
     const keeps = (child: AnyNode) => this.#keepsFields(child);
     if (node.type === "ThisExpression" || node.type === "Super" || node.type === "ReturnStatement") return false;
     if (node.type === "UnaryExpression" && node.operator === "delete") return false;
-    if (node.type === "CallExpression" && node.callee.type === "Super") return node.arguments.every(keeps);
+    if (node.type === "Identifier" && node.name === "eval") return false;
+    // A function that is called as `this.name()` receives `this`.
+    const callee = node.type === "CallExpression" ? node.callee : "tag" in node ? node.tag : undefined;
+    if (callee !== undefined && this.#fieldOf(callee) !== undefined) return false;
     if (node.type === "CallExpression" && takesThis(node, SETS_NO_FIELD)) return node.arguments.slice(1).every(keeps);
     const field = this.#fieldOf(node);
     return field === undefined ? childrenOf(node).every(keeps) : this.names.has(field);
@@ -138,7 +152,7 @@ class ConstructorScan {
   #fieldOf(node: AnyNode): string | undefined {
     if (node.type !== "MemberExpression" || node.object.type !== "ThisExpression") return undefined;
     const name = keyOf(node.property, node.computed);
-    return name === undefined || this.#members.has(name) ? undefined : name;
+    return name === undefined || name in this.#prototype ? undefined : name;
   }
 }
 

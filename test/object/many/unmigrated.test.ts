@@ -167,6 +167,32 @@ test.each(Object.entries(FOR_TEAMS))("a field that depends on the id through %s 
   expect(await (await run.open(ForAll)).gauge()).toMatchObject([{ value: 1 }]);
 });
 
+/** The sources of classes that set `seats` without naming `this.seats` in a constructor's body. */
+const INDIRECT = {
+  "an alias of super()": "class extends Old { constructor() { const self = super(); self.seats = 5; } }",
+  "super() as an argument": "class extends Old { constructor() { Object.assign(super(), { seats: 5 }); } }",
+  "a parameter": "class extends Old { constructor(id, self = super()) { self.seats = 5; } }",
+  eval: "class extends Old { constructor() { super(); eval('this.seats = 5'); } }",
+  "another object": "class extends Old { constructor() { return Object.assign(new Old(), { seats: 5 }); } }",
+  "a wrapper": `Object.assign(function () { return Object.assign(new Old(), { seats: 5 }); },
+    { prototype: Old.prototype, indexes: Old.indexes })`,
+  "a function in a field":
+    "class extends Old { total = seat; constructor() { super(); this.total(); this.total = 0; } }",
+  "a hidden setter": `class extends (class extends Old {
+    constructor() { super(); this.plan = 5; }
+    set plan(seats) { this.seats = seats; }
+  }) { plan = 0; }`,
+};
+
+test.each(Object.entries(INDIRECT))("a field that is set through %s is migrated", async (_, source) => {
+  const New = new Function("Old", `function seat() { this.seats = 5; } return ${source}`)(Old) as typeof Old;
+  await using run = start();
+  await (await run.open(Old)).get("1").add();
+  const orders = await run.open(New);
+  await orders.migrateAll();
+  expect(await orders.sum("byTotal", "seats" as "total")).toBe(5);
+});
+
 test("fields from outside the class's source are migrated", async () => {
   await using run = start();
   const release = (defaults: (id: string) => object) =>
