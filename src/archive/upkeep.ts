@@ -169,12 +169,16 @@ export class Upkeep {
     let upload: BaseUpload | undefined;
     try {
       return await this.#options.withBackup(ended, async (backup) => {
+        const opened = writerClock.wall();
         await this.#deleteAbandoned(backup.header.cluster);
         upload = writerUpload(files, head, backup.header.cluster);
         this.#uploads.add(upload.id);
         const { manifest, lastTime } = await uploadBackup(upload, backup, committed, position);
-        // The saved state may be later than `committed`. The log's time may be ahead of the clock.
-        const time = Math.ceil(Math.min(Math.max(began, lastTime), writerClock.wall()));
+        // A saved state that is later than `committed` arose while the backup was being opened. The log's time can only
+        // narrow that down, since it may be ahead of the clock.
+        const reached = manifest.header.lastIndex > committed ? Math.min(Math.max(began, lastTime), opened) : began;
+        // The clock may have been set back since.
+        const time = Math.ceil(Math.min(reached, writerClock.wall()));
         return { id: upload.id, time, manifest };
       });
     } catch (error) {

@@ -3,6 +3,7 @@ import { ArchiveFiles } from "../../src/archive/files.ts";
 import { decodeFile, encodeFile, type LogHeader } from "../../src/archive/format.ts";
 import { withRestoredTime } from "../../src/archive/restored-time.ts";
 import type { RestoreResult } from "../../src/backup/make-cluster.ts";
+import { sleep } from "../../src/base/clock.ts";
 import { RaftError } from "../../src/base/errors.ts";
 import type { Entry } from "./fixtures/model-cluster.ts";
 import { idOf, restoreWithTime } from "./fixtures/random-run.ts";
@@ -101,6 +102,34 @@ test("the idle times before a clock jumps ahead stay restorable", async () => {
   for (const offset of [MONTH_MS, 0]) await work(world, await CHANGES["while idle"](world, run, offset), 300);
   await expectExact(world, [idle]);
 });
+
+test.each([false, true])(
+  "a base of a log that is ahead claims no time of its upload (saved later: %s)",
+  async (isLater) => {
+    const world = new World(1);
+    const directory = world.newDirectory();
+    world.entries.commit(directory, 1, world.now, world.now + 60_000);
+    const run = world.start(directory);
+    const { cluster } = run;
+    const backup = cluster.backup.bind(cluster);
+    let openedAt = 0;
+    vi.spyOn(cluster, "backup").mockImplementation(async () => {
+      if (isLater) cluster.write(1, world.now);
+      directory.compacted = directory.tip.index;
+      const { header, parts } = await backup();
+      openedAt = world.now;
+      async function* slowParts() {
+        await sleep(run.process.clock, 500);
+        cluster.write(1, world.now);
+        await sleep(run.process.clock, 500);
+        yield* parts;
+      }
+      return { header, parts: slowParts() };
+    });
+    await world.until("a base", () => world.oracle.beginsAt !== undefined);
+    expect(world.oracle.beginsAt).toBeLessThanOrEqual(openedAt);
+  },
+);
 
 test("a log that is a little ahead is not trusted in segments without `through`", async () => {
   const { world, run } = await begin(1_500);
