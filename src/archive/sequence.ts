@@ -13,7 +13,7 @@ import {
   segmentFile,
 } from "./format.ts";
 import { type CompleteBase, LatestBase } from "./latest-base.ts";
-import { diverged, type Mismatch, takenOver, writtenByOther } from "./mismatch.ts";
+import { damagedEnd, diverged, type Mismatch, takenOver, writtenByOther } from "./mismatch.ts";
 import type { SegmentTimes, TimedEntries, WriterClock } from "./writer-clock.ts";
 import type { Writers } from "./writers.ts";
 
@@ -236,7 +236,7 @@ export class Sequence {
   async #endOf({ tail, latest }: Catalog): Promise<End> {
     const [{ writers }, { url }] = [this.#options, this.#files];
     if (tail === undefined) return { kind: "empty" };
-    if (tail instanceof DamagedFile) throw diverged(url, `cannot be continued: ${tail.message}`);
+    if (tail instanceof DamagedFile) throw damagedEnd(url, tail.message);
     if (tail.kind === "log" && writers.owns(tail)) {
       const { batches: _batches, ...head } = tail;
       return { kind: "own", head };
@@ -257,8 +257,9 @@ export class Sequence {
       return diverged(url, "has entries that this directory does not have, as when another copy of it has run");
     }
     // Two first starts find the archive empty, and each creates a cluster. The one that loses segment 1 must not serve.
-    const isNewcomer = this.#end.kind !== "own" && !writers.hasWritten(url);
-    return writtenByOther(url, cluster, writers.cluster, isNewcomer);
+    const hasWritten = this.#end.kind === "own" || writers.hasWritten(url);
+    const past = hasWritten ? "written" : this.#end.kind === "empty" ? "foundEmpty" : "none";
+    return writtenByOther(url, cluster, writers.cluster, past);
   }
 
   /** Warns if the archive ends earlier than it did. */

@@ -98,7 +98,8 @@ function report({ cluster, lastIndex, peers, backup }: RestoreResult, directory:
 function archiveReport({ cluster, lastIndex, peers, time }: RestoreResult, archive: string, isWriter: boolean): string {
   const role = isWriter
     ? "it has taken over: start the app on it with the same archive"
-    : "it is a copy: start it without that archive. To replace the archive's writer, restore with --take-over";
+    : "it is a copy: open it with readOnly: true, since a plain start would run its timers and tasks again (without " +
+      "objects, leave out the option archive). To replace the archive's writer, restore with --take-over";
   return (
     `cluster ${cluster} up to entry ${lastIndex}, with the peers ${peers.join(", ")}\n` +
     `restored from ${archive}${time === undefined ? "" : `, as it was at ${time.toISOString()}`}\n${role}\n`

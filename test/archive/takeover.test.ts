@@ -1,5 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { segmentFile } from "../../src/archive/format.ts";
+import { notingTakeover } from "../../src/archive/takeover-note.ts";
 import { RaftError } from "../../src/base/errors.ts";
 import type { ModelProcess } from "./fixtures/model-store.ts";
 import { World } from "./fixtures/world.ts";
@@ -78,4 +79,23 @@ test("a segment that is lost before a barrier is damage", async () => {
   world.store.files.delete(lost);
   const refusal = await world.restore();
   expect(refusal instanceof RaftError && refusal.message).toContain(`${lost} is missing`);
+});
+
+test("a start that loses to a later takeover is not told to repeat itself", async () => {
+  const { world } = await busyWriter();
+  const loser = await world.finish("a takeover", world.takeOver(LATEST));
+  await world.finish("a takeover", world.takeOver(LATEST));
+  const { conflict } = await world.started(loser);
+  const message = await notingTakeover((onTakeover) => {
+    onTakeover("archive", true);
+    return Promise.reject(conflict);
+  }).catch((error: Error) => error.message);
+  expect(message).toMatch(/Use that cluster.*just before the other one did$/);
+  expect(message).not.toContain("Repeat");
+});
+
+test("a copy's refusal begins with the advice for a copy", async () => {
+  const { world } = await busyWriter();
+  const { conflict } = await world.started(world.newDirectory());
+  expect(conflict?.message.split(". ")[1]).toContain("is a copy, open it with readOnly: true");
 });
