@@ -1,8 +1,9 @@
 import { crc32 } from "node:zlib";
 import { describe, expect, test, vi } from "vitest";
+import { readCatalog } from "../../src/archive/catalog.ts";
 import { withArchivedBackup } from "../../src/archive/choose-base.ts";
 import { ArchiveFiles } from "../../src/archive/files.ts";
-import { type BaseName, baseIn, pieceFile, segmentFile } from "../../src/archive/format.ts";
+import { type BaseName, baseIn, pieceFile, pieceIn, segmentFile } from "../../src/archive/format.ts";
 import { inspectFiles } from "../../src/archive/inspect-archive.ts";
 import { RaftError } from "../../src/base/errors.ts";
 import type { Entry } from "./fixtures/model-cluster.ts";
@@ -59,6 +60,12 @@ describe("a file that is missing or has a flipped bit", () => {
     const outcomes = new Set<string>();
     // The loss of the last segment cannot be detected.
     const last = `log/${world.store.names("log").at(-1)}`;
+    const { bases } = await readCatalog(
+      new ArchiveFiles(world.store.bucket(), { attempts: 1, clock: world.time.clock() }),
+    );
+    // A writer that is killed during an upload leaves pieces that belong to no base.
+    const isLeftOver = (name: string) =>
+      name.startsWith("data/") && !bases.some(({ id }) => id === pieceIn(name.slice("data/".length))?.id);
     for (const [name, bytes] of [...files]) {
       if (problem === "is missing" ? name === last : bytes.length === 0) continue;
       const flipped = Buffer.from(bytes);
@@ -66,7 +73,8 @@ describe("a file that is missing or has a flipped bit", () => {
       if (problem === "is missing") files.delete(name);
       else files.set(name, flipped.fill((flipped[bit >> 3] as number) ^ (1 << (bit & 7)), bit >> 3, (bit >> 3) + 1));
       const report = await world.inspect();
-      if (bytes.length > 0) expect(report.problems).toEqual([`${report.url}/${name} ${problem}`]);
+      const problems = isLeftOver(name) ? [] : [`${report.url}/${name} ${problem}`];
+      if (bytes.length > 0) expect(report.problems).toEqual(problems);
       for (const at of times) {
         const warnings: string[] = [];
         const result = await world.restore(at, ({ message }) => warnings.push(message));

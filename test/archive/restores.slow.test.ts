@@ -77,7 +77,7 @@ test("a release that cannot load the object of replicate() does not take over", 
     }
   }
   const { directory, url } = newPlace();
-  const options = { logger, peers: 1, archive: { url, restore: true, wait: "all" } } as const;
+  const options = { logger, peers: 1, archive: { url, restore: true, wait: "all", ...ON_REQUEST } } as const;
   await using old = await replicate(Counter, { ...options, directory });
   await old.object.add();
   await old.archived(PATIENT);
@@ -129,10 +129,12 @@ test("a restore has the peers of its time, after changes of the members and afte
   const peersAt = async (at?: Date) => (await restore(url, newDirectory(), { at })).peers;
   await using cluster = await startCluster({ directory, peers: ["a"], archive: url });
   await append(cluster, "x");
+  await cluster.archived(PATIENT);
   const alone = await moment();
   await cluster.addPeer({ id: "b" });
   const grown = await moment();
   await append(cluster, "y");
+  await cluster.archived(PATIENT);
   await cluster.stop();
   expect([await peersAt(alone), await peersAt(grown)]).toEqual([["a"], ["a", "b"]]);
 
