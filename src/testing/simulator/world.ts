@@ -44,6 +44,10 @@ export interface WorldOptions {
   readonly createMachine: () => AnyStateMachine;
   /** The machine of the full replay. Default: one from `createMachine`. */
   readonly reference?: AnyStateMachine;
+  /** Whether the replicas' results and answers are compared with those of the full replay. Default: true. */
+  readonly compareResults?: boolean | undefined;
+  /** Whether equal states must have equal snapshots, as those of the built-in machines must. Default: false. */
+  readonly exactSnapshots?: boolean | undefined;
   readonly next: NextStep;
   /**
    * Creates the algorithm for each incarnation of a peer, which `options.id` and `options.incarnation` identify. With a
@@ -99,7 +103,7 @@ export class World {
     const report = (violation: unknown) => {
       this.#violation ??= violation;
     };
-    this.checker = new Checker(ids, options.reference ?? createMachine(), plan, report);
+    this.checker = new Checker(ids, options, plan, report);
     this.#operator = new Operator(this.checker);
     this.network = new SimNetwork({
       peers: plan.peers,

@@ -91,9 +91,14 @@ class Stage {
     };
     const ids = Array.from({ length: count }, (_, at) => `p${at + 1}`);
     this.#lines = new Trace(count, 10_000);
-    this.#checker = new Checker(ids, new KeyValueMap() as StateMachine, this.#plan, (violation) => {
-      this.#violation ??= violation;
-    });
+    this.#checker = new Checker(
+      ids,
+      { createMachine: () => new KeyValueMap() as StateMachine },
+      this.#plan,
+      (violation) => {
+        this.#violation ??= violation;
+      },
+    );
     this.#players = ids.map((id, at) => {
       const clock = new SimClock(() => this.#now, 1);
       return { id, number: at + 1, clock, disk: new MemoryDisk(), process: undefined, lives: 0, isWoken: false };

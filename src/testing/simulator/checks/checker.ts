@@ -24,7 +24,7 @@ import {
 import { DiskImage, EntryRecord } from "./disk-image.ts";
 import { ElectionSafety, GrantedPreVotes, Votes } from "./elections.ts";
 import { Monotone, TermsOnDisk } from "./monotone.ts";
-import { States, type WatchedMachine } from "./states.ts";
+import { type CheckedMachines, States, type WatchedMachine } from "./states.ts";
 import { Stickiness } from "./stickiness.ts";
 import { nameOf, type Subject } from "./subject.ts";
 import { Transfers } from "./transfers.ts";
@@ -60,7 +60,7 @@ export class Checker {
 
   constructor(
     peers: readonly PeerId[],
-    reference: AnyStateMachine,
+    machines: CheckedMachines,
     {
       voters,
       snapshotEvery,
@@ -76,10 +76,10 @@ export class Checker {
     this.#stickiness = new Stickiness(electionMs[0]);
     this.#transfers = new Transfers(electionMs[0] + heartbeatMs);
     this.images = new Map(peers.map((id) => [id, new DiskImage(id, record, first)]));
-    this.#states = new States(report);
+    this.#states = new States(machines, report);
     const name = "the full replay";
     // The full replay decodes all commands. Machines that accept some of them as bytes must produce the same results.
-    this.#reference = this.#states.watch(reference, name, { decodes: true });
+    this.#reference = this.#states.watch(machines.reference ?? machines.createMachine(), name, { decodes: true });
     const replay: AnyStateMachine = this.#reference;
     const machine = isDurable(replay) ? new DurableState(replay, NO_TABLE) : replay;
     const replica = new Replica(name, machine, NO_CALLS);

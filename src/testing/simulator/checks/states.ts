@@ -46,17 +46,27 @@ interface AppliedCommand {
   readonly by: string;
 }
 
+/** The state machine of a run, and how strictly its replicas are compared. See `WorldOptions`. */
+export interface CheckedMachines {
+  readonly createMachine: () => AnyStateMachine;
+  readonly reference?: AnyStateMachine;
+  readonly compareResults?: boolean | undefined;
+  readonly exactSnapshots?: boolean | undefined;
+}
+
 /** Compares the commands that replicas apply, their results, and the states that they lead to. */
 export class States {
   readonly #applied = new Map<number, AppliedCommand>();
   readonly #hashes = new Map<number, { readonly hash: number; readonly by: string }>();
+  readonly #comparesResults: boolean;
   readonly #report: (violation: unknown) => void;
 
   /**
    * @param report called with a violation before it is thrown, because the replica treats whatever a machine throws as
    * a result.
    */
-  constructor(report: (violation: unknown) => void) {
+  constructor(machines: CheckedMachines, report: (violation: unknown) => void) {
+    this.#comparesResults = machines.compareResults ?? true;
     this.#report = report;
   }
 
@@ -86,7 +96,7 @@ export class States {
       expectThat(known.command === command, "state-machine safety", () => {
         return `${by} applies a different command at entry ${index} than ${known.by}`;
       });
-      expectThat(known.result === result, "equal results", () => {
+      expectThat(!this.#comparesResults || known.result === result, "equal results", () => {
         return `${machine.origin} and ${known.by} produce different results at entry ${index}: ${WHY}. The command is ${describe(original)}`;
       });
     });
