@@ -60,7 +60,7 @@ export type { ClusterEvents, EventsOptions } from "./monitoring/event-feed.ts";
 export type { Logger } from "./monitoring/logger.ts";
 export type { HistogramValue, Metric, MetricLabels, MetricValue } from "./monitoring/metrics.ts";
 export type { ScrubFinding, ScrubReport } from "./monitoring/scrub-report.ts";
-export type { AppliedEntry, TracedMessage, TraceStep } from "./monitoring/trace.ts";
+export type { AppliedEntry, TracedMessage, TracedOutcome, TraceStep } from "./monitoring/trace.ts";
 export type { ObjectHandle } from "./object/api/base-handle.ts";
 export type { ClassObjects, IdPage, ListOptions } from "./object/api/class-namespace.ts";
 export type { MigrationResult } from "./object/api/migration.ts";

@@ -38,7 +38,7 @@ export const PAGES = [
   page(
     "flotilla",
     "Events, metrics and diagnostics channels",
-    "ClusterEvent ClusterEvents Metric ProposeDiagnostic EventDiagnostic ObjectDiagnostic TracedMessage",
+    "ClusterEvent ClusterEvents Metric ProposeDiagnostic EventDiagnostic ObjectDiagnostic TracedMessage TracedOutcome",
   ),
   page("flotilla", "Backing up and restoring a directory", "backup restore BackupOptions BackupResult"),
   page(

@@ -11,7 +11,21 @@ export interface AppliedEntry {
   readonly kind: "command" | "noop" | "configuration" | "session";
   /** Set for the kind `command` only. */
   readonly command?: unknown;
+  /** Set for the kind `command`, with `trace: "results"` or `true`. */
+  readonly outcome?: TracedOutcome;
 }
+
+/** What a command returned or threw on one peer, as it was when `apply` ended. */
+export type TracedOutcome = {
+  /** The last entry of the snapshot or durable state that the peer continued from. 0 if it applied the whole log. */
+  readonly restoredAt: number;
+} & (
+  | { readonly kind: "returned" /** The result as MessagePack. */; readonly bytes: Uint8Array }
+  | { readonly kind: "threw"; readonly name: string; readonly message: string }
+  /** The result takes more than 1 MiB. Equal results have equal hashes. */
+  | { readonly kind: "large"; readonly hash: number }
+  | { readonly kind: "unencodable" }
+);
 
 /** A message between peers without the data of its entries and chunks. */
 export type TracedMessage =

@@ -228,7 +228,7 @@ export const optionsSchema = optionsObject("", {
   ),
   repair: v.optional(v.boolean("true or false"), false),
   stuckMs: v.optional(milliseconds(0), 10_000),
-  trace: v.optional(v.custom<Trace>(isTrace, 'true, "applied" or false'), false),
+  trace: v.optional(v.custom<Trace>(isTrace, 'true, "results", "applied" or false'), false),
   record: v.optional(path),
   logCacheBytes: v.optional(wholeBytes),
   cacheBytes: v.optional(wholeBytes),
@@ -241,7 +241,7 @@ function isLogger(value: unknown): boolean {
 }
 
 function isTrace(value: unknown): boolean {
-  return typeof value === "boolean" || value === "applied";
+  return typeof value === "boolean" || value === "applied" || value === "results";
 }
 
 function isVerify(value: unknown): boolean {

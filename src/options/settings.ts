@@ -4,7 +4,7 @@ import type { Durability } from "../storage/store.ts";
 import type { RestartSettings } from "../threads/restarter.ts";
 
 /** How much of their activity the peers report; see `SupervisorOptions.trace`. */
-export type Trace = false | "applied" | true;
+export type Trace = false | "applied" | "results" | true;
 
 /** How much of an existing store is verified before its peer starts; see `SupervisorOptions.verify`. */
 export type Verify = "full" | "ends" | false;

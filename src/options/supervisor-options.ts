@@ -242,17 +242,18 @@ export interface SupervisorOptions {
    * and `opened`, the timeout restarts with each chunk or record that they read, and is multiplied by the number read
    * so far, up to 60. Loading the module is always allowed at least 10 seconds.
    *
-   * Choose a value far above the longest call on your busiest machine, and 0 when you stop threads at breakpoints.
-   * Default 10,000.
+   * Choose a value far above the longest call on your busiest machine. A thread that is paused in a debugger is not
+   * terminated. Default 10,000.
    */
   readonly stuckMs?: number | undefined;
   /**
    * What each peer reports about its work, for tests and tools.
    * - "applied": an `applied` event with every command that it applies.
+   * - "results": also the `outcome` of each of these commands.
    * - true: also a `trace` event with every step of the algorithm: messages received and sent, changes of role, term
    *   and vote, writes and commits.
    *
-   * Both reduce throughput. Default false.
+   * All reduce throughput. Default false.
    */
   readonly trace?: Trace | undefined;
   /**

@@ -59,6 +59,7 @@ export class Replica {
   #sessions = new Sessions();
   #lastApplied = 0;
   #lastTime = 0;
+  #restoredAt = 0;
   #steps = 0;
   #lastWrittenBack = { index: 0, time: 0 };
   /** Whether a durable state machine has dirty changes. */
@@ -88,6 +89,11 @@ export class Replica {
 
   get lastApplied(): number {
     return this.#lastApplied;
+  }
+
+  /** The last entry of the snapshot or on-disk state that the state machine was last given. 0 if there was none. */
+  get restoredAt(): number {
+    return this.#restoredAt;
   }
 
   /** The last entry that the on-disk state of a durable state machine includes, and its timestamp. */
@@ -142,7 +148,7 @@ export class Replica {
    * @returns the result of each entry.
    * @throws whatever the store of a durable state machine throws; so does `answer`.
    */
-  apply(entries: EntryReader, last: number, onApplied?: (wasExecuted: boolean) => void): Applied[] {
+  apply(entries: EntryReader, last: number, onApplied?: (wasExecuted: boolean, applied: Applied) => void): Applied[] {
     const { term, time } = entries.batch;
     const results: Applied[] = [];
     this.#lastTime = time;
@@ -151,10 +157,11 @@ export class Replica {
     while (entries.index < last && entries.next()) {
       const { index } = entries;
       this.#wasExecuted = false;
-      results.push(this.#applyEntry(entries, { index, term, time }));
+      const applied = this.#applyEntry(entries, { index, term, time });
+      results.push(applied);
       this.#lastApplied = index;
       this.#steps++;
-      onApplied?.(this.#wasExecuted);
+      onApplied?.(this.#wasExecuted, applied);
     }
     // The log has caught up with the incoming snapshot, which is now obsolete.
     if (this.#incoming !== undefined && this.#incoming.info.index <= this.#lastApplied) this.#abandonIncoming();
@@ -320,6 +327,7 @@ export class Replica {
     );
     this.#lastApplied = index;
     this.#lastTime = time;
+    this.#restoredAt = index;
     if (machine instanceof DurableState) this.#open(machine, { index, time, version });
   }
 
@@ -335,6 +343,7 @@ export class Replica {
     });
     this.#lastApplied = index;
     this.#lastTime = time;
+    this.#restoredAt = index;
   }
 
   #checkVersion(what: string, version: number): void {

@@ -1,11 +1,12 @@
 import { isDeepStrictEqual } from "node:util";
 import type { AppliedEntry } from "../monitoring/trace.ts";
 import type { PeerId } from "../raft/message.ts";
+import { AppliedResults } from "./applied-results.ts";
 import { inspectShort } from "./inspect-short.ts";
 import { LabError } from "./lab-error.ts";
 
 /** An applied entry, with the first peer that reported it. */
-interface Known extends AppliedEntry {
+interface Known extends Omit<AppliedEntry, "outcome"> {
   readonly peer: PeerId;
 }
 
@@ -33,11 +34,12 @@ interface Gap {
 }
 
 /**
- * The log that the peers of a cluster have applied, as they report it. It checks two properties:
+ * The log that the peers of a cluster have applied, as they report it. It checks three properties:
  * - State Machine Safety (Figure 3): no two peers, and no two incarnations of a peer, apply different entries at the
  *   same index.
  * - Each incarnation applies entries in order, without gaps, from the first one or from the one after a snapshot. It
  *   may begin with a snapshot of an earlier incarnation, and later install snapshots from a leader.
+ * - A command has the same outcome wherever it is applied, if the peers report outcomes.
  */
 export class AppliedLog {
   readonly #entries = new Map<number, Known>();
@@ -46,6 +48,11 @@ export class AppliedLog {
   /** The lowest index reported. Earlier entries may have been applied before reporting began. */
   #begin = Number.POSITIVE_INFINITY;
   #commands = 0;
+  readonly #results: AppliedResults | undefined;
+
+  constructor(comparesResults = true) {
+    this.#results = comparesResults ? new AppliedResults() : undefined;
+  }
 
   /** How many commands were applied, each counted once. */
   get commands(): number {
@@ -54,10 +61,11 @@ export class AppliedLog {
 
   /**
    * Adds the entries that a peer applied in one step.
-   * @throws LabError if an entry differs from one applied earlier at its index, or if the peer applies it twice.
+   * @throws LabError if an entry or its outcome differs from an earlier one at its index, or if the peer applies it
+   * twice.
    */
   take(peer: PeerId, incarnation: number, entries: readonly AppliedEntry[]): void {
-    for (const entry of entries) {
+    for (const { outcome, ...entry } of entries) {
       this.#checkOrder(peer, incarnation, entry.index);
       const known = this.#entries.get(entry.index);
       if (known === undefined) {
@@ -70,6 +78,7 @@ export class AppliedLog {
             `${known.peer} applied ${describe(known)} there.`,
         );
       }
+      if (outcome !== undefined) this.#results?.take(entry, { peer, outcome });
     }
   }
 

@@ -87,7 +87,8 @@ function stepTo(parent: object, key: string): string {
   return /^[A-Za-z_$][\w$]*$/.test(key) ? `.${key}` : `[${JSON.stringify(key)}]`;
 }
 
-function describeOutcome({ result, threw }: Applied): string {
+/** An outcome in the words of a {@link Mismatch}. */
+export function describeOutcome({ result, threw }: Applied): string {
   return threw === undefined ? `returned ${show(result)}` : `threw ${threw.name}: ${show(threw.message)}`;
 }
 

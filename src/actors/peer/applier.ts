@@ -4,6 +4,7 @@ import { type Batch, EntryReader } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { describeApplied, type Replica } from "../../replica/replica.ts";
 import type { Replies } from "../../replica/replies.ts";
+import { traceOutcome } from "../../replica/traced-outcome.ts";
 import type { PendingCommands } from "./pending.ts";
 
 /**
@@ -26,6 +27,8 @@ const ENTRIES_PER_REPLY = 256;
 export interface AppliedListener {
   /** The maximum number of entries to report, from the start of each portion. Their commands have to be decoded. */
   readonly most: number;
+  /** Whether each command is reported with its outcome. */
+  readonly wantsOutcomes?: boolean;
   readonly notify: (entries: readonly AppliedEntry[], firstIndex: number, lastIndex: number) => void;
 }
 
@@ -142,8 +145,11 @@ export class Applier {
       entries,
       last,
       listener &&
-        ((wasExecuted) => {
-          if (applied.length < listener.most) applied.push(describeApplied(entries, wasExecuted));
+        ((wasExecuted, result) => {
+          if (applied.length >= listener.most) return;
+          const entry = describeApplied(entries, wasExecuted);
+          const hasOutcome = wasExecuted && listener.wantsOutcomes;
+          applied.push(hasOutcome ? { ...entry, outcome: traceOutcome(result, replica.restoredAt) } : entry);
         }),
     );
     pending.appliedAll(firstIndex, term, results, replies.ready);

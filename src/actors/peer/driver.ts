@@ -190,7 +190,8 @@ export class Driver {
     this.#outgoing = new OutgoingState(this.#raft, store.machine, options.chunkBytes);
     const serving = { replica: this.#replica, replies: this.#replies, now: this.#now };
     const onApplied: AppliedListener["notify"] = (...applied) => this.#traceApplied(...applied);
-    const tracing: AppliedListener = { most: Number.POSITIVE_INFINITY, notify: onApplied };
+    const wantsOutcomes = trace !== "applied";
+    const tracing: AppliedListener = { most: Number.POSITIVE_INFINITY, wantsOutcomes, notify: onApplied };
     const watching: AppliedListener = { most: WATCHED_COMMANDS, notify: onApplied };
     this.#applier = new Applier({
       ...serving,
