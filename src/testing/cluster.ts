@@ -1,4 +1,5 @@
 import { Supervisor } from "../actors/supervisor.ts";
+import { invalidOption } from "../base/invalid-option.ts";
 import type { Trace } from "../options/settings.ts";
 import type { SupervisorOptions } from "../options/supervisor-options.ts";
 import { type LabHelpers, labHelpers } from "./lab-helpers.ts";
@@ -11,6 +12,11 @@ export type Cluster = Supervisor & LabHelpers;
 export interface ClusterOptions extends Omit<SupervisorOptions, "directory" | "trace"> {
   /** What the peers trace. It cannot be false, because the helpers track what the peers apply. Default: "applied". */
   readonly trace?: Exclude<Trace, false> | undefined;
+  /**
+   * Whether the cluster fails if a command returns or throws something else on one peer than on another. The order of
+   * keys does not matter, and errors are compared by their message. Default true.
+   */
+  readonly compareResults?: boolean | undefined;
 }
 
 /**
@@ -21,9 +27,11 @@ export interface ClusterOptions extends Omit<SupervisorOptions, "directory" | "t
  * @throws RaftError as `Supervisor.start` does, or if a peer fails to start.
  */
 export async function spawnCluster(options: ClusterOptions = {}): Promise<Cluster> {
-  const { trace = "applied", quiesce = false } = options;
-  const supervisor = await Supervisor.start({ restart: false, ...options, trace, quiesce });
-  const watch = new ClusterWatch(options.restart !== undefined && options.restart !== false);
+  const { compareResults = true, trace: wanted = "applied", quiesce = false, ...rest } = options;
+  if (typeof compareResults !== "boolean") throw invalidOption("compareResults", "true or false", compareResults);
+  const trace = compareResults && wanted === "applied" ? "results" : wanted;
+  const supervisor = await Supervisor.start({ restart: false, ...rest, trace, quiesce });
+  const watch = new ClusterWatch(options.restart !== undefined && options.restart !== false, compareResults);
   const following = watch.follow(supervisor.events({ maxUnread: Number.POSITIVE_INFINITY }));
   const stop = async () => {
     await watch.settle();

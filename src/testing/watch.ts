@@ -15,14 +15,15 @@ const MAX_EVENT_DELAY_MS = 1_000;
  * and `until` throw that failure.
  */
 export class ClusterWatch {
-  readonly log = new AppliedLog();
+  readonly log: AppliedLog;
   readonly #mayCrash: boolean;
   readonly #leaders = new Map<number, PeerId>();
   readonly #waiting = new Set<() => void>();
   #failure: LabError | undefined;
 
   /** @param mayCrash whether unexpected crashes are allowed. */
-  constructor(mayCrash: boolean) {
+  constructor(mayCrash: boolean, comparesResults = true) {
+    this.log = new AppliedLog(comparesResults);
     this.#mayCrash = mayCrash;
   }
 
