@@ -4,6 +4,7 @@ import { type ErrorData, fromErrorData } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
 import { messageOf } from "../base/thrown.ts";
 import { clearTimeout, setTimeout } from "../timers.ts";
+import { isPausedInDebugger } from "./debugger.ts";
 import { type CurrentCall, describeCall, type MachineCalls } from "./machine-calls.ts";
 import type { Preloads } from "./preloads.ts";
 import { spawnThread, type ThreadModule } from "./thread.ts";
@@ -118,11 +119,12 @@ export class SupervisedThread<Message extends object, Request> {
   /** Replaces the option `stuckMs`. */
   watch(stuckMs: number): void {
     this.#unwatch();
-    this.#unwatch = watchCalls(this.#calls, stuckMs, (call) => {
+    const onStuck = (call: CurrentCall) => {
       this.error ??= new RaftError("ERR_MACHINE_STUCK", this.#wording.stuck(stuckMs, call));
       // A subclass that cannot terminate its thread reports that itself.
       this.terminate().catch(() => {});
-    });
+    };
+    this.#unwatch = watchCalls(this.#calls, stuckMs, onStuck, () => isPausedInDebugger(this.#worker.threadId));
   }
 
   /**

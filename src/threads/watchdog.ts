@@ -18,24 +18,52 @@ const MAX_PARTS = 60;
  * @param stuckMs how long a call may take, or 0 for no limit. Detection may take up to a quarter longer. Loading is
  * always allowed at least 10 seconds.
  * @param onStuck called once, with the call that did not return.
+ * @param isPaused asked before a call counts as stuck. A call that waits in a debugger gets its allowance anew.
  * @returns a function that stops the watchdog.
  */
-export function watchCalls(calls: MachineCalls, stuckMs: number, onStuck: (call: CurrentCall) => void): () => void {
+export function watchCalls(
+  calls: MachineCalls,
+  stuckMs: number,
+  onStuck: (call: CurrentCall) => void,
+  isPaused: () => Promise<boolean>,
+): () => void {
   if (stuckMs === 0) return () => {};
   let seen: number | undefined;
   let checks = 0;
-  const stop = everyTick(stuckMs / CHECKS, () => {
-    const { current, count } = calls;
-    if (current.call === "none" || count !== seen) {
-      seen = count;
+  /** Whether the current call was found paused. It is then asked about at each check, to notice when it resumes. */
+  let wasPaused = false;
+  let state: "watching" | "asking" | "stopped" = "watching";
+  const hasMoved = () => calls.current.call === "none" || calls.count !== seen;
+  const isOverdue = () =>
+    checks >= CHECKS * Math.min(calls.parts, MAX_PARTS) &&
+    (calls.current.call !== "load" || (checks * stuckMs) / CHECKS >= MIN_LOAD_MS);
+  const onAnswer = (isWaiting: boolean) => {
+    if (state === "stopped") return;
+    state = "watching";
+    if (isWaiting) {
+      wasPaused = true;
       checks = 0;
+    } else if (isOverdue() && !hasMoved()) {
+      stop();
+      onStuck(calls.current);
+    }
+  };
+  const stopTicks = everyTick(stuckMs / CHECKS, () => {
+    if (state === "asking") return;
+    if (hasMoved()) {
+      seen = calls.count;
+      checks = 0;
+      wasPaused = false;
       return;
     }
     checks++;
-    if (checks < CHECKS * Math.min(calls.parts, MAX_PARTS)) return;
-    if (current.call === "load" && (checks * stuckMs) / CHECKS < MIN_LOAD_MS) return;
-    stop();
-    onStuck(current);
+    if (!wasPaused && !isOverdue()) return;
+    state = "asking";
+    void isPaused().then(onAnswer);
   });
+  const stop = () => {
+    state = "stopped";
+    stopTicks();
+  };
   return stop;
 }
