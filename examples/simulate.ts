@@ -8,8 +8,8 @@ const report = await simulate({ machine, seeds: [1, 200], forMs: 10_000 });
 const [failure] = report.failures;
 if (failure !== undefined) {
   const { seed, result, replay, faults, trace } = failure;
-  console.log(trace.slice(-20).join("\n"));
-  console.log(faults.join("\n"));
   console.log(`seed ${seed}: ${result.violation?.message}`);
+  console.log(faults.join("\n"));
+  console.log(trace.join("\n"));
   console.log(`flotilla simulate --machine examples/tickets-machine.ts ${replay}`);
 }

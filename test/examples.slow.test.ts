@@ -56,7 +56,7 @@ describe("the example", () => {
     ["recording.ts", /^every step of every peer was as Raft demands\n$/],
     [
       "simulate.ts",
-      /^seed \d+: p\d .*the full replay .* entry \d+: .*\nflotilla simulate .* --seeds (\d+)\.\.\1 --for \d+ms/m,
+      /^seed (\d+): the command .* entry \d+:\n.*The cause is the snapshot.*\nflotilla simulate .* --seeds \1\.\.\1 --for \d+ms/s,
     ],
     [
       "key-value.ts",

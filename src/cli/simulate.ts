@@ -19,6 +19,9 @@ Options:
   --threads <n>       number of threads (default: one for each core)
   --conformance       also compares everything that each peer does with the reference
   --quiesce           lets the clients pause, and the idle cluster sleep (not with --conformance)
+  --no-compare-results
+                      accepts results and answers that differ between peers
+  --trace <n>         how many of a failed run's last events to print (default: 20)
   --page <file>       writes the first failure as an HTML file, in which it can be read step by step
   --json              prints the whole result as one JSON document
   --help              this text
@@ -44,6 +47,8 @@ export async function simulateSeeds(args: string[]): Promise<number> {
     threads: { type: "string" },
     conformance: { type: "boolean", default: false },
     quiesce: { type: "boolean", default: false },
+    "no-compare-results": { type: "boolean", default: false },
+    trace: { type: "string" },
     keep: { type: "string" },
     quiet: { type: "boolean", default: false },
     until: { type: "string" },
@@ -64,6 +69,8 @@ export async function simulateSeeds(args: string[]): Promise<number> {
     threads: values.threads === undefined ? undefined : parseInteger("threads", values.threads, 0, 1_024),
     conformance: values.conformance,
     quiesce: values.quiesce,
+    compareResults: !values["no-compare-results"],
+    traceLines: values.trace === undefined ? undefined : parseInteger("trace", values.trace, 1, 1_000_000),
     reduction: isReduced
       ? {
           quiet,
@@ -104,9 +111,9 @@ function formatReport(report: SimulationReport, wallSeconds: number, machine: st
   for (const failure of report.failures) {
     const { seed, result, faults, trace } = failure;
     const { check, message, atMs } = result.violation ?? { check: "", message: "", atMs: 0 };
-    lines.push(...trace, "");
+    lines.push(`seed ${seed}: ${check}, after ${(atMs / 1_000).toFixed(3)} s`, `  ${message}`, "");
     if (faults.length > 0) lines.push("the faults that are left:", ...faults.map((fault) => `  ${fault}`), "");
-    lines.push(`seed ${seed}: ${check}, after ${(atMs / 1_000).toFixed(3)} s`, `  ${message}`);
+    lines.push("the last events (--trace <n> shows more):", trace.join("\n"), "");
     lines.push("to replay it:", `  ${commandOf(failure, machine)}`, "");
   }
   const speed = Math.round(report.seconds / wallSeconds);

@@ -78,6 +78,11 @@ export function reportProgress(): void {
   onProgress();
 }
 
+/** Whether the current or last command has read the clock or drawn a random number. */
+export function hasReadClockOrRandom(): boolean {
+  return readings > 0 || words !== undefined;
+}
+
 export function endCommand(): void {
   entry = undefined;
 }

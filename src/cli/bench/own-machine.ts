@@ -2,7 +2,7 @@ import { RaftError } from "../../base/errors.ts";
 import { seededRandom } from "../../base/random.ts";
 import { headlineOf, messageOf, printed } from "../../base/thrown.ts";
 import type { SupervisorOptions } from "../../options/supervisor-options.ts";
-import type { Workload } from "../../testing/simulator/workload.ts";
+import type { CompletedCommand, Workload } from "../../testing/simulator/workload.ts";
 import { UsageError } from "../usage.ts";
 import { defineBench, type RunContext } from "./harness/bench.ts";
 import { forEachIndex } from "./harness/clients.ts";
@@ -29,6 +29,8 @@ const NAMES = {
 } as const;
 /** The number of commands in flight while the state is filled. */
 const FILLING = 64;
+/** A workload sees at least this many of its latest results. All of them would fill the memory. */
+const REMEMBERED = 1_000;
 
 /** The user's modules cannot be measured. The message says why. */
 class Unmeasurable extends Error {}
@@ -93,6 +95,10 @@ async function runWorkload(
   const signal = AbortSignal.any([context.signal, broken.signal]);
   const random = seededRandom(1);
   let count = 0;
+  const earlier: CompletedCommand[] = [];
+  const remember = (completed: CompletedCommand) => {
+    if (earlier.push(completed) === 2 * REMEMBERED) earlier.splice(0, REMEMBERED);
+  };
   const giveUp = (message: string): never => {
     broken.abort(new Unmeasurable(message));
     throw broken.signal.reason;
@@ -120,8 +126,8 @@ async function runWorkload(
     async prepare(supervisor) {
       const propose = callOf(
         "command(random, count)",
-        () => workload.command(random, ++count),
-        (command) => supervisor.propose(command),
+        () => workload.command(random, ++count, earlier),
+        async (command) => remember({ command, result: (await supervisor.propose(command)).result }),
       );
       if (calls === "commands") return propose;
       await forEachIndex(fill, FILLING, async () => {
@@ -132,7 +138,7 @@ async function runWorkload(
       });
       return callOf(
         "query(random)",
-        () => workload.query?.(random),
+        () => workload.query?.(random, earlier),
         (query) => supervisor.query(query),
       );
     },

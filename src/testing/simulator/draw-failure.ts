@@ -11,7 +11,7 @@ import { checkOptions, type SimulateOptions } from "./simulate.ts";
  */
 export async function drawFailure(
   failure: SimulationFailure,
-  options: Pick<SimulateOptions, "machine" | "forMs" | "peers" | "conformance" | "quiesce"> = {},
+  options: Pick<SimulateOptions, "machine" | "forMs" | "peers" | "conformance" | "compareResults" | "quiesce"> = {},
   command = `flotilla simulate ${failure.replay}`,
 ): Promise<string> {
   const { task } = checkOptions(options);

@@ -8,7 +8,7 @@ import type { SimulationFailure } from "./investigate.ts";
 import { drawPlan } from "./plan.ts";
 import { runChecked } from "./run-checked.ts";
 import { reducePlan } from "./shrink.ts";
-import { loadSimulated, type Task } from "./worker.ts";
+import { loadSimulated, type Setup } from "./worker.ts";
 import type { Watcher } from "./world.ts";
 
 /** The page shows at most this many of the last steps. A shrunk run has fewer. */
@@ -17,12 +17,12 @@ const MAX_STEPS = 20_000;
 /** Reruns a failure, and returns the HTML of `drawFailure`. */
 export async function failurePage(
   failure: SimulationFailure,
-  { machine, plan: planned, conformance }: Pick<Task, "machine" | "plan" | "conformance">,
+  { machine, plan: planned, ...checks }: Setup,
   command: string,
 ): Promise<string> {
   const plan = reducePlan(drawPlan(failure.seed, planned), failure.reduction);
   const moments = new MomentWatcher();
-  await runChecked(plan, await loadSimulated(machine), { conformance, watcher: moments });
+  await runChecked(plan, await loadSimulated(machine), { ...checks, watcher: moments });
   const { violation } = failure.result;
   const recording = {
     title: `seed ${failure.seed}`,

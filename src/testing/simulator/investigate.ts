@@ -5,10 +5,10 @@ import type { RunResult, Simulated } from "./run.ts";
 import { runChecked } from "./run-checked.ts";
 import { type Reduction, reducePlan, shrink } from "./shrink.ts";
 import { Trace } from "./trace.ts";
-import { loadSimulated, type Task } from "./worker.ts";
+import { loadSimulated, type Setup } from "./worker.ts";
 
-/** How many of a trace's last lines to keep. A well-shrunk run fits entirely. */
-const TRACE_LINES = 150;
+/** How many events a trace has by default. */
+const TRACE_LINES = 20;
 
 /** A seed for which a check failed. */
 export interface SimulationFailure {
@@ -20,12 +20,13 @@ export interface SimulationFailure {
   readonly replay: string;
   /** The faults of this part, one per line. */
   readonly faults: readonly string[];
-  /** The last events of the run, with a line for each event and a column for each peer. */
+  /** The last `traceLines` events of the run, with a line for each event and a column for each peer. */
   readonly trace: readonly string[];
 }
 
 interface InvestigateOptions {
   readonly shrink: boolean;
+  readonly traceLines?: number | undefined;
   readonly reduction: Partial<Reduction> | undefined;
   /** The result of the seed's earlier run. */
   readonly earlierResult: RunResult | undefined;
@@ -34,7 +35,7 @@ interface InvestigateOptions {
 /** Reruns a failed seed, to shrink its plan and to write a trace. */
 export async function investigate(
   seed: number,
-  { machine, plan: options, conformance }: Pick<Task, "machine" | "plan" | "conformance">,
+  { machine, plan: options, conformance, compareResults }: Setup,
   how: InvestigateOptions,
 ): Promise<SimulationFailure> {
   const simulated: Simulated = await loadSimulated(machine);
@@ -42,13 +43,13 @@ export async function investigate(
   const keep = plan.faults.map((_, at) => at);
   const all: Reduction = { keep, quiet: false, untilMs: plan.forMs, ...how.reduction };
   const check = how.earlierResult?.violation?.check;
-  const judging = { conformance: conformance && (check === undefined || check === "conformance") };
+  const judging = { compareResults, conformance: conformance && (check === undefined || check === "conformance") };
   const rerun = (other: Plan) => runChecked(other, simulated, judging);
   // Non-determinism shows only when two runs are compared, so such a failure cannot be shrunk.
   const canShrink = how.shrink && check !== undefined && check !== "determinism";
   const reduction = canShrink && how.earlierResult !== undefined ? await shrink(plan, how.earlierResult, rerun) : all;
   const reduced = reducePlan(plan, reduction);
-  const trace = new Trace(plan.peers, TRACE_LINES);
+  const trace = new Trace(plan.peers, how.traceLines ?? TRACE_LINES);
   const traced = await runChecked(reduced, simulated, { ...judging, watcher: trace });
   // A non-deterministic machine may not fail again. In that case, report the earlier result.
   const result = traced.violation === undefined && how.earlierResult !== undefined ? how.earlierResult : traced;
@@ -57,7 +58,7 @@ export async function investigate(
     result,
     reduction,
     trace: trace.lines,
-    replay: replayOf(plan, reduction, options.peers, result.violation?.check),
+    replay: replayOf(plan, reduction, options.peers, result.violation?.check, compareResults),
     faults: reduced.faults.map(describeFault),
   };
 }
@@ -67,6 +68,7 @@ function replayOf(
   { keep, quiet, untilMs }: Reduction,
   peers: number | undefined,
   check: CheckName | undefined,
+  compareResults: boolean | undefined,
 ): string {
   const parts = [`--seeds ${seed}..${seed}`, `--for ${forMs}ms`];
   if (peers !== undefined) parts.push(`--peers ${peers}`);
@@ -75,5 +77,6 @@ function replayOf(
   if (quiet) parts.push("--quiet");
   if (untilMs < forMs) parts.push(`--until ${untilMs}ms`);
   if (check === "conformance") parts.push("--conformance");
+  if (compareResults === false) parts.push("--no-compare-results");
   return parts.join(" ");
 }

@@ -9,6 +9,8 @@ import type { Watcher } from "./world.ts";
 export interface RunCheckedOptions {
   /** Whether to record all peers and to check the records against the reference. */
   readonly conformance: boolean;
+  /** See `WorldOptions`. */
+  readonly compareResults?: boolean | undefined;
   readonly watcher?: Watcher;
 }
 
@@ -18,11 +20,11 @@ export interface RunCheckedOptions {
 export async function runChecked(
   plan: Plan,
   simulated: Simulated,
-  { conformance, watcher }: RunCheckedOptions,
+  { conformance, ...more }: RunCheckedOptions,
 ): Promise<RunResult> {
-  if (!conformance) return await runPlan(plan, simulated, { watcher });
+  if (!conformance) return await runPlan(plan, simulated, more);
   const records: MemoryRecord[] = [];
-  const result = await runPlan(plan, simulated, { createRaft: recordInto(records), watcher });
+  const result = await runPlan(plan, simulated, { ...more, createRaft: recordInto(records) });
   if (result.violation !== undefined) return result;
   const verdict = checkConformance(records.map(({ record }) => record));
   if (verdict.accepted) return result;

@@ -55,7 +55,7 @@ export async function runPlan(plan: Plan, simulated: Simulated, more: ScenarioOp
   } catch (error) {
     if (!(error instanceof Violation)) throw error;
     violation = { check: error.check, message: error.message, atMs: world.queue.now };
-    more.watcher?.note(undefined, world.queue.now, `!! ${violation.message}`);
+    more.watcher?.note(undefined, world.queue.now, `!! ${violation.message.replace(/:?\n.*/s, "")}`);
   }
   return {
     seed: plan.seed,
@@ -115,6 +115,7 @@ async function recover(scenario: Scenario): Promise<void> {
     () => new Violation("liveness", `a call is still unanswered ${AFTER}`),
   );
   checker.checkRefused();
+  checker.finishMachines();
 }
 
 /** Advances time until `isDone`, as long as these peers' logs make progress. @throws the violation if they stall. */

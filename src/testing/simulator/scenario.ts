@@ -1,11 +1,17 @@
 import DurableKeyValueMap from "../../kv/map/durable-key-value.ts";
+import { decode, pack } from "../../machine/codec.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
 import type { Operation } from "../history.ts";
 import { type KeyValueInput, keyValueModel } from "../linearizability/key-value.ts";
 import { checkHistory } from "./checks/linearizability.ts";
+import { Violation } from "./checks/violation.ts";
+import { Draw } from "./draw.ts";
 import type { Plan } from "./plan.ts";
-import { customSteps, keyValueSteps, type Workload } from "./workload.ts";
+import { customSteps, keyValueSteps, type NextStep, type Workload } from "./workload.ts";
 import { World, type WorldOptions } from "./world.ts";
+
+/** How many queries each replica is asked at the end of a run. */
+const LAST_QUERIES = 8;
 
 /** A world with its workload, and the workload's checks. */
 export interface Scenario {
@@ -20,7 +26,7 @@ export interface Scenario {
   check(): Promise<void>;
 }
 
-export type ScenarioOptions = Pick<WorldOptions, "createRaft" | "watcher" | "rareCrashes">;
+export type ScenarioOptions = Pick<WorldOptions, "compareResults" | "createRaft" | "watcher" | "rareCrashes">;
 
 /** A state machine to simulate, with its workload. */
 export interface SimulatedMachine {
@@ -38,13 +44,15 @@ export function machineScenario(
   const next = workload === undefined ? keyValueSteps(plan) : customSteps(workload);
   const isDurableMap = workload === undefined && plan.durable;
   const create = isDurableMap ? (): AnyStateMachine => new DurableKeyValueMap() : createMachine;
-  const world = new World({ plan, createMachine: create, next, ...more });
+  const world = new World({ plan, createMachine: create, exactSnapshots: workload === undefined, next, ...more });
   return {
     world,
     completed: () => world.clients.completed,
     run: (until, isDone) => world.run(until, isDone),
     async check() {
+      if (workload?.query !== undefined) askAllReplicas(world, next);
       if (workload?.check !== undefined) world.checkMachines(workload.check);
+      if (workload?.model !== undefined) world.checker.checkModel(workload.model);
       if (workload !== undefined) return;
       const operations = world.history.operations as readonly Operation<KeyValueInput, unknown>[];
       await checkHistory<unknown, KeyValueInput, unknown>(operations, keyValueModel, (violations) =>
@@ -52,4 +60,21 @@ export function machineScenario(
       );
     },
   };
+}
+
+/** Lets the checker see answers of every replica. The clients may have asked none that was restored from a snapshot. */
+function askAllReplicas({ plan, peers }: World, next: NextStep): void {
+  const draw = new Draw(plan.seed, "last queries");
+  for (let count = 0; count < LAST_QUERIES; count++) {
+    const { query } = next(draw, "query", 0);
+    if (query === undefined) continue;
+    for (const { process } of peers) {
+      try {
+        process?.machine.query(decode(pack(query)));
+      } catch (error) {
+        // Any other error is the machine's answer, and has been compared.
+        if (error instanceof Violation) throw error;
+      }
+    }
+  }
 }

@@ -194,7 +194,7 @@ class Client {
       return;
     }
     const isQuery = draw.chance(plan.queries) || queue.now < this.#shared.onlyQueriesUntil;
-    const { command, query, input } = next(draw, isQuery ? "query" : "command", this.#shared.nextCount());
+    const { command, query, input, onResult } = next(draw, isQuery ? "query" : "command", this.#shared.nextCount());
     const consistency = draw.weighted(CONSISTENCY_WEIGHTS);
     const isJudged = input !== undefined && (query === undefined || consistency !== "local");
     const invocation = isJudged ? history.invoke(this.#id, input) : undefined;
@@ -206,6 +206,7 @@ class Client {
     const succeed = (output: unknown, index: number) => {
       if (query === undefined) this.#checkOrder("a command", index, floor, index > floor);
       else this.#checkOrder(`a ${consistency} query`, index, floor, index >= floor);
+      onResult?.(output);
       this.#shared.finished(index);
       end({ outcome: "ok", output });
     };

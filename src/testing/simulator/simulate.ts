@@ -1,16 +1,18 @@
 import { availableParallelism } from "node:os";
+import * as v from "valibot";
 import { RaftError } from "../../base/errors.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { lenientOptions } from "../../base/option-names.ts";
 import { processWarning } from "../../base/process-warning.ts";
 import type { MachineSpec } from "../../machine/load.ts";
-import { isUrl } from "../../options/schema.ts";
+import { parseStrictly } from "../../options/parse-strictly.ts";
+import { isUrl, machineModule } from "../../options/schema.ts";
 import { appFlags } from "../../threads/app-flags.ts";
 import type { Pool } from "../../threads/pool.ts";
 import type { SimulationFailure } from "./investigate.ts";
 import type { RunResult } from "./run.ts";
 import type { Reduction } from "./shrink.ts";
-import type { Task } from "./worker.ts";
+import type { Setup, Task } from "./worker.ts";
 
 // `seed` is an option of `spawnCluster` and `drawNemesis`, which also take `peers`.
 const SIMULATE = lenientOptions<SimulateOptions>(
@@ -21,6 +23,8 @@ const SIMULATE = lenientOptions<SimulateOptions>(
     forMs: true,
     peers: true,
     conformance: true,
+    compareResults: true,
+    traceLines: true,
     quiesce: true,
     threads: true,
     maxFailures: true,
@@ -32,6 +36,7 @@ const SIMULATE = lenientOptions<SimulateOptions>(
   { ignored: ["seed"] },
 );
 const MACHINE = lenientOptions<MachineSpec>("simulate: machine.", { module: true, options: true });
+const MODULE = v.object({ machine: machineModule });
 const REDUCTION = lenientOptions<Reduction>("simulate: reduction.", { keep: true, quiet: true, untilMs: true });
 
 /** Options of {@link simulate}. */
@@ -39,8 +44,8 @@ export interface SimulateOptions {
   /** The first and the last seed to run, inclusive. Default: [1, 100]. */
   readonly seeds?: readonly [first: number, last: number];
   /**
-   * The module of the state machine, as for `Supervisor.start`. It must also export a {@link Workload} named
-   * `simulation`. Default: the key-value map, whose client history is then checked for linearizability.
+   * The URL or path of the state machine's module, as for `Supervisor.start`. It must also export a {@link Workload}
+   * named `simulation`. Default: the key-value map, whose client history is then checked for linearizability.
    */
   readonly machine?: string | URL | { readonly module: string | URL; readonly options?: unknown } | undefined;
   /** How long each seed injects faults, in milliseconds of virtual time, from 1 to a day. Default: one minute. */
@@ -52,6 +57,13 @@ export interface SimulateOptions {
    * code with the algorithm. This takes two to three times as long, and more memory. Default: false.
    */
   readonly conformance?: boolean;
+  /**
+   * Whether each result of a command and each answer to a query must equal that of a replay of the whole log. The order
+   * of keys does not matter, and errors are compared by their message. States are compared either way. Default: true.
+   */
+  readonly compareResults?: boolean | undefined;
+  /** How many of a failed run's last events its `trace` has, from 1 to a million. Default: 20. */
+  readonly traceLines?: number | undefined;
   /**
    * Whether the clients pause now and then, and the cluster sleeps when it is idle. Each seed then has another run than
    * without this option. A recorded cluster never sleeps, so it excludes `conformance`. Default: false.
@@ -138,6 +150,7 @@ export async function simulate(options: SimulateOptions = {}): Promise<Simulatio
     const failure = await investigate(seed, task, {
       shrink: (options.shrink ?? true) && at === 0 && options.reduction === undefined,
       reduction: options.reduction,
+      traceLines: options.traceLines,
       earlierResult,
     });
     if (options.reduction !== undefined) results.push(failure.result);
@@ -172,7 +185,7 @@ function portionsOf([first, last]: readonly [number, number], twice: number): Po
   return portions;
 }
 
-interface RunAllOptions extends Pick<Task, "machine" | "plan" | "conformance"> {
+interface RunAllOptions extends Setup {
   readonly threads: number;
   readonly signal: AbortSignal | undefined;
   /** Called with the result of each seed. */
@@ -196,7 +209,7 @@ async function runWith(
   flags: readonly string[],
   leftOut: readonly string[],
   portions: readonly Portion[],
-  { machine, plan, conformance, threads, signal, take, isEnough }: RunAllOptions,
+  { threads, signal, take, isEnough, ...setup }: RunAllOptions,
 ): Promise<boolean> {
   const size = Math.min(threads, portions.length);
   const pool = threads === 0 ? await inThisThread() : await inThreads(size, flags);
@@ -205,7 +218,7 @@ async function runWith(
   const next = async (): Promise<void> => {
     for (let portion = waiting.shift(); portion !== undefined && !isEnough(); portion = waiting.shift()) {
       signal?.throwIfAborted();
-      const task = { ...portion, machine, plan, conformance, leftOut };
+      const task = { ...portion, ...setup, leftOut };
       const results = await pool.run(task, signal);
       if (results === undefined) couldRun = false;
       if (!couldRun) return;
@@ -253,6 +266,7 @@ export function checkOptions(options: SimulateOptions) {
     maxFailures = 1,
     machine,
     quiesce = false,
+    compareResults = true,
   } = options;
   const [first, last] = seeds;
   integer("seeds", first, 0, MAX_SEED);
@@ -271,27 +285,25 @@ export function checkOptions(options: SimulateOptions) {
   if (peers !== undefined) integer("peers", peers, 1, 7);
   integer("threads", threads, 0, 1_024);
   integer("maxFailures", maxFailures, 1, MAX_SEED);
+  if (options.traceLines !== undefined) integer("traceLines", options.traceLines, 1, 1_000_000);
+  if (typeof compareResults !== "boolean") throw invalidOption("compareResults", "true or false", compareResults);
   if (quiesce && options.conformance) throw invalidOption("quiesce", "false, since conformance is true", quiesce);
   const spec = specOf(machine);
   // Membership changes test the algorithm. For a user's own module, they would only make failures harder to read.
   const plan = { forMs, peers, quiesce, mayChange: spec.module === undefined };
-  const task = { machine: spec, plan, conformance: options.conformance ?? false };
+  const task = { machine: spec, plan, conformance: options.conformance ?? false, compareResults };
   return { seeds, task, threads, maxFailures };
 }
 
 function specOf(machine: SimulateOptions["machine"]): MachineSpec {
   if (machine === undefined) return { module: undefined };
-  if (typeof machine === "string" || isUrl(machine)) return { module: hrefOf(machine) };
+  if (typeof machine !== "object" || machine === null || isUrl(machine)) return { module: hrefOf(machine) };
   MACHINE.check(machine, processWarning);
   return { module: hrefOf(machine.module), options: machine.options };
 }
 
-function hrefOf(module: string | URL): string {
-  try {
-    return new URL(module).href;
-  } catch {
-    throw invalidOption("machine", "the URL of a module, such as new URL('./machine.ts', import.meta.url)", module);
-  }
+function hrefOf(module: unknown): string {
+  return parseStrictly(MODULE, { machine: module }).machine;
 }
 
 function integer(name: string, value: unknown, min: number, max: number): void {

@@ -12,7 +12,7 @@ export class Trace implements Watcher {
   #lines: string[] = [];
   #dropped = 0;
 
-  /** @param keptLines the minimum number of lines to keep. Older ones are dropped when there are twice as many. */
+  /** @param keptLines how many of the last events to keep. */
   constructor(peers: number, keptLines: number) {
     this.#peers = peers;
     this.#keptLines = keptLines;
@@ -31,8 +31,9 @@ export class Trace implements Watcher {
   get lines(): readonly string[] {
     const names = Array.from({ length: this.#peers }, (_, at) => `p${at + 1}`.padEnd(COLUMN_WIDTH));
     const head = `${"seconds".padEnd(TIME_WIDTH)}${names.join("").trimEnd()}`;
-    const cut = this.#dropped > 0 ? [`(${this.#dropped} earlier lines omitted)`] : [];
-    return [head, ...cut, ...this.#lines];
+    const kept = this.#lines.slice(-this.#keptLines);
+    const dropped = this.#dropped + this.#lines.length - kept.length;
+    return [head, ...(dropped > 0 ? [`(${dropped} earlier lines omitted)`] : []), ...kept];
   }
 
   #add(peer: string | undefined, at: number, text: string): void {

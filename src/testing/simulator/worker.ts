@@ -1,13 +1,11 @@
-import { inspect } from "node:util";
-import { RaftError } from "../../base/errors.ts";
 import { type MachineSpec, mayLoadOnRetry } from "../../machine/load.ts";
 import { loadFactory } from "../../replica/load-machine.ts";
-import { type AnyObjectWorkload, isObjectWorkload } from "./object-workload.ts";
+import { loadWorkload } from "./load-workload.ts";
+import { isObjectWorkload } from "./object-workload.ts";
 import { exportsClasses, loadSimulatedObject } from "./objects/load.ts";
 import { drawPlan, type PlanOptions } from "./plan.ts";
 import type { RunResult, Simulated } from "./run.ts";
 import { runChecked } from "./run-checked.ts";
-import { isWorkload, type Workload } from "./workload.ts";
 
 /** Seeds for a thread of the pool to run. */
 export interface Task {
@@ -18,9 +16,14 @@ export interface Task {
   readonly twice: boolean;
   /** Whether to check records of all peers against the reference. */
   readonly conformance: boolean;
+  /** See `WorldOptions`. */
+  readonly compareResults?: boolean | undefined;
   /** Flags with preloads of the app that were not run in this thread. */
   readonly leftOut: readonly string[];
 }
+
+/** What all runs of a simulation have in common. */
+export type Setup = Pick<Task, "machine" | "plan" | "conformance" | "compareResults">;
 
 /** Loads the state machine and its workload in this thread. */
 export async function loadSimulated(machine: MachineSpec, leftOut?: readonly string[]): Promise<Simulated> {
@@ -37,18 +40,18 @@ export async function loadSimulated(machine: MachineSpec, leftOut?: readonly str
  * runs the app's preloads.
  */
 export default async function work(task: Task): Promise<RunResult[] | undefined> {
-  const { seeds, machine, plan: options, twice, conformance, leftOut } = task;
+  const { seeds, machine, plan: options, twice, conformance, compareResults, leftOut } = task;
   const simulated = await loadSimulated(machine, leftOut).catch((error: unknown) => {
     if (mayLoadOnRetry(error, leftOut)) return undefined;
     throw error;
   });
   if (simulated === undefined) return undefined;
-  // The methods of an object run once, so they need not be deterministic.
-  const isCompared = twice && !("object" in simulated);
+  // The methods of an object run once, so they need not be deterministic. The hash of a run covers its results.
+  const isCompared = twice && compareResults !== false && !("object" in simulated);
   const results: RunResult[] = [];
   for (const seed of seeds) {
     const plan = drawPlan(seed, options);
-    const result = await runChecked(plan, simulated, { conformance });
+    const result = await runChecked(plan, simulated, { conformance, compareResults });
     results.push(isCompared ? compare(result, await runChecked(plan, simulated, { conformance: false })) : result);
   }
   return results;
@@ -57,21 +60,6 @@ export default async function work(task: Task): Promise<RunResult[] | undefined>
 /** The result of a seed that was run twice. It has a violation if the two runs differ. */
 function compare(one: RunResult, other: RunResult): RunResult {
   if (one.violation !== undefined || other.hash === one.hash) return one;
-  const message = `seed ${one.seed} was run twice, with the different hashes ${one.hash} and ${other.hash}: is the machine deterministic?`;
+  const message = `seed ${one.seed} was run twice, with the different hashes ${one.hash} and ${other.hash}: the cause is nondeterminism. Does the workload keep state or draw random numbers of its own, or does a query read the clock?`;
   return { ...one, violation: { check: "determinism", message, atMs: one.seconds * 1_000 } };
-}
-
-/**
- * Loads the workload that a machine's module exports as `simulation`. Returns undefined for the built-in key-value map.
- * @throws RaftError `ERR_MACHINE_MODULE` if the module exports none.
- */
-async function loadWorkload({ module: href }: MachineSpec): Promise<Workload | AnyObjectWorkload | undefined> {
-  if (href === undefined) return undefined;
-  const exports: { simulation?: unknown } = await import(/* @vite-ignore */ href);
-  const workload = exports.simulation;
-  if (isWorkload(workload) || isObjectWorkload(workload)) return workload;
-  throw new RaftError(
-    "ERR_MACHINE_MODULE",
-    `${href}: simulation: expected an export such as { command: (random, count) => ... }, or { calls: { ... } } for an object, got ${inspect(workload)}`,
-  );
 }

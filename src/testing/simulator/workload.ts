@@ -2,6 +2,7 @@ import { isObject } from "../../base/is-object.ts";
 import type { Random } from "../../base/random.ts";
 import type { KeyValueCommand, KeyValueQuery } from "../../kv/map/key-value-types.ts";
 import type { KeyValueInput } from "../linearizability/key-value.ts";
+import type { Model } from "../linearizability/model.ts";
 import type { Draw } from "./draw.ts";
 import type { Plan } from "./plan.ts";
 
@@ -9,13 +10,27 @@ import type { Plan } from "./plan.ts";
  * The commands and queries that clients send to a state machine in a simulation. The machine's module exports it as
  * `simulation`. All randomness must come from `random`, so that a seed always produces the same run.
  */
-export interface Workload {
-  /** Returns the next command. `count` is different on every call. */
-  command(random: Random, count: number): unknown;
-  /** Returns the next query. Default: clients send only commands. */
-  query?(random: Random): unknown;
+export interface Workload<Command = unknown, Result = unknown> {
+  /**
+   * Returns the next command. `count` is different on every call. `earlier` has the commands of this run whose results
+   * have reached their clients, oldest first; those that threw are left out. The simulator always passes it.
+   */
+  command(random: Random, count: number, earlier?: readonly CompletedCommand<Command, Result>[]): Command;
+  /** Returns the next query. `earlier` is as for `command`. Default: clients send only commands. */
+  query?(random: Random, earlier?: readonly CompletedCommand<Command, Result>[]): unknown;
+  /**
+   * The sequential specification of the machine. Its input is a command or a query, and its output is the result, the
+   * answer, or the `Error` that was thrown. Default: none.
+   */
+  readonly model?: Model<unknown, unknown, unknown>;
   /** Checks a replica at the end of the run. @returns a description of what is wrong, or undefined if nothing is. */
   check?(machine: { query(query: unknown): unknown }): string | undefined;
+}
+
+/** A command of a {@link Workload}, with the result that its client received. */
+export interface CompletedCommand<Command = unknown, Result = unknown> {
+  readonly command: Command;
+  readonly result: Result;
 }
 
 /** Whether a module's export has the `command` that a workload needs. */
@@ -29,6 +44,8 @@ export interface Step {
   readonly query?: unknown;
   /** The same operation as the history records it. Undefined if no model checks the answer. */
   readonly input?: KeyValueInput;
+  /** Called when the client receives the result of the command. */
+  readonly onResult?: (result: unknown) => void;
 }
 
 /** The kind of step to draw. `bytes` requests a command outside the history, of at least this size if possible. */
@@ -37,12 +54,14 @@ export type Wanted = "command" | "query" | { readonly bytes: number };
 /** Draws the next operation of a client. `count` is different on every call. */
 export type NextStep = (draw: Draw, wanted: Wanted, count: number) => Step;
 
-/** Operations from a user's workload. Their results are not checked, except that all replicas must agree on them. */
+/** Operations from a user's workload, for one run. */
 export function customSteps(workload: Workload): NextStep {
-  return (draw, wanted, count) =>
-    wanted === "query" && workload.query !== undefined
-      ? { query: workload.query(draw.random) }
-      : { command: workload.command(draw.random, count) };
+  const earlier: CompletedCommand[] = [];
+  return (draw, wanted, count) => {
+    if (wanted === "query" && workload.query !== undefined) return { query: workload.query(draw.random, earlier) };
+    const command = workload.command(draw.random, count, earlier);
+    return { command, onResult: (result) => earlier.push({ command, result }) };
+  };
 }
 
 /** The relative weight of each kind of command. */

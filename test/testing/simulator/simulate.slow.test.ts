@@ -87,7 +87,7 @@ describe("simulate", { timeout: 300_000 }, () => {
         untilMs < options.forMs && `--until ${untilMs}ms`,
       ];
       expect(replay).toBe(parts.filter(Boolean).join(" "));
-      expect(trace.join("\n")).toContain(result.violation?.message);
+      expect(trace.join("\n")).toContain(result.violation?.message.split(":\n")[0]);
       const again = await simulate({ ...options, seeds: [seed, seed], reduction });
       expect(again.failures[0]?.result).toEqual(result);
     }
@@ -117,8 +117,8 @@ describe("simulate", { timeout: 300_000 }, () => {
     [{ forMs: 0 }, "forMs: expected a number of milliseconds from 1 to 86400000, got 0"],
     [{ peers: 8 }, "peers: expected a whole number from 1 to 7, got 8"],
     [
-      { machine: "./nowhere" },
-      "machine: expected the URL of a module, such as new URL('./machine.ts', import.meta.url), got './nowhere'",
+      { machine: "https://example.com/machine.js" },
+      "machine: expected the file: or data: URL, or the path, of a module that exports a class by default, got 'https://example.com/machine.js'",
     ],
     [{ seeds: [1, 2], reduction: { quiet: true } }, "reduction: expected a single seed with it, got [ 1, 2 ]"],
   ])("refuses %o", async (options, message) => {

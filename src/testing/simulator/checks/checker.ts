@@ -1,12 +1,9 @@
 import { decodeFrame, forEachFrame, type Packet } from "../../../actors/transport/wire.ts";
 import type { ChannelReply, ChannelRequest } from "../../../client/protocol.ts";
-import { isDurable } from "../../../machine/load.ts";
 import type { AnyStateMachine } from "../../../machine/state-machine.ts";
 import type { Save } from "../../../raft/effects.ts";
 import type { PeerId } from "../../../raft/message.ts";
-import { DurableState } from "../../../replica/durable-state.ts";
-import { Replica } from "../../../replica/replica.ts";
-import type { GradualTable } from "../../../storage/store.ts";
+import type { Model } from "../../linearizability/model.ts";
 import type { Plan } from "../plan.ts";
 import { Acknowledged } from "./acknowledged.ts";
 import { checkAnswer } from "./answers.ts";
@@ -24,21 +21,12 @@ import {
 import { DiskImage, EntryRecord } from "./disk-image.ts";
 import { ElectionSafety, GrantedPreVotes, Votes } from "./elections.ts";
 import { Monotone, TermsOnDisk } from "./monotone.ts";
+import { startWithoutStore } from "./replay.ts";
 import { type CheckedMachines, States, type WatchedMachine } from "./states.ts";
 import { Stickiness } from "./stickiness.ts";
 import { nameOf, type Subject } from "./subject.ts";
 import { Transfers } from "./transfers.ts";
 import { Violation } from "./violation.ts";
-
-const NO_CALLS = { enter: () => {}, leave: () => {} };
-/** An empty backing table for a durable state that is never written back. */
-const NO_TABLE: GradualTable = {
-  get: () => undefined,
-  page: () => [],
-  freeze: () => ({ page: () => [], release: () => {} }),
-  replace: () => {},
-  beginReplacement: () => ({ add: () => {}, finish: () => {}, end: () => {} }),
-};
 
 /** All checks that run during a simulation. They report each violation before they throw it, since it may be caught. */
 export class Checker {
@@ -80,11 +68,7 @@ export class Checker {
     const name = "the full replay";
     // The full replay decodes all commands. Machines that accept some of them as bytes must produce the same results.
     this.#reference = this.#states.watch(machines.reference ?? machines.createMachine(), name, { decodes: true });
-    const replay: AnyStateMachine = this.#reference;
-    const machine = isDurable(replay) ? new DurableState(replay, NO_TABLE) : replay;
-    const replica = new Replica(name, machine, NO_CALLS);
-    replica.start({ applied: undefined, snapshot: undefined }, () => []);
-    this.commits = new Commits(this.images, replica, first);
+    this.commits = new Commits(this.images, startWithoutStore(name, this.#reference).replica, first);
     this.#calls = new Calls(this.commits);
   }
 
@@ -172,6 +156,16 @@ export class Checker {
     this.#states.compare(machine, end);
   }
 
+  /** The last checks of the machines, after `compareAtEnd`: the answers that are still unchecked, and a second replay. */
+  finishMachines(): void {
+    this.#states.finish(this.commits.lastIndex);
+  }
+
+  /** @throws Violation unless all commands and queries so far conform to the model. */
+  checkModel(model: Model<unknown, unknown, unknown>): void {
+    this.#states.checkModel(model);
+  }
+
   /** A process accepts a client's request. */
   takes(subject: Subject, client: number, request: ChannelRequest): void {
     this.#calls.takes(subject, client, request);
@@ -179,7 +173,10 @@ export class Checker {
 
   /** A process replies to a client. */
   replies(client: number, reply: ChannelReply): void {
-    this.#try(() => this.#calls.replies(client, reply));
+    this.#try(() => {
+      this.#calls.replies(client, reply);
+      this.#states.replies(reply);
+    });
   }
 
   /** Whether these processes have answered every call that they must answer. */

@@ -1,50 +1,23 @@
-import { inspect, types } from "node:util";
-import { crc32 } from "node:zlib";
-import { decodeWithin, packTransient } from "../../../machine/codec.ts";
+import type { ChannelReply } from "../../../client/protocol.ts";
+import { decodeResults } from "../../../machine/codec.ts";
 import { isDurable } from "../../../machine/load.ts";
-import { acceptsEncoded, type EncodedMachine, restoresGradually } from "../../../machine/offers.ts";
-import type {
-  AnyStateMachine,
-  ApplyContext,
-  DurableStateMachine,
-  Restoration,
-  StateMachine,
-  StateReader,
-  StateWriter,
-} from "../../../machine/state-machine.ts";
-import { fingerprint } from "./fingerprint.ts";
-import { expectThat, type Violation } from "./violation.ts";
+import type { AnyStateMachine, StateMachine } from "../../../machine/state-machine.ts";
+import { compareOutcomes } from "../../difference.ts";
+import type { Model } from "../../linearizability/model.ts";
+import { type Experiment, findCause, type Suspect } from "./cause.ts";
+import { checkModel } from "./model.ts";
+import { decodeOutcome, describeInput, explainMismatch, mismatchOf, type Outcome } from "./outcome.ts";
+import { QueryAnswers } from "./query-answers.ts";
+import { type AskedQuery, type LoggedCommand, Replay } from "./replay.ts";
+import { checksumOf, compareImages, type StateImage } from "./state-image.ts";
+import { expectThat, Violation } from "./violation.ts";
+import { type Observer, type Watched, WatchedDurable, WatchedInMemory } from "./watched.ts";
 
-/** How far apart, in entries, the states of replicas are compared. */
-const COMPARE_EVERY = 32;
-
-const WHY = "the machine is not deterministic, or its snapshots omit part of its state";
-
-function describe(command: unknown): string {
-  return inspect(command, { breakLength: Number.POSITIVE_INFINITY, maxStringLength: 100, maxArrayLength: 10 });
-}
+const ALIASING =
+  "The cause is a result that is part of the state: a later command changed it before it was sent. Return a copy.";
 
 /** A watched machine, of either kind. */
 export type WatchedMachine = WatchedInMemory | WatchedDurable;
-
-/** A command that a machine was given. */
-interface PassedCommand {
-  /** Its checksum. */
-  readonly command: number;
-  readonly original: unknown;
-}
-
-/** The record of a command's first application by any replica. */
-interface AppliedCommand {
-  /** The checksum of the command. */
-  readonly command: number;
-  /** The checksum of its result. */
-  readonly result: number;
-  /** The index of the previous command. */
-  readonly previous: number;
-  /** The name of that replica. */
-  readonly by: string;
-}
 
 /** The state machine of a run, and how strictly its replicas are compared. See `WorldOptions`. */
 export interface CheckedMachines {
@@ -54,11 +27,25 @@ export interface CheckedMachines {
   readonly exactSnapshots?: boolean | undefined;
 }
 
-/** Compares the commands that replicas apply, their results, and the states that they lead to. */
-export class States {
-  readonly #applied = new Map<number, AppliedCommand>();
-  readonly #hashes = new Map<number, { readonly hash: number; readonly by: string }>();
+/** The record of a command's first application by any replica. */
+interface AppliedCommand extends LoggedCommand {
+  /** The index of the previous command. */
+  readonly previous: number;
+  /** The name of that replica. */
+  readonly by: string;
+}
+
+/** Compares the commands that replicas apply, their results, their answers to queries, and their states. */
+export class States implements Observer {
+  readonly #machines: CheckedMachines;
   readonly #comparesResults: boolean;
+  readonly #log: AppliedCommand[] = [];
+  readonly #applied = new Map<number, AppliedCommand>();
+  /** The checksum of the first state that was seen before an entry. */
+  readonly #checksums = new Map<number, number>();
+  readonly #answers: QueryAnswers;
+  /** Reproduces the states whose checksums differ. It answers no queries. */
+  #replay: Replay | undefined;
   readonly #report: (violation: unknown) => void;
 
   /**
@@ -66,7 +53,9 @@ export class States {
    * a result.
    */
   constructor(machines: CheckedMachines, report: (violation: unknown) => void) {
+    this.#machines = machines;
     this.#comparesResults = machines.compareResults ?? true;
+    this.#answers = new QueryAnswers(this.#log, this.#newReplay);
     this.#report = report;
   }
 
@@ -83,8 +72,9 @@ export class States {
   /**
    * Checks State Machine Safety by content: each replica applies the same commands, each once, with the same results.
    */
-  check(machine: Watched, index: number, { command, original }: PassedCommand, result: number): void {
+  applied(machine: Watched, { context, command, outcome }: LoggedCommand): void {
     const { who: by, lastIndex, isRestored } = machine;
+    const { index } = context;
     const known = this.#applied.get(index);
     this.#try(() => {
       expectThat(index > lastIndex, "each entry once", () => `${by} applies entry ${index} after ${lastIndex}`);
@@ -93,203 +83,111 @@ export class States {
       expectThat(isNext, "each entry once", () => {
         return `${by} applies entry ${index} after ${lastIndex}; ${known.by} has applied ${known.previous} between`;
       });
-      expectThat(known.command === command, "state-machine safety", () => {
+      expectThat(Buffer.compare(known.command, command) === 0, "state-machine safety", () => {
         return `${by} applies a different command at entry ${index} than ${known.by}`;
       });
-      expectThat(!this.#comparesResults || known.result === result, "equal results", () => {
-        return `${machine.origin} and ${known.by} produce different results at entry ${index}: ${WHY}. The command is ${describe(original)}`;
-      });
+      if (this.#comparesResults) this.#compareResults(machine, outcome, known);
     });
-    if (known === undefined) this.#applied.set(index, { command, result, previous: lastIndex, by });
+    if (known !== undefined) return;
+    const first = { context: { ...context }, command, outcome, previous: lastIndex, by };
+    this.#applied.set(index, first);
+    this.#log.push(first);
+  }
+
+  #compareResults(machine: Watched, outcome: Outcome, known: AppliedCommand): void {
+    const mismatch = mismatchOf(outcome, known.outcome);
+    if (mismatch === undefined) return;
+    const { index } = known.context;
+    const cause = this.#findCause(machine.origin, {
+      index: index - 1,
+      observe: (replay) => replay.apply(known),
+      differ: (_, other) => mismatchOf(known.outcome, other) !== undefined,
+    });
+    const headline = `the command ${describeInput(known.command)} has different results at entry ${index}`;
+    throw new Violation("equal results", explainMismatch(headline, [machine.who, known.by], mismatch, cause));
+  }
+
+  /** Checks that a client gets the results that its commands had when they were applied. @throws Violation */
+  replies(reply: ChannelReply): void {
+    if (reply.kind !== "results" || !this.#comparesResults) return;
+    for (const [at, sent] of decodeResults(reply.results).entries()) {
+      // The entry is not known if it repeats an earlier command of its session.
+      const known = this.#applied.get(reply.index + at);
+      const mismatch = known && sent.threw === undefined && compareOutcomes(sent, decodeOutcome(known.outcome));
+      if (!mismatch) continue;
+      const headline = `the result of the command ${describeInput(known.command)} of entry ${reply.index + at} has changed`;
+      throw new Violation("equal results", explainMismatch(headline, ["the reply", "apply"], mismatch, ALIASING));
+    }
+  }
+
+  answered(machine: Watched, asked: AskedQuery, outcome: Outcome): void {
+    // A run with a reference of its own checks its reads against that.
+    if (this.#machines.reference !== undefined) return;
+    if (this.#comparesResults) this.#try(() => this.#answers.check({ ...asked, outcome, by: machine.origin }));
+    this.#answers.asked.push(asked);
   }
 
   /** Checks that replicas have equal states before the same entry, including those restored from a snapshot. */
   compare(machine: Watched, before: number): void {
-    const hash = machine.hash();
-    const known = this.#hashes.get(before);
-    if (known === undefined) this.#hashes.set(before, { hash, by: machine.who });
-    this.#try(() =>
-      expectThat(known === undefined || known.hash === hash, "equal state", () => {
-        return `the states of ${machine.origin} and ${known?.by} before entry ${before} differ: ${WHY}`;
-      }),
-    );
+    const image = machine.image();
+    const checksum = checksumOf(image);
+    const known = this.#checksums.get(before) ?? checksum;
+    this.#checksums.set(before, known);
+    if (known === checksum) return;
+    if (this.#replay === undefined || this.#replay.lastIndex >= before) this.#replay = this.#newReplay();
+    const replay = this.#replay.advanceTo(before - 1);
+    this.#try(() => {
+      this.#compareImages(machine.origin, image, replay, before - 1, false);
+      expectThat(!this.#machines.exactSnapshots, "equal state", () => {
+        return `the snapshots of ${machine.who} and another replica before entry ${before} differ`;
+      });
+    });
   }
+
+  /** The checks that remain when all entries are applied. */
+  finish(lastIndex: number): void {
+    this.#try(() => {
+      this.#answers.checkWaiting();
+      if (this.#replay === undefined) return;
+      // Some snapshots differed harmlessly, perhaps in their order. A restore may change that, but chance must not.
+      const replayAll = () => this.#newReplay().advanceTo(lastIndex);
+      const second = { who: "a second replay", began: 0, isDurable: false, asked: [] };
+      this.#compareImages(second, replayAll().image(), replayAll(), lastIndex, true);
+    });
+  }
+
+  /** @throws Violation unless all commands and queries so far conform to the model. */
+  checkModel(model: Model<unknown, unknown, unknown>): void {
+    checkModel(model, this.#log, this.#answers.asked, this.#newReplay());
+  }
+
+  /** Compares a state with that of a replay, which stands at the entry `index`. */
+  #compareImages(suspect: Suspect, image: StateImage, replay: Replay, index: number, isOrdered: boolean): void {
+    const createMachine = () => this.#machines.createMachine() as StateMachine;
+    const tolerance = this.#machines.exactSnapshots ? undefined : { isOrdered, createMachine };
+    const differ = (one: StateImage, other: StateImage) => compareImages(one, other, tolerance) !== undefined;
+    const expected = replay.image();
+    const mismatch = compareImages(image, expected, tolerance);
+    // If two snapshots of one state differ, as encrypted ones do, they tell nothing.
+    if (mismatch === undefined || differ(expected, replay.image())) return;
+    const cause = this.#findCause(suspect, { index, observe: (other) => other.image(), differ });
+    const headline = `the states differ after entry ${index}`;
+    throw new Violation("equal state", explainMismatch(headline, [suspect.who, "the full replay"], mismatch, cause));
+  }
+
+  #findCause<Seen>(suspect: Suspect, how: Pick<Experiment<Seen>, "index" | "observe" | "differ">): string {
+    const { asked } = this.#answers;
+    return findCause(suspect, { ...how, newReplay: this.#newReplay, hasEqualResults: this.#comparesResults, asked });
+  }
+
+  readonly #newReplay = (): Replay => new Replay(this.#machines.createMachine(), this.#log);
 
   #try(check: () => void): void {
     try {
       check();
     } catch (violation) {
-      this.#report(violation as Violation);
+      this.#report(violation);
       throw violation;
     }
-  }
-}
-
-/**
- * The state machine of a replica. It forwards all calls, and compares commands, results and states with other replicas.
- */
-export abstract class Watched {
-  readonly who: string;
-  readonly #states: States;
-  /** The last command that was applied, or the last entry of the snapshot that replaced the state since. */
-  lastIndex = 0;
-  /** Whether the state comes from a snapshot, and no command was applied since. */
-  isRestored = false;
-  /** The last entry of the snapshot that the state began with; 0 if there was none. */
-  #began = 0;
-  /** The entry before which the state was last compared. */
-  #comparedAt = 0;
-
-  constructor(who: string, states: States) {
-    this.who = who;
-    this.#states = states;
-  }
-
-  /** A checksum of the state. */
-  abstract hash(): number;
-  abstract query(query: unknown): unknown;
-
-  /** The state is about to be replaced by the snapshot that ends with this entry. */
-  beginsAt(index: number): void {
-    this.lastIndex = index;
-    this.isRestored = true;
-    this.#began = index;
-    this.#comparedAt = 0;
-  }
-
-  /** The machine's name, with the snapshot that it began with, for messages. */
-  get origin(): string {
-    return this.#began === 0 ? this.who : `${this.who}, restored from the snapshot of entry ${this.#began},`;
-  }
-
-  protected watch(command: unknown, { index }: ApplyContext, apply: () => unknown): unknown {
-    this.#compare(index);
-    return this.#note(command, index, apply);
-  }
-
-  /** @param command decodes the command. It is called only if the machine accepts the command as bytes. */
-  protected watchEncoded(command: () => unknown, { index }: ApplyContext, apply: () => unknown): unknown {
-    this.#compare(index);
-    let result: unknown;
-    try {
-      result = apply();
-    } catch (error) {
-      return this.#note(command(), index, () => {
-        throw error;
-      });
-    }
-    return result === undefined ? undefined : this.#note(command(), index, () => result);
-  }
-
-  #compare(index: number): void {
-    const isDue = Math.floor(this.lastIndex / COMPARE_EVERY) < Math.floor(index / COMPARE_EVERY);
-    // A command that the machine does not accept as bytes is passed a second time, decoded.
-    if (!isDue || this.#comparedAt === index) return;
-    this.#comparedAt = index;
-    this.#states.compare(this, index);
-  }
-
-  #note(command: unknown, index: number, apply: () => unknown): unknown {
-    // Hash the command first, since the machine may mutate it.
-    const print = fingerprint(command);
-    let outcome: { readonly result: unknown } | { readonly error: unknown };
-    try {
-      outcome = { result: apply() };
-    } catch (error) {
-      outcome = { error };
-    }
-    this.#states.check(
-      this,
-      index,
-      { command: print, original: command },
-      fingerprint("error" in outcome ? String(outcome.error) : outcome.result),
-    );
-    this.lastIndex = index;
-    this.isRestored = false;
-    if ("error" in outcome) throw outcome.error;
-    return outcome.result;
-  }
-}
-
-class WatchedInMemory extends Watched implements StateMachine {
-  readonly #inner: StateMachine;
-  readonly #encoded: EncodedMachine | undefined;
-  readonly beginRestore?: () => Restoration;
-
-  constructor(inner: StateMachine, who: string, states: States, decodes: boolean) {
-    super(who, states);
-    this.#inner = inner;
-    this.#encoded = !decodes && acceptsEncoded(inner) ? inner : undefined;
-    if (restoresGradually(inner)) this.beginRestore = () => inner.beginRestore();
-  }
-
-  get version(): number {
-    return this.#inner.version ?? 0;
-  }
-
-  apply(command: unknown, context: ApplyContext): unknown {
-    return this.watch(command, context, () => this.#inner.apply(command, context));
-  }
-
-  applyEncoded(bytes: Uint8Array, start: number, end: number, context: ApplyContext): unknown {
-    const encoded = this.#encoded;
-    if (encoded === undefined) return undefined;
-    const decoded = () => decodeWithin(bytes, start, end);
-    return this.watchEncoded(decoded, context, () => encoded.applyEncoded(bytes, start, end, context));
-  }
-
-  query(query: unknown): unknown {
-    return this.#inner.query(query);
-  }
-
-  snapshot(): Uint8Array | Iterable<Uint8Array> {
-    return this.#inner.snapshot();
-  }
-
-  restore(chunks: Iterable<Uint8Array>): void {
-    this.#inner.restore(chunks);
-  }
-
-  hash(): number {
-    const view = this.#inner.snapshot();
-    let hash = 0;
-    for (const chunk of types.isUint8Array(view) ? [view] : view) hash = crc32(chunk, hash);
-    return hash;
-  }
-}
-
-class WatchedDurable extends Watched implements DurableStateMachine {
-  readonly durable = true;
-  readonly #inner: DurableStateMachine;
-  /** The state that the machine was opened with. */
-  #state: StateReader | undefined;
-
-  constructor(inner: DurableStateMachine, who: string, states: States) {
-    super(who, states);
-    this.#inner = inner;
-  }
-
-  get version(): number {
-    return this.#inner.version ?? 0;
-  }
-
-  opened(state: StateReader, index: number): void {
-    this.#state = state;
-    if (index > 0) this.beginsAt(index);
-    this.#inner.opened?.(state, index);
-  }
-
-  apply(command: unknown, context: ApplyContext, state: StateWriter): unknown {
-    return this.watch(command, context, () => this.#inner.apply(command, context, state));
-  }
-
-  query(query: unknown, state = this.#state): unknown {
-    return state === undefined ? undefined : this.#inner.query(query, state);
-  }
-
-  hash(): number {
-    let hash = 0;
-    for (const entry of this.#state?.entries() ?? []) hash = crc32(packTransient(entry), hash);
-    return hash;
   }
 }

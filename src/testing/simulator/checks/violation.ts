@@ -29,6 +29,7 @@ export type CheckName =
   | "each callback once"
   | "equal state"
   | "equal results"
+  | "equal answers"
   | "bounded memory"
   | "lease"
   | "stands by its leader"

@@ -43,6 +43,7 @@ export function objectScenario(worldPlan: Plan, object: SimulatedObject, more: S
     plan: { ...worldPlan, commandsPerSecond: BACKGROUND_PER_SECOND, maxPendingBytes },
     createMachine: () => new ObjectStore({ isShared: !plan.isAlone }),
     reference: ledger,
+    exactSnapshots: true,
     next: backgroundSteps,
     ...more,
   });

@@ -1,0 +1,50 @@
+import { inspect } from "node:util";
+import { decode } from "../../../machine/codec.ts";
+import { inspectShort } from "../../inspect-short.ts";
+import type { Model } from "../../linearizability/model.ts";
+import { inLogOrder } from "./cause.ts";
+import { decodeOutcome, describeInput, type Outcome } from "./outcome.ts";
+import type { AskedQuery, LoggedCommand, Replay } from "./replay.ts";
+import { Violation } from "./violation.ts";
+
+/**
+ * Checks all commands and queries against a model. Other checks show that the log's order is consistent with real time,
+ * so this needs no search for a linearization, and covers the commands whose clients never got a reply.
+ * @param replay a new one, which answers the queries as the replicas did.
+ * @throws Violation
+ */
+export function checkModel(
+  model: Model<unknown, unknown, unknown>,
+  log: readonly LoggedCommand[],
+  asked: readonly AskedQuery[],
+  replay: Replay,
+): void {
+  const states = new Map<string | undefined, unknown>();
+  const step = (kind: "command" | "query", index: number, encoded: Uint8Array, outcome: Outcome) => {
+    const input = decode(encoded);
+    const { result, threw } = decodeOutcome(outcome);
+    const output = threw === undefined ? result : Object.assign(new Error(threw.message), { name: threw.name });
+    const violation = (verdict: string) => {
+      const call = `the ${kind} ${describeInput(encoded)} ${kind === "command" ? "of" : "after"} entry ${index}`;
+      const did = threw === undefined ? `returned ${inspectShort(result)}` : `threw ${output}`;
+      return new Violation("linearizability", `${call} ${did}, ${verdict}`);
+    };
+    let before: unknown;
+    let after: unknown;
+    try {
+      const partition = model.partition?.(input);
+      before = states.has(partition) ? states.get(partition) : model.init();
+      after = model.step(before, input, output);
+      if (kind === "command") states.set(partition, after);
+    } catch (error) {
+      throw violation(`on which the model throws ${inspect(error)}`);
+    }
+    if (after === undefined) throw violation(`which the model does not allow in its state ${inspectShort(before)}`);
+  };
+  const commands = log.map(({ context: { index }, command, outcome }) => ({ index, query: command, outcome }));
+  // The sort is stable, so a command precedes the queries that see it.
+  for (const one of inLogOrder<AskedQuery & { outcome?: Outcome }>([...commands, ...asked])) {
+    const outcome = one.outcome ?? replay.advanceTo(one.index).answer(one.query);
+    if (outcome !== undefined) step(one.outcome === undefined ? "query" : "command", one.index, one.query, outcome);
+  }
+}

@@ -1,0 +1,38 @@
+import { inspect } from "node:util";
+import { type Applied, answerQuery } from "../../../machine/apply.ts";
+import { decode, decodeResults, encodeResults } from "../../../machine/codec.ts";
+import { compareOutcomes, type Mismatch } from "../../difference.ts";
+
+/** What a call to a machine returned or threw. It is encoded at once, so later calls cannot change it. */
+export type Outcome = Uint8Array;
+
+/** Makes a call to a machine. */
+export function outcomeOf(call: () => unknown): Outcome {
+  const applied = answerQuery({ query: call }, undefined);
+  const { threw } = applied;
+  // Stacks differ between replicas, and are slow to format.
+  return encodeResults([threw ? { result: undefined, threw: { name: threw.name, message: threw.message } } : applied]);
+}
+
+/** An outcome as a client would receive it. */
+export function decodeOutcome(outcome: Outcome): Applied {
+  return decodeResults(outcome)[0] as Applied;
+}
+
+/** How two outcomes differ; undefined if they are equal. */
+export function mismatchOf(one: Outcome, other: Outcome): Mismatch | undefined {
+  return Buffer.compare(one, other) === 0 ? undefined : compareOutcomes(decodeOutcome(one), decodeOutcome(other));
+}
+
+/** An encoded command or query, shortened to one line. */
+export function describeInput(encoded: Uint8Array): string {
+  const limits = { depth: 4, maxStringLength: 100, maxArrayLength: 10 };
+  return inspect(decode(encoded), { ...limits, compact: true, breakLength: Number.POSITIVE_INFINITY });
+}
+
+/** The message of a mismatch: what differs, both values with their sources, the first field that differs, and the cause. */
+export function explainMismatch(headline: string, names: readonly [string, string], found: Mismatch, cause: string) {
+  const width = Math.max(...names.map(({ length }) => length));
+  const values = [found.one, found.other].map((value, at) => `${names[at]?.padEnd(width)} ${value}`);
+  return [`${headline}:`, ...values, found.detail, cause].filter((line) => line !== "").join("\n  ");
+}

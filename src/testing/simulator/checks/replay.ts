@@ -1,0 +1,130 @@
+import { applyCommand } from "../../../machine/apply.ts";
+import { decode } from "../../../machine/codec.ts";
+import { beginCommand, endCommand, hasReadClockOrRandom, watchSteps } from "../../../machine/command-clock.ts";
+import { isDurable } from "../../../machine/load.ts";
+import type { AnyStateMachine, ApplyContext, StateMachine, StateReader } from "../../../machine/state-machine.ts";
+import { DurableState } from "../../../replica/durable-state.ts";
+import { Replica } from "../../../replica/replica.ts";
+import type { GradualTable } from "../../../storage/store.ts";
+import { mismatchOf, type Outcome, outcomeOf } from "./outcome.ts";
+import { type StateImage, snapshotOf } from "./state-image.ts";
+
+const NO_CALLS = { enter: () => {}, leave: () => {} };
+/** An empty backing table for a durable state that is never written back. */
+const NO_TABLE: GradualTable = {
+  get: () => undefined,
+  page: () => [],
+  freeze: () => ({ page: () => [], release: () => {} }),
+  replace: () => {},
+  beginReplacement: () => ({ add: () => {}, finish: () => {}, end: () => {} }),
+};
+
+/** A command, and what it returned when it was first applied. */
+export interface LoggedCommand {
+  readonly context: ApplyContext;
+  readonly command: Uint8Array;
+  readonly outcome: Outcome;
+}
+
+/** A query, and the last entry that the machine had applied when it answered. */
+export interface AskedQuery {
+  readonly index: number;
+  readonly query: Uint8Array;
+}
+
+/** Starts a replica without a store, at the beginning of the log. */
+export function startWithoutStore(name: string, inner: AnyStateMachine) {
+  const machine = isDurable(inner) ? new DurableState(inner, NO_TABLE) : inner;
+  const replica = new Replica(name, machine, NO_CALLS);
+  replica.start({ applied: undefined, snapshot: undefined }, () => []);
+  return { replica, machine };
+}
+
+/**
+ * A new machine that applies the log from its beginning, as far as it is told to. Unlike the full replay, it can stop
+ * at an earlier entry, and may be asked queries.
+ */
+export class Replay {
+  /** The queries that it has answered. */
+  readonly asked: AskedQuery[] = [];
+  readonly #log: readonly LoggedCommand[];
+  readonly #machine: StateMachine | DurableState;
+  /** The state of a durable machine. */
+  #state: StateReader | undefined;
+  /** How many commands of the log were applied. */
+  #count = 0;
+
+  constructor(machine: AnyStateMachine, log: readonly LoggedCommand[]) {
+    this.#log = log;
+    this.#machine = startWithoutStore("a replay", this.#keepingState(machine)).machine;
+  }
+
+  /** The entry of the last command that was applied. */
+  get lastIndex(): number {
+    return this.#lastContext.index;
+  }
+
+  get #lastContext(): ApplyContext {
+    return this.#log[this.#count - 1]?.context ?? { index: 0, term: 0, time: 0 };
+  }
+
+  /** Applies the commands up to this entry. */
+  advanceTo(index: number): this {
+    for (const { command, context } of this.#take(index)) applyCommand(this.#machine, decode(command), context);
+    return this;
+  }
+
+  /** Like `advanceTo`. @returns whether all commands returned what the log says. */
+  repeatsTo(index: number): boolean {
+    let repeats = true;
+    for (const logged of this.#take(index)) {
+      if (mismatchOf(this.apply(logged), logged.outcome) !== undefined) repeats = false;
+    }
+    return repeats;
+  }
+
+  apply({ command, context }: LoggedCommand): Outcome {
+    beginCommand(context);
+    const outcome = outcomeOf(() => this.#machine.apply(decode(command), context));
+    endCommand();
+    return outcome;
+  }
+
+  /** Undefined if the query reads the clock or draws a random number, so that it has no single right answer. */
+  answer(query: Uint8Array): Outcome | undefined {
+    this.asked.push({ index: this.lastIndex, query });
+    beginCommand(this.#lastContext);
+    const outcome = outcomeOf(() => this.#machine.query(decode(query)));
+    const isArbitrary = hasReadClockOrRandom();
+    endCommand();
+    return isArbitrary ? undefined : outcome;
+  }
+
+  image(): StateImage {
+    const machine = this.#machine;
+    return machine instanceof DurableState ? [...(this.#state?.entries() ?? [])] : snapshotOf(machine);
+  }
+
+  *#take(index: number): Iterable<LoggedCommand> {
+    // Otherwise the steps of a command would be crash points of the peer that applied last.
+    watchSteps(() => {});
+    for (let next = this.#log[this.#count]; next && next.context.index <= index; next = this.#log[this.#count]) {
+      this.#count++;
+      yield next;
+    }
+  }
+
+  #keepingState(machine: AnyStateMachine): AnyStateMachine {
+    if (!isDurable(machine)) return machine;
+    return {
+      durable: true,
+      version: machine.version ?? 0,
+      apply: (command, context, state) => machine.apply(command, context, state),
+      query: (query, state) => machine.query(query, state),
+      opened: (state, index) => {
+        this.#state = state;
+        machine.opened?.(state, index);
+      },
+    };
+  }
+}

@@ -1,0 +1,84 @@
+import { isUtf8 } from "node:buffer";
+import { types } from "node:util";
+import { crc32 } from "node:zlib";
+import { packTransient } from "../../../machine/codec.ts";
+import { construct } from "../../../machine/command-clock.ts";
+import type { StateMachine } from "../../../machine/state-machine.ts";
+import { compareOutcomes, type Mismatch } from "../../difference.ts";
+import { alignedTo, decodeSnapshot, decompress, withoutOrder } from "./snapshot-formats.ts";
+
+/** A machine's whole state: its snapshot, or the entries of a durable one. */
+export type StateImage = Uint8Array | readonly (readonly [key: string, value: unknown])[];
+
+/** How to compare two snapshots whose bytes differ. */
+export interface Tolerance {
+  /** Whether items must be in the same order. A restored machine may rightly have them in another. */
+  readonly isOrdered: boolean;
+  /** Creates a machine that can restore the snapshots. */
+  readonly createMachine: () => StateMachine;
+}
+
+/** Takes a snapshot, with a fixed clock in case it records the time. */
+export function snapshotOf(machine: StateMachine): Uint8Array {
+  return construct(() => {
+    const view = machine.snapshot();
+    // A machine may reuse the buffer of a chunk for the next.
+    return Buffer.concat(types.isUint8Array(view) ? [view] : Array.from(view, (chunk) => Buffer.from(chunk)));
+  });
+}
+
+export function checksumOf(image: StateImage): number {
+  if (types.isUint8Array(image)) return crc32(image);
+  return image.reduce((sum, entry) => crc32(packTransient(entry), sum), 0);
+}
+
+/**
+ * How two states differ. Equal states need not have equal snapshots, so those in a known format are compared by content.
+ * @param tolerance undefined if the bytes must be equal.
+ * @returns undefined if the states are equal, or may be.
+ */
+export function compareImages(one: StateImage, other: StateImage, tolerance?: Tolerance): Mismatch | undefined {
+  if (!types.isUint8Array(one) || !types.isUint8Array(other)) return compareValues(fieldsOf(one), fieldsOf(other));
+  if (tolerance === undefined || Buffer.compare(one, other) === 0) return compareValues(one, other);
+  const [mine, theirs] = [decompress(one), decompress(other)];
+  const [first, second] = [decodeSnapshot(mine), decodeSnapshot(theirs)];
+  if (first !== undefined && second !== undefined) {
+    if (tolerance.isOrdered) return compareValues(first.value, second.value);
+    if (withoutOrder(first.value) === withoutOrder(second.value)) return undefined;
+    return compareValues(first.value, alignedTo(first.value, second.value));
+  }
+  if (isUtf8(mine) && isUtf8(theirs) && !mine.includes(0)) {
+    if (!tolerance.isOrdered && isPermutation(mine, theirs)) return undefined;
+    return compareValues(mine.toString(), theirs.toString());
+  }
+  if (isPermutation(mine, theirs)) return undefined;
+  // A binary format may have a short and a long form of a value, and write the one that the value has in memory.
+  const rewrite = (snapshot: Uint8Array) => decompress(restoredSnapshot(snapshot, tolerance.createMachine()));
+  if (mine.length !== theirs.length && isPermutation(rewrite(one), rewrite(other))) return undefined;
+  return compareValues(mine, theirs);
+}
+
+function fieldsOf(image: StateImage): unknown {
+  return types.isUint8Array(image) ? image : Object.fromEntries(image);
+}
+
+function compareValues(one: unknown, other: unknown): Mismatch | undefined {
+  const found = compareOutcomes({ result: one, threw: undefined }, { result: other, threw: undefined });
+  const asState = (text: string) => text.replace(/^returned/, "has");
+  return found && { ...found, one: asState(found.one), other: asState(found.other) };
+}
+
+/** Whether both have the same bytes in any order, as they do if only the order of their items differs. */
+function isPermutation(one: Uint8Array, other: Uint8Array): boolean {
+  return one.length === other.length && Buffer.compare(new Uint8Array(one).sort(), new Uint8Array(other).sort()) === 0;
+}
+
+/** The snapshot of a machine that was restored from `snapshot`; that one itself if the machine refuses it. */
+function restoredSnapshot(snapshot: Uint8Array, machine: StateMachine): Uint8Array {
+  try {
+    machine.restore([new Uint8Array(snapshot)]);
+    return snapshotOf(machine);
+  } catch {
+    return snapshot;
+  }
+}

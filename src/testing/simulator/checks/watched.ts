@@ -1,0 +1,213 @@
+import { RaftError } from "../../../base/errors.ts";
+import { decodeWithin, encode, pack } from "../../../machine/codec.ts";
+import { beginCommand, endCommand } from "../../../machine/command-clock.ts";
+import { acceptsEncoded, type EncodedMachine, restoresGradually } from "../../../machine/offers.ts";
+import type {
+  ApplyContext,
+  DurableStateMachine,
+  Restoration,
+  StateMachine,
+  StateReader,
+  StateWriter,
+} from "../../../machine/state-machine.ts";
+import type { Suspect } from "./cause.ts";
+import { type Outcome, outcomeOf } from "./outcome.ts";
+import type { AskedQuery, LoggedCommand } from "./replay.ts";
+import { type StateImage, snapshotOf } from "./state-image.ts";
+
+/** How far apart, in entries, the states of replicas are compared. */
+const COMPARE_EVERY = 32;
+
+/** Checks what watched machines do. Each method throws a Violation if a check fails. */
+export interface Observer {
+  applied(machine: Watched, command: LoggedCommand): void;
+  answered(machine: Watched, query: AskedQuery, outcome: Outcome): void;
+  /** The machine has applied all commands before this entry. */
+  compare(machine: Watched, before: number): void;
+}
+
+/** The state machine of a replica. It forwards all calls, and shows them and their outcomes to an observer. */
+export abstract class Watched {
+  readonly who: string;
+  readonly #observer: Observer;
+  /** The last command that was applied, or the last entry of the snapshot that replaced the state since. */
+  lastIndex = 0;
+  /** Whether the state comes from a snapshot, and no command was applied since. */
+  isRestored = false;
+  /** The last entry of the snapshot that the state began with; 0 if there was none. */
+  #began = 0;
+  /** The queries that were answered since then. */
+  #asked: AskedQuery[] = [];
+  /** The entry before which the state was last compared. */
+  #comparedAt = 0;
+
+  constructor(who: string, observer: Observer) {
+    this.who = who;
+    this.#observer = observer;
+  }
+
+  abstract image(): StateImage;
+  abstract query(query: unknown): unknown;
+
+  /** The state is about to be replaced by the snapshot that ends with this entry. */
+  beginsAt(index: number): void {
+    this.lastIndex = index;
+    this.isRestored = true;
+    this.#began = index;
+    this.#asked = [];
+    this.#comparedAt = 0;
+  }
+
+  /** Where the current state comes from. */
+  get origin(): Suspect {
+    return { who: this.who, began: this.#began, isDurable: "durable" in this, asked: this.#asked };
+  }
+
+  protected watch(command: unknown, context: ApplyContext, apply: () => unknown): unknown {
+    this.#compare(context);
+    // Encode the command first, since the machine may mutate it.
+    return this.#note(pack(command), context, settle(apply));
+  }
+
+  /** @param command decodes the command. It is called only if the machine accepts the command as bytes. */
+  protected watchEncoded(command: () => unknown, context: ApplyContext, apply: () => unknown): unknown {
+    this.#compare(context);
+    const settled = settle(apply);
+    if ("value" in settled && settled.value === undefined) return undefined;
+    return this.#note(pack(command()), context, settled);
+  }
+
+  protected watchQuery(query: unknown, answer: () => unknown): unknown {
+    // A workload's own check may ask what no client could send.
+    const encoded = settle(() => encode(query, "query", Number.POSITIVE_INFINITY));
+    const settled = settle(answer);
+    if ("value" in encoded && !isDiskError(settled)) {
+      const asked = { index: this.lastIndex, query: encoded.value };
+      this.#observer.answered(
+        this,
+        asked,
+        outcomeOf(() => unwrap(settled)),
+      );
+      this.#asked.push(asked);
+    }
+    return unwrap(settled);
+  }
+
+  #compare(context: ApplyContext): void {
+    const { index } = context;
+    const isDue = Math.floor(this.lastIndex / COMPARE_EVERY) < Math.floor(index / COMPARE_EVERY);
+    // A command that the machine does not accept as bytes is passed a second time, decoded.
+    if (!isDue || this.#comparedAt === index) return;
+    this.#comparedAt = index;
+    // The comparison may run other machines, which must not use this command's clock and random numbers.
+    endCommand();
+    this.#observer.compare(this, index);
+    beginCommand(context);
+  }
+
+  #note(command: Uint8Array, context: ApplyContext, settled: Settled<unknown>): unknown {
+    endCommand();
+    this.#observer.applied(this, { context, command, outcome: outcomeOf(() => unwrap(settled)) });
+    this.lastIndex = context.index;
+    this.isRestored = false;
+    return unwrap(settled);
+  }
+}
+
+type Settled<Value> = { readonly value: Value } | { readonly error: unknown };
+
+function settle<Value>(call: () => Value): Settled<Value> {
+  try {
+    return { value: call() };
+  } catch (error) {
+    return { error };
+  }
+}
+
+function unwrap<Value>(settled: Settled<Value>): Value {
+  if ("error" in settled) throw settled.error;
+  return settled.value;
+}
+
+/** Whether a durable machine could not read its state. Its peer then stops before it replies. */
+function isDiskError(settled: Settled<unknown>): boolean {
+  return "error" in settled && settled.error instanceof RaftError && settled.error.code.startsWith("ERR_STORAGE_");
+}
+
+export class WatchedInMemory extends Watched implements StateMachine {
+  readonly #inner: StateMachine;
+  readonly #encoded: EncodedMachine | undefined;
+  readonly beginRestore?: () => Restoration;
+
+  constructor(inner: StateMachine, who: string, observer: Observer, decodes: boolean) {
+    super(who, observer);
+    this.#inner = inner;
+    this.#encoded = !decodes && acceptsEncoded(inner) ? inner : undefined;
+    if (restoresGradually(inner)) this.beginRestore = () => inner.beginRestore();
+  }
+
+  get version(): number {
+    return this.#inner.version ?? 0;
+  }
+
+  apply(command: unknown, context: ApplyContext): unknown {
+    return this.watch(command, context, () => this.#inner.apply(command, context));
+  }
+
+  applyEncoded(bytes: Uint8Array, start: number, end: number, context: ApplyContext): unknown {
+    const encoded = this.#encoded;
+    if (encoded === undefined) return undefined;
+    const decoded = () => decodeWithin(bytes, start, end);
+    return this.watchEncoded(decoded, context, () => encoded.applyEncoded(bytes, start, end, context));
+  }
+
+  query(query: unknown): unknown {
+    return this.watchQuery(query, () => this.#inner.query(query));
+  }
+
+  snapshot(): Uint8Array | Iterable<Uint8Array> {
+    return this.#inner.snapshot();
+  }
+
+  restore(chunks: Iterable<Uint8Array>): void {
+    this.#inner.restore(chunks);
+  }
+
+  image(): StateImage {
+    return snapshotOf(this.#inner);
+  }
+}
+
+export class WatchedDurable extends Watched implements DurableStateMachine {
+  readonly durable = true;
+  readonly #inner: DurableStateMachine;
+  /** The state that the machine was opened with. */
+  #state: StateReader | undefined;
+
+  constructor(inner: DurableStateMachine, who: string, observer: Observer) {
+    super(who, observer);
+    this.#inner = inner;
+  }
+
+  get version(): number {
+    return this.#inner.version ?? 0;
+  }
+
+  opened(state: StateReader, index: number): void {
+    this.#state = state;
+    if (index > 0) this.beginsAt(index);
+    this.#inner.opened?.(state, index);
+  }
+
+  apply(command: unknown, context: ApplyContext, state: StateWriter): unknown {
+    return this.watch(command, context, () => this.#inner.apply(command, context, state));
+  }
+
+  query(query: unknown, state = this.#state): unknown {
+    return state === undefined ? undefined : this.watchQuery(query, () => this.#inner.query(query, state));
+  }
+
+  image(): StateImage {
+    return [...(this.#state?.entries() ?? [])];
+  }
+}

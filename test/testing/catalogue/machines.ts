@@ -1,0 +1,265 @@
+import { randomInt } from "node:crypto";
+import { deserialize, serialize } from "node:v8";
+import { brotliCompressSync, brotliDecompressSync, gunzipSync, gzipSync } from "node:zlib";
+import type {
+  AnyStateMachine,
+  ApplyContext,
+  DurableStateMachine,
+  StateMachine,
+  StateReader,
+  StateWriter,
+} from "../../../src/machine/state-machine.ts";
+
+// One small machine, which counts names, in many variants. Each subclass has one bug, or one unusual but correct style.
+
+type Saved = [total: number, counts: [string, number][]];
+
+class Tally implements StateMachine<string, unknown, string, unknown> {
+  counts = new Map<string, number>();
+  total = 0;
+
+  apply(name: string, _context?: ApplyContext): unknown {
+    this.counts.set(name, (this.counts.get(name) ?? 0) + 1);
+    return { name, total: ++this.total };
+  }
+
+  query(name: string): unknown {
+    return this.counts.get(name) ?? 0;
+  }
+
+  snapshot(): Uint8Array | Iterable<Uint8Array> {
+    return this.write([this.total, [...this.counts]]);
+  }
+
+  restore(chunks: Iterable<Uint8Array>): void {
+    const [total, counts] = this.read(Buffer.concat([...chunks]));
+    this.total = total;
+    this.counts = new Map(counts);
+  }
+
+  write(saved: Saved): Uint8Array | Iterable<Uint8Array> {
+    return Buffer.from(JSON.stringify(saved));
+  }
+
+  read(bytes: Buffer): Saved {
+    return JSON.parse(bytes.toString());
+  }
+}
+
+/** Its Map has another order after a restore. */
+class Reordered extends Tally {
+  override restore(chunks: Iterable<Uint8Array>): void {
+    super.restore(chunks);
+    this.counts = new Map([...this.counts].reverse());
+  }
+}
+
+/** Writes a binary format of its own. */
+class Binary extends Reordered {
+  override write([total, counts]: Saved) {
+    return new Uint8Array(new Uint32Array([total, ...counts.flatMap(([name, n]) => [name.charCodeAt(0), n])]).buffer);
+  }
+
+  override read(bytes: Buffer): Saved {
+    const [total = 0, ...words] = new Uint32Array(new Uint8Array(bytes).buffer);
+    const pairOf = (code: number, at: number): Saved[1] => [[String.fromCharCode(code), words[at + 1] ?? 0]];
+    return [total, words.flatMap((code, at) => (at % 2 === 0 ? pairOf(code, at) : []))];
+  }
+}
+
+class DurableTally implements DurableStateMachine<string, unknown, string, unknown> {
+  readonly durable = true;
+
+  apply(name: string, _context: ApplyContext, state: StateWriter): unknown {
+    const count = Number(state.get(name) ?? 0) + 1;
+    state.put(name, count);
+    return count;
+  }
+
+  query(name: string, state: StateReader): unknown {
+    return state.get(name) ?? 0;
+  }
+}
+
+/** Unlike a module variable, this differs between threads as well as between instances. */
+const shared = new Uint32Array([randomInt(2 ** 30)]);
+
+export const BUGS = {
+  "a result from process.hrtime": class extends Tally {
+    override apply(name: string) {
+      return { done: super.apply(name), at: process.hrtime.bigint() };
+    }
+  },
+  "an error message from node:crypto": class extends Tally {
+    override apply(): never {
+      throw new Error(`request ${randomInt(2 ** 40)} failed`);
+    }
+  },
+  "a counter in a module variable": class extends Tally {
+    override apply() {
+      return Atomics.add(shared, 0, 1);
+    }
+  },
+  "a random value that only the state has": class extends Binary {
+    override apply(name: string) {
+      this.counts.set("?", randomInt(2 ** 30));
+      return super.apply(name);
+    }
+  },
+  "a random order that only the state has": class extends Tally {
+    override apply(name: string) {
+      const result = super.apply(name);
+      this.counts = new Map(shuffled([...this.counts]));
+      return result;
+    }
+  },
+  "a snapshot without a field that results show": class extends Tally {
+    override write([, counts]: Saved) {
+      return super.write([0, counts]);
+    }
+  },
+  "a snapshot without a field that only queries show": class extends Tally {
+    commands = 0;
+    override apply(name: string) {
+      this.commands++;
+      return super.apply(name);
+    }
+    override query() {
+      return { commands: this.commands };
+    }
+  },
+  "a restore that drops a field that nothing shows": class extends Tally {
+    override query() {
+      return this.total;
+    }
+    override read(bytes: Buffer): Saved {
+      return [super.read(bytes)[0], []];
+    }
+  },
+  "a cache that is never cleared": class extends Tally {
+    cached: number | undefined;
+    override query() {
+      this.cached ??= this.total;
+      return this.cached;
+    }
+  },
+  "a query that writes": class extends Tally {
+    override query(name: string) {
+      this.total++;
+      return super.query(name);
+    }
+  },
+  "a result that is part of the state": class extends Tally {
+    readonly latest = { total: 0 };
+    override apply(name: string) {
+      super.apply(name);
+      return Object.assign(this.latest, { total: this.total });
+    }
+  },
+  "durable: a stored value from node:crypto": class extends DurableTally {
+    override apply(name: string, context: ApplyContext, state: StateWriter) {
+      state.put("salt", { value: randomInt(2 ** 40) });
+      return super.apply(name, context, state);
+    }
+  },
+  "durable: a result from a field": class extends DurableTally {
+    commands = 0;
+    override apply(name: string, context: ApplyContext, state: StateWriter) {
+      return [super.apply(name, context, state), ++this.commands];
+    }
+  },
+  "durable: a cache that is never cleared": class extends DurableTally {
+    readonly cache = new Map<string, unknown>();
+    override query(name: string, state: StateReader) {
+      if (!this.cache.has(name)) this.cache.set(name, super.query(name, state));
+      return this.cache.get(name);
+    }
+  },
+};
+
+export const STYLES = {
+  "a Map in another order after a restore": Reordered,
+  "a binary format of its own": Binary,
+  "node:v8": class extends Reordered {
+    override write = (saved: Saved) => serialize({ total: saved[0], counts: new Map(saved[1]) });
+    override read(bytes: Buffer): Saved {
+      const { total, counts } = deserialize(bytes);
+      return [total, [...counts]];
+    }
+  },
+  "node:v8 after a header": class extends Tally {
+    names: string[] = [];
+    override apply(name: string) {
+      return this.names.push(name) > 5 ? this.names.shift() : undefined;
+    }
+    override snapshot = () => [Buffer.from("v1"), serialize(this.names)];
+    override restore(chunks: Iterable<Uint8Array>) {
+      this.names = deserialize(Buffer.concat([...chunks]).subarray(2));
+    }
+  },
+  gzip: class extends Reordered {
+    override write = (saved: Saved) => gzipSync(JSON.stringify(saved));
+    override read = (bytes: Buffer) => super.read(gunzipSync(bytes));
+  },
+  Brotli: class extends Reordered {
+    override write = (saved: Saved) => brotliCompressSync(JSON.stringify(saved), { params: { 1: 1 } });
+    override read = (bytes: Buffer) => super.read(brotliDecompressSync(bytes));
+  },
+  "chunks of random sizes, after a random salt": class extends Tally {
+    override write(saved: Saved) {
+      const bytes = Buffer.from(`${randomInt(1e8, 1e9)}:${JSON.stringify(saved)}`);
+      const cut = randomInt(1, bytes.length);
+      return [bytes.subarray(0, cut), bytes.subarray(cut)];
+    }
+    override read = (bytes: Buffer) => super.read(bytes.subarray(10));
+  },
+  "results whose keys are in another order after a restore": class extends Reordered {
+    override apply(name: string) {
+      super.apply(name);
+      return Object.fromEntries(this.counts);
+    }
+  },
+  "the clock, Math.random and errors in apply": class extends Tally {
+    override apply(name: string) {
+      if (Math.random() < 0.3) throw new RangeError(`not at ${Date.now()}`);
+      return [super.apply(name), new Date(), Math.random()];
+    }
+  },
+  "a cache that apply and restore clear": class extends Tally {
+    cached: number | undefined;
+    override apply(name: string) {
+      this.cached = undefined;
+      return super.apply(name);
+    }
+    override query() {
+      this.cached ??= this.total;
+      return this.cached;
+    }
+    override restore(chunks: Iterable<Uint8Array>) {
+      this.cached = undefined;
+      super.restore(chunks);
+    }
+  },
+  "a query that reads the clock": class extends Tally {
+    override query() {
+      return Date.now() > Date.UTC(2026, 6);
+    }
+  },
+  durable: DurableTally,
+};
+
+export type Variant = keyof typeof BUGS | keyof typeof STYLES;
+
+function shuffled<Item>(items: readonly Item[]): Item[] {
+  const left = [...items];
+  return items.flatMap(() => left.splice(randomInt(left.length), 1));
+}
+
+/** The variant that the option names. */
+export default function Machine({ variant }: { readonly variant: Variant }): AnyStateMachine {
+  return new { ...BUGS, ...STYLES }[variant]() as AnyStateMachine;
+}
+
+const drawName = (random: () => number) => "abcde".charAt(Math.floor(random() * 5));
+
+export const simulation = { command: drawName, query: drawName };
