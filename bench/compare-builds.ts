@@ -49,7 +49,10 @@ await runScript({
       const totals = await Promise.all(clusters.map(({ totals }) => totals()));
       for (const [at, figures] of totals.entries()) {
         const relative = figures["calls/s"] / (totals[0]?.["calls/s"] ?? Number.NaN);
-        context.report({ series: `${clones[at]}`, parameters }, [{ figures: { ...figures, "× the first": relative } }]);
+        const counts = { "p50 ms": figures.calls, "p99 ms": figures.calls };
+        context.report({ series: `${clones[at]}`, parameters }, [
+          { figures: { ...figures, "× the first": relative }, counts },
+        ]);
       }
     }
   },

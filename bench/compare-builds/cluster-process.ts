@@ -37,7 +37,12 @@ async function openCluster({ build, directory, load, ...round }: Setup) {
       seconds += run.span.seconds;
       failed += run.failures;
     },
-    totals: async () => ({ "calls/s": latencies.count / seconds, ...latencies.percentiles(50, 99), failed }),
+    totals: async () => ({
+      "calls/s": latencies.count / seconds,
+      ...latencies.percentiles(50, 99),
+      calls: latencies.count,
+      failed,
+    }),
     stop: () => supervisor.stop(),
   };
 }

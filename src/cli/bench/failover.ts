@@ -4,6 +4,7 @@ import type { Supervisor } from "../../actors/supervisor.ts";
 import { deferred } from "../../base/deferred.ts";
 import { defineBench, type RunContext } from "./harness/bench.ts";
 import { startCluster, until } from "./harness/cluster.ts";
+import { percentilesOf } from "./harness/figures.ts";
 import { Latencies, together } from "./harness/latencies.ts";
 import { timed } from "./harness/meter.ts";
 import { integer, option, PEERS, someOf } from "./harness/options.ts";
@@ -12,10 +13,12 @@ import { repeat } from "./harness/rounds.ts";
 /** The interval between the probe commands that detect the next commit. */
 const PROBE_MS = 1;
 const MAX_FAILOVER_MS = 20_000;
-/** The trials are split into this many groups. The table shows the spread of the groups' medians. */
-const GROUPS = 5;
+/** The trials are split into groups, and the table shows the spread of the groups' medians. */
+const MAX_GROUPS = 5;
+/** The p50 of fewer trials is biased towards the fastest. */
+const MIN_GROUP_SIZE = 10;
 const NOTE =
-  'Times are measured from the call that injects the fault until a client receives the result of a command that a new leader committed. "strike" is the part of that until the fault has taken effect: the thread has exited, its loop is paused, its links are cut, or the transfer is complete. From then on the client sends a command every millisecond. Medians are those of five groups of the trials; all other figures are of all trials.';
+  'Times are measured from the call that injects the fault until a client receives the result of a command that a new leader committed. "strike" is the part of that until the fault has taken effect: the thread has exited, its loop is paused, its links are cut, or the transfer is complete. From then on the client sends a command every millisecond. With 20 trials or more, each p50 is that of up to five groups of them; all other figures are of all trials.';
 
 /** How a fault is injected into the leader, and how it is undone. */
 interface Fault {
@@ -56,7 +59,7 @@ export const failover = defineBench({
         restart: { intensity: Number.POSITIVE_INFINITY, periodMs: 100, backoffMs: [10, 10] },
       });
       const parameters = { fault, peers, "election ms": `${electionMs}–${electionMs * 2}`, trials };
-      const runs = Math.min(GROUPS, trials);
+      const runs = Math.max(1, Math.min(MAX_GROUPS, Math.floor(trials / MIN_GROUP_SIZE)));
       let splits = 0;
       const groups = await repeat(context, { parameters, runs }, async (group) => {
         const [latencies, elections, strikes] = [new Latencies(), new Latencies(), new Latencies()];
@@ -76,11 +79,10 @@ export const failover = defineBench({
         return { latencies, figures: { ...latencies.percentiles(50), ...parts } };
       });
       // Computed over all trials: a single group has too few for these percentiles.
-      const tail = together(groups.map(({ latencies }) => latencies)).percentiles(90, 99, 100);
-      context.report({ parameters, notes: [NOTE] }, [
-        ...groups,
-        { figures: { ...tail, "took more than one term": splits } },
-      ]);
+      const all = together(groups.map(({ latencies }) => latencies));
+      const { figures, counts } = percentilesOf({ "p90 ms": all, "p99 ms": all });
+      const tail = { figures: { ...figures, ...all.percentiles(100), "took more than one term": splits }, counts };
+      context.report({ parameters, notes: [NOTE] }, [...groups, tail]);
     }
   },
 });

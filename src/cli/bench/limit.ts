@@ -58,8 +58,8 @@ export const limit = defineBench({
         const parameters = { bytes, durability, writers, "commands a write": commands };
         const task = { kind: "commit", durability, bytes: commands * (bytes + COMMAND_BYTES), seconds } as const;
         await measure(context, { series: "LMDB", parameters, runs }, async () => {
-          const { figures } = await writeAtOnce(context, writers, task);
-          return { figures: { ...figures, "commands/s of each": (figures["writes/s"] * commands) / writers } };
+          const { figures, counts } = await writeAtOnce(context, writers, task);
+          return { figures: { ...figures, "commands/s of each": (figures["writes/s"] * commands) / writers }, counts };
         });
       }
       for (const outstanding of clientCounts) {
@@ -86,7 +86,11 @@ async function writeAtOnce(context: RunContext, writers: number, task: Omit<Disk
   const done = await Promise.all(all);
   const most = (name: keyof DiskFigures) => Math.max(...done.map((one) => one[name]));
   const writes = sum(done.map((one) => one.writes));
-  return { figures: { "writes/s": writes / most("seconds"), "p50 ms": most("p50"), "p99 ms": most("p99") } };
+  const fewest = Math.min(...done.map((one) => one.writes));
+  return {
+    figures: { "writes/s": writes / most("seconds"), "p50 ms": most("p50"), "p99 ms": most("p99") },
+    counts: { "p50 ms": fewest, "p99 ms": fewest },
+  };
 }
 
 async function hops(way: HopTask["way"], seconds: number): Promise<Sample> {

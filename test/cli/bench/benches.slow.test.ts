@@ -79,7 +79,10 @@ describe("every benchmark runs at its smallest size", { timeout: LONG_MS }, () =
     for (const result of document.results) {
       expect(result.bench).toBe(name);
       expect(Object.keys(result.figures)).not.toEqual([]);
-      for (const { runs } of Object.values(result.figures)) expect(runs).not.toEqual([]);
+      for (const [figure, { runs, samples }] of Object.entries(result.figures)) {
+        expect(runs).not.toEqual([]);
+        if (/\bp\d\d/.test(figure)) expect(samples, figure).toBeGreaterThan(0);
+      }
     }
     expect(printed).toContain(`${name}: `);
     expect(JSON.parse(JSON.stringify(document)).machine.versions).toMatchObject({ node: process.version });

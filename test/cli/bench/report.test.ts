@@ -1,10 +1,14 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { BenchDocument, BenchResult, Figure } from "../../../src/cli/bench/harness/document.ts";
+import { summarize } from "../../../src/cli/bench/harness/figures.ts";
+import { Latencies } from "../../../src/cli/bench/harness/latencies.ts";
 import { drawCharts } from "../../../src/cli/bench/report/charts.ts";
 import { drawReport } from "../../../src/cli/bench/report/page.ts";
+import { drawChart } from "../../../src/cli/bench/report/svg.ts";
 import { flotilla } from "../../../src/cli/commands.ts";
 
 const figure = (median: number): Figure => ({ median, low: median / 2, high: median * 2, runs: [1, 2, 3] });
@@ -84,6 +88,92 @@ test("a distribution leaves out percentiles for which there are too few commands
   const chart = drawCharts(DOCUMENT.results).find(({ title }) => title.startsWith("Latencies in an open loop"));
   expect(chart?.svg).toContain("99.990 %: 9.00 ms");
   expect(chart?.svg).not.toContain("99.999 %: 11.0 ms");
+});
+
+/** The result of one run whose latencies are 1, 2, 3 and so on. */
+function oneRun(bench: string, count: number, parameters: BenchResult["parameters"] = {}): BenchResult {
+  const latencies = new Latencies();
+  for (let ms = 1; ms <= count; ms++) latencies.record(ms);
+  const figures = { "commits/s": count, ...latencies.percentiles(50, 90, 99, 99.9) };
+  return { bench, series: "flotilla", parameters, ...summarize([{ figures, latencies }]) };
+}
+
+test.each([1, 2, 10, 19, 50])("the chart of %i failovers ends with the worst", (trials) => {
+  const [chart] = drawCharts([oneRun("failover", trials)]);
+  expect(chart?.svg).toContain(`the slowest of ${trials}: ${trials.toPrecision(3)} ms`);
+  expect(chart?.svg).toContain(">100 %<");
+  expect(chart?.svg).not.toMatch(/>99[.\d]* %|NaN/);
+});
+
+test.each([
+  [1, []],
+  [19, ["p50", "p90"]],
+  [99, ["p50", "p90"]],
+  [100, ["p50", "p90", "p99"]],
+  [1_000, ["p50", "p90", "p99", "p99.9"]],
+])("%i samples support the percentiles %j, also if only the distribution counts them", (count, expected) => {
+  const result = oneRun("latency", count);
+  const uncounted = JSON.parse(JSON.stringify(result, (key, value) => (key === "samples" ? undefined : value)));
+  for (const one of [result, uncounted]) {
+    const page = drawReport({ ...DOCUMENT, results: [one] });
+    expect(Array.from(page.matchAll(/<th>(p[\d.]+) ms/g), ([, name]) => name)).toEqual(expected);
+    expect(page.includes("too few samples")).toBe(count < 1_000);
+  }
+});
+
+test("a percentile has its own count of samples, which is that of the shortest run", () => {
+  const run = (count: number) => ({ figures: { "p99 alone ms": 1, "p50 ms": 1 }, counts: { "p99 alone ms": count } });
+  const result = { bench: "recovery", series: "flotilla", parameters: {}, ...summarize([run(500), run(99)]) };
+  expect(drawReport({ ...DOCUMENT, results: [result] })).not.toContain("p99 alone ms");
+});
+
+test("a percentile that the first row lacks keeps its column", () => {
+  const results = [19, 100].map((count) => oneRun("latency", count));
+  const page = drawReport({
+    ...DOCUMENT,
+    results: results.map((one) => ({ ...one, figures: { ...one.figures, last: figure(1) } })),
+  });
+  expect(page).toContain("<th>p90 ms</th><th>p99 ms</th><th>last</th>");
+});
+
+test("a single run is not called a median", () => {
+  const page = drawReport({ ...DOCUMENT, results: [oneRun("latency", 19)] });
+  expect(page).toContain("from a single run");
+  expect(page).not.toContain("median");
+  expect(drawReport(DOCUMENT)).toContain("median of several runs");
+});
+
+test.each([[[64]], [[1, 64]]])("a state machine has charts, with %j outstanding", (counts) => {
+  const results = ["commands", "queries"].flatMap((calls) =>
+    counts.map((outstanding) => oneRun("machine", 20, { calls, peers: 3, durability: "disk", outstanding })),
+  );
+  expect(new Set(drawCharts(results).map(({ name }) => name)).size).toBe(6);
+});
+
+test("a single point is drawn, and so are the latencies of any other benchmark", () => {
+  expect(drawCharts(over("limit", "bare pipeline", "commits/s", [1_700]))).toHaveLength(2);
+  expect(drawCharts([oneRun("sequential", 20)])).toHaveLength(1);
+});
+
+test("each axis has distinct numbers, and each point is inside the chart, whatever the values", () => {
+  const magnitude = fc.double({ min: -9, max: 12, noNaN: true }).map((power) => 10 ** power);
+  const factor = fc.oneof(fc.constantFrom(0, 1, 1 + 1e-12), fc.double({ min: 1, max: 6, noNaN: true }), magnitude);
+  const values = fc.tuple(magnitude, fc.array(factor, { minLength: 1, maxLength: 3 }));
+  const scale = fc.constantFrom("log", "linear");
+  const property = fc.property(values, scale, ([base, factors], scale) => {
+    const points = factors.map((one) => ({ x: base * one, y: base * one }));
+    const axis = { label: "", scale };
+    const svg = drawChart({ title: "", x: axis, y: axis, lines: [{ name: "", points }] }) ?? "";
+    for (const anchor of ["middle", "end"]) {
+      const numbers = Array.from(svg.matchAll(new RegExp(`"${anchor}">(\\d[^<]*)<`, "g")), ([, text]) => text);
+      expect(numbers.length).toBeGreaterThanOrEqual(2);
+      expect(numbers.length).toBeLessThanOrEqual(10);
+      expect(new Set(numbers).size).toBe(numbers.length);
+    }
+    const dots = [...svg.matchAll(/cx="([\d.]+)" cy="([\d.]+)"/g)];
+    expect(dots.filter(([, x, y]) => Number(x) < 720 && Number(y) < 400)).toHaveLength(points.length);
+  });
+  fc.assert(property, { numRuns: 1_000, examples: [[[0.6, [1, 1.3]], "log"]] });
 });
 
 test("all coordinates are numbers, and all charts have different names", () => {

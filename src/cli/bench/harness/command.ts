@@ -8,7 +8,7 @@ import { drawCharts } from "../report/charts.ts";
 import { drawReport } from "../report/page.ts";
 import type { Bench } from "./bench.ts";
 import type { BenchDocument } from "./document.ts";
-import { type BenchPlan, runBenches } from "./run.ts";
+import { type BenchPlan, runBenches, warningLines } from "./run.ts";
 
 /** A command line that runs benchmarks: `flotilla bench`, or a script. */
 export interface BenchCommand {
@@ -73,6 +73,7 @@ export async function runCommand(command: BenchCommand, args: string[]): Promise
       throw new UsageError(`--from runs nothing: it can only be combined with --report, not ${ignored[0]}`);
     const document = await readDocument(from);
     await prepareReport(report);
+    process.stdout.write(warningLines(document.machine));
     await writeReport(report, document);
     return 0;
   }

@@ -1,10 +1,12 @@
-/** A value measured once per run: the median of the runs, and their spread. */
+/** A value measured once per run: the median of the runs, and their spread. With one run, all are its value. */
 export interface Figure {
   readonly median: number;
   readonly low: number;
   readonly high: number;
   /** The value of each run, in order. */
   readonly runs: readonly number[];
+  /** For a percentile, the fewest samples that a run had. Tables and charts leave it out if they are too few. */
+  readonly samples?: number;
 }
 
 /** A distribution of measured values, as ascending quantiles: the fraction `part` of the values are at most `value`. */
@@ -42,8 +44,10 @@ export interface Machine {
   readonly system: string;
   /** The type of the file system that holds the stores. */
   readonly disk: string;
-  /** The load average when the benchmark began. Far above 0, other programs have distorted the figures. */
+  /** The load average when the benchmark began. Always 0 on Windows. */
   readonly load: number;
+  /** The largest share of the CPU, from 0 to 1, that other programs used before or after a benchmark, if it is known. */
+  readonly busy?: number;
   /** The versions of node, flotilla, lmdb, ... */
   readonly versions: Readonly<Record<string, string>>;
   /** Node's flags, except for those that load modules. */
@@ -60,4 +64,6 @@ export interface BenchDocument {
   readonly machine: Machine;
   readonly results: readonly BenchResult[];
   readonly skipped: readonly Skipped[];
+  /** Reasons to distrust all figures, such as a busy machine. */
+  readonly warnings?: readonly string[];
 }

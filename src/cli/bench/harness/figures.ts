@@ -1,12 +1,15 @@
 import { median, quantile } from "../../quantiles.ts";
 import type { BenchResult, Figure } from "./document.ts";
 import { type Latencies, together } from "./latencies.ts";
+import { partIn } from "./percentiles.ts";
 
 /** What one run has measured. */
 export interface Sample {
   /** The figures by name, which includes the unit. One that is undefined or not finite was not measured. */
   readonly figures: Readonly<Record<string, number | undefined>>;
   readonly latencies?: Latencies;
+  /** The number of samples behind each percentile among the figures, by name. Default: that of `latencies`. */
+  readonly counts?: Readonly<Record<string, number>>;
   /** The error of the first call that failed. */
   readonly failure?: string | undefined;
 }
@@ -18,10 +21,29 @@ export function summarize(
   const latencies = samples.flatMap((sample) => sample.latencies ?? []);
   const failure = samples.find((sample) => sample.failure !== undefined)?.failure;
   return {
-    figures: figures(samples.map((sample) => sample.figures)),
+    figures: withCounts(figures(samples.map((sample) => sample.figures)), samples),
     ...(latencies.length > 0 && { distribution: together(latencies).distribution() }),
     notes: failure ? [`Some calls failed. They are excluded from the latencies. The first failed with ${failure}`] : [],
   };
+}
+
+/** Adds to each percentile the fewest samples that a run had for it. */
+function withCounts(found: Record<string, Figure>, samples: readonly Sample[]): Record<string, Figure> {
+  const counted = Object.entries(found).map(([name, figure]) => {
+    const runs = partIn(name) === undefined ? [] : samples.filter((sample) => Number.isFinite(sample.figures[name]));
+    const counts = runs.flatMap((sample) => sample.counts?.[name] ?? sample.latencies?.count ?? []);
+    return [name, counts.length === 0 ? figure : { ...figure, samples: Math.min(...counts) }];
+  });
+  return Object.fromEntries(counted);
+}
+
+/** Percentiles with their counts. Each name says which percentile it is, as in "p99 alone ms". */
+export function percentilesOf(
+  named: Readonly<Record<string, Latencies | undefined>>,
+): Required<Pick<Sample, "figures" | "counts">> {
+  const each = (read: (latencies: Latencies, name: string) => number) =>
+    Object.fromEntries(Object.entries(named).flatMap(([name, one]) => (one ? [[name, read(one, name)]] : [])));
+  return { figures: each((one, name) => one.quantile(partIn(name) ?? 1)), counts: each(({ count }) => count) };
 }
 
 /** The quotient of the figure `name` in two samples; NaN if one lacks it. */

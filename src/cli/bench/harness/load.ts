@@ -20,6 +20,9 @@ export interface LoadRun extends LoopRun {
   readonly generatorMicros?: number;
 }
 
+/** A sample whose percentiles are all of its `latencies`. */
+export type LoadSample = Required<Omit<Sample, "counts">>;
+
 /** Starts a cluster, runs a load on it in a closed loop, and stops it. The clients run in the calling thread. */
 export async function runLoad(context: RunContext, load: Load, loop: ClosedLoop): Promise<LoadRun> {
   const { signal } = context;
@@ -41,7 +44,7 @@ export function sampleOf(
   { span, done, latencies, failures, failure, generatorMicros = Number.NaN }: Omit<LoadRun, "counted">,
   more: Sample["figures"] = {},
   names = { rate: "commits/s", call: "a command" },
-): Required<Sample> {
+): LoadSample {
   const figures = {
     [names.rate]: done / span.seconds,
     ...latencies.percentiles(50, 99, 99.9),

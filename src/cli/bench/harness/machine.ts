@@ -56,5 +56,6 @@ export function nodeFlags(execArgv: readonly string[], nodeOptions = ""): readon
 export function machineLine({ cores, cpu, memoryGib, system, disk, versions, flags, load }: Machine): string {
   const { node, flotilla, lmdb = "?" } = versions;
   const software = `Node ${[node, ...flags].join(" ")}, flotilla ${flotilla}, lmdb ${lmdb}`;
-  return `${cores} × ${cpu}, ${memoryGib} GiB, ${disk}, ${system}, ${software}; load ${load.toFixed(1)} at the start`;
+  const loaded = system.startsWith("Windows") ? "" : `; load ${load.toFixed(1)} at the start`;
+  return `${cores} × ${cpu}, ${memoryGib} GiB, ${disk}, ${system}, ${software}${loaded}`;
 }

@@ -1,8 +1,10 @@
 import { inspect } from "node:util";
 import { UsageError } from "../../usage.ts";
+import { isSingleRun, SINGLE_RUN, supportedPart } from "../report/supported.ts";
 import { resultTables } from "../report/table.ts";
 import { type Bench, type BenchContext, CannotRun } from "./bench.ts";
-import type { BenchDocument, BenchResult, Skipped } from "./document.ts";
+import { measureBusy, warningsAbout } from "./busy.ts";
+import type { BenchDocument, BenchResult, Machine, Skipped } from "./document.ts";
 import { summarize } from "./figures.ts";
 import { temporaryFolder } from "./folder.ts";
 import { describeMachine, machineLine } from "./machine.ts";
@@ -38,9 +40,9 @@ export async function runBenches(
   const { benches, signal, print, progress } = plan;
   const runs = new Map(benches.map((bench) => [bench, prepare(bench, plan)]));
   await using folder = await temporaryFolder(plan.directory);
-  const machine = describeMachine(folder.path);
+  let machine = await withBusy(describeMachine(folder.path));
   const at = new Date().toISOString();
-  print(`${machineLine(machine)}\n`);
+  print(`${machineLine(machine)}\n${warningLines(machine)}`);
   const results: BenchResult[] = [];
   const skipped: Skipped[] = [];
   let failed = 0;
@@ -75,10 +77,26 @@ export async function runBenches(
     });
     results.push(...found);
     skipped.push(...missing);
-    print(section(bench, found, missing, plan.script && SCRIPT_WIDTH));
+    print(section(bench, found.map(supportedPart), missing, plan.script && SCRIPT_WIDTH));
+    if (found.length > 0 && !signal.aborted) machine = await withBusy(machine);
   }
-  const document: BenchDocument = { format: 1, at, command: commandLine(plan), machine, results, skipped };
+  const warnings = warningsAbout(machine);
+  if (warnings.length > 0) print(warningLines(machine));
+  const document: BenchDocument = { format: 1, at, command: commandLine(plan), machine, results, skipped, warnings };
   return { document, failed };
+}
+
+/** Measures the machine's other work once more, and keeps the most. */
+async function withBusy(machine: Machine): Promise<Machine> {
+  const busy = await measureBusy();
+  return busy === undefined ? machine : { ...machine, busy: Math.max(busy, machine.busy ?? 0) };
+}
+
+/** The warnings about the machine, for the terminal. */
+export function warningLines(machine: Machine): string {
+  return warningsAbout(machine)
+    .map((text) => `\nWarning: ${text}\n`)
+    .join("");
 }
 
 /** Reads a benchmark's options. @throws UsageError that names the benchmark, since others may accept the value. */
@@ -98,6 +116,7 @@ function section(
 ): string {
   const lines = [`\n${bench.name}: ${bench.summary}`];
   if (results.length > 0) lines.push("", resultTables(results, maxWidth));
+  if (results.length > 0 && isSingleRun(results)) lines.push("", SINGLE_RUN);
   for (const note of new Set(results.flatMap((result) => result.notes ?? []))) lines.push("", note);
   for (const { reason } of missing) lines.push("", `not run: ${reason}`);
   return `${lines.join("\n")}\n`;

@@ -1,7 +1,7 @@
 import { Inbox, messagesOf } from "../../../actors/transport/inbox.ts";
 import { sleep, wake, wakeupCount } from "../../../actors/transport/wakeup.ts";
 import type { Port } from "../../../threads/task.ts";
-import type { Sample } from "../harness/figures.ts";
+import { percentilesOf, type Sample } from "../harness/figures.ts";
 import { Latencies } from "../harness/latencies.ts";
 
 /** One of two threads that send a message back and forth. */
@@ -46,7 +46,7 @@ export default async function hop(task: HopTask): Promise<Sample> {
   if (task.way === "wakeup") receiveByWakeup(task, receive, () => isOver);
   else await receiveByEventLoop(port, receive, () => isOver);
   port.close();
-  return { figures: latencies.percentiles(50, 99) };
+  return percentilesOf({ "p50 ms": latencies, "p99 ms": latencies });
 }
 
 function receiveByWakeup(

@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { restore } from "../../../actors/backups.ts";
 import type { BenchContext } from "../harness/bench.ts";
 import { snapshotAll } from "../harness/cluster.ts";
+import { percentilesOf } from "../harness/figures.ts";
 import { subfolder } from "../harness/folder.ts";
 import { fill, KEYS, keysIn, puts } from "../harness/key-value.ts";
 import { closedLoop } from "../harness/loops.ts";
@@ -32,16 +33,16 @@ export function measureBackup(context: BenchContext, setting: Setting): Promise<
       mb = (await supervisor.backup(file, { signal })).bytes / 1e6;
     };
     const meanwhile = await closedLoop(put, { ...loop, during });
+    const tails = percentilesOf({ "p99 alone ms": alone.latencies, "p99 meanwhile ms": meanwhile.latencies });
     const figures = {
       "backup s": meanwhile.span.seconds,
       "backup MB": mb,
       "restore s": (await timed(() => restore(file, join(folder.path, "restored"), { signal }))) / 1_000,
       "commits/s alone": alone.done / alone.span.seconds,
       "commits/s meanwhile": meanwhile.done / meanwhile.span.seconds,
-      "p99 alone ms": alone.latencies.quantile(0.99),
-      "p99 meanwhile ms": meanwhile.latencies.quantile(0.99),
+      ...tails.figures,
       failed: alone.failures + meanwhile.failures,
     };
-    return { figures };
+    return { figures, counts: tails.counts };
   });
 }

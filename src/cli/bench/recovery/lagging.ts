@@ -4,7 +4,7 @@ import type { Supervisor } from "../../../actors/supervisor.ts";
 import { sum } from "../../quantiles.ts";
 import type { BenchContext, Row } from "../harness/bench.ts";
 import { anyFollower, snapshotAll, until } from "../harness/cluster.ts";
-import type { Sample } from "../harness/figures.ts";
+import { percentilesOf, type Sample } from "../harness/figures.ts";
 import { fill, KEYS, keysIn, LONG_TIMEOUT, puts } from "../harness/key-value.ts";
 import { closedLoop, type OpenLoopRun, openLoop } from "../harness/loops.ts";
 import { measure } from "../harness/rounds.ts";
@@ -99,7 +99,8 @@ function measureReturn(context: BenchContext, setting: Setting, away: Away, scen
     // A large state makes commands slower by itself, so the cluster is measured with all peers once more.
     await untilCaughtUp(context, supervisor, follower);
     const afterwards = await openLoop(put, { ...times, rate });
-    return { figures: { ...seen, "others/s": rate, ...clientFigures({ all, without, returning, afterwards }) } };
+    const clients = clientSample({ all, without, returning, afterwards });
+    return { ...clients, figures: { ...seen, "others/s": rate, ...clients.figures } };
   });
 }
 
@@ -127,27 +128,31 @@ async function nextInstall(
 }
 
 /** What the other clients have observed. */
-function clientFigures(runs: Record<"all" | "without" | "returning" | "afterwards", OpenLoopRun>): Sample["figures"] {
+function clientSample(runs: Record<"all" | "without" | "returning" | "afterwards", OpenLoopRun>): Sample {
   const { all, without, returning, afterwards } = runs;
   const [starting, meanwhile] = returning.phases;
-  const phases = { "without it": without, starting, meanwhile };
   const percentile = (percent: number) => ({
-    [`others' p${percent} with all ms`]: all.latencies.quantile(percent / 100),
-    ...Object.fromEntries(
-      Object.entries(phases).map(([name, phase]) => [
-        `${name} p${percent} ms`,
-        phase?.latencies.quantile(percent / 100),
-      ]),
-    ),
+    [`others' p${percent} with all ms`]: all.latencies,
+    [`without it p${percent} ms`]: without.latencies,
+    [`starting p${percent} ms`]: starting?.latencies,
+    [`meanwhile p${percent} ms`]: meanwhile?.latencies,
   });
-  const p99 = meanwhile?.latencies.quantile(0.99) ?? Number.NaN;
-  return {
+  const { figures, counts } = percentilesOf({
     ...percentile(50),
     ...percentile(99),
-    "p99 / with all": p99 / all.latencies.quantile(0.99),
-    "afterwards p99 ms": afterwards.latencies.quantile(0.99),
-    "p99 / afterwards": p99 / afterwards.latencies.quantile(0.99),
-    "loop late p99 ms": meanwhile?.lateness.quantile(0.99),
-    failed: sum(Object.values(runs).map(({ failures }) => failures)),
+    "afterwards p99 ms": afterwards.latencies,
+    "loop late p99 ms": meanwhile?.lateness,
+  });
+  const relativeTo = ({ latencies }: OpenLoopRun) =>
+    (figures["meanwhile p99 ms"] ?? Number.NaN) / latencies.quantile(0.99);
+  const fewestWith = ({ latencies }: OpenLoopRun) => Math.min(latencies.count, meanwhile?.latencies.count ?? 0);
+  return {
+    figures: {
+      ...figures,
+      "p99 / with all": relativeTo(all),
+      "p99 / afterwards": relativeTo(afterwards),
+      failed: sum(Object.values(runs).map(({ failures }) => failures)),
+    },
+    counts: { ...counts, "p99 / with all": fewestWith(all), "p99 / afterwards": fewestWith(afterwards) },
   };
 }

@@ -1,6 +1,9 @@
 import type { BenchResult, Figure } from "../harness/document.ts";
+import { distributions } from "./distributions.ts";
 import { groupBy } from "./group.ts";
-import { type Axis, type Chart, drawChart, type Line } from "./svg.ts";
+import type { Axis } from "./scale.ts";
+import { supportedPart } from "./supported.ts";
+import { type Chart, drawChart, type Line } from "./svg.ts";
 
 export interface DrawnChart {
   /** Usable as a file name. */
@@ -9,16 +12,24 @@ export interface DrawnChart {
   readonly svg: string;
 }
 
+/** The benchmarks with charts of their own. Any other gets the distribution of its latencies. */
+const CHARTED = ["throughput", "limit", "versus", "latency", "failover", "reads", "growth", "recovery", "machine"];
+
 /** Draws the charts for which there are results. */
-export function drawCharts(results: readonly BenchResult[]): DrawnChart[] {
+export function drawCharts(all: readonly BenchResult[]): DrawnChart[] {
+  const results = all.map(supportedPart);
+  const of = (name: string) => results.filter(({ bench }) => bench === name);
+  const others = groupBy(results, ({ bench }) => bench).filter(([bench]) => !CHARTED.includes(bench));
   const charts = [
     ...overOutstanding(results),
-    ...distributions(results, "latency", "Latencies in an open loop, from when a command was due"),
-    ...distributions(results, "failover", "From the leader's loss to the next commit, all trials"),
+    ...ownMachine(of("machine")),
+    ...distributions(of("latency"), "Latencies in an open loop, from when a command was due", "commands"),
+    ...distributions(of("failover"), "From the leader's loss to the next commit, all trials", "trials"),
     ...ways(results),
     ...growthCurves(results),
     ...restarts(results),
-    ...distributions(results, "throughput", "Latencies in a closed loop"),
+    ...distributions(of("throughput"), "Latencies in a closed loop", "commands"),
+    ...others.flatMap(([bench, own]) => distributions(own, `Latencies of ${bench}`)),
   ];
   return charts.flatMap((chart) => {
     const svg = drawChart(chart);
@@ -47,12 +58,15 @@ function overOutstanding(results: readonly BenchResult[]): Chart[] {
     const { peers = 3, bytes = "?", durability = "disk" } = parameters;
     return `${peers} peers, ${bytes} B, durability "${durability}"`;
   });
-  return groups.flatMap(([group, members]) => {
+  // Beside curves, a chart of single points would only clutter the report.
+  const curves = groups.filter(([, members]) => new Set(members.map((one) => one.parameters["outstanding"])).size > 1);
+  return (curves.length > 0 ? curves : groups).flatMap(([group, members]) => {
     const lines = (names: readonly string[]) =>
       // flotilla is measured by several benchmarks and gets a line for each.
-      linesOf(members, ({ bench, series }) => `${series} (${bench})`, "outstanding", names)
-        .map((line) => ({ ...line, isDashed: !line.name.startsWith("flotilla") }))
-        .filter(hasCurve);
+      linesOf(members, ({ bench, series }) => `${series} (${bench})`, "outstanding", names).map((line) => ({
+        ...line,
+        isDashed: !line.name.startsWith("flotilla"),
+      }));
     const x = logAxis("commands outstanding");
     return [
       {
@@ -66,56 +80,23 @@ function overOutstanding(results: readonly BenchResult[]): Chart[] {
   });
 }
 
-/** Whether a line has more than one point. A single point would only clutter the chart. */
-function hasCurve({ points }: Line): boolean {
-  return points.length > 1;
-}
-
-/** An axis for percentiles that stretches the tail. Its value is 1 / (1 - part). */
-const PERCENTILES: Axis = {
-  label: "part of the commands that is not slower",
-  scale: "log",
-  range: [1, 1e5],
-  ticks: [
-    { at: 1, text: "0" },
-    { at: 2, text: "50 %" },
-    { at: 10, text: "90 %" },
-    { at: 100, text: "99 %" },
-    { at: 1_000, text: "99.9 %" },
-    { at: 10_000, text: "99.99 %" },
-    { at: 100_000, text: "99.999 %" },
-  ],
-};
-/** The maximum number of lines in a chart of distributions. */
-const MAX_LINES = 8;
-
-/** The distributions of latencies that a benchmark measured. */
-function distributions(results: readonly BenchResult[], bench: string, title: string): Chart[] {
-  const found = results.filter((result) => result.bench === bench && (result.distribution?.count ?? 0) > 0);
-  // The legend names only parameters whose values differ.
-  const names = [...new Set(found.flatMap(({ parameters }) => Object.keys(parameters)))];
-  const differing = names.filter((name) => new Set(found.map(({ parameters }) => parameters[name])).size > 1);
-  const lines = found.map((result): Line => {
-    const { count = 0, quantiles = [] } = result.distribution ?? {};
-    const what = differing.map((name) => `${name} ${result.parameters[name] ?? "-"}`).join(", ");
-    return {
-      name: what === "" ? result.series : what,
-      points: quantiles
-        // Omits percentiles for which there are too few samples.
-        .filter(([part]) => part < 1 && (1 - part) * count > 0.999)
-        .map(([part, value]) => ({
-          x: 1 / (1 - part),
-          y: value,
-          title: `${(part * 100).toFixed(3)} %: ${value.toPrecision(3)} ms`,
-        })),
-    };
+/** The commands and the queries of the user's state machine. */
+function ownMachine(results: readonly BenchResult[]): Chart[] {
+  const nameOf = ({ parameters }: BenchResult) =>
+    `peers ${parameters["peers"]}, durability ${parameters["durability"]}`;
+  return groupBy(results, ({ parameters }) => String(parameters["calls"])).flatMap(([calls, own]) => {
+    const chart = (what: string, unit: string, figures: readonly string[]): Chart => ({
+      title: `${what} of your state machine over outstanding ${calls}`,
+      x: logAxis(`${calls} outstanding`),
+      y: logAxis(unit),
+      lines: linesOf(own, nameOf, "outstanding", figures),
+    });
+    return [
+      chart("Throughput", `${calls} a second`, ["commits/s", "reads/s"]),
+      chart("Latency (p50)", "ms", ["p50 ms"]),
+      ...distributions(own, `Latencies of your state machine's ${calls}`, calls),
+    ];
   });
-  return chunks(lines, MAX_LINES).map((some, at, all) => ({
-    title: all.length > 1 ? `${title} (${at + 1} of ${all.length})` : title,
-    x: PERCENTILES,
-    y: logAxis("ms"),
-    lines: some,
-  }));
 }
 
 /** flotilla's read modes, and the rivals' reads. */
@@ -193,8 +174,4 @@ function pointsOf(results: readonly BenchResult[], parameter: string, names: rea
       return [{ x: Number(result.parameters[parameter]), y: figure.median, low: figure.low, high: figure.high }];
     })
     .sort((one, other) => one.x - other.x);
-}
-
-function chunks<Value>(values: readonly Value[], size: number): Value[][] {
-  return Array.from({ length: Math.ceil(values.length / size) }, (_, at) => values.slice(at * size, (at + 1) * size));
 }

@@ -1,7 +1,9 @@
+import { warningsAbout } from "../harness/busy.ts";
 import type { BenchDocument, BenchResult, Figure } from "../harness/document.ts";
 import { short } from "../harness/figures.ts";
 import { machineLine } from "../harness/machine.ts";
 import { drawCharts } from "./charts.ts";
+import { isSingleRun, SINGLE_RUN, supportedPart } from "./supported.ts";
 import { escapeText } from "./svg.ts";
 import { tablesOf } from "./table.ts";
 
@@ -9,11 +11,15 @@ const STYLE = `body{font:15px/1.45 system-ui,sans-serif;margin:32px auto;max-wid
 figure{margin:24px 0 36px}figcaption{font-weight:600;margin-bottom:6px}svg{width:100%;max-width:860px;display:block}
 table{border-collapse:collapse;font-size:13px;margin:12px 0 20px;display:block;overflow-x:auto}
 th,td{padding:3px 9px;text-align:right;border-bottom:1px solid #eee;white-space:nowrap}th{font-weight:600}
-td:first-child,th:first-child{text-align:left}code{font:13px ui-monospace,monospace}.spread{color:#777}`;
+td:first-child,th:first-child{text-align:left}code{font:13px ui-monospace,monospace}.spread{color:#777}
+.warning{padding:10px 14px;border-left:4px solid #d55e00;background:#fdf0e6}`;
+
+const SEVERAL_RUNS = "A figure with a spread, in grey or as a bar, is the median of several runs.";
 
 /** Renders the report as one self-contained HTML file: the charts, then all figures with their spread. */
 export function drawReport(document: BenchDocument): string {
-  const { machine, command, at, results, skipped } = document;
+  const { machine, command, at, skipped } = document;
+  const results = document.results.map(supportedPart);
   const notes = [...new Set(results.flatMap((result) => result.notes ?? []))];
   const missing = skipped.map(({ bench, reason }) => `${bench} was not run: ${reason.split("\n")[0] ?? ""}`);
   const versions = Object.entries(machine.versions).map(([name, version]) => `${name} ${version}`);
@@ -22,7 +28,10 @@ export function drawReport(document: BenchDocument): string {
 <title>flotilla bench</title><style>${STYLE}</style></head><body>
 <h1>flotilla bench</h1>
 <p>${escapeText(at)}: <code>${escapeText(command)}</code><br>${escapeText(machineLine(machine))}<br>${escapeText(versions.join(", "))}</p>
-<p>Points are medians of the runs, and bars show their spread. Figures of one machine say little about another.</p>
+${warningsAbout(machine)
+  .map((text) => `<p class="warning"><strong>Warning.</strong> ${escapeText(text)}</p>`)
+  .join("\n")}
+<p>${isSingleRun(results) ? SINGLE_RUN : SEVERAL_RUNS} Figures of one machine say little about another.</p>
 ${drawCharts(results)
   .map(({ title, svg }) => `<figure><figcaption>${escapeText(title)}</figcaption>\n${svg}</figure>`)
   .join("\n")}

@@ -1,3 +1,5 @@
+import { type Axis, scaleOf, tickText } from "./scale.ts";
+
 export interface Line {
   readonly name: string;
   /** The points, ascending in x. */
@@ -16,16 +18,6 @@ interface Point {
   readonly title?: string;
 }
 
-/** An axis of a chart. A logarithmic axis leaves out all values that are not greater than 0. */
-export interface Axis {
-  readonly label: string;
-  readonly scale: "linear" | "log";
-  /** The grid lines and their labels. Default: round numbers. */
-  readonly ticks?: readonly { readonly at: number; readonly text: string }[];
-  /** The first and the last value of the axis. Default: those of the points; a linear axis begins at 0. */
-  readonly range?: readonly [number, number];
-}
-
 export interface Chart {
   readonly title: string;
   readonly x: Axis;
@@ -36,7 +28,7 @@ export interface Chart {
 const WIDTH = 720;
 const HEIGHT = 400;
 const LEFT = 74;
-const RIGHT = 14;
+const RIGHT = 24;
 const TOP = 14;
 const BOTTOM = 46;
 const LEGEND_ROW = 18;
@@ -52,20 +44,20 @@ const STYLE = "text{font:12px system-ui,sans-serif;fill:#333}.label{font-weight:
  */
 export function drawChart({ title, x, y, lines }: Chart): string | undefined {
   const drawn = lines
-    .map((line) => ({ ...line, points: line.points.filter((point) => isOnAxis(x, point.x) && isOnAxis(y, point.y)) }))
+    .map((line) => ({ ...line, points: line.points.filter((point) => [point.x, point.y].every(Number.isFinite)) }))
     .filter(({ points }) => points.length > 0);
   const all = drawn.flatMap(({ points }) => points);
   if (all.length === 0) return undefined;
   const positions = all.map((point) => point.x);
-  const heights = all.flatMap(({ y: value, low = value, high = value }) => [value, low, high]);
-  const across = scaleTo(x, positions, LEFT, WIDTH - RIGHT);
-  const up = scaleTo(y, heights, HEIGHT - BOTTOM, TOP);
+  const heights = all.flatMap(({ y: value, low = value, high = value }) => [value, low, high]).filter(Number.isFinite);
+  const across = scaleOf(x, positions, LEFT, WIDTH - RIGHT);
+  const up = scaleOf(y, heights, HEIGHT - BOTTOM, TOP);
   const body = [
     ...across.ticks.map(({ at, text }) => verticalTick(across.at(at), text)),
     ...up.ticks.map(({ at, text }) => horizontalTick(up.at(at), text)),
     `<text class="label" x="${(LEFT + WIDTH - RIGHT) / 2}" y="${HEIGHT - 8}" text-anchor="middle">${escapeText(x.label)}</text>`,
     `<text class="label" transform="translate(14 ${(HEIGHT - BOTTOM + TOP) / 2}) rotate(-90)" text-anchor="middle">${escapeText(y.label)}</text>`,
-    ...drawn.map((line, at) => drawLine(line, COLORS[at % COLORS.length] ?? "#000", across.at, up.at, y)),
+    ...drawn.map((line, at) => drawLine(line, COLORS[at % COLORS.length] ?? "#000", across.at, up.at)),
     ...drawn.map((line, at) => legend(line, COLORS[at % COLORS.length] ?? "#000", HEIGHT + at * LEGEND_ROW)),
   ];
   const height = HEIGHT + drawn.length * LEGEND_ROW + 6;
@@ -81,53 +73,6 @@ export function escapeText(text: string): string {
   return text.replace(/[&<>"']/g, (char) => `&#${char.charCodeAt(0)};`);
 }
 
-function isOnAxis({ scale }: Axis, value: number): boolean {
-  return Number.isFinite(value) && (scale === "linear" || value > 0);
-}
-
-function rangeOf({ scale, range }: Axis, values: readonly number[]): readonly [number, number] {
-  if (range !== undefined) return range;
-  const [low, high] = [Math.min(...values), Math.max(...values)];
-  if (scale === "linear") return [Math.min(0, low), high > 0 ? high * 1.05 : 1];
-  // A single value is drawn in the middle.
-  return low === high ? [low / 2, high * 2] : [low / 1.15, high * 1.15];
-}
-
-/** Builds an axis: its ticks, and the function that maps values to coordinates between `from` and `to`. */
-function scaleTo(axis: Axis, values: readonly number[], from: number, to: number) {
-  const drawable = values.filter((value) => isOnAxis(axis, value));
-  const [low, high] = rangeOf(axis, drawable);
-  const measure = axis.scale === "log" ? Math.log : (value: number) => value;
-  const factor = (to - from) / (measure(high) - measure(low) || 1);
-  const at = (value: number) => round(from + (measure(value) - measure(low)) * factor);
-  const ticks = axis.ticks ?? (axis.scale === "log" ? logTicks(low, high) : linearTicks(low, high));
-  return { at, ticks: ticks.filter((tick) => tick.at >= low * 0.999 && tick.at <= high * 1.001) };
-}
-
-function linearTicks(low: number, high: number) {
-  const rough = (high - low) / 5;
-  const power = 10 ** Math.floor(Math.log10(rough));
-  const step = [1, 2, 5, 10].map((part) => part * power).find((candidate) => candidate >= rough) ?? rough;
-  const ticks: { at: number; text: string }[] = [];
-  for (let at = Math.ceil(low / step) * step; at <= high; at += step) ticks.push({ at, text: tickText(at) });
-  return ticks;
-}
-
-function logTicks(low: number, high: number) {
-  const ticks: { at: number; text: string }[] = [];
-  const parts = high / low > 200 ? [1] : [1, 2, 5];
-  for (let power = Math.floor(Math.log10(low)); power <= Math.ceil(Math.log10(high)); power++) {
-    for (const part of parts) ticks.push({ at: part * 10 ** power, text: tickText(part * 10 ** power) });
-  }
-  return ticks;
-}
-
-function tickText(value: number): string {
-  const rounded = Number(value.toPrecision(4));
-  if (Math.abs(rounded) >= 1e6) return `${rounded / 1e6}M`;
-  return Math.abs(rounded) >= 1e4 ? `${rounded / 1e3}k` : String(rounded);
-}
-
 function verticalTick(x: number, text: string): string {
   return `<line class="grid" x1="${x}" x2="${x}" y1="${TOP}" y2="${HEIGHT - BOTTOM}"/><text x="${x}" y="${HEIGHT - BOTTOM + 16}" text-anchor="middle">${escapeText(text)}</text>`;
 }
@@ -141,12 +86,11 @@ function drawLine(
   color: string,
   across: (value: number) => number,
   up: (value: number) => number,
-  axis: Axis,
 ): string {
   const path = points.map(({ x, y }) => `${across(x)},${up(y)}`).join(" ");
   const dashes = isDashed ? ' stroke-dasharray="6 4"' : "";
   const spreads = points.flatMap(({ x, low, high }) =>
-    low === undefined || high === undefined || low === high || !isOnAxis(axis, low)
+    low === undefined || high === undefined || low === high
       ? []
       : [`<line stroke="${color}" x1="${across(x)}" x2="${across(x)}" y1="${up(low)}" y2="${up(high)}"/>`],
   );
@@ -160,8 +104,4 @@ function drawLine(
 function legend({ name, isDashed = false }: Line, color: string, y: number): string {
   const dashes = isDashed ? ' stroke-dasharray="6 4"' : "";
   return `<line stroke="${color}" stroke-width="2"${dashes} x1="${LEFT}" x2="${LEFT + 26}" y1="${y}" y2="${y}"/><text x="${LEFT + 34}" y="${y + 4}">${escapeText(name)}</text>`;
-}
-
-function round(value: number): number {
-  return Math.round(value * 10) / 10;
 }

@@ -22,8 +22,21 @@ export function tablesOf(all: readonly BenchResult[]): ResultTable[] {
   return groupBy(all, kindOf).map(([, results]) => ({
     results,
     parameters: Object.keys(results[0]?.parameters ?? {}),
-    figures: [...new Set(results.flatMap((result) => Object.keys(result.figures)))],
+    figures: figureNames(results),
   }));
+}
+
+/** The names of all figures. One that the first results lack keeps its place, so that p99 follows p50. */
+function figureNames(results: readonly BenchResult[]): string[] {
+  const names: string[] = [];
+  for (const { figures } of results) {
+    let at = -1;
+    for (const name of Object.keys(figures)) {
+      if (!names.includes(name)) names.splice(at + 1, 0, name);
+      at = names.indexOf(name);
+    }
+  }
+  return names;
 }
 
 /**

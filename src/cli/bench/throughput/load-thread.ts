@@ -2,8 +2,8 @@ import { forgetAbort, whenAborted } from "../../../base/abort.ts";
 import { Control } from "../../../threads/control.ts";
 import { runTask } from "../../../threads/task.ts";
 import type { RunContext } from "../harness/bench.ts";
-import type { Sample } from "../harness/figures.ts";
 import { Latencies } from "../harness/latencies.ts";
+import type { LoadSample } from "../harness/load.ts";
 import type { LoopTimes } from "../harness/loops.ts";
 import type { LoadApi } from "./load-task.ts";
 import type { PutLoad } from "./put-load.ts";
@@ -14,7 +14,7 @@ import type { PutLoad } from "./put-load.ts";
  */
 export interface LoadThread extends AsyncDisposable {
   /** Starts a cluster, runs a load on it in a closed loop, and stops it. */
-  run(context: RunContext, load: PutLoad, times: LoopTimes): Promise<Required<Sample>>;
+  run(context: RunContext, load: PutLoad, times: LoopTimes): Promise<LoadSample>;
 }
 
 /**

@@ -1,0 +1,71 @@
+import type { BenchResult, Distribution } from "../harness/document.ts";
+import { samplesNeededFor } from "../harness/percentiles.ts";
+import type { Axis } from "./scale.ts";
+import type { Chart, Line } from "./svg.ts";
+
+/** The maximum number of lines in a chart. */
+const MAX_LINES = 8;
+const TICKS = [0, 50, 90, 99, 99.9, 99.99, 99.999].map((percent) => ({
+  at: stretched(percent / 100),
+  text: `${percent} %`,
+}));
+
+/** The position of a quantile on a logarithmic axis that stretches the tail. */
+function stretched(part: number): number {
+  return 1 / (1 - part);
+}
+
+/**
+ * The distributions of latencies among the results. A line has the percentiles that its samples support, and ends at
+ * 100 % with the slowest sample.
+ * @param samples what was timed, in the plural.
+ */
+export function distributions(results: readonly BenchResult[], title: string, samples = "calls"): Chart[] {
+  const found = results.flatMap(({ distribution, ...row }) => (distribution?.count ? { ...row, distribution } : []));
+  const nameOf = namesAmong(found);
+  return chunks(found, MAX_LINES).map((some, at, all) => {
+    const last = Math.max(1, ...some.flatMap(({ distribution }) => percentilesOf(distribution).map(({ x }) => x)));
+    const end = { at: 4 * last, text: "100 %" };
+    const ticks = [...TICKS.filter((tick) => tick.at <= last * 1.001), end];
+    const x: Axis = { label: `part of the ${samples} that is not slower`, scale: "log", ticks };
+    return {
+      title: all.length > 1 ? `${title} (${at + 1} of ${all.length})` : title,
+      x,
+      y: { label: "ms", scale: "log" },
+      lines: some.map((result) => ({
+        name: nameOf(result),
+        points: [...percentilesOf(result.distribution), ...slowestOf(result.distribution, end.at)],
+      })),
+    };
+  });
+}
+
+function percentilesOf({ count, quantiles }: Distribution): Line["points"] {
+  return quantiles
+    .filter(([part]) => count >= samplesNeededFor(part))
+    .map(([part, y]) => ({ x: stretched(part), y, title: `${(part * 100).toFixed(3)} %: ${milliseconds(y)}` }));
+}
+
+function slowestOf({ count, quantiles }: Distribution, x: number): Line["points"] {
+  return quantiles
+    .filter(([part]) => part === 1)
+    .map(([, y]) => ({ x, y, title: `the slowest of ${count}: ${milliseconds(y)}` }));
+}
+
+function milliseconds(value: number): string {
+  return `${value >= 100 ? Math.round(value) : value.toPrecision(3)} ms`;
+}
+
+/** Names a result by what distinguishes it from the others. */
+function namesAmong(results: readonly BenchResult[]): (result: BenchResult) => string {
+  const differs = (read: (result: BenchResult) => unknown) => new Set(results.map(read)).size > 1;
+  const names = [...new Set(results.flatMap(({ parameters }) => Object.keys(parameters)))];
+  const differing = names.filter((name) => differs(({ parameters }) => parameters[name]));
+  const hasSeries = differing.length === 0 || differs(({ series }) => series);
+  return ({ series, parameters }) =>
+    [...(hasSeries ? [series] : []), ...differing.map((name) => `${name} ${parameters[name] ?? "-"}`)].join(", ");
+}
+
+function chunks<Value>(values: readonly Value[], size: number): Value[][] {
+  return Array.from({ length: Math.ceil(values.length / size) }, (_, at) => values.slice(at * size, (at + 1) * size));
+}
