@@ -1,6 +1,8 @@
 import { fileURLToPath } from "node:url";
 import { defineConfig, type Plugin } from "vitest/config";
+import { BUILDS } from "./test/built/build.ts";
 import { sharingTests } from "./test/built/isolation.ts";
+import { testsOfPublished } from "./test/built/published.ts";
 import { chooseSeed } from "./test/built/seed.ts";
 import { SlowFirst } from "./test/built/sequencer.ts";
 
@@ -14,6 +16,7 @@ const ALSO_QUIESCENT = ["test/lab/{elections,agreement,persistence}.slow.test.ts
 const ROOT = fileURLToPath(new URL(".", import.meta.url)).replaceAll("\\", "/");
 
 const SHARING = sharingTests(ROOT);
+const ON_PUBLISHED = testsOfPublished(ROOT);
 
 /** Modules that tests replace: the importing folder, the end of the specifier, and the replacement in test/built. */
 const REPLACED = [
@@ -56,7 +59,7 @@ const common = {
   hookTimeout: 120_000,
   teardownTimeout: 10_000,
   expect: { poll: { timeout: 60_000 } },
-  provide: { seed: chooseSeed() },
+  provide: { seed: chooseSeed(), built: BUILDS.cached, published: BUILDS.published },
 } as const;
 
 /** The test files that do not run in this mode. `npm test` uses the mode `quick`. */
@@ -78,7 +81,7 @@ export default defineConfig(({ mode }) => ({
           ...common,
           name: "shared",
           include: SHARING,
-          exclude: [...FROM_SOURCE, ...leftOut(mode)],
+          exclude: [...FROM_SOURCE, ...ON_PUBLISHED, ...leftOut(mode)],
           isolate: false,
         },
       },
@@ -88,7 +91,17 @@ export default defineConfig(({ mode }) => ({
           ...common,
           name: "isolated",
           include: ["test/**/*.test.ts"],
-          exclude: [...FROM_SOURCE, ...SHARING, ...leftOut(mode)],
+          exclude: [...FROM_SOURCE, ...ON_PUBLISHED, ...SHARING, ...leftOut(mode)],
+        },
+      },
+      {
+        plugins: [replacements],
+        test: {
+          ...common,
+          name: "published",
+          include: ON_PUBLISHED,
+          exclude: [...FROM_SOURCE, ...leftOut(mode)],
+          provide: { ...common.provide, built: BUILDS.published },
         },
       },
       {

@@ -41,7 +41,9 @@ for (const file of modules) {
   if (!imported.has(file) && readFileSync(file, "utf8").trim() === "export {};") rmSync(file);
 }
 
-const reached = new Set(Object.values(exports).flatMap(({ types }) => (types ? resolve(dist, "..", types) : [])));
+// The tests' build has no declarations.
+const entryPoints = declarations.length === 0 ? [] : Object.values(exports);
+const reached = new Set(entryPoints.flatMap(({ types }) => (types ? resolve(dist, "..", types) : [])));
 // The iteration includes what is added during it. An example in a doc comment may import a file that does not exist.
 for (const file of reached) {
   for (const next of importsOf(file, ".d.ts")) if (declarations.includes(next)) reached.add(next);

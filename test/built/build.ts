@@ -1,16 +1,19 @@
 import { execFile } from "node:child_process";
 import { cp, readdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import type { TestProject } from "vitest/node";
 import { addCodeCaches } from "./code-cache.ts";
 
 declare module "vitest" {
   interface ProvidedContext {
     /**
      * The URL of the folder with the compiled source, which tests run in threads and processes. It ends with a slash.
+     * It is one of {@link BUILDS}, depending on the test's project.
      */
     readonly built: string;
+    /** The URL of the build without a code cache, whatever the project. */
+    readonly published: string;
     /** The seed of randomised tests. See seed.ts. */
     readonly seed: number;
   }
@@ -18,29 +21,42 @@ declare module "vitest" {
 
 const ROOT = new URL("../../", import.meta.url);
 
+/** The URLs of this run's builds. They are unique to it, since several runs may overlap. */
+export const BUILDS = {
+  /** The modules and bundles of the package, which load the installed dependencies. */
+  published: new URL(`.test-build/${process.pid}-published/`, ROOT).href,
+  /** A copy that code-cache.ts has rewritten, so that its threads start faster. */
+  cached: new URL(`.test-build/${process.pid}/`, ROOT).href,
+} as const;
+
 /**
- * Compiles and bundles the source as for the package, but without checking types. The folder is unique to this run,
- * since several runs may overlap.
- * @returns a function that removes the folder.
+ * Builds the source with the steps of scripts/build.mjs, but without checking types.
+ * @returns a function that removes the builds.
  */
-export async function setup(project: TestProject): Promise<() => Promise<void>> {
-  const built = new URL(`.test-build/${process.pid}/`, ROOT);
-  const outDir = fileURLToPath(built);
-  const config = fileURLToPath(new URL("tsconfig.json", import.meta.url));
-  await rm(outDir, { recursive: true, force: true });
-  await run("node_modules/.bin/tsc", "-p", config, "--outDir", outDir);
-  const dist = fileURLToPath(new URL("src", built));
+export async function setup(): Promise<() => Promise<void>> {
+  const [published, cached] = [fileURLToPath(BUILDS.published), fileURLToPath(BUILDS.cached)];
+  const remove = async () => {
+    await Promise.all([published, cached].map((folder) => rm(folder, { recursive: true, force: true })));
+  };
+  await remove();
+  await run(
+    "node_modules/.bin/tsc",
+    "-p",
+    fileURLToPath(new URL("tsconfig.json", import.meta.url)),
+    "--outDir",
+    published,
+  );
+  const dist = join(published, "src");
+  await run(process.execPath, "scripts/trim.mjs", dist);
   await Promise.all(["page", "modules"].map((what) => run(process.execPath, `scripts/bundle-${what}.mjs`, dist)));
-  // The tests of the package get the bundles as they are published.
-  await cp(dist, new URL("published", built), { recursive: true });
-  await addCodeCaches(outDir, fileURLToPath(new URL("node_modules", ROOT)));
   // Compiled code finds the package.json here, and through its exports the package "flotilla".
-  await cp(new URL("package.json", ROOT), new URL("package.json", built));
-  await symlink(dist, new URL("dist", built), "junction");
-  await rewriteModuleUrls(new URL("examples/", built));
-  await cp(new URL("bench/rivals", ROOT), new URL("bench/rivals", built), { recursive: true });
-  project.provide("built", built.href);
-  return () => rm(outDir, { recursive: true, force: true });
+  await cp(new URL("package.json", ROOT), join(published, "package.json"));
+  await rewriteModuleUrls(new URL("examples/", BUILDS.published));
+  await cp(new URL("bench/rivals", ROOT), join(published, "bench/rivals"), { recursive: true });
+  await cp(published, cached, { recursive: true });
+  await addCodeCaches(cached, fileURLToPath(new URL("node_modules", ROOT)));
+  for (const folder of [published, cached]) await symlink(join(folder, "src"), join(folder, "dist"), "junction");
+  return remove;
 }
 
 /** The compiler rewrites the extension in imports, but not in the URL of a state machine. */

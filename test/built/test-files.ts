@@ -1,0 +1,42 @@
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { dirname, join, sep } from "node:path";
+
+/** An import or re-export of a module's values. It captures the specifier, if that is relative. */
+const IMPORT = /^(?:import|export) (?!type )(?:[^;"]* from )?"(\.[^"]*\.ts)"/gm;
+
+/**
+ * All test files, each with whether it reaches a module in `test` that matches one of the patterns, or that is missing.
+ * @returns paths relative to `root`.
+ */
+export function testsReaching(root: string, patterns: readonly RegExp[]): { path: string; reaches: boolean }[] {
+  const folder = join(root, "test", sep);
+  const modules = new Map<string, Module>();
+  const reaches = (name: string) => {
+    const reached = new Set([join(folder, name)]);
+    for (const path of reached) {
+      const module = modules.get(path) ?? readModule(path, patterns);
+      modules.set(path, module);
+      if (module.matches) return true;
+      for (const imported of module.imports) if (imported.startsWith(folder)) reached.add(imported);
+    }
+    return false;
+  };
+  return readdirSync(folder, { recursive: true, encoding: "utf8" })
+    .filter((name) => name.endsWith(".test.ts"))
+    .map((name) => ({ path: join("test", name), reaches: reaches(name) }));
+}
+
+interface Module {
+  readonly matches: boolean;
+  readonly imports: readonly string[];
+}
+
+function readModule(path: string, patterns: readonly RegExp[]): Module {
+  // A missing module is for its importer's test to report.
+  if (!existsSync(path)) return { matches: true, imports: [] };
+  const text = readFileSync(path, "utf8");
+  return {
+    matches: patterns.some((code) => code.test(text)),
+    imports: Array.from(text.matchAll(IMPORT), ([, specifier = ""]) => join(dirname(path), specifier)),
+  };
+}
