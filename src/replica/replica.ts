@@ -325,9 +325,9 @@ export class Replica {
       },
       incoming?.info.index === index ? info.chunks : 0,
     );
+    this.#restoredAt = index;
     this.#lastApplied = index;
     this.#lastTime = time;
-    this.#restoredAt = index;
     if (machine instanceof DurableState) this.#open(machine, { index, time, version });
   }
 
@@ -341,9 +341,9 @@ export class Replica {
       this.#sessions.trackChanges("all");
       this.#hasChanged = machine.open(applied, enter);
     });
+    this.#restoredAt = index;
     this.#lastApplied = index;
     this.#lastTime = time;
-    this.#restoredAt = index;
   }
 
   #checkVersion(what: string, version: number): void {
