@@ -25,6 +25,7 @@ export interface CheckedMachines {
   readonly reference?: AnyStateMachine;
   readonly compareResults?: boolean | undefined;
   readonly exactSnapshots?: boolean | undefined;
+  readonly mayDiffer?: ((query: Uint8Array) => boolean) | undefined;
 }
 
 /** The record of a command's first application by any replica. */
@@ -122,7 +123,7 @@ export class States implements Observer {
 
   answered(machine: Watched, asked: AskedQuery, outcome: Outcome): void {
     // A run with a reference of its own checks its reads against that.
-    if (this.#machines.reference !== undefined) return;
+    if (this.#machines.reference !== undefined || this.#machines.mayDiffer?.(asked.query)) return;
     if (this.#comparesResults) this.#try(() => this.#answers.check({ ...asked, outcome, by: machine.origin }));
     this.#answers.asked.push(asked);
   }
