@@ -49,6 +49,18 @@ test("docs/guides/testing.md shows examples/leader-lost.ts, which another test r
   expect(codeBlocks(await read("docs/guides/testing.md"))).toContain(await read("examples/leader-lost.ts"));
 });
 
+test("docs/guides/testing.md begins with a suite that runs here, and shows its state machine", async () => {
+  const [suite, machine] = codeBlocks(await read("docs/guides/testing.md"));
+  const asUser = async (path: string) =>
+    (await read(`test/testing/${path}`))
+      .replace("../../src/testing/index.ts", "flotilla/testing")
+      .replace("../../../src/index.ts", "flotilla")
+      .replace("./fixtures/", "./")
+      .replace(/^(import .*"vitest";\n)(import .*"flotilla\/testing";\n)/, "$2$1");
+  expect(suite).toBe(await asUser("locks.test.ts"));
+  expect(machine).toBe(await asUser("fixtures/locks.ts"));
+});
+
 test("the archive's recipe is a part of examples/take-back.ts, which another test runs", async () => {
   const blocks = codeBlocks(await read("docs/guides/archive.md"));
   expect(blocks).toHaveLength(2);

@@ -9,6 +9,7 @@ import { type ClusterEvents, EventFeed, type EventsOptions } from "../monitoring
 import { type Logger, logEnd, logEvent, warningsTo } from "../monitoring/logger.ts";
 import type { AppMetricSources } from "../monitoring/metrics.ts";
 import type { PeerId } from "../raft/message.ts";
+import { delay } from "../timers.ts";
 import { Call, type CallOptions, DEFAULT_OPTIONS, type Reject, type Resolve } from "./call.ts";
 import { withCallersStack } from "./call-errors.ts";
 import {
@@ -36,6 +37,8 @@ export interface Backend extends ProposerEvents {
   readonly network?: ClientFaults;
   /** See `SessionHost.restarts`. */
   readonly restarts?: Restarts;
+  /** Replaces the real delay of `SessionHost.pause`. */
+  pause?(ms: number): Promise<void>;
   /** Receives the number of readers that have subscribed to the peers' steps, whenever it changes. */
   onWatchers?(count: number): void;
   /** @throws RaftError `ERR_UNKNOWN_PEER` if there is no such peer. */
@@ -150,6 +153,10 @@ export class Client implements SessionHost {
     const call = new Call(data, options, this.proposer.clock.now(), resolve, reject);
     this.proposer.submit(call);
     return call;
+  }
+
+  pause(ms: number): Promise<void> {
+    return this.#backend.pause?.(ms) ?? delay(ms);
   }
 
   events(options: EventsOptions): ClusterEvents {

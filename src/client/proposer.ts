@@ -49,6 +49,8 @@ export const CLIENT_CLOCK: Clock = {
 
 /** What a proposer reports to its owner. */
 export interface ProposerEvents {
+  /** Called with each call before it is admitted or refused. */
+  readonly onCall?: (call: Call) => void;
   readonly onLeader?: (peer: PeerId, term: number) => void;
   readonly onApplied?: (peer: PeerId, incarnation: number, entries: readonly AppliedEntry[]) => void;
   readonly onTrace?: (peer: PeerId, incarnation: number, steps: readonly TraceStep[]) => void;
@@ -153,6 +155,7 @@ export class Proposer implements ChannelOwner {
 
   /** Starts the deadline of a call, and holds it until {@link send}. @returns false if it was rejected instead. */
   admit(call: Call): boolean {
+    this.#events.onCall?.(call);
     const { signal, timeoutMs } = call.options;
     const refusal =
       this.#ended ?? (signal?.aborted ? aborted(signal) : (invalidTimeout(timeoutMs) ?? this.pending.overloaded(call)));
@@ -285,7 +288,7 @@ export class Proposer implements ChannelOwner {
   }
 
   #watch(call: Call, signal: AbortSignal): void {
-    call.onAbort = () => this.#abandon(call, aborted(signal));
+    call.onAbort = () => this.abandon(call, aborted(signal));
     whenAborted(signal, call.onAbort);
   }
 
@@ -370,7 +373,7 @@ export class Proposer implements ChannelOwner {
     const due = new Set<object>();
     for (const call of calls) {
       const { pipeline, kind } = call.options;
-      if (call.deadline <= now) this.#abandon(call, timedOut(call, this.stallCause(kind)));
+      if (call.deadline <= now) this.abandon(call, timedOut(call, this.stallCause(kind)));
       if (call.state !== "sent" || call.resendAt === undefined || call.resendAt > now) continue;
       if (call.refusal !== undefined && pipeline !== undefined && !due.has(pipeline)) pipeline.refusals++;
       due.add(pipeline ?? call);
@@ -384,7 +387,7 @@ export class Proposer implements ChannelOwner {
   }
 
   /** Abandons a call, because its deadline has passed or its signal was aborted. */
-  #abandon(call: Call, cause: RaftError): void {
+  abandon(call: Call, cause: RaftError): void {
     if (!call.options.pipeline?.onAbandoned(call)) this.#remove(call, 0);
     this.#reject(call, abandoned(call, cause));
   }

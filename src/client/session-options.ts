@@ -30,6 +30,8 @@ export interface SessionHost {
   readonly drawOwner: () => number;
   /** Receives the warnings about unknown options. */
   readonly warn: Warn;
+  /** Waits between two attempts of a caller that polls. */
+  pause(ms: number): Promise<void>;
   /** Overrides defaults with a caller's options. @throws RaftError `ERR_INVALID_OPTION`, `ERR_UNKNOWN_PEER` */
   queryOptions(defaults: CallOptions, input: QueryInput): CallOptions;
   /** @throws RaftError `ERR_INVALID_COMMAND` if the query cannot be encoded. */

@@ -74,6 +74,11 @@ export class Session {
     return this.#host.proposer.stopReason;
   }
 
+  /** @internal See `SessionHost.pause`. */
+  pause(ms: number): Promise<void> {
+    return this.#host.pause(ms);
+  }
+
   /**
    * Applies a command exactly once. You need not await one command before you propose the next: they are applied in
    * order. A command that cannot be delivered blocks the later ones.

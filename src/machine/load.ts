@@ -42,22 +42,33 @@ export async function importFactory(
   options: unknown,
   leftOut: readonly string[],
 ): Promise<() => AnyStateMachine> {
-  const Machine: StateMachineClass & { [LOAD]?: (...args: unknown[]) => Promise<unknown> } = await importClass(
-    href,
-    leftOut,
-  );
-  const loaded = Machine[LOAD] === undefined ? options : await Machine[LOAD](options, leftOut);
+  return factoryOf(await importClass(href, leftOut), href, options, leftOut);
+}
+
+/**
+ * Like {@link importFactory}, for a class that is loaded already.
+ * @param source names the class or its module in errors.
+ * @param copy makes each instance's own options. Default: all share them.
+ */
+export async function factoryOf(
+  Machine: StateMachineClass & { [LOAD]?: (...args: unknown[]) => Promise<unknown> },
+  source: string,
+  options: unknown,
+  leftOut: readonly string[],
+  copy = (shared: unknown) => shared,
+): Promise<() => AnyStateMachine> {
+  const loaded = await Machine[LOAD]?.(options, leftOut);
   return () => {
     let machine: AnyStateMachine;
     try {
-      machine = construct(() => new Machine(loaded));
+      machine = construct(() => new Machine(Machine[LOAD] === undefined ? copy(options) : loaded));
     } catch (cause) {
-      throw failed(`the state machine of ${href} cannot be constructed: ${messageOf(cause)}`, cause);
+      throw failed(`the state machine of ${source} cannot be constructed: ${messageOf(cause)}`, cause);
     }
     const missing = isDurable(machine)
       ? DURABLE_METHODS.filter((method) => typeof machine[method] !== "function")
       : METHODS.filter((method) => typeof machine[method] !== "function");
-    if (missing.length > 0) throw failed(`the state machine of ${href} has no method ${missing.join(", ")}`);
+    if (missing.length > 0) throw failed(`the state machine of ${source} has no method ${missing.join(", ")}`);
     return machine;
   };
 }

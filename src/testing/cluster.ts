@@ -29,6 +29,7 @@ export interface ClusterOptions extends Omit<SupervisorOptions, "directory" | "t
 export async function spawnCluster(options: ClusterOptions = {}): Promise<Cluster> {
   const { compareResults = true, trace: wanted = "applied", quiesce = false, ...rest } = options;
   if (typeof compareResults !== "boolean") throw invalidOption("compareResults", "true or false", compareResults);
+  refuseClass(options.machine);
   const trace = compareResults && wanted === "applied" ? "results" : wanted;
   const supervisor = await Supervisor.start({ restart: false, ...rest, trace, quiesce });
   const watch = new ClusterWatch(options.restart !== undefined && options.restart !== false, compareResults);
@@ -48,4 +49,14 @@ export async function spawnCluster(options: ClusterOptions = {}): Promise<Cluste
     throw error;
   }
   return cluster;
+}
+
+/** A class cannot be sent to the peers' threads. @throws RaftError `ERR_INVALID_OPTION` */
+function refuseClass(machine: unknown): void {
+  const module: unknown = Object(machine).module ?? machine;
+  if (typeof module !== "function") return;
+  const expected =
+    'the URL of a module that exports the class by default, such as new URL("./machine.ts", import.meta.url), ' +
+    "since each peer's thread loads it (simulateCluster takes the class itself)";
+  throw invalidOption("machine", expected, module);
 }

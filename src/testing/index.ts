@@ -66,6 +66,8 @@ export {
 export type { Rule } from "./reference/rules.ts";
 export { replay } from "./replay.ts";
 export { ReplayError } from "./replay-error.ts";
+export { simulateCluster } from "./simulate-cluster.ts";
+export type { ClusterClock, MachineClass, SimulatedCluster, SimulatedClusterOptions } from "./simulated-cluster.ts";
 export type { CheckName } from "./simulator/checks/violation.ts";
 export { drawFailure } from "./simulator/draw-failure.ts";
 export type { SimulationFailure } from "./simulator/investigate.ts";
@@ -74,6 +76,7 @@ export type { RunResult } from "./simulator/run.ts";
 export type { Reduction } from "./simulator/shrink.ts";
 export { type SimulateOptions, type SimulationReport, simulate } from "./simulator/simulate.ts";
 export type { Workload } from "./simulator/workload.ts";
+export type { TestCluster } from "./test-cluster.ts";
 export { timeline } from "./timeline.ts";
 
 checkRuntime();

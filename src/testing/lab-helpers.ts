@@ -1,14 +1,13 @@
 import { isDeepStrictEqual } from "node:util";
+import type { Faults } from "../actors/fault-control.ts";
 import type { Peer } from "../actors/peer-handle.ts";
 import type { PeerStatus } from "../actors/shared/status-table.ts";
-import type { Supervisor } from "../actors/supervisor.ts";
+import type { Counters } from "../actors/transport/network.ts";
 import { RaftError } from "../base/errors.ts";
-import { lenientOptions } from "../base/option-names.ts";
+import { lenientOptions, type Warn } from "../base/option-names.ts";
 import type { PeerId } from "../raft/message.ts";
-import { performance } from "../timers.ts";
 import { asApplied } from "./applied-log.ts";
 import { inspectShort } from "./inspect-short.ts";
-import { LabError } from "./lab-error.ts";
 import type { ClusterWatch } from "./watch.ts";
 
 const ONE = lenientOptions("one: ", { retry: true });
@@ -122,14 +121,34 @@ export interface LabHelpers {
   stop(): Promise<void>;
 }
 
-/** Creates all helpers except `stop`, for a cluster that `watch` monitors. */
-export function labHelpers(supervisor: Supervisor, watch: ClusterWatch): Omit<LabHelpers, "stop"> {
-  const { log } = watch;
-  const connected = new Set(supervisor.peers.map(({ id }) => id));
+/** What the helpers read of a peer's status. */
+type Standing = Pick<PeerStatus, "id" | "role" | "currentTerm">;
+
+/** What the helpers need of a peer. */
+type LabPeer = Pick<Peer, "id" | "propose" | "crash" | "start"> & { status(): Promise<Standing> };
+
+/** What the helpers need of a cluster, on threads or in virtual time. */
+interface LabCluster<Handle extends LabPeer> {
+  readonly peers: readonly Handle[];
+  readonly faults: Pick<Faults, "isolate" | "connect">;
+  readonly warn: Warn;
+  peer(id: PeerId): Handle;
+  counters(): Promise<Pick<Counters, "rpcs" | "bytes" | "byPeer">>;
+  /** A peer's status without delay, for a cluster in which the peer's own `status` takes time. */
+  status?(id: PeerId): Standing;
+}
+
+/** Creates all helpers except `stop`, for a cluster that `watch` monitors. They go by the watch's clock. */
+export function labHelpers<Handle extends LabPeer>(
+  cluster: LabCluster<Handle>,
+  watch: ClusterWatch,
+): Omit<LabHelpers, "stop" | "checkOneLeader"> & { checkOneLeader(): Promise<Handle> } {
+  const { log, clock } = watch;
+  const connected = new Set(cluster.peers.map(({ id }) => id));
   let lastTried = 0;
 
-  const connectedPeers = () => supervisor.peers.filter(({ id }) => connected.has(id));
-  const statuses = () => Promise.all(connectedPeers().map((peer) => peer.status()));
+  const connectedPeers = () => cluster.peers.filter(({ id }) => connected.has(id));
+  const statuses = () => Promise.all(connectedPeers().map((peer) => cluster.status?.(peer.id) ?? peer.status()));
 
   function committedAt(index: number): Committed {
     const entry = log.at(index);
@@ -138,7 +157,7 @@ export function labHelpers(supervisor: Supervisor, watch: ClusterWatch): Omit<La
 
   async function begin(id: PeerId, command: unknown): Promise<Began | undefined> {
     watch.check();
-    const peer = supervisor.peer(id);
+    const peer = cluster.peer(id);
     const began = await new Promise<Began | undefined>((resolve, reject) => {
       const settled = (error?: unknown) =>
         error === undefined || isRefusal(error) ? resolve(undefined) : reject(error);
@@ -150,9 +169,9 @@ export function labHelpers(supervisor: Supervisor, watch: ClusterWatch): Omit<La
 
   /** Proposes a command to the connected peers in turn, until one accepts it. */
   async function beginAtLeader(command: unknown): Promise<Began | undefined> {
-    for (let attempts = 0; attempts < supervisor.peers.length; attempts++) {
-      lastTried = (lastTried + 1) % supervisor.peers.length;
-      const id = supervisor.peers[lastTried]?.id;
+    for (let attempts = 0; attempts < cluster.peers.length; attempts++) {
+      lastTried = (lastTried + 1) % cluster.peers.length;
+      const id = cluster.peers[lastTried]?.id;
       const began = id !== undefined && connected.has(id) ? await begin(id, command) : undefined;
       if (began !== undefined) return began;
     }
@@ -170,12 +189,12 @@ export function labHelpers(supervisor: Supervisor, watch: ClusterWatch): Omit<La
   async function disconnect(id: PeerId): Promise<void> {
     watch.check();
     connected.delete(id);
-    await supervisor.faults.isolate(id);
+    await cluster.faults.isolate(id);
   }
 
   async function crash(id: PeerId): Promise<void> {
     await disconnect(id);
-    await supervisor.peer(id).crash();
+    await cluster.peer(id).crash();
   }
 
   return {
@@ -183,28 +202,28 @@ export function labHelpers(supervisor: Supervisor, watch: ClusterWatch): Omit<La
     begin,
 
     async checkOneLeader() {
-      const deadline = performance.now() + MAX_ELECTION_MS;
+      const deadline = clock.now() + MAX_ELECTION_MS;
       for (;;) {
         watch.check();
-        const leader = latestLeader(await statuses());
-        if (leader !== undefined) return supervisor.peer(leader);
-        const left = deadline - performance.now();
-        if (left <= 0) throw new LabError(`No leader within ${MAX_ELECTION_MS} ms among ${names(connected)}.`);
+        const leader = latestLeader(await statuses(), watch);
+        if (leader !== undefined) return cluster.peer(leader);
+        const left = deadline - clock.now();
+        if (left <= 0) throw watch.error(`No leader within ${MAX_ELECTION_MS} ms among ${names(connected)}.`);
         await watch.next(left);
       }
     },
 
     async checkTerms() {
-      const deadline = performance.now() + MAX_DISAGREEMENT_MS;
+      const deadline = clock.now() + MAX_DISAGREEMENT_MS;
       for (;;) {
         watch.check();
         const terms = await statuses();
         const term = terms[0]?.currentTerm;
         if (term !== undefined && terms.every(({ currentTerm }) => currentTerm === term)) return term;
-        const left = deadline - performance.now();
+        const left = deadline - clock.now();
         if (left <= 0) {
           const seen = terms.map(({ id, currentTerm }) => `${id} in ${currentTerm}`).join(", ");
-          throw new LabError(`The connected peers do not agree on the term: ${seen || "there are none"}.`);
+          throw watch.error(`The connected peers do not agree on the term: ${seen || "there are none"}.`);
         }
         await watch.next(left);
       }
@@ -214,7 +233,7 @@ export function labHelpers(supervisor: Supervisor, watch: ClusterWatch): Omit<La
       watch.check();
       for (const { id, role, currentTerm } of await statuses()) {
         if (role === "leader")
-          throw new LabError(`${id} claims to be the leader of term ${currentTerm}, but there should be no leader.`);
+          throw watch.error(`${id} claims to be the leader of term ${currentTerm}, but there should be no leader.`);
       }
     },
 
@@ -229,7 +248,7 @@ export function labHelpers(supervisor: Supervisor, watch: ClusterWatch): Omit<La
     },
 
     async wait(index, count, startTerm) {
-      const deadline = performance.now() + MAX_WAIT_MS;
+      const deadline = clock.now() + MAX_WAIT_MS;
       for (;;) {
         watch.check();
         const seen = committedAt(index);
@@ -237,9 +256,9 @@ export function labHelpers(supervisor: Supervisor, watch: ClusterWatch): Omit<La
         if (startTerm !== undefined && (await statuses()).some(({ currentTerm }) => currentTerm > startTerm)) {
           return undefined;
         }
-        const left = deadline - performance.now();
+        const left = deadline - clock.now();
         if (left <= 0) {
-          throw new LabError(
+          throw watch.error(
             `Index ${index} should have been applied by ${count} peers within ${MAX_WAIT_MS} ms, but was applied by ${names(log.peersAt(index))}.`,
           );
         }
@@ -248,11 +267,12 @@ export function labHelpers(supervisor: Supervisor, watch: ClusterWatch): Omit<La
     },
 
     async one(command, expectedPeers, options = {}) {
-      ONE.check(options, supervisor.warn);
+      ONE.check(options, cluster.warn);
       const { retry = false } = options;
-      const deadline = performance.now() + MAX_ONE_MS;
+      const deadline = clock.now() + MAX_ONE_MS;
       const what = () => `The command ${inspectShort(command)} should have been applied by ${expectedPeers} peers`;
-      while (performance.now() < deadline) {
+      while (clock.now() < deadline) {
+        watch.check();
         const began = await beginAtLeader(command);
         if (began === undefined) {
           await watch.next(NO_LEADER_PAUSE_MS);
@@ -263,11 +283,11 @@ export function labHelpers(supervisor: Supervisor, watch: ClusterWatch): Omit<La
         if (seen === "agreed") return index;
         if (retry) continue;
         const at = `index ${index} of term ${term}`;
-        if (seen === "lost") throw new LabError(`${what()} at ${at}, but another entry was applied there.`);
+        if (seen === "lost") throw watch.error(`${what()} at ${at}, but another entry was applied there.`);
         const by = names(log.peersAt(index));
-        throw new LabError(`${what()} at ${at} within ${MAX_AGREEMENT_MS} ms, but was applied by ${by}.`);
+        throw watch.error(`${what()} at ${at} within ${MAX_AGREEMENT_MS} ms, but was applied by ${by}.`);
       }
-      throw new LabError(`${what()} within ${MAX_ONE_MS} ms. Connected peers: ${names(connected)}.`);
+      throw watch.error(`${what()} within ${MAX_ONE_MS} ms. Connected peers: ${names(connected)}.`);
     },
 
     disconnect,
@@ -275,25 +295,25 @@ export function labHelpers(supervisor: Supervisor, watch: ClusterWatch): Omit<La
 
     async connect(id) {
       watch.check();
-      await supervisor.faults.connect(id);
+      await cluster.faults.connect(id);
       connected.add(id);
     },
 
     async restart(id) {
       await crash(id);
-      await supervisor.peer(id).start();
+      await cluster.peer(id).start();
     },
 
     async rpcCount(id) {
       watch.check();
-      const { byPeer } = await supervisor.counters();
-      const peers = id === undefined ? supervisor.peers : [supervisor.peer(id)];
+      const { byPeer } = await cluster.counters();
+      const peers = id === undefined ? cluster.peers : [cluster.peer(id)];
       return peers.reduce((sum, peer) => sum + (byPeer[peer.id]?.received ?? 0), 0);
     },
 
     async totals() {
       watch.check();
-      const { rpcs, bytes } = await supervisor.counters();
+      const { rpcs, bytes } = await cluster.counters();
       return { rpcs, bytes, commands: log.commands };
     },
   };
@@ -308,13 +328,13 @@ function isRefusal(error: unknown): boolean {
 }
 
 /** The leader of the latest term. @throws LabError if two peers lead in one term. */
-function latestLeader(statuses: readonly PeerStatus[]): PeerId | undefined {
+function latestLeader(statuses: readonly Standing[], watch: ClusterWatch): PeerId | undefined {
   const leaders = new Map<number, PeerId>();
   for (const { id, role, currentTerm } of statuses) {
     if (role !== "leader") continue;
     const other = leaders.get(currentTerm);
     if (other !== undefined)
-      throw new LabError(`Both ${other} and ${id} claim to be the leader of term ${currentTerm}.`);
+      throw watch.error(`Both ${other} and ${id} claim to be the leader of term ${currentTerm}.`);
     leaders.set(currentTerm, id);
   }
   return leaders.get(Math.max(...leaders.keys()));

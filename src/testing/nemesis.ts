@@ -1,12 +1,13 @@
 import type { Supervisor } from "../actors/supervisor.ts";
 import type { LinkRule } from "../actors/transport/faults.ts";
+import { sleep } from "../base/clock.ts";
 import { RaftError } from "../base/errors.ts";
 import { lenientOptions } from "../base/option-names.ts";
 import { processWarning } from "../base/process-warning.ts";
 import { type Random, seededRandom } from "../base/random.ts";
 import type { PeerId } from "../raft/message.ts";
 import { majority } from "../raft/quorum.ts";
-import { delay, performance } from "../timers.ts";
+import { clockOf } from "./cluster-clocks.ts";
 
 const DRAW = lenientOptions<NemesisOptions>(
   "drawNemesis: ",
@@ -108,7 +109,8 @@ export function drawNemesis(options: NemesisOptions): readonly NemesisStep[] {
 
 /**
  * Injects the faults of a schedule into a cluster. Each is injected at its time, or as soon as the previous one is in
- * effect. At the end, even after an error, the network is healed and all peers are resumed.
+ * effect. At the end, even after an error, the network is healed and all peers are resumed. In a simulated
+ * cluster the times are virtual.
  *
  * Crashed peers are restarted only by the cluster's restart policy. The option `signal` ends the schedule early, and
  * `onFault` is called with each fault as soon as it is in effect.
@@ -121,11 +123,12 @@ export async function runNemesis(
 ): Promise<void> {
   RUN.check(options, processWarning);
   const { signal, onFault } = options;
-  const from = performance.now();
+  const clock = clockOf(supervisor);
+  const from = clock.now();
   try {
     for (const { atMs, fault } of steps) {
-      const wait = atMs - (performance.now() - from);
-      if (wait > 0) await delay(wait, undefined, { signal }).catch(() => {});
+      const wait = atMs - (clock.now() - from);
+      if (wait > 0) await sleep(clock, wait, signal);
       if (signal?.aborted) break;
       await inflict(supervisor, fault);
       onFault?.(fault);

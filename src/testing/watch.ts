@@ -1,6 +1,6 @@
+import { type Clock, NODE_CLOCK } from "../base/clock.ts";
 import type { ClusterEvent } from "../monitoring/cluster-event.ts";
 import type { PeerId } from "../raft/message.ts";
-import { clearTimeout, performance, setTimeout } from "../timers.ts";
 import { AppliedLog } from "./applied-log.ts";
 import { LabError } from "./lab-error.ts";
 
@@ -10,19 +10,33 @@ const POLL_MS = 25;
 /** How long a snapshot's event may lag behind the events of entries that were applied after it. */
 const MAX_EVENT_DELAY_MS = 1_000;
 
+/** How a cluster in virtual time is watched. */
+interface WatchOptions {
+  /** The clock for all limits of time. Default: real time. */
+  readonly clock?: Clock;
+  /** The last line of every failure's message, which says how to repeat the run. */
+  readonly postscript?: string;
+  /** Called with the first failure. */
+  readonly onFailure?: (error: LabError) => void;
+}
+
 /**
  * Monitors a cluster's events, and checks what its peers apply. After a violation the cluster has failed, and `check`
  * and `until` throw that failure.
  */
 export class ClusterWatch {
   readonly log: AppliedLog;
+  readonly clock: Clock;
+  readonly #options: WatchOptions;
   readonly #mayCrash: boolean;
   readonly #leaders = new Map<number, PeerId>();
   readonly #waiting = new Set<() => void>();
   #failure: LabError | undefined;
 
   /** @param mayCrash whether unexpected crashes are allowed. */
-  constructor(mayCrash: boolean, comparesResults = true) {
+  constructor(mayCrash: boolean, comparesResults = true, options: WatchOptions = {}) {
+    this.clock = options.clock ?? NODE_CLOCK;
+    this.#options = options;
     this.log = new AppliedLog(comparesResults);
     this.#mayCrash = mayCrash;
   }
@@ -42,8 +56,18 @@ export class ClusterWatch {
 
   /** Records a failure. Only the first is kept, since it usually causes the others. */
   fail(error: LabError): void {
-    this.#failure ??= error;
+    if (this.#failure === undefined) {
+      const isComplete = this.#options.postscript === undefined;
+      this.#failure = isComplete ? error : this.error(error.message, { cause: error.cause });
+      this.#options.onFailure?.(this.#failure);
+    }
     this.#wake();
+  }
+
+  /** Creates the error for an expectation that the cluster has not met. */
+  error(message: string, options?: ErrorOptions): LabError {
+    const { postscript } = this.#options;
+    return new LabError(postscript === undefined ? message : `${message}\n${postscript}`, options);
   }
 
   /** @throws LabError if the cluster has failed. */
@@ -62,11 +86,11 @@ export class ClusterWatch {
 
   /** Waits until it is certain that all peers have applied in order. If that takes too long, the cluster has failed. */
   async settle(): Promise<void> {
-    const deadline = performance.now() + MAX_EVENT_DELAY_MS;
+    const deadline = this.clock.now() + MAX_EVENT_DELAY_MS;
     while (this.#failure === undefined) {
       const unexplained = this.log.unexplained();
       if (unexplained === undefined) return;
-      const left = deadline - performance.now();
+      const left = deadline - this.clock.now();
       if (left <= 0) this.fail(new LabError(unexplained));
       else await this.next(left);
     }
@@ -77,12 +101,12 @@ export class ClusterWatch {
    * @throws LabError if the cluster has failed; whatever `poll` throws.
    */
   async until<Seen>(limitMs: number, poll: () => Seen | undefined): Promise<Seen | undefined> {
-    const deadline = performance.now() + limitMs;
+    const deadline = this.clock.now() + limitMs;
     for (;;) {
       this.check();
       const seen = poll();
       if (seen !== undefined) return seen;
-      const left = deadline - performance.now();
+      const left = deadline - this.clock.now();
       if (left <= 0) return undefined;
       await this.next(left);
     }
@@ -92,11 +116,11 @@ export class ClusterWatch {
   next(limitMs: number): Promise<void> {
     return new Promise((resolve) => {
       const wake = () => {
-        clearTimeout(timer);
+        cancel();
         this.#waiting.delete(wake);
         resolve();
       };
-      const timer = setTimeout(wake, Math.min(limitMs, POLL_MS));
+      const cancel = this.clock.after(Math.min(limitMs, POLL_MS), wake);
       this.#waiting.add(wake);
     });
   }

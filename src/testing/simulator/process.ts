@@ -1,4 +1,4 @@
-import { Driver } from "../../actors/peer/driver.ts";
+import { Driver, type DriverOptions } from "../../actors/peer/driver.ts";
 import { timingOf } from "../../actors/peer/timing.ts";
 import type { RaftFactory } from "../../actors/recording/traced-raft.ts";
 import { arrived, type Delivery, type Packet, packetOf } from "../../actors/transport/wire.ts";
@@ -27,6 +27,9 @@ export interface ArmedCrash {
   skip: number;
 }
 
+/** What a process reports besides its replies, and to whom. */
+export type Reports = Pick<DriverOptions, "trace" | "onSnapshot" | "onSnapshotFailed">;
+
 /** The environment of a process. */
 export interface ProcessOptions {
   readonly id: string;
@@ -43,6 +46,8 @@ export interface ProcessOptions {
   /** Omitted when `contact` is. */
   readonly preVotes?: PreVotes;
   readonly createRaft: RaftFactory | undefined;
+  /** Default: it traces nothing, and a failed snapshot is a violation. */
+  readonly reports?: Reports | undefined;
   readonly ambush?: RareCrashes | undefined;
   /** Called before each command is applied. */
   readonly onApply?: () => void;
@@ -84,7 +89,7 @@ export class Process implements Subject {
   constructor(options: ProcessOptions, arm: ArmedCrash | undefined) {
     this.#options = options;
     this.#armed = arm;
-    const { id, plan, coldStart, store, machine, clock, image, createRaft } = options;
+    const { id, plan, coldStart, store, machine, clock, image, createRaft, reports } = options;
     const { incarnation } = store.state;
     this.id = id;
     this.image = image;
@@ -132,9 +137,12 @@ export class Process implements Subject {
       snapshotEvery: plan.snapshotEvery,
       chunkBytes: plan.chunkBytes,
       maxPendingBytes: plan.maxPendingBytes,
-      onSnapshot: ({ index, term }) => options.checker.snapshot(this, index, term),
-      onSnapshotFailed: (error) => options.checker.broken(this, error),
-      trace: false,
+      onSnapshot: (info, installed) => {
+        options.checker.snapshot(this, info.index, info.term);
+        reports?.onSnapshot(info, installed);
+      },
+      onSnapshotFailed: reports?.onSnapshotFailed ?? ((error) => options.checker.broken(this, error)),
+      trace: reports?.trace ?? false,
       createRaft,
     });
   }

@@ -119,16 +119,21 @@ export class SimApp {
 
   #stream(): Stream {
     const { draw, stalls } = this.#options;
-    let last = 0;
-    return (sentAt, arrive) => {
-      last = Math.max(last + TICK_MS, sentAt + draw.between(draw.chance(stalls) ? STALL_MS : CHANNEL_MS));
-      this.#world.queue.add(last, arrive);
-    };
+    return orderedStream(this.#world.queue, () => draw.between(draw.chance(stalls) ? STALL_MS : CHANNEL_MS));
   }
 }
 
 /** One direction of a connection. Its messages arrive late, but in order. */
-type Stream = (sentAt: number, arrive: () => void) => void;
+export type Stream = (sentAt: number, arrive: () => void) => void;
+
+/** @param delayMs draws the delay of the next message. */
+export function orderedStream(queue: EventQueue, delayMs: () => number): Stream {
+  let last = 0;
+  return (sentAt, arrive) => {
+    last = Math.max(last + TICK_MS, sentAt + delayMs());
+    queue.add(last, arrive);
+  };
+}
 
 /** A client's clocks and timers, driven by the queue. */
 export function virtualTime(queue: EventQueue): Clock {

@@ -15,7 +15,7 @@ import type { Draw } from "./draw.ts";
 import type { EventQueue } from "./event-queue.ts";
 import type { FlippedTable } from "./faults.ts";
 import type { Plan } from "./plan.ts";
-import { type ArmedCrash, Process } from "./process.ts";
+import { type ArmedCrash, Process, type Reports } from "./process.ts";
 import type { RareCrashes } from "./rare-crashes.ts";
 import { SimClock } from "./sim-clock.ts";
 import { SimStore } from "./sim-store.ts";
@@ -45,6 +45,7 @@ export interface PeerOptions {
   readonly checker: Checker;
   readonly createMachine: () => AnyStateMachine;
   readonly createRaft: RaftFactory | undefined;
+  readonly reports: Reports | undefined;
   readonly ambush: RareCrashes;
   /** Sends a packet, which leaves at the time `at`. */
   readonly send: (packet: Packet, at: number) => void;
@@ -175,6 +176,7 @@ export class SimPeer {
           contact: new Contact(timingOf(plan)),
           preVotes: new PreVotes(plan),
           createRaft,
+          reports: this.#options.reports,
           ambush,
           onApply: () => {
             this.#elapsed += this.applyMs;

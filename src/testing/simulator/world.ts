@@ -20,9 +20,9 @@ import { describeFault, type Victim } from "./faults.ts";
 import { inflict } from "./inflict.ts";
 import { Operator } from "./operator.ts";
 import type { Plan } from "./plan.ts";
-import type { Process } from "./process.ts";
+import type { Process, Reports } from "./process.ts";
 import { RareCrashes } from "./rare-crashes.ts";
-import { type AppEnvironment, type AppOptions, CHANNEL_MS, SimApp } from "./sim-app.ts";
+import { type AppOptions, CHANNEL_MS, SimApp } from "./sim-app.ts";
 import { Clients, PROBER } from "./sim-client.ts";
 import { copyOf, SimNetwork } from "./sim-network.ts";
 import { type Death, SimPeer } from "./sim-peer.ts";
@@ -39,7 +39,18 @@ export interface Watcher {
   illegal?(violations: readonly Illegal<KeyValueInput, unknown>[]): void;
 }
 
+/** Takes over what a supervisor does for threads: it starts and restarts the peers, and carries their packets. */
+interface Supervision {
+  /** The peers' names. */
+  readonly ids: readonly PeerId[];
+  /** Sends a packet, which leaves at the time `at`. */
+  send(packet: Packet, at: number): void;
+  reportsOf(id: PeerId): Reports;
+}
+
 export interface WorldOptions {
+  /** With it, the world has no clients of its own, and nothing happens until a peer is started. */
+  readonly supervision?: Supervision | undefined;
   readonly plan: Plan;
   readonly createMachine: () => AnyStateMachine;
   /** The machine of the full replay. Default: one from `createMachine`. */
@@ -91,19 +102,21 @@ export class World {
   readonly #options: WorldOptions;
 
   constructor(options: WorldOptions) {
-    const { plan, createMachine, next, createRaft, watcher, rareCrashes: ambush } = options;
+    const { plan, createMachine, next, createRaft, watcher, rareCrashes: ambush, supervision } = options;
     this.#options = options;
     this.plan = plan;
     this.queue = new EventQueue(new Draw(plan.seed, "ties").random);
     this.#draw = new Draw(plan.seed, "world");
     this.#rareCrashes = ambush ?? new RareCrashes(new Draw(plan.seed, "ambush", "world"));
     this.history = new History(() => BigInt(Math.round(this.queue.now * 1e6)));
-    const ids = Array.from({ length: plan.peers }, (_, at) => `p${at + 1}`);
+    const ids = supervision?.ids ?? Array.from({ length: plan.peers }, (_, at) => `p${at + 1}`);
     this.#positions = new Map(ids.map((id, position) => [id, position]));
     const report = (violation: unknown) => {
       this.#violation ??= violation;
     };
-    this.checker = new Checker(ids, options, plan, report);
+    // Without automatic snapshots the log has no bound.
+    const snapshotEvery = plan.snapshotEvery || Number.POSITIVE_INFINITY;
+    this.checker = new Checker(ids, options, { ...plan, snapshotEvery }, report);
     this.#operator = new Operator(this.checker);
     this.network = new SimNetwork({
       peers: plan.peers,
@@ -112,7 +125,7 @@ export class World {
       hash: this.hash,
       tellsLoss: plan.tellsLoss,
       draw: new Draw(plan.seed, "network"),
-      deliver: (to, delivery) => this.#deliver(to, delivery),
+      deliver: (to, delivery) => this.deliver(to, delivery),
     });
     this.peers = ids.map((id, position): SimPeer => {
       const peer: SimPeer = new SimPeer({
@@ -125,7 +138,8 @@ export class World {
         ambush: this.#rareCrashes,
         draw: new Draw(plan.seed, "peer", id),
         createRaft: watcher === undefined ? createRaft : this.#watched(id, watcher, createRaft),
-        send: (packet, at) => this.#send(position, packet, at),
+        reports: supervision?.reportsOf(id),
+        send: supervision?.send ?? ((packet, at) => this.#send(position, packet, at)),
         reply: (client, replies, at) => this.#reply(client, replies, at),
         onDeath: (death) => this.#onDeath(position, death),
         onIteration: (process) => this.#addIteration(position, process),
@@ -143,6 +157,7 @@ export class World {
       send: (client, to, request) => this.#request(client, to, request),
       startApp: (appOptions) => this.startApp(appOptions),
     });
+    if (supervision !== undefined) return;
     for (const peer of this.peers) this.queue.add(this.#draw.between([0, 5]), () => peer.start());
     for (const fault of plan.faults)
       this.queue.add(fault.atMs, () => {
@@ -171,29 +186,32 @@ export class World {
 
   /** Starts the client side of an app, with a channel to each peer. */
   startApp(options: AppOptions): SimApp {
-    const attach: AppEnvironment["attach"] = (process, receive) => {
-      const client = PROBER + this.#receivers.push(receive);
-      process.driver.addClient(client);
-      this.#peerOf(process)?.notify(process);
-      return client;
-    };
     const app = new SimApp(
-      { queue: this.queue, peers: this.peers, attach, deliver: this.#deliverRequest.bind(this) },
+      { queue: this.queue, peers: this.peers, attach: this.attach.bind(this), deliver: this.deliverRequest.bind(this) },
       options,
     );
     this.#apps.push(app);
     return app;
   }
 
+  /** See `AppEnvironment.attach`. */
+  attach(process: Process, receive: (replies: readonly ChannelReply[], at: number) => void): number {
+    const client = PROBER + this.#receivers.push(receive);
+    process.driver.addClient(client);
+    this.#peerOf(process)?.notify(process);
+    return client;
+  }
+
   /** Sends a request outside any channel. It is lost if the peer is down when it arrives. */
   #request(client: number, to: number, request: ChannelRequest): void {
     this.queue.add(this.queue.now + this.#draw.between(CHANNEL_MS), () => {
       const process = this.peers[to]?.process;
-      if (process !== undefined) this.#deliverRequest(client, process, request);
+      if (process !== undefined) this.deliverRequest(client, process, request);
     });
   }
 
-  #deliverRequest(client: number, process: Process, request: ChannelRequest): void {
+  /** See `AppEnvironment.deliver`. */
+  deliverRequest(client: number, process: Process, request: ChannelRequest): void {
     const peer = this.#peerOf(process);
     if (peer === undefined) return;
     this.checker.takes(process, client, request);
@@ -295,7 +313,8 @@ export class World {
     this.network.send(from, this.#positions.get(packet.to) ?? from, packet, at);
   }
 
-  #deliver(to: number, delivery: Delivery): void {
+  /** Puts a delivery into the inbox of the peer at this position. */
+  deliver(to: number, delivery: Delivery): void {
     const peer = this.peers[to];
     if (peer === undefined) return;
     const { process, lingering } = peer;
@@ -390,7 +409,7 @@ export class World {
     }
     const downMs = peer.downMs > 0 ? peer.downMs : this.#draw.between([10, 500]);
     peer.downMs = 0;
-    this.#restart(peer, downMs);
+    if (this.#options.supervision === undefined) this.#restart(peer, downMs);
   }
 
   #restart(peer: SimPeer, delayMs: number): void {

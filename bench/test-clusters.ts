@@ -1,0 +1,28 @@
+import { simulateCluster, spawnCluster, type TestCluster } from "flotilla/testing";
+
+/*
+ * Compares the CPU time of the README's test on threads and in virtual time, in interleaved rounds. The first round
+ * includes loading the code. Build the package with `npm run build` first, and then run:
+ *
+ *     npx tsx bench/test-clusters.ts [rounds]
+ */
+
+async function cpuMs(start: (options: { peers: number }) => Promise<TestCluster>): Promise<number> {
+  const began = process.cpuUsage();
+  const cluster = await start({ peers: 5 });
+  await cluster.one({ op: "put", key: "a", value: 1 }, 5);
+  await (await cluster.checkOneLeader()).crash();
+  await cluster.one({ op: "put", key: "a", value: 2 }, 4, { retry: true });
+  const { id } = await cluster.checkOneLeader();
+  await cluster.disconnect(id);
+  await cluster.one({ op: "put", key: "a", value: 3 }, 3, { retry: true });
+  await cluster.stop();
+  const { user, system } = process.cpuUsage(began);
+  return (user + system) / 1_000;
+}
+
+for (let round = 1; round <= Number(process.argv[2] ?? 5); round++) {
+  const [spawned, simulated] = [await cpuMs(spawnCluster), await cpuMs(simulateCluster)];
+  const times = `${spawned.toFixed(0)} ms on threads, ${simulated.toFixed(1)} ms simulated`;
+  console.log(`round ${round}: ${times}, a ratio of ${(spawned / simulated).toFixed(1)}`);
+}

@@ -1,0 +1,19 @@
+import type { AnyStateMachine } from "../machine/state-machine.ts";
+import type { SimulatedCluster, SimulatedClusterOptions } from "./simulated-cluster.ts";
+
+/**
+ * Starts a cluster for a test in this thread and in virtual time, and resolves when all its peers are up. It runs the
+ * same algorithm and client as `spawnCluster`, with the same defaults, and the checks of `simulate` after each step.
+ *
+ * Once a check has failed, all calls and `stop()` reject with the same LabError, which names the seed. A call without a
+ * deadline that can never succeed rejects after a few seconds of real time, as if it had timed out.
+ *
+ * @throws RaftError `ERR_INVALID_OPTION`, also for an invalid `FLOTILLA_SEED`; `ERR_MACHINE_MODULE` if the state machine
+ * cannot be loaded or constructed.
+ */
+export async function simulateCluster<Machine extends AnyStateMachine = AnyStateMachine>(
+  options: SimulatedClusterOptions<Machine> = {},
+): Promise<SimulatedCluster<Machine>> {
+  const { startCluster } = await import("./virtual/cluster.ts");
+  return (await startCluster(options)) as SimulatedCluster<Machine>;
+}

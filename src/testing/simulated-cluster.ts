@@ -1,0 +1,48 @@
+import type { AnyStateMachine } from "../machine/state-machine.ts";
+import type { ClusterOptions } from "./cluster.ts";
+import type { TestCluster } from "./test-cluster.ts";
+
+/** The class of a state machine, in memory or durable. */
+export type MachineClass<Machine extends AnyStateMachine = AnyStateMachine> = new (options: never) => Machine;
+
+/**
+ * The options of `spawnCluster`, so that one object can serve both. Those that need threads or files are refused:
+ * `archive`, `attach`, `record`, `repair`, `scrub`, `stuckMs`, `verify`, and `durability: "disk"`.
+ */
+export interface SimulatedClusterOptions<Machine extends AnyStateMachine = AnyStateMachine>
+  extends Omit<ClusterOptions, "machine" | "seed"> {
+  /**
+   * The state machine: its class, or its module as for `spawnCluster`. `{ module, options }` takes either, and gives each
+   * instance a copy of the options. Default: the key-value map.
+   */
+  readonly machine?:
+    | MachineClass<Machine>
+    | { readonly module: MachineClass<Machine>; readonly options?: unknown }
+    | ClusterOptions["machine"];
+  /**
+   * An integer that determines the whole run, if the test awaits nothing but the cluster. Default: the environment
+   * variable `FLOTILLA_SEED`, or else random.
+   */
+  readonly seed?: number | undefined;
+}
+
+/** The virtual clock of a simulated cluster. It moves while a call to the cluster is pending, and stands still otherwise. */
+export interface ClusterClock {
+  /** Milliseconds since 1970. Every run begins on 1 January 2026. */
+  now(): number;
+  /**
+   * Lets time pass. Of a long span, the first and the last ten seconds are simulated, and all clocks move over the rest.
+   * A call that is in flight at that moment may time out.
+   * @param ms milliseconds, 0 or more.
+   * @throws RaftError `ERR_INVALID_OPTION`, `ERR_STOPPED`; LabError if the cluster has failed.
+   */
+  advance(ms: number): Promise<void>;
+}
+
+/** A cluster in the test's own thread, in virtual time; see `simulateCluster`. */
+export interface SimulatedCluster<Machine extends AnyStateMachine = AnyStateMachine> extends TestCluster<Machine> {
+  /** The seed that repeats this run. */
+  readonly seed: number;
+  /** The clock of the peers and the clients. */
+  readonly clock: ClusterClock;
+}
