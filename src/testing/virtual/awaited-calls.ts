@@ -18,6 +18,8 @@ export class AwaitedCalls {
   readonly #controls = new Map<Outcome<never>, number>();
   /** The watches that wait for a change. They do not keep time moving. */
   readonly #idle = new Set<Outcome<void>>();
+  /** All attempts of a watch have the same signal, so another signal may belong to a new watch. */
+  readonly #signals = new WeakSet<AbortSignal>();
   #changedAt = 0;
   #ended: Error | undefined;
 
@@ -68,6 +70,10 @@ export class AwaitedCalls {
   onCall(call: Call): void {
     if (this.#ended instanceof LabError) rejectWith(call, this.#ended);
     else this.#time.wake();
+    const { signal } = call.options;
+    if (signal === undefined || this.#signals.has(signal)) return;
+    this.#signals.add(signal);
+    this.onChange();
   }
 
   /** Something has happened that may bring news to a watch. */

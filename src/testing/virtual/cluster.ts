@@ -7,21 +7,22 @@ import { invalidOption } from "../../base/invalid-option.ts";
 import { lenientOptions } from "../../base/option-names.ts";
 import { messageOf } from "../../base/thrown.ts";
 import { BaseEngine } from "../../client/base-engine.ts";
+import type { QueryOptions } from "../../client/call-options.ts";
 import { findPeer } from "../../client/client.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { virtualClocks } from "../cluster-clocks.ts";
+import { inspectShort } from "../inspect-short.ts";
 import { LabError } from "../lab-error.ts";
 import { labHelpers } from "../lab-helpers.ts";
 import type { ClusterClock, SimulatedCluster, SimulatedClusterOptions } from "../simulated-cluster.ts";
 import { Violation } from "../simulator/checks/violation.ts";
 import { ClusterWatch } from "../watch.ts";
+import { Looks } from "./looks.ts";
 import { type ClusterSettings, settingsOf } from "./settings.ts";
+import type { Outcome } from "./simulated-peer.ts";
 import { SimulatedPeers } from "./simulated-peers.ts";
 
 const LEADER = lenientOptions("leader: ", { signal: true });
-
-/** The longest time that one look at the cluster takes; see `VirtualCluster.#look`. */
-const MAX_LOOK_MS = 64;
 
 /** Implements `simulateCluster`. */
 export async function startCluster(options: SimulatedClusterOptions): Promise<SimulatedCluster> {
@@ -46,8 +47,7 @@ class VirtualCluster extends BaseEngine {
   readonly #watch: ClusterWatch;
   readonly #following: Promise<void>;
   #stopped: Promise<void> | undefined;
-  /** When the last look ended, and how long it took. */
-  #lastLook = { until: Number.NaN, ms: 0 };
+  readonly #looks: Looks;
 
   constructor(settings: ClusterSettings) {
     const { seed } = settings;
@@ -59,9 +59,8 @@ class VirtualCluster extends BaseEngine {
     this.cluster = backend.id;
     this.faults = backend.faults();
     virtualClocks.set(this.faults, time.clock);
-    this.peers = settings.peers.map((id) => {
-      return Object.assign(new Peer(id, backend), { status: () => this.#look(backend.status(id)) });
-    });
+    this.#looks = new Looks(time.clock);
+    this.peers = settings.peers.map((id) => this.#handleOf(id));
     this.clock = {
       now: time.clock.wall,
       async advance(ms) {
@@ -90,14 +89,13 @@ class VirtualCluster extends BaseEngine {
   async leader(options: { readonly signal?: AbortSignal } = {}): Promise<Peer> {
     const { client, awaited } = this.#backend;
     LEADER.check(options, client.warn);
-    const id = await awaited.hold<PeerId>(({ resolve, reject }) => {
+    const wait = ({ resolve, reject }: Outcome<PeerId>) =>
       client.proposer.waitForLeader(options.signal).then(resolve, reject);
-    });
-    return this.peer(id);
+    return this.peer(await this.#looks.take("leader", () => awaited.hold(wait)));
   }
 
-  async counters(): Promise<Counters> {
-    return this.#backend.counters();
+  counters(): Promise<Counters> {
+    return this.#looks.take("counters", () => this.#backend.counters());
   }
 
   stop(): Promise<void> {
@@ -105,7 +103,7 @@ class VirtualCluster extends BaseEngine {
     return this.#stopped;
   }
 
-  /** @internal */
+  /** The lab's helpers, to be assigned to the cluster. */
   helpers() {
     const backend = this.#backend;
     const helpers = labHelpers(
@@ -114,15 +112,24 @@ class VirtualCluster extends BaseEngine {
         faults: this.faults,
         warn: backend.client.warn,
         peer: (id) => this.peer(id),
-        counters: () => this.counters(),
+        counters: async () => backend.counters(),
         status: (id) => backend.status(id),
       },
       this.#watch,
     );
+    const look =
+      <Arguments extends unknown[], Seen>(read: (...values: Arguments) => Promise<Seen>) =>
+      (...values: Arguments) =>
+        this.#looks.take(`${read.name} ${inspectShort(values)}`, () => read(...values));
     return {
       ...helpers,
-      committed: async (index: number) => this.#look(await helpers.committed(index)),
-      appliedBy: async (command: unknown) => this.#look(await helpers.appliedBy(command)),
+      checkOneLeader: look(helpers.checkOneLeader),
+      checkNoLeader: look(helpers.checkNoLeader),
+      checkTerms: look(helpers.checkTerms),
+      committed: look(helpers.committed),
+      appliedBy: look(helpers.appliedBy),
+      rpcCount: look(helpers.rpcCount),
+      totals: look(helpers.totals),
     };
   }
 
@@ -134,17 +141,14 @@ class VirtualCluster extends BaseEngine {
     this.#watch.check();
   }
 
-  /**
-   * Resolves with what the test has looked at, a little later. A test that looks again at once is polling for a change,
-   * which needs time, so each such look takes twice as long as the one before.
-   */
-  async #look<Seen>(seen: Seen): Promise<Seen> {
-    const { time } = this.#backend;
-    const isPolling = Math.abs(time.now - this.#lastLook.until) < 1e-3;
-    const ms = isPolling ? Math.min(MAX_LOOK_MS, 2 * this.#lastLook.ms) : 1;
-    await sleep(time.clock, ms);
-    this.#lastLook = { until: time.now, ms };
-    return seen;
+  #handleOf(id: PeerId): Peer {
+    const backend = this.#backend;
+    const looks = this.#looks;
+    const query = (query: unknown, options: QueryOptions = {}) => {
+      const ask = () => backend.query(query, options, id);
+      return options?.consistency === "local" ? looks.take(`${id} ${inspectShort(query)}`, ask) : ask();
+    };
+    return Object.assign(new Peer(id, backend), { query, status: () => looks.take(id, () => backend.status(id)) });
   }
 }
 

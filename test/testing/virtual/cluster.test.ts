@@ -31,8 +31,13 @@ class Stateless {
 /** Returns everything that differs from run to run unless the cluster controls it. */
 class Dice extends Stateless {
   apply(_: unknown, { time }: ApplyContext) {
-    const random = [Math.random(), randomUUID(), crypto.randomUUID(), globalThis.crypto.getRandomValues(new Uint8Array(4))];
-    return { time, clocks: [Date.now(), new Date().getTime(), performance.now()], random };
+    const random = [
+      Math.random(),
+      randomUUID(),
+      crypto.randomUUID(),
+      globalThis.crypto.getRandomValues(new Uint8Array(4)),
+    ];
+    return { time, clocks: [Date.now(), Date.parse(new Date().toISOString()), performance.now()], random };
   }
 }
 
@@ -103,7 +108,14 @@ describe("a seed", () => {
 
 describe("the machine", () => {
   test("sees the entry's time, and leaves the globals alone", async () => {
-    const globals = () => [Date, Date.now, Math.random, performance.now, crypto.randomUUID, crypto.webcrypto.getRandomValues];
+    const globals = () => [
+      Date,
+      Date.now,
+      Math.random,
+      performance.now,
+      crypto.randomUUID,
+      crypto.webcrypto.getRandomValues,
+    ];
     const before = globals();
     await using cluster = await simulateCluster({ machine: Dice });
     await cluster.clock.advance(DAY_MS);
@@ -146,7 +158,9 @@ describe("the machine", () => {
   });
 
   test("is refused if it lacks a method", async () => {
-    await expect(simulateCluster({ machine: Stateless as never })).rejects.toThrow(/class Stateless has no method apply/);
+    await expect(simulateCluster({ machine: Stateless as never })).rejects.toThrow(
+      /class Stateless has no method apply/,
+    );
   });
 
   test("fails the cluster if its results differ, unless compareResults is false", async () => {
@@ -160,7 +174,12 @@ describe("the machine", () => {
     const error = await cluster.one(undefined, 3).catch((thrown: unknown) => thrown);
     expect(error).toBeInstanceOf(LabError);
     expect(String(error)).toContain("FLOTILLA_SEED=5");
-    for (const call of [cluster.propose(undefined), cluster.clock.advance(1), cluster.peer("p1").start(), cluster.stop()]) {
+    for (const call of [
+      cluster.propose(undefined),
+      cluster.clock.advance(1),
+      cluster.peer("p1").start(),
+      cluster.stop(),
+    ]) {
       await expect(call).rejects.toBe(error);
     }
     await using lenient = await simulateCluster({ machine: Counting, compareResults: false });
@@ -196,6 +215,27 @@ describe("time", () => {
     expect((await change).value).toMatchObject({ key: "b" });
   });
 
+  test("moves for a test that polls", async () => {
+    await using cluster = await simulateCluster();
+    const old = await cluster.checkOneLeader();
+    await cluster.faults.partition([old.id]);
+    while ((await cluster.checkOneLeader()) === old);
+    await cluster.one(PUT, 2, { retry: true });
+    await cluster.faults.heal();
+    let polls = 0;
+    while ((await old.query({ op: "get", key: "a" }, { consistency: "local" })) !== 1) polls++;
+    expect(polls).toBeLessThan(20);
+  });
+
+  test("lets a new watch try all peers after a long idle time", async () => {
+    await using cluster = await simulateCluster();
+    await cluster.disconnect("p1");
+    await cluster.one(PUT, 2);
+    await cluster.clock.advance(DAY_MS);
+    const changes = new KvClient(cluster).watch({ after: 0 });
+    expect((await changes.next()).value).toMatchObject({ key: "a" });
+  });
+
   test.each([-1, Number.NaN, Infinity, "5"])("does not advance by %s", async (ms) => {
     await using cluster = await simulateCluster();
     await expect(cluster.clock.advance(ms as number)).rejects.toMatchObject({ code: "ERR_INVALID_OPTION" });
@@ -224,12 +264,16 @@ describe("time", () => {
   });
 });
 
-test.each([{ directory: "x" }, { record: "x" }, { archive: "x" }, { scrub: true }, { stuckMs: 5 }, { durability: "disk" }])(
-  "%o is refused, with a pointer to spawnCluster",
-  async (options) => {
-    await expect(simulateCluster(options as never)).rejects.toThrow(/spawnCluster/);
-  },
-);
+test.each([
+  { directory: "x" },
+  { record: "x" },
+  { archive: "x" },
+  { scrub: true },
+  { stuckMs: 5 },
+  { durability: "disk" },
+])("%o is refused, with a pointer to spawnCluster", async (options) => {
+  await expect(simulateCluster(options as never)).rejects.toThrow(/spawnCluster/);
+});
 
 test("spawnCluster explains what to do with a class", async () => {
   for (const machine of [Locks, { module: Locks }]) {

@@ -121,7 +121,7 @@ async function nemesis(cluster: TestCluster): Promise<void> {
     }
   };
   await Promise.all([runNemesis(cluster, steps), work()]);
-  expect(await checkLinearizable(history, keyValueModel)).toMatchObject({ verdict: "linearizable" });
+  expect(await checkLinearizable(history, keyValueModel)).toMatchObject({ verdict: "ok" });
   expect((await first).value).toMatchObject({ key: "n", value: "0" });
   await changes.return();
 }
