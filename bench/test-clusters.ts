@@ -1,3 +1,5 @@
+import assert from "node:assert/strict";
+import { KvClient } from "flotilla/kv";
 import { simulateCluster, spawnCluster, type TestCluster } from "flotilla/testing";
 
 /*
@@ -10,12 +12,13 @@ import { simulateCluster, spawnCluster, type TestCluster } from "flotilla/testin
 async function cpuMs(start: (options: { peers: number }) => Promise<TestCluster>): Promise<number> {
   const began = process.cpuUsage();
   const cluster = await start({ peers: 5 });
-  await cluster.one({ op: "put", key: "a", value: 1 }, 5);
+  const kv = new KvClient(cluster);
+  await kv.append("log", "a");
   await (await cluster.checkOneLeader()).crash();
-  await cluster.one({ op: "put", key: "a", value: 2 }, 4, { retry: true });
-  const { id } = await cluster.checkOneLeader();
-  await cluster.disconnect(id);
-  await cluster.one({ op: "put", key: "a", value: 3 }, 3, { retry: true });
+  await kv.append("log", "b");
+  await cluster.disconnect((await cluster.checkOneLeader()).id);
+  await kv.append("log", "c");
+  assert.equal((await kv.get("log"))?.value, "abc");
   await cluster.stop();
   const { user, system } = process.cpuUsage(began);
   return (user + system) / 1_000;
