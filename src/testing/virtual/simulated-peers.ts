@@ -9,6 +9,7 @@ import { RaftError } from "../../base/errors.ts";
 import type { Call } from "../../client/call.ts";
 import type { Proposed, ProposeOptions, QueryOptions } from "../../client/call-options.ts";
 import { type Backend, Client, findPeer } from "../../client/client.ts";
+import { decodeWithin } from "../../machine/codec.ts";
 import { seedCommands, setCommandSeed } from "../../machine/command-clock.ts";
 import { forwardNamedImports, withClocks } from "../../machine/replace-clocks.ts";
 import type { AppliedEntry, TraceStep } from "../../monitoring/trace.ts";
@@ -46,6 +47,8 @@ export class SimulatedPeers implements Backend, PeerBackend {
   readonly #draw: Draw;
   readonly #onViolation: (violation: unknown) => void;
   #isHalted = false;
+  /** Whether the machine has read the clock outside a command, since the last query. */
+  #hasReadClock = false;
 
   /** @param onViolation called with what a check has thrown. It must call `halt`. */
   constructor(settings: ClusterSettings, onViolation: (violation: unknown) => void) {
@@ -68,8 +71,9 @@ export class SimulatedPeers implements Backend, PeerBackend {
       },
     };
     const plan = planOf(settings);
+    const mayDiffer = (query: Uint8Array) => this.#mayDiffer(query);
     const world = this.#asMachine(
-      () => new World({ plan, createMachine, compareResults, next: () => ({}), supervision }),
+      () => new World({ plan, createMachine, compareResults, mayDiffer, next: () => ({}), supervision }),
       () => BEGIN_MS,
     );
     this.#world = world;
@@ -142,6 +146,7 @@ export class SimulatedPeers implements Backend, PeerBackend {
         if (process?.lastApplied !== checker.commits.lastIndex) continue;
         this.#asMachine(() => checker.compareAtEnd(process.machine));
       }
+      this.#asMachine(() => checker.finishMachines());
     } catch (error) {
       // As on threads, a machine need not take snapshots in a test that asks for none.
       if (error instanceof Violation) this.#onViolation(error);
@@ -234,7 +239,7 @@ export class SimulatedPeers implements Backend, PeerBackend {
   }
 
   /** Runs code that may call the machine, with the clocks and random numbers that the machine must see. */
-  #asMachine<Result>(run: () => Result, wall = () => this.time.clock.wall()): Result {
+  #asMachine<Result>(run: () => Result, wall = () => this.#readClock()): Result {
     if (!this.#settings.isCustom) return run();
     seedCommands(this.id);
     try {
@@ -242,6 +247,19 @@ export class SimulatedPeers implements Backend, PeerBackend {
     } finally {
       setCommandSeed(0);
     }
+  }
+
+  #readClock(): number {
+    this.#hasReadClock = true;
+    return this.time.clock.wall();
+  }
+
+  /** An answer may depend on the time of the query. And each peer's map keeps the changes since its own start. */
+  #mayDiffer(query: Uint8Array): boolean {
+    const hasReadClock = this.#hasReadClock;
+    this.#hasReadClock = false;
+    const { op, after } = Object(decodeWithin(query, 0, query.length));
+    return hasReadClock || (op === "changes" && typeof after === "number");
   }
 
   #send(packet: Packet, at: number): void {

@@ -136,6 +136,40 @@ describe("the machine", () => {
     expect(await cluster.query(undefined)).toBe("2026-01-02");
   });
 
+  test("may answer with the time of the query", async () => {
+    class Now extends Dice {
+      override query() {
+        return Date.now();
+      }
+    }
+    await using cluster = await simulateCluster({ machine: Now });
+    // A peer that lags has its answers checked later, once replays have become expensive.
+    await cluster.disconnect("p1");
+    for (let count = 0; count < 100; count++) {
+      await cluster.propose(count);
+      await cluster.query(undefined);
+      expect(await cluster.peer("p1").query(undefined, { consistency: "local" })).toBeLessThan(cluster.clock.now());
+    }
+  });
+
+  test("fails the cluster if its snapshot omits a field", async () => {
+    class Forgetful extends Stateless {
+      #total = 0;
+      apply(amount: number) {
+        this.#total += amount;
+      }
+      override query() {
+        return this.#total;
+      }
+    }
+    const cluster = await simulateCluster({ machine: Forgetful, peers: 1 });
+    await cluster.one(2, 1);
+    await cluster.peer("p1").snapshot();
+    await cluster.restart("p1");
+    await expect(cluster.query(undefined)).rejects.toThrow(/^the query .* different answers.*snapshot.*FLOTILLA_SEED/s);
+    await expect(cluster.stop()).rejects.toThrow(LabError);
+  });
+
   test("gets its own copy of the options", async () => {
     class Stack extends Stateless {
       readonly items: number[];
