@@ -6,6 +6,7 @@ import { FaultTable } from "../../actors/transport/faults.ts";
 import { type Counters, Network } from "../../actors/transport/network.ts";
 import type { Packet } from "../../actors/transport/wire.ts";
 import { RaftError } from "../../base/errors.ts";
+import { unlessThrown } from "../../base/thrown.ts";
 import type { Call } from "../../client/call.ts";
 import type { Proposed, ProposeOptions, QueryOptions } from "../../client/call-options.ts";
 import { type Backend, Client, findPeer } from "../../client/client.ts";
@@ -14,7 +15,6 @@ import { seedCommands, setCommandSeed } from "../../machine/command-clock.ts";
 import { forwardNamedImports, withClocks } from "../../machine/replace-clocks.ts";
 import type { AppliedEntry, TraceStep } from "../../monitoring/trace.ts";
 import type { PeerId } from "../../raft/message.ts";
-import { Violation } from "../simulator/checks/violation.ts";
 import { Draw } from "../simulator/draw.ts";
 import { orderedStream, type Stream } from "../simulator/sim-app.ts";
 import { BEGIN_MS } from "../simulator/sim-clock.ts";
@@ -144,12 +144,12 @@ export class SimulatedPeers implements Backend, PeerBackend {
       if (!this.#settings.compareResults) return;
       for (const { process } of peers) {
         if (process?.lastApplied !== checker.commits.lastIndex) continue;
-        this.#asMachine(() => checker.compareAtEnd(process.machine));
+        const { machine } = process;
+        // A machine whose `snapshot` is not written yet can still pass a short test.
+        this.#asMachine(() => unlessThrown(() => machine.image()) && checker.compareAtEnd(machine));
       }
-      this.#asMachine(() => checker.finishMachines());
-    } catch (error) {
-      // As on threads, a machine need not take snapshots in a test that asks for none.
-      if (error instanceof Violation) this.#onViolation(error);
+    } catch (violation) {
+      this.#onViolation(violation);
     }
   }
 

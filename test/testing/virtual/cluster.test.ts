@@ -170,6 +170,19 @@ describe("the machine", () => {
     await expect(cluster.stop()).rejects.toThrow(LabError);
   });
 
+  test("has its states compared by stop()", async () => {
+    let instances = 0;
+    class Numbered extends Dice {
+      readonly #number = instances++;
+      override snapshot() {
+        return new TextEncoder().encode(JSON.stringify({ number: this.#number }));
+      }
+    }
+    const cluster = await simulateCluster({ machine: Numbered });
+    await cluster.one(null, 3);
+    await expect(cluster.stop()).rejects.toThrow(/^the states differ/);
+  });
+
   test("gets its own copy of the options", async () => {
     class Stack extends Stateless {
       readonly items: number[];

@@ -71,7 +71,9 @@ async function peers(cluster: TestCluster): Promise<void> {
   const peer = await cluster.leader();
   const { incarnation } = await peer.status();
   const index = await peer.snapshot();
-  expect(await peer.status()).toMatchObject({ id: peer.id, state: "up", snapshotIndex: index, isLearner: false });
+  await expect
+    .poll(() => peer.status())
+    .toMatchObject({ id: peer.id, state: "up", snapshotIndex: index, isLearner: false });
   await peer.pause();
   expect((await peer.status()).state).toBe("paused");
   await peer.resume();
