@@ -75,7 +75,7 @@ export type { ObjectCall, ObjectOutput, ObjectWorkload } from "./simulator/objec
 export type { RunResult } from "./simulator/run.ts";
 export type { Reduction } from "./simulator/shrink.ts";
 export { type SimulateOptions, type SimulationReport, simulate } from "./simulator/simulate.ts";
-export type { Workload } from "./simulator/workload.ts";
+export type { CompletedCommand, Workload } from "./simulator/workload.ts";
 export type { TestCluster } from "./test-cluster.ts";
 export { timeline } from "./timeline.ts";
 
