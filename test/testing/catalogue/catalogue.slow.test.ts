@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { simulate } from "../../../src/testing/simulator/simulate.ts";
+import { LabError, simulate, simulateCluster, spawnCluster, type TestCluster } from "../../../src/testing/index.ts";
 import { type BUGS, STYLES } from "./machines.ts";
 
 const module = new URL("./machines.ts", import.meta.url);
@@ -9,35 +9,95 @@ const SNAPSHOT = "The cause is the snapshot";
 const QUERY = "The cause is an earlier query";
 const ALIAS = "The cause is a result that is part of the state";
 
-const CAUSES: Record<keyof typeof BUGS, string> = {
-  "a result from process.hrtime": NONDETERMINISM,
-  "an error message from node:crypto": NONDETERMINISM,
-  "a counter in a module variable": NONDETERMINISM,
-  "a random value that only the state has": NONDETERMINISM,
-  "a random order that only the state has": NONDETERMINISM,
-  "a snapshot without a field that results show": SNAPSHOT,
-  "a snapshot without a field that only queries show": SNAPSHOT,
-  "a restore that drops a field that nothing shows": SNAPSHOT,
-  "a cache that is never cleared": QUERY,
-  "a query that writes": QUERY,
-  "a result that is part of the state": ALIAS,
-  "durable: a stored value from node:crypto": NONDETERMINISM,
-  "durable: a result from a field": SNAPSHOT,
-  "durable: a cache that is never cleared": QUERY,
+/** `simulate` and `simulateCluster` find every bug, and name this cause. `spawnCluster` sees only commands' results. */
+const CATALOGUE: Record<keyof typeof BUGS, readonly [cause: string, onThreads: "finds" | "misses"]> = {
+  "a result from process.hrtime": [NONDETERMINISM, "finds"],
+  "an error message from node:crypto": [NONDETERMINISM, "finds"],
+  "a counter in a module variable": [NONDETERMINISM, "finds"],
+  "a random value that only the state has": [NONDETERMINISM, "misses"],
+  "a random order that only the state has": [NONDETERMINISM, "misses"],
+  "a snapshot without a field that results show": [SNAPSHOT, "finds"],
+  "a snapshot without a field that only queries show": [SNAPSHOT, "misses"],
+  "a restore that drops a field that nothing shows": [SNAPSHOT, "misses"],
+  "a cache that is never cleared": [QUERY, "misses"],
+  "a query that writes": [QUERY, "finds"],
+  "a result that is part of the state": [ALIAS, "misses"],
+  "durable: a stored value from node:crypto": [NONDETERMINISM, "misses"],
+  "durable: a result from a field": [SNAPSHOT, "finds"],
+  "durable: a cache that is never cleared": [QUERY, "misses"],
 };
+const bugs = Object.entries(CATALOGUE).map(([variant, [cause, onThreads]]) => ({ variant, cause, onThreads }));
+const styles = Object.keys(STYLES);
 
-async function simulated(variant: string, lastSeed: number) {
-  const machine = { module, options: { variant } };
-  const { failures } = await simulate({ machine, seeds: [7, lastSeed], forMs: 2_000, threads: 0, shrink: false });
+const machineOf = (variant: string) => ({ module, options: { variant } });
+
+/** The message of the first failure of `simulate`, if any. */
+async function simulated(variant: string, lastSeed: number): Promise<string | undefined> {
+  const options = { forMs: 2_000, threads: 0, shrink: false };
+  const { failures } = await simulate({ ...options, machine: machineOf(variant), seeds: [7, lastSeed] });
   return failures[0]?.result.violation?.message;
 }
 
+/** Runs a test that asserts nothing itself, and restarts a peer from a snapshot. @returns the cluster's complaint. */
+async function exercised(starting: Promise<TestCluster>): Promise<string | undefined> {
+  const round = async (cluster: TestCluster) => {
+    await Promise.allSettled([..."abcdefghijkl"].map((name) => cluster.propose(name)));
+    const index = await cluster.one("a", 2);
+    await cluster.query("a");
+    for (const peer of cluster.peers) await peer.query("a", { consistency: "local", minIndex: index });
+  };
+  try {
+    await using cluster = await starting;
+    await round(cluster);
+    const leader = await cluster.checkOneLeader();
+    const follower = cluster.peer(leader.id === "p1" ? "p2" : "p1");
+    await follower.snapshot();
+    await follower.crash();
+    await follower.start();
+    await round(cluster);
+  } catch (error) {
+    // If the test and the disposal both throw, the second error wraps the first.
+    const failure: unknown = Object(error).suppressed ?? error;
+    if (failure instanceof LabError) return failure.message;
+    throw error;
+  }
+  return undefined;
+}
+
 describe("simulate", { timeout: 120_000 }, () => {
-  it.each(Object.entries(CAUSES))("finds %s", async (variant, cause) => {
+  it.each(bugs)("finds $variant", async ({ variant, cause }) => {
     expect(await simulated(variant, 100)).toContain(cause);
   });
 
-  it.each(Object.keys(STYLES))("passes %s", async (variant) => {
+  it.each(styles)("passes %s", async (variant) => {
     expect(await simulated(variant, 12)).toBeUndefined();
+  });
+});
+
+describe("simulateCluster", () => {
+  const run = (variant: string) => exercised(simulateCluster({ peers: 2, machine: machineOf(variant), seed: 1 }));
+
+  it.each(bugs)("finds $variant", async ({ variant, cause }) => {
+    expect(await run(variant)).toContain(cause);
+  });
+
+  it.each(styles)("passes %s", async (variant) => {
+    expect(await run(variant)).toBeUndefined();
+  });
+});
+
+describe("spawnCluster", { timeout: 60_000 }, () => {
+  const run = (variant: string) => exercised(spawnCluster({ peers: 2, machine: machineOf(variant) }));
+
+  it.each(bugs)("$onThreads $variant", async ({ variant, onThreads }) => {
+    expect(await run(variant)).toEqual(onThreads === "finds" ? expect.stringMatching(/returned|threw/) : undefined);
+  });
+
+  // The other styles differ only in their snapshots and queries, which it does not compare.
+  it.each<keyof typeof STYLES>([
+    "results whose keys are in another order after a restore",
+    "the clock, Math.random and errors in apply",
+  ])("passes %s", async (variant) => {
+    expect(await run(variant)).toBeUndefined();
   });
 });

@@ -81,8 +81,7 @@ class DurableTally implements DurableStateMachine<string, unknown, string, unkno
   }
 }
 
-/** Unlike a module variable, this differs between threads as well as between instances. */
-const shared = new Uint32Array([randomInt(2 ** 30)]);
+let commandsOfAllInstances = 0;
 
 export const BUGS = {
   "a result from process.hrtime": class extends Tally {
@@ -97,7 +96,7 @@ export const BUGS = {
   },
   "a counter in a module variable": class extends Tally {
     override apply() {
-      return Atomics.add(shared, 0, 1);
+      return ++commandsOfAllInstances;
     }
   },
   "a random value that only the state has": class extends Binary {
