@@ -149,12 +149,16 @@ export class Checker {
     this.#try(() => this.commits.checkSnapshot(subject, index, term));
   }
 
-  /** Compares a machine with the full replay, when both have applied all entries, and runs the checks that have waited. */
+  /** Compares a machine with the full replay, when both have applied all entries. */
   compareAtEnd(machine: WatchedMachine): void {
     const end = this.commits.lastIndex + 1;
     this.#states.compare(this.#reference, end);
     this.#states.compare(machine, end);
-    this.#states.finish(end - 1);
+  }
+
+  /** The last checks of the machines, after `compareAtEnd`: the answers that are still unchecked, and a second replay. */
+  finishMachines(): void {
+    this.#states.finish(this.commits.lastIndex);
   }
 
   /** @throws Violation unless all commands and queries so far conform to the model. */
