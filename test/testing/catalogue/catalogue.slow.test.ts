@@ -89,7 +89,7 @@ describe("simulateCluster", () => {
 describe("spawnCluster", { timeout: 60_000 }, () => {
   const run = (variant: string) => exercised(spawnCluster({ peers: 2, machine: machineOf(variant) }));
 
-  it.each(bugs)("$onThreads $variant", async ({ variant, onThreads }) => {
+  it.each(bugs.map(({ onThreads, variant }) => [onThreads, variant]))("%s %s", async (onThreads, variant) => {
     expect(await run(variant)).toEqual(onThreads === "finds" ? expect.stringMatching(/returned|threw/) : undefined);
   });
 
