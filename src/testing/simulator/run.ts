@@ -115,7 +115,6 @@ async function recover(scenario: Scenario): Promise<void> {
     () => new Violation("liveness", `a call is still unanswered ${AFTER}`),
   );
   checker.checkRefused();
-  checker.finishMachines();
 }
 
 /** Advances time until `isDone`, as long as these peers' logs make progress. @throws the violation if they stall. */

@@ -149,16 +149,12 @@ export class Checker {
     this.#try(() => this.commits.checkSnapshot(subject, index, term));
   }
 
-  /** Compares a machine with the full replay, when both have applied all entries. */
+  /** Compares a machine with the full replay, when both have applied all entries, and runs the checks that have waited. */
   compareAtEnd(machine: WatchedMachine): void {
     const end = this.commits.lastIndex + 1;
     this.#states.compare(this.#reference, end);
     this.#states.compare(machine, end);
-  }
-
-  /** The last checks of the machines, after `compareAtEnd`: the answers that are still unchecked, and a second replay. */
-  finishMachines(): void {
-    this.#states.finish(this.commits.lastIndex);
+    this.#states.finish(end - 1);
   }
 
   /** @throws Violation unless all commands and queries so far conform to the model. */

@@ -47,6 +47,8 @@ export class States implements Observer {
   readonly #answers: QueryAnswers;
   /** Reproduces the states whose checksums differ. It answers no queries. */
   #replay: Replay | undefined;
+  /** The entry after which two replays were last compared. */
+  #finishedAt = 0;
   readonly #report: (violation: unknown) => void;
 
   /**
@@ -149,7 +151,8 @@ export class States implements Observer {
   finish(lastIndex: number): void {
     this.#try(() => {
       this.#answers.checkWaiting();
-      if (this.#replay === undefined) return;
+      if (this.#replay === undefined || this.#finishedAt === lastIndex) return;
+      this.#finishedAt = lastIndex;
       // Some snapshots differed harmlessly, perhaps in their order. A restore may change that, but chance must not.
       const replayAll = () => this.#newReplay().advanceTo(lastIndex);
       const second = { who: "a second replay", began: 0, isDurable: false, asked: [] };
