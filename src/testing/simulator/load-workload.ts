@@ -32,14 +32,18 @@ export async function loadWorkload({ module: href }: MachineSpec): Promise<Workl
 function findProblem(members: Record<string, unknown>, functions: readonly string[]): string | undefined {
   const missing = (names: readonly string[]) => names.filter((name) => members[name] === undefined);
   for (const [name, value] of Object.entries(members)) {
-    if (value === undefined) continue;
+    // The keys of `calls` and `queues` are the user's, and may be those of a model.
+    if (value === undefined || name === "calls" || name === "queues") continue;
     if (name === "model") {
       const problem = findModelProblem(value);
       if (problem !== undefined) return `.model${problem}`;
     } else if (functions.includes(name)) {
       if (typeof value !== "function") return `.${name}: expected a function, got ${inspect(value)}`;
     } else {
-      const isModel = isObject(value) && ("step" in value || "init" in value) && missing(["model"]).length > 0;
+      const isModel =
+        isObject(value) &&
+        ["init", "step"].every((key) => typeof Reflect.get(value, key) === "function") &&
+        missing(["model"]).length > 0;
       const meant = isModel
         ? "model"
         : typeof value === "function" && intendedName(name, missing([...functions, "model"]));

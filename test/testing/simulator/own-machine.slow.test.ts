@@ -46,6 +46,13 @@ it.each([
   });
 });
 
+it("an object's methods may have the names of a model's", async () => {
+  const source = `export default class Walk { at = 0; init() { this.at = 0; } step() { this.at++; } }
+    export const simulation = { calls: { init: () => [], step: () => [] }, limits: { step: 1 } };`;
+  const machine = `data:text/javascript,${encodeURIComponent(source)}`;
+  expect(await simulate({ ...SHORT, seeds: [1, 1], machine })).toMatchObject({ seeds: 1, failures: [] });
+});
+
 it.each([
   ["an absolute path", fileURLToPath(TOKENS)],
   ["a relative path with options", { module: "test/testing/simulator/fixtures/tokens.ts", options: {} }],
