@@ -63,6 +63,7 @@ const etcd = loadedBy("etcd/index");
 const hosts = loadedBy("hosts/index");
 const replica = loadedBy("hosts/replica-thread");
 const testing = loadedBy("testing/index");
+const virtualCluster = loadedBy("testing/virtual/cluster");
 const simulator = loadedBy("testing/simulator/worker");
 const storeSide = [...peer, ...objectStore, ...etcdMachine, ...reader, ...replica];
 
@@ -93,6 +94,9 @@ const BUNDLES = {
   main,
   "memory-store": loadedBy("storage/memory"),
   testing,
+  // A simulated cluster needs no objects, whose code would double the time of a first test.
+  world: shared(simulator, virtualCluster),
+  "virtual-cluster": virtualCluster,
   simulator,
   "etcd-protocol": shared(etcd, replica),
   "etcd-machine": etcdMachine,

@@ -85,6 +85,12 @@ test.each([
   }
 });
 
+test("a simulated cluster starts no thread, and loads no objects", async () => {
+  const { threads } = await run(`import { simulateCluster } from "flotilla/testing"; await simulateCluster();`);
+  expect(threads).toHaveLength(1);
+  for (const thread of threads) expectLean(thread, 19, ["cli/", "page/", "etcd/", "object/", "testing/lab/"]);
+});
+
 const MACHINE = "apply() {} query() {} snapshot() { return new Uint8Array(); } restore() {}";
 
 test.each([

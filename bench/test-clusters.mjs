@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { KvClient } from "flotilla/kv";
-import { simulateCluster, spawnCluster, type TestCluster } from "flotilla/testing";
+import { simulateCluster, spawnCluster } from "flotilla/testing";
 
 /*
  * Compares the CPU time of the README's test on threads and in virtual time, in interleaved rounds. The first round
  * includes loading the code. Build the package with `npm run build` first, and then run:
  *
- *     npx tsx bench/test-clusters.ts [rounds]
+ *     node bench/test-clusters.mjs [rounds]
  */
 
-async function cpuMs(start: (options: { peers: number }) => Promise<TestCluster>): Promise<number> {
+async function cpuMs(start) {
   const began = process.cpuUsage();
   const cluster = await start({ peers: 5 });
   const kv = new KvClient(cluster);
