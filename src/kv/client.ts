@@ -88,7 +88,7 @@ export class KvClient {
   readonly #watcher: Watcher;
 
   /**
-   * @param cluster a `Supervisor` or a `Host`.
+   * @param cluster a `Supervisor`, a `Host`, or a cluster from `spawnCluster` or `simulateCluster`.
    * @throws RaftError `ERR_INVALID_OPTION` or `ERR_UNKNOWN_PEER`.
    */
   constructor(cluster: Engine, options: KvClientOptions = {}) {

@@ -9,7 +9,8 @@ const MAX_READINGS = 1_000_000;
 /** What module initialization and constructors see: the start of the year 2000. */
 const LOADING = { index: 0, time: Date.UTC(2000, 0) };
 
-type Entry = Pick<ApplyContext, "index" | "time">;
+/** The time that a call sees. Together with the index, it seeds the call's random numbers. */
+export type Entry = Pick<ApplyContext, "index" | "time">;
 
 /** Undefined between commands. */
 let entry: Entry | undefined;
@@ -85,6 +86,17 @@ export function hasReadClockOrRandom(): boolean {
 
 export function endCommand(): void {
   entry = undefined;
+}
+
+/** Runs a call that is not a command with the clock and random numbers of `at`. A command that is running keeps its own. */
+export function runAt<Result>(at: Entry, run: () => Result): Result {
+  const outer = { entry, readings, words };
+  beginCommand(at);
+  try {
+    return run();
+  } finally {
+    ({ entry, readings, words } = outer);
+  }
 }
 
 /** Runs a constructor with the current command's clock, or with the fixed loading time if no command is running. */

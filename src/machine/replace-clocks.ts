@@ -21,13 +21,9 @@ export function replaceClocks(): void {
   Module.syncBuiltinESMExports();
 }
 
-/**
- * Like {@link replaceClocks}, but only while `run` runs, for a thread that the state machine shares with a test.
- * @param wall what `Date` shows between commands.
- */
-export function withClocks<Result>(wall: () => number, run: () => Result): Result {
+/** Like {@link replaceClocks}, but only while `run` runs, for a thread that the state machine shares with a test. */
+export function withClocks<Result>(run: () => Result): Result {
   return temporarily(() => {
-    replace(Date, "now", () => wall);
     replaceTime();
     replaceRandom();
   }, run);

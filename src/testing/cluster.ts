@@ -1,12 +1,20 @@
-import { Supervisor } from "../actors/supervisor.ts";
+import { Supervisor, type SupervisorOf } from "../actors/supervisor.ts";
 import { invalidOption } from "../base/invalid-option.ts";
 import type { Trace } from "../options/settings.ts";
 import type { SupervisorOptions } from "../options/supervisor-options.ts";
+import { checkCompareResults } from "./compare-results-option.ts";
 import { type LabHelpers, labHelpers } from "./lab-helpers.ts";
+import type { MachineClass, TestClusterOf } from "./test-cluster.ts";
 import { ClusterWatch } from "./watch.ts";
 
 /** A supervisor with the helpers of MIT's 6.5840 lab, which inject faults and check the cluster's behaviour. */
 export type Cluster = Supervisor & LabHelpers;
+
+/** The result of `spawnCluster<Class>`. Without a class, calls accept and return any value. */
+export type ClusterFor<Class> =
+  Class extends MachineClass<infer Machine>
+    ? SupervisorOf<Machine> & Omit<LabHelpers, "one" | "begin"> & Pick<TestClusterOf<Machine>, "one" | "begin">
+    : Cluster;
 
 /** The options of `Supervisor.start`, except `directory`: the cluster uses a temporary one. */
 export interface ClusterOptions extends Omit<SupervisorOptions, "directory" | "trace"> {
@@ -24,11 +32,13 @@ export interface ClusterOptions extends Omit<SupervisorOptions, "directory" | "t
  * it, unless the option `restart` is set. Heartbeats continue while the cluster is idle, unless `quiesce` is true.
  * `stop()` deletes the cluster's directory.
  *
+ * @typeParam Class the class of the state machine, as in `spawnCluster<typeof Locks>`, which types the calls.
  * @throws RaftError as `Supervisor.start` does, or if a peer fails to start.
  */
+export function spawnCluster<Class = unknown>(options?: ClusterOptions): Promise<ClusterFor<Class>>;
 export async function spawnCluster(options: ClusterOptions = {}): Promise<Cluster> {
   const { compareResults = true, trace: wanted = "applied", quiesce = false, ...rest } = options;
-  if (typeof compareResults !== "boolean") throw invalidOption("compareResults", "true or false", compareResults);
+  checkCompareResults(compareResults, rest);
   refuseClass(options.machine);
   const trace = compareResults && wanted === "applied" ? "results" : wanted;
   const supervisor = await Supervisor.start({ restart: false, ...rest, trace, quiesce });
@@ -51,10 +61,10 @@ export async function spawnCluster(options: ClusterOptions = {}): Promise<Cluste
   return cluster;
 }
 
-/** A class cannot be sent to the peers' threads. @throws RaftError `ERR_INVALID_OPTION` */
+/** A class or an instance cannot be sent to the peers' threads. @throws RaftError `ERR_INVALID_OPTION` */
 function refuseClass(machine: unknown): void {
   const module: unknown = Object(machine).module ?? machine;
-  if (typeof module !== "function") return;
+  if (typeof module !== "function" && typeof Object(module).apply !== "function") return;
   const expected =
     'the URL of a module that exports the class by default, such as new URL("./machine.ts", import.meta.url), ' +
     "since each peer's thread loads it (simulateCluster takes the class itself)";

@@ -51,7 +51,11 @@ export function compareOutcomes(one: Applied, other: Applied): Mismatch | undefi
       ? search(one.result, other.result, "", readStrictly)
       : search(one.threw?.message, other.threw?.message, "", readStrictly);
   if (found === undefined) return undefined;
-  return { path: found.path, one: describeOutcome(one), other: describeOutcome(other), detail: detailOf(found) };
+  const { path, expected, actual } = found;
+  const whole = { path, one: describeOutcome(one), other: describeOutcome(other), detail: detailOf(found) };
+  if (whole.one !== whole.other || path === "") return whole;
+  // Shortening has hidden the difference.
+  return { ...whole, one: `returned ${show(expected)} in ${path}`, other: `returned ${show(actual)} in ${path}` };
 }
 
 function search(expected: unknown, actual: unknown, path: string, read: Read): Difference | undefined {

@@ -19,7 +19,7 @@ export type {
 } from "../actors/recording/record.ts";
 export { RecordedRaft, type RecordTargets } from "../actors/recording/recorded-raft.ts";
 export type { Supervisor } from "../actors/supervisor.ts";
-export { type Cluster, type ClusterOptions, spawnCluster } from "./cluster.ts";
+export { type Cluster, type ClusterFor, type ClusterOptions, spawnCluster } from "./cluster.ts";
 export {
   type ClientId,
   type Completion,
@@ -67,7 +67,7 @@ export type { Rule } from "./reference/rules.ts";
 export { replay } from "./replay.ts";
 export { ReplayError } from "./replay-error.ts";
 export { simulateCluster } from "./simulate-cluster.ts";
-export type { ClusterClock, MachineClass, SimulatedCluster, SimulatedClusterOptions } from "./simulated-cluster.ts";
+export type { ClusterClock, SimulatedCluster, SimulatedClusterOptions } from "./simulated-cluster.ts";
 export type { CheckName } from "./simulator/checks/violation.ts";
 export { drawFailure } from "./simulator/draw-failure.ts";
 export type { SimulationFailure } from "./simulator/investigate.ts";
@@ -76,7 +76,7 @@ export type { RunResult } from "./simulator/run.ts";
 export type { Reduction } from "./simulator/shrink.ts";
 export { type SimulateOptions, type SimulationReport, simulate } from "./simulator/simulate.ts";
 export type { CompletedCommand, Workload } from "./simulator/workload.ts";
-export type { TestCluster } from "./test-cluster.ts";
+export type { MachineClass, MachineOf, TestCluster, TestClusterOf } from "./test-cluster.ts";
 export { timeline } from "./timeline.ts";
 
 checkRuntime();

@@ -1,5 +1,6 @@
 import type { AnyStateMachine } from "../machine/state-machine.ts";
 import type { SimulatedCluster, SimulatedClusterOptions } from "./simulated-cluster.ts";
+import type { MachineClass, MachineOf } from "./test-cluster.ts";
 
 /**
  * Starts a cluster for a test in this thread and in virtual time, and resolves when all its peers are up. It runs the
@@ -8,12 +9,13 @@ import type { SimulatedCluster, SimulatedClusterOptions } from "./simulated-clus
  * Once a check has failed, all calls and `stop()` reject with the same LabError, which names the seed. A call without a
  * deadline that can never succeed rejects after a few seconds of real time, as if it had timed out.
  *
+ * @typeParam Machine inferred if `machine` is a class. With a module, write `simulateCluster<typeof Locks>`.
  * @throws RaftError `ERR_INVALID_OPTION`, also for an invalid `FLOTILLA_SEED`; `ERR_MACHINE_MODULE` if the state machine
  * cannot be loaded or constructed.
  */
-export async function simulateCluster<Machine extends AnyStateMachine = AnyStateMachine>(
+export async function simulateCluster<Machine extends AnyStateMachine | MachineClass = AnyStateMachine>(
   options: SimulatedClusterOptions<Machine> = {},
-): Promise<SimulatedCluster<Machine>> {
+): Promise<SimulatedCluster<MachineOf<Machine>>> {
   const { startCluster } = await import("./virtual/cluster.ts");
-  return (await startCluster(options)) as SimulatedCluster<Machine>;
+  return (await startCluster(options as SimulatedClusterOptions)) as SimulatedCluster<MachineOf<Machine>>;
 }

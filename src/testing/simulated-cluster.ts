@@ -1,23 +1,20 @@
 import type { AnyStateMachine } from "../machine/state-machine.ts";
 import type { ClusterOptions } from "./cluster.ts";
-import type { TestCluster } from "./test-cluster.ts";
-
-/** The class of a state machine, in memory or durable. */
-export type MachineClass<Machine extends AnyStateMachine = AnyStateMachine> = new (options: never) => Machine;
+import type { MachineClass, MachineOf, TestClusterOf } from "./test-cluster.ts";
 
 /**
  * The options of `spawnCluster`, so that one object can serve both. Those that need threads or files are refused:
  * `archive`, `attach`, `record`, `repair`, `scrub`, `stuckMs`, `verify`, and `durability: "disk"`.
  */
-export interface SimulatedClusterOptions<Machine extends AnyStateMachine = AnyStateMachine>
+export interface SimulatedClusterOptions<Machine extends AnyStateMachine | MachineClass = AnyStateMachine>
   extends Omit<ClusterOptions, "machine" | "seed"> {
   /**
    * The state machine: its class, or its module as for `spawnCluster`. `{ module, options }` takes either, and gives each
    * instance a copy of the options. Default: the key-value map.
    */
   readonly machine?:
-    | MachineClass<Machine>
-    | { readonly module: MachineClass<Machine>; readonly options?: unknown }
+    | MachineClass<MachineOf<Machine>>
+    | { readonly module: MachineClass<MachineOf<Machine>>; readonly options?: unknown }
     | ClusterOptions["machine"];
   /**
    * An integer that determines the whole run, if the test awaits nothing but the cluster. Default: the environment
@@ -40,7 +37,7 @@ export interface ClusterClock {
 }
 
 /** A cluster in the test's own thread, in virtual time; see `simulateCluster`. */
-export interface SimulatedCluster<Machine extends AnyStateMachine = AnyStateMachine> extends TestCluster<Machine> {
+export interface SimulatedCluster<Machine extends AnyStateMachine = AnyStateMachine> extends TestClusterOf<Machine> {
   /** The seed that repeats this run. */
   readonly seed: number;
   /** The clock of the peers and the clients. */

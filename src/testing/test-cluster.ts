@@ -5,11 +5,26 @@ import type { AnswerOf, AnyStateMachine, CommandOf, QueryOf, ResultOf } from "..
 import type { PeerId } from "../raft/message.ts";
 import type { Began, LabHelpers } from "./lab-helpers.ts";
 
+/** The class of a state machine, in memory or durable. */
+export type MachineClass<Machine extends AnyStateMachine = AnyStateMachine> = new (options: never) => Machine;
+
+/** The state machine that a type argument names, which is either its class or the machine itself. */
+export type MachineOf<Machine extends AnyStateMachine | MachineClass> =
+  Machine extends MachineClass<infer Instance> ? Instance : Machine;
+
 /**
  * What the clusters of `simulateCluster` and `spawnCluster` have in common. A test that uses only this runs on both.
- * @typeParam Machine the state machine, whose types the commands, queries and results get. Default: any values.
+ * @typeParam Machine the state machine or its class, as in `TestCluster<typeof Locks>`, which types the commands,
+ * queries and results. Default: any values.
  */
-export interface TestCluster<Machine extends AnyStateMachine = AnyStateMachine>
+export type TestCluster<Machine extends AnyStateMachine | MachineClass = AnyStateMachine> = [Machine] extends [
+  MachineClass<infer Instance>,
+]
+  ? TestClusterOf<Instance>
+  : TestClusterOf<Extract<Machine, AnyStateMachine>>;
+
+/** The members of a {@link TestCluster}, typed by a state machine. */
+export interface TestClusterOf<Machine extends AnyStateMachine>
   extends LabHelpers,
     AsyncDisposable,
     Pick<Supervisor, "cluster" | "peers" | "peer" | "leader" | "faults" | "counters" | "events" | "metrics"> {

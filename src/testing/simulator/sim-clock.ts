@@ -21,7 +21,12 @@ export class SimClock implements Pick<Clock, "now" | "wall"> {
   }
 
   wall(): number {
-    return Math.floor(BEGIN_MS + this.now() + this.#wallOffset);
+    return this.wallAt(this.#worldNow());
+  }
+
+  /** What `wall` shows at a virtual time. Unlike a reading of the clock, this takes no time. */
+  wallAt(worldTime: number): number {
+    return Math.floor(BEGIN_MS + (worldTime * this.#rate + this.#offset) + this.#wallOffset);
   }
 
   /** The virtual time at which this clock shows `time`. */

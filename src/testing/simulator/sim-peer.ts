@@ -149,7 +149,8 @@ export class SimPeer {
       this.#wasOpened = true;
       this.image.checkFound(store.state);
       at("after opening");
-      const machine = checker.watch(createMachine(), `${this.id} (incarnation ${store.state.incarnation})`);
+      const wall = () => this.clock.wallAt(queue.now + this.#elapsed);
+      const machine = checker.watch(createMachine(), `${this.id} (incarnation ${store.state.incarnation})`, wall);
       const simulated = new SimStore(store, {
         at,
         touch: () => {

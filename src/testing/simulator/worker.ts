@@ -60,6 +60,6 @@ export default async function work(task: Task): Promise<RunResult[] | undefined>
 /** The result of a seed that was run twice. It has a violation if the two runs differ. */
 function compare(one: RunResult, other: RunResult): RunResult {
   if (one.violation !== undefined || other.hash === one.hash) return one;
-  const message = `seed ${one.seed} was run twice, with the different hashes ${one.hash} and ${other.hash}: the cause is nondeterminism. Does the workload keep state or draw random numbers of its own, or does a query read the clock?`;
+  const message = `seed ${one.seed} was run twice, with the different hashes ${one.hash} and ${other.hash}: the cause is nondeterminism. Does the workload keep state or draw random numbers of its own, or does a query or a snapshot use process.hrtime() or node:crypto?`;
   return { ...one, violation: { check: "determinism", message, atMs: one.seconds * 1_000 } };
 }

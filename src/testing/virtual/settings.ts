@@ -5,6 +5,7 @@ import { factoryOf, importDefaultClass } from "../../machine/load.ts";
 import type { AnyStateMachine, StateMachineClass } from "../../machine/state-machine.ts";
 import { type ParsedOptions, parseOptions } from "../../options/supervisor-options.ts";
 import { DEFAULT_LIMITS } from "../../raft/options.ts";
+import { checkCompareResults } from "../compare-results-option.ts";
 import type { SimulatedClusterOptions } from "../simulated-cluster.ts";
 import type { Plan } from "../simulator/plan.ts";
 
@@ -41,8 +42,9 @@ export async function settingsOf(given: SimulatedClusterOptions): Promise<Cluste
     throw invalidOption(name, `no value, since a simulated cluster has neither threads nor files (${advice})`, value);
   }
   const { compareResults = true, ...options } = given;
-  if (typeof compareResults !== "boolean") throw invalidOption("compareResults", "true or false", compareResults);
+  checkCompareResults(compareResults, options);
   const { machine, seed = seedOfEnvironment(), restart = false, quiesce = false, trace = "applied" } = options;
+  refuseInstance(machine);
   const spec = typeof machine === "function" ? { module: machine } : machine;
   const isClass = isObject(spec) && "module" in spec && typeof spec.module === "function";
   // The schema knows only modules, so it checks a class's options beside a placeholder.
@@ -55,6 +57,12 @@ export async function settingsOf(given: SimulatedClusterOptions): Promise<Cluste
   const Machine = isClass ? (spec.module as StateMachineClass) : await importDefaultClass(module, []);
   const name = isClass ? `the class ${Machine.name || "without a name"}` : module;
   return { ...settings, createMachine: await factoryOf(Machine, name, argument, [], structuredClone) };
+}
+
+function refuseInstance(machine: unknown): void {
+  const given: unknown = Object(machine).module ?? machine;
+  if (typeof given !== "object" || typeof Object(given).apply !== "function") return;
+  throw invalidOption("machine", "the class itself, without new, since each peer creates its own instance", given);
 }
 
 function seedOfEnvironment(): number | undefined {

@@ -17,7 +17,6 @@ import type { AppliedEntry, TraceStep } from "../../monitoring/trace.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { Draw } from "../simulator/draw.ts";
 import { orderedStream, type Stream } from "../simulator/sim-app.ts";
-import { BEGIN_MS } from "../simulator/sim-clock.ts";
 import { World } from "../simulator/world.ts";
 import { AwaitedCalls } from "./awaited-calls.ts";
 import { type ClusterSettings, planOf } from "./settings.ts";
@@ -26,6 +25,12 @@ import { VirtualTime } from "./virtual-time.ts";
 
 /** A cluster comes to rest within ten seconds, or within this many election timeouts if that is longer. */
 const SETTLE = { ms: 10_000, elections: 30 } as const;
+
+/** Each peer's map keeps the changes since its own start. */
+function mayDiffer(query: Uint8Array): boolean {
+  const { op, after } = Object(decodeWithin(query, 0, query.length));
+  return op === "changes" && typeof after === "number";
+}
 
 /**
  * The backend of a simulated cluster, as `OwnPeers` is that of a supervisor. The peers, their disks and the checks are the
@@ -47,8 +52,6 @@ export class SimulatedPeers implements Backend, PeerBackend {
   readonly #draw: Draw;
   readonly #onViolation: (violation: unknown) => void;
   #isHalted = false;
-  /** Whether the machine has read the clock outside a command, since the last query. */
-  #hasReadClock = false;
 
   /** @param onViolation called with what a check has thrown. It must call `halt`. */
   constructor(settings: ClusterSettings, onViolation: (violation: unknown) => void) {
@@ -71,10 +74,8 @@ export class SimulatedPeers implements Backend, PeerBackend {
       },
     };
     const plan = planOf(settings);
-    const mayDiffer = (query: Uint8Array) => this.#mayDiffer(query);
     const world = this.#asMachine(
       () => new World({ plan, createMachine, compareResults, mayDiffer, next: () => ({}), supervision }),
-      () => BEGIN_MS,
     );
     this.#world = world;
     const time = new VirtualTime({
@@ -239,27 +240,14 @@ export class SimulatedPeers implements Backend, PeerBackend {
   }
 
   /** Runs code that may call the machine, with the clocks and random numbers that the machine must see. */
-  #asMachine<Result>(run: () => Result, wall = () => this.#readClock()): Result {
+  #asMachine<Result>(run: () => Result): Result {
     if (!this.#settings.isCustom) return run();
     seedCommands(this.id);
     try {
-      return withClocks(wall, run);
+      return withClocks(run);
     } finally {
       setCommandSeed(0);
     }
-  }
-
-  #readClock(): number {
-    this.#hasReadClock = true;
-    return this.time.clock.wall();
-  }
-
-  /** An answer may depend on the time of the query. And each peer's map keeps the changes since its own start. */
-  #mayDiffer(query: Uint8Array): boolean {
-    const hasReadClock = this.#hasReadClock;
-    this.#hasReadClock = false;
-    const { op, after } = Object(decodeWithin(query, 0, query.length));
-    return hasReadClock || (op === "changes" && typeof after === "number");
   }
 
   #send(packet: Packet, at: number): void {

@@ -142,6 +142,28 @@ export const BUGS = {
       return this.cached;
     }
   },
+  "a cache that is never cleared, in a query that reads the clock": class extends Tally {
+    cached: number | undefined;
+    override query() {
+      this.cached ??= this.total;
+      return { total: this.cached, at: Date.now() };
+    }
+  },
+  "a query that deletes what has expired": class extends Tally {
+    override apply(name: string) {
+      this.counts.set("until", Date.now());
+      return super.apply(name);
+    }
+    override query(name: string) {
+      if (Date.now() > (this.counts.get("until") ?? Number.POSITIVE_INFINITY)) this.counts.delete(name);
+      return super.query(name);
+    }
+  },
+  "a snapshot that is a generator over the live state": class extends Tally {
+    override *snapshot() {
+      yield Buffer.from(JSON.stringify([this.total, [...this.counts]]));
+    }
+  },
   "a query that writes": class extends Tally {
     override query(name: string) {
       this.total++;
@@ -242,6 +264,16 @@ export const STYLES = {
   "a query that reads the clock": class extends Tally {
     override query() {
       return Date.now() > Date.UTC(2026, 6);
+    }
+  },
+  "a query that returns the time and random numbers": class extends Tally {
+    override query() {
+      return [Date.now(), new Date(), performance.now(), Math.random(), crypto.randomUUID()];
+    }
+  },
+  "a generator over a copy, which records the time": class extends Tally {
+    override *write(saved: Saved) {
+      yield Buffer.from(JSON.stringify([...saved, Date.now(), Math.random()]));
     }
   },
   durable: DurableTally,

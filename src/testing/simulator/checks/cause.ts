@@ -43,7 +43,7 @@ export function findCause<Seen>(suspect: Suspect, experiment: Experiment<Seen>):
   }
   for (const asked of [suspect.asked, experiment.asked]) {
     const replay = newReplay();
-    for (const one of inLogOrder(asked)) if (one.index <= index) replay.advanceTo(one.index).answer(one.query);
+    for (const one of inLogOrder(asked)) if (one.index <= index) replay.advanceTo(one.index).answer(one);
     if (differ(expected, observe(replay.advanceTo(index)))) return QUERIES;
   }
   const { who, began, isDurable } = suspect;
@@ -56,6 +56,6 @@ export function findCause<Seen>(suspect: Suspect, experiment: Experiment<Seen>):
   return `The cause is the snapshot: ${who} was restored from that of entry ${began}, and replays without one agree. ${advice}`;
 }
 
-export function inLogOrder<Query extends AskedQuery>(queries: readonly Query[]): Query[] {
+export function inLogOrder<Query extends Pick<AskedQuery, "index">>(queries: readonly Query[]): Query[] {
   return queries.toSorted((one, other) => one.index - other.index);
 }

@@ -72,9 +72,9 @@ export class Checker {
     this.#calls = new Calls(this.commits);
   }
 
-  /** Wraps a replica's machine, to compare it with all others. */
-  watch(machine: AnyStateMachine, who: string): WatchedMachine {
-    return this.#states.watch(machine, who);
+  /** Wraps a replica's machine, to compare it with all others. @param wall see `WatchOptions`. */
+  watch(machine: AnyStateMachine, who: string, wall?: () => number): WatchedMachine {
+    return this.#states.watch(machine, who, { wall });
   }
 
   /** Checks a process. Must be called after anything that may have changed its visible state. */

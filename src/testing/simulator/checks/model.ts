@@ -43,8 +43,11 @@ export function checkModel(
   };
   const commands = log.map(({ context: { index }, command, outcome }) => ({ index, query: command, outcome }));
   // The sort is stable, so a command precedes the queries that see it.
-  for (const one of inLogOrder<AskedQuery & { outcome?: Outcome }>([...commands, ...asked])) {
-    const outcome = one.outcome ?? replay.advanceTo(one.index).answer(one.query);
-    if (outcome !== undefined) step(one.outcome === undefined ? "query" : "command", one.index, one.query, outcome);
+  for (const one of inLogOrder([...commands, ...asked])) {
+    if ("at" in one) {
+      const { outcome, usesClockOrRandom } = replay.advanceTo(one.index).answer(one);
+      // The model knows neither the time nor the random numbers.
+      if (!usesClockOrRandom) step("query", one.index, one.query, outcome);
+    } else step("command", one.index, one.query, one.outcome);
   }
 }

@@ -53,23 +53,23 @@ export class QueryAnswers {
   }
 
   #compare(answer: Answer, replay: Replay): void {
-    const outcome = replay.advanceTo(answer.index).answer(answer.query);
-    if (outcome === undefined || mismatchOf(answer.outcome, outcome) === undefined) return;
+    const { outcome } = replay.advanceTo(answer.index).answer(answer);
+    if (mismatchOf(answer.outcome, outcome) === undefined) return;
     // Either of the two may be wrong. A replay that has answered nothing yet decides.
-    const expected = this.#newReplay().advanceTo(answer.index).answer(answer.query);
-    if (expected === undefined) return;
+    const expected = this.#newReplay().advanceTo(answer.index).answer(answer).outcome;
     this.#expect(answer, expected);
     const by = { who: "a second replay", began: 0, isDurable: false, asked: replay.asked };
     this.#expect({ ...answer, outcome, by }, expected);
   }
 
-  #expect({ index, query, outcome, by }: Answer, expected: Outcome): void {
+  #expect(answer: Answer, expected: Outcome): void {
+    const { index, query, outcome, by } = answer;
     const mismatch = mismatchOf(outcome, expected);
     if (mismatch === undefined) return;
     const cause = findCause(by, {
       newReplay: this.#newReplay,
       index,
-      observe: (replay) => replay.answer(query) ?? expected,
+      observe: (replay) => replay.answer(answer).outcome,
       differ: (one, other) => mismatchOf(one, other) !== undefined,
       hasEqualResults: true,
       asked: this.asked,

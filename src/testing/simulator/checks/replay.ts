@@ -1,6 +1,14 @@
 import { applyCommand } from "../../../machine/apply.ts";
 import { decode } from "../../../machine/codec.ts";
-import { beginCommand, endCommand, hasReadClockOrRandom, watchSteps } from "../../../machine/command-clock.ts";
+import {
+  beginCommand,
+  construct,
+  type Entry,
+  endCommand,
+  hasReadClockOrRandom,
+  runAt,
+  watchSteps,
+} from "../../../machine/command-clock.ts";
 import { isDurable } from "../../../machine/load.ts";
 import type { AnyStateMachine, ApplyContext, StateMachine, StateReader } from "../../../machine/state-machine.ts";
 import { DurableState } from "../../../replica/durable-state.ts";
@@ -30,6 +38,14 @@ export interface LoggedCommand {
 export interface AskedQuery {
   readonly index: number;
   readonly query: Uint8Array;
+  /** The time and the random numbers that it saw. */
+  readonly at: Entry;
+}
+
+/** A replay's answer to a query. */
+interface Answered {
+  readonly outcome: Outcome;
+  readonly usesClockOrRandom: boolean;
 }
 
 /** Starts a replica without a store, at the beginning of the log. */
@@ -61,11 +77,7 @@ export class Replay {
 
   /** The entry of the last command that was applied. */
   get lastIndex(): number {
-    return this.#lastContext.index;
-  }
-
-  get #lastContext(): ApplyContext {
-    return this.#log[this.#count - 1]?.context ?? { index: 0, term: 0, time: 0 };
+    return this.#log[this.#count - 1]?.context.index ?? 0;
   }
 
   /** Applies the commands up to this entry. */
@@ -90,14 +102,19 @@ export class Replay {
     return outcome;
   }
 
-  /** Undefined if the query reads the clock or draws a random number, so that it has no single right answer. */
-  answer(query: Uint8Array): Outcome | undefined {
-    this.asked.push({ index: this.lastIndex, query });
-    beginCommand(this.#lastContext);
-    const outcome = outcomeOf(() => this.#machine.query(decode(query)));
-    const isArbitrary = hasReadClockOrRandom();
-    endCommand();
-    return isArbitrary ? undefined : outcome;
+  /** Answers a query with the time and the random numbers that the replica saw. */
+  answer(asked: AskedQuery): Answered {
+    this.asked.push(asked);
+    return runAt(asked.at, () => {
+      const outcome = outcomeOf(() => this.#machine.query(decode(asked.query)));
+      return { outcome, usesClockOrRandom: hasReadClockOrRandom() };
+    });
+  }
+
+  /** Takes a snapshot, and reads it when the commands up to `index` are applied. Undefined for a durable machine. */
+  imageReadAt(index: number): StateImage | undefined {
+    const machine = this.#machine;
+    return machine instanceof DurableState ? undefined : snapshotOf(machine, () => this.advanceTo(index));
   }
 
   image(): StateImage {
@@ -123,7 +140,7 @@ export class Replay {
       query: (query, state) => machine.query(query, state),
       opened: (state, index) => {
         this.#state = state;
-        machine.opened?.(state, index);
+        construct(() => machine.opened?.(state, index));
       },
     };
   }

@@ -18,13 +18,17 @@ export interface Tolerance {
   readonly createMachine: () => StateMachine;
 }
 
-/** Takes a snapshot, with a fixed clock in case it records the time. */
-export function snapshotOf(machine: StateMachine): Uint8Array {
-  return construct(() => {
-    const view = machine.snapshot();
-    // A machine may reuse the buffer of a chunk for the next.
-    return Buffer.concat(types.isUint8Array(view) ? [view] : Array.from(view, (chunk) => Buffer.from(chunk)));
-  });
+/**
+ * Takes a snapshot, with a fixed clock in case it records the time.
+ * @param meanwhile called before the snapshot's chunks are read.
+ */
+export function snapshotOf(machine: StateMachine, meanwhile?: () => void): Uint8Array {
+  const view = construct(() => machine.snapshot());
+  meanwhile?.();
+  // A machine may reuse the buffer of a chunk for the next.
+  return construct(() =>
+    Buffer.concat(types.isUint8Array(view) ? [view] : Array.from(view, (chunk) => Buffer.from(chunk))),
+  );
 }
 
 export function checksumOf(image: StateImage): number {
@@ -76,7 +80,7 @@ function isPermutation(one: Uint8Array, other: Uint8Array): boolean {
 /** The snapshot of a machine that was restored from `snapshot`; that one itself if the machine refuses it. */
 function restoredSnapshot(snapshot: Uint8Array, machine: StateMachine): Uint8Array {
   try {
-    machine.restore([new Uint8Array(snapshot)]);
+    construct(() => machine.restore([new Uint8Array(snapshot)]));
     return snapshotOf(machine);
   } catch {
     return snapshot;

@@ -1,3 +1,4 @@
+import { messageOf, unlessThrown } from "../../../base/thrown.ts";
 import type { ChannelReply } from "../../../client/protocol.ts";
 import { decodeResults } from "../../../machine/codec.ts";
 import { isDurable } from "../../../machine/load.ts";
@@ -11,10 +12,13 @@ import { QueryAnswers } from "./query-answers.ts";
 import { type AskedQuery, type LoggedCommand, Replay } from "./replay.ts";
 import { checksumOf, compareImages, type StateImage } from "./state-image.ts";
 import { expectThat, Violation } from "./violation.ts";
-import { type Observer, type Watched, WatchedDurable, WatchedInMemory } from "./watched.ts";
+import { type Observer, type Watched, WatchedDurable, WatchedInMemory, type WatchOptions } from "./watched.ts";
 
 const ALIASING =
   "The cause is a result that is part of the state: a later command changed it before it was sent. Return a copy.";
+const LIVE_VIEW =
+  "The cause is the snapshot: it is not a frozen view. A generator's body runs only when its chunks are read, so copy " +
+  "the state in snapshot() itself, and return a generator over the copy.";
 
 /** A watched machine, of either kind. */
 export type WatchedMachine = WatchedInMemory | WatchedDurable;
@@ -47,7 +51,7 @@ export class States implements Observer {
   readonly #answers: QueryAnswers;
   /** Reproduces the states whose checksums differ. It answers no queries. */
   #replay: Replay | undefined;
-  /** The entry after which two replays were last compared. */
+  /** The entry after which the final checks last ran. */
   #finishedAt = 0;
   readonly #report: (violation: unknown) => void;
 
@@ -65,11 +69,10 @@ export class States implements Observer {
   /**
    * Wraps a machine, to compare it with all others.
    * @param who the name of the machine in messages.
-   * @param decodes whether the machine gets all commands decoded, even if it accepts them as bytes.
    */
-  watch(machine: AnyStateMachine, who: string, { decodes = false } = {}): WatchedMachine {
-    if (isDurable(machine)) return new WatchedDurable(machine, who, this);
-    return new WatchedInMemory(machine, who, this, decodes);
+  watch(machine: AnyStateMachine, who: string, options: WatchOptions): WatchedMachine {
+    if (isDurable(machine)) return new WatchedDurable(machine, who, this, options);
+    return new WatchedInMemory(machine, who, this, options);
   }
 
   /**
@@ -151,8 +154,10 @@ export class States implements Observer {
   finish(lastIndex: number): void {
     this.#try(() => {
       this.#answers.checkWaiting();
-      if (this.#replay === undefined || this.#finishedAt === lastIndex) return;
+      if (this.#finishedAt === lastIndex) return;
       this.#finishedAt = lastIndex;
+      this.#checkFrozenView(lastIndex);
+      if (this.#replay === undefined) return;
       // Some snapshots differed harmlessly, perhaps in their order. A restore may change that, but chance must not.
       const replayAll = () => this.#newReplay().advanceTo(lastIndex);
       const second = { who: "a second replay", began: 0, isDurable: false, asked: [] };
@@ -163,6 +168,30 @@ export class States implements Observer {
   /** @throws Violation unless all commands and queries so far conform to the model. */
   checkModel(model: Model<unknown, unknown, unknown>): void {
     checkModel(model, this.#log, this.#answers.asked, this.#newReplay());
+  }
+
+  /** Checks that later commands do not change a snapshot. A peer reads a small one before it applies any. */
+  #checkFrozenView(lastIndex: number): void {
+    const { reference, exactSnapshots, createMachine } = this.#machines;
+    const middle = this.#log[this.#log.length >> 1];
+    if (middle === undefined || reference !== undefined || exactSnapshots) return;
+    const index = middle.previous;
+    const replay = this.#newReplay().advanceTo(index);
+    const tolerance = { isOrdered: false, createMachine: () => createMachine() as StateMachine };
+    const expected = unlessThrown(() => replay.image());
+    // A snapshot that fails, or differs each time, tells nothing.
+    if (expected === undefined || compareImages(expected, replay.image(), tolerance) !== undefined) return;
+    const headline = `the snapshot of entry ${index} changes when further commands are applied`;
+    let late: StateImage | undefined;
+    try {
+      late = replay.imageReadAt(lastIndex);
+    } catch (error) {
+      throw new Violation("equal state", `${headline}: reading it throws ${messageOf(error)}\n  ${LIVE_VIEW}`);
+    }
+    const mismatch = late && compareImages(late, expected, tolerance);
+    if (mismatch === undefined) return;
+    const names = [`read after entry ${lastIndex}, it`, "read at once, it"] as const;
+    throw new Violation("equal state", explainMismatch(headline, names, mismatch, LIVE_VIEW));
   }
 
   /** Compares a state with that of a replay, which stands at the entry `index`. */

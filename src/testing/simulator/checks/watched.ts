@@ -1,6 +1,7 @@
+import { types } from "node:util";
 import { RaftError } from "../../../base/errors.ts";
 import { decodeWithin, encode, pack } from "../../../machine/codec.ts";
-import { beginCommand, endCommand } from "../../../machine/command-clock.ts";
+import { beginCommand, type Entry, endCommand, runAt } from "../../../machine/command-clock.ts";
 import { acceptsEncoded, type EncodedMachine, restoresGradually } from "../../../machine/offers.ts";
 import type {
   ApplyContext,
@@ -10,6 +11,7 @@ import type {
   StateReader,
   StateWriter,
 } from "../../../machine/state-machine.ts";
+import { BEGIN_MS } from "../sim-clock.ts";
 import type { Suspect } from "./cause.ts";
 import { type Outcome, outcomeOf } from "./outcome.ts";
 import type { AskedQuery, LoggedCommand } from "./replay.ts";
@@ -26,7 +28,17 @@ export interface Observer {
   compare(machine: Watched, before: number): void;
 }
 
-/** The state machine of a replica. It forwards all calls, and shows them and their outcomes to an observer. */
+export interface WatchOptions {
+  /** The time that the machine sees outside commands. Default: the beginning of the run. */
+  readonly wall?: (() => number) | undefined;
+  /** Whether the machine gets all commands decoded, even if it accepts them as bytes. Default: false. */
+  readonly decodes?: boolean;
+}
+
+/**
+ * The state machine of a replica. It forwards all calls, and shows them and their outcomes to an observer. Calls other
+ * than commands see the peer's virtual time and seeded random numbers, so that a replay can repeat them.
+ */
 export abstract class Watched {
   readonly who: string;
   readonly #observer: Observer;
@@ -40,8 +52,12 @@ export abstract class Watched {
   #asked: AskedQuery[] = [];
   /** The entry before which the state was last compared. */
   #comparedAt = 0;
+  readonly #wall: () => number;
+  /** How many calls other than commands were made. */
+  #calls = 0;
 
-  constructor(who: string, observer: Observer) {
+  constructor(who: string, observer: Observer, { wall = () => BEGIN_MS }: WatchOptions) {
+    this.#wall = wall;
     this.who = who;
     this.#observer = observer;
   }
@@ -80,9 +96,10 @@ export abstract class Watched {
   protected watchQuery(query: unknown, answer: () => unknown): unknown {
     // A workload's own check may ask what no client could send.
     const encoded = settle(() => encode(query, "query", Number.POSITIVE_INFINITY));
-    const settled = settle(answer);
+    const at = this.#nextCall();
+    const settled = settle(() => runAt(at, answer));
     if ("value" in encoded && !isDiskError(settled)) {
-      const asked = { index: this.lastIndex, query: encoded.value };
+      const asked = { index: this.lastIndex, query: encoded.value, at };
       this.#observer.answered(
         this,
         asked,
@@ -91,6 +108,16 @@ export abstract class Watched {
       this.#asked.push(asked);
     }
     return unwrap(settled);
+  }
+
+  /** Makes a call that is neither a command nor a query. */
+  protected inVirtualTime<Result>(call: () => Result): Result {
+    return runAt(this.#nextCall(), call);
+  }
+
+  /** The index is negative, so that the call draws other random numbers than any command. */
+  #nextCall(): Entry {
+    return { index: -++this.#calls, time: this.#wall() };
   }
 
   #compare(context: ApplyContext): void {
@@ -139,10 +166,10 @@ export class WatchedInMemory extends Watched implements StateMachine {
   readonly #encoded: EncodedMachine | undefined;
   readonly beginRestore?: () => Restoration;
 
-  constructor(inner: StateMachine, who: string, observer: Observer, decodes: boolean) {
-    super(who, observer);
+  constructor(inner: StateMachine, who: string, observer: Observer, options: WatchOptions) {
+    super(who, observer, options);
     this.#inner = inner;
-    this.#encoded = !decodes && acceptsEncoded(inner) ? inner : undefined;
+    this.#encoded = !options.decodes && acceptsEncoded(inner) ? inner : undefined;
     if (restoresGradually(inner)) this.beginRestore = () => inner.beginRestore();
   }
 
@@ -166,11 +193,19 @@ export class WatchedInMemory extends Watched implements StateMachine {
   }
 
   snapshot(): Uint8Array | Iterable<Uint8Array> {
-    return this.#inner.snapshot();
+    const view = this.inVirtualTime(() => this.#inner.snapshot());
+    if (types.isUint8Array(view)) return view;
+    const chunks = this.inVirtualTime(() => view[Symbol.iterator]());
+    const timed: IterableIterator<Uint8Array> = {
+      [Symbol.iterator]: () => timed,
+      next: () => this.inVirtualTime(() => chunks.next()),
+      return: (value) => this.inVirtualTime(() => chunks.return?.(value) ?? { done: true, value }),
+    };
+    return timed;
   }
 
   restore(chunks: Iterable<Uint8Array>): void {
-    this.#inner.restore(chunks);
+    this.inVirtualTime(() => this.#inner.restore(chunks));
   }
 
   image(): StateImage {
@@ -184,8 +219,8 @@ export class WatchedDurable extends Watched implements DurableStateMachine {
   /** The state that the machine was opened with. */
   #state: StateReader | undefined;
 
-  constructor(inner: DurableStateMachine, who: string, observer: Observer) {
-    super(who, observer);
+  constructor(inner: DurableStateMachine, who: string, observer: Observer, options: WatchOptions) {
+    super(who, observer, options);
     this.#inner = inner;
   }
 
@@ -196,7 +231,7 @@ export class WatchedDurable extends Watched implements DurableStateMachine {
   opened(state: StateReader, index: number): void {
     this.#state = state;
     if (index > 0) this.beginsAt(index);
-    this.#inner.opened?.(state, index);
+    this.inVirtualTime(() => this.#inner.opened?.(state, index));
   }
 
   apply(command: unknown, context: ApplyContext, state: StateWriter): unknown {

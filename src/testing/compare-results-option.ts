@@ -1,0 +1,15 @@
+import { RaftError } from "../base/errors.ts";
+import { invalidOption } from "../base/invalid-option.ts";
+import { intendedName } from "../base/misspelling.ts";
+
+/**
+ * Validates `compareResults`, the option of a test's cluster that a supervisor does not know.
+ * @param others the remaining options, among which it may be misspelt.
+ * @throws RaftError `ERR_INVALID_OPTION`
+ */
+export function checkCompareResults(value: unknown, others: object): void {
+  if (typeof value !== "boolean") throw invalidOption("compareResults", "true or false", value);
+  const misspelt = Object.keys(others).find((name) => intendedName(name, ["compareResults"]));
+  if (misspelt === undefined) return;
+  throw new RaftError("ERR_INVALID_OPTION", `${misspelt}: no such option: did you mean compareResults?`);
+}
