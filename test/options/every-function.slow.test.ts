@@ -17,7 +17,7 @@ const NOT_OPTIONS = [
   // Constructors that are private or internal.
   /^(Session|SharedCluster|Supervisor|ObjectHandle|Replicated|ReplicatedShared|LmdbStore|MemoryStore|Etcd|Host)\(/,
   // Interfaces, whose classes are tested or are the user's.
-  /^(Engine|SupervisorOf|SessionOf|StoreFixture|RecordSink|Model)\./,
+  /^(Engine|SupervisorOf|SessionOf|ClusterFor|TestCluster|SimulatedCluster|StoreFixture|RecordSink|Model)\./,
   // Data. The ranges are also read while a command is applied, whose result must never change.
   /^(KeyValueMap|MemoryRecord)\.|^(StateReader|MemoryDisk|MachineTable|FrozenTable)\.\w+\(range\)/,
   /\((info|timer|source|configuration|stored|message|completion|model)\)/,
@@ -26,9 +26,14 @@ const NOT_OPTIONS = [
 /** Options whose values are objects of another kind. */
 const NOT_NESTED = ["logger", "identity", "configuration", "gate", "disk", "sink", "digests", "from"];
 
-const declared = declaredOptions().filter(
-  ({ parameter, path }) => !NOT_OPTIONS.some((one) => one.test(parameter)) && !NOT_NESTED.includes(path[0] ?? ""),
-);
+/** Options that are refused whatever their settings are. */
+const REFUSED = ["simulateCluster(options).archive", "simulateCluster(options).scrub"];
+
+const declared = declaredOptions()
+  .filter(
+    ({ parameter, path }) => !NOT_OPTIONS.some((one) => one.test(parameter)) && !NOT_NESTED.includes(path[0] ?? ""),
+  )
+  .filter(({ parameter, path }) => !REFUSED.includes(`${parameter}.${path[0]}`));
 
 /** Stands for an argument that is not read before the options are checked. */
 const UNUSED = {} as never;
@@ -71,6 +76,7 @@ async function started<Started extends { stop(): Promise<void> }>(starting: Prom
 
 beforeAll(async () => {
   const cluster = await started(testing.spawnCluster({ peers: 1, logger }));
+  const simulated = await started(testing.simulateCluster({ peers: 1, logger }));
   const shared = await started(Supervisor.start({ peers: 1, directory: join(folder, "shared"), attach: true, logger }));
   const etcd = await started(startEtcd({ peers: 1, logger }));
   hosts = etcd.hosts;
@@ -118,6 +124,7 @@ beforeAll(async () => {
       "moveFromEtcd(etcd)": (options) => moveFromEtcd(options, target),
       "moveToEtcd(etcd)": (options) => moveToEtcd(cluster.directory, options),
       "spawnCluster(options)": (options) => testing.spawnCluster(options),
+      "simulateCluster(options)": (options) => testing.simulateCluster(options),
     },
     lenient: {
       "BaseEngine.propose(options)": (options) => host.propose(1, options),
@@ -161,6 +168,12 @@ beforeAll(async () => {
       "openPage(options)": (options) => openPage(cluster, options),
       "RecordedRaft(options)": (options) => new testing.RecordedRaft(options, UNUSED, UNUSED, UNUSED, UNUSED),
       "RecordedRaft(targets)": (options) => new testing.RecordedRaft(UNUSED, UNUSED, UNUSED, UNUSED, options),
+      "TestClusterOf.propose(options)": (options) => simulated.propose(1, options),
+      "TestClusterOf.query(options)": (options) => simulated.query(1, options),
+      "TestClusterOf.session(options)": (options) => simulated.session(options),
+      "TestClusterOf.one(options)": (options) => simulated.one(1, 1, options),
+      "TestClusterOf.events(options)": (options) => simulated.events(options),
+      "TestClusterOf.leader(options)": (options) => simulated.leader(options),
       "LabHelpers.one(options)": (options) => cluster.one(1, 1, options),
       "checkLinearizable(options)": (options) => testing.checkLinearizable([], UNUSED, options),
       "drawNemesis(options)": (options) => testing.drawNemesis(options),
