@@ -20,6 +20,23 @@ export type {
 export { RecordedRaft, type RecordTargets } from "../actors/recording/recorded-raft.ts";
 export type { Supervisor } from "../actors/supervisor.ts";
 export { type Cluster, type ClusterFor, type ClusterOptions, spawnCluster } from "./cluster.ts";
+export type {
+  AppendEntriesArgs,
+  AppendEntriesReply,
+  ApplyMessage,
+  Environment,
+  InstallSnapshotArgs,
+  InstallSnapshotReply,
+  LabEntry,
+  Persister,
+  RequestVoteArgs,
+  RequestVoteReply,
+  RpcArgs,
+  RpcMethod,
+  RpcReplies,
+  Solution,
+  SolutionClass,
+} from "./grader/solution.ts";
 export {
   type ClientId,
   type Completion,

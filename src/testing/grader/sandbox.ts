@@ -1,0 +1,428 @@
+import { fileURLToPath } from "node:url";
+import { isObject } from "../../base/is-object.ts";
+import { hashSeed, type Random, seededRandom } from "../../base/random.ts";
+import { headlineOf, isError, messageOf } from "../../base/thrown.ts";
+import { nextIteration } from "../../timers.ts";
+import { inspectShort } from "../inspect-short.ts";
+import { EventQueue } from "../simulator/event-queue.ts";
+import type { Happening, LabEvent, Reply, Request } from "./events.ts";
+import { Failure } from "./failure.ts";
+import { Service, snapshotOf } from "./service.ts";
+import { copyOf, misfit, REQUESTS, SHAPES, type Shape } from "./shapes.ts";
+import type { ApplyMessage, Environment, RpcArgs, RpcMethod, RpcReplies, Solution, SolutionClass } from "./solution.ts";
+import { type Host, hosts, installVirtualGlobals } from "./virtual-globals.ts";
+
+/** The lab's limit for a test. */
+const MAX_MS = 120_000;
+/** The most requests and timers of a peer in a virtual second. A busy leader needs a few thousand. */
+const MAX_PER_SECOND = 15_000;
+/** Bounds the memory of a run. The longest tests have a tenth of this. */
+const MAX_EVENTS = 2_000_000;
+
+const ELECTION_SAFETY = "§5.2, Figure 3, Election Safety: at most one leader is elected in a term";
+
+/** A script, or one of the lab's tests. */
+export interface Test {
+  readonly name: string;
+  readonly title: string;
+  readonly part: "3A" | "3B" | "3C" | "3D";
+  readonly peers: number;
+  /** With 10, the services take snapshots at the indexes 9, 19 and so on. Default: they take none. */
+  readonly snapshotEvery?: number | undefined;
+  /** No peer runs at first. @throws Failure */
+  run(sandbox: Sandbox): Promise<void>;
+}
+
+/** A peer from a start to the next crash. */
+interface Incarnation extends Host {
+  readonly service: Service;
+  solution?: Solution;
+  state?: { term: number; isLeader: boolean };
+  isAlive: boolean;
+}
+
+/**
+ * Runs one test on a solution, in virtual time. The seed decides everything. It checks what holds in every test: the
+ * shapes of values, the order of applies, State Machine Safety and Election Safety. The first failure ends the run,
+ * and none of the test's promises settles after it.
+ */
+export class Sandbox {
+  readonly events: LabEvent[] = [];
+  readonly peers: number;
+  /** For the test's own choices. */
+  readonly random: Random;
+  /** Carries a peer's request. Resolves with the reply, or with undefined for a loss. By default all are lost. */
+  transport: (request: Request) => Promise<Reply | undefined> = () => this.sleep(100).then(() => undefined);
+  /** Called with each event that has passed the checks. It may throw a Failure. */
+  onEvent: (event: LabEvent) => void = () => {};
+  /** Called before the solution's code runs. `what` is such as "start()". It may throw a Failure. */
+  onEnter: (peer: number | undefined, what: string) => void = () => {};
+  readonly #test: Test;
+  readonly #seed: number;
+  readonly #queue: EventQueue;
+  readonly #running = new Map<number, Incarnation>();
+  readonly #disks = new Map<number, { state: Uint8Array; snapshot: Uint8Array | undefined }>();
+  readonly #agreed: { peer: number; command: unknown }[] = [];
+  readonly #leaders = new Map<number, number>();
+  /** The peers whose code has run in this step. */
+  readonly #entered = new Set<number>();
+  readonly #delivered = new WeakSet<Request>();
+  #class: SolutionClass | undefined;
+  #incarnations = 0;
+  #calls = 0;
+  #failure: Failure | undefined;
+  #isOver = false;
+
+  constructor(test: Test, seed: number) {
+    installVirtualGlobals();
+    this.#test = test;
+    this.#seed = hashSeed(seed, test.name);
+    this.peers = test.peers;
+    this.random = seededRandom(this.#seed);
+    // Timers that are due at the same time fire in the order in which they were set.
+    let order = 0;
+    this.#queue = new EventQueue(() => order++);
+  }
+
+  /** Virtual milliseconds since the start. */
+  get now(): number {
+    return this.#queue.now;
+  }
+
+  /** Evaluates the solution's modules, whose own timers and random numbers are virtual too. */
+  load<Loaded>(load: () => Loaded): Loaded {
+    return hosts.run(this.#incarnate(undefined), load);
+  }
+
+  /** Runs the test. @returns why it failed, or undefined if it passed. */
+  async run(Class: SolutionClass): Promise<Failure | undefined> {
+    this.#class = Class;
+    const onThrown = (thrown: unknown) => this.#threw(hosts.getStore()?.peer ?? [...this.#entered].at(-1), thrown);
+    process.on("unhandledRejection", onThrown).on("uncaughtException", onThrown);
+    let isDone = false;
+    this.#test.run(this).then(
+      () => (isDone = true),
+      (error: unknown) => this.fail(error instanceof Failure ? error : new Failure(messageOf(error))),
+    );
+    for (;;) {
+      // All promises that can run do so before the next event.
+      await nextIteration();
+      for (const peer of this.#entered) this.stateOf(peer);
+      this.#entered.clear();
+      if (isDone || this.#isOver) break;
+      if (!this.#queue.step(MAX_MS)) this.fail(new Failure(`The test did not finish in ${MAX_MS / 1_000} seconds.`));
+    }
+    this.#isOver = true;
+    await nextIteration();
+    process.off("unhandledRejection", onThrown).off("uncaughtException", onThrown);
+    return this.#failure;
+  }
+
+  /** Ends the run. Only the first failure counts. */
+  fail(failure: Failure): void {
+    if (!this.#isOver) this.#failure = failure;
+    this.#isOver = true;
+  }
+
+  /** Runs a task of the tester after a delay. @returns a function that cancels it. */
+  after(ms: number, task: () => void): () => void {
+    let isCancelled = false;
+    this.#queue.add(this.now + ms, () => isCancelled || task());
+    return () => (isCancelled = true);
+  }
+
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.after(ms, resolve));
+  }
+
+  /** Records a step of the test. */
+  note(text: string, peer?: number): void {
+    this.#record({ kind: "note", text, ...(peer !== undefined && { peer }) });
+  }
+
+  /** Starts a peer with what it has saved, after a crash if it is running. Its service begins at the saved snapshot. */
+  start(peer: number): void {
+    this.crash(peer);
+    this.note("starts", peer);
+    const self = this.#incarnate(peer);
+    this.#running.set(peer, self);
+    const snapshot = this.#disks.get(peer)?.snapshot;
+    this.#enter(self, "its constructor", () => {
+      if (snapshot !== undefined && snapshot.length > 0) self.service.restore(snapshot);
+      if (this.#class !== undefined) self.solution = new this.#class(this.#environment(peer, self));
+    });
+  }
+
+  /** From now on the peer's timers, calls, saves and applies have no effect. */
+  crash(peer: number): void {
+    const self = this.#running.get(peer);
+    if (self === undefined) return;
+    this.note("crashes", peer);
+    self.isAlive = false;
+    this.#running.delete(peer);
+  }
+
+  /** An object that stands for the peer until it crashes. Undefined if it is down. */
+  incarnationOf(peer: number): object | undefined {
+    return this.#running.get(peer);
+  }
+
+  /** The commands that the peer's service has now, from index 1, including those of a snapshot. */
+  appliedBy(peer: number): readonly unknown[] {
+    return this.#running.get(peer)?.service.commands ?? [];
+  }
+
+  /** What the peer has saved last. */
+  savedBy(peer: number): { readonly state: Uint8Array; readonly snapshot: Uint8Array | undefined } | undefined {
+    return this.#disks.get(peer);
+  }
+
+  /** The peer's `getState()`. A peer that is down is in term 0. */
+  stateOf(peer: number): { term: number; isLeader: boolean } {
+    const state = this.#invoke(peer, "getState", (solution, self) => {
+      const { term, isLeader } = checked(peer, "the result of getState()", solution.getState(), SHAPES.getState);
+      if (term === self.state?.term && isLeader === self.state.isLeader) return self.state;
+      self.state = { term, isLeader };
+      this.#record({ kind: "state", peer, term, isLeader });
+      if (isLeader) this.#leads(peer, term);
+      return self.state;
+    });
+    return state ?? { term: 0, isLeader: false };
+  }
+
+  /** The peer's `start(command)`. */
+  propose(peer: number, command: unknown): { index: number; term: number } | undefined {
+    return this.#invoke(peer, "start", (solution) => {
+      const result = solution.start(copyOf(command));
+      if (result === undefined) return undefined;
+      const { index, term } = checked(peer, "the result of start(), unless undefined,", result, SHAPES.start);
+      this.#record({ kind: "start", peer, command, index, term });
+      return { index, term };
+    });
+  }
+
+  /** The peer's `snapshot()`, with its service's state at `index`, which it must have applied. */
+  snapshot(peer: number, index: number): void {
+    this.note(`snapshot(${index})`, peer);
+    const data = snapshotOf(this.appliedBy(peer).slice(0, index));
+    this.#invoke(peer, "snapshot", (solution) => solution.snapshot(index, data));
+  }
+
+  /** Sends a request of a peer that the test plays. It arrives at once. Resolves with undefined if `to` is down. */
+  async call<Method extends RpcMethod>(
+    from: number,
+    to: number,
+    method: Method,
+    args: RpcArgs[Method],
+  ): Promise<RpcReplies[Method] | undefined> {
+    const request = this.#request(from, to, method, args);
+    const reply = await this.deliver(request);
+    this.#record({ kind: "answer", call: request.call, reply });
+    return reply as RpcReplies[Method] | undefined;
+  }
+
+  /** Calls the handler of a request. Resolves with undefined if the peer is down, or crashes and still replies. */
+  deliver(request: Request): Promise<Reply | undefined> {
+    const { call, to, method, args } = request;
+    const self = this.#running.get(to);
+    if (self === undefined) return Promise.resolve(undefined);
+    this.#delivered.add(request);
+    this.#record({ kind: "arrival", call });
+    return new Promise((resolve) => {
+      this.#invoke(to, method, async (solution) => {
+        try {
+          const result = await solution[method](copyOf(args) as never);
+          if (!self.isAlive) return resolve(undefined);
+          const reply = copyOf(checked(to, `the reply to ${method}`, result, SHAPES[method]));
+          this.#record({ kind: "reply", call, reply });
+          resolve(reply);
+        } catch (thrown) {
+          if (self.isAlive) this.#threw(to, thrown);
+        }
+      });
+    });
+  }
+
+  #request(from: number, to: number, method: RpcMethod, args: unknown): Request {
+    const request = { call: ++this.#calls, from, to, method, args: copyOf(args) } as Request;
+    this.#record({ kind: "request", ...request });
+    return request;
+  }
+
+  /** @param peer undefined for the code at the top of the solution's modules. */
+  #incarnate(peer: number | undefined): Incarnation & { spend(): void } {
+    let since = 0;
+    let spent = 0;
+    const self = {
+      peer,
+      isAlive: true,
+      service: new Service(peer ?? 0, this.#agreed),
+      random: seededRandom(hashSeed(this.#seed, this.#incarnations++)),
+      now: () => this.now,
+      after: (ms: number, task: () => void) => {
+        self.spend();
+        return this.#isLive(self) ? this.after(ms, () => this.#enter(self, "a timer", task)) : () => {};
+      },
+      log: (text: string) => {
+        if (!self.isAlive) return;
+        this.#record(peer === undefined ? { kind: "note", text } : { kind: "log", peer, text });
+      },
+      spend: () => {
+        if (this.now - since >= 1_000) [since, spent] = [this.now, 0];
+        if (!self.isAlive || ++spent !== MAX_PER_SECOND) return;
+        const did = `it began ${MAX_PER_SECOND} requests and timers within a second. Let the loop end, or pause`;
+        this.fail(new Failure(`${nameOf(peer)} is in an endless loop: ${did}.`, { peer, isEndless: true }));
+      },
+    };
+    return self;
+  }
+
+  #environment(peer: number, self: Incarnation & { spend(): void }): Environment {
+    // The failure ends the run without an exception, which the solution might catch.
+    const guarded = (task: () => void) => {
+      try {
+        if (this.#isLive(self)) hosts.run(undefined, task);
+      } catch (thrown) {
+        this.#threw(peer, thrown);
+      }
+    };
+    return {
+      me: peer,
+      peers: this.peers,
+      call: (to, method, args) =>
+        new Promise((resolve) => {
+          self.spend();
+          guarded(() => this.#send(peer, self, to, method, args, resolve as (reply: unknown) => void));
+        }),
+      persister: {
+        readState: () => copyOf(this.#disks.get(peer)?.state),
+        readSnapshot: () => copyOf(this.#disks.get(peer)?.snapshot),
+        save: (state, snapshot) =>
+          guarded(() => {
+            const shape = snapshot === undefined ? SHAPES.state : SHAPES.stateAndSnapshot;
+            this.#disks.set(peer, copyOf(checked(peer, "a call of save()", { state, snapshot }, shape)));
+            this.#record({ kind: "save", peer, stateBytes: state.length, snapshotBytes: snapshot?.length });
+          }),
+      },
+      apply: (message) => guarded(() => this.#apply(peer, self, message)),
+    };
+  }
+
+  #send(
+    from: number,
+    self: Incarnation,
+    to: number,
+    method: RpcMethod,
+    args: unknown,
+    answer: (reply: unknown) => void,
+  ) {
+    if (!Number.isInteger(to) || to < 0 || to >= this.peers || !Object.hasOwn(REQUESTS, method)) {
+      const wanted = `a peer from 0 to ${this.peers - 1}, and one of ${Object.keys(REQUESTS).join(", ")}`;
+      const did = `passed ${inspectShort(to)} and ${inspectShort(method)} to call(), which takes ${wanted}`;
+      throw new Failure(`Peer ${from} ${did}.`, { peer: from });
+    }
+    const request = this.#request(from, to, method, checked(from, `a request ${method}`, args, REQUESTS[method]));
+    const { call } = request;
+    void this.transport(request).then((reply) => {
+      if (!self.isAlive) return;
+      if (reply !== undefined && !this.#delivered.has(request)) {
+        this.#record({ kind: "arrival", call });
+        this.#record({ kind: "reply", call, reply });
+      }
+      this.#record({ kind: "answer", call, reply });
+      this.#enter(self, `the code that awaits ${method}`, () => answer(copyOf(reply)));
+    });
+  }
+
+  #apply(peer: number, { service, solution }: Incarnation, message: ApplyMessage): void {
+    const isSnapshot = isObject(message) && Reflect.get(message, "snapshot") !== undefined;
+    const { index } = checked(peer, "a message to apply()", message, isSnapshot ? SHAPES.snapshot : SHAPES.command);
+    const command: unknown = copyOf(Reflect.get(message, "command"));
+    const happening: Happening = { kind: "apply", peer, index, ...(isSnapshot ? { isSnapshot } : { command }) };
+    this.#record(happening, () => {
+      if (isSnapshot) service.restore(Reflect.get(message, "snapshot"), index);
+      else service.apply(index, command);
+    });
+    const every = this.#test.snapshotEvery;
+    if (!isSnapshot && solution !== undefined && every && (index + 1) % every === 0) this.snapshot(peer, index);
+  }
+
+  #leads(peer: number, term: number): void {
+    const other = this.#leaders.get(term) ?? peer;
+    this.#leaders.set(term, other);
+    if (other === peer) return;
+    throw new Failure(`Peer ${peer} leads in term ${term}, which peer ${other} has won.`, {
+      rule: ELECTION_SAFETY,
+      peer,
+    });
+  }
+
+  /** The event is recorded before `check` runs, so that a failure shows it. */
+  #record(happening: Happening, check?: () => void): void {
+    if (this.#isOver) return;
+    const event = { at: this.now, ...happening };
+    try {
+      if (this.events.push(event) > MAX_EVENTS) {
+        const peer = [...this.#entered].at(-1);
+        const did = `the run has more than ${MAX_EVENTS} messages, saves and lines of output`;
+        throw new Failure(`${nameOf(peer)} is in an endless loop: ${did}.`, { peer, isEndless: true });
+      }
+      check?.();
+      this.onEvent(event);
+    } catch (thrown) {
+      this.#threw(undefined, thrown);
+    }
+  }
+
+  #isLive(self: Incarnation): boolean {
+    return self.isAlive && !this.#isOver;
+  }
+
+  /** Runs `task`, which calls the solution's method `name`, if the peer is up. */
+  #invoke<Result>(peer: number, name: keyof Solution, task: (solution: Solution, self: Incarnation) => Result) {
+    const self = this.#running.get(peer);
+    const solution = self?.solution;
+    if (self === undefined || solution === undefined) return undefined;
+    if (typeof solution[name] !== "function") this.fail(new Failure(`The class has no method ${name}().`, { peer }));
+    return this.#enter(self, `${name}()`, () => task(solution, self));
+  }
+
+  /** Runs code of the solution. What it throws ends the run. */
+  #enter<Result>(self: Incarnation, what: string, task: () => Result): Result | undefined {
+    if (!this.#isLive(self)) return undefined;
+    try {
+      this.onEnter(self.peer, what);
+      if (self.peer !== undefined) this.#entered.add(self.peer);
+      return hosts.run(self, task);
+    } catch (thrown) {
+      this.#threw(self.peer, thrown);
+      return undefined;
+    }
+  }
+
+  #threw(peer: number | undefined, thrown: unknown): void {
+    this.fail(thrown instanceof Failure ? thrown : new Failure(`${nameOf(peer)} threw ${withLines(thrown)}`, { peer }));
+  }
+}
+
+/** The subject of a sentence about a peer, or about code that belongs to none. */
+export function nameOf(peer: number | undefined): string {
+  return peer === undefined ? "The solution" : `Peer ${peer}`;
+}
+
+/** @throws Failure unless the value has the shape. */
+function checked<Value>(peer: number, what: string, value: Value, shape: Shape): Value {
+  const problem = misfit(value, shape);
+  if (problem === undefined) return value;
+  throw new Failure(`Peer ${peer} got the shape of ${what} wrong: ${problem}.`, { peer });
+}
+
+/** An error with the solution's lines of its stack. */
+export function withLines(thrown: unknown): string {
+  const tester = new URL("../..", import.meta.url);
+  const foreign = [tester.href, fileURLToPath(tester), "node:", "node_modules"];
+  const lines = (isError(thrown) ? String(thrown.stack) : "")
+    .split("\n")
+    .filter((line) => /^\s+at .*:\d+/.test(line) && !foreign.some((part) => line.includes(part)));
+  return [headlineOf(thrown), ...lines.slice(0, 5)].join("\n").replace(/(\?|%3F)lab-run=\d+/g, "");
+}

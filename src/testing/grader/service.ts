@@ -1,0 +1,57 @@
+import { isDeepStrictEqual } from "node:util";
+import { unlessThrown } from "../../base/thrown.ts";
+import { inspectShort } from "../inspect-short.ts";
+import { Failure } from "./failure.ts";
+
+const IN_ORDER = "§5.3, Figure 2: a server applies each committed entry once, in the order of the log";
+const SAFETY = "§5.4.3, Figure 3, State Machine Safety: no two servers apply different commands at the same index";
+const SNAPSHOT =
+  "§7, Figure 13: a snapshot holds the state up to its last included index, and only moves a service forward";
+
+/** The snapshot of a service that has applied these commands, from index 1. */
+export function snapshotOf(commands: readonly unknown[]): Uint8Array {
+  return new TextEncoder().encode(JSON.stringify(commands));
+}
+
+/** The service above one incarnation of a peer. Its state is the list of commands. Its methods throw a Failure. */
+export class Service {
+  /** The command of index 1 comes first. */
+  commands: unknown[] = [];
+  readonly #peer: number;
+  readonly #agreed: { peer: number; command: unknown }[];
+
+  /** @param agreed what was first applied at each index, shared by all services of a run. */
+  constructor(peer: number, agreed: { peer: number; command: unknown }[]) {
+    this.#peer = peer;
+    this.#agreed = agreed;
+  }
+
+  apply(index: number, command: unknown): void {
+    const peer = this.#peer;
+    const next = this.commands.length + 1;
+    if (index !== next) throw this.#failure(`applied index ${index}, but its service expects ${next} next`, IN_ORDER);
+    const first = this.#agreed[index - 1] ?? { peer, command };
+    this.#agreed[index - 1] = first;
+    if (!isDeepStrictEqual(first.command, command)) {
+      const other = `peer ${first.peer} has applied ${inspectShort(first.command)}`;
+      throw this.#failure(`applied ${inspectShort(command)} at index ${index}, where ${other}`, SAFETY);
+    }
+    this.commands.push(command);
+  }
+
+  /** @param index undefined for the saved snapshot, at a restart. */
+  restore(snapshot: Uint8Array, index?: number): void {
+    const commands: unknown = unlessThrown(() => JSON.parse(new TextDecoder().decode(snapshot)));
+    const did = index === undefined ? "saved a snapshot" : `applied a snapshot with index ${index}`;
+    if (!Array.isArray(commands)) throw this.#failure(`${did} whose bytes are not those of a service`, SNAPSHOT);
+    const { length } = commands;
+    if (length !== (index ?? length)) throw this.#failure(`${did} whose bytes end at index ${length}`, SNAPSHOT);
+    const reached = this.commands.length;
+    if (length < reached) throw this.#failure(`${did}, although it had applied index ${reached}`, SNAPSHOT);
+    for (const command of commands.slice(reached)) this.apply(this.commands.length + 1, command);
+  }
+
+  #failure(did: string, rule: string): Failure {
+    return new Failure(`Peer ${this.#peer} ${did}.`, { rule, peer: this.#peer });
+  }
+}
