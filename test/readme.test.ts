@@ -15,6 +15,15 @@ const PAGES = [
     .map((name) => `docs/${name}`),
 ];
 
+/** The paths of the project's code, each with a leading slash. A page may name a module by the end of its path. */
+const MODULES = (
+  await Promise.all(
+    ["src", "test", "scripts", "bench", "examples"].map(async (folder) =>
+      (await readdir(new URL(folder, ROOT), { recursive: true })).map((name) => `/${folder}/${name}`),
+    ),
+  )
+).flat();
+
 /** The code of all blocks in TypeScript. */
 function codeBlocks(markdown: string): string[] {
   return [...markdown.matchAll(/^```(\w+)\n(.*?)^```$/gms)].flatMap(([, kind, code]) =>
@@ -114,9 +123,23 @@ test.each(PAGES)("all files that %s links to or names exist", async (page) => {
   for (const path of named) await expect(stat(new URL(path, ROOT)), path).resolves.toBeDefined();
 });
 
-test.each(PAGES.filter((page) => /^docs\/(guides|reference)\/[^/]+$/.test(page)))(
+test.each(PAGES.filter((page) => page.startsWith("docs/internals/")))(
+  "all modules that %s names exist",
+  async (page) => {
+    const named = [...(await read(page)).matchAll(/`(\w[\w./-]*\.(?:ts|mjs))`/g)].map(([, path]) => path);
+    expect(named.filter((path) => !MODULES.some((module) => module.endsWith(`/${path}`)))).toEqual([]);
+  },
+);
+
+test("the map of the architecture links to each page of the internals", async () => {
+  const map = await read("docs/internals/architecture.md");
+  const pages = await readdir(new URL("docs/internals/", ROOT));
+  expect(pages.filter((page) => !map.includes(`(${page})`))).toEqual(["architecture.md"]);
+});
+
+test.each(PAGES.filter((page) => /^(README\.md|docs\/(guides|reference)\/[^/]+)$/.test(page)))(
   "%s links to no page that the package lacks",
-  async (page) => expect(await read(page)).not.toMatch(/\]\([./]*(internals|src|test|scripts)\//),
+  async (page) => expect(await read(page)).not.toMatch(/\]\([./]*(docs\/internals|internals|src|test|scripts)\//),
 );
 
 test.each(PAGES.filter((page) => !page.includes("/api/")))("all headings that %s links to exist", async (page) => {
