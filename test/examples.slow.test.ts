@@ -1,5 +1,5 @@
 import { execFile, spawn } from "node:child_process";
-import { mkdtemp, readFile, rm } from "node:fs/promises";
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -79,6 +79,18 @@ describe("the example", () => {
     const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { cwd: await temporaryFolder() });
     expect(stderr).toBe("");
     expect(stdout).toMatch(printed);
+  });
+
+  test("crash-and-partition.ts also passes on a simulated cluster, as the README says", async () => {
+    const onThreads = pathOf("crash-and-partition.ts");
+    // The copy is beside the original, so that its imports resolve alike.
+    const simulated = onThreads.replace("crash-and-partition", "crash-and-partition-simulated");
+    const code = await readFile(onThreads, "utf8");
+    expect(code).toContain("await spawnCluster(");
+    await writeFile(simulated, code.replaceAll("spawnCluster", "simulateCluster"));
+    onTestFinished(() => rm(simulated));
+    const { stdout } = await promisify(execFile)(process.execPath, [simulated]);
+    expect(stdout).toMatch(/ pass 1\n.* fail 0\n/);
   });
 
   test("metrics.ts serves metrics in the format of Prometheus, and ends after SIGTERM", async () => {

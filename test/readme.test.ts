@@ -43,7 +43,7 @@ function anchorsOf(markdown: string): string[] {
 }
 
 test("the README shows three examples, which other tests run", async () => {
-  const examples = ["quickstart.ts", "crash-and-partition.ts", "own-machine.ts"];
+  const examples = ["quickstart.ts", "own-machine.ts", "crash-and-partition.ts"];
   const shown = await Promise.all(examples.map((example) => read(`examples/${example}`)));
   expect(codeBlocks(await read("README.md"))).toEqual(shown);
 });
