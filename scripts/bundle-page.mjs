@@ -1,4 +1,4 @@
-// Bundles the live page's markup, styles and script into one self-contained HTML file. The build runs this, and so does
+// Bundles a page's markup, styles and script into one self-contained HTML file. The build runs this, and so does
 // openPage() when flotilla runs from source.
 import { existsSync, realpathSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
@@ -6,13 +6,17 @@ import { resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { build } from "esbuild";
 
-const FOLDER = fileURLToPath(new URL("../src/page/browser/", import.meta.url));
+const FOLDERS = { page: "../src/page/browser/", diagram: "../src/page/browser/diagram/" };
 
-/** @returns {Promise<string>} */
-export async function bundlePage() {
+/**
+ * @param {keyof typeof FOLDERS} name
+ * @returns {Promise<string>}
+ */
+export async function bundlePage(name) {
+  const folder = fileURLToPath(new URL(FOLDERS[name], import.meta.url));
   const { outputFiles } = await build({
-    entryPoints: [`${FOLDER}main.ts`, `${FOLDER}style.css`],
-    outdir: FOLDER,
+    entryPoints: [`${folder}main.ts`, `${folder}style.css`],
+    outdir: folder,
     write: false,
     bundle: true,
     minify: true,
@@ -22,7 +26,7 @@ export async function bundlePage() {
     logLevel: "warning",
   });
   const textOf = (ending) => outputFiles.find(({ path }) => path.endsWith(ending)).text.trim();
-  const template = await readFile(`${FOLDER}page.html`, "utf8");
+  const template = await readFile(`${folder}page.html`, "utf8");
   // Replacer functions, because `$&` is special in a replacement string.
   return template
     .replace("/* styles */", () => textOf(".css"))
@@ -33,5 +37,5 @@ export async function bundlePage() {
 const [, script = ""] = process.argv;
 if (existsSync(script) && import.meta.url === pathToFileURL(realpathSync(script)).href) {
   const [dist = "dist"] = process.argv.slice(2);
-  await writeFile(resolve(dist, "page/page.html"), await bundlePage());
+  for (const name of Object.keys(FOLDERS)) await writeFile(resolve(dist, `page/${name}.html`), await bundlePage(name));
 }

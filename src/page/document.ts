@@ -9,19 +9,22 @@ export interface PageDocument {
   readonly policy: string;
 }
 
-let loaded: Promise<string> | undefined;
+/** The page of a cluster, or the diagram of a run's messages. */
+type PageName = "page" | "diagram";
 
-/** The page's HTML. The build bundles it into one file; when running from source, it is bundled on first use. */
-export function pageHtml(): Promise<string> {
-  loaded ??= isSource ? joinFromSource() : readFile(new URL("page.html", ownModule("page/index")), "utf8");
-  return loaded;
+const loaded: Partial<Record<PageName, Promise<string>>> = {};
+
+/** A page's HTML. The build bundles it into one file; when running from source, it is bundled on first use. */
+export function pageHtml(name: PageName = "page"): Promise<string> {
+  loaded[name] ??= isSource ? joinFromSource(name) : readFile(new URL(`${name}.html`, ownModule("page/index")), "utf8");
+  return loaded[name];
 }
 
-async function joinFromSource(): Promise<string> {
+async function joinFromSource(name: PageName): Promise<string> {
   // The URL is computed at run time, so that bundlers do not try to resolve the build script.
   const script = new URL("../scripts/bundle-page.mjs", ownModule("index")).href;
-  const { bundlePage } = (await import(script)) as { readonly bundlePage: () => Promise<string> };
-  return bundlePage();
+  const { bundlePage } = (await import(script)) as { readonly bundlePage: (name: PageName) => Promise<string> };
+  return bundlePage(name);
 }
 
 /** Computes the policy for the HTML, which allows only the inline script and styles that it contains. */
@@ -40,4 +43,14 @@ export function withPolicy(html: string): PageDocument {
     "form-action 'none'",
   ].join("; ");
   return { html, policy };
+}
+
+/** Makes a file of a page: it carries its own policy, and `data` as JSON in the script element with this id. */
+export function withData(page: string, id: string, data: unknown): string {
+  // A script element ends at the first `</script`, even inside a string.
+  const json = JSON.stringify(data).replaceAll("<", "\\u003c");
+  const { html, policy } = withPolicy(page);
+  return html
+    .replace("<title>", () => `<meta http-equiv="Content-Security-Policy" content="${policy}">\n<title>`)
+    .replace(`id="${id}">null<`, () => `id="${id}">${json}<`);
 }

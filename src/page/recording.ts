@@ -1,5 +1,5 @@
 import type { PeerId } from "../raft/message.ts";
-import { pageHtml, withPolicy } from "./document.ts";
+import { pageHtml, withData } from "./document.ts";
 import type { Moment } from "./frame.ts";
 
 /** A finished run. */
@@ -25,12 +25,7 @@ export const HISTORY_ID = "history";
  * @param history markup for the element {@link HISTORY_ID}. Its text must already be escaped.
  */
 export async function recordingHtml(recording: Recording, history = ""): Promise<string> {
-  // A script element ends at the first `</script`, even inside a string.
-  const data = JSON.stringify(recording).replaceAll("<", "\\u003c");
   const element = `<section id="${HISTORY_ID}">${history}</section>`;
   const page = (await pageHtml()).replace("</main>", () => `</main>${history === "" ? "" : element}`);
-  const { html, policy } = withPolicy(page);
-  return html
-    .replace("<title>", () => `<meta http-equiv="Content-Security-Policy" content="${policy}">\n<title>`)
-    .replace('id="recording">null<', () => `id="recording">${data}<`);
+  return withData(page, "recording", recording);
 }

@@ -89,7 +89,10 @@ describe("the package", { timeout: LONG_MS }, () => {
       "package.json",
     ]);
     const files = await readdir(join(packed, "dist"), { recursive: true });
-    expect(files.filter((file) => /\.\w+$/.test(file) && !/\.(js|d\.ts)$/.test(file))).toEqual(["page/page.html"]);
+    expect(files.filter((file) => /\.\w+$/.test(file) && !/\.(js|d\.ts)$/.test(file))).toEqual([
+      "page/diagram.html",
+      "page/page.html",
+    ]);
     expect(files.filter((file) => file.endsWith(".bundled.js"))).not.toEqual([]);
     expect(await readdir(join(packed, "bench"))).toEqual(["rivals"]);
     const manual = (await readdir(join(ROOT, "docs"))).filter((name) => name !== "internals");

@@ -1,0 +1,93 @@
+import type { LabEvent } from "./events.ts";
+import { type Row, rowsOf, seconds } from "./rows.ts";
+
+const TIME_WIDTH = 9;
+/** The columns share this width. Text may run over the columns to its right, since a line has one event. */
+const COLUMNS_WIDTH = 66;
+/** A summary shows only the sending of a message that is received within this time. */
+const PROMPT_MS = 5;
+/** A summary shows this many final rows even if they are repetitions, since the failure follows from them. */
+const FINAL_ROWS = 4;
+/** A summary cuts the text of a row to this many characters, and to this many lines. */
+const MAX_TEXT = 200;
+const MAX_TEXT_LINES = 3;
+
+/**
+ * The events of a run as lines of text, below a header, with a column for each peer.
+ *
+ * @param options.last summarize, and show only this many rows from the end. By default, every event is shown in full.
+ */
+export function timelineOf(
+  events: readonly LabEvent[],
+  peers: number,
+  { last }: { readonly last?: number | undefined } = {},
+): string[] {
+  const width = Math.floor(COLUMNS_WIDTH / Math.max(3, peers));
+  const names = Array.from({ length: peers }, (_, peer) => `peer ${peer}`.padEnd(width));
+  const header = "seconds".padEnd(TIME_WIDTH) + names.join("").trimEnd();
+  const linesOf = ({ event, peer, text }: Row) =>
+    text.split(/\r?\n/).map((line, at) => {
+      const time = at === 0 ? seconds(event.at) : "";
+      return time.padEnd(TIME_WIDTH) + "|".padEnd(width).repeat(peer ?? 0) + (at === 0 ? line : `  ${line}`);
+    });
+
+  const rows = rowsOf(events);
+  if (last === undefined) return [header, ...rows.flatMap(linesOf)];
+  const summary = summarize(rows);
+  const omitted = Math.max(0, summary.length - last);
+  const note = omitted > 0 ? [`(${omitted} earlier lines omitted; --trace shows everything)`] : [];
+  return [header, ...note, ...summary.slice(omitted).flatMap(linesOf)];
+}
+
+/** Leaves out prompt receipts, and counts repetitions in their first row for as long as the cluster makes no progress. */
+function summarize(rows: readonly Row[]): Row[] {
+  const kept: { row: Row; repeats: number }[] = [];
+  const firsts = new Map<string, (typeof kept)[number]>();
+  const causes = new Map<number | undefined, string>();
+  const receipts = new Map(rows.map(({ sentIn, event }) => [sentIn, event.at]));
+  for (const [position, row] of rows.entries()) {
+    const { event, peer, text, sentIn } = row;
+    const isFinal = position >= rows.length - FINAL_ROWS;
+    if (!["save", "log", "reply"].includes(event.kind)) causes.set(peer, text);
+    if (isProgress(event)) firsts.clear();
+    const sent = sentIn === undefined ? undefined : rows[sentIn];
+    const isPrompt = sent !== undefined && event.at - sent.event.at <= PROMPT_MS;
+    // The request's own row says that it was lost.
+    const isLoss = event.kind === "answer" && event.reply === undefined;
+    if ((isPrompt || isLoss) && position < rows.length - 1) continue;
+
+    const remark = sent && !isPrompt ? ` (sent at ${seconds(sent.event.at)})` : delayOf(row, receipts.get(position));
+    const key = `${peer} ${likenessOf(row, causes.get(peer))} ${remark === ""}`;
+    const first = firsts.get(key);
+    if (first !== undefined && !isFinal && (first.row.event.at < event.at || first.row.text === text)) first.repeats++;
+    else {
+      const one = { row: { ...row, text: shorten(text) + remark }, repeats: 0 };
+      kept.push(one);
+      firsts.set(key, one);
+    }
+  }
+  return kept.map(({ row, repeats }) => (repeats === 0 ? row : { ...row, text: `${row.text} (+${repeats} like it)` }));
+}
+
+/** A remark for a row that sends a message which is neither lost nor received promptly. */
+function delayOf({ event, lostTo }: Row, receivedAt: number | undefined): string {
+  if ((event.kind !== "request" && event.kind !== "reply") || lostTo !== undefined) return "";
+  if (receivedAt === undefined) return " (not received)";
+  return receivedAt - event.at > PROMPT_MS ? " (delayed)" : "";
+}
+
+function isProgress(event: LabEvent): boolean {
+  return event.kind === "state" ? event.isLeader : ["start", "apply", "note"].includes(event.kind);
+}
+
+/** What a row has in common with its repetitions. A save or a reply repeats another only if its cause is the same. */
+function likenessOf({ event, text, lostTo }: Row, cause: string | undefined): string {
+  if (event.kind === "log") return text.replaceAll(/\d+/g, "");
+  if (event.kind === "request" && lostTo !== undefined) return text.replace(/ t\d+/, "");
+  return event.kind === "save" || event.kind === "reply" ? `${cause} ${text}` : text;
+}
+
+function shorten(text: string): string {
+  const short = text.slice(0, MAX_TEXT).split("\n", MAX_TEXT_LINES).join("\n");
+  return short === text ? text : `${short}... (cut)`;
+}
