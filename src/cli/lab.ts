@@ -7,12 +7,19 @@ import { recordingHtml } from "../page/recording.ts";
 import { runScenario, type Scenario, scenarios } from "../testing/lab/index.ts";
 import { timeline } from "../testing/timeline.ts";
 import { interruptible } from "./interrupt.ts";
+import { select } from "./lab/select.ts";
 import { HEADING, type LabRun, row } from "./lab/table.ts";
 import { parseInteger, parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
 const HELP = `flotilla lab [name...]: runs the tests of MIT's 6.5840 labs 3 and 4, and prints their figures beside MIT's
 
 A name selects every test whose name contains it, such as "3B". Without a name all tests run, which takes minutes.
+2A to 2D are the older names of 3A to 3D.
+
+Your own Raft:
+  --init <file>  writes a skeleton, in TypeScript or JavaScript according to the file's name; overwrites nothing
+  --raft <file>  tests that solution instead of flotilla, in virtual time: a script for each safety rule, and then the
+                 tests of lab 3. A seed repeats a run exactly, and --times runs the seeds that follow it, in parallel
 
 Options:
   --times <n>    how often each test runs (default 1); the figures are medians
@@ -25,7 +32,7 @@ Options:
 Tests:
 ${scenarios.map(({ name, title }) => `  ${name.padEnd(59)} ${title}`).join("\n")}
 
-Exit codes: 0 all tests passed, 1 one failed, 2 wrong usage, 130 interrupted.
+Exit codes: 0 all tests passed, 1 one failed, 2 wrong usage or a solution that cannot be loaded, 130 interrupted.
 `;
 
 /** A test and its runs. */
@@ -56,6 +63,8 @@ interface Plan {
 /** The subcommand `lab`. @returns the exit code. @throws UsageError */
 export async function lab(args: string[]): Promise<number> {
   const { values, positionals } = parseWithArguments(args, {
+    raft: { type: "string" },
+    init: { type: "string" },
     times: { type: "string", default: "1" },
     seed: { type: "string" },
     json: { type: "boolean", default: false },
@@ -64,9 +73,17 @@ export async function lab(args: string[]): Promise<number> {
     help: { type: "boolean", default: false },
   });
   if (values.help) return printAnswer(HELP);
+  if (values.init !== undefined) {
+    if (values.raft !== undefined) throw new UsageError("--init writes a file and --raft tests one: use one at a time");
+    return (await import("./lab/init.ts")).init(values.init);
+  }
   const times = parseInteger("times", values.times, 1, 10_000);
   const seed = values.seed === undefined ? undefined : parseInteger("seed", values.seed, 0, 2 ** 32 - 1);
-  const selected = select(positionals);
+  if (values.raft !== undefined) {
+    const { grade } = await import("./lab/grade.ts");
+    return grade(values.raft, positionals, { ...values, times, seed: seed ?? randomInt(2 ** 31) });
+  }
+  const selected = select(scenarios, positionals);
 
   const traced = values.json ? process.stderr : process.stdout;
   const trace = values.trace ? (line: string) => void traced.write(`${line.trimEnd()}\n`) : undefined;
@@ -84,18 +101,6 @@ export async function lab(args: string[]): Promise<number> {
     if (values.json) process.stdout.write(`${JSON.stringify(tested.map(asJson), undefined, 2)}\n`);
     return tested.every(({ runs }) => runs.every((run) => "columns" in run)) ? 0 : 1;
   });
-}
-
-/** The tests whose names contain one of `names`. @throws UsageError when no test has such a name. */
-function select(names: readonly string[]): readonly Scenario[] {
-  if (names.length === 0) return scenarios;
-  const selected = new Set<Scenario>();
-  for (const part of names) {
-    const found = scenarios.filter(({ name }) => name.toLowerCase().includes(part.toLowerCase()));
-    if (found.length === 0) throw new UsageError(`no lab test matches "${part}"; \`lab --help\` lists them`);
-    for (const scenario of found) selected.add(scenario);
-  }
-  return scenarios.filter((scenario) => selected.has(scenario));
 }
 
 /**

@@ -125,7 +125,10 @@ export interface LabHelpers {
 type Standing = Pick<PeerStatus, "id" | "role" | "currentTerm">;
 
 /** What the helpers need of a peer. */
-type LabPeer = Pick<Peer, "id" | "propose" | "crash" | "start"> & { status(): Promise<Standing> };
+type LabPeer = Pick<Peer, "id" | "crash" | "start"> & {
+  status(): Promise<Standing>;
+  propose(command: unknown, options: { onAppended(began: Began): void }): Promise<unknown>;
+};
 
 /** What the helpers need of a cluster, on threads or in virtual time. */
 interface LabCluster<Handle extends LabPeer> {
@@ -133,9 +136,13 @@ interface LabCluster<Handle extends LabPeer> {
   readonly faults: Pick<Faults, "isolate" | "connect">;
   readonly warn: Warn;
   peer(id: PeerId): Handle;
-  counters(): Promise<Pick<Counters, "rpcs" | "bytes" | "byPeer">>;
+  counters(): Promise<
+    Pick<Counters, "rpcs" | "bytes"> & { readonly byPeer: Record<PeerId, { readonly received: number }> }
+  >;
   /** A peer's status without delay, for a cluster in which the peer's own `status` takes time. */
   status?(id: PeerId): Standing;
+  /** Whether terms must agree at once, and a lost command is proposed again only after 2 s, as in the lab's tester. */
+  readonly isStrict?: boolean;
 }
 
 /** Creates all helpers except `stop`, for a cluster that `watch` monitors. They go by the watch's clock. */
@@ -182,7 +189,7 @@ export function labHelpers<Handle extends LabPeer>(
   function agreement(index: number, command: unknown, expectedPeers: number): "agreed" | "lost" | undefined {
     const entry = log.at(index);
     if (entry === undefined) return undefined;
-    if (!isDeepStrictEqual(entry.command, asApplied(command))) return "lost";
+    if (!isDeepStrictEqual(entry.command, asApplied(command))) return cluster.isStrict ? undefined : "lost";
     return log.peersAt(index).length >= expectedPeers ? "agreed" : undefined;
   }
 
@@ -214,7 +221,7 @@ export function labHelpers<Handle extends LabPeer>(
     },
 
     async checkTerms() {
-      const deadline = clock.now() + MAX_DISAGREEMENT_MS;
+      const deadline = clock.now() + (cluster.isStrict ? 0 : MAX_DISAGREEMENT_MS);
       for (;;) {
         watch.check();
         const terms = await statuses();

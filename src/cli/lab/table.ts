@@ -2,7 +2,10 @@ import type { LabColumns, Scenario } from "../../testing/lab/index.ts";
 import { quantile } from "../quantiles.ts";
 
 /** A run of a scenario: its figures, or why it failed. */
-export type LabRun = { readonly seed: number } & ({ readonly columns: LabColumns } | { readonly error: Error });
+export type LabRun = { readonly seed: number } & (
+  | { readonly columns: LabColumns }
+  | { readonly error: Pick<Error, "message"> }
+);
 
 const NAME_WIDTH = 60;
 const COUNT_WIDTH = 8;
@@ -17,7 +20,7 @@ export const HEADING: readonly string[] = [
 ];
 
 /** A row of the table: the medians of the runs that passed, each beside MIT's figure. */
-export function row({ name, peers, mit }: Scenario, runs: readonly LabRun[]): string {
+export function row({ name, peers, mit }: Pick<Scenario, "name" | "peers" | "mit">, runs: readonly LabRun[]): string {
   const passed = runs.flatMap((run) => ("columns" in run ? [run.columns] : []));
   const cells = COLUMNS.map((column) => {
     const values = passed.map((columns) => columns[column]);

@@ -175,7 +175,7 @@ export function installVirtualGlobals(): void {
   });
 
   replace(Date, { now: wall });
-  replace(globalThis, { Date: () => new Date().toString() });
+  replace(globalThis, { Date: (host) => new Date(wall(host)).toString() });
   globalThis.Date = new Proxy(Date, {
     construct(real, args, target) {
       const host = hosts.getStore();
@@ -186,7 +186,7 @@ export function installVirtualGlobals(): void {
   replace(clock, { now: (host) => host.now() });
   const { timeOrigin } = clock;
   Object.defineProperty(clock, "timeOrigin", { get: () => (hosts.getStore() === undefined ? timeOrigin : BEGIN_MS) });
-  replace(process.hrtime, { bigint: (host) => BigInt(nanoseconds(host)) });
+  replace(builtIn("node:process").hrtime, { bigint: (host) => BigInt(nanoseconds(host)) });
   replace(process, {
     hrtime(host, [seconds, rest]: [number, number] = [0, 0]) {
       const passed = nanoseconds(host) - seconds * 1e9 - rest;

@@ -1,8 +1,8 @@
-import { ELECTION_MS, expect, type Lab } from "./lab.ts";
+import { ELECTION_MS, expect, type RaftLab } from "./lab.ts";
 import type { ScenarioSpec } from "./scenario.ts";
 
 /** Part 3B, first half: agreement on commands while peers disconnect and reconnect. */
-export const agreement: readonly ScenarioSpec[] = [
+export const agreement: readonly ScenarioSpec<RaftLab>[] = [
   {
     name: "BasicAgree3B",
     title: "basic agreement",
@@ -13,6 +13,7 @@ export const agreement: readonly ScenarioSpec[] = [
         lab.step(`agree on ${command}`);
         await lab.expectNowhere(command);
         const index = await lab.agree(command, lab.ids.length);
+        lab.expectIndex(index, command / 100);
         const { term } = await lab.cluster.committed(index);
         // Only a no-op of another term may come between two commands.
         expect(
@@ -34,7 +35,7 @@ export const agreement: readonly ScenarioSpec[] = [
       lab.step("send each command to each peer once");
       for (let i = 0; i < 10; i++) {
         const command = `${i} ${lab.number()} `.padEnd(length, "x");
-        await lab.agree(command, lab.ids.length);
+        lab.expectIndex(await lab.agree(command, lab.ids.length), i + 2);
       }
       const bytes = (await lab.cluster.totals()).bytes - before;
       const allowed = lab.ids.length * 10 * length + 50_000;
@@ -58,7 +59,7 @@ export const agreement: readonly ScenarioSpec[] = [
       lab.step("cut off both followers: the leader accepts a command that cannot be committed");
       const leader2 = await lab.leader();
       await lab.disconnect(lab.after(leader2, 1), lab.after(leader2, 2));
-      await begin(lab, leader2, 104);
+      lab.expectIndex((await begin(lab, leader2, 104)).index, 4);
       await lab.sleep(2 * ELECTION_MS);
       await lab.expectNowhere(104);
     },
@@ -113,6 +114,7 @@ export const agreement: readonly ScenarioSpec[] = [
       const cut = [lab.after(leader1, 1), lab.after(leader1, 2), lab.after(leader1, 3)];
       await lab.disconnect(...cut);
       const lost = await begin(lab, leader1, 20);
+      lab.expectIndex(lost.index, 2);
       expect(lost.index > agreed, () => `20 is at index ${lost.index}, and 10 before it at ${agreed}.`);
       await lab.sleep(2 * ELECTION_MS);
       await lab.expectNowhere(20);
@@ -120,6 +122,7 @@ export const agreement: readonly ScenarioSpec[] = [
       await lab.connect(...cut);
       const leader2 = await lab.leader();
       const next = await begin(lab, leader2, 30);
+      lab.expectIndex(next.index, 2, 3);
       const last = lost.index + 1 + next.term - lost.term;
       expect(
         agreed < next.index && next.index <= last,
@@ -154,7 +157,7 @@ export const agreement: readonly ScenarioSpec[] = [
 ];
 
 /** Proposes a command to a peer that must be the leader, and so must accept it. */
-async function begin(lab: Lab, id: string, command: unknown) {
+async function begin(lab: RaftLab, id: string, command: unknown) {
   const began = await lab.cluster.begin(id, command);
   expect(
     began !== undefined,

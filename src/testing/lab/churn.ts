@@ -1,9 +1,9 @@
 import type { LabHelpers } from "../lab-helpers.ts";
-import { ELECTION_MS, expect, type Lab } from "./lab.ts";
+import { ELECTION_MS, expect, type RaftLab } from "./lab.ts";
 import type { ScenarioSpec } from "./scenario.ts";
 
 /** Part 3C, second half: clients that keep running while the network and the peers fail. */
-export const churn: readonly ScenarioSpec[] = [
+export const churn: readonly ScenarioSpec<RaftLab>[] = [
   {
     name: "UnreliableAgree3C",
     title: "unreliable agreement",
@@ -47,7 +47,7 @@ export const churn: readonly ScenarioSpec[] = [
 ];
 
 /** Clients propose commands and record what they see committed, while peers are cut off, crash and restart. */
-async function churning(lab: Lab): Promise<void> {
+async function churning(lab: RaftLab): Promise<void> {
   let stopped = false;
   const clients = [0, 1, 2].map((me) => client(lab, me, () => stopped));
   // Awaited below. If something else fails first, the rejections that it causes here must not stay unhandled.
@@ -73,14 +73,14 @@ async function churning(lab: Lab): Promise<void> {
   for (const value of seen) expect(log.has(value), () => `${value} was committed, but is not in the log.`);
 }
 
-async function disturb(lab: Lab): Promise<void> {
+async function disturb(lab: RaftLab): Promise<void> {
   if (lab.happens(0.2)) await lab.disconnect(lab.randomPeer());
   if (lab.happens(0.5)) await bringBack(lab, lab.randomPeer());
   if (lab.happens(0.2)) await lab.cluster.crash(lab.randomPeer());
 }
 
 /** Proposes commands until it is stopped. @returns the commands that it has seen committed. */
-async function client(lab: Lab, me: number, isStopped: () => boolean): Promise<readonly number[]> {
+async function client(lab: RaftLab, me: number, isStopped: () => boolean): Promise<readonly number[]> {
   const values: number[] = [];
   while (!isStopped()) {
     const command = lab.number();
@@ -102,13 +102,16 @@ async function client(lab: Lab, me: number, isStopped: () => boolean): Promise<r
 }
 
 /** Reconnects a peer, and starts it if it is down. */
-async function bringBack(lab: Lab, id: string): Promise<void> {
+async function bringBack(lab: RaftLab, id: string): Promise<void> {
   if (await lab.isUp(id)) await lab.connect(id);
   else await lab.restart(id);
 }
 
 /** The commands of the log up to the index `last`, which is applied. Waits until all five peers have applied them. */
-export async function readLog(cluster: LabHelpers, last: number): Promise<readonly unknown[]> {
+export async function readLog(
+  cluster: Pick<LabHelpers, "committed" | "wait">,
+  last: number,
+): Promise<readonly unknown[]> {
   // The first leader's no-op may be applied before the cluster is watched. Only a restart would then report it.
   let first = 1;
   while (first < last && (await cluster.committed(first)).count === 0) first++;

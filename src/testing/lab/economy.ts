@@ -1,11 +1,11 @@
-import { ELECTION_MS, expect, type Lab, MAX_TRIES } from "./lab.ts";
+import { ELECTION_MS, expect, MAX_TRIES, type RaftLab } from "./lab.ts";
 import type { ScenarioSpec } from "./scenario.ts";
 
 /** The delay before a part of a scenario is retried. */
 const PAUSE_MS = 3_000;
 
 /** Part 3B, second half: many commands at once, and how many requests they take. */
-export const economy: readonly ScenarioSpec[] = [
+export const economy: readonly ScenarioSpec<RaftLab>[] = [
   {
     name: "ConcurrentStarts3B",
     title: "concurrent Start()s",
@@ -70,7 +70,7 @@ export const economy: readonly ScenarioSpec[] = [
  * Runs a part of a scenario that needs the same leader throughout. If `attempt` resolves with false, the term has
  * changed, and the part is retried.
  */
-async function inOneTerm(lab: Lab, attempt: (lab: Lab) => Promise<boolean>): Promise<void> {
+async function inOneTerm(lab: RaftLab, attempt: (lab: RaftLab) => Promise<boolean>): Promise<void> {
   for (let tries = 1; tries <= MAX_TRIES; tries++) {
     if (tries > 1) await lab.sleep(PAUSE_MS);
     if (await attempt(lab)) return;
@@ -79,12 +79,12 @@ async function inOneTerm(lab: Lab, attempt: (lab: Lab) => Promise<boolean>): Pro
 }
 
 /** Whether all peers are still in the term. */
-async function isStillIn(lab: Lab, term: number): Promise<boolean> {
+async function isStillIn(lab: RaftLab, term: number): Promise<boolean> {
   const statuses = await Promise.all(lab.cluster.peers.map((peer) => peer.status()));
   return statuses.every(({ currentTerm }) => currentTerm === term);
 }
 
-async function concurrentStarts(lab: Lab): Promise<boolean> {
+async function concurrentStarts(lab: RaftLab): Promise<boolean> {
   lab.step("five commands at once");
   const leader = await lab.leader();
   const first = await lab.cluster.begin(leader, 1);
@@ -106,7 +106,7 @@ async function concurrentStarts(lab: Lab): Promise<boolean> {
   return true;
 }
 
-async function countedStarts(lab: Lab): Promise<boolean> {
+async function countedStarts(lab: RaftLab): Promise<boolean> {
   const iterations = 10;
   lab.step(`${iterations} commands and two more, none of which waits for another`);
   const leader = await lab.leader();
@@ -137,11 +137,11 @@ async function countedStarts(lab: Lab): Promise<boolean> {
 }
 
 /** Proposes 50 commands to a leader at once, without waiting for their outcomes. */
-async function beginMany(lab: Lab, leader: string): Promise<void> {
+async function beginMany(lab: RaftLab, leader: string): Promise<void> {
   await Promise.all(Array.from({ length: 50 }, () => lab.cluster.begin(leader, lab.number())));
 }
 
 /** Proposes 50 commands in sequence. Three peers must apply each of them. */
-async function commitMany(lab: Lab): Promise<void> {
+async function commitMany(lab: RaftLab): Promise<void> {
   for (let i = 0; i < 50; i++) await lab.cluster.one(lab.number(), 3, { retry: true });
 }

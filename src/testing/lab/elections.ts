@@ -1,8 +1,8 @@
-import { ELECTION_MS, expect } from "./lab.ts";
+import { ELECTION_MS, expect, type RaftLab } from "./lab.ts";
 import type { ScenarioSpec } from "./scenario.ts";
 
 /** Part 3A: the election of leaders. */
-export const elections: readonly ScenarioSpec[] = [
+export const elections: readonly ScenarioSpec<RaftLab>[] = [
   {
     name: "InitialElection3A",
     title: "initial election",

@@ -1,9 +1,11 @@
+import type { Faults } from "../../actors/fault-control.ts";
+import type { PeerStatus } from "../../actors/shared/status-table.ts";
 import type { Random } from "../../base/random.ts";
 import type { PeerId } from "../../raft/message.ts";
-import { delay, performance } from "../../timers.ts";
+import { performance } from "../../timers.ts";
 import type { Cluster } from "../cluster.ts";
 import { LabError } from "../lab-error.ts";
-import type { Began } from "../lab-helpers.ts";
+import type { Began, LabHelpers } from "../lab-helpers.ts";
 
 /** How long scenarios wait for an election to be over: the lab's RaftElectionTimeout. */
 export const ELECTION_MS = 1_000;
@@ -14,20 +16,44 @@ export const MAX_TRIES = 5;
 /** How long a peer may take to create a snapshot. */
 const MAX_SNAPSHOT_MS = 2_000;
 
+interface RaftPeer {
+  readonly id: PeerId;
+  status(): Promise<Pick<PeerStatus, "id" | "state" | "currentTerm" | "logBytes">>;
+  /** Returns the commands that the peer has applied, each with its index. */
+  query(query: undefined, options: { readonly consistency: "local" }): Promise<unknown>;
+}
+
+/** What the scenarios of lab 3 need of a cluster: of flotilla's on threads, or of a student's in virtual time. */
+export interface RaftCluster extends Omit<LabHelpers, "stop" | "checkOneLeader"> {
+  readonly peers: readonly RaftPeer[];
+  readonly faults: Pick<Faults, "labrpc">;
+  peer(id: PeerId): RaftPeer;
+  checkOneLeader(): Promise<{ readonly id: PeerId }>;
+}
+
+/** How a cluster is tested. */
+interface Conditions {
+  sleep(ms: number): Promise<void>;
+  /** Whether to be as strict as the lab's tester, which allows for no stalled thread, and for no entries but commands. */
+  readonly isStrict: boolean;
+}
+
+/** The toolkit of a scenario of lab 3. */
+export type RaftLab = Lab<RaftCluster>;
+
 /** A scenario's toolkit: the cluster, and functions for randomness, waiting, fault injection and checks. */
-export class Lab {
-  readonly cluster: Cluster;
+export class Lab<Tested extends RaftCluster = Cluster> {
+  readonly cluster: Tested;
   readonly ids: readonly PeerId[];
   readonly #random: Random;
-  readonly #signal: AbortSignal;
+  readonly #conditions: Conditions;
   #step = "start";
 
-  /** @param signal aborts every sleep when the scenario is over. */
-  constructor(cluster: Cluster, random: Random, signal: AbortSignal) {
+  constructor(cluster: Tested, random: Random, conditions: Conditions) {
     this.cluster = cluster;
     this.ids = cluster.peers.map(({ id }) => id);
     this.#random = random;
-    this.#signal = signal;
+    this.#conditions = conditions;
   }
 
   /** The step that the scenario began last. */
@@ -65,7 +91,7 @@ export class Lab {
   }
 
   async sleep(ms: number): Promise<void> {
-    await delay(ms, undefined, { signal: this.#signal });
+    await this.#conditions.sleep(ms);
   }
 
   /** Waits as long as the lab's tester does before it checks, and returns the only leader. */
@@ -77,9 +103,10 @@ export class Lab {
   /**
    * Proposes a command, waits until `peers` peers have applied it, and returns its index. If that fails and the term
    * has changed, the command is proposed again: other programs may delay the leader's thread for longer than an
-   * election timeout, and a command may be lost when its leader is replaced.
+   * election timeout, and a command may be lost when its leader is replaced. A strict lab tries once.
    */
   async agree(command: unknown, peers: number): Promise<number> {
+    if (this.#conditions.isStrict) return this.cluster.one(command, peers);
     for (let tries = 1; ; tries++) {
       const before = await this.#latestTerm();
       try {
@@ -127,6 +154,14 @@ export class Lab {
     return began.flat();
   }
 
+  /** @throws LabError if the lab is strict, and a command's index is none of those that a log without gaps allows. */
+  expectIndex(index: number, ...allowed: readonly number[]): void {
+    expect(
+      !this.#conditions.isStrict || allowed.includes(index),
+      () => `start() should have returned index ${allowed.join(" or ")}, but returned ${index}.`,
+    );
+  }
+
   /** @throws LabError if any peer has applied `command`. */
   async expectNowhere(command: unknown): Promise<void> {
     const peers = await this.cluster.appliedBy(command);
@@ -138,7 +173,7 @@ export class Lab {
 
   /**
    * Checks the logs of all peers, including those that are cut off or dead. Retries for a while, since a peer takes a
-   * snapshot in the background after the entry that makes it due.
+   * snapshot in the background after the entry that makes it due. A strict lab checks once.
    * @throws LabError if a log has more than `maxBytes`, not counting its snapshot.
    */
   async expectShortLogs(maxBytes: number): Promise<void> {
@@ -148,7 +183,10 @@ export class Lab {
       const long = statuses.filter(({ logBytes }) => logBytes > maxBytes);
       if (long.length === 0) return;
       const sizes = long.map(({ id, logBytes }) => `${id}'s has ${logBytes}`).join(", ");
-      expect(performance.now() < limit, () => `A log may have ${maxBytes} bytes, but ${sizes}.`);
+      expect(
+        !this.#conditions.isStrict && performance.now() < limit,
+        () => `A log may have ${maxBytes} bytes, but ${sizes}.`,
+      );
       await this.sleep(10);
     }
   }

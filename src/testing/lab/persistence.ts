@@ -1,8 +1,8 @@
-import { ELECTION_MS, type Lab } from "./lab.ts";
+import { ELECTION_MS, type RaftLab } from "./lab.ts";
 import type { ScenarioSpec } from "./scenario.ts";
 
 /** Part 3C, first half: persistent state, while threads crash and restart. */
-export const persistence: readonly ScenarioSpec[] = [
+export const persistence: readonly ScenarioSpec<RaftLab>[] = [
   {
     name: "Persist13C",
     title: "basic persistence",
@@ -145,6 +145,6 @@ export const persistence: readonly ScenarioSpec[] = [
 ];
 
 /** Sleeps: usually too briefly for a commit on a slow network, occasionally long enough for an election. */
-async function shortSleep(lab: Lab): Promise<void> {
+async function shortSleep(lab: RaftLab): Promise<void> {
   await lab.sleep(lab.happens(0.1) ? lab.below(ELECTION_MS / 2) : lab.below(13));
 }

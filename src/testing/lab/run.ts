@@ -1,6 +1,6 @@
 import { setMaxListeners } from "node:events";
 import { hashSeed, seededRandom } from "../../base/random.ts";
-import { clearTimeout, performance, setTimeout } from "../../timers.ts";
+import { clearTimeout, delay, performance, setTimeout } from "../../timers.ts";
 import { type Cluster, spawnCluster } from "../cluster.ts";
 import { LabError } from "../lab-error.ts";
 import { Lab } from "./lab.ts";
@@ -52,7 +52,10 @@ export async function runScenario(scenario: Scenario, { seed, observe, signal }:
   const ended = new AbortController();
   // Any number of clients may sleep at a time, and each sleep listens to this signal.
   setMaxListeners(0, ended.signal);
-  const lab = new Lab(cluster, seededRandom(hashSeed(seed, scenario.name)), ended.signal);
+  const lab = new Lab(cluster, seededRandom(hashSeed(seed, scenario.name)), {
+    sleep: (ms) => delay(ms, undefined, { signal: ended.signal }),
+    isStrict: false,
+  });
   try {
     await lab.network({ unreliable: scenario.unreliable });
     const columns = await measure(scenario, lab, signal);

@@ -9,7 +9,7 @@ export interface LabColumns extends Totals {
 type Part = "3A" | "3B" | "3C" | "3D" | "4A" | "4B" | "4C";
 
 /** One of the tests of the 6.5840 labs. */
-export interface Scenario {
+export interface Scenario<Toolkit = Lab> {
   /** The name of the test in the lab. */
   readonly name: string;
   /** What is tested, in a few words. */
@@ -28,17 +28,17 @@ export interface Scenario {
    */
   readonly mit: Partial<LabColumns> | undefined;
   /** @throws LabError if the scenario fails. */
-  run(lab: Lab): Promise<void>;
+  readonly run: (lab: Toolkit) => Promise<void>;
 }
 
 /** A scenario as it is written. Its name ends with its part. By default it has 3 peers and a reliable network. */
-export interface ScenarioSpec extends Partial<Omit<Scenario, "part">> {
+export interface ScenarioSpec<Toolkit = Lab> extends Partial<Omit<Scenario<Toolkit>, "part">> {
   readonly name: `${string}${Part}`;
   readonly title: string;
-  readonly run: Scenario["run"];
+  readonly run: Scenario<Toolkit>["run"];
 }
 
 /** Fills in the defaults. */
-export function scenarioOf(spec: ScenarioSpec): Scenario {
+export function scenarioOf<Toolkit>(spec: ScenarioSpec<Toolkit>): Scenario<Toolkit> {
   return { part: spec.name.slice(-2) as Part, peers: 3, unreliable: false, mit: undefined, ...spec };
 }

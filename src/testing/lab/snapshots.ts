@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { inspectShort } from "../inspect-short.ts";
-import { expect, type Lab } from "./lab.ts";
+import { expect, type RaftLab } from "./lab.ts";
 import type { Applied } from "./log-machine.ts";
 import type { ScenarioSpec } from "./scenario.ts";
 
@@ -15,7 +15,7 @@ const ITERATIONS = 30;
 const retry = { retry: true };
 
 /** Part 3D: snapshots that replace the beginning of the log. */
-export const snapshots: readonly ScenarioSpec[] = [
+export const snapshots: readonly ScenarioSpec<RaftLab>[] = [
   {
     name: "SnapshotBasic3D",
     title: "snapshots basic",
@@ -92,7 +92,7 @@ export const snapshots: readonly ScenarioSpec[] = [
 /**
  * A victim repeatedly misses entries that the others then compact. It is usually a follower, and sometimes the leader.
  */
-async function manySnapshots(lab: Lab, fault: "cut off" | "crash" | undefined): Promise<void> {
+async function manySnapshots(lab: RaftLab, fault: "cut off" | "crash" | undefined): Promise<void> {
   await lab.cluster.one(lab.number(), 3, retry);
   let leader = await lab.leader();
   for (let round = 0; round < ITERATIONS; round++) {
@@ -116,16 +116,16 @@ async function manySnapshots(lab: Lab, fault: "cut off" | "crash" | undefined): 
 }
 
 /** A random number of commands, in half of the cases too few for a snapshot. */
-function aFew(lab: Lab): number {
+function aFew(lab: RaftLab): number {
   return SNAPSHOT_EVERY / 2 + lab.below(SNAPSHOT_EVERY);
 }
 
 /** Proposes commands in sequence. All peers must apply each of them. */
-async function commit(lab: Lab, count: number): Promise<void> {
+async function commit(lab: RaftLab, count: number): Promise<void> {
   for (let i = 0; i < count; i++) await lab.cluster.one(lab.number(), 3, retry);
 }
 
-async function crashAndRestartAll(lab: Lab): Promise<void> {
+async function crashAndRestartAll(lab: RaftLab): Promise<void> {
   for (const id of lab.ids) await lab.cluster.crash(id);
   await lab.restart(...lab.ids);
 }
@@ -134,10 +134,10 @@ async function crashAndRestartAll(lab: Lab): Promise<void> {
  * Checks that each peer's state has every command of the log once, at its index, whichever snapshots the peer began
  * with.
  */
-async function expectSameState(lab: Lab): Promise<void> {
+async function expectSameState(lab: RaftLab): Promise<void> {
   lab.step("compare the states of all peers with the log");
   for (const peer of lab.cluster.peers) {
-    const state = await peer.query<readonly Applied[]>(undefined, { consistency: "local" });
+    const state = (await peer.query(undefined, { consistency: "local" })) as readonly Applied[];
     // The `applied` event arrives shortly after the state shows the entry.
     for (const [index] of state) await lab.cluster.wait(index, 1);
     const log: Applied[] = [];

@@ -1,0 +1,164 @@
+import { existsSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
+import { availableParallelism } from "node:os";
+import { dirname } from "node:path";
+import { pathToFileURL } from "node:url";
+import { pageOf } from "../../testing/grader/page.ts";
+import { type Failed, LoadError, type Outcome, runAll } from "../../testing/grader/runs.ts";
+import { type GradedTest, tests } from "../../testing/grader/tests.ts";
+import { performance } from "../../timers.ts";
+import { interruptible } from "../interrupt.ts";
+import { UsageError } from "../usage.ts";
+import { gradeCommand } from "./command-line.ts";
+import { select } from "./select.ts";
+import { HEADING, row } from "./table.ts";
+
+/** How often progress is printed where a line cannot be overwritten. */
+const PROGRESS_MS = 5_000;
+
+interface GradeOptions {
+  readonly times: number;
+  /** The first seed. The others follow it. */
+  readonly seed: number;
+  readonly json: boolean;
+  readonly trace: boolean;
+  readonly page?: string | undefined;
+}
+
+/** A test with its outcomes. After an endless loop, it has fewer than were planned. */
+interface Graded {
+  readonly test: GradedTest;
+  readonly runs: Outcome[];
+}
+
+/** `lab --raft`: tests a solution. @returns the exit code. @throws UsageError */
+export async function grade(file: string, names: readonly string[], options: GradeOptions): Promise<number> {
+  const graded = select(tests, names).map((test): Graded => ({ test, runs: [] }));
+  if (options.page !== undefined && !existsSync(dirname(options.page))) {
+    throw new UsageError(`--page: there is no folder ${dirname(options.page)}`);
+  }
+  return interruptible("flotilla lab: ended early\n", async (signal) => {
+    try {
+      if (!existsSync(file)) throw new LoadError("There is no such file. `flotilla lab --init raft.ts` writes one.");
+      await runTests(file, graded, options, signal);
+    } catch (error) {
+      if (!(error instanceof LoadError)) throw error;
+      process.stderr.write(`flotilla: ${file} cannot be loaded as a solution. ${error.message}\n`);
+      return 2;
+    }
+    const all = graded.flatMap(({ test, runs }) => runs.map((run) => ({ test, run })));
+    const shown = all.find(({ run }) => "error" in run) ?? all.at(-1);
+    if (options.page !== undefined && shown !== undefined) await writePage(options.page, file, shown, signal);
+    const text = options.json
+      ? JSON.stringify(
+          graded.map((one) => asJson(file, one)),
+          undefined,
+          2,
+        )
+      : summaryOf(file, graded, options).join("\n");
+    process.stdout.write(`${text}\n`);
+    return all.some(({ run }) => "error" in run) ? 1 : 0;
+  });
+}
+
+/** Fills in the outcomes, and prints each row of the table as soon as it is known. */
+async function runTests(file: string, graded: readonly Graded[], options: GradeOptions, signal: AbortSignal) {
+  const { times, json, trace: isTraced } = options;
+  const seeds = Array.from({ length: times }, (_, at) => (options.seed + at) % 2 ** 32);
+  const planned = graded.flatMap(({ test }) => seeds.map((seed) => ({ name: test.name, seed, isTraced })));
+  // A debugger would show the breakpoints of several threads at once.
+  const threads = process.features.inspector && (await import("node:inspector")).url() ? 1 : availableParallelism();
+  const progress = progressOn(process.stderr);
+  const print = (lines: readonly string[], stream: NodeJS.WriteStream = process.stdout) => {
+    progress.clear();
+    stream.write(lines.map((line) => `${line.trimEnd()}\n`).join(""));
+  };
+  let [done, failed] = [0, 0];
+  try {
+    for await (const outcome of runAll(pathToFileURL(file).href, planned, threads, signal)) {
+      const { test, runs } = graded[Math.floor(done / times)] as Graded;
+      if (done++ === 0 && !json) print(HEADING);
+      if ("error" in outcome) failed++;
+      runs.push({ ...outcome, trace: [] });
+      if (isTraced)
+        print([`--- ${test.name}, seed ${outcome.seed}`, ...outcome.trace], json ? process.stderr : undefined);
+      if (!json && (runs.length === times || ("error" in outcome && outcome.error.isEndless))) print([row(test, runs)]);
+      if (times > 1) progress.show(`${done} of ${planned.length} runs, ${failed} failed`);
+    }
+  } finally {
+    progress.clear();
+  }
+}
+
+function progressOn(stream: NodeJS.WriteStream) {
+  let shownAt = Number.NEGATIVE_INFINITY;
+  return {
+    clear: () => void (stream.isTTY && stream.write("\r\u001b[K")),
+    show(text: string) {
+      if (stream.isTTY) stream.write(`\r${text}`);
+      else if (performance.now() - shownAt >= PROGRESS_MS) {
+        shownAt = performance.now();
+        stream.write(`${text}\n`);
+      }
+    },
+  };
+}
+
+/** The counts, a line for each later test that failed, and the first failure in full. */
+function summaryOf(file: string, graded: readonly Graded[], { times, seed }: GradeOptions): string[] {
+  const failuresOf = ({ test, runs }: Graded) => runs.flatMap((run) => ("error" in run ? [{ test, ...run }] : []));
+  const [first, ...others] = graded.flatMap((one) => failuresOf(one).slice(0, 1));
+  const seeds = times === 1 ? `seed ${seed}` : `${times} seeds from ${seed}`;
+  if (first === undefined) return ["", `Passed ${graded.length} of ${graded.length} tests, with ${seeds}.`];
+  const failedSeeds = new Set(graded.flatMap(failuresOf).map((run) => run.seed)).size;
+  const skipped = graded.filter(({ runs }) => runs.length === 0).length;
+  return [
+    "",
+    `Failed ${1 + others.length} of ${graded.length} tests, with ${seeds}.`,
+    ...(times > 1 ? [`${failedSeeds} of ${times} seeds failed.`] : []),
+    ...(skipped > 0 ? [`Not run after the endless loop: ${skipped}.`] : []),
+    ...others.map(({ test, seed, error }) => `  ${test.name}, seed ${seed}: ${error.message.split("\n")[0]}`),
+    "",
+    `The first failure: ${first.test.name} (${first.test.title}), seed ${first.seed}`,
+    explanationOf(first.error),
+    "",
+    ...first.error.timeline,
+    "",
+    "Repeat it with this command. Add --trace for all events, or --page failure.html for a diagram.",
+    `  ${repeatCommand(file, first.test, first.seed)}`,
+  ];
+}
+
+function explanationOf({ rule, message }: Failed): string {
+  return rule === undefined ? message : `Rule: ${rule}\n${message}`;
+}
+
+function repeatCommand(file: string, { name }: GradedTest, seed: number): string {
+  return gradeCommand(file, name, "--seed", String(seed));
+}
+
+/** Repeats a run for its events, which are too many to keep of every run. */
+async function writePage(path: string, file: string, shown: { test: GradedTest; run: Outcome }, signal: AbortSignal) {
+  const { test } = shown;
+  const { seed, stopAt } = shown.run;
+  const run = { name: test.name, seed, stopAt, keepsEvents: true };
+  for await (const outcome of runAll(pathToFileURL(file).href, [run], 1, signal)) {
+    const failure = "error" in outcome ? outcome.error : undefined;
+    const command = repeatCommand(file, test, seed);
+    await writeFile(
+      path,
+      await pageOf({ title: test.name, peers: test.peers, events: outcome.events, failure, command }),
+    );
+  }
+}
+
+function asJson(file: string, { test, runs }: Graded) {
+  const { name, title, part, kind, peers, unreliable, mit = null } = test;
+  const passed = runs.length > 0 && runs.every((run) => "columns" in run);
+  const described = runs.map(({ seed, ...run }) => {
+    if ("columns" in run) return { seed, passed: true, ...run.columns };
+    const { message: error, rule = null, peer = null, timeline } = run.error;
+    return { seed, passed: false, error, rule, peer, timeline, command: repeatCommand(file, test, seed) };
+  });
+  return { name, title, part, kind, peers, unreliable, mit, passed, runs: described };
+}

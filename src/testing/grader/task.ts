@@ -1,0 +1,37 @@
+import type { LabColumns } from "../lab/scenario.ts";
+import type { LabEvent } from "./events.ts";
+import type { Failure } from "./failure.ts";
+
+// What the command and the threads of its pool exchange.
+
+/** A run of one test. */
+export interface Run {
+  readonly name: string;
+  readonly seed: number;
+  readonly isTraced?: boolean;
+  readonly keepsEvents?: boolean;
+  /** The run fails as an endless loop instead of entering the solution's code for this time, counted from 1. */
+  readonly stopAt?: number | undefined;
+}
+
+export interface Task extends Run {
+  readonly href: string;
+  /** Shared memory, in which a thread that cannot answer shows its progress. */
+  readonly pulse: Int32Array;
+}
+
+/** The place in `pulse` of the thread's id. It is 0 unless the solution is being loaded or tested. */
+export const THREAD = 0;
+/** The place in `pulse` that counts how often the solution's code was entered. */
+export const ENTRIES = 1;
+
+/** A failure as plain data, with the last events as text. */
+export interface Failed extends Pick<Failure, "message" | "rule" | "peer" | "isEndless"> {
+  readonly timeline: readonly string[];
+}
+
+/** How a run ended. `events` and `trace` are empty unless the run asked for them. */
+export type Outcome = Pick<Run, "seed" | "stopAt"> & {
+  readonly events: readonly LabEvent[];
+  readonly trace: readonly string[];
+} & ({ readonly columns: LabColumns } | { readonly error: Failed });

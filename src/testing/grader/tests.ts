@@ -1,0 +1,64 @@
+import { messageOf } from "../../base/thrown.ts";
+import { Lab, type RaftCluster, type RaftLab } from "../lab/lab.ts";
+import { raftScenarios } from "../lab/raft.ts";
+import type { Scenario } from "../lab/scenario.ts";
+import type { Totals } from "../lab-helpers.ts";
+import { Failure } from "./failure.ts";
+import { startLabCluster } from "./lab-cluster.ts";
+import type { Sandbox, Test } from "./sandbox.ts";
+
+const scripts: readonly Test[] = [];
+
+const PARTS = ["3A", "3B", "3C", "3D"] as const;
+
+/** The rule behind a scenario's own checks, by its name or else its part. */
+const RULES: Readonly<Record<string, string>> = {
+  RPCBytes3B: "§5.3, Figure 2: a leader sends a follower only the entries from its nextIndex on",
+  Count3B: "§5.2, and the lab's budget of requests: about ten heartbeats a second, and few requests for a command",
+  "3A": "§5.2, Figure 2: a candidate begins its election by incrementing its term",
+  "3B": "§5.3: a leader appends each command at its next index, and commits it only when a majority has it",
+  "3C": "§5.4, Figure 3, Leader Completeness: a committed entry stays in the log",
+  "3D": "§7: a snapshot replaces the entries that it covers, also in the saved state",
+};
+
+/** A script or one of the lab's tests, with what the table says about it. */
+export interface GradedTest extends Omit<Test, "run">, Pick<Scenario, "mit" | "unreliable"> {
+  readonly kind: "script" | "lab";
+  /** Resolves with the totals, if it is one of the lab's tests. */
+  run(sandbox: Sandbox): Promise<Totals | undefined>;
+}
+
+/** All tests of a solution: for each part its scripts, and then the lab's tests. */
+export const tests: readonly GradedTest[] = PARTS.flatMap((part) => [
+  ...scripts.filter((script) => script.part === part).map(ofScript),
+  ...raftScenarios.filter((scenario) => scenario.part === part).map((scenario) => ofScenario(scenario, part)),
+]);
+
+function ofScript(script: Test): GradedTest {
+  const run = (sandbox: Sandbox) => script.run(sandbox).then(() => undefined);
+  return { ...script, kind: "script", mit: undefined, unreliable: false, run };
+}
+
+function ofScenario(scenario: Scenario<RaftLab>, part: Test["part"]): GradedTest {
+  async function run(sandbox: Sandbox): Promise<Totals> {
+    class NotingLab extends Lab<RaftCluster> {
+      override step(text: string): void {
+        super.step(text);
+        sandbox.note(text);
+      }
+    }
+    const lab = new NotingLab(startLabCluster(sandbox), sandbox.random, {
+      sleep: (ms) => sandbox.sleep(ms),
+      isStrict: true,
+    });
+    try {
+      await lab.network({ unreliable: scenario.unreliable });
+      await scenario.run(lab);
+      return await lab.cluster.totals();
+    } catch (error) {
+      const rule = error instanceof Failure ? error.rule : (RULES[scenario.name] ?? RULES[part]);
+      throw new Failure(`${messageOf(error)}\nThe test's step: ${lab.lastStep}.`, { rule });
+    }
+  }
+  return { ...scenario, part, kind: "lab", run };
+}
