@@ -4,6 +4,8 @@ import type { LabEvent } from "./events.ts";
 import { isIndex, revealedLogs } from "./revealed-logs.ts";
 import { rowsOf, seconds } from "./rows.ts";
 
+/** A browser cannot scroll through many more rows than this. Only an endless loop has as many. */
+const MAX_ROWS = 200_000;
 const DETAIL = { depth: 4, maxArrayLength: 5, maxStringLength: 60, breakLength: 48 };
 
 /** A run of one test on a solution. */
@@ -22,7 +24,9 @@ export interface DrawnRun {
 
 /** Renders a run as a self-contained HTML file with a diagram of its messages. The failure is the last row. */
 export function pageOf({ title, peers, events, failure, command }: DrawnRun): Promise<string> {
-  const described = rowsOf(events);
+  const omitted = events.length - MAX_ROWS;
+  const gap: LabEvent = { at: events[omitted]?.at ?? 0, kind: "note", text: `${omitted} earlier events omitted` };
+  const described = rowsOf(omitted > 0 ? [gap, ...events.slice(omitted)] : events);
   const changes = revealedLogs(described);
   const rows = described.map(({ event, peer, text, sentIn, lostTo }, position): DiagramRow => {
     const kind = event.kind === "answer" && event.reply === undefined ? "silence" : event.kind;
