@@ -1,0 +1,205 @@
+// Part 3A: terms and votes. All logs are empty, and the peer never restarts.
+import { agree, type Script, type Stage } from "./stage.ts";
+
+const STALE = "§5.1, Figure 2: a server rejects a request of an earlier term, and replies with its own term";
+const ONE_VOTE = "§5.2, Figure 2: a server votes for at most one candidate in a term";
+const MAJORITY = "§5.2, Figure 2: a candidate wins only with the votes of a majority, all given in its current term";
+export const LATER_TERM = "§5.1, Figure 2: a server that sees a later term adopts it and becomes a follower";
+
+/** Gives the peer a second to adopt the term that it has seen in `message`. Nobody votes for it in that term. */
+export async function expectDeposed(s: Stage, term: number, message: string): Promise<void> {
+  await s.within(1000, () => s.term >= term);
+  s.forbid(s.term < term, `saw term ${term} in ${message}, but is still in term ${s.term}.`);
+  await s.within(50, () => !s.isLeader);
+  s.forbid(s.isLeader, `saw term ${term} in ${message}, but says that it leads term ${s.term}, which it never won.`);
+}
+
+async function expectNoSecondVote(s: Stage, term: number, history: string): Promise<void> {
+  s.forbid(await s.votesFor(2, term), `${history} It then voted for peer 2 in that term, so two leaders could win it.`);
+}
+
+async function expectNoWin(s: Stage, ms: number, votes: string): Promise<void> {
+  s.forbid(await s.within(ms, () => s.isLeader), `became leader of term ${s.term} ${votes}`);
+}
+
+export const elections: Script[] = [
+  {
+    name: "LaterAppend",
+    title: "a later term in appendEntries deposes",
+    rule: LATER_TERM,
+    async play(s) {
+      await s.candidacy();
+      const first = s.leader(2);
+      await first.append();
+      await expectDeposed(s, first.term, "an appendEntries request while it was a candidate");
+      await s.elect();
+      const second = s.leader(1);
+      await second.append();
+      await expectDeposed(s, second.term, "an appendEntries request while it was leader");
+    },
+  },
+  {
+    name: "LaterVoteRequest",
+    title: "a later term in requestVote deposes",
+    rule: LATER_TERM,
+    async play(s) {
+      await s.candidacy();
+      const first = s.laterTerm(100);
+      await s.votesFor(1, first);
+      await expectDeposed(s, first, "a requestVote request while it was a candidate");
+      await s.elect();
+      s.answer = () => undefined;
+      const second = s.laterTerm(100);
+      // A leader may ignore candidates altogether (§6), but not vote or adopt the term and go on leading.
+      if ((await s.votesFor(1, second)) || s.term >= second) {
+        await expectDeposed(s, second, "a requestVote request while it was leader");
+      }
+    },
+  },
+  {
+    name: "LaterVoteReply",
+    title: "a later term in a reply deposes a candidate",
+    rule: LATER_TERM,
+    async play(s) {
+      const term = s.laterTerm(100);
+      s.answer = () => ({ term, voteGranted: false });
+      await s.candidacy();
+      await expectDeposed(s, term, "a reply to its requestVote");
+    },
+  },
+  {
+    name: "LaterAppendReply",
+    title: "a later term in a reply deposes a leader",
+    rule: LATER_TERM,
+    async play(s) {
+      await s.elect();
+      const term = s.laterTerm(100);
+      let isTold = false;
+      s.answer = ({ method }) => {
+        if (method !== "appendEntries") return undefined;
+        isTold = true;
+        return { term, success: false };
+      };
+      await s.reach("send a heartbeat", () => isTold);
+      await expectDeposed(s, term, "a reply to its appendEntries");
+    },
+  },
+  {
+    name: "StaleVoteRequest",
+    title: "no vote for a candidate of an earlier term",
+    rule: STALE,
+    async play(s) {
+      const leader = s.leader(1);
+      await leader.store();
+      const stale = leader.term - 1;
+      s.forbid(await s.votesFor(2, stale), `was in term ${leader.term}, but voted for a candidate of term ${stale}.`);
+      s.forbid(s.term < leader.term, `went back from term ${leader.term} to term ${s.term}.`);
+    },
+  },
+  {
+    name: "StaleAppend",
+    title: "a leader of an earlier term is rejected",
+    rule: STALE,
+    async play(s) {
+      const [old, leader] = [s.leader(1), s.leader(2)];
+      await leader.store();
+      const { success, term } = await old.append();
+      s.forbid(success, `was in term ${leader.term}, but accepted a heartbeat of term ${old.term}.`);
+      s.forbid(s.term < leader.term, `went back from term ${leader.term} to term ${s.term}.`);
+      s.forbid(term < leader.term, `was in term ${leader.term}, but told a deposed leader that the term is ${term}.`);
+    },
+  },
+  {
+    name: "OneVote",
+    title: "one vote in a term",
+    rule: ONE_VOTE,
+    async play(s) {
+      const term = await s.getVote(1);
+      await expectNoSecondVote(s, term, `voted for peer 1 in term ${term}.`);
+    },
+  },
+  {
+    name: "OwnVote",
+    title: "a candidate has voted for itself",
+    rule: ONE_VOTE,
+    async play(s) {
+      const { term } = await s.candidacy();
+      await expectNoSecondVote(s, term, `was a candidate in term ${term}, and so had voted for itself.`);
+    },
+  },
+  {
+    name: "VoteAfterHeartbeat",
+    title: "a heartbeat does not clear the vote",
+    rule: ONE_VOTE,
+    peers: 5,
+    async play(s) {
+      const term = await s.getVote(1);
+      await s.leader(1, { term }).store();
+      await expectNoSecondVote(s, term, `voted for peer 1 in term ${term}, and got a heartbeat of the same term.`);
+    },
+  },
+  {
+    name: "VoteAfterDefeat",
+    title: "a defeated candidate keeps its vote",
+    rule: ONE_VOTE,
+    peers: 5,
+    async play(s) {
+      const { term } = await s.candidacy();
+      await s.leader(1, { term }).store();
+      await expectNoSecondVote(s, term, `voted for itself in term ${term}, and followed the winner of that term.`);
+    },
+  },
+  {
+    name: "MajorityOfVotes",
+    title: "half of the votes do not win",
+    rule: MAJORITY,
+    peers: 4,
+    async play(s) {
+      // Each term has another voter, so votes that are carried over would make a majority.
+      s.answer = ({ to, args: { term } }) => ({ term, voteGranted: to === 1 + (term % 3) });
+      const { term } = await s.candidacy();
+      await s.reach("campaign twice more", () => s.isLeader || s.term > term + 1);
+      await expectNoWin(s, 100, "with 2 of 4 votes. Refusals and votes of earlier terms do not count.");
+    },
+  },
+  {
+    name: "DistinctVoters",
+    title: "a voter counts once",
+    rule: MAJORITY,
+    peers: 4,
+    async play(s) {
+      s.answer = (request) => (request.to === 1 ? s.hold(agree(request)) : undefined);
+      const { term } = await s.candidacy();
+      await s.within(5000, () => s.held > 1 || s.term > term);
+      if (s.term > term || s.held < 2) return;
+      s.release();
+      await expectNoWin(s, 300, "with 2 of 4 votes. It asked peer 1 twice, and that vote counts only once.");
+    },
+  },
+  {
+    name: "StaleVote",
+    title: "a vote of an earlier term is not counted",
+    rule: MAJORITY,
+    async play(s) {
+      s.answer = (request) => (request.to === 2 && s.held === 0 ? s.hold(agree(request)) : undefined);
+      const { term } = await s.candidacy();
+      await s.reach("campaign again", () => s.term > term);
+      s.release();
+      s.answer = () => undefined;
+      await expectNoWin(s, 300, `with a delayed vote of term ${term}. Compare the request's term when a reply comes.`);
+    },
+  },
+  {
+    name: "VoteAfterDeposal",
+    title: "a deposed candidate counts no votes",
+    rule: MAJORITY,
+    async play(s) {
+      s.answer = (request) => s.hold(agree(request));
+      const { term } = await s.candidacy();
+      s.answer = () => undefined;
+      await s.leader(1).store();
+      s.release();
+      await expectNoWin(s, 300, `with delayed votes of term ${term}, although it had since followed another leader.`);
+    },
+  },
+];

@@ -1,0 +1,32 @@
+import type { Test } from "../sandbox.ts";
+import { elections } from "./elections.ts";
+import { persistence } from "./persistence.ts";
+import { replication } from "./replication.ts";
+import { snapshots } from "./snapshots.ts";
+import { type Script, Stage } from "./stage.ts";
+import { Unreached } from "./unreached.ts";
+
+function testsOf(part: Test["part"], list: readonly Script[]): Test[] {
+  return list.map(({ name, title, rule, peers = 3, play }) => ({
+    name: name + part,
+    title,
+    part,
+    peers,
+    async run(sandbox) {
+      try {
+        await play(new Stage(sandbox, rule));
+      } catch (thrown) {
+        if (!(thrown instanceof Unreached)) throw thrown;
+        sandbox.note(`no verdict: the peer ${thrown.message}`);
+      }
+    },
+  }));
+}
+
+/** The checks of single rules, with one real peer. Each needs only its own part of a solution, and those before it. */
+export const scripts: readonly Test[] = [
+  ...testsOf("3A", elections),
+  ...testsOf("3B", replication),
+  ...testsOf("3C", persistence),
+  ...testsOf("3D", snapshots),
+];

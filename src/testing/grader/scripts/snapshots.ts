@@ -1,0 +1,226 @@
+// Part 3D: snapshots, both the service's own and those that a leader sends.
+import { expectDeposed, LATER_TERM } from "./elections.ts";
+import type { Leader } from "./leader.ts";
+import { expectLastEntry, LAST_ENTRY, MATCH_INDEX, UP_TO_DATE } from "./replication.ts";
+import { agree, type Script, type Stage } from "./stage.ts";
+
+const SAVED = "§7, Figure 13: a server saves its snapshot together with its state, in every save";
+
+/** The peer gets `stored` of a leader's five entries, and its service takes a snapshot of the first three. */
+async function compact(s: Stage, stored: number): Promise<Leader> {
+  const leader = s.leader(1, { adds: 5 });
+  await leader.store({ through: stored });
+  await leader.commit(3);
+  await s.snapshot();
+  return leader;
+}
+
+/** The peer leads, and compacts an entry that only peer 1 has acknowledged. Peer 2 thus needs the snapshot. */
+async function leaveBehind(s: Stage, onSnapshot: Stage["answer"]): Promise<void> {
+  await s.elect();
+  let isSent = false;
+  s.answer = (request) => {
+    if (request.method !== "installSnapshot") return request.to === 1 ? agree(request) : undefined;
+    isSent = true;
+    return onSnapshot(request);
+  };
+  s.committed = [s.start()];
+  await s.reach("apply its entry", () => s.applied === 1);
+  await s.snapshot();
+  await s.reach("send its snapshot to peer 2", () => isSent);
+}
+
+export const snapshots: Script[] = [
+  {
+    name: "StaleSnapshotTerm",
+    title: "a snapshot of an earlier term is rejected",
+    rule: "§7, Figure 13: a server replies at once, with its own term, to a request of an earlier term",
+    async play(s) {
+      const old = s.leader(1, { adds: 2 });
+      const leader = s.leader(2, { log: old.log });
+      await leader.store({ through: 0 });
+      const { term } = await old.install(2);
+      s.forbid(term < leader.term, `was in term ${leader.term}, but told a deposed leader that the term is ${term}.`);
+      await s.settle();
+      s.forbid(
+        s.applied > 0,
+        `was in term ${leader.term}, but installed a snapshot from a leader of term ${old.term}.`,
+      );
+    },
+  },
+  {
+    name: "LaterSnapshot",
+    title: "a later term in installSnapshot deposes",
+    rule: LATER_TERM,
+    async play(s) {
+      for (const role of ["a candidate", "leader"]) {
+        await (role === "leader" ? s.elect() : s.candidacy());
+        s.answer = () => undefined;
+        const leader = s.leader(1, { log: s.committed, adds: 2 });
+        await leader.install(leader.log.length);
+        await expectDeposed(s, leader.term, `an installSnapshot request while it was ${role}`);
+      }
+    },
+  },
+  {
+    name: "LaterSnapshotReply",
+    title: "a later term in a reply to a snapshot deposes",
+    rule: LATER_TERM,
+    async play(s) {
+      const term = s.laterTerm(100);
+      await leaveBehind(s, () => ({ term }));
+      await expectDeposed(s, term, "a reply to its installSnapshot");
+    },
+  },
+  {
+    name: "SnapshotMatchIndex",
+    title: "an acknowledged snapshot covers only its entries",
+    rule: MATCH_INDEX,
+    async play(s) {
+      await leaveBehind(s, (request) => s.hold(agree(request)));
+      s.answer = () => undefined;
+      s.start();
+      s.hint = "Peer 2 acknowledged a snapshot that ends at entry 1, and no follower has entry 2.";
+      s.release();
+      await s.settle();
+    },
+  },
+  {
+    name: "OldSnapshot",
+    title: "a delayed snapshot takes nothing back",
+    rule: "§7, Figure 13: a snapshot never takes the state machine back",
+    async play(s) {
+      const leader = await compact(s, 5);
+      await leader.install(2);
+      await leader.commit(5);
+      await leader.install(4);
+      await s.settle();
+    },
+  },
+  {
+    name: "KeepSuffix",
+    title: "entries after a matching snapshot are kept",
+    rule: "§7, Figure 13: a follower that has the snapshot's last entry keeps the entries after it",
+    async play(s) {
+      const leader = s.leader(1, { adds: 5 });
+      await leader.store();
+      await leader.install(3);
+      await s.settle(50);
+      s.forbid(
+        !(await leader.finds(5)),
+        "acknowledged entries 1 to 5, but lost entry 5 to a snapshot that ends at entry 3.",
+      );
+      await leader.commit(5);
+    },
+  },
+  {
+    name: "DiscardSuffix",
+    title: "entries after a conflicting snapshot are discarded",
+    rule: "§7, Figure 13: a follower that lacks the snapshot's last entry discards its entire log",
+    peers: 5,
+    async play(s) {
+      const old = s.leader(1, { adds: 4 });
+      await old.store();
+      const leader = s.leader(2, { adds: 2 });
+      await leader.install(2);
+      await s.reach("apply the snapshot", () => s.applied === 2);
+      const { lastLogIndex } = await s.candidacy();
+      s.forbid(
+        lastLogIndex > 2,
+        `installed a snapshot that ends with entry 2 of term ${leader.term}, but kept entries of term ${old.term} after it: it campaigned with lastLogIndex ${lastLogIndex}.`,
+      );
+    },
+  },
+  {
+    name: "CompactPrefix",
+    title: "snapshot() discards only what it covers",
+    rule: "§7: a server discards its log only up to the snapshot's last included index",
+    async play(s) {
+      const leader = await compact(s, 5);
+      s.forbid(!(await leader.finds(5)), "acknowledged entries 1 to 5, but lost entry 5 in snapshot(3).");
+      await leader.commit(5);
+    },
+  },
+  {
+    name: "AppendOverSnapshot",
+    title: "a request may begin inside the snapshot",
+    rule: "§5.3, §7: a follower skips the entries that its snapshot covers, or rejects the request",
+    async play(s) {
+      const leader = await compact(s, 4);
+      s.hint = "A request began before the snapshot's last entry.";
+      await leader.append({ after: 1, through: 2 });
+      s.forbid(!(await leader.finds(4)), `acknowledged entry 4, but lost it. ${s.hint}`);
+      const { success } = await leader.append({ after: 1 });
+      if (!success) await leader.store({ after: 4 });
+      s.forbid(!(await leader.finds(5)), `acknowledged entry 5, but does not have it. ${s.hint}`);
+      await leader.commit(5);
+    },
+  },
+  {
+    name: "VoteAfterCompaction",
+    title: "a snapshot's last entry counts in votes",
+    rule: UP_TO_DATE,
+    peers: 5,
+    async play(s) {
+      const old = s.leader(2, { adds: 4 });
+      const leader = await compact(s, 3);
+      for (const [candidate, log] of [
+        [2, old.log],
+        [3, leader.log.slice(0, 2)],
+      ] as const) {
+        s.forbid(
+          await s.votesFor(candidate, s.laterTerm(), log),
+          `voted for a log that ends with entry ${log.length} of term ${log[0]?.term}, although its snapshot ends with entry 3 of term ${leader.term}. If the log is empty, compare with the snapshot.`,
+        );
+      }
+    },
+  },
+  {
+    name: "CandidateSnapshot",
+    title: "a candidate's log includes its snapshot",
+    rule: LAST_ENTRY,
+    async play(s) {
+      const old = await compact(s, 3);
+      await expectLastEntry(s, 3, old.term);
+      await s.leader(1, { log: old.log }).install(5);
+      await s.reach("apply the snapshot", () => s.applied === 5);
+      await expectLastEntry(s, 5, old.term);
+    },
+  },
+  {
+    name: "SavedSnapshot",
+    title: "an installed snapshot survives a restart",
+    rule: SAVED,
+    async play(s) {
+      const leader = s.leader(1, { adds: 4 });
+      await leader.store({ through: 0 });
+      await leader.install(3);
+      await s.reach("apply the snapshot", () => s.applied === 3);
+      await s.settle(50);
+      s.restart();
+      s.forbid(s.applied !== 3, "installed a snapshot, but the persister did not have it at a restart.");
+      s.forbid(
+        !(await leader.finds(3)),
+        "installed a snapshot, but after a restart did not know its last index and term.",
+      );
+    },
+  },
+  {
+    name: "SnapshotInLaterSaves",
+    title: "later saves keep the snapshot",
+    rule: SAVED,
+    async play(s) {
+      const leader = await compact(s, 3);
+      const wasSaved = s.hasSavedSnapshot;
+      for (const index of [4, 5]) {
+        await leader.store({ after: index - 1, through: index });
+        s.forbid(
+          wasSaved && !s.hasSavedSnapshot,
+          `erased its snapshot when it saved entry ${index}. save() replaces both, so pass the snapshot every time, and read it back at a restart.`,
+        );
+        s.restart();
+        await leader.commit(index);
+      }
+    },
+  },
+];

@@ -1,0 +1,277 @@
+import { inspectShort } from "../../inspect-short.ts";
+import type { LabEvent, Reply, Request } from "../events.ts";
+import { Failure } from "../failure.ts";
+import type { Sandbox } from "../sandbox.ts";
+import type { LabEntry, RequestVoteArgs, RpcArgs, RpcMethod, RpcReplies } from "../solution.ts";
+import { Leader } from "./leader.ts";
+import { Unreached } from "./unreached.ts";
+
+/** The real peer. The script plays all others. */
+const PEER = 0;
+/** How long a script waits for something that a correct peer does in its own time. */
+const PATIENCE_MS = 20_000;
+/** How long a lost request takes to fail, and the pause before a played peer repeats one. */
+const RETRY_MS = 50;
+
+/** A check of one rule. It sends only what correct peers could have sent, and fails only if the rule is broken. */
+export interface Script {
+  readonly name: string;
+  readonly title: string;
+  readonly rule: string;
+  /** Default: 3. */
+  readonly peers?: number;
+  play(s: Stage): Promise<void>;
+}
+
+/** What a played peer replies. Undefined loses the request. */
+type Answer = (request: Request) => Reply | Promise<Reply> | undefined;
+
+/** The reply of a peer that grants or accepts the request. */
+export function agree({ method, args: { term } }: Request): Reply {
+  if (method === "installSnapshot") return { term };
+  return method === "requestVote" ? { term, voteGranted: true } : { term, success: true };
+}
+
+/** The last index that an acknowledgement of the request vouches for. NaN for a request for a vote. */
+export function lastIndexOf({ method, args }: Request): number {
+  if (method === "requestVote") return Number.NaN;
+  return method === "appendEntries" ? args.prevLogIndex + args.entries.length : args.lastIncludedIndex;
+}
+
+/** Followers that get no entry after `index`. */
+export function through(index: number): Answer {
+  return (request) => (lastIndexOf(request) <= index ? agree(request) : undefined);
+}
+
+/** One real peer, and the means to play the others. Throughout, the peer may commit only what is in `committed`. */
+export class Stage {
+  /** Answers the peer's requests. It never rejects entries in the peer's term: a solution may need more fields then. */
+  answer: Answer = () => undefined;
+  /** The entries that are committed, or that the script's replies may commit, from index 1. */
+  committed: readonly LabEntry[] = [];
+  /** Explains a wrong commit in this situation. */
+  hint = "";
+  readonly #sandbox: Sandbox;
+  readonly #rule: string;
+  readonly #held: (() => void)[] = [];
+  /** The last index that has reached each played peer since the last `elect`. */
+  readonly #delivered = new Map<number, number>();
+  #voteRequest: RequestVoteArgs | undefined;
+  #lastTerm = 0;
+  #commands = 0;
+  #wake = () => {};
+
+  constructor(sandbox: Sandbox, rule: string) {
+    this.#sandbox = sandbox;
+    this.#rule = rule;
+    const { onEvent } = sandbox;
+    sandbox.onEvent = (event) => {
+      onEvent(event);
+      this.#check(event);
+      this.#wake();
+    };
+    sandbox.transport = (request) => this.#carry(request);
+    sandbox.start(PEER);
+  }
+
+  get term(): number {
+    return this.#sandbox.stateOf(PEER).term;
+  }
+
+  get isLeader(): boolean {
+    return this.#sandbox.stateOf(PEER).isLeader;
+  }
+
+  /** The last index that the peer's service has. */
+  get applied(): number {
+    return this.#sandbox.appliedBy(PEER).length;
+  }
+
+  get hasSavedSnapshot(): boolean {
+    return Boolean(this.#sandbox.savedBy(PEER)?.snapshot?.length);
+  }
+
+  /** How many replies wait for `release`. */
+  get held(): number {
+    return this.#held.length;
+  }
+
+  /** Fails the script if the rule is broken. `did` continues "Peer 0 ". */
+  forbid(isBroken: boolean, did: string): void {
+    if (isBroken) throw new Failure(`Peer ${PEER} ${did}`.trim(), { rule: this.#rule, peer: PEER });
+  }
+
+  /** Waits until the condition holds, at most `ms`. @returns whether it does. */
+  async within(ms: number, condition: () => boolean): Promise<boolean> {
+    let isLate = false;
+    const cancel = this.#sandbox.after(ms, () => {
+      isLate = true;
+      this.#wake();
+    });
+    while (!condition() && !isLate) await new Promise<void>((resolve) => (this.#wake = resolve));
+    cancel();
+    return condition();
+  }
+
+  /** Waits for the peer to do what the script needs. */
+  async reach(what: string, condition: () => boolean): Promise<void> {
+    if (!(await this.within(PATIENCE_MS, condition))) throw new Unreached(`did not ${what}`);
+  }
+
+  /** Lets time pass. The default is enough for a peer that applies late. */
+  settle(ms = 1000): Promise<void> {
+    return this.#sandbox.sleep(ms);
+  }
+
+  /** A term that nobody has used. The gap leaves room for the peer's own elections. */
+  laterTerm(gap = 10): number {
+    this.#lastTerm = Math.max(this.#lastTerm, this.term) + gap;
+    return this.#lastTerm;
+  }
+
+  /** A played leader, by default of a later term. It has `log`, and then `adds` entries of its own. */
+  leader(id: number, { term = this.laterTerm(), log = [] as readonly LabEntry[], adds = 0 } = {}): Leader {
+    const own = Array.from({ length: adds }, (_, at) => ({
+      index: log.length + at + 1,
+      term,
+      command: this.#command(),
+    }));
+    return new Leader(this, id, term, [...log, ...own]);
+  }
+
+  /** Sends a played peer's request. */
+  async call<Method extends RpcMethod>(from: number, method: Method, args: RpcArgs[Method]) {
+    let reply: RpcReplies[Method] | undefined;
+    void this.#sandbox.call(from, PEER, method, args).then((result) => {
+      reply = result;
+      this.#wake();
+    });
+    await this.within(PATIENCE_MS, () => reply !== undefined);
+    if (reply === undefined) throw new Unreached(`did not reply to ${method}`);
+    return reply;
+  }
+
+  /** Asks once for a vote, for a candidate with this log. */
+  async ask(candidateId: number, term: number, log: readonly LabEntry[] = []): Promise<boolean> {
+    const args = { term, candidateId, lastLogIndex: log.length, lastLogTerm: log.at(-1)?.term ?? 0 };
+    return (await this.call(candidateId, "requestVote", args)).voteGranted;
+  }
+
+  /** Asks until the peer votes or campaigns, since it may refuse everyone for a while after it has heard a leader. */
+  async votesFor(candidateId: number, term: number, log: readonly LabEntry[] = []): Promise<boolean> {
+    const last = Math.max(term, this.term);
+    const deadline = this.#sandbox.now + PATIENCE_MS / 4;
+    while (this.term <= last && this.#sandbox.now < deadline) {
+      if (await this.ask(candidateId, term, log)) return true;
+      await this.settle(RETRY_MS);
+    }
+    return false;
+  }
+
+  /** Gets the vote of a peer with an empty log. @returns its term. */
+  async getVote(candidateId: number): Promise<number> {
+    const term = this.laterTerm();
+    if (!(await this.votesFor(candidateId, term))) throw new Unreached("did not grant a vote");
+    return term;
+  }
+
+  /** Waits for the peer's next election. @returns its request. */
+  async candidacy(): Promise<RequestVoteArgs> {
+    const before = this.term;
+    await this.within(PATIENCE_MS, () => (this.#voteRequest?.term ?? 0) > before);
+    const request = this.#voteRequest;
+    if (request === undefined) throw stalled("heard from no leader, but asked nobody for a vote");
+    if (request.term <= before || request.term > this.term) throw new Unreached("did not begin an election");
+    return request;
+  }
+
+  /** The voters, by default all, elect the peer, and then answer with `follow`. @returns its term. */
+  async elect(voters?: readonly number[], follow: Answer = agree): Promise<number> {
+    this.#delivered.clear();
+    this.answer = (request) => {
+      if (voters?.includes(request.to) === false) return undefined;
+      return request.method === "requestVote" ? agree(request) : follow(request);
+    };
+    if (await this.within(PATIENCE_MS, () => this.isLeader)) return this.term;
+    if (this.held > 0) throw new Unreached("did not win an election while a reply was delayed");
+    throw stalled("was offered the votes of a majority, but did not become leader");
+  }
+
+  /** Waits until the peer has sent the entry to a played follower, which got it. */
+  delivery(to: number, index: number): Promise<void> {
+    return this.reach(`send entry ${index} to peer ${to}`, () => (this.#delivered.get(to) ?? 0) >= index);
+  }
+
+  /** Delays a reply until `release`. */
+  hold(reply: Reply): Promise<Reply> {
+    return new Promise((resolve) => this.#held.push(() => resolve(reply)));
+  }
+
+  release(): void {
+    if (this.held > 0) this.#sandbox.note("the delayed replies arrive");
+    for (const send of this.#held.splice(0)) send();
+  }
+
+  /** Offers the peer a new command. @returns the entry, if it accepts. */
+  tryStart(): LabEntry | undefined {
+    const command = this.#command();
+    const place = this.#sandbox.propose(PEER, command);
+    return place && { ...place, command };
+  }
+
+  start(): LabEntry {
+    const entry = this.tryStart();
+    if (entry === undefined) throw new Unreached("did not accept a command");
+    return entry;
+  }
+
+  /** The service takes a snapshot of all that it has. */
+  async snapshot(): Promise<void> {
+    this.#sandbox.snapshot(PEER, this.applied);
+    await this.settle(RETRY_MS);
+  }
+
+  restart(): void {
+    this.#voteRequest = undefined;
+    this.#sandbox.start(PEER);
+  }
+
+  #command(): number {
+    return 100 + ++this.#commands;
+  }
+
+  async #carry(request: Request): Promise<Reply | undefined> {
+    if (request.to === PEER) return this.settle(1).then(() => this.#sandbox.deliver(request));
+    if (request.method === "requestVote") this.#voteRequest = request.args;
+    const reply = this.answer(request);
+    if (reply !== undefined && lastIndexOf(request) > (this.#delivered.get(request.to) ?? 0)) {
+      this.#delivered.set(request.to, lastIndexOf(request));
+    }
+    await this.settle(reply === undefined ? RETRY_MS : 1);
+    return reply;
+  }
+
+  #check(event: LabEvent): void {
+    const { committed, hint } = this;
+    if (event.kind === "apply") {
+      const { index, command, isSnapshot } = event;
+      const right = committed[index - 1]?.command;
+      this.forbid(right === undefined, `applied index ${index}, which is not committed. ${hint}`);
+      const did = `applied ${inspectShort(command)} at index ${index}, where ${right} is committed. ${hint}`;
+      this.forbid(!isSnapshot && command !== right, did);
+    } else if (event.kind === "request" && event.from === PEER && event.method === "appendEntries") {
+      const { leaderCommit, entries } = event.args;
+      this.forbid(leaderCommit > committed.length, `sent leaderCommit ${leaderCommit}, which is too high. ${hint}`);
+      for (const { index, term } of entries) {
+        const right = committed[index - 1]?.term ?? term;
+        this.forbid(term !== right, `sent entry ${index} with term ${term}, but it was created in term ${right}.`);
+      }
+    }
+  }
+}
+
+/** No rule of safety is broken, but no correct peer is this slow. */
+function stalled(did: string): Failure {
+  const message = `Peer ${PEER} ${did} in ${PATIENCE_MS / 1000} seconds, so the script could not check its rule.`;
+  return new Failure(message, { peer: PEER });
+}
