@@ -35,7 +35,10 @@ export async function* runAll(href: string, runs: readonly Run[], threads: numbe
       const outcome = runOne(pool, href, run, signal);
       pending.push(outcome);
       outcome.then(
-        (one) => (isEndless(one) ? (isEnded = true) : begin()),
+        (one) => {
+          isEnded ||= isEndless(one);
+          begin();
+        },
         () => (isEnded = true),
       );
     };

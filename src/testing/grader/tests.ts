@@ -7,7 +7,7 @@ import { Failure } from "./failure.ts";
 import { startLabCluster } from "./lab-cluster.ts";
 import type { Sandbox, Test } from "./sandbox.ts";
 
-const scripts: readonly Test[] = [];
+import { scripts } from "./scripts/index.ts";
 
 const PARTS = ["3A", "3B", "3C", "3D"] as const;
 

@@ -97,6 +97,7 @@ async function client(lab: RaftLab, me: number, isStopped: () => boolean): Promi
       }
       await lab.sleep(ms);
     }
+    await lab.pace(at.index);
   }
   return values;
 }

@@ -16,6 +16,9 @@ export const MAX_TRIES = 5;
 /** How long a peer may take to create a snapshot. */
 const MAX_SNAPSHOT_MS = 2_000;
 
+/** How long a log is when the saves for one more command take a millisecond in the lab. */
+const SAVED_ENTRIES_PER_MS = 40;
+
 interface RaftPeer {
   readonly id: PeerId;
   status(): Promise<Pick<PeerStatus, "id" | "state" | "currentTerm" | "logBytes">>;
@@ -92,6 +95,14 @@ export class Lab<Tested extends RaftCluster = Cluster> {
 
   async sleep(ms: number): Promise<void> {
     await this.#conditions.sleep(ms);
+  }
+
+  /**
+   * Slows a client down as the log grows. In the lab, each save encodes the whole log, which limits a test to about 1,500
+   * commands. A strict lab runs in virtual time, which saves do not advance.
+   */
+  async pace(logLength: number): Promise<void> {
+    if (this.#conditions.isStrict) await this.sleep(logLength / SAVED_ENTRIES_PER_MS);
   }
 
   /** Waits as long as the lab's tester does before it checks, and returns the only leader. */

@@ -1,0 +1,147 @@
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { command } from "../../built/command.ts";
+
+const PLAIN = fileURLToPath(new URL("fixtures/plain.ts", import.meta.url));
+const NODE_MODULES = fileURLToPath(new URL("../../../node_modules", import.meta.url));
+const ELECTION = "InitialElection3A";
+
+/** A folder with these files, and a function that runs `flotilla lab` in it. */
+async function project(files: Record<string, string> = {}) {
+  const cwd = await mkdtemp(join(tmpdir(), "flotilla-grader-test-"));
+  onTestFinished(() => rm(cwd, { recursive: true, force: true }));
+  await symlink(NODE_MODULES, join(cwd, "node_modules"), "junction");
+  for (const [name, text] of Object.entries(files)) await writeFile(join(cwd, name), text);
+  const lab = (...args: string[]) =>
+    new Promise<{ code: unknown; out: string; err: string }>((resolve) => {
+      execFile(process.execPath, [command(), "lab", ...args], { cwd, maxBuffer: 2 ** 26 }, (error, out, err) =>
+        resolve({ code: error?.code ?? 0, out, err }),
+      );
+    });
+  return { cwd, lab };
+}
+
+const VOTE = "{ term: 1, candidateId: 1, lastLogIndex: 0, lastLogTerm: 0 }";
+
+/** A class whose peer 1 runs `code`, on line 4, after 10 ms. */
+function solution(code: string, members = ""): string {
+  return `export default class Raft {
+    constructor(env) { if (env.me === 1) setTimeout(() => this.run(env), 10); }
+    async run(env) { console.log("about to run");
+      ${code}
+    }
+    getState() { return { term: 0, isLeader: false }; }
+    requestVote() { return { term: 0, voteGranted: false }; }
+    ${members}
+  }`;
+}
+
+describe("flotilla lab --raft", { timeout: 120_000 }, () => {
+  test("a correct solution passes the scripts and the 28 tests", async () => {
+    const { code, out } = await (await project()).lab("--raft", PLAIN, "--seed", "1", "--json");
+    const tests: { kind: string; passed: boolean }[] = JSON.parse(out);
+    expect(tests.filter(({ passed }) => !passed)).toEqual([]);
+    expect(tests.filter(({ kind }) => kind === "lab")).toHaveLength(28);
+    expect(tests[0]?.kind).toBe("script");
+    expect(code).toBe(0);
+  });
+
+  test.each([
+    ["a rejection", solution("null.x;"), /Peer 1 threw TypeError.*\n.*raft\.mjs:4:/],
+    ["an exception", solution("setTimeout(() => null.x);"), /Peer 1 threw TypeError.*\n.*raft\.mjs:4:/],
+    ["a loop of code", solution("setTimeout(() => { for (;;); });"), /Peer 1 is in an endless loop.*about to run/s],
+    ["a loop of promises", solution("for (;;) await null;"), /Peer 1 is in an endless loop/],
+    ["a loop of messages", solution(`for (;;) await env.call(0, "requestVote", ${VOTE});`), /Peer 1 is in an endless/],
+    ["a wrong request", solution(`env.call(0, "requestVote", { term: 1 });`), /`candidateId` must be/],
+    [
+      "a wrong reply",
+      solution(`env.call(0, "requestVote", ${VOTE});`, "requestVote() { return { term: 1, granted: true }; }"),
+      /Peer 0 .* reply to requestVote .*`voteGranted` must be true or false, but is undefined/,
+    ],
+    ["a wrong apply", solution("env.apply({ command: 1 });"), /`index` must be/],
+    ["a gap", solution("env.apply({ index: 2, command: 1 });"), /Rule: §5\.3.*\nPeer 1 applied index 2/],
+    ["an entry of its own", solution("env.apply({ index: 1, command: null });"), /which nobody has proposed/],
+    ["no leader", solution(""), /Rule: §5\.2.*\nNo leader/],
+  ])("%s fails with exit code 1", async (_, text, expected) => {
+    const { lab } = await project({ "raft.mjs": text });
+    const { code, out } = await lab("--raft", "raft.mjs", "initialelection2a", "--seed", "7");
+    expect(out).toMatch(expected);
+    expect(out.trimEnd().split("\n").at(-1)).toBe(`  npx flotilla lab --raft raft.mjs ${ELECTION} --seed 7`);
+    expect(code).toBe(1);
+  });
+
+  test.each([
+    ["missing.mjs", /no such file/],
+    ["syntax.mjs", /SyntaxError/],
+    ["named.mjs", /export default class/],
+  ])("%s cannot be loaded: exit code 2", async (file, expected) => {
+    const { lab } = await project({ "syntax.mjs": "class {", "named.mjs": "export class Raft {}" });
+    expect(await lab("--raft", file, "3A")).toEqual({ code: 2, out: "", err: expect.stringMatching(expected) });
+  });
+
+  test.each([
+    ["module", "ts"],
+    ["commonjs", "ts"],
+    ["module", "js"],
+  ])("in a project of type %s, a run in %s repeats whatever ran before it", async (type, extension) => {
+    const { lab } = await project({
+      "package.json": JSON.stringify({ type }),
+      [`state.${extension}`]: `
+        export const state = { peers: 0, drawn: Math.random() };
+        export const { now } = Date;`,
+      [`my raft.${extension}`]: `
+        import { randomInt } from "node:crypto";
+        import { setTimeout as after } from "node:timers";
+        import { setTimeout as sleep } from "node:timers/promises";
+        import { now, state } from "./state.${extension}";
+        ${solution(`
+          const log = (what) => console.log(what + "@" + performance.now());
+          const timer = after(() => log("refreshed"), 100).unref();
+          clearTimeout(+setTimeout(() => log("cleared"), 1));
+          await sleep(1000, 0, { signal: AbortSignal.timeout(50) }).catch((error) => log(error.name));
+          timer.refresh();
+          const values = [++state.peers, state.drawn, randomInt(1e9), now(), +new Date(), process.hrtime.bigint()];
+          for (const value of [...values, process.hrtime()[1], crypto.randomUUID()]) console.log(value);
+        `)}`,
+    });
+    const args = ["--raft", `my raft.${extension}`, ELECTION, "--json"];
+    const many = await lab(...args, "--seed", "1", "--times", "12");
+    const one = await lab(...args, "--seed", "12");
+    const [run] = JSON.parse(one.out)[0].runs;
+    expect(JSON.parse(many.out)[0].runs.at(-1)).toEqual(run);
+    expect(many.err).toContain("1 of 12 runs");
+    expect(run.timeline.join()).toMatch(/AbortError@60\b.*refreshed@160\b/);
+    expect(run.timeline.join()).not.toContain("cleared");
+    expect(run.command).toMatch(/--raft ['"]my raft\.[jt]s['"] /);
+  });
+
+  test("--times counts the seeds that fail, --trace shows each run, and --page draws the first failure", async () => {
+    const text = solution("").replace("export default", "module.exports =");
+    const { cwd, lab } = await project({ "raft.cjs": text });
+    const { out } = await lab(..."--raft raft.cjs Initial --seed 5 --times 3 --trace --page a.html".split(" "));
+    expect(out).toContain("3 of 3 seeds failed");
+    expect(out).toContain(`--- ${ELECTION}, seed 7`);
+    expect(await readFile(join(cwd, "a.html"), "utf8")).toContain(`${ELECTION} --seed 5`);
+  });
+
+  test("--init overwrites nothing", async () => {
+    const { cwd, lab } = await project({ "mine.ts": "mine" });
+    expect((await lab("--init", "mine.ts")).code).toBe(2);
+    expect(await readFile(join(cwd, "mine.ts"), "utf8")).toBe("mine");
+    expect((await lab("--init", "raft.ts")).code).toBe(0);
+    expect((await lab("--raft", "raft.ts", ELECTION)).code).toBe(1);
+  });
+
+  test.skipIf(process.platform === "win32")("Ctrl-C ends it with exit code 130", async () => {
+    const child = spawn(process.execPath, [command(), "lab", "--raft", PLAIN, "--times", "1000"]);
+    onTestFinished(() => void child.kill("SIGKILL"));
+    await once(child.stderr, "data");
+    child.kill("SIGINT");
+    expect(await once(child, "exit")).toEqual([130, null]);
+  });
+});
