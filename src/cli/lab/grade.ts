@@ -33,7 +33,7 @@ interface Graded {
 
 /** `lab --raft`: tests a solution. @returns the exit code. @throws UsageError */
 export async function grade(file: string, names: readonly string[], options: GradeOptions): Promise<number> {
-  const graded = select(tests, names).map((test): Graded => ({ test, runs: [] }));
+  const graded = select(tests, names, true).map((test): Graded => ({ test, runs: [] }));
   if (options.page !== undefined && !existsSync(dirname(options.page))) {
     throw new UsageError(`--page: there is no folder ${dirname(options.page)}`);
   }

@@ -129,6 +129,12 @@ describe("flotilla lab --raft", { timeout: 120_000 }, () => {
     expect(await readFile(join(cwd, "a.html"), "utf8")).toContain(`${ELECTION} --seed 5`);
   });
 
+  test("a whole name selects one test, so that a failure's command repeats nothing else", async () => {
+    const { lab } = await project({ "raft.mjs": solution("null.x;") });
+    const { out } = await lab("--raft", "raft.mjs", "ReliableChurn3C", "--json");
+    expect(JSON.parse(out)).toMatchObject([{ name: "ReliableChurn3C" }]);
+  });
+
   test("--init overwrites nothing", async () => {
     const { cwd, lab } = await project({ "mine.ts": "mine" });
     expect((await lab("--init", "mine.ts")).code).toBe(2);
