@@ -23,7 +23,7 @@ export function rowsOf(events: readonly LabEvent[]): Row[] {
   const requests = new Map<number, RequestEvent>();
   const lastSent = new Map<number, number>();
   const arrived = new Set(events.flatMap((event) => (event.kind === "arrival" ? [event.call] : [])));
-  const failed = new Set(events.flatMap((event) => (event.kind === "answer" && !event.reply ? [event.call] : [])));
+  const answers = new Map(events.flatMap((event) => (event.kind === "answer" ? [[event.call, event.reply]] : [])));
 
   return events.map((event, position): Row => {
     if (!("call" in event)) return { event, peer: event.peer, text: describe(event) };
@@ -31,17 +31,19 @@ export function rowsOf(events: readonly LabEvent[]): Row[] {
     const request = requests.get(event.call);
     if (request === undefined) return { event, peer: undefined, text: `${event.kind} of an earlier call` };
     const { call, from, to } = request;
-    const send = (peer: number, other: number, text: string, isLost: boolean): Row => {
+    const send = (peer: number, other: number, text: string, isReceived: boolean): Row => {
       lastSent.set(call, position);
+      const isLost = !isReceived && answers.has(call);
+      const remark = isReceived || isLost ? "" : " (not received)";
       const lostTo = isLost ? other : undefined;
-      return { event, request, peer, lostTo, text: `${isLost ? "LOST " : ""}to ${other}: ${text}` };
+      return { event, request, peer, lostTo, text: `${isLost ? "LOST " : ""}to ${other}: ${text}${remark}` };
     };
     const receive = (peer: number, other: number, text: string): Row => {
       return { event, request, peer, sentIn: lastSent.get(call), text: `from ${other}: ${text}` };
     };
-    if (event.kind === "request") return send(from, to, describeRequest(event), failed.has(call) && !arrived.has(call));
+    if (event.kind === "request") return send(from, to, describeRequest(event), arrived.has(call));
     if (event.kind === "arrival") return receive(to, from, describeRequest(request));
-    if (event.kind === "reply") return send(to, from, describeReply(event.reply), failed.has(call));
+    if (event.kind === "reply") return send(to, from, describeReply(event.reply), answers.get(call) !== undefined);
     if (event.reply !== undefined) return receive(from, to, describeReply(event.reply));
     return { event, request, peer: from, text: `no reply from ${to} to the call at ${seconds(request.at)}` };
   });

@@ -48,16 +48,18 @@ function summarize(rows: readonly Row[]): Row[] {
   for (const [position, row] of rows.entries()) {
     const { event, peer, text, sentIn } = row;
     const isFinal = position >= rows.length - FINAL_ROWS;
-    if (!["save", "log", "reply"].includes(event.kind)) causes.set(peer, text);
+    const likeness = likenessOf(row, causes.get(peer), receipts.has(position));
+    // The request's own row says that it was lost.
+    const isLoss = event.kind === "answer" && event.reply === undefined;
+    if (!isLoss && !["save", "log", "reply"].includes(event.kind)) causes.set(peer, likeness);
     if (isProgress(event)) firsts.clear();
     const sent = sentIn === undefined ? undefined : rows[sentIn];
     const isPrompt = sent !== undefined && event.at - sent.event.at <= PROMPT_MS;
-    // The request's own row says that it was lost.
-    const isLoss = event.kind === "answer" && event.reply === undefined;
     if ((isPrompt || isLoss) && position < rows.length - 1) continue;
 
-    const remark = sent && !isPrompt ? ` (sent at ${seconds(sent.event.at)})` : delayOf(row, receipts.get(position));
-    const key = `${peer} ${likenessOf(row, causes.get(peer))} ${remark === ""}`;
+    const isDelayed = (receipts.get(position) ?? event.at) - event.at > PROMPT_MS;
+    const remark = sent && !isPrompt ? ` (sent at ${seconds(sent.event.at)})` : isDelayed ? " (delayed)" : "";
+    const key = `${peer} ${likeness} ${remark === ""}`;
     const first = firsts.get(key);
     if (first !== undefined && !isFinal && (first.row.event.at < event.at || first.row.text === text)) first.repeats++;
     else {
@@ -69,21 +71,17 @@ function summarize(rows: readonly Row[]): Row[] {
   return kept.map(({ row, repeats }) => (repeats === 0 ? row : { ...row, text: `${row.text} (+${repeats} like it)` }));
 }
 
-/** A remark for a row that sends a message which is neither lost nor received promptly. */
-function delayOf({ event, lostTo }: Row, receivedAt: number | undefined): string {
-  if ((event.kind !== "request" && event.kind !== "reply") || lostTo !== undefined) return "";
-  if (receivedAt === undefined) return " (not received)";
-  return receivedAt - event.at > PROMPT_MS ? " (delayed)" : "";
-}
-
 function isProgress(event: LabEvent): boolean {
   return event.kind === "state" ? event.isLeader : ["start", "apply", "note"].includes(event.kind);
 }
 
 /** What a row has in common with its repetitions. A save or a reply repeats another only if its cause is the same. */
-function likenessOf({ event, text, lostTo }: Row, cause: string | undefined): string {
+function likenessOf({ event, text }: Row, cause: string | undefined, isReceived: boolean): string {
   if (event.kind === "log") return text.replaceAll(/\d+/g, "");
-  if (event.kind === "request" && lostTo !== undefined) return text.replace(/ t\d+/, "");
+  if (event.kind === "request" && !isReceived)
+    return `unreceived ${text.replace(/^LOST | t\d+| \(not received\)/g, "")}`;
+  // A peer that is cut off campaigns in one term after another.
+  if (event.kind === "state" && !event.isLeader && cause?.startsWith("unreceived")) return "campaigns alone";
   return event.kind === "save" || event.kind === "reply" ? `${cause} ${text}` : text;
 }
 

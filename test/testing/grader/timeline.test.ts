@@ -48,6 +48,19 @@ describe("the timeline", () => {
     expect(timelineOf(events, 7)).toHaveLength(events.length + 1);
   });
 
+  test("keeps what came before the elections of a peer that is cut off", () => {
+    const events: LabEvent[] = [{ at: 0, kind: "note", text: "matters" }];
+    for (let term = 1; term < 100; term++) {
+      const [at, args] = [400 * term, { term, candidateId: 0, lastLogIndex: 0, lastLogTerm: 0 }];
+      events.push(
+        { at, kind: "save", peer: 0, stateBytes: 9, snapshotBytes: undefined },
+        { at, kind: "request", call: term, from: 0, to: 1, method: "requestVote", args },
+        { at, kind: "state", peer: 0, term, isLeader: false },
+      );
+    }
+    expect(timelineOf(events, 3, { last: 12 }).join("\n")).toMatch(/matters.*not leader, t99$/s);
+  });
+
   test("cuts long text only in a summary, and says so", () => {
     const lines = ["x".repeat(5_000), "second", "third", "fourth"];
     const events = [log(0, 1, lines.join("\n"))];

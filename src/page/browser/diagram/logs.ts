@@ -1,7 +1,8 @@
 import type { Diagram } from "../../diagram.ts";
 import { html } from "../dom.ts";
 
-const SHOWN_ENTRIES = 10;
+/** Logs up to this length are shown whole. */
+const SHORT_LOG = 12;
 
 /** The rows of a table of each peer's log, as it is known after the row at `position`. */
 export function logTable({ peers, rows }: Diagram, position: number): HTMLElement[] {
@@ -16,10 +17,11 @@ export function logTable({ peers, rows }: Diagram, position: number): HTMLElemen
     if (log !== undefined && applied !== undefined) log.applied = applied;
   }
 
-  // Long logs are shown around the places that matter: where each ends, and up to where each is applied.
+  // Long logs are shown around the places that matter: where each ends, is applied, and changes its term.
   const places = logs.flatMap(({ terms, applied }) => [terms.length - 1, applied, applied + 1]);
   const last = Math.max(0, ...logs.map(({ terms, applied }) => Math.max(terms.length - 1, applied)));
-  const isShown = (index: number) => index > last - SHOWN_ENTRIES || places.includes(index);
+  const beginsTerm = (index: number) => logs.some(({ terms }) => terms[index] !== terms[index - 1]);
+  const isShown = (index: number) => last <= SHORT_LOG || places.includes(index) || beginsTerm(index);
   const indexes = Array.from({ length: last }, (_, at) => at + 1).filter(isShown);
   const heading = indexes.map((index, at) =>
     html("th", {}, `${index > (indexes[at - 1] ?? 0) + 1 ? "…" : ""}${index}`),

@@ -25,6 +25,7 @@ function select(position: number): void {
   if (row === undefined) return;
   selected = position;
   byId("logs").replaceChildren(...logTable(diagram, position));
+  byId("log-scroller").scrollLeft = byId("logs").offsetWidth;
   write(byId("detail"), `${row.time} ${diagram.peers[row.peer ?? -1] ?? ""} ${row.text}\n${row.detail ?? ""}`);
   const top = position * ROW_HEIGHT;
   scroller.scrollTop = Math.min(top, Math.max(scroller.scrollTop, top + 3 * ROW_HEIGHT - scroller.clientHeight));
