@@ -13,6 +13,7 @@ async function expectTermKept(s: Stage, term: number, source: string): Promise<v
 }
 
 async function expectVoteKept(s: Stage, term: number, candidate: string): Promise<void> {
+  s.answer = () => undefined;
   s.restart();
   s.forbid(
     await s.votesFor(2, term, s.committed),
@@ -67,7 +68,6 @@ export const persistence: Script[] = [
     rule: saves("its new term and its vote for itself"),
     async play(s) {
       await expectVoteKept(s, await s.elect([1], () => undefined), "itself");
-      s.answer = () => undefined;
       const { term } = await s.candidacy();
       // A candidate may save while its requests travel, if it counts its own vote only afterwards.
       await s.settle(100);

@@ -48,10 +48,12 @@ async function reelect(s: Stage, isDelayed: boolean): Promise<void> {
   s.start();
   await s.delivery(1, 2);
   s.answer = () => undefined;
+  await s.settle(50);
   await s.leader(2, { adds: 1 }).store();
   await s.elect([2, 3, 4]);
   s.answer = (request) => (request.to === 2 ? agree(request) : undefined);
-  s.hint = "Only peer 2 has its new entry 2. What peer 1 acknowledged in an earlier term has been overwritten.";
+  s.hint =
+    "Its only entry of this term, entry 2, has reached peer 2 alone. What peer 1 acknowledged in an earlier term has been overwritten.";
   s.start();
   await s.delivery(2, 2);
   s.release();

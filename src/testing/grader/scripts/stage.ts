@@ -260,11 +260,14 @@ export class Stage {
       const did = `applied ${inspectShort(command)} at index ${index}, where ${right} is committed. ${hint}`;
       this.forbid(!isSnapshot && command !== right, did);
     } else if (event.kind === "request" && event.from === PEER && event.method === "appendEntries") {
-      const { leaderCommit, entries } = event.args;
+      const { leaderCommit, entries, prevLogIndex, prevLogTerm } = event.args;
       this.forbid(leaderCommit > committed.length, `sent leaderCommit ${leaderCommit}, which is too high. ${hint}`);
-      for (const { index, term } of entries) {
+      for (const { index, term } of [{ index: prevLogIndex, term: prevLogTerm }, ...entries]) {
         const right = committed[index - 1]?.term ?? term;
-        this.forbid(term !== right, `sent entry ${index} with term ${term}, but it was created in term ${right}.`);
+        this.forbid(
+          term !== right,
+          `told a follower that entry ${index} has term ${term}, but it was created in term ${right}.`,
+        );
       }
     }
   }

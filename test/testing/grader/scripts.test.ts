@@ -1,0 +1,101 @@
+import { readFileSync } from "node:fs";
+import { transformSync } from "esbuild";
+import { describe, expect, it } from "vitest";
+import type { LabEvent } from "../../../src/testing/grader/events.ts";
+import { Sandbox, type Test } from "../../../src/testing/grader/sandbox.ts";
+import { scripts } from "../../../src/testing/grader/scripts/index.ts";
+import type { SolutionClass } from "../../../src/testing/grader/solution.ts";
+import { MUTANTS } from "./fixtures/mutants.ts";
+import Plain from "./fixtures/plain.ts";
+
+const SEEDS = Array.from({ length: Number(process.env["FLOTILLA_SCRIPT_SEEDS"] ?? 3) }, (_, seed) => seed);
+const PLAIN = readFileSync(new URL("fixtures/plain.ts", import.meta.url), "utf8");
+
+async function play(script: Test, Class: SolutionClass, seed: number) {
+  const sandbox = new Sandbox(script, seed);
+  const failure = await sandbox.run(Class);
+  const hasVerdict = !sandbox.events.some((event) => event.kind === "note" && event.text.startsWith("no verdict"));
+  return { failure, hasVerdict, events: sandbox.events };
+}
+
+function edited(edits: readonly (readonly [string, string])[]): SolutionClass {
+  let text = PLAIN;
+  for (const [from, to] of edits) {
+    expect(text.split(from), from).toHaveLength(2);
+    text = text.replace(from, to);
+  }
+  const { code } = transformSync(text, { loader: "ts", format: "iife", globalName: "solution" });
+  return new Function(`${code}; return solution.default;`)();
+}
+
+async function fixture(name: string, settings?: object): Promise<SolutionClass> {
+  return (await import(new URL(`fixtures/${name}`, import.meta.url).href)).withSettings(settings);
+}
+
+describe("a correct solution", () => {
+  it.each<[string, object]>([
+    ["loops.ts", {}],
+    ["loops.ts", { electionMs: 150, handlerMs: 30, saveMs: 40, applyMs: 300 }],
+    ["loops.ts", { electionMs: 2000, handlerMs: 0, saveMs: 10, applyMs: 100 }],
+    ["ticks.js", {}],
+    ["ticks.js", { electionMs: 150, maxEntries: 1, sendsAtHeartbeats: true }],
+    ["ticks.js", { electionMs: 3000, maxEntries: 1 }],
+  ])("passes every script: %s with %o", async (name, settings) => {
+    const Class = await fixture(name, settings);
+    for (const script of scripts) {
+      for (const seed of SEEDS) {
+        const { failure } = await play(script, Class, seed);
+        expect.soft(failure?.message, `${script.name}, seed ${seed}`).toBeUndefined();
+      }
+    }
+  });
+
+  it.each(scripts)("reaches the end of $name, and needs nothing of a later part", async (script) => {
+    const { failure, hasVerdict, events } = await play(script, Plain, 0);
+    expect({ failure, hasVerdict }).toEqual({ failure: undefined, hasVerdict: true });
+    const partOf = (event: LabEvent) => {
+      if (event.kind === "note" && event.text.startsWith("snapshot")) return "3D";
+      if (event.kind === "note" && event.text === "crashes") return "3C";
+      if (event.kind === "request" && event.method === "installSnapshot") return "3D";
+      const hasEntries = event.kind === "request" && event.method === "appendEntries" && event.args.entries.length > 0;
+      return hasEntries || event.kind === "start" ? "3B" : "3A";
+    };
+    expect(events.filter((event) => partOf(event) > script.part)).toEqual([]);
+  });
+
+  it("is not blamed when its own elections spoil a script", async () => {
+    const Restless = edited([
+      ["ELECTION_MS = 300", "ELECTION_MS = 20"],
+      [
+        "appendEntries(args: AppendEntriesArgs): AppendReply {",
+        "async appendEntries(args) { await new Promise((resolve) => setTimeout(resolve, 25));",
+      ],
+    ]);
+    const results = [];
+    for (const script of scripts) results.push({ name: script.name, ...(await play(script, Restless, 0)) });
+    expect(results.flatMap(({ name, failure }) => (failure ? [name, failure.message] : []))).toEqual([]);
+    expect(results.some(({ hasVerdict }) => !hasVerdict)).toBe(true);
+  });
+});
+
+describe.each(scripts)("$name", (script) => {
+  it("finds its mistakes, and names a rule", async () => {
+    const mutants = Object.entries(MUTANTS[script.name] ?? {});
+    expect(mutants).not.toEqual([]);
+    for (const [mistake, edits] of mutants) {
+      const Class = edited(edits);
+      for (const seed of SEEDS) {
+        const { failure } = await play(script, Class, seed);
+        expect
+          .soft(failure, `${mistake}, seed ${seed}`)
+          .toMatchObject({ rule: expect.stringMatching(/^§\d/), peer: 0 });
+      }
+    }
+  });
+});
+
+it("blames no rule for a peer that never campaigns", async () => {
+  const Idle = edited([["() => this.campaign()", "() => {}"]]);
+  const { failure } = await play(scripts[0] as Test, Idle, 0);
+  expect(failure).toMatchObject({ rule: undefined, message: expect.stringContaining("asked nobody for a vote") });
+});
