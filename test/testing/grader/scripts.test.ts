@@ -8,7 +8,7 @@ import type { SolutionClass } from "../../../src/testing/grader/solution.ts";
 import { MUTANTS } from "./fixtures/mutants.ts";
 import Plain from "./fixtures/plain.ts";
 
-const SEEDS = Array.from({ length: Number(process.env["FLOTILLA_SCRIPT_SEEDS"] ?? 3) }, (_, seed) => seed);
+const SEEDS = [0, 1, 2];
 const PLAIN = readFileSync(new URL("fixtures/plain.ts", import.meta.url), "utf8");
 
 async function play(script: Test, Class: SolutionClass, seed: number) {
@@ -61,6 +61,15 @@ describe("a correct solution", () => {
       return hasEntries || event.kind === "start" ? "3B" : "3A";
     };
     expect(events.filter((event) => partOf(event) > script.part)).toEqual([]);
+  });
+
+  it("may win the next election as soon as it is deposed", async () => {
+    const Eager = edited([
+      ["this.observe(installed.term);", "this.observe(installed.term); this.campaign();"],
+      ["this.base = { index, term };\n    this.data = data;\n    this.persist();", "$& this.sendIn(0);"],
+    ]);
+    const script = scripts.find(({ name }) => name === "LaterSnapshotReply3D") as Test;
+    expect(await play(script, Eager, 0)).toMatchObject({ failure: undefined, hasVerdict: true });
   });
 
   it("is not blamed when its own elections spoil a script", async () => {

@@ -10,8 +10,9 @@ export const LATER_TERM = "§5.1, Figure 2: a server that sees a later term adop
 export async function expectDeposed(s: Stage, term: number, message: string): Promise<void> {
   await s.within(1000, () => s.term >= term);
   s.forbid(s.term < term, `saw term ${term} in ${message}, but is still in term ${s.term}.`);
-  await s.within(50, () => !s.isLeader);
-  s.forbid(s.isLeader, `saw term ${term} in ${message}, but says that it leads term ${s.term}, which it never won.`);
+  const leadsIt = () => s.isLeader && s.term === term;
+  await s.within(50, () => !leadsIt());
+  s.forbid(leadsIt(), `saw term ${term} in ${message}, but says that it leads that term, which it never won.`);
 }
 
 async function expectNoSecondVote(s: Stage, term: number, history: string): Promise<void> {
