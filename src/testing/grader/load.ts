@@ -1,5 +1,7 @@
 import { createRequire, register } from "node:module";
+import { RaftError } from "../../base/errors.ts";
 import { isObject } from "../../base/is-object.ts";
+import { messageOf } from "../../base/thrown.ts";
 import { importDefault } from "../../machine/load.ts";
 import { asModule } from "../../threads/loader.ts";
 import { type Sandbox, withLines } from "./sandbox.ts";
@@ -29,14 +31,23 @@ export async function loadSolution(href: string, sandbox: Sandbox): Promise<Solu
     for (const file of Object.keys(cache)) if (!file.includes("node_modules")) delete cache[file];
     return sandbox.load(() => import(/* @vite-ignore */ `${href}?lab-run=${++loads}`));
   };
-  // The first import finds out whether this thread needs tsx.
-  const loading = loads === 0 ? importDefault(href, [], load) : load().then((exports) => exports.default);
-  const outer: unknown = await loading.catch((error: Error) => {
-    const advice = /; (compile it, or .*)$/.exec(error.message)?.[1];
-    const cause = withLines(error.cause ?? error);
-    throw new Error(advice ? `${cause}\nNode ${process.versions.node} cannot load this by itself: ${advice}.` : cause);
+  // The first import registers tsx, if the file is TypeScript and tsx is installed. Node.js alone fails on `export` in a
+  // CommonJS package.
+  const loading = loads === 0 ? importDefault(href, ["--import=tsx"], load) : load().then((exports) => exports.default);
+  const outer: unknown = await loading.catch((error: unknown) => {
+    throw new Error(explain(error));
   });
   const found = isObject(outer) && "default" in outer ? outer.default : outer;
   if (typeof found === "function" && found.prototype !== undefined) return found as SolutionClass;
   throw new Error("Its default export is not a class. Write `export default class Raft`, or `module.exports = Raft`.");
+}
+
+/** Node's own error, with advice. `importDefault` wraps it in one that speaks of a state machine. */
+function explain(error: unknown): string {
+  const cause = withLines(error instanceof RaftError ? error.cause : error);
+  if (/Unexpected token 'export'|import statement outside a module/.test(cause)) {
+    return `${cause}\nSet "type": "module" in package.json, or end the file's name with .mts or .mjs.`;
+  }
+  if (!messageOf(error).includes("install tsx")) return cause;
+  return `${cause}\nIf this is TypeScript that Node ${process.versions.node} cannot load, install tsx: npm install --save-dev tsx`;
 }

@@ -1,4 +1,4 @@
-import { execFile, spawn } from "node:child_process";
+import { execFile, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -133,6 +133,15 @@ describe("flotilla lab --raft", { timeout: 120_000 }, () => {
     const { lab } = await project({ "raft.mjs": solution("null.x;") });
     const { out } = await lab("--raft", "raft.mjs", "ReliableChurn3C", "--json");
     expect(JSON.parse(out)).toMatchObject([{ name: "ReliableChurn3C" }]);
+  });
+
+  test("a breakpoint stops the time, and is no endless loop", async () => {
+    const { cwd } = await project({ "raft.mjs": solution('debugger; throw new Error("at " + performance.now());') });
+    const preload = new URL("fixtures/debugger.mjs", import.meta.url).href;
+    const args = ["--import", preload, command(), "lab", "--raft", "raft.mjs", ELECTION];
+    const { stdout, stderr } = spawnSync(process.execPath, args, { cwd, encoding: "utf8", timeout: 100_000 });
+    expect(stderr).toContain("paused");
+    expect(stdout).toContain("Peer 1 threw Error: at 10\n");
   });
 
   test("--init overwrites nothing", async () => {
