@@ -103,6 +103,13 @@ describe.each(scripts)("$name", (script) => {
   });
 });
 
+it.each(["EarlierTermCommit3B", "MatchIndex3B"])("the classic mistake of %s fails no earlier script", async (name) => {
+  const Class = edited(Object.values(MUTANTS[name] ?? {})[0] ?? []);
+  const failing: string[] = [];
+  for (const script of scripts) if ((await play(script, Class, 0)).failure) failing.push(script.name);
+  expect(failing[0]).toBe(name);
+});
+
 it("blames no rule for a peer that never campaigns", async () => {
   const Idle = edited([["() => this.campaign()", "() => {}"]]);
   const { failure } = await play(scripts[0] as Test, Idle, 0);

@@ -233,20 +233,7 @@ export const replication: Script[] = [
       await s.settle();
     },
   },
-  {
-    name: "MajorityOfReplicas",
-    title: "half of the peers do not commit",
-    rule: "§5.3, Figure 2: a leader commits an entry only when a majority of the servers have it",
-    peers: 4,
-    async play(s) {
-      await s.elect();
-      s.answer = (request) => (request.to === 1 || lastIndexOf(request) === 0 ? agree(request) : undefined);
-      s.hint = "Only 2 of 4 peers have it. Each follower counts once, and a lost request does not count.";
-      s.start();
-      await s.delivery(1, 1);
-      await s.settle();
-    },
-  },
+  // A mistake may also fail the scripts after its own, and a student reads only the first failure.
   {
     name: "MatchIndex",
     title: "an acknowledgement covers only its request",
@@ -266,18 +253,18 @@ export const replication: Script[] = [
     },
   },
   {
-    name: "MatchIndexReset",
-    title: "a new leader forgets earlier acknowledgements",
-    rule: MATCH_INDEX,
-    peers: 5,
-    play: (s) => reelect(s, false),
-  },
-  {
-    name: "StaleAcknowledgement",
-    title: "an acknowledgement of an earlier term is ignored",
-    rule: MATCH_INDEX,
-    peers: 5,
-    play: (s) => reelect(s, true),
+    name: "MajorityOfReplicas",
+    title: "half of the peers do not commit",
+    rule: "§5.3, Figure 2: a leader commits an entry only when a majority of the servers have it",
+    peers: 4,
+    async play(s) {
+      await s.elect();
+      s.answer = (request) => (request.to === 1 || lastIndexOf(request) === 0 ? agree(request) : undefined);
+      s.hint = "Only 2 of 4 peers have it. Each follower counts once, and a lost request does not count.";
+      s.start();
+      await s.delivery(1, 1);
+      await s.settle();
+    },
   },
   {
     name: "EarlierTermCommit",
@@ -304,6 +291,20 @@ export const replication: Script[] = [
       s.release();
       await s.settle();
     },
+  },
+  {
+    name: "MatchIndexReset",
+    title: "a new leader forgets earlier acknowledgements",
+    rule: MATCH_INDEX,
+    peers: 5,
+    play: (s) => reelect(s, false),
+  },
+  {
+    name: "StaleAcknowledgement",
+    title: "an acknowledgement of an earlier term is ignored",
+    rule: MATCH_INDEX,
+    peers: 5,
+    play: (s) => reelect(s, true),
   },
   {
     name: "LeaderAppendOnly",
