@@ -1,7 +1,10 @@
+import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { BroadcastChannel } from "node:worker_threads";
 import { isPausedInDebugger } from "../../threads/debugger.ts";
 import { type Pool, startPool } from "../../threads/pool.ts";
 import { delay } from "../../timers.ts";
-import { ENTRIES, type Outcome, type Run, type Task, THREAD } from "./task.ts";
+import { ENTRIES, EXITING, MICROTASKS, type Outcome, type Run, type Task, THREAD } from "./task.ts";
 
 export type { Failed, Outcome } from "./task.ts";
 
@@ -62,21 +65,25 @@ function isEndless(outcome: Outcome): boolean {
 
 /** A thread in an endless loop is terminated. The run is then repeated up to that point, to learn its events. */
 async function runOne(pool: Threads, href: string, run: Run, signal: AbortSignal): Promise<Outcome> {
-  const pulse = new Int32Array(new SharedArrayBuffer(8));
+  const pulse = new Int32Array(new SharedArrayBuffer(3 * Int32Array.BYTES_PER_ELEMENT));
+  const channel = new BroadcastChannel(randomUUID());
+  const sent = once(channel, "message").then(([event]): Outcome => event.data);
   const ended = new AbortController();
   const end = () => ended.abort();
   signal.throwIfAborted();
   signal.addEventListener("abort", end);
   untilStalled(pulse, ended.signal).then(end, () => {});
   try {
-    const result = await pool.run({ ...run, href, pulse }, ended.signal);
+    const result = await pool.run({ ...run, href, pulse, channel: channel.name }, ended.signal);
     if ("unloadable" in result) throw new LoadError(result.unloadable);
     return result;
   } catch (error) {
+    if (Atomics.load(pulse, THREAD) === EXITING) return await sent;
     const isStalled = ended.signal.aborted || Object(error).code === "ERR_WORKER_OUT_OF_MEMORY";
     if (signal.aborted || !isStalled) throw error;
   } finally {
     signal.removeEventListener("abort", end);
+    channel.close();
     end();
   }
   const stopAt = Atomics.load(pulse, ENTRIES);
@@ -89,13 +96,14 @@ async function runOne(pool: Threads, href: string, run: Run, signal: AbortSignal
 
 /** Counts looks instead of time, so that a suspended process does not seem stalled. */
 async function untilStalled(pulse: Int32Array, signal: AbortSignal): Promise<void> {
-  for (let looks = 0, seen = 0; ; ) {
+  const progress = () => `${Atomics.load(pulse, ENTRIES)} ${Atomics.load(pulse, MICROTASKS)}`;
+  for (let looks = 0, seen = ""; ; ) {
     await delay(LOOK_MS, undefined, { signal });
-    const [thread, entries] = [Atomics.load(pulse, THREAD), Atomics.load(pulse, ENTRIES)];
-    looks = thread === 0 || entries !== seen ? 0 : looks + 1;
-    seen = entries;
-    if (looks < MAX_LOOKS[entries === 0 ? "loading" : "running"]) continue;
-    if (!(await isPausedInDebugger(thread)) && Atomics.load(pulse, ENTRIES) === seen) return;
+    const [thread, now] = [Atomics.load(pulse, THREAD), progress()];
+    looks = thread === 0 || now !== seen ? 0 : looks + 1;
+    seen = now;
+    if (looks < MAX_LOOKS[Atomics.load(pulse, ENTRIES) === 0 ? "loading" : "running"]) continue;
+    if (!(await isPausedInDebugger(thread)) && progress() === seen) return;
     looks = 0;
   }
 }

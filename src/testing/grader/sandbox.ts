@@ -57,6 +57,8 @@ export class Sandbox {
   onEvent: (event: LabEvent) => void = () => {};
   /** Called before the solution's code runs. `what` is such as "start()". It may throw a Failure. */
   onEnter: (peer: number | undefined, what: string) => void = () => {};
+  /** Called when all promises have run that could. */
+  onStep: () => void = () => {};
   readonly #test: Test;
   readonly #seed: number;
   readonly #queue: EventQueue;
@@ -107,6 +109,7 @@ export class Sandbox {
     for (;;) {
       // All promises that can run do so before the next event.
       await nextIteration();
+      this.onStep();
       for (const peer of this.#entered) this.stateOf(peer);
       this.#entered.clear();
       if (isDone || this.#isOver) break;
@@ -118,10 +121,11 @@ export class Sandbox {
     return this.#failure;
   }
 
-  /** Ends the run. Only the first failure counts. */
-  fail(failure: Failure): void {
+  /** Ends the run. Only the first failure counts. @returns that one. */
+  fail(failure: Failure): Failure {
     if (!this.#isOver) this.#failure = failure;
     this.#isOver = true;
+    return this.#failure ?? failure;
   }
 
   /** Runs a task of the tester after a delay. @returns a function that cancels it. */

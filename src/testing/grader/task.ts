@@ -18,12 +18,18 @@ export interface Task extends Run {
   readonly href: string;
   /** Shared memory, in which a thread that cannot answer shows its progress. */
   readonly pulse: Int32Array;
+  /** Names the `BroadcastChannel` on which a thread sends its outcome if it must exit instead of returning. */
+  readonly channel: string;
 }
 
 /** The place in `pulse` of the thread's id. It is 0 unless the solution is being loaded or tested. */
 export const THREAD = 0;
+/** Replaces that id when the thread has sent its outcome on `channel`. */
+export const EXITING = -1;
 /** The place in `pulse` that counts how often the solution's code was entered. */
 export const ENTRIES = 1;
+/** The place in `pulse` that counts the promises and microtasks of the current step. */
+export const MICROTASKS = 2;
 
 /** A failure as plain data, with the last events as text. */
 export interface Failed extends Pick<Failure, "message" | "rule" | "peer" | "isEndless"> {

@@ -56,6 +56,16 @@ describe("flotilla lab --raft", { timeout: 120_000 }, () => {
     ["an exception", solution("setTimeout(() => null.x);"), /Peer 1 threw TypeError.*\n.*raft\.mjs:4:/],
     ["a loop of code", solution("setTimeout(() => { for (;;); });"), /Peer 1 is in an endless loop.*about to run/s],
     ["a loop of promises", solution("for (;;) await null;"), /Peer 1 is in an endless loop/],
+    [
+      "a loop of microtasks",
+      solution("const again = () => queueMicrotask(again); again();"),
+      /Peer 1 is in an endless/,
+    ],
+    [
+      "a loop of promises from a constructor",
+      solution("for (;;) await null;").replace("setTimeout(() => this.run(env), 10)", "this.run(env)"),
+      /Peer 1 is in an endless loop.*about to run/s,
+    ],
     ["a loop of messages", solution(`for (;;) await env.call(0, "requestVote", ${VOTE});`), /Peer 1 is in an endless/],
     ["a wrong request", solution(`env.call(0, "requestVote", { term: 1 });`), /`candidateId` must be/],
     [
