@@ -83,7 +83,7 @@ export class SimulatedPeer {
     return this.#isGivenUp ? "given-up" : "down";
   }
 
-  /** Carries out an action of `Peer`. It settles once the client knows of its effects. */
+  /** Performs an action of `Peer`. It settles once the client knows of its effects. */
   control(action: PeerAction, outcome: Outcome<void>): void {
     const peer = this.#peer;
     const done = () => this.#tell(() => outcome.resolve());

@@ -57,7 +57,7 @@ export function startWithoutStore(name: string, inner: AnyStateMachine) {
 }
 
 /**
- * A new machine that applies the log from its beginning, as far as it is told to. Unlike the full replay, it can stop
+ * A new machine that applies the log from its beginning, up to a given index. Unlike the full replay, it can stop
  * at an earlier entry, and may be asked queries.
  */
 export class Replay {
