@@ -161,7 +161,8 @@ export const BUGS = {
   },
   "a snapshot that is a generator over the live state": class extends Tally {
     override *snapshot() {
-      yield Buffer.from(JSON.stringify([this.total, [...this.counts]]));
+      yield Buffer.from(`[${this.total},`);
+      yield Buffer.from(`${JSON.stringify([...this.counts])}]`);
     }
   },
   "a query that writes": class extends Tally {
@@ -201,6 +202,11 @@ export const BUGS = {
 export const STYLES = {
   "a Map in another order after a restore": Reordered,
   "a binary format of its own": Binary,
+  "a generator of one chunk": class extends Tally {
+    override *snapshot() {
+      yield Buffer.from(JSON.stringify([this.total, [...this.counts]]));
+    }
+  },
   "node:v8": class extends Reordered {
     override write = (saved: Saved) => serialize({ total: saved[0], counts: new Map(saved[1]) });
     override read(bytes: Buffer): Saved {

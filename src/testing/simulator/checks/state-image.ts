@@ -20,15 +20,24 @@ export interface Tolerance {
 
 /**
  * Takes a snapshot, with a fixed clock in case it records the time.
- * @param meanwhile called before the snapshot's chunks are read.
+ * @param meanwhile called after the first chunk, which a peer too reads before it applies another command.
  */
 export function snapshotOf(machine: StateMachine, meanwhile?: () => void): Uint8Array {
   const view = construct(() => machine.snapshot());
+  const pieces = construct(() => (types.isUint8Array(view) ? [view] : view)[Symbol.iterator]());
+  const chunks: Buffer[] = [];
+  const read = () => {
+    const { done, value } = pieces.next();
+    // A machine may reuse the buffer of a chunk for the next.
+    if (!done) chunks.push(Buffer.from(value));
+    return !done;
+  };
+  const hasChunk = construct(read);
   meanwhile?.();
-  // A machine may reuse the buffer of a chunk for the next.
-  return construct(() =>
-    Buffer.concat(types.isUint8Array(view) ? [view] : Array.from(view, (chunk) => Buffer.from(chunk))),
-  );
+  construct(() => {
+    for (let hasMore = hasChunk; hasMore; ) hasMore = read();
+  });
+  return Buffer.concat(chunks);
 }
 
 export function checksumOf(image: StateImage): number {

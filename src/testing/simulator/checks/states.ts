@@ -17,7 +17,7 @@ import { type Observer, type Watched, WatchedDurable, WatchedInMemory, type Watc
 const ALIASING =
   "The cause is a result that is part of the state: a later command changed it before it was sent. Return a copy.";
 const LIVE_VIEW =
-  "The cause is the snapshot: it is not a frozen view. A generator's body runs only when its chunks are read, so copy " +
+  "The cause is the snapshot: it is not a frozen view. A generator's body goes on only when its chunks are read, so copy " +
   "the state in snapshot() itself, and return a generator over the copy.";
 
 /** A watched machine, of either kind. */
