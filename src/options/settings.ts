@@ -4,7 +4,10 @@ import type { Durability } from "../storage/store.ts";
 import type { RestartSettings } from "../threads/restarter.ts";
 
 /** How much of their activity the peers report; see `SupervisorOptions.trace`. */
-export type Trace = false | "applied" | "results" | true;
+export type Trace = false | "applied" | true;
+
+/** All values of that option. A program may switch over the exported {@link Trace}, so that has no new ones. */
+export type TraceLevel = Trace | "results";
 
 /** How much of an existing store is verified before its peer starts; see `SupervisorOptions.verify`. */
 export type Verify = "full" | "ends" | false;
@@ -41,7 +44,7 @@ export interface Settings {
   readonly scrub: ScrubSettings | false;
   readonly repair: boolean;
   readonly stuckMs: number;
-  readonly trace: Trace;
+  readonly trace: TraceLevel;
   /** The absolute path of the folder for recordings. Undefined: nothing is recorded. */
   readonly record: string | undefined;
   readonly cacheBytes: number;

@@ -255,7 +255,7 @@ export interface SupervisorOptions {
    *
    * All reduce throughput. Default false.
    */
-  readonly trace?: Trace | undefined;
+  readonly trace?: Trace | "results" | undefined;
   /**
    * A folder for recordings, which `flotilla/testing` can replay and check. Each start of a peer writes a file with all
    * inputs and outputs of its algorithm, including commands. The folder is created if it does not exist. A relative

@@ -7,7 +7,7 @@ import { encodeResults } from "../../machine/codec.ts";
 import { isDurable } from "../../machine/load.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
 import type { AppliedEntry, TraceStep } from "../../monitoring/trace.ts";
-import type { Trace } from "../../options/settings.ts";
+import type { TraceLevel } from "../../options/settings.ts";
 import { type Effects, EMPTY_SAVE, type Save } from "../../raft/effects.ts";
 import { BATCH_HEADER_BYTES, type Batch, ENTRY_HEADER_BYTES } from "../../raft/entry.ts";
 import { compareLogs, type LogEnd } from "../../raft/log-end.ts";
@@ -79,7 +79,7 @@ export interface DriverOptions {
   /** Publishes the peer's state. Called before clients are notified of a change. */
   readonly publish: () => void;
   /** What is reported to clients besides the replies to their calls. */
-  readonly trace: Trace;
+  readonly trace: TraceLevel;
   /** The limit in bytes on pending commands, and on pending queries. Further ones are refused. Default: no limit. */
   readonly maxPendingBytes?: number;
   /** The number of entries between snapshots. 0: only on request. */
