@@ -11,7 +11,7 @@ import type * as etcd from "../../src/etcd/index.ts";
 import type * as hosts from "../../src/hosts/index.ts";
 import type * as flotilla from "../../src/index.ts";
 import { Lottery, lotteryIn, type Moment } from "./lottery.ts";
-import { fillMill, millOf } from "./mill.ts";
+import { writeMill } from "./mill.ts";
 import { fillRoster, Member } from "./roster.ts";
 import { fillShop, partsIn, SHOP_OPTIONS, shopOf } from "./shop.ts";
 import { farmOf } from "./staggered.ts";
@@ -191,13 +191,12 @@ if (existsSync(join(checkout, "dist/object/open.js"))) {
   });
 }
 
-if (existsSync(join(checkout, "dist/object/tasks"))) {
+if (existsSync(join(checkout, "dist/object/store/layouts.js"))) {
   const built: typeof flotilla = await load("index.js");
   await make("mill", async (folder) => {
     const parts = partsIn(folder);
-    const mill = await built.open(millOf(built), { directory: parts.directory });
-    await fillMill(mill);
-    await mill.supervisor.backup(parts.backup);
+    const mill = await writeMill(built, { directory: parts.directory });
+    await built.backup(parts.directory, parts.backup);
     await mill.stop();
     const command = [join(checkout, "dist/cli/main.js"), "objects", parts.directory, "--export", parts.export];
     execFileSync(process.execPath, command);
@@ -209,8 +208,7 @@ if (existsSync(join(checkout, "dist/object/tasks"))) {
     const { startEtcd }: typeof etcd = await load("etcd/index.js");
     const server = await startEtcd({ peers: 1, directory });
     const at = (prefix: string) => ({ name: "host", etcd: { hosts: server.hosts, prefix } });
-    const mill = await built.open(millOf(built), at(OBJECT_PREFIXES.stopped));
-    await fillMill(mill);
+    const mill = await writeMill(built, at(OBJECT_PREFIXES.stopped));
     await mill.stop();
     await writeAndKill("mill", at(OBJECT_PREFIXES.killed));
     // Until the lease of the killed host has expired.

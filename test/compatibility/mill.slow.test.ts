@@ -4,12 +4,24 @@ import { describe, expect, test, vi } from "vitest";
 import { startEtcd } from "../../src/etcd/index.ts";
 import * as flotilla from "../../src/index.ts";
 import { importLines } from "../../src/object/data/import.ts";
+import { LAYOUT_FORMAT, STORE_FORMAT } from "../../src/object/store/protocol.ts";
 import { all } from "../object/many/classes.ts";
 import { type Mill, millOf, YEARLY } from "./mill.ts";
+import {
+  type CustomerId,
+  type Customers,
+  customersOf,
+  fieldsOf,
+  type MillOptions,
+  VISIT_KEY,
+} from "./mill-customers.ts";
 import { unpackAside } from "./open-states.ts";
 import { FAR, partsIn } from "./shop.ts";
 import { OBJECT_PREFIXES } from "./states.ts";
 import { keep, versionsOf } from "./versions.ts";
+
+/** The format of objects that a version has stored. */
+const formatOf = (version: string) => ({ a59e1bf: 7, "09d8e6b": 11 })[version] ?? STORE_FORMAT;
 
 /** Checks what `fillMill` has left. */
 async function expectMill(mill: Mill): Promise<void> {
@@ -30,19 +42,49 @@ async function expectMill(mill: Mill): Promise<void> {
   await vi.waitFor(filled, { timeout: 60_000, interval: 10 });
 }
 
-describe.each(versionsOf("mill"))("the timers, tasks and indexes of version %s are complete", (version) => {
+/** Checks what `joinCustomers` and `visitCustomers` have left. */
+async function expectCustomers(app: Customers): Promise<void> {
+  const customers = app.Customer;
+  expect((await customers.list()).ids).toEqual(["ada", "bob", "cy", "dan"]);
+  expect((await customers.find("byStreet", { where: ["street of bob"] })).items).toMatchObject([{ id: "bob" }]);
+  expect(await customers.count("byGrain", { where: ["rye"] })).toBe(4);
+  expect(await customers.migrateAll()).toEqual({ objects: 4, failed: [] });
+  expect(await customers.get("ada", VISIT_KEY).visit()).toBe(1);
+  for (const [id, visits] of Object.entries({ ada: 1, bob: 1, cy: 0, dan: 0 }))
+    expect(await customers.get(id).show()).toEqual({ ...fieldsOf(id as CustomerId), visits });
+  const pending = (await app.metrics()).find(({ name }) => name === "flotilla_tasks_pending");
+  expect(pending).toMatchObject({ values: expect.arrayContaining([{ labels: { queue: "deliver" }, value: 1 }]) });
+
+  const events = [
+    ...["ada", "bob", "cy", "dan", "eve"].map((id) => ({ id, event: { joined: `street of ${id}` } })),
+    ...["ada", "bob", "eve"].map((id) => ({ id, event: { visited: `street of ${id}` } })),
+  ].map((event, at) => ({ ...event, position: at + 1 }));
+  expect((await app.events({ after: 0 }).next()).value).toMatchObject({ ...events[0] });
+  const handled: unknown[] = [];
+  await app.consume("books", (event) => void handled.push(event));
+  await vi.waitFor(() => expect(handled).toMatchObject(events.slice(2)), { timeout: 60_000, interval: 10 });
+}
+
+/** Opens the objects of a version, and checks all that it has written. */
+async function checkMill(version: string, options: MillOptions): Promise<void> {
+  const classes = { ...millOf(flotilla), Customer: customersOf(flotilla).Customer };
+  // The first query warns of the customers that are not migrated.
+  const logger = { ...console, debug() {}, info() {}, warn() {} };
+  await using mill = await flotilla.open(classes, { ...options, logger });
+  await expectMill(mill);
+  if (formatOf(version) >= LAYOUT_FORMAT) await expectCustomers(mill);
+}
+
+describe.each(versionsOf("mill"))("the objects, timers, tasks and indexes of version %s are complete", (version) => {
   const unpack = () => unpackAside(`mill.${version}.tar.br`);
-  const check = (options: flotilla.SupervisorOptions) =>
-    keep("stored", version, async () => {
-      await using mill = await flotilla.open(millOf(flotilla), options);
-      await expectMill(mill);
-    });
+  const check = (options: MillOptions) => keep("stored", version, () => checkMill(version, options));
 
   test("after stop()", () => check({ directory: partsIn(unpack()).directory }));
 
   test("after a kill", () => check({ directory: unpackAside(`mill-killed.${version}.tar.br`) }));
 
-  test("and unchanged after replicate() has refused them", async () => {
+  // Only data that would be upgraded is refused before its peers start.
+  test.runIf(formatOf(version) < STORE_FORMAT)("and unchanged after replicate() has refused them", async () => {
     const { directory } = partsIn(unpack());
     const files = () => ["object@format", "p1/data.mdb"].map((file) => readFileSync(join(directory, file), "base64"));
     const before = files();
@@ -68,9 +110,7 @@ describe.each(versionsOf("mill"))("the timers, tasks and indexes of version %s a
   test("in etcd, also after a kill", () =>
     keep("stored", version, async () => {
       await using server = await startEtcd({ peers: 1, directory: unpackAside(`mill-on-hosts.${version}.tar.br`) });
-      for (const prefix of [OBJECT_PREFIXES.stopped, OBJECT_PREFIXES.killed]) {
-        await using mill = await flotilla.open(millOf(flotilla), { etcd: { hosts: server.hosts, prefix } });
-        await expectMill(mill);
-      }
+      for (const prefix of [OBJECT_PREFIXES.stopped, OBJECT_PREFIXES.killed])
+        await checkMill(version, { etcd: { hosts: server.hosts, prefix } });
     }));
 });

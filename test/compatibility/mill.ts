@@ -1,5 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type * as flotilla from "../../src/index.ts";
+import { customersOf, joinCustomers, type MillOptions, RETAINING, visitCustomers } from "./mill-customers.ts";
 import { FAR } from "./shop.ts";
 
 // The objects in the archives `mill-*`; see README.md. Stored data depends on this file, so only add to it.
@@ -50,10 +51,22 @@ export function millOf({ enqueue, schedule }: Pick<typeof flotilla, "enqueue" | 
 export type Mill = flotilla.Objects<ReturnType<typeof millOf>>;
 
 /** Leaves two indexes, a cron timer, an interval, a failed timer, a failed task and a group of two tasks with callbacks. */
-export async function fillMill(mill: Mill): Promise<void> {
+async function fillMill(mill: Mill): Promise<void> {
   await mill.Sack.get("a").label("rye", 1);
   await mill.Sack.get("b").label("rye", 2);
   await mill.Sack.get("a").plan();
   await mill.work("sift", () => Promise.reject(new Error("jammed")));
   while ((await mill.failedTasks().next()).done || (await mill.failedTimers().next()).done) await delay(10);
+}
+
+/** Writes the sacks and the customers. @returns the app, which still runs. */
+export async function writeMill(built: typeof flotilla, options: MillOptions): Promise<Mill> {
+  await joinCustomers(built, options);
+  const mill = await built.open(
+    { ...millOf(built), Customer: customersOf(built).Customer },
+    { ...options, ...RETAINING },
+  );
+  await fillMill(mill);
+  await visitCustomers(built, mill);
+  return mill;
 }

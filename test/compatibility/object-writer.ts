@@ -4,7 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import type * as flotilla from "../../src/index.ts";
 import { Lottery } from "./lottery.ts";
-import { fillMill, millOf } from "./mill.ts";
+import { writeMill } from "./mill.ts";
 import { fillRoster, Member } from "./roster.ts";
 import { fillShop, SHOP_OPTIONS, shopOf } from "./shop.ts";
 import { STAGGERED_WRITERS } from "./staggered.ts";
@@ -32,7 +32,7 @@ if (name === "ledger") {
 } else if (name === "shop") {
   await fillShop(await built.open(shopOf(built), { ...(options as flotilla.SupervisorOptions), ...SHOP_OPTIONS }));
 } else if (name === "mill") {
-  await fillMill(await built.open(millOf(built), options as flotilla.SupervisorOptions));
+  await writeMill(built, options as flotilla.SupervisorOptions);
 } else if (name === "roster") {
   await fillRoster(await built.open({ Member }, options as flotilla.SupervisorOptions));
 } else if (name === "raffle") {

@@ -79,8 +79,24 @@ export function farmOf({ deleteObject, emit, enqueue, objectOf, schedule, unsche
       return this.litres;
     }
   }
+
+  /** Written from format 11 on. Its source does not tell its fields, so each `migrateAll` makes a pass. */
+  class Hen {
+    static version = 1;
+    static compatibleSince = 0;
+
+    constructor() {
+      Object.assign(this, { nests: new Set() });
+    }
+
+    migrate(): void {}
+
+    lay(eggs: number): void {
+      Object.assign(this, { nests: new Set(Array.from({ length: eggs }, (_, at) => `the nest of egg ${at}`)) });
+    }
+  }
   if (format >= 10) Object.assign(Cow.indexes as object, { byTrait: { fields: ["traits"], each: "traits" } });
-  return { Barn, Cow };
+  return { Barn, Cow, Hen };
 }
 
 /**
@@ -120,6 +136,10 @@ export const STAGGERED_WRITERS = {
       await farm.Cow.get("kept 0").plan();
       await farm.Cow.get(`left ${round}`).leave();
       await farm.Cow.delete(`deleted ${round}`);
+      if (format < 11) return;
+      await farm.Hen.get(`small ${round}`).lay(1);
+      await farm.Hen.get(`large ${round}`).lay(150);
+      await farm.Hen.migrateAll();
     });
   },
 
