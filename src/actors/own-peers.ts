@@ -8,6 +8,7 @@ import { aborted } from "../client/call-errors.ts";
 import type { Proposed, ProposeOptions, QueryOptions } from "../client/call-options.ts";
 import { AppEnd } from "../client/channel-ends.ts";
 import { type Backend, Client, findPeer } from "../client/client.ts";
+import type { PurgeStep } from "../client/purge.ts";
 import { DiskFailures, type StallCause } from "../client/stall-cause.ts";
 import type { OpenedCluster } from "../directory/open-cluster.ts";
 import { storedPeersOf } from "../directory/stored-cluster.ts";
@@ -180,6 +181,16 @@ export class OwnPeers implements Backend, PeerBackend {
       return await this.#calls.call(remainingMs(), signal, (thread, limits) =>
         thread.call("archived", limits, onlyIfBehind),
       );
+    } catch (error) {
+      this.throwIfEnded();
+      throw error;
+    }
+  };
+
+  readonly purgeStep: PurgeStep = async (state, signal) => {
+    this.throwIfEnded();
+    try {
+      return await this.#calls.call(undefined, signal, (thread, limits) => thread.call("purgeStep", state, limits));
     } catch (error) {
       this.throwIfEnded();
       throw error;

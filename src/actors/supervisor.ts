@@ -18,6 +18,7 @@ import { BaseEngine } from "../client/base-engine.ts";
 import type { Proposed, ProposeOptions, QueryOptions, WaitOptions } from "../client/call-options.ts";
 import { findPeer } from "../client/client.ts";
 import type { Engine } from "../client/engine.ts";
+import { Purge, type PurgeOptions, type PurgeStep } from "../client/purge.ts";
 import type { Session } from "../client/session.ts";
 import type { SessionOptions } from "../client/session-options.ts";
 import type { DirectoryOptions } from "../directory/locked-cluster.ts";
@@ -27,6 +28,7 @@ import { kindOfModule } from "../machine/kinds.ts";
 import type { AnswerOf, AnyStateMachine, CommandOf, QueryOf, ResultOf } from "../machine/state-machine.ts";
 import { type ClusterConfiguration, scrubReportOf } from "../monitoring/cluster-event.ts";
 import type { PeerDebugState } from "../monitoring/debug-state.ts";
+import { logText } from "../monitoring/logger.ts";
 import type { Metric } from "../monitoring/metrics.ts";
 import type { ScrubReport } from "../monitoring/scrub-report.ts";
 import { type ParsedOptions, parseOptions, type SupervisorOptions } from "../options/supervisor-options.ts";
@@ -86,6 +88,8 @@ export class Supervisor extends BaseEngine implements Engine {
   readonly debugStates: Map<PeerId, PeerDebugState>;
   /** @internal Undefined without the option `archive`. */
   readonly askArchiver: AskArchiver | undefined;
+  /** @internal */
+  readonly purgeStep: PurgeStep;
   readonly #options: ParsedOptions;
   readonly #backend: OwnPeers;
 
@@ -175,6 +179,7 @@ export class Supervisor extends BaseEngine implements Engine {
     this.exchange = backend.exchange;
     this.debugStates = backend.debugStates;
     this.askArchiver = options.archive && backend.askArchiver;
+    this.purgeStep = backend.purgeStep;
   }
 
   /**
@@ -283,6 +288,9 @@ export class Supervisor extends BaseEngine implements Engine {
    * Replaces a peer, which need not be running, and deletes its folder. Resolves with the successor: a new peer, the
    * learner that `peer.id` names or, if `peer` is empty, a running learner if there is one. It may be repeated
    * with the same arguments, also after a crash: it then finishes that replacement, and resolves with the same successor.
+   *
+   * The successor receives no old log, and the change does not wait for the `archive`. Replacing every peer during an outage
+   * of that leaves a gap in it, which {@link Supervisor.purge} avoids.
    * @throws RaftError as {@link Supervisor.addPeer} and {@link Supervisor.removePeer} do.
    */
   async replacePeer(id: PeerId, peer: NewPeerOptions = {}, options: ChangeOptions = {}): Promise<Peer> {
@@ -304,6 +312,25 @@ export class Supervisor extends BaseEngine implements Engine {
   async resize(voters: number, options: ChangeOptions = {}): Promise<void> {
     checkVoterCount(voters);
     await this.#backend.change(options, (thread, limits) => thread.call("resize", voters, limits));
+  }
+
+  /**
+   * Resolves when the directory's files hold nothing that had left the state before the call, which also gives its disk space
+   * back. It replaces each peer, learners too, with one that has a new id, and deletes the folders of former peers. With
+   * `archive` it then uploads a base, so that retention removes the rest after `retainMs`.
+   *
+   * Commands continue meanwhile. While a peer, a directory or the archive is unavailable, it waits. Repeat a purge that was
+   * interrupted: the cluster may have one more peer until then.
+   * @throws RaftError
+   * - `ERR_TIMEOUT`, whose `cause` is what it was waiting for, if it was,
+   * - `ERR_STORAGE_FULL` if a disk has no room for one more copy of the live data,
+   * - `ERR_ARCHIVE_MISMATCH`, `ERR_ABORTED`, and the errors of {@link Supervisor.replacePeer}.
+   */
+  purge(options: PurgeOptions = {}): Promise<void> {
+    const { logger } = this.#options;
+    const inform = (message: string) => logger && logText(logger, "info", message);
+    const stallCause = () => this.#backend.stallCause();
+    return Purge.run(options, { inform, stallCause }, (purge) => purge.takeSteps(this.purgeStep));
   }
 
   /**

@@ -7,7 +7,7 @@ import { type ArchiveSettings, waitsForArchive } from "./archived-log.ts";
 import type { Bucket } from "./bucket.ts";
 import { FailureLog } from "./failure-log.ts";
 import { ArchiveFiles } from "./files.ts";
-import { LaterFormat } from "./format.ts";
+import { LaterFormat, type LogSegment } from "./format.ts";
 import { hasAllCommands } from "./has-all-commands.ts";
 import { Mismatch } from "./mismatch.ts";
 import { Sequence } from "./sequence.ts";
@@ -106,6 +106,11 @@ export class Archiver {
     return this.#shippingFailures.last ?? this.#upkeep.lastFailure;
   }
 
+  /** The same for segments alone. */
+  get shippingFailure(): RaftError | undefined {
+    return this.#shippingFailures.last;
+  }
+
   /** Whether all that is committed has been archived. It sends no request, so it does not notice a takeover. */
   get isUpToDate(): boolean {
     if (this.#hasEnded || this.#isStandingBy) return false;
@@ -170,6 +175,22 @@ export class Archiver {
     if (isReadOnly && this.#isUnchanged && !this.#hasEnded) return;
     await this.#wait("round", signal);
     if (this.#upkeep.needsBase) await this.#wait("base", signal);
+  }
+
+  /**
+   * Begins the next round at once, if the archive is behind.
+   * @returns the last segment that is known to be written.
+   * @throws RaftError why the archiver has ended.
+   */
+  hurry(): LogSegment | undefined {
+    this.#ended.signal.throwIfAborted();
+    if (this.#isBehind) this.#pause.abort();
+    return this.#sequence.head;
+  }
+
+  /** See `Upkeep.requestBase`. */
+  requestBase(segment: number): boolean {
+    return this.#upkeep.requestBase(segment);
   }
 
   /** Ends all requests, after it has tried for a few seconds to send the rest. It never rejects. */

@@ -1,3 +1,4 @@
+import { whenAborted } from "../base/abort.ts";
 import { type Backoff, backoff } from "../base/backoff.ts";
 import { type Clock, sleep } from "../base/clock.ts";
 import { invariant, RaftError } from "../base/errors.ts";
@@ -19,7 +20,7 @@ export const LEADER_POLL_MS = 10;
 /** The same for whether a base or retention is due. */
 const POLL_MS = 1_000;
 const RETRY_MS: Backoff = [1_000, HOUR_MS];
-/** The longest delay after a failure while `archived()` depends on a base. */
+/** The longest delay after a failure while `archived()` or a purge depends on a base. */
 const URGENT_MS = 4_000;
 
 export interface UpkeepOptions {
@@ -59,12 +60,17 @@ export class Upkeep {
   readonly #uploads = new Set<string>();
   /** What {@link finish} waits for: the first turn of each loop, and a base in flight. */
   readonly #pending = new Set<"base" | "retention">();
+  /** The number of a segment from which on a base is wanted; see {@link requestBase}. */
+  #requested = 0;
+  /** Ends the pause before the next look at whether a base is due. */
+  #pause = new AbortController();
 
   constructor(options: UpkeepOptions, shipping: Shipping) {
     this.#options = options;
     this.#shipping = shipping;
     this.#baseFailures = new FailureLog(`uploading a base to ${shipping.files.url}`, options.clock, options.report);
     this.#retentionMs = Math.min(HOUR_MS, Math.max(POLL_MS, options.settings.retainMs / 2));
+    whenAborted(shipping.ended, () => this.#pause.abort());
   }
 
   /** Why a base is overdue. */
@@ -80,6 +86,25 @@ export class Upkeep {
     const { head, base } = this.#shipping.sequence;
     if (head === undefined || base === undefined) return head !== undefined;
     return !this.#uploads.has(base.name.id) && (base.manifest.header.machineKinds?.includes("own") ?? true);
+  }
+
+  /**
+   * Requests a base whose upload begins once this segment exists, so that retention can delete all earlier bases and segments.
+   * @returns whether the archive has one.
+   */
+  requestBase(segment: number): boolean {
+    const { head, base } = this.#shipping.sequence;
+    if (head === undefined) return false;
+    // The numbers begin again in an archive that has been emptied.
+    if (base !== undefined && (base.name.after >= segment || head.number < segment - 1)) return true;
+    if (segment > this.#requested) this.#pause.abort();
+    this.#requested = Math.max(this.#requested, segment);
+    return false;
+  }
+
+  get #isRequested(): boolean {
+    const { head, base } = this.#shipping.sequence;
+    return (base?.name.after ?? 0) < this.#requested && this.#requested <= (head?.number ?? 0);
   }
 
   /**
@@ -115,6 +140,7 @@ export class Upkeep {
     while (!ended.aborted) {
       const isInformed = log.committed > 0 && sequence.isConnected;
       let pauseMs = this.#pollMs;
+      this.#pause = new AbortController();
       try {
         if (log.committed > 0 && failures.last === undefined && this.#isBaseDue) {
           this.#pending.add("base");
@@ -122,12 +148,12 @@ export class Upkeep {
         }
       } catch (error) {
         if (ended.aborted) return;
-        const maxMs = this.needsBase ? URGENT_MS : this.#retentionMs;
+        const maxMs = this.needsBase || this.#isRequested ? URGENT_MS : this.#retentionMs;
         pauseMs = Math.min(maxMs, backoff(RETRY_MS, this.#baseFailures.failed(error)));
       }
       if (isInformed) this.#pending.delete("base");
       onPoll();
-      await sleep(clock, pauseMs, ended);
+      await sleep(clock, pauseMs, this.#pause.signal);
     }
   }
 
@@ -144,7 +170,7 @@ export class Upkeep {
     const { minLogBytes = MIN_LOG_BYTES, settings, clock } = this.#options;
     const isLong = head.position - base.manifest.position >= Math.max(minLogBytes, base.manifest.bytes);
     const isOld = Math.abs(clock.wall() - base.name.time) >= Math.min(DAY_MS, settings.retainMs);
-    return (isLong || isOld) && head.lastIndex > base.manifest.header.lastIndex;
+    return this.#isRequested || ((isLong || isOld) && head.lastIndex > base.manifest.header.lastIndex);
   }
 
   /** A base is listed only once the segments have reached its last entry, since a takeover would abandon any other. */

@@ -60,6 +60,8 @@ export interface ClusterDirectories {
    * @throws RaftError `ERR_UNKNOWN_PEER` if it was never recorded.
    */
   retire(id: string, keepFolder: boolean): Promise<string | undefined>;
+  /** Deletes all stores but those of the recorded peers, in every directory; see `deleteLeftovers`. It needs them all. */
+  deleteLeftovers(): Promise<void>;
   /** The free space beside a peer's folder, and the size of that folder. */
   space(id: string): Promise<Space>;
   /**

@@ -15,7 +15,7 @@ import { absent, localPeers } from "./copies.ts";
 import { refuseForeignFiles } from "./foreign-files.ts";
 import { type Identity, textOf } from "./identity.ts";
 import { describeSpareUse, findIdentity, IDENTITY_FILE, writeIdentity } from "./identity-file.ts";
-import { clearFolder, type Space, setAsideRetired, spaceOf } from "./peer-folders.ts";
+import { clearFolder, deleteLeftovers, type Space, setAsideRetired, spaceOf } from "./peer-folders.ts";
 import { closeDirectory } from "./release-directory.ts";
 import { countsAsEmpty, refuseUnfinishedRestore } from "./unfinished-restore.ts";
 import { readWatermarks, type Watermarks, writeWatermarks } from "./watermark-file.ts";
@@ -184,8 +184,11 @@ export class LockedDirectory {
     return readWatermarks(this.#folders());
   }
 
+  /** Those of former peers are left out, so that the files do not grow with each replacement. */
   writeWatermarks(watermarks: Watermarks): void {
-    writeWatermarks(this.#folders(), watermarks);
+    const stores = Object.values(this.#written?.peers ?? {}).map(({ store }) => store);
+    const current = Object.entries(watermarks).filter(([store]) => stores.includes(store));
+    writeWatermarks(this.#folders(), Object.fromEntries(current));
   }
 
   /** The folders of this directory's peers. None without the lock. */
@@ -212,6 +215,13 @@ export class LockedDirectory {
     // The hold must end, so that the folder is set aside when the directory returns.
     this.#post({ lost: errorData(this.#gone(), "ERR_DIRECTORY_ABSENT") });
     throw this.#gone();
+  }
+
+  /** See `deleteLeftovers`. @throws RaftError `ERR_DIRECTORY_ABSENT` without the lock. */
+  async deleteLeftovers(): Promise<void> {
+    this.checkIntact();
+    await deleteLeftovers(this.#path, this.written);
+    this.checkIntact();
   }
 
   /** Releases the lock without changing anything else. */

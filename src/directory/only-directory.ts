@@ -106,6 +106,10 @@ export class OnlyDirectory implements ClusterDirectories {
     return explainErrors(what, () => this.#directory.clearFolder(id, keepFolder));
   }
 
+  deleteLeftovers(): Promise<void> {
+    return explainErrors(`cannot delete old folders in ${this.#path}`, () => this.#directory.deleteLeftovers());
+  }
+
   space(id: string): Promise<Space> {
     return explainErrors(`cannot measure the folder of ${id}`, async () => this.#directory.space(id));
   }

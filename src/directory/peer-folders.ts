@@ -2,7 +2,7 @@ import { existsSync, readdirSync, rmdirSync, statfsSync, statSync } from "node:f
 import { join } from "node:path";
 import { removeTree, removeTreeSync } from "../base/busy-files.ts";
 import { RaftError } from "../base/errors.ts";
-import { renameSynced } from "../storage/files/durable-files.ts";
+import { renameSynced, syncNames } from "../storage/files/durable-files.ts";
 import type { Identity } from "./identity.ts";
 
 /** The free and the used disk space of a peer. */
@@ -69,6 +69,21 @@ export function setAsideRetired(directory: string, { retired = [], discarded = [
       // Nothing uses the folder, so it must not keep the directory from being opened.
     }
   }
+}
+
+/**
+ * Deletes the folders of retired peers, whether they were kept or their deletion has failed, and what a rebuild has set aside
+ * or left unfinished. Only names that derive from the id of a peer are touched.
+ */
+export async function deleteLeftovers(directory: string, { peers, retired = [] }: Identity): Promise<void> {
+  const [current, former] = [new Set(Object.keys(peers)), new Set(retired)];
+  for (const name of readdirSync(directory)) {
+    const [, id = ""] =
+      /^(.+)(?:@removed|@deleted|\.lost-[\da-f-]{36})$/.exec(name) ?? /^\.(.+)\.new$/.exec(name) ?? [];
+    const isLeftover = former.has(name) || former.has(id) || current.has(id);
+    if (isLeftover && !current.has(name)) await removeTree(join(directory, name));
+  }
+  syncNames(directory);
 }
 
 function setAside(path: string, to: string): void {

@@ -2,6 +2,7 @@ import { type Clock, sleep } from "../base/clock.ts";
 import { errorData } from "../base/error-data.ts";
 import { invariant, RaftError } from "../base/errors.ts";
 import type { ChannelReply, ChannelRequest } from "../client/protocol.ts";
+import { blockedBy, type PurgeAnswer, type PurgeState } from "../client/purge.ts";
 import { encodeResults } from "../machine/codec.ts";
 import type { FormerCluster } from "../machine/command-clock.ts";
 import type { AppliedEntry } from "../monitoring/trace.ts";
@@ -23,6 +24,7 @@ import { LogTime } from "./log-time.ts";
 import { type Commands, LogWriter } from "./log-writer.ts";
 import { Presence, type Report } from "./presence.ts";
 import { Quota } from "./quota.ts";
+import { compactionRefused } from "./reclaim.ts";
 import { ResultDigest } from "./result-digest.ts";
 import { SnapshotSchedule } from "./snapshot-schedule.ts";
 import { SnapshotWriter } from "./snapshot-writer.ts";
@@ -261,6 +263,27 @@ export class HostReplica {
         request satisfies never;
     }
     this.#scheduleReplies();
+  }
+
+  /**
+   * See `PurgeStep`. The caller has just had a command applied, so the present generation is the last one with earlier commands.
+   * Any host's snapshot of a later generation replaces them.
+   * @throws RaftError `ERR_STORAGE_FAILED` if etcd refuses the deletion or the compaction.
+   */
+  async purgeStep(state: PurgeState): Promise<PurgeAnswer> {
+    if (state.step === "begin") return { step: "snapshot", position: this.#generation };
+    if (state.step === "snapshot") {
+      if (this.#sizes.generation > state.position) return { step: "compact" };
+      this.#schedule.writeAfter(0);
+      return blockedBy(this.#quota.error ?? new RaftError("ERR_TIMEOUT", "etcd does not have a new snapshot yet"));
+    }
+    try {
+      await this.#quota.removeObsolete();
+      return { step: "done" };
+    } catch (cause) {
+      if (!isRefusal(cause)) return blockedBy(new RaftError("ERR_TIMEOUT", (cause as Error).message, { cause }));
+      throw this.#options.compacts ? new RaftError("ERR_STORAGE_FAILED", compactionRefused(cause)) : refusalOf(cause);
+    }
   }
 
   /**

@@ -4,6 +4,7 @@ import { BaseEngine } from "../client/base-engine.ts";
 import { AppEnd } from "../client/channel-ends.ts";
 import { type Backend, Client } from "../client/client.ts";
 import type { Engine } from "../client/engine.ts";
+import type { PurgeStep } from "../client/purge.ts";
 import { Restarts } from "../client/restarts.ts";
 import type { StallCause } from "../client/stall-cause.ts";
 import { checkHome } from "../home.ts";
@@ -106,6 +107,13 @@ export class Host extends BaseEngine implements Engine {
   stop(): Promise<void> {
     return this.#client.stop(new RaftError("ERR_STOPPED", "the host was stopped"));
   }
+
+  /** @internal */
+  readonly purgeStep: PurgeStep = async (state) => {
+    const { stopReason } = this.#client.proposer;
+    if (stopReason !== undefined) throw stopReason;
+    return this.#runner.purgeStep(state);
+  };
 
   /** Only the start and end of an outage are logged, because its message changes with each member tried. */
   #onStall(error: StallCause): void {

@@ -115,6 +115,16 @@ export class Quota {
     this.update();
   }
 
+  /** Deletes the keys that the last snapshot has replaced and, if this host may, all of etcd's history. @throws EtcdError */
+  async removeObsolete(): Promise<void> {
+    const { compacts, quotaBytes } = this.#options;
+    const revision = await sweep(this.#options);
+    if (!compacts) return;
+    const steps = Math.ceil(this.#needed / (quotaBytes * COMPACTION_STEP));
+    await compactInSteps(this.#options, this.#compactedTo, revision, Math.max(1, steps));
+    this.#compactedTo = revision;
+  }
+
   end(): void {
     this.#isOver = true;
   }
@@ -200,12 +210,7 @@ export class Quota {
     if (!isWorthIt || isWaitingForSnapshot) return false;
     this.#compacted = generation;
     try {
-      const revision = await sweep(this.#options);
-      if (compacts) {
-        const steps = Math.ceil(this.#needed / (quotaBytes * COMPACTION_STEP));
-        await compactInSteps(this.#options, this.#compactedTo, revision, steps);
-        this.#compactedTo = revision;
-      }
+      await this.removeObsolete();
       if (compacts && this.#isAlarmed && clock.now() - this.#disarmedAt >= DISARM_MS) {
         this.#disarmedAt = clock.now();
         await disarm(this.#options);

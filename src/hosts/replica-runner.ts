@@ -1,14 +1,16 @@
 import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { deferred } from "../base/deferred.ts";
-import { errorData, fromErrorData } from "../base/error-data.ts";
+import { type ErrorData, errorData, fromErrorData } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
+import { Numbered } from "../base/numbered.ts";
+import { blockedBy, type PurgeAnswer, type PurgeState } from "../client/purge.ts";
 import type { EventData } from "../monitoring/cluster-event.ts";
 import { appFlags } from "../threads/app-flags.ts";
 import { createMachineCalls, MachineCalls } from "../threads/machine-calls.ts";
 import { Preloads } from "../threads/preloads.ts";
 import { Restarter, type RestartSettings } from "../threads/restarter.ts";
 import { SupervisedThread, type ThreadExit, type ThreadReport } from "../threads/supervised-thread.ts";
-import type { HostData, HostSettings, ReplicaEvent } from "./settings.ts";
+import type { HostData, HostSettings, PurgeRequest, ReplicaEvent } from "./settings.ts";
 
 /** How long a stopping host may make no progress on its final snapshot before its thread is killed, in milliseconds. */
 const STOP_MS = 60_000;
@@ -47,7 +49,9 @@ export class ReplicaRunner {
   readonly #calls = createMachineCalls(1);
   readonly #preloads = new Preloads(appFlags().preloads);
   readonly #restarter: Restarter;
-  #thread: SupervisedThread<ReplicaEvent, never> | undefined;
+  /** Settles each unanswered step of a purge. */
+  readonly #purgeSteps = new Numbered<(outcome: PurgeAnswer | ErrorData) => void>();
+  #thread: SupervisedThread<ReplicaEvent, PurgeRequest> | undefined;
   /** How far the latest thread has got with its start. */
   #phase: "loading" | "needs-preloads" | "up" = "loading";
   /** Why the latest thread's requests to etcd fail. */
@@ -82,6 +86,17 @@ export class ReplicaRunner {
     return this.#cluster;
   }
 
+  /** See `PurgeStep`. The next thread repeats a step that an exit has interrupted. */
+  async purgeStep(state: PurgeState): Promise<PurgeAnswer> {
+    const thread = this.#thread;
+    if (thread === undefined || this.#phase !== "up") return blockedBy(this.#stallCause ?? restarting());
+    const outcome = await new Promise<PurgeAnswer | ErrorData>((resolve) =>
+      thread.send({ kind: "purge", id: this.#purgeSteps.add(resolve), state }),
+    );
+    if ("code" in outcome) throw fromErrorData(outcome);
+    return "obstacle" in outcome && this.#stallCause !== undefined ? blockedBy(this.#stallCause) : outcome;
+  }
+
   /** Stops the thread. The last host that is up writes a snapshot first. */
   async stop(): Promise<void> {
     this.#isStopping = true;
@@ -96,7 +111,7 @@ export class ReplicaRunner {
     const { port1, port2 } = new MessageChannel();
     const data = { settings, name, cluster: this.#cluster, calls: this.#calls, channel: port2 };
     try {
-      this.#thread = new SupervisedThread<ReplicaEvent, never>({
+      this.#thread = new SupervisedThread<ReplicaEvent, PurgeRequest>({
         module: "hosts/replica-thread",
         name,
         stuckMs,
@@ -148,6 +163,9 @@ export class ReplicaRunner {
         this.#stallCause = event.error && fromErrorData(event.error);
         stallCause(this.#stallCause);
         break;
+      case "purge":
+        this.#purgeSteps.take(event.id)?.(event.outcome);
+        break;
       case "warning":
         warn(event.message);
         break;
@@ -160,6 +178,8 @@ export class ReplicaRunner {
     const { name: peer, emit } = this.#options;
     const isUp = this.#phase === "up";
     this.#thread = undefined;
+    for (const settle of this.#purgeSteps.values()) settle(blockedBy(restarting()));
+    this.#purgeSteps.clear();
     if (this.#isStopping) {
       emit({ type: "down", peer });
       return;
@@ -190,4 +210,8 @@ export class ReplicaRunner {
     this.#up.reject(error);
     this.#options.emit({ type: "given-up", peer: this.#options.name, error: errorData(error, "ERR_GIVEN_UP") });
   }
+}
+
+function restarting(): RaftError {
+  return new RaftError("ERR_PEER_DOWN", "the host's replica is not running");
 }

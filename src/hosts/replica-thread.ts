@@ -21,7 +21,7 @@ import { Failover } from "./failover.ts";
 import { HostReplica } from "./host-replica.ts";
 import { Layout } from "./layout.ts";
 import { Members } from "./members.ts";
-import type { EtcdSettings, HostData, ReplicaEvent } from "./settings.ts";
+import type { EtcdSettings, HostData, PurgeRequest, ReplicaEvent } from "./settings.ts";
 
 // The thread of a host's replica: loads the state machine, connects to etcd, and then serves the app's calls.
 
@@ -87,8 +87,12 @@ async function main(
     onFailed: (error) => fail(app, error),
     onSnapshot: ({ index, bytes, installed }) => emit({ kind: "snapshot", index, bytes, installed }),
   });
-  app.once("message", () => {
-    host.end().finally(() => {
+  app.on("message", async (request: PurgeRequest | { readonly kind: "stop" }) => {
+    if (request.kind === "purge") {
+      const outcome = await host.purgeStep(request.state).catch((error) => errorData(error, "ERR_STORAGE_FAILED"));
+      return emit({ kind: "purge", id: request.id, outcome });
+    }
+    await host.end().finally(() => {
       members.close();
       emit({ kind: "stopped" });
     });

@@ -1,5 +1,6 @@
 import type { MessagePort } from "node:worker_threads";
 import type { ErrorData } from "../base/error-data.ts";
+import type { PurgeAnswer, PurgeState } from "../client/purge.ts";
 import type { MachineSpec } from "../machine/load.ts";
 import type { ThreadReport } from "../threads/supervised-thread.ts";
 
@@ -48,6 +49,13 @@ export interface HostData {
   readonly channel: MessagePort;
 }
 
+/** Asks the replica's thread to take a step of a purge. */
+export interface PurgeRequest {
+  readonly kind: "purge";
+  readonly id: number;
+  readonly state: PurgeState;
+}
+
 /** A message from the replica's thread to the app's. */
 export type ReplicaEvent =
   /** The replica has applied the log as of its start, and accepts calls. */
@@ -60,5 +68,7 @@ export type ReplicaEvent =
   | { readonly kind: "stall"; readonly error: ErrorData | undefined }
   /** A warning for the operator. Each is reported once. */
   | { readonly kind: "warning"; readonly message: string }
+  /** Answers the {@link PurgeRequest} with this id. */
+  | { readonly kind: "purge"; readonly id: number; readonly outcome: PurgeAnswer | ErrorData }
   /** `progress` means that a snapshot chunk was written. */
   | ThreadReport;

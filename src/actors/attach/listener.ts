@@ -5,12 +5,20 @@ import { errorData } from "../../base/error-data.ts";
 import type { ArchiveAnswer } from "../../client/archived.ts";
 import { invalidTimeout } from "../../client/call-options.ts";
 import type { ChannelRequest } from "../../client/protocol.ts";
+import type { PurgeStep } from "../../client/purge.ts";
 import { MAX_COMMAND_BYTES } from "../../options/schema.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
 import type { Exchange, Guest } from "./exchange.ts";
 import { proofFile, removeProof } from "./files.ts";
 import { readFrames, writeFrame } from "./frames.ts";
-import { type Announcement, type GuestMessage, type OwnerMessage, PROTOCOL, type Welcome } from "./messages.ts";
+import {
+  type Announcement,
+  type GuestMessage,
+  type OwnerMessage,
+  type OwnerReply,
+  PROTOCOL,
+  type Welcome,
+} from "./messages.ts";
 import { Sockets } from "./sockets.ts";
 import { serially } from "./survey.ts";
 import { isValidRequest } from "./valid-request.ts";
@@ -38,6 +46,7 @@ export interface Service {
     onlyIfBehind: boolean,
     isReadOnly: boolean,
   ): Promise<ArchiveAnswer>;
+  readonly purgeStep: PurgeStep;
 }
 
 /**
@@ -137,8 +146,8 @@ class Connection implements Guest {
   pendingBytes = 0;
   readonly socket: Socket;
   readonly #service: Service;
-  /** Cancels each unanswered `archived`. */
-  readonly #archiveWaits = new Map<number, AbortController>();
+  /** Cancels each unanswered `archived` and `purge`. */
+  readonly #waits = new Map<number, AbortController>();
   #deadline: NodeJS.Timeout | undefined;
 
   constructor(socket: Socket, service: Service) {
@@ -146,7 +155,7 @@ class Connection implements Guest {
     this.#service = service;
     socket.on("close", () => {
       clearTimeout(this.#deadline);
-      for (const wait of this.#archiveWaits.values()) wait.abort();
+      for (const wait of this.#waits.values()) wait.abort();
     });
     socket.on("drain", () => {
       clearTimeout(this.#deadline);
@@ -166,22 +175,30 @@ class Connection implements Guest {
 
   /** @returns false if the message is malformed. */
   handle(message: GuestMessage): boolean {
+    const service = this.#service;
     if (message.kind === "request" && isValidRequest(message.request)) this.#forward(message.channel, message.request);
     else if (message.kind === "archived" && invalidTimeout(message.timeoutMs ?? 0) === undefined) {
-      void this.#waitArchived(message);
-    } else if (message.kind === "cancel-archived") this.#archiveWaits.get(message.id)?.abort();
+      const { timeoutMs, onlyIfBehind, isReadOnly } = message;
+      void this.#answer(message, (signal) =>
+        service.archived(timeoutMs, signal, onlyIfBehind === true, isReadOnly === true),
+      );
+    } else if (message.kind === "purge")
+      void this.#answer(message, (signal) => service.purgeStep(message.state, signal));
+    else if (message.kind === "cancel-archived" || message.kind === "cancel-purge")
+      this.#waits.get(message.id)?.abort();
     else return false;
     return true;
   }
 
-  async #waitArchived({ id, timeoutMs, onlyIfBehind, isReadOnly }: GuestMessage & { kind: "archived" }): Promise<void> {
+  async #answer(
+    { kind, id }: Omit<OwnerReply, "outcome">,
+    ask: (signal: AbortSignal) => Promise<OwnerReply["outcome"]>,
+  ): Promise<void> {
     const wait = new AbortController();
-    this.#archiveWaits.set(id, wait);
-    const outcome = await this.#service
-      .archived(timeoutMs, wait.signal, onlyIfBehind === true, isReadOnly === true)
-      .catch((error) => errorData(error, "ERR_STOPPED"));
-    this.#archiveWaits.delete(id);
-    this.receive({ kind: "archived", id, outcome });
+    this.#waits.set(id, wait);
+    const outcome = await ask(wait.signal).catch((error) => errorData(error, "ERR_STOPPED"));
+    this.#waits.delete(id);
+    this.receive({ kind, id, outcome });
   }
 
   #forward(channel: number, request: ChannelRequest): void {

@@ -1,6 +1,7 @@
 import type { ErrorData } from "../../base/error-data.ts";
 import type { ArchiveAnswer } from "../../client/archived.ts";
 import type { ChannelReply, ChannelRequest } from "../../client/protocol.ts";
+import type { PurgeAnswer, PurgeState } from "../../client/purge.ts";
 import type { EventData } from "../../monitoring/cluster-event.ts";
 import type { PeerId } from "../../raft/message.ts";
 
@@ -10,7 +11,7 @@ import type { PeerId } from "../../raft/message.ts";
  *     owner ─▶ greeting     once its cluster has started
  *           ◀─ proof        the other side has created the file that the greeting names, so it may write the directory
  *           ─▶ welcome
- *           ◀▶ the messages of the channels to the peers, events, and calls of `archived`
+ *           ◀▶ the messages of the channels to the peers, events, calls of `archived`, and steps of purges
  */
 
 /**
@@ -34,6 +35,8 @@ export interface Welcome {
   readonly voters?: readonly PeerId[];
   /** Whether it has an archive. Undefined from an owner of an earlier version, to which `archived` must not be sent. */
   readonly archives?: boolean;
+  /** Undefined from an owner of an earlier version, to which `purge` must not be sent. */
+  readonly purges?: true;
 }
 
 export interface Greeting {
@@ -51,14 +54,14 @@ export type Announcement =
   /** The owner's cluster ends, since it has lost its directory or its archive. Earlier versions ignore it. */
   | { readonly kind: "lost"; readonly error: ErrorData };
 
-/** The one answer to a message `archived`, also if that was cancelled. */
-export interface ArchiveReply {
-  readonly kind: "archived";
+/** The one answer to a message `archived` or `purge`, also if that was cancelled. */
+export interface OwnerReply {
+  readonly kind: "archived" | "purge";
   readonly id: number;
-  readonly outcome: ArchiveAnswer | ErrorData;
+  readonly outcome: ArchiveAnswer | PurgeAnswer | ErrorData;
 }
 
-export type OwnerMessage = Greeting | Welcome | ChannelMessage | Announcement | ArchiveReply;
+export type OwnerMessage = Greeting | Welcome | ChannelMessage | Announcement | OwnerReply;
 
 export type GuestMessage =
   | { readonly kind: "proof" }
@@ -71,7 +74,8 @@ export type GuestMessage =
       /** Whether the process that asks is read-only. */
       readonly isReadOnly?: boolean;
     }
-  | { readonly kind: "cancel-archived"; readonly id: number }
+  | { readonly kind: "purge"; readonly id: number; readonly state: PurgeState }
+  | { readonly kind: "cancel-archived" | "cancel-purge"; readonly id: number }
   | { readonly kind: "request"; readonly channel: number; readonly request: ChannelRequest };
 
 /**

@@ -48,6 +48,8 @@ class Relaying {
       welcome: () => this.#welcome(begin),
       archived: (timeoutMs, signal, ...flags) =>
         supervisor.call(timeoutMs, signal, (thread, limits) => thread.call("archived", limits, ...flags)),
+      purgeStep: (state, signal) =>
+        supervisor.call(undefined, signal, (thread, limits) => thread.call("purgeStep", state, limits)),
     });
   }
 
@@ -80,7 +82,7 @@ class Relaying {
   #welcome({ cluster, archives }: Begin): Welcome {
     const { roster, configuration } = this.#members;
     const peers = roster.map(({ id }) => id).filter((id) => membersOf(configuration).includes(id));
-    return { kind: "welcome", cluster, peers, voters: configuration.voters, archives };
+    return { kind: "welcome", cluster, peers, voters: configuration.voters, archives, purges: true };
   }
 
   #positionOf(peer: PeerId): number | undefined {

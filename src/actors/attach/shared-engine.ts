@@ -20,6 +20,7 @@ import {
 import { BaseEngine } from "../../client/base-engine.ts";
 import { type Backend, Client, findPeer } from "../../client/client.ts";
 import type { Engine } from "../../client/engine.ts";
+import { blockedBy, type PurgeStep } from "../../client/purge.ts";
 import { DiskFailures } from "../../client/stall-cause.ts";
 import { explainErrors } from "../../directory/explain-errors.ts";
 import { peersToOpen } from "../../directory/identity.ts";
@@ -37,13 +38,13 @@ import type { PeerId } from "../../raft/message.ts";
 import { makeDirectorySynced } from "../../storage/files/durable-files.ts";
 import { descriptorShortage, isShortage } from "../../storage/files/shortage.ts";
 import { delay } from "../../timers.ts";
-import { ArchiveRequests, withoutArchive } from "./archive-requests.ts";
 import type { Attachment } from "./connect.ts";
 import type { Exchange, Guest } from "./exchange.ts";
 import { pollerOf, writeFrame } from "./frames.ts";
 import { GuestPorts } from "./guest-ports.ts";
 import { machineKind, type Welcome } from "./messages.ts";
 import { type Ownership, ownOrAttach } from "./own-or-attach.ts";
+import { OwnerRequests, withoutArchive } from "./owner-requests.ts";
 import type { Survey } from "./survey.ts";
 
 /** What a shared cluster needs from the supervisor of the process that owns the directory. */
@@ -52,6 +53,7 @@ export interface Owner extends Engine {
   readonly exchange: Exchange;
   readonly stopReason: RaftError | undefined;
   readonly askArchiver: AskArchiver | undefined;
+  readonly purgeStep: PurgeStep;
   feedRelay(feed: MessagePort): void;
 }
 
@@ -100,6 +102,8 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
   /** Reaches the archiver of the latest owner. */
   #askOwner = askNobody;
   #ownerArchives = false;
+  /** Reaches the supervisor of the latest owner. */
+  #ownerPurgeStep: PurgeStep = async () => blockedBy(NO_OWNER);
   /** Resolves with true when the next owner is known, and with false if there will be none. */
   #nextOwner = deferred<boolean>();
 
@@ -210,6 +214,15 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
     }
     return { isArchived: false };
   };
+
+  /** @internal The next owner repeats a step that the end of one has interrupted. */
+  readonly purgeStep: PurgeStep = (state, signal) =>
+    this.#ownerPurgeStep(state, signal).catch((error: RaftError) => {
+      const { stopReason } = this.#client.proposer;
+      if (stopReason !== undefined) throw afterEnd(stopReason);
+      if (error.code !== "ERR_STOPPED") throw error;
+      return blockedBy(this.#noOwner ?? NO_OWNER);
+    });
 
   /**
    * An owner that stops sends only what was committed by then, while it still serves other processes. So a process that
@@ -357,6 +370,7 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
     const { askArchiver } = supervisor;
     if (this.#ownerArchives && askArchiver === undefined) this.#warnOfNoArchive(withoutArchive(false));
     this.#setArchiver(askArchiver ?? askNobody, askArchiver !== undefined);
+    this.#ownerPurgeStep = supervisor.purgeStep;
     exchange.join(guest);
     supervisor.feedRelay(relay.feed);
     // An owner without a relay would lock the other processes out.
@@ -388,13 +402,14 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
     );
     this.#adopt(welcome);
     const { archives } = welcome;
-    const requests = new ArchiveRequests(socket, welcome, this.#options.isReadOnly ?? false);
+    const requests = new OwnerRequests(socket, welcome, this.#options.isReadOnly ?? false);
     if (!archives && this.#options.archive !== undefined) this.#warnOfNoArchive(withoutArchive(archives));
-    this.#setArchiver(requests.ask, archives === true);
+    this.#setArchiver(requests.archived, archives === true);
+    this.#ownerPurgeStep = requests.purgeStep;
     listen((message) => {
       if (message.kind === "event") this.#publish(eventOf(message.event));
       else if (message.kind === "lost") this.#onLost(fromErrorData(message.error));
-      else if (message.kind === "archived") requests.receive(message);
+      else if (message.kind === "archived" || message.kind === "purge") requests.receive(message);
       else if ("channel" in message) ports.receive(message);
     });
     await closed;

@@ -2,6 +2,7 @@ import type { Archiver } from "../../archive/archiver.ts";
 import { openArchiver } from "../../archive/open-archiver.ts";
 import { forgetAbort, whenAborted } from "../../base/abort.ts";
 import { errorData } from "../../base/error-data.ts";
+import { RaftError } from "../../base/errors.ts";
 import type { ArchiveAnswer } from "../../client/archived.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
 import { ArchiveCell } from "../shared/archive-cell.ts";
@@ -19,14 +20,52 @@ export interface ArchivingOptions extends Omit<Parameters<typeof openArchiver>[0
 /** An archiver that reads the peers' logs, and the calls that wait for it. */
 export class Archiving {
   readonly archiver: Archiver;
+  readonly #cell: ArchiveCell;
 
   /** Call this before any peer starts. @throws RaftError as `openArchiver` does. */
   static async open({ cell, peers, ...options }: ArchivingOptions): Promise<Archiving> {
-    return new Archiving(await openArchiver({ ...options, log: new PeerLogs(new ArchiveCell(cell), peers) }));
+    const shared = new ArchiveCell(cell);
+    return new Archiving(await openArchiver({ ...options, log: new PeerLogs(shared, peers) }), shared);
   }
 
-  private constructor(archiver: Archiver) {
+  private constructor(archiver: Archiver, cell: ArchiveCell) {
     this.archiver = archiver;
+    this.#cell = cell;
+  }
+
+  // A purge polls the next four methods. They throw RaftError `ERR_ARCHIVE_FAILED` while it has to wait, and the reason for
+  // which the archiver has ended, if it has.
+
+  checkShipping(): void {
+    const failure = this.archiver.shippingFailure;
+    if (failure !== undefined) throw failing(failure);
+  }
+
+  /** Whether the archive has the log up to `index`. If not, that is sent at once. */
+  hasLog(index: number): boolean {
+    if ((this.#hurry()?.lastIndex ?? 0) >= index) return true;
+    this.checkShipping();
+    return false;
+  }
+
+  /** The number of a segment that has no entry up to `index`, once the earlier ones have them all. */
+  segmentAfter(index: number): number {
+    if (this.hasLog(index)) return (this.#hurry()?.number ?? 0) + 1;
+    throw new RaftError("ERR_ARCHIVE_FAILED", "the archive does not have the latest commands yet");
+  }
+
+  /** Returns if a restore needs no segment before this one. Otherwise it requests a base. */
+  requireBase(segment: number): void {
+    this.#hurry();
+    if (this.archiver.requestBase(segment)) return;
+    const failure = this.archiver.lastFailure;
+    throw failure ? failing(failure) : new RaftError("ERR_ARCHIVE_FAILED", "the archive does not have its base yet");
+  }
+
+  /** A purge counts as a change, so the archiver of a read-only owner stops standing by. */
+  #hurry(): ReturnType<Archiver["hurry"]> {
+    this.#cell.publishProposal();
+    return this.archiver.hurry();
   }
 
   /** `Archiver.archived` with a timeout. Without `timeoutMs` there is none. See `ArchiveRequest.onlyIfBehind`. */
@@ -48,4 +87,9 @@ export class Archiving {
       forgetAbort(signal, end);
     }
   }
+}
+
+/** The archiver retries after any failure, whatever its code. */
+function failing(cause: RaftError): RaftError {
+  return cause.code === "ERR_ARCHIVE_FAILED" ? cause : new RaftError("ERR_ARCHIVE_FAILED", cause.message, { cause });
 }

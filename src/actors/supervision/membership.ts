@@ -27,6 +27,8 @@ export interface Replacement extends NewPeer {
   readonly keepFolder?: boolean;
   /** Called repeatedly while the successor catches up. If it throws, the successor is deleted at once. */
   readonly watch?: ((successor: PeerId) => Promise<void>) | undefined;
+  /** Called once the successor has caught up. If it throws, the old peer stays. */
+  readonly beforeRemoval?: ((operation: Operation) => Promise<void>) | undefined;
 }
 
 export interface MembershipOptions
@@ -194,6 +196,25 @@ export class Membership {
     });
   }
 
+  /**
+   * Gives a member's place to a new peer in the same directory, or finishes an interrupted replacement of it, and deletes its
+   * folder. Unlike {@link replace}, it takes no spare learner, and accepts a peer that has gone meanwhile.
+   */
+  renew(id: PeerId, hooks: Pick<Replacement, "watch" | "beforeRemoval">, limits: Limits): Promise<void> {
+    return this.#change(`replacing ${id}`, limits, async (operation) => {
+      const promoteSuccessors = async () => {
+        for (const successor of this.#successions.unpromoted()) await this.#promote(operation, successor);
+      };
+      // This peer may be one of them, and would pass on its role as a learner.
+      await promoteSuccessors();
+      if (membersOf(this.#configuration).includes(id)) {
+        await this.#takeOver(operation, id, { ...hooks, id: this.#successions.of(id)?.successor ?? this.#nextId() });
+        await promoteSuccessors();
+      }
+      await this.#retire(id, false);
+    });
+  }
+
   /** The running member that an interrupted replacement of this peer has left. */
   successorOf(id: PeerId): PeerId | undefined {
     const successor = this.#successions.of(id)?.successor;
@@ -328,7 +349,7 @@ export class Membership {
   async #takeOver(
     operation: Operation,
     old: PeerId,
-    { keepFolder = false, watch, ...wanted }: Replacement,
+    { keepFolder = false, watch, beforeRemoval, ...wanted }: Replacement,
   ): Promise<Succession> {
     let earlier = this.#successions.of(old)?.successor;
     if (
@@ -357,6 +378,7 @@ export class Membership {
     // A running voter stays until its successor votes, so that the cluster never tolerates fewer failures. A dead one
     // is removed first, or the larger majority would depend on the successor, which has only just started.
     if (isVoter && this.leadership.isUp(old)) await this.#promote(operation, successor);
+    await beforeRemoval?.(operation);
     await this.#expel(operation, old, keepFolder);
     this.#provisional.delete(successor);
     return succession;

@@ -96,6 +96,13 @@ export class Successions {
     return this.#recorded.some(({ peer, successor }) => successor === id && members.includes(peer));
   }
 
+  /** The learners that are to take the place of a voter that has been removed. */
+  unpromoted(): PeerId[] {
+    const { learners, removed } = this.#options.configuration();
+    const open = this.#recorded.filter(({ peer, isVoter }) => isVoter && removed.includes(peer));
+    return learners.filter((id) => open.some(({ successor }) => successor === id));
+  }
+
   /** Whether self-repair has given a peer a successor. */
   wasRepaired(id: PeerId): boolean {
     return this.#recorded.some(({ peer, successor }) => peer === id && isReplacement(successor));

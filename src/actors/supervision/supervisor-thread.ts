@@ -6,6 +6,7 @@ import type { Writers } from "../../archive/writers.ts";
 import { type ErrorData, errorData } from "../../base/error-data.ts";
 import { RaftError } from "../../base/errors.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
+import type { PurgeState } from "../../client/purge.ts";
 import { adoptDirectories } from "../../directory/adopt-directories.ts";
 import type { ClusterDirectories } from "../../directory/cluster-directories.ts";
 import type { Predecessor, Succession } from "../../directory/intents.ts";
@@ -37,6 +38,7 @@ import { unknownPeer } from "./leadership.ts";
 import { Membership, type NewPeer } from "./membership.ts";
 import type { Limits } from "./operation.ts";
 import { PeerLifecycle } from "./peer-lifecycle.ts";
+import { Purger } from "./purger.ts";
 import { Repairer } from "./repairer.ts";
 import { Scrubber } from "./scrubber.ts";
 import { SlotAllocator } from "./slot-allocator.ts";
@@ -383,6 +385,16 @@ class Supervision {
     throw new RaftError("ERR_INVALID_OPTION", "the cluster has no archive");
   }
 
+  get purger(): Purger {
+    return new Purger({
+      peers: this.#peers,
+      statusTable: this.#statusTable,
+      membership: this.membership,
+      directories: this.#directories,
+      archiving: this.#archiving,
+    });
+  }
+
   peer(id: PeerId): PeerLifecycle {
     const peer = this.#peers.get(id);
     if (peer !== undefined) return peer;
@@ -525,6 +537,7 @@ function api(supervision: Supervision) {
     replace: (id: PeerId, peer: NewPeer, limits: CallLimits) =>
       limited(limits, (it) => membership.replace(id, peer, it)),
     resize: (voters: number, limits: CallLimits) => limited(limits, (it) => membership.resize(voters, it)),
+    purgeStep: (state: PurgeState, limits: CallLimits) => limited(limits, (it) => supervision.purger.step(state, it)),
     /** The relay says whether an attached process is read-only. */
     archived: (limits: CallLimits, onlyIfBehind: boolean, isReadOnly: boolean = data.settings.isReadOnly ?? false) =>
       abortable(limits, async (it) => supervision.archiving.archived(it, onlyIfBehind, isReadOnly)),

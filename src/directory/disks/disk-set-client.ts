@@ -61,6 +61,7 @@ export function connectDiskSet(port: MessagePort): ClusterDirectories {
     recordIntent: (intent) => disks.call("recordIntent", intent),
     deleteFolder: (id) => disks.call("deleteFolder", id),
     retire: (id, keepFolder) => disks.call("retire", id, keepFolder),
+    deleteLeftovers: () => disks.call("deleteLeftovers"),
     space: (id) => disks.call("space", id),
     readWatermarks: () => disks.call("readWatermarks").catch(() => ({})),
     writeWatermarks: (watermarks) => disks.call("writeWatermarks", watermarks).catch(() => {}),

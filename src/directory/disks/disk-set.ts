@@ -144,6 +144,20 @@ export class DiskSet implements ClusterDirectories {
     return disk?.call("clearFolder", id, keepFolder).catch(() => undefined);
   }
 
+  /** An absent directory may have the folder of a peer that was replaced meanwhile. */
+  async deleteLeftovers(): Promise<void> {
+    await this.#writeAll();
+    for (const disk of this.#disks.values()) {
+      if (disk.hold !== undefined) await disk.call("deleteLeftovers");
+      else if (pathsOfPeers(this.#identity).includes(disk.path)) throw disk.absence;
+      else {
+        const advice = "Mount its disk or, if that is lost, restart without it in the option directories";
+        const message = `the directory ${disk.path} is absent, and may have the store of a former peer. ${advice}`;
+        throw new RaftError("ERR_DIRECTORY_ABSENT", message, { cause: disk.failure });
+      }
+    }
+  }
+
   /**
    * Makes the thread of a peer's directory wait for a write. It otherwise only reads what the system has cached, and
    * would not notice that the disk hangs.

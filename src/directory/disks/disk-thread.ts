@@ -41,6 +41,7 @@ function api({ path, durability, control }: DiskData) {
     // Deleting a large store takes long, and need not delay the others.
     clearFolder: (id: string, keepFolder: boolean) =>
       explainErrors(`cannot remove ${join(path, id)}`, () => directory.clearFolder(id, keepFolder)),
+    deleteLeftovers: () => explainErrors(`cannot delete old folders in ${path}`, () => directory.deleteLeftovers()),
   } satisfies ControlApi;
 }
 export type DiskApi = ReturnType<typeof api>;

@@ -4,6 +4,7 @@ import { isObject } from "../../base/is-object.ts";
 import { lenientOptions, strictOptions } from "../../base/option-names.ts";
 import { type ArchivedOptions, parseArchivedOptions } from "../../client/archived.ts";
 import { WAIT_NAMES } from "../../client/call-options.ts";
+import type { PurgeOptions } from "../../client/purge.ts";
 import type { Metric } from "../../monitoring/metrics.ts";
 import { MAX_TIMER_MS } from "../../timers.ts";
 import { checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES } from "../common/limits.ts";
@@ -34,6 +35,7 @@ import { readTimers, type TimerAddress, type TimerInfo } from "../timers/timer-i
 import { NO_CLASSES } from "../values/classes.ts";
 import { warnOfArguments, warnOfOptions } from "./ignored-arguments.ts";
 import { objectMetrics } from "./metrics.ts";
+import { purgeObjects } from "./purge.ts";
 
 const LEASE_MS = 5_000;
 const CONSUME = lenientOptions<ConsumeOptions>("consume: ", { leaseMs: true, from: true });
@@ -224,6 +226,19 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
   }
 
   /**
+   * Resolves when the directory's files hold nothing that had left the state before the call; see `Supervisor.purge`. It
+   * removes nothing from the state, and calls continue meanwhile. Repeat a purge that was interrupted.
+   *
+   * On etcd it covers the keys and, with `etcd.compact`, their history. With `openInMemory` there are no files.
+   * @throws RaftError as `Supervisor.purge` does; `ERR_INVALID_OPTION` also if an earlier flotilla owns the directory;
+   * `ERR_STORAGE_FAILED` if etcd refuses the compaction.
+   */
+  async purge(options: PurgeOptions = {}): Promise<void> {
+    checkWritable(this.#served, "purge");
+    await purgeObjects(this.#served, options);
+  }
+
+  /**
    * Every metric that this process has, each once: those of {@link metrics}, and those of the cluster and its archive; see
    * `Supervisor.metrics`. With `attach`, only the owner has those of the peers' state, the network and the archive. With
    * `openInMemory` there is no cluster.
@@ -233,7 +248,7 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
   async allMetrics(...ignored: unknown[]): Promise<readonly Metric[]> {
     const served = this.#served;
     warnOfArguments(served, "allMetrics", ignored, "it returns all metrics, so filter by `name`");
-    const ofCluster = await (served.forwarder?.clusterMetrics() ?? clusterMetricsOf(served));
+    const ofCluster = await (served.forwarder?.repeatable({}, clusterMetricsOf) ?? clusterMetricsOf(served));
     return [...(await objectMetrics(served)), ...ofCluster];
   }
 

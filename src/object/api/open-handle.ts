@@ -58,6 +58,7 @@ const YIELDING: readonly string[] = [
   "allMetrics",
   "archived",
   "closed",
+  "purge",
 ];
 
 /** @throws RaftError `ERR_MACHINE_MODULE` if the name of a class is taken. */

@@ -5,7 +5,6 @@ import { Numbered } from "../../base/numbered.ts";
 import { unlessThrown } from "../../base/thrown.ts";
 import type { ArchiveRequest } from "../../client/archived.ts";
 import type { QueryOptions } from "../../client/call-options.ts";
-import type { Metric } from "../../monitoring/metrics.ts";
 import { performance } from "../../timers.ts";
 import { quote } from "../common/limits.ts";
 import { classIn, QUEUE_MARK } from "../common/object-names.ts";
@@ -16,7 +15,7 @@ import type { Invocation } from "../runner/runner.ts";
 import type { Limits, Request } from "./held-requests.ts";
 import type { Evaluation, ReloadGroup } from "./hot-reload.ts";
 import type { Served } from "./serve.ts";
-import { archivedIn, clusterMetricsOf, type Handlers, stopHandlers } from "./serve.ts";
+import { archivedIn, type Handlers, stopHandlers } from "./serve.ts";
 
 /** What a handle uses. Only objects that a later `open` or `replicate` can replace have a forwarder. */
 export interface HandleTarget extends Served {
@@ -108,11 +107,11 @@ export class Forwarder {
     );
   }
 
-  /** If a replacement interrupts the request, the next cluster answers. */
-  clusterMetrics(): Promise<readonly Metric[]> {
-    return this.#request({}, (served) =>
-      clusterMetricsOf(served).catch((error) =>
-        this.#group.served === served ? Promise.reject(error) : this.clusterMetrics(),
+  /** Sends an idempotent request. If a replacement interrupts it, the next objects answer. */
+  repeatable<Result>(limits: Limits, send: (served: Served) => Promise<Result>): Promise<Result> {
+    return this.#request(limits, (served) =>
+      send(served).catch((error) =>
+        this.#group.served === served ? Promise.reject(error) : this.repeatable(limits, send),
       ),
     );
   }

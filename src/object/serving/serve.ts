@@ -5,6 +5,7 @@ import { processWarning } from "../../base/process-warning.ts";
 import { type ArchiveRequest, noArchive } from "../../client/archived.ts";
 import type { BaseEngine } from "../../client/base-engine.ts";
 import type { Engine } from "../../client/engine.ts";
+import type { PurgeStep } from "../../client/purge.ts";
 import type { Session } from "../../client/session.ts";
 import { type Logger, logText, logWarning, warningsTo } from "../../monitoring/logger.ts";
 import type { Metric } from "../../monitoring/metrics.ts";
@@ -59,6 +60,10 @@ export interface Backend {
   readonly archived?: ((request: ArchiveRequest) => Promise<void>) | undefined;
   /** Those of the cluster. Undefined in memory, and in an earlier flotilla that serves after a hot reload. */
   readonly metrics?: () => Promise<readonly Metric[]>;
+  /** Undefined in an earlier flotilla that serves after a hot reload. */
+  readonly purgeStep?: PurgeStep;
+  /** Undefined then too, and in memory. */
+  readonly newSession?: () => Pick<Session, "propose">;
   stop(): Promise<void>;
 }
 
@@ -90,6 +95,7 @@ export function backendOf(
   engine: Engine &
     Pick<BaseEngine, "closed"> & {
       readonly requestArchived?: Backend["archived"];
+      readonly purgeStep: PurgeStep;
       readonly supervisor?: Engine | undefined;
     },
   isAlone?: () => boolean,
@@ -102,6 +108,8 @@ export function backendOf(
     archived: engine.requestArchived?.bind(engine),
     // The supervisor of a shared cluster may stop, and leave the directory to the next owner.
     metrics: () => engine.supervisor?.metrics().catch(() => engine.metrics()) ?? engine.metrics(),
+    purgeStep: engine.purgeStep,
+    newSession: () => engine.session(),
     stop: () => engine.stop(),
   };
 }

@@ -70,6 +70,7 @@ export async function serveInMemory<Classes extends ClassesByName & Openable<Cla
     ended: store.ended,
     // A read rejects once the store has stopped.
     archived: async () => void (await store.read(HEAD)),
+    purgeStep: async () => ({ step: "done" }) as const,
     stop: () => store.stop(),
   };
   const served = await serve(backend, { runner, descriptions: describe(catalog) }, settings);

@@ -1,0 +1,145 @@
+import { invariant, RaftError, type RaftErrorCode } from "../../base/errors.ts";
+import { blockedBy, type PurgeAnswer, type PurgeState } from "../../client/purge.ts";
+import type { ClusterDirectories } from "../../directory/cluster-directories.ts";
+import type { PeerId } from "../../raft/message.ts";
+import type { StatusTable } from "../shared/status-table.ts";
+import type { Archiving } from "./archiving.ts";
+import type { Membership } from "./membership.ts";
+import type { Limits, Operation } from "./operation.ts";
+import type { PeerLifecycle } from "./peer-lifecycle.ts";
+
+/** A successor is deleted when less than this is free on its disk, so that the running peers can still write. */
+const RESERVE_BYTES = 32 << 20;
+/** The errors after which a step is repeated. */
+const TRANSIENT: readonly RaftErrorCode[] = [
+  "ERR_TIMEOUT",
+  "ERR_PEER_DOWN",
+  "ERR_DIRECTORY_ABSENT",
+  "ERR_ARCHIVE_FAILED",
+];
+
+export interface PurgerOptions {
+  readonly peers: ReadonlyMap<PeerId, PeerLifecycle>;
+  readonly statusTable: StatusTable;
+  readonly membership: Membership;
+  readonly directories: Pick<ClusterDirectories, "space" | "deleteLeftovers">;
+  readonly archiving: Archiving | undefined;
+}
+
+/**
+ * The steps of a purge. A store keeps old data in its log, its journal and its free pages, so each is replaced with a new one.
+ *
+ * Invariant: a peer that is created after all others have a snapshot at or after an index never receives an entry up to that
+ * index, nor an earlier state, since an empty learner begins with its leader's snapshot. So exactly the peers that exist at
+ * that moment must go. It does not matter who removes them, so purges, repairs and other changes may overlap.
+ */
+export class Purger {
+  readonly #options: PurgerOptions;
+
+  constructor(options: PurgerOptions) {
+    this.#options = options;
+  }
+
+  /** See `PurgeStep`. @throws RaftError as `Membership.replace` does, unless the error is transient. */
+  async step(state: PurgeState, limits: Limits): Promise<PurgeAnswer> {
+    try {
+      return await this.#take(state, limits);
+    } catch (error) {
+      if (!(error instanceof RaftError && TRANSIENT.includes(error.code))) throw error;
+      return blockedBy(error);
+    }
+  }
+
+  async #take(state: PurgeState, limits: Limits): Promise<PurgeState> {
+    const { directories, archiving, membership } = this.#options;
+    switch (state.step) {
+      case "begin":
+        await this.#checkPeers();
+        // A leader that has committed in its term knows of all acknowledged commands (§8).
+        if ((await membership.leadership.ask({ type: "settled" })) !== undefined) throw waiting("there is no leader");
+        return { step: "snapshot", position: this.#committed };
+      case "snapshot": {
+        await this.#checkPeers();
+        const segment = archiving?.segmentAfter(state.position) ?? 0;
+        const peers = await this.#takeSnapshots(state.position);
+        return { step: "replace", peers, total: peers.length, segment };
+      }
+      case "replace": {
+        const replaced = await this.#replaceOne(state.peers, limits);
+        const peers = state.peers.filter((id) => id !== replaced);
+        return peers.length > 0 ? { ...state, peers } : { step: "delete", segment: state.segment };
+      }
+      case "delete":
+        await directories.deleteLeftovers();
+        return archiving === undefined ? { step: "done" } : { step: "archive", segment: state.segment };
+      case "archive":
+        archiving?.requireBase(state.segment);
+        return { step: "done" };
+      default:
+        invariant(false, () => `a cluster has no step ${state.step} of a purge`);
+    }
+  }
+
+  get #committed(): number {
+    const { peers, statusTable } = this.#options;
+    return Math.max(...Array.from(peers.keys(), (id) => statusTable.status(id).commitIndex));
+  }
+
+  /** @throws RaftError `ERR_PEER_DOWN` or `ERR_DIRECTORY_ABSENT` unless all peers are up. */
+  async #checkPeers(): Promise<void> {
+    const { peers, statusTable, directories } = this.#options;
+    const idle = Array.from(peers.keys(), (id) => statusTable.status(id)).find(({ state }) => state !== "up");
+    if (idle === undefined) return;
+    await directories.space(idle.id).catch((error: RaftError) => {
+      if (error.code === "ERR_DIRECTORY_ABSENT") throw error;
+    });
+    throw new RaftError("ERR_PEER_DOWN", `the peer ${idle.id} is ${idle.state}. Start, resume, replace or remove it`);
+  }
+
+  /** @returns the peers at a moment at which each has a snapshot of `index` or a later one. */
+  async #takeSnapshots(index: number): Promise<PeerId[]> {
+    const { peers, statusTable } = this.#options;
+    const lagging = [...peers.keys()].find((id) => statusTable.status(id).lastApplied < index);
+    if (lagging !== undefined) throw waiting(`the peer ${lagging} has not caught up`);
+    // The iteration also visits the peers that are added meanwhile.
+    for (const [id, peer] of peers) {
+      if ((await peer.snapshot()) < index) throw waiting(`the peer ${id} has no recent snapshot`);
+    }
+    return [...peers.keys()];
+  }
+
+  /** Replaces one of these peers. @returns its id. */
+  async #replaceOne(ids: readonly PeerId[], limits: Limits): Promise<PeerId> {
+    const { membership, archiving } = this.#options;
+    await this.#checkPeers();
+    archiving?.checkShipping();
+    // An interrupted replacement is finished before its successor is replaced. The leader is last, so it hands over once.
+    const ready = ids.filter((id) => !ids.some((other) => membership.successorOf(other) === id));
+    const id = (ready.find((one) => one !== membership.leadership.leader) ?? ready[0]) as PeerId;
+    const watch = (successor: PeerId) => this.#checkSpace(successor);
+    const beforeRemoval = (operation: Operation) => this.#awaitArchive(operation);
+    await membership.renew(id, { watch, beforeRemoval }, limits).catch(async (error: RaftError) => {
+      // The refusal is transient if a peer has gone down meanwhile.
+      if (error.code === "ERR_MEMBERSHIP") await this.#checkPeers();
+      throw error;
+    });
+    return id;
+  }
+
+  /** A successor lacks the log before its snapshot. An outage undoes the change, which would otherwise delay repairs. */
+  async #awaitArchive(operation: Operation): Promise<void> {
+    const [{ archiving }, index] = [this.#options, this.#committed];
+    await operation.until(() => (archiving?.hasLog(index) === false ? "the archive" : undefined));
+  }
+
+  async #checkSpace(successor: PeerId): Promise<void> {
+    const { freeBytes } = await this.#options.directories.space(successor);
+    if (freeBytes >= RESERVE_BYTES) return;
+    const advice = `A purge needs room for one more copy of the live data, and ${RESERVE_BYTES >> 20} MiB`;
+    throw new RaftError("ERR_STORAGE_FULL", `${successor} was deleted before it filled its disk. ${advice}`);
+  }
+}
+
+function waiting(message: string): RaftError {
+  return new RaftError("ERR_TIMEOUT", message);
+}

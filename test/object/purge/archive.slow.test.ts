@@ -1,0 +1,64 @@
+import { expect, test } from "vitest";
+import { inspectArchive } from "../../../src/archive/inspect-archive.ts";
+import { open, restore } from "../../../src/index.ts";
+import { PATIENT, raftError } from "../../actors/fixtures/cluster.ts";
+import { newDirectory, newPlace, ON_REQUEST, problemLog } from "../../archive/fixtures/clusters.ts";
+import { Customer, filesWith, KEPT, SECRET, storeAndForget } from "./fixtures/customers.ts";
+
+test("retention removes the data from the archive of an app that is idle after the purge", async () => {
+  const { directory, url } = newPlace();
+  const archive = { url, wait: "all" } as const;
+  await using app = await open({ Customer }, { directory, peers: 1, archive });
+  await storeAndForget(app);
+  await app.purge();
+  expect(filesWith(SECRET, directory)).toEqual([]);
+  expect(filesWith(SECRET, url)).not.toEqual([]);
+  await app.stop();
+
+  const { bases } = await inspectArchive(url);
+  expect(bases).toHaveLength(2);
+  // A short retainMs from the start would have caused further bases.
+  await using idle = await open({ Customer }, { directory, peers: 1, archive: { ...archive, retainMs: 1_000 } });
+  await expect.poll(() => filesWith(SECRET, url)).toEqual([]);
+  await idle.stop();
+  expect(filesWith(KEPT, url)).not.toEqual([]);
+});
+
+test("an outage before or during a replacement leaves no gap", async () => {
+  const { directory, url, unplug } = newPlace();
+  const { logger, problems } = problemLog();
+  await using app = await open({ Customer }, { directory, peers: 1, logger, archive: { url, ...ON_REQUEST } });
+  await app.archived(PATIENT);
+  let plugIn = unplug();
+  await storeAndForget(app);
+  expect(await raftError(app.purge({ timeoutMs: 3_000 }))).toMatchObject({
+    code: "ERR_TIMEOUT",
+    cause: { code: "ERR_ARCHIVE_FAILED", message: expect.stringContaining(url) },
+  });
+  expect(app.supervisor.configuration).toEqual({ voters: ["p1"], learners: [], removed: [] });
+
+  plugIn();
+  let duringOutage: unknown;
+  await app.purge({
+    onProgress({ step, obstacle }) {
+      if (step !== "replace" || duringOutage !== undefined) return;
+      if (obstacle === undefined) {
+        plugIn = unplug();
+        void app.Customer.get("late").visit();
+      } else {
+        duringOutage = app.supervisor.configuration;
+        plugIn();
+      }
+    },
+  });
+  expect(duringOutage).toEqual({ voters: ["p1"], learners: [], removed: ["p2"] });
+  expect(filesWith(SECRET, directory)).toEqual([]);
+  expect(problems.join()).not.toContain("gap");
+  expect((await inspectArchive(url)).ranges).toHaveLength(1);
+
+  const restored = newDirectory();
+  await restore(url, restored, { peers: 1 });
+  expect(filesWith(SECRET, restored)).toEqual([]);
+  await using copy = await open({ Customer }, { directory: restored, peers: 1 });
+  expect(await copy.Customer.get("late").visit()).toBe(2);
+});
