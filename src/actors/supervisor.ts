@@ -326,11 +326,13 @@ export class Supervisor extends BaseEngine implements Engine {
    * - `ERR_STORAGE_FULL` if a disk has no room for one more copy of the live data,
    * - `ERR_ARCHIVE_MISMATCH`, `ERR_ABORTED`, and the errors of {@link Supervisor.replacePeer}.
    */
-  purge(options: PurgeOptions = {}): Promise<void> {
-    const { logger } = this.#options;
+  async purge(options: PurgeOptions = {}): Promise<void> {
+    const { logger, isReadOnly } = this.#options;
+    if (isReadOnly)
+      throw new RaftError("ERR_READ_ONLY", "purge() replaces the stores, but they were opened with readOnly: true");
     const inform = (message: string) => logger && logText(logger, "info", message);
     const stallCause = () => this.#backend.stallCause();
-    return Purge.run(options, { inform, stallCause }, (purge) => purge.takeSteps(this.purgeStep));
+    await Purge.run(options, { inform, stallCause }, (purge) => purge.takeSteps(this.purgeStep));
   }
 
   /**

@@ -122,6 +122,11 @@ export class Purge {
     return this.#over.signal;
   }
 
+  /** Waits until the engine could begin. Unlike a command, this learns what is unavailable. */
+  async awaitEngine(take: PurgeStep): Promise<void> {
+    await this.#repeat(take);
+  }
+
   /** Takes all steps of an engine. */
   async takeSteps(take: PurgeStep): Promise<void> {
     for (;;) {

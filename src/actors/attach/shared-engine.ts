@@ -216,13 +216,19 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
   };
 
   /** @internal The next owner repeats a step that the end of one has interrupted. */
-  readonly purgeStep: PurgeStep = (state, signal) =>
-    this.#ownerPurgeStep(state, signal).catch((error: RaftError) => {
+  readonly purgeStep: PurgeStep = async (state, signal) => {
+    try {
+      const lacksArchive = this.#options.archive !== undefined && !this.#ownerArchives;
+      if (!lacksArchive || this.#client.isStopped) return await this.#ownerPurgeStep(state, signal);
+      // That owner would drop the log that is not archived.
+      return blockedBy(this.#noOwner ?? new RaftError("ERR_ARCHIVE_FAILED", withoutArchive(false)));
+    } catch (error) {
       const { stopReason } = this.#client.proposer;
       if (stopReason !== undefined) throw afterEnd(stopReason);
-      if (error.code !== "ERR_STOPPED") throw error;
+      if ((error as RaftError).code !== "ERR_STOPPED") throw error;
       return blockedBy(this.#noOwner ?? NO_OWNER);
-    });
+    }
+  };
 
   /**
    * An owner that stops sends only what was committed by then, while it still serves other processes. So a process that

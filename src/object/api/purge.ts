@@ -1,5 +1,5 @@
 import { RaftError } from "../../base/errors.ts";
-import { Purge, type PurgeOptions } from "../../client/purge.ts";
+import { Purge, type PurgeOptions, type PurgeStep } from "../../client/purge.ts";
 import type { StateRecord } from "../../machine/offers.ts";
 import { Retention } from "../events/retention.ts";
 import { ask } from "../executor/store-reads.ts";
@@ -15,9 +15,11 @@ export function purgeObjects(served: HandleTarget, options: PurgeOptions): Promi
     const limits = { signal: purge.signal, timeoutMs: Number.POSITIVE_INFINITY };
     const onLatest = <Result>(request: (latest: Served) => Promise<Result>) =>
       served.forwarder?.repeatable(limits, request) ?? request(served);
+    const take: PurgeStep = (state, signal) => onLatest(async (latest) => purgeStepOf(latest)(state, signal));
+    await purge.awaitEngine(take);
     await onLatest((latest) => dropExpiredReceipts(latest, limits));
     await onLatest((latest) => dropLeftovers(latest, limits));
-    await purge.takeSteps((state, signal) => onLatest(async (latest) => purgeStepOf(latest)(state, signal)));
+    await purge.takeSteps(take);
   });
 }
 
@@ -47,7 +49,7 @@ async function dropLeftovers({ session, backend }: Served, limits: Limits): Prom
   await backend.newSession?.().propose([RELEASE, "", false], limits);
 }
 
-function purgeStepOf({ backend, stopping }: Served) {
+function purgeStepOf({ backend, stopping }: Served): PurgeStep {
   if (stopping.aborted) throw new RaftError("ERR_STOPPED", "the objects have stopped");
   if (backend.purgeStep !== undefined) return backend.purgeStep;
   const problem = "purge: an earlier version of flotilla serves these objects since a hot reload";

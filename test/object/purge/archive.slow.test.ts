@@ -1,6 +1,8 @@
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
 import { expect, test } from "vitest";
 import { inspectArchive } from "../../../src/archive/inspect-archive.ts";
-import { open, restore } from "../../../src/index.ts";
+import { open, restore, Supervisor } from "../../../src/index.ts";
 import { PATIENT, raftError } from "../../actors/fixtures/cluster.ts";
 import { newDirectory, newPlace, ON_REQUEST, problemLog } from "../../archive/fixtures/clusters.ts";
 import { Customer, filesWith, KEPT, SECRET, storeAndForget } from "./fixtures/customers.ts";
@@ -12,11 +14,15 @@ test("retention removes the data from the archive of an app that is idle after t
   await storeAndForget(app);
   await app.purge();
   expect(filesWith(SECRET, directory)).toEqual([]);
-  expect(filesWith(SECRET, url)).not.toEqual([]);
   await app.stop();
 
-  const { bases } = await inspectArchive(url);
-  expect(bases).toHaveLength(2);
+  // Retention keeps the last base, the segment that it follows, and all later ones.
+  const [, segment = "", id = ""] = /^(\d+)-\d+-(.+)$/.exec(readdirSync(join(url, "bases")).sort().at(-1) ?? "") ?? [];
+  const isKept = (file: string) => file.includes(id) || file >= join("log", segment);
+  expect(filesWith(SECRET, url)).not.toEqual([]);
+  expect(filesWith(SECRET, url).filter(isKept)).toEqual([]);
+  expect(filesWith(KEPT, url).filter(isKept)).not.toEqual([]);
+
   // A short retainMs from the start would have caused further bases.
   await using idle = await open({ Customer }, { directory, peers: 1, archive: { ...archive, retainMs: 1_000 } });
   await expect.poll(() => filesWith(SECRET, url)).toEqual([]);
@@ -61,4 +67,15 @@ test("an outage before or during a replacement leaves no gap", async () => {
   expect(filesWith(SECRET, restored)).toEqual([]);
   await using copy = await open({ Customer }, { directory: restored, peers: 1 });
   expect(await copy.Customer.get("late").visit()).toBe(2);
+});
+
+test("a process with an archive does not purge through an owner without one", async () => {
+  const { directory, url } = newPlace();
+  const options = { directory, peers: 1, attach: true, logger: problemLog().logger } as const;
+  await using owner = await Supervisor.start(options);
+  await using attached = await Supervisor.start({ ...options, archive: url });
+  const answer = await attached.purgeStep({ step: "begin" }, new AbortController().signal);
+  expect(answer).toMatchObject({ obstacle: { message: expect.stringContaining("without the option archive") } });
+  await owner.stop();
+  await expect.poll(() => attached.purgeStep({ step: "begin" }, new AbortController().signal)).toHaveProperty("step");
 });

@@ -46,7 +46,12 @@ test("a single peer's files lose the data while calls continue, also that of exp
   ]);
   expect(filesWith(KEPT, options.directory)).not.toEqual([]);
 
-  await app.purge();
+  await app.supervisor.peer("p2").stop();
+  const waiting = untilBlocked();
+  const purge = app.purge(waiting.options);
+  expect(await waiting.blocked).toMatchObject({ code: "ERR_PEER_DOWN" });
+  await app.supervisor.peer("p2").start();
+  await purge;
   expect(foldersIn(options.directory)).toEqual(["p3"]);
   await app.stop();
   const { stores } = JSON.parse(readFileSync(join(options.directory, "p3", "watermarks"), "utf8"));
@@ -113,6 +118,9 @@ test("with directories, a purge waits for an absent one, and each successor stay
   await Promise.all([purge, second]);
   expect(filesWith(SECRET, root)).toEqual([]);
   expect(directories.map((directory) => foldersIn(directory).length)).toEqual([2, 1, 0]);
+  await app.stop();
+  await using reopened = await open({ Customer }, { directories });
+  expect(await reopened.Customer.exists("kept")).toBe(true);
 });
 
 test("a purge ends with its signal or with stop(), continues across a hot reload, and is refused with readOnly", async () => {
@@ -139,6 +147,7 @@ test("a purge ends with its signal or with stop(), continues across a hot reload
   expect(await raftError(first.purge())).toMatchObject({ code: "ERR_STOPPED" });
   await using reader = await replicate(Address, { ...options, readOnly: true });
   expect(await raftError(reader.purge())).toMatchObject({ code: "ERR_READ_ONLY" });
+  expect(await raftError(reader.supervisor.purge())).toMatchObject({ code: "ERR_READ_ONLY" });
 });
 
 test("a supervisor purges a state machine that keeps its state in memory", async () => {

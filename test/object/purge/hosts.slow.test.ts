@@ -2,10 +2,22 @@ import { Etcd3 } from "etcd3";
 import { expect, onTestFinished, test } from "vitest";
 import { startEtcd } from "../../../src/etcd/index.ts";
 import { open } from "../../../src/index.ts";
+import { EtcdServers, hasEtcd } from "../../hosts/etcd-servers.ts";
 import { Customer, KEPT, keepCalling, SECRET, storeAndForget } from "./fixtures/customers.ts";
 
 test.each([false, true])("on etcd a purge covers the keys, and their history if compact is %s", async (compact) => {
   await using server = await startEtcd({ peers: 1 });
+  await checkPurge(server, compact);
+});
+
+test.skipIf(!hasEtcd)("so it does on the real etcd", async () => {
+  const servers = await EtcdServers.start(1);
+  onTestFinished(() => servers.stop());
+  await servers.ready();
+  await checkPurge(servers, true);
+});
+
+async function checkPurge(server: { readonly hosts: readonly string[] }, compact: boolean): Promise<void> {
   const client = new Etcd3({ hosts: [...server.hosts] });
   onTestFinished(() => client.close());
   const read = (revision = 0) => client.kv.range({ key: Buffer.from("a"), range_end: Buffer.from("b"), revision });
@@ -26,4 +38,4 @@ test.each([false, true])("on etcd a purge covers the keys, and their history if 
     isInHistory = await has(SECRET, revision).catch(unlessCompacted);
   }
   expect(isInHistory).toBe(!compact);
-});
+}
