@@ -85,6 +85,8 @@ export type { ConsumeOptions, EventConsumer, EventHandler } from "./object/event
 export type { AddressedEvent, ObjectEvent, ObjectEventsOptions } from "./object/events/read-events.ts";
 export type { ObjectCallOptions, ObjectReadOptions } from "./object/executor/call-queue.ts";
 export type { UpgradeOptions } from "./object/format/upgrade-options.ts";
+export type { FieldChange, HistoryEntry } from "./object/history/entry.ts";
+export type { ChangesOptions, HistoryOptions } from "./object/history/read-history.ts";
 export type { CountOptions, FindOptions } from "./object/indexes/types.ts";
 export {
   cancelTask,
@@ -92,6 +94,7 @@ export {
   type EnqueueOptions,
   emit,
   enqueue,
+  eraseObject,
   find,
   idOf,
   objectOf,

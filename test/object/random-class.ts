@@ -129,8 +129,8 @@ function describe(root: unknown): string {
   return lines.join("\n");
 }
 
-/** A class whose fields follow from the seed. Each release after 0 declares another field. */
-export function randomClass(seed: number, release: number) {
+/** A class whose fields follow from the seed. Each release after 0 declares another field. Without `shares`, its values are trees. */
+export function randomClass(seed: number, release: number, shares = true) {
   return class Generated {
     static readonly classes = { Money };
     static readonly reads = ["show", "count"] as const;
@@ -140,7 +140,7 @@ export function randomClass(seed: number, release: number) {
       const random = seededRandom(seed);
       const held: unknown[] = [];
       for (const field of FIELDS.slice(0, 4)) {
-        const value = random() < 0.4 ? new Map() : make(random, held);
+        const value = random() < 0.4 ? new Map() : make(random, shares ? held : []);
         define(this, field, value);
         if (isObject(value)) held.push(value);
       }
@@ -160,7 +160,7 @@ export function randomClass(seed: number, release: number) {
           if (isObject(child)) target = child;
           else seen.push(describe(child));
         }
-        const value = () => make(random, held);
+        const value = () => make(random, shares ? held : []);
         if (isObject(target) && target !== this && random() < 0.85) change(random, target, value);
         else if (random() < 0.85) Reflect.set(this, pick(random, FIELDS), value());
         else Reflect.deleteProperty(this, pick(random, fields()) ?? "none");

@@ -43,6 +43,7 @@ const ENQUEUE = strictOptions<TaskOptions & ObjectCallOptions>("enqueue: ", {
   ...TASK_NAMES,
   ...WAIT_NAMES,
   idempotencyKey: true,
+  by: true,
 });
 
 /**

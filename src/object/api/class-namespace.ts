@@ -25,6 +25,11 @@ import type { Subscriptions } from "../events/subscriptions.ts";
 import { gated } from "../executor/archive-gate.ts";
 import type { ObjectCallOptions, ObjectReadOptions } from "../executor/call-queue.ts";
 import { callBuiltin, stubMaker } from "../executor/stubs.ts";
+import type { HistoryEntry } from "../history/entry.ts";
+import { DROP_HISTORY, type DropHistory } from "../history/log/format.ts";
+import { CHANGES, type ChangesOptions, HISTORY, type HistoryOptions, readHistory } from "../history/read-history.ts";
+import { requireHistory } from "../history/settings.ts";
+import { removeHidden } from "../history/sweeper.ts";
 import { CachedPages } from "../indexes/cached-pages.ts";
 import { type AskIndex, countAll, findPage, sumAll } from "../indexes/queries.ts";
 import type { CountOptions, FindOptions } from "../indexes/types.ts";
@@ -37,8 +42,11 @@ import { warnOfOptions } from "./ignored-arguments.ts";
 import { Migration, type MigrationResult } from "./migration.ts";
 
 const READ_NAMES = { ...WAIT_NAMES, consistency: true };
-const EXISTS = lenientOptions<Omit<ObjectReadOptions, "idempotencyKey">>("exists: ", READ_NAMES);
-const DELETE = lenientOptions<ObjectCallOptions>("delete: ", { ...WAIT_NAMES, idempotencyKey: true });
+const EXISTS = lenientOptions<Omit<ObjectReadOptions, "idempotencyKey" | "by">>("exists: ", READ_NAMES);
+const WRITE_NAMES = { ...WAIT_NAMES, idempotencyKey: true, by: true };
+const DELETE = lenientOptions<ObjectCallOptions>("delete: ", WRITE_NAMES);
+const ERASE = strictOptions<ObjectCallOptions>("erase: ", WRITE_NAMES);
+const DROP = strictOptions("dropHistory: ", WAIT_NAMES);
 const LIST = strictOptions<ListOptions>("list: ", { ...READ_NAMES, prefix: true, after: true, limit: true });
 const COUNT = strictOptions<CountOptions>("count: ", { ...READ_NAMES, ...RANGE_NAMES });
 const SUM = strictOptions<CountOptions>("sum: ", { ...READ_NAMES, ...RANGE_NAMES });
@@ -47,7 +55,7 @@ const WAIT_FOR_INDEX = strictOptions("waitForIndex: ", WAIT_NAMES);
 const MIGRATE_ALL = strictOptions("migrateAll: ", { signal: true });
 
 /** The options of {@link ClassObjects.list}. */
-export interface ListOptions extends Omit<ObjectReadOptions, "idempotencyKey"> {
+export interface ListOptions extends Omit<ObjectReadOptions, "idempotencyKey" | "by"> {
   /** Only ids that begin with this. Default: all. */
   readonly prefix?: string | undefined;
   /** Only ids after this one: the `next` of the previous page. */
@@ -102,7 +110,7 @@ export class ClassObjects<Class extends Replicable> {
   }
 
   /** Whether the object is stored. It is ordered with calls, and fails as they do. */
-  async exists(id: string, options?: Omit<ObjectReadOptions, "idempotencyKey">): Promise<boolean> {
+  async exists(id: string, options?: Omit<ObjectReadOptions, "idempotencyKey" | "by">): Promise<boolean> {
     EXISTS.check(options, this.#served.warnOnce);
     return callBuiltin(this.#served, "exists", this.#objectOf(id), options);
   }
@@ -115,6 +123,55 @@ export class ClassObjects<Class extends Replicable> {
   async delete(id: string, options?: ObjectCallOptions): Promise<boolean> {
     DELETE.check(options, this.#served.warnOnce);
     return callBuiltin(this.#served, "delete", this.#objectOf(id), options);
+  }
+
+  /**
+   * Like {@link delete}, and also deletes the object's history and events. One entry of the kind "erased" remains, with the id
+   * and `by`. It also works on an object that is deleted already, and on a class without history.
+   *
+   * Values that were copied into other objects remain, as do the results of idempotency keys until they expire, and tasks until
+   * they end. The files keep the data until `purge`.
+   * @returns whether the object existed.
+   */
+  async erase(id: string, options: ObjectCallOptions = {}): Promise<boolean> {
+    ERASE.check(options);
+    return callBuiltin(this.#served, "erase", this.#objectOf(id), options);
+  }
+
+  /**
+   * The entries of an object's history, oldest first; see `static history`. They reflect all calls that have resolved before
+   * the iteration begins, and outlive the object's deletion.
+   * @throws RaftError `ERR_INVALID_OPTION`, and as `Session.query` does.
+   */
+  history(id: string, options: HistoryOptions = {}): AsyncGenerator<HistoryEntry, void, undefined> {
+    HISTORY.check(options);
+    return readHistory(this.#served, this.#name, checkName("id", id, MAX_ID_BYTES), options);
+  }
+
+  /**
+   * The entries of all objects of the class, in the order of their commits. Without `follow`, the iteration ends with the
+   * entry that was the latest when it began.
+   * @throws RaftError `ERR_COMPACTED` if entries after the position have expired or were dropped; `ERR_UNKNOWN_POSITION` if
+   * the position belongs to another cluster, or a restore has discarded it; and as {@link history} does.
+   */
+  changes(options: ChangesOptions = {}): AsyncGenerator<HistoryEntry, void, undefined> {
+    CHANGES.check(options);
+    return readHistory(this.#served, this.#name, undefined, options);
+  }
+
+  /**
+   * Deletes all entries of the class. Their space is freed in the background. If the class is recorded, that continues.
+   * @throws RaftError `ERR_INVALID_OPTION`; the errors of `Session`.
+   */
+  async dropHistory(options: Pick<ObjectCallOptions, "timeoutMs" | "signal"> = {}): Promise<void> {
+    const { session, backend, stopping: signal } = this.#served;
+    checkWritable(this.#served, "dropHistory");
+    DROP.check(options);
+    const limits = waitOptionsOf(options);
+    await requireHistory(this.#served, limits);
+    await this.#gated(limits, () => session.propose([DROP_HISTORY, this.#name] satisfies DropHistory, limits), true);
+    // The periodic sweep continues one that fails.
+    removeHidden(session, backend.clock, { signal }).catch(() => {});
   }
 
   /**
@@ -305,7 +362,7 @@ export class ClassObjects<Class extends Replicable> {
     return gated(this.#served.session, limits, request, isWrite);
   }
 
-  #askIndex(options: Omit<ObjectReadOptions, "idempotencyKey">): AskIndex {
+  #askIndex(options: Omit<ObjectReadOptions, "idempotencyKey" | "by">): AskIndex {
     const waiting = waitOptionsOf(options);
     return this.#migration.over(askIndex(this.#served, waiting), waiting);
   }
@@ -339,7 +396,7 @@ export class ClassObjects<Class extends Replicable> {
   }
 }
 
-function waitOptionsOf({ timeoutMs, signal, consistency }: Omit<ObjectReadOptions, "idempotencyKey">) {
+function waitOptionsOf({ timeoutMs, signal, consistency }: Omit<ObjectReadOptions, "idempotencyKey" | "by">) {
   return {
     ...(timeoutMs !== undefined && { timeoutMs }),
     ...(signal && { signal }),

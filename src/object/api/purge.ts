@@ -3,6 +3,7 @@ import { Purge, type PurgeOptions, type PurgeStep } from "../../client/purge.ts"
 import type { StateRecord } from "../../machine/offers.ts";
 import { Retention } from "../events/retention.ts";
 import { ask } from "../executor/store-reads.ts";
+import { removeHidden } from "../history/sweeper.ts";
 import type { HandleTarget } from "../serving/forwarder.ts";
 import type { Served } from "../serving/serve.ts";
 import { EXPIRY_PREFIX, integerAt } from "../store/keys.ts";
@@ -17,6 +18,7 @@ export function purgeObjects(served: HandleTarget, options: PurgeOptions): Promi
       served.forwarder?.repeatable(limits, request) ?? request(served);
     const take: PurgeStep = (state, signal) => onLatest(async (latest) => purgeStepOf(latest)(state, signal));
     await purge.awaitEngine(take);
+    await onLatest(({ session, backend }) => removeHidden(session, backend.clock, limits));
     await onLatest((latest) => dropExpiredReceipts(latest, limits));
     await onLatest((latest) => dropLeftovers(latest, limits));
     await purge.takeSteps(take);

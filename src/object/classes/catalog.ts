@@ -34,7 +34,7 @@ export function readCatalog(source: unknown, isMany: boolean): Catalog {
 
 /** @param name its name in the catalog. */
 export function describeClass(name: string, loaded: ObjectClass): Description {
-  const { version, compatibleSince, methods, reads, classes, indexes, fields, constructed } = loaded;
+  const { version, compatibleSince, methods, reads, classes, indexes, history, fields, constructed } = loaded;
   const mistakes = mistakesOfClass(name, loaded);
   return {
     version,
@@ -43,6 +43,7 @@ export function describeClass(name: string, loaded: ObjectClass): Description {
     reads,
     classes,
     indexes,
+    history,
     fields,
     constructed,
     mistakes,

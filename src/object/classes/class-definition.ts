@@ -8,6 +8,7 @@ import { ENCODED } from "../values/format.ts";
 import type { ClassFields } from "./class-fields.ts";
 import { type Constructed, readConstructed } from "./constructed-fields.ts";
 import { readFields } from "./declared-fields.ts";
+import { type HistorySetting, readHistorySetting, staticHistoryOf } from "./history-setting.ts";
 import { type IndexDefinition, readIndexes } from "./index-definition.ts";
 import { privateFieldOf } from "./private-fields.ts";
 
@@ -30,6 +31,8 @@ export interface ObjectClass {
   /** The classes in `static classes`. */
   readonly classes: Classes;
   readonly indexes: readonly IndexDefinition[];
+  /** Undefined if it declares nothing, and for the class of `replicate`. */
+  readonly history: HistorySetting | undefined;
   readonly fields: ClassFields;
   /** For the layouts of its objects. The object of `replicate` has none. */
   readonly constructed: Constructed;
@@ -40,7 +43,7 @@ export interface ObjectClass {
 const NOT_REMOTE = ["constructor", "migrate"];
 
 /**
- * @param isMany whether it is a class of `open`. Only those have indexes and layouts.
+ * @param isMany whether it is a class of `open`. Only those have indexes, layouts and history.
  * @throws RaftError `ERR_MACHINE_MODULE` for a class that cannot be replicated.
  */
 export function readClass(source: unknown, isMany = false): ObjectClass {
@@ -71,7 +74,20 @@ export function readClass(source: unknown, isMany = false): ObjectClass {
   const fields = readFields(Class.prototype);
   const compatibleSince = since < version && !inheritsCompatibility(Class) ? since : undefined;
   const constructed = isMany ? readConstructed(Class) : { isFixed: false, declared: [] };
-  return { name, version, compatibleSince, methods, reads, indexes, classes: listed, fields, constructed, Class };
+  const history = isMany ? readHistorySetting(staticHistoryOf(Class)) : undefined;
+  return {
+    name,
+    version,
+    compatibleSince,
+    methods,
+    reads,
+    indexes,
+    history,
+    classes: listed,
+    fields,
+    constructed,
+    Class,
+  };
 }
 
 /** Whether its `compatibleSince` belongs to a base class with another `version`, and so promises nothing about this one. */

@@ -10,7 +10,7 @@ import { childrenOf, functionName, nameOf, parseExpression, sourceOf } from "./s
 /** The helpers that compilers call as `helper(this, "name", value)` in place of a field's definition. */
 export const DEFINES_FIELD = /(publicField|defineProperty|define_property)\d*$/;
 /** The functions of flotilla that take `this`. They set no field. */
-export const SETS_NO_FIELD = /(^|\.)(idOf|schedule|unschedule|deleteObject)$/;
+export const SETS_NO_FIELD = /(^|\.)(idOf|schedule|unschedule|deleteObject|eraseObject)$/;
 
 export function readFields(prototype: object): ClassFields {
   const scan = new Scan();

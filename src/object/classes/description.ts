@@ -5,7 +5,7 @@ import type { ObjectClass } from "./class-definition.ts";
 export interface Description
   extends Pick<
     ObjectClass,
-    "version" | "compatibleSince" | "reads" | "classes" | "indexes" | "fields" | "constructed"
+    "version" | "compatibleSince" | "reads" | "classes" | "indexes" | "history" | "fields" | "constructed"
   > {
   readonly methods: readonly string[];
   /** Warnings about its declarations. */

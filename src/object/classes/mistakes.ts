@@ -4,6 +4,7 @@ import { quote } from "../common/limits.ts";
 import { SINGLETON } from "../common/object-names.ts";
 import type { ObjectClass } from "./class-definition.ts";
 import { type ClassFields, whyMissing } from "./class-fields.ts";
+import { readHistorySetting, staticHistoryOf } from "./history-setting.ts";
 import type { IndexDefinition } from "./index-definition.ts";
 import { stepsOf } from "./index-key.ts";
 import { declaresIndexes, ignoredStatics } from "./statics.ts";
@@ -28,6 +29,9 @@ export function mistakesOfClass(className: string, loaded: ObjectClass): string[
   const problems = ignoredStatics(loaded);
   if (className === SINGLETON && declaresIndexes(Reflect.get(loaded.Class, "indexes"))) {
     problems.push("`static indexes` has no effect with replicate(); remove it, or use open()");
+  }
+  if (className === SINGLETON && readHistorySetting(staticHistoryOf(loaded.Class))) {
+    problems.push("`static history` has no effect with replicate(); remove it, or use open()");
   }
   const paths = loaded.indexes.flatMap((index) =>
     index.fields.flatMap((path) => {

@@ -1,5 +1,6 @@
 import { isObject } from "../../base/is-object.ts";
 import { inheritsCompatibility, type ObjectClass } from "./class-definition.ts";
+import { ignoredHistory, readHistorySetting } from "./history-setting.ts";
 import { readIndexes } from "./index-definition.ts";
 import { isTypo } from "./typo.ts";
 
@@ -19,6 +20,12 @@ const STATICS: readonly Static[] = [
     synonyms: ["index", "indices", "indexed"],
     fits: declaresIndexes,
     fitsSource: (source) => /^\{[^[]*:\s*\[\s*["'`]|^\w*(INDEXES|[iI]ndexes)$/.test(source),
+  },
+  {
+    name: "history",
+    synonyms: ["histories", "keephistory"],
+    fits: (value) => Boolean(readHistorySetting(value)),
+    fitsSource: (source) => /^(true$|\{\s*keepMs\b)/.test(source),
   },
   {
     name: "reads",
@@ -46,6 +53,7 @@ export function ignoredStatics(loaded: ObjectClass): string[] {
   const problems = [
     ...STATICS.flatMap((each) => ignoredForms(each, loaded, statics)),
     ...ignoredMigration(loaded, statics),
+    ...ignoredHistory(statics.get("history")),
   ];
   if (!inheritsCompatibility(loaded.Class)) return problems;
   return [

@@ -12,6 +12,7 @@ export interface Scope {
   enqueue(queue: string, input: unknown, options: object): string;
   cancelTask(queue: string, key: string): void;
   deleteObject(target: object): void;
+  eraseObject(target: object): void;
 }
 
 /** What a method needs of a `ReloadGroup`. */

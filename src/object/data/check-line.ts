@@ -1,4 +1,3 @@
-import { isObject } from "../../base/is-object.ts";
 import { areDetails } from "../../base/thrown.ts";
 import { readIndex } from "../classes/index-definition.ts";
 import { CLASS_NAME, checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES, quote } from "../common/limits.ts";
@@ -6,7 +5,7 @@ import { checkQueue } from "../methods/plan-task.ts";
 import { nextOccurrence } from "../schedules/cron.ts";
 import { readRate } from "../schedules/rate.ts";
 import { readRetryPolicy } from "../schedules/retry.ts";
-import type { Json } from "../values/format.ts";
+import { isPrimitive, type Json } from "../values/format.ts";
 import { isRecord, mapReferences } from "../values/references.ts";
 import {
   type Address,
@@ -211,5 +210,5 @@ function areHandouts(json: Json): boolean {
 }
 
 function hasIdentity(json: Json): boolean {
-  return isObject(json) && !["undefined", "number", "bigint", "ref"].includes(Reflect.get(json, "$"));
+  return !isPrimitive(json) && Reflect.get(json as object, "$") !== "ref";
 }

@@ -12,7 +12,7 @@ import { ask } from "../executor/store-reads.ts";
 import { CHECK_OPTIONS, watchOf } from "../executor/store-watch.ts";
 import { CONSUME, type Consume, type Consumer, type EventPage } from "../store/protocol.ts";
 import { type EventIdentity, identityAt } from "./identity.ts";
-import { type AddressedEvent, eventAt, fetchWithRetry } from "./read-events.ts";
+import { type AddressedEvent, eventAt, fetchPage, fetchWithRetry, isErased } from "./read-events.ts";
 
 /** How often a standby process polls the lease, and the delay after a failed request. */
 const STANDBY_MS = 200;
@@ -159,7 +159,7 @@ export class RunningConsumer<Event> implements EventConsumer {
     const { session } = this.#host;
     const { signal } = this.#stopping;
     return watchOf(session).until(NEW_EVENTS, signal, async () => {
-      const page = await ask<EventPage>(session, { ask: "events", after }, { ...CHECK_OPTIONS, signal });
+      const page = await fetchPage(session, after, { ...CHECK_OPTIONS, signal });
       return page.last === after ? undefined : page;
     });
   }
@@ -199,16 +199,18 @@ export class RunningConsumer<Event> implements EventConsumer {
     if (!this.#stopping.signal.aborted && this.#seen?.holder === this.#id) await this.#renew();
   }
 
-  /** Calls the handler until it succeeds. @returns false if the delivery has ended first. */
+  /** Calls the handler until it succeeds, or the event is erased. @returns false if the delivery has ended first. */
   async #handle(page: EventPage, at: number, signal: AbortSignal): Promise<boolean> {
-    const { descriptions } = this.#host;
+    const { session, descriptions } = this.#host;
     for (let failures = 0; ; failures++) {
+      const isSkipped = await isErased(session, page, at, signal);
       if (performance.now() > this.#leasedUntil) await this.#renew();
       if (signal.aborted || this.#stopping.signal.aborted || this.#seen === null) return false;
       const { beat } = this.#seen;
       const attempt = { page, at, beat, began: performance.now(), reportMs: HANG_LEASES * this.#leaseMs };
       try {
-        return await this.#await(attempt, this.#handler(eventAt(page, at, descriptions), { signal }), signal);
+        const handled = isSkipped ? undefined : this.#handler(eventAt(page, at, descriptions), { signal });
+        return await this.#await(attempt, handled, signal);
       } catch (cause) {
         if (signal.aborted) return false;
         const waitMs = backoff(RETRY_MS, failures);

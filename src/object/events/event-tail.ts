@@ -11,6 +11,8 @@ export interface Found extends EventIdentity {
   readonly number: number;
   readonly object: string;
   readonly text: string;
+  /** The page in which it was read. */
+  readonly page: EventPage;
 }
 
 interface Waiter {
@@ -96,7 +98,7 @@ export class EventTail {
   #append(page: EventPage): void {
     while (this.#events.length > MAX_EVENTS || this.#length > MAX_LENGTH) this.#shift();
     for (const [at, text] of page.events.entries()) {
-      const found = { number: ++this.#last, object: page.objects[at] as string, text, ...identityAt(page, at) };
+      const found = { number: ++this.#last, object: page.objects[at] as string, text, page, ...identityAt(page, at) };
       this.#events.push(found);
       this.#length += text.length;
       for (const waiter of this.#waiters.get(found.object) ?? []) if (waiter.after < found.number) waiter.settle(found);

@@ -8,10 +8,10 @@ import type { Description } from "../classes/description.ts";
 import { classesOf } from "../classes/description.ts";
 import { classIn, idIn } from "../common/object-names.ts";
 import { NEW_EVENTS } from "../executor/commit-feed.ts";
-import { ask } from "../executor/store-reads.ts";
+import { isOutdated, readErasable } from "../executor/store-reads.ts";
 import { CHECK_OPTIONS, type WatchedSession, watchOf } from "../executor/store-watch.ts";
 import { type Gap, numberOf, positionOf } from "../store/positions.ts";
-import type { EventPage } from "../store/protocol.ts";
+import { ERASED_EVENT, type EventPage, eventsAfter } from "../store/protocol.ts";
 import { deserialize } from "../values/copy.ts";
 import { identityAt } from "./identity.ts";
 
@@ -71,8 +71,34 @@ export async function* readEvents<Event>(
   const start = (head: EventPage) => (after === undefined ? head.last : numberAt(head, after));
   for await (const { page, number } of readPages(session, start, signal)) {
     if (page.first > number + 1) throw compacted(page.gaps, number, page.first);
-    for (let at = 0; at < page.events.length; at++) yield eventAt(page, at, descriptions);
+    for (let at = 0; at < page.events.length; at++) {
+      if (!(await isErased(session, page, at, signal))) yield eventAt(page, at, descriptions);
+    }
   }
+}
+
+/** By page, its later events as they were read again after an erasure. */
+const rereads = new WeakMap<EventPage, EventPage>();
+
+/**
+ * Whether an event of a page is erased. If this process has learnt of an erasure since it read the event, it asks the store.
+ * @returns true also if the signal is aborted meanwhile.
+ * @throws RaftError `ERR_COMPACTED` if the store no longer has the event; `ERR_STOPPED`.
+ */
+export async function isErased(session: EventSource, page: EventPage, at: number, signal: AbortSignal | undefined) {
+  const number = page.first + at;
+  let known = rereads.get(page) ?? page;
+  if (isOutdated(session, known) || known.events[number - known.first] === undefined) {
+    try {
+      known = await fetchWithRetry(session, number - 1, signal);
+    } catch (error) {
+      if (signal?.aborted) return true;
+      throw error;
+    }
+    rereads.set(page, known);
+    if (known.erasures !== undefined && known.first > number) throw compacted(known.gaps, number - 1, known.first);
+  }
+  return known.events[number - known.first] === ERASED_EVENT;
 }
 
 /** Decodes an event of a page. */
@@ -153,8 +179,8 @@ export async function fetchWithRetry(session: EventSource, after: number | undef
   }
 }
 
-function fetchPage(session: EventSource, after: number | undefined, options: QueryOptions) {
-  return ask<EventPage>(session, { ask: "events", after }, options);
+export function fetchPage(session: EventSource, after: number | undefined, options: QueryOptions) {
+  return readErasable<EventPage>(session, eventsAfter(after), options);
 }
 
 /** The number of the event at a position. @throws RaftError `ERR_UNKNOWN_POSITION` if this history has none there. */

@@ -5,7 +5,14 @@ import { callBuiltin, type Target } from "../executor/stubs.ts";
 import { positionOf } from "../store/positions.ts";
 import { deserialize } from "../values/copy.ts";
 import { EventTail } from "./event-tail.ts";
-import { checkPosition, fetchWithRetry, numberAt, type ObjectEvent, type ObjectEventsOptions } from "./read-events.ts";
+import {
+  checkPosition,
+  fetchWithRetry,
+  isErased,
+  numberAt,
+  type ObjectEvent,
+  type ObjectEventsOptions,
+} from "./read-events.ts";
 
 /** The subscriptions of a process to the events of single objects. The first one starts the tail that all share. */
 export class Subscriptions {
@@ -42,6 +49,7 @@ export class Subscriptions {
       const found = await tail.next(object, number, signal);
       if (found === undefined) return;
       number = found.number;
+      if (await isErased(session, found.page, number - found.page.first, signal)) continue;
       yield { event: deserialize(found.text, classes) as Event, position: found.position, eventId: found.eventId };
     }
   }

@@ -24,6 +24,8 @@ export interface ObjectCallOptions extends Pick<WaitOptions, "signal" | "timeout
    * differ, it fails with `ERR_IDEMPOTENCY_CONFLICT`. Methods in `reads` ignore it.
    */
   readonly idempotencyKey?: string | undefined;
+  /** Who makes the call, in 1 to 256 bytes. It is stored in the history of the objects that the call changes, and outlives their erasure. */
+  readonly by?: string | undefined;
 }
 
 /** The options of a call to a method listed in `reads`. */
@@ -52,6 +54,7 @@ export class QueuedCall implements Invocation {
   readonly args: Invocation["args"];
   readonly isRead: boolean;
   readonly idempotency: Invocation["idempotency"];
+  readonly by: string | undefined;
   context: Invocation["context"];
   /** `patienceMs` replaces the default time that the cluster may make no progress. */
   readonly options: ObjectReadOptions & { readonly patienceMs?: number };
@@ -80,6 +83,7 @@ export class QueuedCall implements Invocation {
     this.args = invocation.args;
     this.isRead = invocation.isRead;
     this.idempotency = invocation.idempotency;
+    this.by = options.by;
     this.options = options;
     this.classes = classes;
     this.bytes = bytes;

@@ -1,9 +1,12 @@
 import { forgetAbort, whenAborted } from "../../base/abort.ts";
 import type { Clock } from "../../base/clock.ts";
-import { CHANGE_TASK, type Effect, EVENT, TASK } from "../store/protocol.ts";
+import { CHANGE_TASK, type Effect, ENTRY, EVENT, TASK } from "../store/protocol.ts";
 
 /** The topic of those who wait for events. That of a worker is its queue's pseudo-object. */
 export const NEW_EVENTS = "events";
+/** The topics of those who wait for entries of the history, and for erasures. */
+export const NEW_HISTORY = "history";
+export const ERASURES = "erasures";
 
 /** @param topic undefined if anything may have changed. @param due when an added task is due, if that is all. */
 export type CommitListener = (topic?: string, due?: number) => void;
@@ -16,6 +19,10 @@ export class CommitFeed {
   /** With the function that ends each. */
   readonly #listeners = new Map<CommitListener, () => void>();
   #hasEnded = false;
+  /** Replaced whenever the process learns of an erasure. What was read before that may be erased. */
+  erasureEpoch: object = {};
+  /** The store's number of erasures in the latest answer. */
+  #erasures = 0;
 
   constructor(isComplete: boolean, clock: Clock) {
     this.isComplete = isComplete;
@@ -42,14 +49,24 @@ export class CommitFeed {
 
   /** @param effects undefined if a commit whose outcome was unknown has been applied. */
   committed(effects: readonly Effect[] | undefined): void {
+    const hasErased = effects?.some((effect) => effect[0] === ENTRY && effect[2] === "erased");
+    if (hasErased !== false) this.erasureEpoch = {};
     for (const listener of this.#listeners.keys()) {
+      if (hasErased) listener(ERASURES);
       if (effects === undefined) listener();
       for (const effect of effects ?? []) {
         if (effect[0] === EVENT) listener(NEW_EVENTS);
+        else if (effect[0] === ENTRY) listener(NEW_HISTORY);
         else if (effect[0] === TASK) listener(effect[1], effect[3]?.due ?? undefined);
         else if (effect[0] === CHANGE_TASK) listener(effect[1]);
       }
     }
+  }
+
+  /** Takes note of the number of erasures in an answer of the store. */
+  sawErasures(count = 0): void {
+    if (count !== this.#erasures) this.erasureEpoch = {};
+    this.#erasures = count;
   }
 
   end(): void {

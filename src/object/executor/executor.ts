@@ -32,6 +32,7 @@ const RETRY_MS = 10;
 /** The timeout of each request while opening; the peers may have a long log to apply first. */
 export const OPEN_MS = 60_000;
 
+const NO_NAMES: readonly string[] = [];
 const NO_TIMERS = { timers: [], dueBy: 0 };
 
 /**
@@ -286,7 +287,7 @@ export class Executor {
   #takeWork({ lastCall, timers: due, dueBy, receipts }: Prepared): Items & Work {
     const { strategy, timers, ...limits } = this.#suspects.select(due, this.#queue.first?.number);
     const calls = this.#queue.take(limits.maxCalls, Math.min(lastCall, limits.lastCall));
-    const { nextId: id, version, format, lastEvent, keepsRows, indexes, holders } = this.#store;
+    const { nextId: id, version, format, lastEvent, keepsRows, indexes, history, holders } = this.#store;
     const { crashed } = this.#timers;
     return {
       id,
@@ -302,6 +303,7 @@ export class Executor {
       keepsRows,
       isReadOnly: this.#options.isReadOnly === true,
       indexes,
+      recorded: history?.recorded ?? NO_NAMES,
       holders,
     };
   }

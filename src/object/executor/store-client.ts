@@ -13,6 +13,7 @@ import {
   type Command,
   type Commit,
   type Cursor,
+  ENTRY,
   EVENT,
   FINISH,
   type FindQuery,
@@ -93,6 +94,8 @@ export class StoreClient {
   keepsRows = false;
   /** See `Work.indexes`. */
   indexes: readonly StoredIndex[] = [];
+  /** See `Head.history`. Its own commits do not update it. */
+  history: Head["history"];
   /** The entries that `areFree` has looked up, and in which version. */
   #found = { version: ABSENT, holders: new Map<string, string | null>() };
   /** By request, the answers that `answerAhead` has got, and for which version. */
@@ -192,7 +195,8 @@ export class StoreClient {
   }
 
   /** Records that the executor's objects now have this version. */
-  moveTo({ format, version, lastEvent, toBegin, indexes = [] }: Head): void {
+  moveTo({ format, version, lastEvent, toBegin, indexes = [], history }: Head): void {
+    this.history = history;
     this.indexes = indexes.filter(({ phase }) => phase !== "dropping");
     this.keepsRows = format === undefined;
     this.format = format ?? 0;
@@ -220,7 +224,7 @@ export class StoreClient {
         : { effects: original, answers: [] };
     const id = this.nextId;
     this.#commits++;
-    if (this.#toBegin !== undefined && effects.some(([op]) => op === EVENT)) {
+    if (this.#toBegin !== undefined && effects.some(([op]) => op === EVENT || op === ENTRY)) {
       await this.#prepare([BEGIN, this.id, id, now, this.#toBegin], timeouts);
       this.#toBegin = undefined;
     }

@@ -14,6 +14,29 @@ export async function ask<Answer>(
   return (await session.read<Answer>(query, options)).answer;
 }
 
+/** By page, the `CommitFeed.erasureEpoch` in which it was requested. */
+const epochs = new WeakMap<object, object | undefined>();
+
+/** Like {@link ask}, for a page of events or entries. Its reader checks {@link isOutdated} before it passes on each. */
+export async function readErasable<Page extends { readonly erasures?: number }>(
+  session: WatchedSession,
+  query: Query,
+  options?: Parameters<Reader["read"]>[1],
+): Promise<Page> {
+  const feed = session.commitFeed?.();
+  const requestedIn = feed?.erasureEpoch;
+  const page = await ask<Page>(session, query, options);
+  const isCurrent = feed?.erasureEpoch === requestedIn;
+  feed?.sawErasures(page.erasures);
+  epochs.set(page, isCurrent ? feed?.erasureEpoch : requestedIn);
+  return page;
+}
+
+/** Whether this process has learnt of an erasure that the page may not reflect. */
+export function isOutdated(session: WatchedSession, page: object): boolean {
+  return epochs.get(page) !== session.commitFeed?.()?.erasureEpoch;
+}
+
 /** The timers or tasks of all pages of a query. Each page is read linearizably, and passes the gate. */
 export async function* allTimers(
   session: WatchedSession,

@@ -5,7 +5,7 @@ import type { Session } from "../../client/session.ts";
 import { emptyContext } from "../common/async-context.ts";
 import type { Head, Query } from "../store/protocol.ts";
 import type { ArchiveGate } from "./archive-gate.ts";
-import { type CommitFeed, NEW_EVENTS } from "./commit-feed.ts";
+import { type CommitFeed, NEW_EVENTS, NEW_HISTORY } from "./commit-feed.ts";
 
 /** The options of a waiter's query. It goes to one peer, which may be partitioned from the others, so it ends soon. */
 export const CHECK_OPTIONS = { consistency: "local", timeoutMs: 1_000 } as const;
@@ -61,7 +61,14 @@ class StoreWatch {
   /** By topic. No set is empty. */
   readonly #listeners = new Map<string, Set<Listener>>();
   /** The last answer. Its index means nothing after a host's restart, since etcd may have been restored. */
-  #seen: { readonly index: number; readonly lastEvent: number; readonly restarts: number | undefined } | undefined;
+  #seen:
+    | {
+        readonly index: number;
+        readonly lastEvent: number;
+        readonly lastEntry: number;
+        readonly restarts: number | undefined;
+      }
+    | undefined;
   #isPolling = false;
   /** Replaced whenever a poll finds that the store has stopped, which ends all waits. */
   #stop: { readonly reason: RaftError } | undefined;
@@ -169,10 +176,13 @@ class StoreWatch {
       timeoutMs: POLL_TIMEOUT_MS,
       ...(seen && { minIndex: seen.index + 1, ...(signal && { signal }) }),
     });
-    const { lastEvent, changedQueues } = answer;
-    this.#seen = { index, lastEvent, restarts };
+    const { lastEvent, changedQueues, history } = answer;
+    const lastEntry = history?.last ?? 0;
+    this.#seen = { index, lastEvent, lastEntry, restarts };
+    session.commitFeed?.()?.sawErasures(history?.erasures);
+    if (lastEntry !== seen?.lastEntry) this.notify(NEW_HISTORY);
     if (lastEvent !== seen?.lastEvent) this.notify(NEW_EVENTS);
     const topics = changedQueues === undefined ? this.#listeners.keys() : [NEW_ENTRIES, ...changedQueues];
-    for (const topic of topics) if (topic !== NEW_EVENTS) this.notify(topic);
+    for (const topic of topics) if (topic !== NEW_EVENTS && topic !== NEW_HISTORY) this.notify(topic);
   }
 }

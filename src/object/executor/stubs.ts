@@ -3,6 +3,7 @@ import { strictOptions } from "../../base/option-names.ts";
 import { messageOf } from "../../base/thrown.ts";
 import { invalidFreshness, invalidTimeout, WAIT_NAMES } from "../../client/call-options.ts";
 import type { Description } from "../classes/description.ts";
+import { checkName, MAX_KEY_BYTES } from "../common/limits.ts";
 import { classIn, idIn, SINGLETON } from "../common/object-names.ts";
 import { isTraced, tracePromise } from "../common/tracing.ts";
 import { idempotencyOf, receiptKeyOf } from "../runner/idempotency.ts";
@@ -37,7 +38,7 @@ interface Addressed {
 
 const NO_OPTIONS: ObjectReadOptions = {};
 /** The names of {@link ObjectReadOptions}. */
-export const CALL_NAMES = { ...WAIT_NAMES, consistency: true, idempotencyKey: true };
+export const CALL_NAMES = { ...WAIT_NAMES, consistency: true, idempotencyKey: true, by: true };
 const GET = strictOptions<ObjectReadOptions>("get: ", CALL_NAMES);
 
 /** The app-side stubs for the methods of the object of `replicate`. Each copies its arguments immediately. */
@@ -133,6 +134,7 @@ function checkOptions(options: ObjectReadOptions): void {
   const { timeoutMs = 0 } = options;
   const invalid = invalidTimeout(timeoutMs) ?? invalidFreshness(options);
   if (invalid !== undefined) throw invalid;
+  if (options.by !== undefined) checkName("by", options.by, MAX_KEY_BYTES);
 }
 
 /** @throws RaftError `ERR_INVALID_COMMAND` for arguments that are too large, or cannot be copied. */

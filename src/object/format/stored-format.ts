@@ -7,7 +7,7 @@ import { EntryKind } from "../../raft/entry.ts";
 import { inspectStore } from "../../storage/inspection/inspect-store.ts";
 import type { EntryReport } from "../../storage/inspection/store-report.ts";
 import { findHolder, isElsewhere } from "../../storage/lock/holder.ts";
-import { HELD_FORMAT, HELD_STEP } from "../store/protocol.ts";
+import { HELD_FORMAT, HELD_STEP, STORE_FORMAT, UPGRADE_STEP } from "../store/protocol.ts";
 import { readMarker } from "./format-marker.ts";
 
 /**
@@ -52,15 +52,21 @@ export interface StoredVersion {
 
 /**
  * A copy from an archive or from hosts may have only a log, or a state that is older than its log. But the first process
- * of format 11 that opens the objects sends a {@link HELD_STEP}, which no earlier one can apply.
+ * of format 11 that opens the objects sends a {@link HELD_STEP}, and that of a later one an {@link UPGRADE_STEP}.
  */
 export async function storedVersion(path: string): Promise<StoredVersion> {
   const { snapshot, applied, problems } = await inspectStore(path, { depth: "ends" });
   let version = Math.max(snapshot?.version ?? 0, applied?.version ?? 0);
-  if (problems.length > 0 || version >= OBJECT_VERSIONS + HELD_FORMAT) return { version, problems };
-  const mark = pack([HELD_STEP]);
+  if (problems.length > 0 || version >= OBJECT_VERSIONS + STORE_FORMAT) return { version, problems };
+  const marks = [
+    [HELD_FORMAT, pack([HELD_STEP])],
+    [STORE_FORMAT, pack([UPGRADE_STEP, STORE_FORMAT])],
+  ] as const;
   const onEntries = (entries: readonly EntryReport[]) => {
-    if (entries.some((entry) => Buffer.compare(commandIn(entry), mark) === 0)) version = OBJECT_VERSIONS + HELD_FORMAT;
+    for (const [format, mark] of marks) {
+      const isMarked = entries.some((entry) => Buffer.compare(commandIn(entry), mark) === 0);
+      if (isMarked) version = Math.max(version, OBJECT_VERSIONS + format);
+    }
   };
   const report = await inspectStore(path, { entries: [1, Number.MAX_SAFE_INTEGER], onEntries });
   return { version, problems: report.problems };

@@ -146,6 +146,16 @@ export function deleteObject(object: object): void {
   scopeOf("deleteObject").deleteObject(object);
 }
 
+/**
+ * Within a method: like {@link deleteObject}, and also deletes the object's history and its earlier events. The events of the
+ * running call are delivered. See `ClassObjects.erase` for what remains.
+ * @param object `this`, or a result of `objectOf`. It need not exist.
+ * @throws TypeError outside a method, in a read, or for the object of `replicate`.
+ */
+export function eraseObject(object: object): void {
+  scopeOf("eraseObject").eraseObject(object);
+}
+
 /** The options of `enqueue` within a method. A callback is `this` or a result of `objectOf`, a method, and further arguments. */
 export interface EnqueueOptions<OnSuccess = AnyCallback, OnFailure = AnyCallback> extends TaskOptions {
   /** Called exactly once, with the handler's result and then the further arguments, unless its object was deleted. */

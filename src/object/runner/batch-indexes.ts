@@ -4,10 +4,10 @@ import { quote } from "../common/limits.ts";
 import { classIn, idIn, nameOf } from "../common/object-names.ts";
 import { entryPrefix } from "../store/keys.ts";
 import type { StoredIndex } from "../store/protocol.ts";
+import { storedFormOf } from "../store/stored-form.ts";
 import { Misuse } from "../values/refusal.ts";
 import type { CachedObject } from "./cached-object.ts";
 import type { Holders, Work } from "./runner.ts";
-import { storedFormOf } from "./stored-form.ts";
 
 /** An object's keys in each index of its class. */
 export type IndexKeys = readonly (readonly Placement[])[];

@@ -23,6 +23,8 @@ const WHOLE_START = `${WHOLE_KEY}\t`;
 /** Runs the user's code that initializes an instance. */
 export interface Loader {
   construct(object: CachedObject): object;
+  /** Called once the instance has its stored fields, and before it gets new ones or is migrated. */
+  beforeAdoption(): void;
   readonly migrate: Migrate;
 }
 
@@ -143,6 +145,13 @@ export class CachedObject {
     return text === undefined ? undefined : new CachedObject(this.name, this.class, text);
   }
 
+  /** The committed rows by key, while it has no instance. */
+  bufferedRows(): Map<string, string> {
+    const texts = new Map<string, string>();
+    this.#rows()((key, text) => (text.startsWith(REMOVED) ? texts.delete(key) : texts.set(key, text)));
+    return texts;
+  }
+
   addPage([, from, rows, next]: RowPage): void {
     if (from !== this.next) return;
     this.next = next;
@@ -251,13 +260,17 @@ export class CachedObject {
    */
   instantiate(loader: Loader): void {
     const content = this.#content;
+    const { text, rows, rowLength, mayRepeat } = content;
     try {
       content.state ??= this.#construct(loader);
+      loader.beforeAdoption();
       const hasMigrated = adopt(content.state, this.class, content.initial ?? {}, loader.migrate);
       content.isAdopted = true;
       if (hasMigrated) this.inBatch = "replaced";
       else if (this.inBatch !== "replaced") this.inBatch = "adopted";
     } catch (cause) {
+      // The object can still be deleted, and its history then needs the rows.
+      if (content.state === undefined) Object.assign(content, { text, rows, rowLength, mayRepeat });
       const problem = messageOf(cause);
       const message = `${this.title} cannot be ${this.name === SINGLETON ? "replicated" : "loaded"}: ${problem}`;
       content.failure = new RaftError("ERR_MACHINE_MODULE", message, { cause });
@@ -355,12 +368,17 @@ export class CachedObject {
   }
 
   #takeRows(): RowSource {
+    const rows = this.#rows();
     const content = this.#content;
-    const { text, rows, mayRepeat } = content;
     content.text = undefined;
     content.rows = NO_ROWS;
     content.rowLength = 0;
     content.mayRepeat = false;
+    return rows;
+  }
+
+  #rows(): RowSource {
+    const { text, rows, mayRepeat } = this.#content;
     const all: RowSource = (visit) => {
       if (text !== undefined) visit(WHOLE_KEY, text);
       for (const lines of rows) forEachLine(lines, visit);

@@ -9,11 +9,11 @@ import type { Fields } from "../state/properties.ts";
 import type { State } from "../state/state.ts";
 import { STEP_ENTRIES, STEP_LENGTH } from "../store/index-reads.ts";
 import type { FindQuery, FoundPage, IndexRefusal, StoredIndex } from "../store/protocol.ts";
+import { storedFormOf } from "../store/stored-form.ts";
 import type { Classes } from "../values/classes.ts";
 import { defineField } from "../values/decoder.ts";
 import type { CachedObject } from "./cached-object.ts";
 import { readerOf } from "./instance-reader.ts";
-import { storedFormOf } from "./stored-form.ts";
 
 /** How many steps of the store one page may take. */
 const MAX_STEPS = 10;

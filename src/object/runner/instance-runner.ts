@@ -37,6 +37,7 @@ export const NO_WORK: Work = {
   lastEvent: 0,
   keepsRows: false,
   indexes: [],
+  recorded: [],
   holders: new Map(),
 };
 

@@ -167,12 +167,21 @@ export class MethodScope implements Scope {
   }
 
   deleteObject(target: object): void {
-    const object = this.#nameOf(target, "deleteObject");
+    const object = this.#deletable(target, "deleteObject");
+    this.#batch().transaction.delete(object);
+  }
+
+  eraseObject(target: object): void {
+    this.#batch().erase(this.#deletable(target, "eraseObject"));
+  }
+
+  /** @returns the name of an object that the running method may delete. */
+  #deletable(target: object, caller: string): string {
+    const object = this.#nameOf(target, caller);
     if (object === SINGLETON)
-      throw new Misuse("deleteObject: the object of replicate() cannot be deleted; clear its fields");
-    const transaction = this.#inMethod("delete an object");
-    transaction.checkWritable("deletes an object");
-    transaction.delete(object);
+      throw new Misuse(`${caller}: the object of replicate() cannot be deleted; clear its fields`);
+    this.#inMethod("delete an object").checkWritable("deletes an object");
+    return object;
   }
 
   /** Warns of a query over objects that are not migrated. */

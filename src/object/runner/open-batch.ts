@@ -15,9 +15,11 @@ import {
   DISCARD,
   EACH_FORMAT,
   type Effect,
+  ENTRY,
   EVENT,
   type FindQuery,
   type FoundPage,
+  HISTORY_FORMAT,
   type IndexRefusal,
   type KeyedTimer,
   PUT_RECEIPT,
@@ -74,6 +76,9 @@ const MAX_SEARCHES = 1_000;
 
 /** The builtins that a read-only batch runs. */
 const READING: readonly Builtin[] = ["exists", "load", "position"];
+
+/** The builtins that need their object loaded. */
+const LOADING: readonly Builtin[] = ["exists", "load", "delete", "erase"];
 
 /** Stands for the outcome of a call that needs an object loaded, or its receipt read. */
 const STALLED = Symbol("stalled");
@@ -231,6 +236,21 @@ export class OpenBatch implements TransactionHost, KeySource {
   checkTasks(effect: Effect): Effect {
     if (this.hasOldStore) throw noTasks();
     return effect;
+  }
+
+  get origin(): Invocation {
+    return this.#call as Invocation;
+  }
+
+  isRecorded({ name }: CachedObject): boolean {
+    const { recorded } = this.#work;
+    return recorded.length > 0 && !this.isReadOnly && recorded.includes(classIn(name));
+  }
+
+  /** See `Transaction.erase`. @throws RaftError `ERR_MACHINE_MODULE` if the store is older than erasure. */
+  erase(object: string): boolean {
+    if (this.#work.format < HISTORY_FORMAT) throw this.transaction.abort(oldOwner("erasure"));
+    return this.transaction.erase(object);
   }
 
   /** Generates a key for a timer or task that has never been used. */
@@ -468,9 +488,10 @@ export class OpenBatch implements TransactionHost, KeySource {
       case "load":
         transaction.load(object);
         return undefined;
-      case "delete": {
-        const existed = transaction.delete(object);
-        transaction.checkKeys();
+      case "delete":
+      case "erase": {
+        const existed = method === "erase" ? this.erase(object) : transaction.delete(object);
+        transaction.finish();
         return existed;
       }
       case "cancel":
@@ -510,7 +531,7 @@ export class OpenBatch implements TransactionHost, KeySource {
     let probes = reach > 1 && this.#isOptimistic && !isVarying && !isDeferred ? FRUITLESS_PROBES : 0;
     for (const [at, call] of later.entries()) {
       const { object: name, method, args, isBuiltin } = call;
-      if (isBuiltin && method !== "exists" && method !== "delete" && method !== "load") continue;
+      if (isBuiltin && !LOADING.includes(method as Builtin)) continue;
       const object = this.cache.use(name);
       if (object.next !== null) missing.add(object);
       else if (probes > 0 && !isBuiltin && !this.#isFull(2)) {
@@ -547,6 +568,7 @@ function invocationOf([object, , { method, given: args }]: KeyedTimer): Invocati
 
 function textLengthOf(effect: Effect): number {
   if (effect[0] === EVENT) return effect[2].length;
+  if (effect[0] === ENTRY) return effect[3].length;
   if (effect[0] === RECEIPT || effect[0] === PUT_RECEIPT) return effect[2][2].length;
   return effect[0] === TIMER || effect[0] === RENEW || effect[0] === TASK ? (effect[3]?.given.length ?? 0) : 0;
 }

@@ -18,7 +18,7 @@ import type { Idempotency } from "./idempotency.ts";
  * The operations that are ordered with calls, but run no method:
  * - `create` stores the object as its constructor makes it, unless it exists.
  * - `load` migrates the object, if it exists and needs that.
- * - `exists` and `delete` return whether it exists, or existed.
+ * - `exists`, `delete` and `erase` return whether it exists, or existed.
  * - `cancel` takes the key of one of its timers, and `retry` and `discard` that of one which has failed permanently.
  * - `enqueue` takes a `TaskPlan` as JSON, and returns the task's key. `cancel task` and `retry task` take that key.
  * - `position` returns the position of the latest event.
@@ -28,6 +28,7 @@ export type Builtin =
   | "load"
   | "exists"
   | "delete"
+  | "erase"
   | "cancel"
   | "retry"
   | "discard"
@@ -48,6 +49,8 @@ export interface Invocation {
   /** Whether the method is listed in `reads`. */
   readonly isRead: boolean;
   readonly idempotency: Idempotency | undefined;
+  /** Who has made the call, for the history. */
+  readonly by?: string | undefined;
   /** The `AsyncLocalStorage` context in which the method runs. It does not reach another thread. */
   context?: AsyncResource | undefined;
 }
@@ -99,6 +102,8 @@ export interface Work {
   readonly isReadOnly: boolean;
   /** The indexes whose keys are to be checked. */
   readonly indexes: readonly StoredIndex[];
+  /** The classes whose changes get entries in the history. */
+  readonly recorded: readonly string[];
   /** What the executor has looked up. */
   readonly holders: Holders;
 }

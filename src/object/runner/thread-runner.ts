@@ -236,8 +236,8 @@ function isForOneItem([kind, work]: RunnerRequest): boolean {
   return kind === "run" && hasOneItem(work);
 }
 
-function invocationOf({ object, method, isBuiltin, args, isRead, idempotency }: Invocation): Invocation {
-  return { object, method, isBuiltin, args, isRead, idempotency };
+function invocationOf({ object, method, isBuiltin, args, isRead, idempotency, by }: Invocation): Invocation {
+  return { object, method, isBuiltin, args, isRead, idempotency, by };
 }
 
 function receiveOutcome(outcome: Outcome): Outcome {

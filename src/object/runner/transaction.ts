@@ -3,6 +3,7 @@ import { mistakesOfInstance } from "../classes/mistakes.ts";
 import { MAX_DEPTH, MAX_REACH } from "../common/limits.ts";
 import { classIn, idIn, SINGLETON } from "../common/object-names.ts";
 import { readOnlyError } from "../common/read-only.ts";
+import { CallRecord, type Origin } from "../history/recording/call-record.ts";
 import { AFTER_RETURN, READ_ONLY, type State } from "../state/state.ts";
 import { DELETE, type Effect, EVENT, type FindQuery, RENEW, TASK, TIMER } from "../store/protocol.ts";
 import { callbacksOf } from "../store/tasks.ts";
@@ -30,6 +31,10 @@ export interface TransactionHost {
   readonly isReadOnly: boolean;
   /** Undefined if the store has no indexes. */
   readonly indexes: BatchIndexes | undefined;
+  /** The running timer or call. */
+  readonly origin: Origin;
+  /** Whether the changes of an object get entries in the history. */
+  isRecorded(object: CachedObject): boolean;
   /** Runs the user's code. Reentrant: it may be running already. */
   enter<Result>(code: () => Result): Result;
   /** The entry of an object, which may not be loaded. */
@@ -71,6 +76,8 @@ export class Transaction {
   #unborn: Map<CachedObject, () => boolean> | undefined;
   /** The objects with indexes that it may have changed, and their previous keys. */
   #keysBefore: Map<CachedObject, IndexKeys> | undefined;
+  /** Undefined until it uses an object that is recorded, or erases one. */
+  #record: CallRecord | undefined;
   /** What the call has emitted, scheduled and deleted. */
   effects: Effect[] = [];
   /** The objects that it needs loaded. If there are any, it has had no effect. */
@@ -152,7 +159,7 @@ export class Transaction {
       const outcome = object.exists ? this.#callExisting(frame, args) : this.#callAbsent(frame, args);
       if (frame.isDeleting) this.delete(name);
       if (frames.length === 0 && this.#host.isReadOnly) this.#checkUnchanged(frame);
-      if (frames.length === 0) this.checkKeys();
+      if (frames.length === 0) this.finish();
       return outcome;
     } catch (thrown) {
       this.#undo(effects, undoable, thrown);
@@ -161,8 +168,10 @@ export class Transaction {
   }
 
   /** Ends the outermost call. @throws as `BatchIndexes.accept` does. */
-  checkKeys(): void {
-    if (this.#keysBefore === undefined || this.#isProbing) return;
+  finish(): void {
+    if (this.#isProbing) return;
+    if (this.#record !== undefined) this.effects = this.#record.finish(this.#host.origin).concat(this.effects);
+    if (this.#keysBefore === undefined) return;
     for (const { name, class: loaded, state } of this.#keysBefore.keys()) {
       for (const mistake of mistakesOfInstance(classIn(name), loaded, state?.instance)) {
         this.#host.warnings.once(mistake, "ERR_MACHINE_MODULE", mistake);
@@ -191,7 +200,7 @@ export class Transaction {
     const { exists } = object;
     const running = this.#frames.find((frame) => frame.object === object);
     if (running === undefined) {
-      this.#noteIndexKeys(object);
+      this.#beforeChange(object);
       object.inBatch = "replaced";
       this.#undoLog.push(object.clear());
       this.effects.push([DELETE, name]);
@@ -201,6 +210,16 @@ export class Transaction {
         running.isDeleting = false;
       });
     }
+    return exists;
+  }
+
+  /** Like `delete`, and the store then also deletes the object's history and its earlier events. */
+  erase(name: string): boolean {
+    const exists = this.delete(name);
+    this.#record ??= new CallRecord();
+    const { erased } = this.#record;
+    erased.push(this.use(name));
+    this.#undoLog.push(() => erased.pop());
     return exists;
   }
 
@@ -303,10 +322,11 @@ export class Transaction {
     // Calls must not keep encoding a small object that has grown, even within one batch.
     if (object.isOutgrown && !isPeeking && !isReadOnly) this.#undoLog.push(object.enlarge());
     const state = object.state as State;
-    // Only a key or `readOnly` can fail after the outermost method, so without those it needs no savepoint.
-    const isFinal = this.#frames.length === 0 && !this.#isProbing && indexes === undefined && !isReadOnly;
+    if (frame.read === undefined) this.#beforeChange(object);
+    // Only a key, an entry or `readOnly` can fail after the outermost method, so without those it needs no savepoint.
+    const isChecked = indexes !== undefined || this.#record !== undefined || isReadOnly;
+    const isFinal = this.#frames.length === 0 && !this.#isProbing && !isChecked;
     if (frame.read !== undefined || isFinal) return this.#transact(state, frame, args);
-    this.#noteIndexKeys(object);
     const mark = state.mark();
     const outcome = this.#transact(state, frame, args);
     this.#undoLog.push(() => state.rewind(mark));
@@ -322,7 +342,7 @@ export class Transaction {
       object.inBatch = inBatch;
     };
     this.#undoLog.push(discard);
-    if (frame.read === undefined) this.#noteIndexKeys(object);
+    if (frame.read === undefined) this.#beforeChange(object);
     const initial = this.#instantiateAbsent(object);
     const state = object.state as State;
     const mark = state.mark();
@@ -343,8 +363,12 @@ export class Transaction {
     return outcome;
   }
 
-  /** Records an object's index keys. Must precede each change to it. */
-  #noteIndexKeys(object: CachedObject): void {
+  /** Remembers an object's fields for its history, and its index keys. Must precede each change to it. */
+  #beforeChange(object: CachedObject): void {
+    if (this.#host.isRecorded(object) && !this.#isProbing) {
+      this.#record ??= new CallRecord();
+      this.#record.watch(object);
+    }
     const indexKeys = this.#keysBefore?.has(object) ? undefined : this.#host.indexes?.keysOf(object);
     if (indexKeys === undefined) return;
     this.#keysBefore ??= new Map();
@@ -370,20 +394,23 @@ export class Transaction {
       else this.#host.addEffects(this.#instantiate(object));
       this.#host.indexes?.loaded(object);
       this.#keysBefore?.delete(object);
+      this.#record?.forget(object);
     }
     if (object.inBatch === "no" && !this.#host.isPeeking) object.inBatch = "changed";
   }
 
-  /** @returns the effects of `migrate` or, for a new object, of the constructor. */
+  /** @returns the effects of `migrate`, after the entry for what loading has changed; for a new object, those of the constructor. */
   #instantiate(object: CachedObject): Effect[] {
     const host = this.#host;
     const { exists } = object;
+    const migration = exists && host.isRecorded(object) ? new CallRecord() : undefined;
     const loader: Loader = {
       construct: ({ name, class: { Class } }) => {
         const instance = host.enter(() => new Class(name === SINGLETON ? structuredClone(host.argument) : idIn(name)));
         if (exists) this.#ignoreConstructorEffects(object);
         return instance;
       },
+      beforeAdoption: () => migration?.watch(object),
       migrate: (migrate, args) => {
         host.enter(() => invoke(migrate, "migrate", (object.state as State).instance, args, this));
       },
@@ -391,7 +418,7 @@ export class Transaction {
     try {
       return this.#loading(object, () => {
         object.instantiate(loader);
-        return this.effects;
+        return migration?.finish({ object: object.name, method: "migrate" }).concat(this.effects) ?? this.effects;
       });
     } catch (error) {
       throw this.abort(error as RaftError);

@@ -22,11 +22,13 @@ import type { FeatureHost } from "../executor/feature-host.ts";
 import { StoreClient } from "../executor/store-client.ts";
 import { callBuiltin, type Target } from "../executor/stubs.ts";
 import { checkDataKind, FIRST_OBJECT } from "../format/data-kind.ts";
+import { takeUpgradeSteps } from "../format/upgrade-steps.ts";
+import { declareHistory } from "../history/settings.ts";
+import { runSweeps } from "../history/sweeper.ts";
 import { defineIndexes, finishIndexes } from "../indexes/upkeep.ts";
 import type { LoadedClasses } from "../runner/load-classes.ts";
 import { oldOwner } from "../store/format-errors.ts";
 import { HEAD, type Head, type KeyedTimer, LAYOUT_FORMAT } from "../store/protocol.ts";
-import { ensureHeldIndex } from "../timers/held-index.ts";
 import type { ObjectSettings } from "./options.ts";
 
 /** The bounds on the size of a command. Larger commands would delay others, and exceed etcd's default limit. */
@@ -207,11 +209,15 @@ export async function serve(
     checkDataKind(first, !descriptions.has(SINGLETON));
     await checkCompatibleSince(served);
     const indexes = descriptions.has(SINGLETON) ? [] : await defineIndexes(served);
-    if (!isReadOnly) await ensureHeldIndex(served, clock);
+    if (!isReadOnly) await takeUpgradeSteps(served, clock);
+    if (!isReadOnly) await declareHistory(served);
     await served.retention?.open();
     await executor.open();
     void emptyContext().runInAsyncScope(() => served.retention?.run());
-    if (!isReadOnly) void emptyContext().runInAsyncScope(() => finishIndexes(served, indexes));
+    if (!isReadOnly) {
+      void emptyContext().runInAsyncScope(() => finishIndexes(served, indexes));
+      void emptyContext().runInAsyncScope(() => runSweeps(served, executor.commitFeed, store.history !== undefined));
+    }
     if (descriptions.has(SINGLETON))
       await callBuiltin(served, isReadOnly ? "load" : "create", SINGLETON, { patienceMs: OPEN_MS });
     return served;

@@ -16,24 +16,37 @@ export function joinRows(rows: readonly (readonly [key: string, text: string])[]
   const parsed = parseRows(rows);
   const { fields: ids, ...declaration } = parsed.get(ROOT_KEY) as Shape;
   parsed.delete(ROOT_KEY);
+  const rowAt = (key: string): Json => {
+    if (!parsed.has(key)) throw new Error(`the stored object ${title} lacks the row ${key}`);
+    return parsed.get(key);
+  };
+  const roots = ids.map(([, id]) => rowAt(FIELD_PREFIX + id));
+  const { values, shared } = joinValues(roots, parsed.values(), (id) => rowAt(NODE_PREFIX + id));
+  const fields = Object.fromEntries(ids.map(([name], at) => [name, values[at]]));
+  return { ...declaration, fields, shared: shared.length > 0 ? shared : undefined };
+}
+
+/**
+ * Inlines the nodes that have one reference, and numbers the others from 1.
+ * @param all the values and all nodes, in which the references are counted.
+ */
+export function joinValues(roots: readonly Json[], all: Iterable<Json>, nodeAt: (id: number) => Json) {
   const uses = new Map<number, number>();
-  for (const json of parsed.values()) mapReferences(json, (id) => uses.set(id, (uses.get(id) ?? 0) + 1));
+  for (const json of all) mapReferences(json, (id) => uses.set(id, (uses.get(id) ?? 0) + 1));
   /** The 1-based position of each shared node. */
   const places = new Map<number, number>();
-  const expand = (key: string, nesting: number): Json => {
-    if (!parsed.has(key)) throw new Error(`the stored object ${title} lacks the row ${key}`);
-    return mapReferences(parsed.get(key), (id) => {
+  const expand = (json: Json, nesting: number): Json =>
+    mapReferences(json, (id) => {
       if (id === INSTANCE_ID) return { $: "ref", of: id };
-      if (uses.get(id) === 1 && nesting < MAX_NESTING) return expand(NODE_PREFIX + id, nesting + 1);
+      if (uses.get(id) === 1 && nesting < MAX_NESTING) return expand(nodeAt(id), nesting + 1);
       if (!places.has(id)) places.set(id, places.size + 1);
       return { $: "ref", of: places.get(id) };
     });
-  };
-  const fields = Object.fromEntries(ids.map(([name, id]) => [name, expand(FIELD_PREFIX + id, 0)]));
+  const values = roots.map((json) => expand(json, 0));
   const shared: Json[] = [];
   // The loop also visits the nodes that it adds.
-  for (const id of places.keys()) shared.push(expand(NODE_PREFIX + id, 0));
-  return { ...declaration, fields, shared: shared.length > 0 ? shared : undefined };
+  for (const id of places.keys()) shared.push(expand(nodeAt(id), 0));
+  return { values, shared };
 }
 
 /** The rows by key, with pages joined and with the entries of each table inside it. */

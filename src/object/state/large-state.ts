@@ -11,7 +11,15 @@ import { Pages } from "./pages.ts";
 import { Patch, removalOf } from "./patch.ts";
 import { fixedInstance } from "./properties.ts";
 import { type Declaration, type Encoding, NEXT_KEY, Node, type Row, type RowSource } from "./rows.ts";
-import { checkGrowth, READ_ONLY, type Rules, restoreOrSpoil, type Savepoint, type State } from "./state.ts";
+import {
+  checkGrowth,
+  READ_ONLY,
+  type Rules,
+  restoreOrSpoil,
+  type Savepoint,
+  type State,
+  type TouchedRows,
+} from "./state.ts";
 import { Entry, Table } from "./table.ts";
 
 /** A batch's change to a row. Either text may be a removal. */
@@ -46,6 +54,8 @@ export class LargeState implements State {
   readonly #marked: Change[] = [];
   /** The rows that have changed since then, with their previous encodings. */
   readonly #dirty: { readonly row: Row; readonly before: Encoding | undefined }[] = [];
+  /** During a `track`: the rows that transactions have touched, each with the text that it had at first. */
+  #tracked: Map<string, string | undefined> | undefined;
   #sealed: readonly Change[] = NO_CHANGES;
   /** `Graph.nextId` as it is committed, and as the sealed batch has it. */
   #storedNextId = 0;
@@ -98,7 +108,24 @@ export class LargeState implements State {
   }
 
   entriesOf(table: number): Iterable<readonly [key: string, text: string]> {
-    return (this.#graph.nodes.get(table) as Table).texts();
+    return (this.#graph.nodes.get(table) as Table | undefined)?.texts() ?? [];
+  }
+
+  /**
+   * Between transactions: begins to track the rows that they touch, until the next `track` or `seal`.
+   * @returns a function that gives those rows, whether they have changed or not.
+   */
+  track(): () => TouchedRows {
+    const mark = this.mark();
+    const tracked = new Map<string, string | undefined>();
+    this.#tracked = tracked;
+    return () => {
+      const rows = new Map(Array.from(tracked, ([key, text]) => [key, [text, text] as const]));
+      const textOf = (text: string) => (text.startsWith(REMOVED) ? undefined : text);
+      for (const { key, before, after } of netOf(this.#marked.slice(mark, this.mark())))
+        rows.set(key, [textOf(before), textOf(after)]);
+      return rows;
+    };
   }
 
   /** Like `transact`, but the object may grow to any length. */
@@ -131,6 +158,8 @@ export class LargeState implements State {
       this.#undo();
       throw error;
     }
+    const tracked = this.#tracked;
+    if (tracked) for (const { key, stored } of graph.touched) if (!tracked.has(key)) tracked.set(key, stored?.text);
     if (graph.stamps.returnBorrowed() || this.#isExposed) this.#recordAsCopies(encodings);
     else this.#record(encodings);
     return result;
@@ -198,6 +227,7 @@ export class LargeState implements State {
 
   seal(): Lines {
     invariant(this.#sealed.length === 0, () => "a batch is sealed before the previous one was kept or rolled back");
+    this.#tracked = undefined;
     const mayRepeat = this.#marked.length > 0;
     if (this.mark() === 0) return "";
     const changes = this.#marked.splice(0);

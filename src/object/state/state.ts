@@ -85,6 +85,9 @@ export interface State {
   close(): void;
 }
 
+/** By key, the texts of rows before and after some transactions. Undefined stands for a row that is absent. */
+export type TouchedRows = ReadonlyMap<string, readonly [before: string | undefined, after: string | undefined]>;
+
 /** Opaque: only the state that created it can interpret it. */
 export type Savepoint = string | number;
 

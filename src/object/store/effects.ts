@@ -8,6 +8,7 @@ import {
   DELETE,
   DISCARD,
   type Effect,
+  ENTRY,
   EVENT,
   isSubjectTo,
   PUT_RECEIPT,
@@ -96,7 +97,9 @@ export function applyEffects(
         else tasks.retry(object, key, now);
         break;
       }
+      // The commit has handled these before its other effects.
       case REQUIRE_FREE:
+      case ENTRY:
         break;
       default:
         throw new TypeError(`${(effect satisfies never)[0]} is not an effect of a commit`);

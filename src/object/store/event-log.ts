@@ -3,7 +3,7 @@ import { erase } from "../../machine/built-in-writer.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { consumersIn } from "./consumers.ts";
 import { EVENTS, eventKey, TIMED_SINCE } from "./keys.ts";
-import type { EventPage, Version } from "./protocol.ts";
+import { ERASED_EVENT, type EventPage, type Version } from "./protocol.ts";
 import { historyIn } from "./restore-gaps.ts";
 
 /** The maximum number of events retained for lagging readers, and their maximum total length in characters. */
@@ -15,11 +15,18 @@ const EXTRA_DROPS = 4_096;
 const PAGE_EVENTS = 256;
 const PAGE_LENGTH = 1 << 20;
 
+/** How many events one step of an erasure reads, and how many characters. They are part of the command's meaning. */
+const STEP_EVENTS = 1_024;
+const STEP_LENGTH = 4 << 20;
+
 /** The numbers of the first and last retained events, and the total length of their texts. */
 export type KeptEvents = readonly [first: number, last: number, length: number];
 
 /** What is stored for an event. An empty id means none. It has a time only while events expire; see expiry.ts. */
 export type StoredEvent = readonly [object: string, text: string, id?: string, time?: number];
+
+/** Whether the event of an object with this number is erased, although it may still have its text. */
+type IsErased = (object: string, number: number) => boolean;
 
 const NONE: KeptEvents = [1, 0, 0];
 
@@ -61,6 +68,25 @@ export function dropEvents(state: StateWriter, time: number, limit: number): voi
   saveKept(state, [first, last, length]);
 }
 
+/**
+ * Takes a step of removing the texts of the erased events in a range of numbers. They keep their numbers, so positions stay valid.
+ * @returns the number at which to continue.
+ */
+export function eraseEvents(state: StateWriter, [from, to]: readonly [number, number], isErased: IsErased): number {
+  let [first, last, length] = keptIn(state);
+  let number = Math.max(from, first);
+  const end = Math.min(to, number + STEP_EVENTS - 1);
+  for (let read = 0; number <= end && read < STEP_LENGTH; number++) {
+    const [object, text, ...rest] = eventAt(state, number);
+    read += text.length;
+    if (text === ERASED_EVENT || !isErased(object, number)) continue;
+    state.put(eventKey(number), [object, ERASED_EVENT, ...rest]);
+    length -= text.length;
+  }
+  saveKept(state, [first, last, length]);
+  return number;
+}
+
 /** The time of the event that {@link dropEvents} would drop first; Infinity if there is none. */
 export function oldestDroppable(state: StateReader): number {
   const [first, last] = keptIn(state);
@@ -68,7 +94,7 @@ export function oldestDroppable(state: StateReader): number {
 }
 
 /** The next events after a number, or the first that are kept. Without a number, none. */
-export function readEventPage(state: StateReader, after: number | undefined): EventPage {
+export function readEventPage(state: StateReader, after: number | undefined, isErased?: IsErased): EventPage {
   const [oldest, last] = keptIn(state);
   const first = Math.max((after ?? last) + 1, oldest);
   const events: string[] = [];
@@ -78,7 +104,7 @@ export function readEventPage(state: StateReader, after: number | undefined): Ev
   const since = timedSince(state) ?? null;
   for (let length = 0; first + events.length <= last && events.length < PAGE_EVENTS && length < PAGE_LENGTH; ) {
     const [object, text, id = "", time = since] = eventAt(state, first + events.length);
-    events.push(text);
+    events.push(isErased?.(object, first + events.length) ? ERASED_EVENT : text);
     objects.push(object);
     ids.push(id);
     times.push(time);

@@ -1,11 +1,12 @@
 /*
- * The keys of the object store, format 11. The name of an object contains no NUL.
+ * The keys of the object store, format 12. The name of an object contains no NUL.
  *
  *     format                     1 after a snapshot of that format was imported; 2 from the first command of a later one on
  *     v/                         the version
  *     r/<object>\0               the text of a small object; see state/whole.ts. Format 3 has none
  *     r/<object>\0<row>          the text of a row of a large one; see state/rows.ts
- *     e/<number>                 an event: [object, text, id, time]; without an id before `history`, and a time before `timed`
+ *     e/<number>                 an event: [object, text, id, time]; without an id before `history`, and a time before `timed`.
+ *                                From format 12 on, its text is empty once it is erased
  *     timed                      since when events expire, if they do. Format 6 has none
  *     events                     which events are kept: see `KeptEvents`
  *     history                    see `History`. Format 2 lacks it, and is otherwise the same
@@ -34,6 +35,14 @@
  *     k/<index>/p=<key><id>      an object whose exclusive key another one has: [id, key]
  *     y/<class>                  the `LayoutsText` of a class. Format 10 has none
  *     layouts                    true, once any class has one
+ *     opened                     the latest format that has taken an `UpgradeStep`. Format 11 has none
+ *     ledger                     the `Ledger` of the objects' history; see history/log/format.ts. Format 11 has none
+ *     j/<class>                  the `ClassLog` of a class
+ *     a/<class>/<position>       a `StoredEntry` of its history
+ *     b/<object>\0<position>     the same entries by object: 0
+ *     b/<object>\0~              the position of the latest of them
+ *     u/<object>                 the `Tombstone` of an object whose erasure is pending
+ *     z/<number>                 the pending erasures in order: <object>
  *     turns                      the queue for the commit lease, if any executor waits
  *     staged                     the commits that are being staged, if any are
  *     s/<commit>/<part>          a part of one
@@ -67,6 +76,9 @@ export const INDEXES = "indexes";
 export const INVALID = "!";
 export const DUPLICATE = "=";
 export const HAS_LAYOUTS = "layouts";
+export const OPENED = "opened";
+export const LEDGER = "ledger";
+export const CLASS_LOG_PREFIX = "j/";
 export const COMMIT_LEASES = "turns";
 export const STAGED = "staged";
 
@@ -81,6 +93,36 @@ export function layoutsKey(className: string): string {
 
 export function eventKey(number: number): string {
   return `e/${number}`;
+}
+
+/** The key prefix of the entries of a class's history. */
+export function historyPrefix(className: string): string {
+  return `a/${className}/`;
+}
+
+export function historyKey(className: string, position: number): string {
+  return historyPrefix(className) + sortable(position);
+}
+
+export function objectHistoryPrefix(object: string): string {
+  return `b/${object}\0`;
+}
+
+export function objectHistoryKey(object: string, position: number): string {
+  return objectHistoryPrefix(object) + sortable(position);
+}
+
+/** It follows the keys of the object's entries, so that both are mostly written to one page of the store. */
+export function latestEntryKey(object: string): string {
+  return `${objectHistoryPrefix(object)}~`;
+}
+
+export function tombstoneKey(object: string): string {
+  return `u/${object}`;
+}
+
+export function erasureKey(number: number): string {
+  return `z/${number}`;
 }
 
 /** The key prefix of the timers of a class that will be due. */

@@ -7,6 +7,12 @@ import { IMPORT_SNAPSHOT, OBJECT_VERSIONS, type SnapshotImport } from "../../mac
 import { SET_RESTORE } from "../../machine/restores.ts";
 import type { ApplyContext, DurableStateMachine, StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { nameOf, QUEUE_MARK, queueObject } from "../common/object-names.ts";
+import { appendEntries } from "../history/log/append.ts";
+import { DROP_HISTORY, type HistoryStatus, SET_HISTORY, SWEEP_HISTORY } from "../history/log/format.ts";
+import { readHistoryPage } from "../history/log/pages.ts";
+import { EMPTY_LEDGER, ledgerIn } from "../history/log/records.ts";
+import { dropHistory, setHistory } from "../history/log/settings.ts";
+import { erasedEventsIn, historyStatus, sweepHistory } from "../history/log/sweep.ts";
 import { WHOLE_KEY } from "../state/lines.ts";
 import { readBacklog } from "./backlog.ts";
 import { currentCommitLease, leaveQueue, takeCommitLease } from "./commit-leases.ts";
@@ -20,7 +26,7 @@ import { buildHeldIndex, hasHeldIndex } from "./held-timers.ts";
 import { find } from "./index-reads.ts";
 import { verifyIndexes } from "./index-verification.ts";
 import { advanceIndexes, areKeysFree, defineIndex, dropIndex, IndexUpdate, indexesIn } from "./indexes.ts";
-import { FAILED_TASK_PREFIX, FORMAT, HEIR, VERSION } from "./keys.ts";
+import { FAILED_TASK_PREFIX, FORMAT, HEIR, OPENED, VERSION } from "./keys.ts";
 import { beginPass, endPass, layoutsText, recordLayouts } from "./layouts.ts";
 import { areSmallWrites, listObjects, readPages, writeSmall } from "./object-rows.ts";
 import {
@@ -41,7 +47,10 @@ import {
   EACH_FORMAT,
   type Effect,
   END_PASS,
+  ENTRY,
+  ERASED_EVENT,
   EVENT,
+  type EventPage,
   EXCHANGE,
   EXPIRE,
   type Exchanged,
@@ -50,6 +59,7 @@ import {
   FULL_SIZE_FORMAT,
   HELD_STEP,
   type Head,
+  HISTORY_FORMAT,
   type Holders,
   INDEX_STEP,
   type IndexCommand,
@@ -67,6 +77,7 @@ import {
   STORE_FORMAT,
   type StoredIndex,
   TASK,
+  UPGRADE_STEP,
   VERIFIED,
   VERIFY_STEP,
   type Version,
@@ -94,10 +105,18 @@ export interface ObjectStoreOptions {
   readonly format?: number;
 }
 
-type Result = boolean | readonly boolean[] | number | Consumer | null | readonly StoredIndex[] | Exchanged;
+type Result =
+  | boolean
+  | readonly boolean[]
+  | number
+  | Consumer
+  | null
+  | readonly StoredIndex[]
+  | Exchanged
+  | HistoryStatus;
 
 /**
- * The state machine behind replicated objects: their rows of text, indexes, timers, tasks, events and receipts. One version covers all
+ * The state machine behind replicated objects: their rows of text, indexes, timers, tasks, events, receipts and history. One version covers all
  * of it, so commits are serial. It runs no application code.
  *
  * Whatever `apply` throws is the command's result, an `InvariantError` too. So the store asserts only what holds for
@@ -203,6 +222,19 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
         return nextExpiry(state, command[2]);
       case HELD_STEP:
         return buildHeldIndex(state);
+      case UPGRADE_STEP:
+        state.put(OPENED, command[1]);
+        return buildHeldIndex(state);
+      case SET_HISTORY:
+        setHistory(state, command[2], command[3]);
+        this.#renewVersion(command[1], state);
+        return true;
+      case DROP_HISTORY:
+        dropHistory(state, command[1]);
+        return true;
+      case SWEEP_HISTORY:
+        sweepHistory(state, command[1]);
+        return historyStatus(state);
       case DEFINE_INDEX:
       case DEFINE_VERIFIED_INDEX:
       case DROP_INDEX:
@@ -230,14 +262,18 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
         if (query.format === undefined) refuseRecentFormats(view);
         if ((query.format ?? 0) < EACH_FORMAT && view.indexes?.some(({ each }) => each !== undefined)) throw tooOld();
         if ((query.format ?? 0) < LAYOUT_FORMAT && hasRows(view, `${WHOLE_KEY}\t[[`)) throw tooOld();
+        // Its calls would leave gaps in the history.
+        if ((query.format ?? 0) < HISTORY_FORMAT && view.history?.recorded.length) throw tooOld();
         return view;
       }
       case "head": {
         const heir = state.get(HEIR) as string | undefined;
+        const openedBy = state.get(OPENED) as number | undefined;
         const head: Head = {
           ...this.#head(state, query.classes, query.now),
           ...(heir !== undefined && { heir }),
           ...(hasHeldIndex(state) && { hasHeldIndex: true }),
+          ...(openedBy !== undefined && { openedBy }),
         };
         const changedQueues =
           query.changedAfter === undefined ? undefined : this.#queueChanges.since(query.changedAfter);
@@ -248,7 +284,11 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
       case "timers":
         return listTimers(state, query.object, query.from);
       case "events":
-        return readEventPage(state, query.after);
+        return readEvents(state, query);
+      case "history":
+        return readHistoryPage(state, query);
+      case "history status":
+        return historyStatus(state);
       case "records":
         return readRecords(state, query.prefix, query.from);
       case "consumers":
@@ -284,6 +324,8 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
     const aheadMs = now === undefined ? 0 : this.#time - now;
     const due = isQueue ? nextTaskDue(state, nameOf(first, ""), floors, aheadMs) : nextDue(state, classes, floors);
     const indexes = indexesIn(state);
+    const ledger = ledgerIn(state);
+    const { recorded, last, erasures } = ledger;
     const head = {
       format: STORE_FORMAT,
       version,
@@ -291,6 +333,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
       ...(isQueue && rateOf(state, nameOf(first, "")) !== undefined && { hasRate: true as const }),
       lastEvent: keptIn(state)[1],
       ...(indexes.length > 0 && { indexes }),
+      ...(ledger !== EMPTY_LEDGER && { history: { recorded, last, erasures } }),
     };
     const toBegin = historyToBegin(state, this.#restore);
     return toBegin === undefined ? head : { ...head, toBegin };
@@ -320,6 +363,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
     const isCurrent = versionOf(state) === expected && areKeysFree(state, effects);
     if (!takeCommitLease(state, [executor, commitLeaseMs], isCurrent, time)) return false;
     recordLayouts(state, layouts, effects);
+    if (effects.some(([op]) => op === ENTRY)) appendEntries(state, effects, now);
     const indexes = indexesIn(state);
     const update = indexes.length === 0 ? undefined : new IndexUpdate(state, indexes, effects);
     const finishRecord = this.#totals.record(state, effects, time);
@@ -361,6 +405,13 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
     this.#recent.add(versionOf(state), id, []);
     state.put(VERSION, id);
   }
+}
+
+function readEvents(state: StateReader, { after, format = 0 }: Query & { ask: "events" }): EventPage {
+  const ledger = ledgerIn(state);
+  const page = readEventPage(state, after, erasedEventsIn(state, ledger));
+  if (format < HISTORY_FORMAT && page.events.includes(ERASED_EVENT)) throw tooOld();
+  return ledger.erasures === 0 ? page : { ...page, erasures: ledger.erasures };
 }
 
 function rowLength([, , rows = ""]: Change): number {

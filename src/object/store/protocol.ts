@@ -1,6 +1,7 @@
 import type { ErrorDetails } from "../../base/thrown.ts";
 import type { IndexDefinition } from "../classes/index-definition.ts";
 import type { EncodedFilter } from "../classes/index-key.ts";
+import type { DropHistory, EntryKind, HistoryQuery, Ledger, SetHistory, SweepHistory } from "../history/log/format.ts";
 import type { Rate } from "../schedules/rate.ts";
 import type { RetryPolicy } from "../schedules/retry.ts";
 import type { Lines } from "../state/lines.ts";
@@ -14,10 +15,11 @@ import type { Gap } from "./positions.ts";
 /**
  * The format of the store. Format 4 has added small objects, 5 indexes, cron and retry policies, 6 tasks, 7 expiry, 8
  * timers that keep their next occurrence, and the codes and causes of errors, 9 commits that require free
- * keys, 10 indexes with `each`, rates, and postponed attempts, and 11 the verification of indexes, layouts,
- * `compatibleSince`, and the index of held timers.
+ * keys, 10 indexes with `each`, rates, and postponed attempts, 11 the verification of indexes, layouts,
+ * `compatibleSince`, and the index of held timers, and 12 history and erasure.
  */
-export const STORE_FORMAT = 11;
+export const STORE_FORMAT = 12;
+export const HISTORY_FORMAT = 12;
 export const VERIFICATION_FORMAT = 11;
 export const LAYOUT_FORMAT = 11;
 export const HELD_FORMAT = 11;
@@ -191,6 +193,7 @@ export const RETRY_TASK = 9;
 export const RENEW = 10;
 export const CHANGE_TASK = 11;
 export const REQUIRE_FREE = 12;
+export const ENTRY = 13;
 
 /**
  * What an executor before format 11 believes of an object's keys in all indexes: they stay as they are, or the object did
@@ -220,6 +223,8 @@ export type Effect =
   | readonly [op: 11, object: string, key: string, action: TaskAction]
   /** Makes the commit a conflict if a unique index has this entry before it. */
   | readonly [op: 12, entry: string]
+  /** Adds an entry to the object's history; see history/log/append.ts. `body` is an `EntryBody` as JSON. */
+  | readonly [op: 13, object: string, kind: EntryKind, body: string]
   /** Stores a receipt. From format 4 on, 7 does so without reading, and with one entry in the index for the commit. */
   | readonly [op: 5 | 7, key: string, receipt: Receipt];
 
@@ -364,7 +369,17 @@ export type Expire = readonly [op: 11, now: number, retentionMs: number];
 /** Takes a step of building the index of held timers; see held-timers.ts. The result is whether it is complete. */
 export type HeldStep = readonly [op: 16];
 
+/**
+ * The same from format 12 on. It also records that an executor of this format has opened the store, so that a log tells its
+ * format even without a snapshot; see format/stored-format.ts.
+ */
+export type UpgradeStep = readonly [op: 17, format: number];
+
 export type Command =
+  | SetHistory
+  | DropHistory
+  | SweepHistory
+  | UpgradeStep
   | HeldStep
   | Expire
   | Commit
@@ -395,6 +410,7 @@ export const VERIFY_STEP = 13;
 export const BEGIN_PASS = 14;
 export const END_PASS = 15;
 export const HELD_STEP = 16;
+export const UPGRADE_STEP = 17;
 
 /** An executor that has lost a conflict, and how long the others wait for it, in milliseconds. */
 export type CommitLease = readonly [executor: string, ms: number];
@@ -439,8 +455,11 @@ export type Query =
   | { readonly ask: "objects"; readonly prefix: string; readonly after: string | undefined; readonly limit: number }
   /** Answered with a {@link TimerPage}: the timers of one object, or all that have failed permanently. */
   | { readonly ask: "timers"; readonly object: string | undefined; readonly from: string }
-  /** Answered with an {@link EventPage}. */
-  | { readonly ask: "events"; readonly after: number | undefined }
+  /** Answered with an {@link EventPage}. `format` is the one that the reader knows; those before format 12 omit it. */
+  | { readonly ask: "events"; readonly after: number | undefined; readonly format?: number }
+  /** Answered with a `HistoryStatus`. */
+  | { readonly ask: "history status" }
+  | HistoryQuery
   /** Answered with the next keys and values of keys.ts, in order; with none after the last. */
   | { readonly ask: "records"; readonly prefix: string; readonly from: string }
   /** Answered with all {@link Consumer}s. */
@@ -460,6 +479,16 @@ export type Query =
 
 /** Asks for the {@link Head}, without due times. */
 export const HEAD: Query = { ask: "head", classes: [] };
+
+export const HISTORY_STATUS: Query = { ask: "history status" };
+
+/** Asks for the {@link EventPage} after the event with this number. Without one, the page is empty. */
+export function eventsAfter(after: number | undefined): Query {
+  return { ask: "events", after, format: STORE_FORMAT };
+}
+
+/** The text of an event that is erased. */
+export const ERASED_EVENT = "";
 
 /** For each of the requested entries of unique indexes, the id of its object, or null. */
 export interface Holders {
@@ -545,6 +574,10 @@ export interface Head {
   readonly heir?: string;
   /** Present once no {@link HeldStep} is needed. A view omits it. */
   readonly hasHeldIndex?: true;
+  /** The format of the latest {@link UpgradeStep}, if there was one. A view omits it. */
+  readonly openedBy?: number;
+  /** Absent until a class is recorded or an object is erased. */
+  readonly history?: Pick<Ledger, "recorded" | "last" | "erasures">;
   /** Absent if there are none. */
   readonly indexes?: readonly StoredIndex[];
   /**
@@ -580,6 +613,7 @@ export interface TimerPage {
 export interface EventPage {
   /** The number of the first of them; the others follow. */
   readonly first: number;
+  /** Their texts, each of which may be {@link ERASED_EVENT}. */
   readonly events: readonly string[];
   /** The object that has emitted each of them. */
   readonly objects: readonly string[];
@@ -591,4 +625,6 @@ export interface EventPage {
   readonly last: number;
   /** All gaps in the positions. */
   readonly gaps?: readonly Gap[];
+  /** How many objects were erased so far. Absent if none was. */
+  readonly erasures?: number;
 }

@@ -35,19 +35,20 @@ export class StoredObject implements FieldReader {
   }
 
   /** The primitive or the date at a path, an empty object for any other value, or undefined. See also runner/instance-reader.ts. */
-  readonly valueAt = (path: string): unknown => leafOf(this.#resolved(this.#jsonAt(path)));
+  readonly valueAt = (path: string): unknown => leafOf(this.resolved(this.#jsonAt(path)));
 
   /** The elements are as {@link valueAt} returns them. */
   readonly elementsAt = (path: string): readonly unknown[] | undefined => {
     const found = this.#jsonAt(path);
-    const json = this.#resolved(found);
+    const json = this.resolved(found);
     const { $: kind, of } = Array.isArray(json) ? { $: "Array", of: json } : (tagOf(json) ?? {});
     let elements: Json[] | undefined;
     if (kind === "Array" || kind === "Set") elements = of as Json[];
     else if (kind === "sparse")
       elements = Object.entries(of as object).flatMap(([key, item]) => (isArrayIndex(key) ? [item] : []));
-    else if (kind === "table" && of === "Set") elements = this.#itemsOf(tagOf(found)?.of as number);
-    return elements?.map((element) => leafOf(this.#resolved(element)));
+    else if (kind === "table" && of === "Set")
+      elements = Array.from(this.entriesOf(tagOf(found)?.of as number), ([, text]) => JSON.parse(text)[0]);
+    return elements?.map((element) => leafOf(this.resolved(element)));
   };
 
   /**
@@ -59,7 +60,6 @@ export class StoredObject implements FieldReader {
     const shape = this.#rootRow();
     const fields = shape.fields.filter(([name]) => names?.includes(name) !== false);
     const rows = new Map([[ROOT_KEY, JSON.stringify({ ...shape, fields })]]);
-    const prefix = rowPrefix(this.#name);
     const keys = new Set(fields.map(([, id]) => FIELD_PREFIX + id));
     let length = 0;
     const add = (key: string, text: string): Json => {
@@ -72,12 +72,8 @@ export class StoredObject implements FieldReader {
     // The loop also visits the keys that it adds.
     for (const key of keys) {
       const json = add(key, this.#row(key) as string);
-      const entries = isTable(json)
-        ? this.#state.entries({ prefix: `${prefix}${key.slice(NODE_PREFIX.length)}.` })
-        : [];
-      for (const [stored, text] of entries) {
-        const entry = stored.slice(prefix.length);
-        add(entry, this.#joined(entry, text as string));
+      for (const [entry, text] of isTable(json) ? this.entriesOf(Number(key.slice(NODE_PREFIX.length))) : []) {
+        add(entry, text);
         if (length > maxLength) break;
       }
       if (length > maxLength) return undefined;
@@ -86,11 +82,28 @@ export class StoredObject implements FieldReader {
     return stringifyWhole(joinRows(sorted, this.#name));
   }
 
+  /** The JSON of the fields by name, in their order. @param isWanted selects those of a large object by the keys of their rows. */
+  fields(isWanted?: (row: string) => boolean): Map<string, Json> {
+    if (this.#text !== undefined) return new Map(Object.entries(this.#small().fields));
+    const rows = this.#rootRow().fields.map(([name, id]) => [name, FIELD_PREFIX + id] as const);
+    const wanted = rows.filter(([, row]) => isWanted?.(row) !== false);
+    return new Map(wanted.map(([name, row]) => [name, JSON.parse(this.#row(row) as string)]));
+  }
+
+  /** The keys and texts of the rows of a table's entries. */
+  *entriesOf(table: number): Generator<readonly [key: string, text: string]> {
+    const prefix = rowPrefix(this.#name);
+    for (const [stored, text] of this.#state.entries({ prefix: `${prefix}${table}.` })) {
+      const key = stored.slice(prefix.length);
+      yield [key, this.#joined(key, text as string)];
+    }
+  }
+
   /** The JSON at a path, which may be a reference. */
   #jsonAt(path: string): Json {
     let json: Json = INSTANCE;
     for (const step of stepsOf(path)) {
-      json = this.#resolved(json);
+      json = this.resolved(json);
       const tagged = tagOf(json);
       if (tagged?.$ === "ref") json = this.#field(step);
       else if (tagged?.class?.endsWith(ENCODED)) return OPAQUE;
@@ -102,17 +115,9 @@ export class StoredObject implements FieldReader {
   }
 
   /** Follows a reference, unless it is to the instance. */
-  #resolved(json: Json): Json {
+  resolved(json: Json): Json {
     const tagged = tagOf(json);
-    return tagged?.$ === "ref" && tagged.of !== INSTANCE_ID ? this.#node(tagged.of as number) : json;
-  }
-
-  /** The items of a Set whose entries are rows. */
-  #itemsOf(table: number): Json[] {
-    const prefix = rowPrefix(this.#name);
-    return Array.from(this.#state.entries({ prefix: `${prefix}${table}.` }), ([key, text]) => {
-      return (JSON.parse(this.#joined(key.slice(prefix.length), text as string)) as Json[])[0];
-    });
+    return tagged?.$ === "ref" && tagged.of !== INSTANCE_ID ? this.node(tagged.of as number) : json;
   }
 
   #field(name: string): Json {
@@ -121,7 +126,8 @@ export class StoredObject implements FieldReader {
     return field && JSON.parse(this.#row(FIELD_PREFIX + field[1]) as string);
   }
 
-  #node(id: number): Json {
+  /** The JSON that a reference stands for. */
+  node(id: number): Json {
     return this.#text === undefined
       ? JSON.parse(this.#row(NODE_PREFIX + id) as string)
       : this.#small().shared?.[id - 1];

@@ -1,5 +1,5 @@
 import { isObject } from "../../base/is-object.ts";
-import { ENCODED, isTagged, type Json } from "./format.ts";
+import { ENCODED, isPrimitive, isTagged, type Json } from "./format.ts";
 
 /*
  * Texts by which values are compared. Two values have the same canonical text if they differ only in the order of
@@ -33,30 +33,59 @@ export function isRegular(text: string): boolean {
 
 /** The canonical text for a text of copy.ts. */
 export function canonicalText(text: string): string {
-  const parts: Json[] = JSON.parse(text);
+  return textOf(text, false);
+}
+
+/**
+ * Like {@link canonicalText}, for values that must be equal as copies. Properties that are `undefined` and dictionaries
+ * count. Locks do not, nor does the order of primitive keys in a Map or a Set.
+ */
+export function exactText(text: string): string {
+  return textOf(text, true);
+}
+
+function textOf(text: string, isExact: boolean): string {
+  const parsed: Json[] = JSON.parse(text);
+  const parts = isExact ? parsed.map(withoutLock) : parsed;
   const shared = parts.map((part) => (Array.isArray(part) ? [] : {}));
   for (let id = 1; id < parts.length; id++) {
-    Object.defineProperties(shared[id], Object.getOwnPropertyDescriptors(normalize(parts[id], shared)));
+    Object.defineProperties(shared[id], Object.getOwnPropertyDescriptors(normalize(parts[id], shared, isExact)));
   }
-  const root = [normalize(parts[0], shared)];
+  const root = [normalize(parts[0], shared, isExact)];
   const { size, height } = measure(root, 0, new Map());
   return size <= MAX_TREE_SIZE && height <= MAX_TREE_HEIGHT ? JSON.stringify(root) : graphText(root);
 }
 
 /** Removes insignificant differences, and replaces each reference with its target. The result may have cycles. */
-function normalize(json: Json, shared: readonly object[]): Json {
+function normalize(value: Json, shared: readonly object[], isExact: boolean): Json {
+  const json = isExact ? withoutLock(value) : value;
   if (!isObject(json)) return json;
-  if (Array.isArray(json)) return json.map((item) => normalize(item, shared));
+  if (Array.isArray(json)) return json.map((item) => normalize(item, shared, isExact));
   const tagged = isTagged(json) ? json : { $: "Object", of: json };
   const { $: kind, of } = tagged;
   if (kind === "ref") return shared[of as number];
   if (!isObject(of)) return json;
-  if (tagged.class?.endsWith(ENCODED) && "encoded" in of) return { ...tagged, of: canonicalText(String(of.encoded)) };
-  if (Array.isArray(of)) return { ...tagged, of: normalize(of, shared) };
-  const entries = Object.entries(of).filter(([, inner]) => kind === "sparse" || inner?.$ !== "undefined");
-  const fields = recordOf(entries.map(([key, inner]) => [key, normalize(inner, shared)]));
-  if (kind !== "Object" && kind !== "dictionary") return { ...tagged, of: fields };
+  if (tagged.class?.endsWith(ENCODED) && "encoded" in of) return { ...tagged, of: textOf(String(of.encoded), isExact) };
+  if (Array.isArray(of)) return { ...tagged, of: normalize(isExact ? sortedByKey(of, kind) : of, shared, isExact) };
+  const entries = Object.entries(of).filter(([, inner]) => isExact || kind === "sparse" || inner?.$ !== "undefined");
+  const fields = recordOf(entries.map(([key, inner]) => [key, normalize(inner, shared, isExact)]));
+  if (kind !== "Object" && (isExact || kind !== "dictionary")) return { ...tagged, of: fields };
   return isTagged(fields) ? { $: "Object", of: fields } : fields;
+}
+
+function withoutLock(json: Json): Json {
+  if (!isObject(json) || !isTagged(json) || json.lock === undefined) return json;
+  const { lock: _lock, ...tagged } = json;
+  return tagged.$ === "Array" ? tagged.of : tagged;
+}
+
+/** The entries of a Map or the items of a Set. Those whose keys are objects come first, and keep their order. */
+function sortedByKey(entries: readonly Json[], kind: string): readonly Json[] {
+  const keyed = entries.map((entry) => {
+    const key = kind === "Map" ? (entry as Json[])[0] : entry;
+    return [isPrimitive(key) ? JSON.stringify(key) : "", entry] as const;
+  });
+  return keyed.sort(([one], [other]) => Number(one > other) - Number(one < other)).map(([, entry]) => entry);
 }
 
 function recordOf(entries: [string, Json][]): object {

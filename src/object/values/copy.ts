@@ -33,7 +33,11 @@ export function serializeSized(value: unknown, name: string, classes: Classes): 
 /** Decodes what `serialize` has returned. */
 export function deserialize(text: string, classes: Classes): unknown {
   const parts: Json[] = JSON.parse(text);
-  if (!text.includes('"$"')) return parts[0];
+  return text.includes('"$"') ? decodeCopy(parts, classes) : parts[0];
+}
+
+/** The same for a text that is parsed already. The result reuses the JSON. */
+export function decodeCopy(parts: readonly Json[], classes: Classes): unknown {
   const shared: object[] = [];
   const decoder = new Decoder(classes, (id) => shared[id] as object, false);
   for (let id = 1; id < parts.length; id++) shared[id] = decoder.allocate(parts[id]);

@@ -46,3 +46,9 @@ export const ENCODED = " (encoded)";
 export function isTagged(json: object): json is Tagged {
   return Object.hasOwn(json, "$");
 }
+
+/** Whether this encodes a value that is not an object. */
+export function isPrimitive(json: Json): boolean {
+  if (typeof json !== "object" || json === null) return true;
+  return isTagged(json) && (json.$ === "undefined" || json.$ === "number" || json.$ === "bigint");
+}

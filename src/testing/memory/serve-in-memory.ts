@@ -7,6 +7,7 @@ import { describe, readCatalog } from "../../object/classes/catalog.ts";
 import type { ClassesByName, Openable } from "../../object/classes/types.ts";
 import { queueObject, SINGLETON } from "../../object/common/object-names.ts";
 import { callBuiltin } from "../../object/executor/stubs.ts";
+import { removeHidden } from "../../object/history/sweeper.ts";
 import type { OpenOptions } from "../../object/open.ts";
 import { InstanceRunner } from "../../object/runner/instance-runner.ts";
 import type { ManyObjectOptions } from "../../object/serving/options.ts";
@@ -88,6 +89,10 @@ export async function serveInMemory<Classes extends ClassesByName & Openable<Cla
     const dues = [nextDue(store.state, timerClasses), ...workers().map(taskDue)].filter((due) => due !== null);
     return dues.length === 0 ? null : Math.min(...dues);
   };
+  const sweep = async () => {
+    await served.retention?.sweep();
+    if (!served.isReadOnly) await removeHidden(served.session, clock, {});
+  };
   const advance = async (ms: number) => {
     await cycle();
     const end = time + ms;
@@ -101,7 +106,7 @@ export async function serveInMemory<Classes extends ClassesByName & Openable<Cla
       await cycle();
     }
     time = end;
-    await served.retention?.sweep();
+    await sweep();
   };
   const hasEvents = () =>
     consumersIn(store.state).some(
@@ -122,7 +127,7 @@ export async function serveInMemory<Classes extends ClassesByName & Openable<Cla
         await delay(0);
         await testClock.advance(0);
       }
-      await served.retention?.sweep();
+      await sweep();
     },
   };
   stores.set(testClock, store);

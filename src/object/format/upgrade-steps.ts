@@ -2,23 +2,24 @@ import { type Clock, sleep } from "../../base/clock.ts";
 import { emptyContext } from "../common/async-context.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { ask } from "../executor/store-reads.ts";
-import { HEAD, HELD_FORMAT, HELD_STEP, type Head } from "../store/protocol.ts";
+import { HEAD, type Head, STORE_FORMAT, UPGRADE_STEP } from "../store/protocol.ts";
 
 /** The pause after a step that could not be taken, in milliseconds. */
 const RETRY_MS = 2_000;
 
 /**
- * Builds the index of store/held-timers.ts, unless the store has it. It resolves after the first step, which is enough for
- * a new or small store, and continues in the background until the objects stop. It never rejects.
+ * Records the format in the store, and builds the index of store/held-timers.ts, unless both are done. It resolves after the
+ * first step, which is enough for a new or small store, and continues in the background until the objects stop. It never
+ * rejects.
  */
-export async function ensureHeldIndex({ session, stopping: signal }: FeatureHost, clock: Clock): Promise<void> {
+export async function takeUpgradeSteps({ session, stopping: signal }: FeatureHost, clock: Clock): Promise<void> {
   const step = async (): Promise<"done" | "more" | "later"> => {
     try {
-      const { format = 0, hasHeldIndex } = await ask<Head>(session, HEAD, { signal });
-      if (hasHeldIndex) return "done";
+      const { format = 0, hasHeldIndex, openedBy = 0 } = await ask<Head>(session, HEAD, { signal });
+      if (hasHeldIndex && openedBy >= STORE_FORMAT) return "done";
       // This process may outlive an owner with an earlier version.
-      if (format < HELD_FORMAT) return "later";
-      return (await session.propose<boolean>([HELD_STEP], { signal })).result ? "done" : "more";
+      if (format < STORE_FORMAT) return "later";
+      return (await session.propose<boolean>([UPGRADE_STEP, STORE_FORMAT], { signal })).result ? "done" : "more";
     } catch {
       return "later";
     }

@@ -1,0 +1,83 @@
+import { classIn, idIn } from "../common/object-names.ts";
+import type { Classes } from "../values/classes.ts";
+import { decodeCopy } from "../values/copy.ts";
+import { type EntryBody, OMITTED, type StoredChange, type StoredEntry, type StoredValue } from "./log/format.ts";
+
+/** What one call has done to one object. */
+export interface HistoryEntry {
+  /**
+   * The entry's place among those of all classes. Pass it to `changes` as `after` to resume after this entry. Positions ascend,
+   * and after a restore or an import they continue at a much higher safe integer.
+   */
+  readonly position: number;
+  /** When the call was committed, by the clock of the process that ran it. */
+  readonly at: Date;
+  /** The id of the object. */
+  readonly id: string;
+  readonly kind: "created" | "changed" | "deleted" | "erased";
+  /** The option `by` of the call. Absent if it had none, and for timers, callbacks and migrations. */
+  readonly by?: string;
+  /** The outermost call. Besides the class's methods, `method` may be "delete", "erase" or "migrate". */
+  readonly call: { readonly class: string; readonly id: string; readonly method: string };
+  /** It has every field in an object's first entry and in a deletion, and is empty in an erasure. */
+  readonly changes: readonly FieldChange[];
+}
+
+/** A change to a stored field. The values are copies. */
+export interface FieldChange {
+  /** The field. It is followed by a key if the field is a `Map` or a `Set` before and after, and the key is a primitive. */
+  readonly path: readonly [field: string, key?: unknown];
+  /** Absent where there was no value. The values of a `Set` are true. */
+  readonly before?: unknown;
+  readonly after?: unknown;
+  /** Present if `before` or `after` is left out because it has more than 64 KiB. */
+  readonly isOmitted?: true;
+}
+
+/** @throws TypeError if a codec fails. */
+export function decodeEntry(className: string, position: number, stored: StoredEntry, classes: Classes): HistoryEntry {
+  const [id, at, kind, body, baseline] = stored;
+  const [by, caller, method, own]: EntryBody = JSON.parse(body);
+  const call =
+    caller === null ? { class: className, id, method } : { class: classIn(caller), id: idIn(caller), method };
+  const decoded = own.map((change) => decodeChange(change, classes));
+  const changes = baseline === undefined ? decoded : withBaseline(decoded, baseline, classes);
+  return { position, at: new Date(at), id, kind, ...(by !== null && { by }), call, changes };
+}
+
+function decodeChange([field, before, after, ...key]: StoredChange, classes: Classes): FieldChange {
+  const isKept = (value: StoredValue) => value !== null && value !== OMITTED;
+  return {
+    path: key.length === 0 ? [field] : [field, decodeCopy(key, classes)],
+    ...(isKept(before) && { before: decodeCopy(before, classes) }),
+    ...(isKept(after) && { after: decodeCopy(after, classes) }),
+    ...((before === OMITTED || after === OMITTED) && { isOmitted: true }),
+  };
+}
+
+/** Completes the changes of an object's first entry, so that they have every field as a whole. */
+function withBaseline(changes: readonly FieldChange[], baseline: string, classes: Classes): FieldChange[] {
+  // Decoding consumes the JSON, and `after` must share nothing with `before`.
+  const [fields, copies]: StoredChange[][] = [JSON.parse(baseline), JSON.parse(baseline)];
+  const byField = new Map<string, FieldChange[]>();
+  for (const change of changes) byField.get(change.path[0])?.push(change) ?? byField.set(change.path[0], [change]);
+  const existing = (fields ?? []).flatMap(([field, before], at) => {
+    const own = byField.get(field) ?? [];
+    byField.delete(field);
+    if (own[0]?.path.length === 1) return own;
+    const isComplete = own.every(({ isOmitted }) => !isOmitted);
+    const whole = decodeChange([field, before, isComplete ? (copies?.[at]?.[1] ?? null) : OMITTED], classes);
+    // Without the whole value, the changes to its keys are all that tells what the call has done.
+    if (whole.isOmitted) return [whole, ...own];
+    for (const change of own) applyTo(whole.after as Map<unknown, unknown> | Set<unknown>, change);
+    return whole;
+  });
+  return [...existing, ...[...byField.values()].flat()];
+}
+
+function applyTo(collection: Map<unknown, unknown> | Set<unknown>, change: FieldChange): void {
+  const [, key] = change.path;
+  if (!("after" in change)) collection.delete(key);
+  else if (collection instanceof Map) collection.set(key, change.after);
+  else collection.add(key);
+}

@@ -1,0 +1,95 @@
+import { LargeState } from "../../state/large-state.ts";
+import { WHOLE_KEY } from "../../state/lines.ts";
+import type { State } from "../../state/state.ts";
+import { type Effect, ENTRY } from "../../store/protocol.ts";
+import { storedFormOf } from "../../store/stored-form.ts";
+import type { StoredObject } from "../../store/stored-object.ts";
+import { changesBetween } from "../log/changes.ts";
+import type { EntryKind } from "../log/format.ts";
+import { affectedRows } from "./affected-rows.ts";
+
+/** What is recorded of an object in a runner's cache. */
+export interface Recordable {
+  readonly name: string;
+  readonly exists: boolean;
+  readonly state: State | undefined;
+  /** Its committed rows by key, while it has no state. */
+  bufferedRows(): ReadonlyMap<string, string>;
+}
+
+/** The outermost call. */
+export interface Origin {
+  readonly object: string;
+  readonly method: string;
+  readonly by?: string | undefined;
+}
+
+/** Compares an object with what it was. @returns undefined if it is the same. */
+type Comparison = () => readonly [kind: EntryKind, changes: string] | undefined;
+
+const NO_CHANGES = "[]";
+
+/**
+ * The entries of one call or migration. It compares each object's rows at the end with those from before its first change,
+ * so a nested call that was undone leaves no trace, and an object has one entry however often it was changed.
+ */
+export class CallRecord {
+  readonly #watched = new Map<Recordable, Comparison>();
+  /** The objects that the call erases, in order and with repetitions. */
+  readonly erased: Recordable[] = [];
+
+  /** Must precede each change to an object whose class is recorded. None of its methods may be running. */
+  watch(object: Recordable): void {
+    if (!this.#watched.has(object)) this.#watched.set(object, comparisonFor(object));
+  }
+
+  /** Makes the next `watch` begin anew, since the object's changes so far belong to its migration. */
+  forget(object: Recordable): void {
+    this.#watched.delete(object);
+  }
+
+  /** Ends the call. @returns the effects that add its entries. They must precede its events. */
+  finish({ object: caller, method, by }: Origin): Effect[] {
+    const entryOf = ({ name }: Recordable, kind: EntryKind, changes: string): Effect => {
+      const call = JSON.stringify([by ?? null, caller === name ? null : caller, method]);
+      return [ENTRY, name, kind, `${call.slice(0, -1)},${changes}]`];
+    };
+    const erased = new Set(this.erased);
+    const entries = Array.from(erased, (object) => entryOf(object, "erased", NO_CHANGES));
+    for (const [object, compare] of this.#watched) {
+      const difference = erased.has(object) ? differenceOf(undefined, object) : compare();
+      if (difference !== undefined) entries.push(entryOf(object, ...difference));
+    }
+    return entries;
+  }
+}
+
+function comparisonFor(object: Recordable): Comparison {
+  const { state } = object;
+  if (state instanceof LargeState) {
+    const touchedRows = state.track();
+    return () => {
+      const touched = touchedRows();
+      const before = storedFormOf(state, new Map(Array.from(touched, ([key, [text]]) => [key, text])));
+      // It may have been deleted, and created again.
+      if (object.state !== state) return differenceOf(before, object);
+      return changed(changesBetween(before, storedFormOf(state), affectedRows(touched, state)));
+    };
+  }
+  const text = state?.rowAt(WHOLE_KEY);
+  const rows = text === undefined ? object.exists && object.bufferedRows() : new Map([[WHOLE_KEY, text]]);
+  return () => {
+    const isSame = text === undefined ? object.exists && !object.state : object.state?.rowAt(WHOLE_KEY) === text;
+    return isSame ? undefined : differenceOf(rows ? storedFormOf(undefined, rows) : undefined, object);
+  };
+}
+
+function differenceOf(before: StoredObject | undefined, { state }: Recordable): ReturnType<Comparison> {
+  const after = state && storedFormOf(state);
+  if (before && after) return changed(changesBetween(before, after));
+  return before || after ? [after ? "created" : "deleted", changesBetween(before, after)] : undefined;
+}
+
+function changed(changes: string): ReturnType<Comparison> {
+  return changes === NO_CHANGES ? undefined : ["changed", changes];
+}

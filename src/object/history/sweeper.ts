@@ -1,0 +1,58 @@
+import { type Clock, sleep } from "../../base/clock.ts";
+import type { QueryOptions } from "../../client/call-options.ts";
+import { type CommitFeed, ERASURES, NEW_HISTORY } from "../executor/commit-feed.ts";
+import type { FeatureHost } from "../executor/feature-host.ts";
+import { ask } from "../executor/store-reads.ts";
+import { HEAD, type Head, HISTORY_STATUS } from "../store/protocol.ts";
+import { type HistoryStatus, SWEEP_HISTORY, type SweepHistory } from "./log/format.ts";
+
+/** The bounds on the pause between two sweeps. Each takes local reads, and commands only if there is something to remove. */
+const MIN_PAUSE_MS = 1_000;
+const MAX_PAUSE_MS = 60_000;
+
+/**
+ * Removes the rows of everything that was erased, dropped or expired when it was called. The steps are commands, so any
+ * number of processes may do this, and any can continue after a kill.
+ * @returns the status afterwards; undefined if the store has no history.
+ * @throws as `Session` does.
+ */
+export async function removeHidden(
+  session: FeatureHost["session"],
+  clock: Clock,
+  { consistency, ...limits }: Pick<QueryOptions, "signal" | "timeoutMs" | "consistency">,
+): Promise<HistoryStatus | undefined> {
+  const options = { ...limits, ...(consistency && { consistency }) };
+  if ((await ask<Head>(session, HEAD, options)).history === undefined) return undefined;
+  const now = clock.wall();
+  let status = await ask<HistoryStatus>(session, HISTORY_STATUS, options);
+  const { erasures } = status;
+  // A restore of etcd may take erasures back.
+  while (status.finished < Math.min(erasures, status.erasures) || (status.nextExpiry ?? now + 1) <= now)
+    ({ result: status } = await session.propose<HistoryStatus>([SWEEP_HISTORY, now] satisfies SweepHistory, limits));
+  return status;
+}
+
+/**
+ * Runs {@link removeHidden} periodically, and after each erasure of this process, until the objects stop. It never rejects.
+ * @param hasHistory whether the store has any. If not, it sends nothing before this process commits an entry.
+ */
+export async function runSweeps(
+  { session, stopping: signal }: FeatureHost,
+  feed: CommitFeed,
+  hasHistory: boolean,
+): Promise<void> {
+  let pause = new AbortController();
+  let isNeeded = hasHistory;
+  const onCommit = (topic?: string) => {
+    if (topic === ERASURES || (topic === NEW_HISTORY && !isNeeded)) pause.abort();
+  };
+  void feed.follow(onCommit, signal)?.then(() => pause.abort());
+  if (!isNeeded && !signal.aborted) await new Promise((resolve) => pause.signal.addEventListener("abort", resolve));
+  isNeeded = true;
+  while (!signal.aborted) {
+    pause = new AbortController();
+    const status = await removeHidden(session, feed.clock, { signal, consistency: "local" }).catch(() => undefined);
+    const keepMs = Math.min(...(status?.logs.map((log) => log.keepMs ?? Number.POSITIVE_INFINITY) ?? [0]));
+    await sleep(feed.clock, Math.min(MAX_PAUSE_MS, Math.max(MIN_PAUSE_MS, keepMs / 10)), pause.signal);
+  }
+}
