@@ -101,7 +101,8 @@ class Progress {
   }
 
   add({ type }: Line): void {
-    if (this.#counts.has(type) || type === "task") this.#counts.set(type, (this.#counts.get(type) ?? 0) + 1);
+    if (this.#counts.has(type) || type === "task" || type === "entry")
+      this.#counts.set(type, (this.#counts.get(type) ?? 0) + 1);
     if (wallNow() - this.#reportedAt >= PROGRESS_MS) this.#report("so far");
   }
 
@@ -110,7 +111,10 @@ class Progress {
   }
 
   #report(label: string): void {
-    const counts = Array.from(this.#counts, ([type, count]) => `${count} ${type}${count === 1 ? "" : "s"}`);
+    const counts = Array.from(
+      this.#counts,
+      ([type, count]) => `${count} ${count === 1 ? type : `${type.replace(/y$/, "ie")}s`}`,
+    );
     process.stderr.write(`${label}: ${counts.join(", ")}\n`);
     this.#reportedAt = wallNow();
   }

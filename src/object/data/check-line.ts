@@ -9,6 +9,8 @@ import { isPrimitive, type Json } from "../values/format.ts";
 import { isRecord, mapReferences } from "../values/references.ts";
 import {
   type Address,
+  type ChangeLine,
+  type EntryLine,
   EXPORT_FORMAT,
   type Line,
   type RateLine,
@@ -28,6 +30,9 @@ const COUNT: Rule = ["an integer, 0 or more", isCount];
 const TIME: Rule = ["milliseconds since 1970", (value) => Number.isFinite(value)];
 const VALUE: Rule = ["a value", (value) => value !== undefined];
 const TRUE: Rule = ["true", (value) => value === true];
+const BOOLEAN: Rule = ["true or false", (value) => typeof value === "boolean"];
+const ARRAY: Rule = ["an array", Array.isArray];
+const GAPS = optional(["pairs of positions in ascending order", areGaps]);
 const DUE: Rule = ["whole milliseconds since 1970, or null", (value) => value === null || isCount(value)];
 const DETAILS = optional([
   "an object with only code, cause and errors, which hold up to 16 errors with a name and a message of up to 500 characters",
@@ -38,7 +43,7 @@ const shared = optional(["an array of objects", (value) => Array.isArray(value) 
 const CALLBACK_RULES = {
   ...ADDRESS,
   method: TEXT,
-  arguments: ["an array", Array.isArray] as Rule,
+  arguments: ARRAY,
   shared,
   isDropped: optional(TRUE),
 };
@@ -46,6 +51,17 @@ const CALLBACK = optional([
   "an object with class, id, method and arguments",
   (value) => isRecord(value) && Object.entries(CALLBACK_RULES).every(([name, [, test]]) => test(value[name])),
 ]);
+
+const KINDS: readonly Json[] = ["created", "changed", "deleted", "erased"];
+const CALL_RULES = { class: optional(TEXT), id: optional(TEXT), method: TEXT };
+const CHANGE_RULES = {
+  path: ["a field, and optionally a key that is a primitive", isPath] as Rule,
+  before: optional(VALUE),
+  beforeShared: shared,
+  after: optional(VALUE),
+  afterShared: shared,
+  isOmitted: optional(TRUE),
+};
 
 /** The properties of each type of line. Any other is refused, since it may be misspelt. */
 const RULES: Readonly<Record<Line["type"], Readonly<Record<string, Rule>>>> = {
@@ -57,13 +73,15 @@ const RULES: Readonly<Record<Line["type"], Readonly<Record<string, Rule>>>> = {
     peers: TEXTS,
     began: optional(TEXTS),
     lastEvent: COUNT,
-    gaps: optional(["pairs of positions in ascending order", areGaps]),
+    gaps: GAPS,
+    lastEntry: optional(COUNT),
+    entryGaps: GAPS,
   },
   index: {
     class: TEXT,
     name: TEXT,
     fields: TEXTS,
-    unique: ["true or false", (value) => typeof value === "boolean"],
+    unique: BOOLEAN,
     each: optional(TEXT),
   },
   object: {
@@ -73,12 +91,35 @@ const RULES: Readonly<Record<Line["type"], Readonly<Record<string, Rule>>>> = {
     fields: ["an object", isRecord],
     declared: TEXTS,
     shared,
+    latestEntry: optional([
+      "an object with position and hash",
+      (value) => isRecord(value) && isCount(value["position"]) && TEXT[1](value["hash"]),
+    ]),
+  },
+  history: {
+    class: TEXT,
+    isRecorded: BOOLEAN,
+    keepMs: [
+      "a number above 0, or null",
+      (value) => value === null || (Number.isFinite(value) && (value as number) > 0),
+    ],
+    dropped: COUNT,
+  },
+  entry: {
+    ...ADDRESS,
+    position: COUNT,
+    at: ["milliseconds since 1970", (value) => typeof value === "number" && !Number.isNaN(new Date(value).getTime())],
+    kind: [`one of ${KINDS.join(", ")}`, (value) => KINDS.includes(value)],
+    by: optional(TEXT),
+    call: VALUE,
+    changes: ARRAY,
+    baseline: optional(ARRAY),
   },
   timer: {
     ...ADDRESS,
     key: TEXT,
     method: TEXT,
-    arguments: ["an array", Array.isArray],
+    arguments: ARRAY,
     shared,
     at: TIME,
     order: COUNT,
@@ -88,7 +129,7 @@ const RULES: Readonly<Record<Line["type"], Readonly<Record<string, Rule>>>> = {
     timeZone: optional(TEXT),
     retry: optional(VALUE),
     failingSince: optional(TIME),
-    skipsMissed: optional(["true or false", (value) => typeof value === "boolean"]),
+    skipsMissed: optional(BOOLEAN),
     failures: optional(COUNT),
     error: optional(TEXT),
     errorDetails: DETAILS,
@@ -123,7 +164,15 @@ const RULES: Readonly<Record<Line["type"], Readonly<Record<string, Rule>>>> = {
   },
   heir: ADDRESS,
   receipt: { key: TEXT, expires: COUNT, fingerprint: TEXT, result: VALUE, shared },
-  event: { ...ADDRESS, position: COUNT, eventId: optional(TEXT), time: optional(TIME), event: VALUE, shared },
+  event: {
+    ...ADDRESS,
+    position: COUNT,
+    eventId: optional(TEXT),
+    time: optional(TIME),
+    event: optional(VALUE),
+    shared,
+    isErased: optional(TRUE),
+  },
   consumer: { name: TEXT, position: COUNT },
   end: {},
 };
@@ -135,22 +184,56 @@ export function checkLine(json: Json): Line {
   if (typeof type !== "string" || !Object.hasOwn(RULES, type)) {
     throw new Error(`type: expected one of ${Object.keys(RULES).join(", ")}, got ${quote(type)}`);
   }
-  const rules = RULES[type as Line["type"]];
-  for (const [name, [expected, test]] of Object.entries(rules)) {
-    if (!test(rest[name])) throw new Error(`${name}: expected ${expected}, got ${quote(rest[name])}`);
-  }
-  const unknown = Object.keys(rest).find((name) => !Object.hasOwn(rules, name));
-  if (unknown !== undefined) throw new Error(`a line of the type ${type} has no property ${quote(unknown)}`);
+  checkProperties(rest, RULES[type as Line["type"]], `a line of the type ${type}`);
   const line = json as unknown as Line;
   checkNames(line);
   if (line.type === "timer") checkRules(line);
   else if (line.type === "task") checkTask(line);
   else if (line.type === "rate") checkRate(line);
+  else if (line.type === "entry") checkEntry(line);
+  else if (line.type === "event" && (line.event === undefined) !== (line.isErased === true))
+    throw new Error(`event: expected ${line.isErased ? "none with isErased" : "a value"}, got ${quote(line.event)}`);
   if (line.type === "object") checkValues(Object.values(line.fields), line, 0);
   else if (line.type === "timer") checkValues([line.arguments], line, 1);
   else if (line.type === "receipt") checkValues([line.result], line, 1);
   else if (line.type === "event") checkValues([line.event], line, 1);
   return line;
+}
+
+/** @param path precedes the names of the properties in errors. */
+function checkProperties(json: Json, rules: Readonly<Record<string, Rule>>, what: string, path = ""): void {
+  if (!isRecord(json)) throw new Error(`${what}: expected an object, got ${quote(json)}`);
+  for (const [name, [expected, test]] of Object.entries(rules)) {
+    if (!test(json[name])) throw new Error(`${path}${name}: expected ${expected}, got ${quote(json[name])}`);
+  }
+  const unknown = Object.keys(json).find((name) => !Object.hasOwn(rules, name));
+  if (unknown !== undefined) throw new Error(`${what} has no property ${quote(unknown)}`);
+}
+
+function checkEntry({ call, changes, baseline = [] }: EntryLine): void {
+  checkProperties(call, CALL_RULES, "call", "call.");
+  if ("class" in call || "id" in call) checkNames({ type: "callback", class: call.class ?? "", id: call.id ?? "" });
+  for (const [name, list] of Object.entries({ changes, baseline })) {
+    for (const [at, change] of list.entries()) {
+      checkProperties(change, CHANGE_RULES, `${name}[${at}]`, `${name}[${at}].`);
+      checkValues([change.path, change.before], { shared: change.beforeShared }, 0);
+      checkValues([change.after], { shared: change.afterShared }, 0);
+    }
+  }
+  // A reader applies the changes to the baseline.
+  const keyed = new Set(changes.flatMap(({ path }) => (path.length > 1 ? [path[0]] : [])));
+  const misfit = baseline.find((field) => field.path.length > 1 || (keyed.has(field.path[0]) && !mayHaveKeys(field)));
+  if (misfit !== undefined)
+    throw new Error(`baseline: expected whole fields, and a Map or Set where a change has a key, got ${quote(misfit)}`);
+}
+
+function mayHaveKeys({ before, beforeShared = [], isOmitted }: ChangeLine): boolean {
+  const value = isRecord(before) && before.$ === "ref" ? beforeShared[(before.of as number) - 1] : before;
+  return isOmitted === true || (isRecord(value) && (value.$ === "Map" || value.$ === "Set"));
+}
+
+function isPath(json: Json): boolean {
+  return Array.isArray(json) && typeof json[0] === "string" && json.length <= 2 && isPrimitive(json[1]);
 }
 
 function checkRules({ cron, timeZone = "UTC", retry }: TimerLine): void {
@@ -179,11 +262,11 @@ function checkNames(line: Line | (Address & { readonly type: "callback" })): voi
   if ("key" in line) checkName("key", line.key, MAX_KEY_BYTES);
   if ("eventId" in line) checkName("eventId", line.eventId, MAX_KEY_BYTES);
   if ("name" in line) checkName("name", line.name, MAX_NAME_BYTES);
-  if (!("class" in line) || (line.class === "" && "id" in line && line.id === "")) return;
+  if (!("class" in line) || (line.class === "" && "id" in line && line.id === "" && line.type !== "entry")) return;
   if (!CLASS_NAME.test(line.class)) throw new Error(`class: expected an identifier, got ${quote(line.class)}`);
   checkName("class", line.class, MAX_NAME_BYTES);
   if (line.type === "index") readIndex(line.name, { fields: line.fields, unique: line.unique, each: line.each });
-  else checkName("id", line.id, MAX_ID_BYTES);
+  else if (line.type !== "history") checkName("id", line.id, MAX_ID_BYTES);
 }
 
 function checkValues(values: readonly Json[], { shared = [] }: Sharing, lowestId: number): void {

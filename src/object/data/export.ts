@@ -1,16 +1,19 @@
 import type { StateRecord } from "../../machine/offers.ts";
-import { QUEUE_MARK, queueIn, SINGLETON } from "../common/object-names.ts";
+import { nameOf, QUEUE_MARK, queueIn, SINGLETON } from "../common/object-names.ts";
 import { identityAt } from "../events/identity.ts";
 import { FIRST_OBJECT } from "../format/data-kind.ts";
+import type { HistoryStatus } from "../history/log/format.ts";
 import { callbackKey, handoutPrefix, RATE_PREFIX, RECEIPT_PREFIX, ROW_PREFIX, TIMER_PREFIX } from "../store/keys.ts";
 import { type Gap, positionOf } from "../store/positions.ts";
 import type { Callback, Consumer, EventPage, Head, Receipt, StoredIndex, Task } from "../store/protocol.ts";
-import { HEAD } from "../store/protocol.ts";
+import { ERASED_EVENT, eventsAfter, HEAD, HISTORY_STATUS } from "../store/protocol.ts";
 import type { Handout, StoredRate } from "../store/rates.ts";
 import type { StoredTimer } from "../store/timers.ts";
 import type { Json } from "../values/format.ts";
+import { hashOfFields, historyLines, latestEntries } from "./history-lines.ts";
 import {
   type CallbackLine,
+  type EventLine,
   EXPORT_FORMAT,
   type Line,
   type ObjectLine,
@@ -25,24 +28,38 @@ import type { StoredObjects } from "./stored-objects.ts";
 export async function* exportLines(stored: StoredObjects): AsyncGenerator<Line> {
   const { peers, began } = stored;
   const { lastEvent, gaps } = await positionsOf(stored);
-  yield { type: "flotilla-objects", format: EXPORT_FORMAT, peers, began, lastEvent, ...(gaps.length > 0 && { gaps }) };
+  const history = await stored.ask<HistoryStatus>(HISTORY_STATUS);
+  yield {
+    type: "flotilla-objects",
+    format: EXPORT_FORMAT,
+    peers,
+    began,
+    lastEvent,
+    ...(gaps.length > 0 && { gaps }),
+    ...(history.last > 0 && { lastEntry: history.last }),
+    ...(history.gaps.length > 0 && { entryGaps: history.gaps }),
+  };
   for (const { class: className, name, fields, unique, each } of await indexesOf(stored)) {
     yield { type: "index", class: className, name, fields, unique, ...(each !== undefined && { each }) };
   }
-  yield* objectLines(stored);
+  const latest = await latestEntries(stored, history);
+  for await (const line of objectLines(stored)) {
+    const position = latest.get(nameOf(line.class, line.id));
+    yield position === undefined ? line : { ...line, latestEntry: { position, hash: hashOfFields(line) } };
+  }
+  yield* historyLines(stored, history);
   yield* timerLines(stored);
   yield* taskLines(stored);
   yield* rateLines(stored);
   yield* receiptLines(stored);
   for (let after = 0; ; ) {
-    const page = await stored.ask<EventPage>({ ask: "events", after });
+    const page = await stored.ask<EventPage>(eventsAfter(after));
     const { first, events, objects } = page;
     if (events.length === 0) break;
     for (const [at, text] of events.entries()) {
-      const [event, sharing] = parseCopy(text);
       const time = page.times?.[at] ?? null;
       const address = addressOf(objects[at] as string);
-      yield { type: "event", ...address, ...identityAt(page, at), ...(time !== null && { time }), event, ...sharing };
+      yield { type: "event", ...address, ...identityAt(page, at), ...(time !== null && { time }), ...contentOf(text) };
     }
     after = first + events.length - 1;
   }
@@ -50,11 +67,17 @@ export async function* exportLines(stored: StoredObjects): AsyncGenerator<Line> 
   yield { type: "end" };
 }
 
+function contentOf(text: string): Pick<EventLine, "event" | "shared" | "isErased"> {
+  if (text === ERASED_EVENT) return { isErased: true };
+  const [event, sharing] = parseCopy(text);
+  return { event, ...sharing };
+}
+
 /** The number and the position of the latest event, and the gaps in the positions. */
 export async function positionsOf(
   stored: StoredObjects,
 ): Promise<{ last: number; lastEvent: number; gaps: readonly Gap[] }> {
-  const { last, gaps = [] } = await stored.ask<EventPage>({ ask: "events", after: undefined });
+  const { last, gaps = [] } = await stored.ask<EventPage>(eventsAfter(undefined));
   return { last, lastEvent: positionOf(gaps, last), gaps };
 }
 

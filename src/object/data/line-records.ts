@@ -10,6 +10,7 @@ import { type Gap, numberOf, positionOf } from "../store/positions.ts";
 import {
   type Callback,
   type Consumer,
+  ERASED_EVENT,
   type Receipt,
   type StoredIndex,
   type Task,
@@ -21,6 +22,7 @@ import { expiryKey } from "../store/receipts.ts";
 import type { History } from "../store/restore-gaps.ts";
 import { emptySlot, indexKey, type StoredTimer } from "../store/timers.ts";
 import type { Json } from "../values/format.ts";
+import { HistoryRecords } from "./history-records.ts";
 import type {
   CallbackLine,
   ConsumerLine,
@@ -45,6 +47,7 @@ export class LineRecords {
   /** The number of the latest event. */
   readonly #lastEvent: number;
   readonly #gaps: readonly Gap[];
+  readonly #history: HistoryRecords;
   /** A key for each object, timer, receipt, event id and consumer so far. */
   readonly #seen = new Set<string>();
   readonly #consumers: Consumer[] = [];
@@ -57,8 +60,10 @@ export class LineRecords {
   #isSingleton: boolean | undefined;
   hasEnded = false;
 
-  /** @throws Error if `lastEvent` is inconsistent with the gaps. */
-  constructor({ lastEvent, gaps = [] }: HeaderLine) {
+  /** @throws Error if `lastEvent` or `lastEntry` is inconsistent with its gaps. */
+  constructor(header: HeaderLine) {
+    const { lastEvent, gaps = [] } = header;
+    this.#history = new HistoryRecords(header);
     this.#gaps = gaps;
     this.#lastEvent = this.#numberOf("lastEvent", lastEvent);
     const [before = 0] = gaps.at(-1) ?? [];
@@ -73,6 +78,10 @@ export class LineRecords {
         return this.#index(line);
       case "object":
         return this.#object(line);
+      case "history":
+        return this.#history.setting(line);
+      case "entry":
+        return this.#history.entry(line);
       case "timer":
         return this.#timer(line);
       case "task":
@@ -106,6 +115,7 @@ export class LineRecords {
     const object = nameOf(line.class, line.id);
     const prefix = keys.rowPrefix(object);
     this.#once(prefix, () => `the object ${quote(object)}`);
+    this.#history.noteObject(line);
     const records: StateRecord[] = [];
     forEachLine(rowsOfLine(line), (key, text) => records.push([prefix + key, text]));
     return records;
@@ -210,7 +220,7 @@ export class LineRecords {
     }
     if (eventId !== undefined) this.#once(`${keys.EVENTS}/${eventId}`, () => `the eventId ${quote(eventId)}`);
     if (line.class === SINGLETON) this.#checkKind(line.class, "the event");
-    const [object, text] = [nameOf(line.class, line.id), copyText(line.event, line)];
+    const [object, text] = [nameOf(line.class, line.id), line.isErased ? ERASED_EVENT : copyText(line.event, line)];
     const event: StoredEvent = time === undefined ? [object, text, eventId ?? ""] : [object, text, eventId ?? "", time];
     this.#events = [first, number, length + text.length];
     return [[keys.eventKey(number), event]];
@@ -247,6 +257,7 @@ export class LineRecords {
           [pending, failed] satisfies QueueSizes,
         ],
       ),
+      ...this.#history.end(),
       [keys.FORMAT, 2],
       [keys.VERSION, randomId()],
       [keys.EVENTS, kept],

@@ -1,4 +1,5 @@
 import type { IndexDefinition } from "../classes/index-definition.ts";
+import type { ClassLog, EntryKind } from "../history/log/format.ts";
 import type { Rate } from "../schedules/rate.ts";
 import type { Declaration } from "../state/rows.ts";
 import type { Gap } from "../store/positions.ts";
@@ -9,10 +10,11 @@ import type { Json } from "../values/format.ts";
 // The lines of an export. docs/guides/object-data.md describes them to users. This is a stored format: add, never change.
 
 /**
- * Format 7 lacks `compatibleSince`, format 6 also `each`, rates and `postponedSince`, format 5 also `heir` and the codes and causes of errors, format 4 also the `time` of events, format 3 also tasks,
+ * Format 8 lacks history and erased events, format 7 also `compatibleSince`, format 6 also `each`, rates and `postponedSince`,
+ * format 5 also `heir` and the codes and causes of errors, format 4 also the `time` of events, format 3 also tasks,
  * format 2 also indexes, cron and retry policies, and format 1 also `gaps` and `eventId`. They are otherwise the same.
  */
-export const EXPORT_FORMAT = 8;
+export const EXPORT_FORMAT = 9;
 
 /** The first line. */
 export interface HeaderLine {
@@ -25,6 +27,9 @@ export interface HeaderLine {
   readonly lastEvent: number;
   /** Absent if the positions have none. */
   readonly gaps?: readonly Gap[] | undefined;
+  /** The same for the entries of the objects' history. Both are absent if there was none. */
+  readonly lastEntry?: number;
+  readonly entryGaps?: readonly Gap[];
 }
 
 /** Names an object. Both are empty for the object of `replicate`. */
@@ -41,6 +46,38 @@ export interface Sharing {
 export interface ObjectLine extends Address, Declaration, Sharing {
   readonly type: "object";
   readonly fields: Readonly<Record<string, Json>>;
+  /** The entry that has led to these fields, and their hash, by which an import notices an edit. */
+  readonly latestEntry?: { readonly position: number; readonly hash: string };
+}
+
+/** The setting of a class's history. It precedes the class's entries. */
+export interface HistoryLine extends Pick<ClassLog, "class" | "keepMs" | "dropped"> {
+  readonly type: "history";
+  readonly isRecorded: boolean;
+}
+
+/** See `HistoryEntry` and `StoredEntry`. */
+export interface EntryLine extends Address {
+  readonly type: "entry";
+  readonly position: number;
+  readonly at: number;
+  readonly kind: EntryKind;
+  readonly by?: string;
+  /** It has an address only if that is not the entry's own, so that renaming an object needs no edit here. */
+  readonly call: Partial<Address> & { readonly method: string };
+  readonly changes: readonly ChangeLine[];
+  /** In the first entry of an object that existed: all its fields, each with `before`. */
+  readonly baseline?: readonly ChangeLine[];
+}
+
+/** See `FieldChange`. Each side is a copy of its own, so each has its own `shared`. */
+export interface ChangeLine {
+  readonly path: readonly [field: string, key?: Json];
+  readonly before?: Json;
+  readonly beforeShared?: readonly Json[];
+  readonly after?: Json;
+  readonly afterShared?: readonly Json[];
+  readonly isOmitted?: true;
 }
 
 /** See `Timer`. */
@@ -116,7 +153,9 @@ export interface EventLine extends Address, Sharing {
   readonly eventId?: string;
   /** The time from which its age is measured. Absent if events did not expire. */
   readonly time?: number;
-  readonly event: Json;
+  /** It has exactly one of these. An erased event keeps its line, since positions have no holes. */
+  readonly event?: Json;
+  readonly isErased?: true;
 }
 
 export interface ConsumerLine {
@@ -141,6 +180,8 @@ export type Line =
   | HeaderLine
   | IndexLine
   | ObjectLine
+  | HistoryLine
+  | EntryLine
   | TimerLine
   | TaskLine
   | RateLine

@@ -79,6 +79,7 @@ export const HAS_LAYOUTS = "layouts";
 export const OPENED = "opened";
 export const LEDGER = "ledger";
 export const CLASS_LOG_PREFIX = "j/";
+export const OBJECT_HISTORY_PREFIX = "b/";
 export const COMMIT_LEASES = "turns";
 export const STAGED = "staged";
 
@@ -105,7 +106,7 @@ export function historyKey(className: string, position: number): string {
 }
 
 export function objectHistoryPrefix(object: string): string {
-  return `b/${object}\0`;
+  return `${OBJECT_HISTORY_PREFIX}${object}\0`;
 }
 
 export function objectHistoryKey(object: string, position: number): string {
