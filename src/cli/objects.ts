@@ -7,9 +7,10 @@ import { parseOptions } from "../options/supervisor-options.ts";
 import { isArchive, needsArchive } from "./archives.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { isDirectory, isFile } from "./is-directory.ts";
+import { HISTORY_OPTIONS, parseHistoryView, showHistory } from "./objects/history.ts";
 import { jsonOf, printable } from "./objects/printable.ts";
 import { QUERY_OPTIONS, type QueryValues, showQuery } from "./objects/query.ts";
-import { showIds, showObject, showOverview } from "./objects/show.ts";
+import { type Hint, showIds, showObject, showOverview } from "./objects/show.ts";
 import { inArchive, inBackup, inDirectories, type Source } from "./objects/source.ts";
 import { exportTo, importFrom } from "./objects/transfer.ts";
 import { parsePeers } from "./restore.ts";
@@ -19,6 +20,7 @@ const HELP = `flotilla objects <directory>: shows the classes, indexes, timers, 
 flotilla objects <directory> <class>: lists the ids of a class; "" shows the object of replicate()
 flotilla objects <directory> <class> <id>: shows the fields and timers of an object
 flotilla objects <directory> <class> --index <name>: shows a page of an index
+flotilla objects <directory> <class> [<id>] --history: shows who has changed what, and when
 
 It needs none of the app's code. The cluster may be running: its stores are only read.
 The output holds everything that was acknowledged before the command began. As with a backup, it may also hold calls that
@@ -49,8 +51,23 @@ Options with --index. A value is JSON, a date such as 2026-01-31T12:00Z, a bigin
   --select <field> shows only this field; may be repeated
   --count          prints only the number of objects
 
+Options with --history:
+  --from <time>, --to <time>
+                   only entries in this period; --to is exclusive. A time is written as for --at
+  --field <name>   only the changes to this field, and erasures; may be repeated
+  --by <name>      only the entries of calls with this "by"
+  --reverse        begins with the latest entry
+  --limit <n>      the most entries (default: 1000)
+  --after <position>
+                   continues after this entry
+
 Exit codes: 0 success, 1 it failed and nothing was imported, 2 wrong usage, 130 interrupted.
 `;
+
+/** The options of `--index` that `--history` shares. */
+const RANGE_OPTIONS = ["from", "to", "reverse", "limit", "after"];
+
+type View = (stored: StoredObjects) => AsyncIterable<string | Hint>;
 
 /** The subcommand `objects`. @returns the exit code. @throws UsageError; Error if the data cannot be read or imported. */
 export async function objects(args: string[]): Promise<number> {
@@ -63,12 +80,16 @@ export async function objects(args: string[]): Promise<number> {
     import: { type: "string" },
     peers: { type: "string" },
     ...QUERY_OPTIONS,
+    ...HISTORY_OPTIONS,
     help: { type: "boolean" },
   });
   if (values.help) return printAnswer(HELP);
   const [directory, ...address] = positionals;
   if (directory === undefined) throw new UsageError("objects: a directory is missing");
   checkUsage(values, address);
+  const history = values.history && parseHistoryView(address, values);
+  const view: View = (stored) =>
+    history ? showHistory(stored, history, values.json === true) : viewOf(stored, address, values);
   const isArchived = isArchive(directory);
   if (!isArchived && values.at !== undefined) throw needsArchive("objects", "at", directory);
   const isBackup = isFile(directory) || (directory === "-" && !isDirectory(directory));
@@ -91,7 +112,7 @@ export async function objects(args: string[]): Promise<number> {
   try {
     if (values.import !== undefined) await importFrom(directory, values.import, peers, signal);
     else if (values.export !== undefined) await exportTo(source, values.export, values.overwrite === true, signal);
-    else await show(source, address, values, signal);
+    else await show(source, view, signal);
     return 0;
   } catch (error) {
     // A message may quote the data.
@@ -121,8 +142,14 @@ function checkUsage(values: Readonly<Record<string, unknown>>, [className, id, .
     );
   if (has("peers") && !has("import")) refuse("--peers needs --import");
   if (values["export"] === "" || values["import"] === "") refuse('expected a file or "-", got ""');
-  const stray = Object.keys(QUERY_OPTIONS).find(has);
-  if (stray !== undefined && !has("index")) refuse(`--${stray} needs --index`);
+  if (has("index") && has("history")) refuse("give only one of --index and --history");
+  for (const option of Object.keys({ ...QUERY_OPTIONS, ...HISTORY_OPTIONS }).filter(has)) {
+    const views = RANGE_OPTIONS.includes(option)
+      ? ["index", "history"]
+      : [option in QUERY_OPTIONS ? "index" : "history"];
+    if (!views.some(has)) refuse(`--${option} needs --${views.join(" or --")}`);
+  }
+  if (has("history") && !className) refuse("--history needs a class of open()");
   if (has("index") && (!className || id !== undefined)) refuse("--index needs a class, and takes no id");
   if (className === undefined) return;
   if (has("export") || has("import")) refuse("an export holds all classes; filter its lines to get some");
@@ -143,11 +170,13 @@ function viewOf(stored: StoredObjects, [className, id]: readonly string[], value
  * Reads everything before it prints, so that a pager holds no read transaction, and a damaged store leaves no partial
  * output.
  */
-async function show(source: Source, address: readonly string[], values: QueryValues, signal: AbortSignal) {
+async function show(source: Source, view: View, signal: AbortSignal) {
   const pieces = await source(async (stored) => {
-    const read: string[] = [];
-    for await (const piece of viewOf(stored, address, values)) read.push(piece);
+    const read: (string | Hint)[] = [];
+    for await (const piece of view(stored)) read.push(piece);
     return read;
   });
-  await pipeline(pieces, process.stdout, { signal, end: false });
+  const output = pieces.filter((piece) => typeof piece === "string");
+  await pipeline(output, process.stdout, { signal, end: false });
+  for (const piece of pieces) if (typeof piece !== "string") process.stderr.write(`${piece.hint}\n`);
 }

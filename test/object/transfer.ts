@@ -3,11 +3,24 @@ import { Readable } from "node:stream";
 import { jsonOf } from "../../src/cli/objects/printable.ts";
 import { exportLines } from "../../src/object/data/export.ts";
 import { importLines } from "../../src/object/data/import.ts";
-import { readObjects } from "../../src/object/data/stored-objects.ts";
+import { readObjects, type StoredObjects } from "../../src/object/data/stored-objects.ts";
 import { temporaryFolder } from "../actors/fixtures/cluster.ts";
 import { all } from "./many/classes.ts";
+import type { MemoryCluster } from "./memory-cluster.ts";
 
 const { signal } = new AbortController();
+
+/** The store of a cluster in memory, as `flotilla objects` reads one. */
+export function storedIn({ store }: MemoryCluster): StoredObjects {
+  return {
+    peers: ["p1"],
+    began: undefined,
+    ask: async <Answer>(query: unknown) => (await store.read<Answer>(query, {})).answer,
+    async *records(prefix) {
+      yield [...store.state.entries({ prefix })];
+    },
+  };
+}
 
 /** The lines that `flotilla objects --export` writes. */
 export function exportOf(directory: string): Promise<string[]> {

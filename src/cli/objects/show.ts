@@ -1,11 +1,13 @@
 import { inspect } from "node:util";
 import { classIn, idIn, nameOf, queueIn, SINGLETON } from "../../object/common/object-names.ts";
 import { consumersOf, indexesOf, objectLines, positionsOf, rateLines, timerLines } from "../../object/data/export.ts";
+import { storedEntries } from "../../object/data/history-lines.ts";
 import type { TimerLine } from "../../object/data/lines.ts";
 import { type Overdue, overdueWork } from "../../object/data/overdue.ts";
 import { STAND_INS } from "../../object/data/stand-ins.ts";
 import type { StoredObjects } from "../../object/data/stored-objects.ts";
-import { type Backlog, needsVerification } from "../../object/store/protocol.ts";
+import type { HistoryStatus } from "../../object/history/log/format.ts";
+import { type Backlog, HISTORY_STATUS, needsVerification } from "../../object/store/protocol.ts";
 import { Decoder } from "../../object/values/decoder.ts";
 import type { Json } from "../../object/values/format.ts";
 import { wallNow } from "../../timers.ts";
@@ -13,12 +15,17 @@ import { jsonOf, printable } from "./printable.ts";
 
 // Each view yields its output in pieces, as text or as one JSON document.
 
+/** A line for stderr, which follows the output so that it does not scroll away. */
+export interface Hint {
+  readonly hint: string;
+}
+
 const NAMES_PER_PAGE = 2_048;
 /** How many failed timers the overview lists. */
 const MAX_FAILED = 20;
 const IN_FULL = { depth: null, maxArrayLength: null, maxStringLength: null, breakLength: 100 };
 
-/** The classes, indexes, timers, queues, overdue work and consumers. */
+/** The classes, indexes, histories, timers, queues, overdue work and consumers. */
 export async function* showOverview(stored: StoredObjects, isJson: boolean): AsyncGenerator<string> {
   // Work that falls due while the command reads is not overdue in the state that it shows.
   const overdue = await overdueWork(stored, stored.time ?? wallNow());
@@ -46,7 +53,8 @@ export async function* showOverview(stored: StoredObjects, isJson: boolean): Asy
   const queues = backlog.queues.map(({ object, pending, failed }) => ({ queue: queueIn(object), pending, failed }));
   const rates: { queue: string; max: number; perMs: number }[] = [];
   for await (const { queue, max, perMs } of rateLines(stored)) rates.push({ queue, max, perMs });
-  const optional = Object.entries({ indexes, queues, rates, overdue }).filter(([, items]) => items.length > 0);
+  const history = await historiesOf(stored);
+  const optional = Object.entries({ indexes, history, queues, rates, overdue }).filter(([, items]) => items.length > 0);
   if (isJson) return yield `${jsonOf({ classes, ...Object.fromEntries(optional), failed, lastEvent, consumers })}\n`;
   if (classes.length === 0) yield "no objects\n";
   else {
@@ -65,6 +73,10 @@ export async function* showOverview(stored: StoredObjects, isJson: boolean): Asy
     ];
     yield `  ${printable([`${of} ${name} (${fields.join(", ")})`, ...facts.filter(Boolean)].join(", "))}\n`;
   }
+  if (history.length > 0) {
+    const rows = history.map((one) => [one.class, one.isRecorded ? "yes" : "no", one.keepMs ?? "unlimited"]);
+    yield `\n${table(["class with history", "recording", "keepMs"], rows)}`;
+  }
   if (failed.length > 0) yield `\nfailed timers${failed.length === MAX_FAILED ? ` (the first ${MAX_FAILED})` : ""}:\n`;
   for (const { class: name, id, key, error } of failed) {
     yield `  ${printable(name)} ${jsonOf(id)}, timer ${jsonOf(key)}: ${printable(error ?? "")}\n`;
@@ -76,6 +88,21 @@ export async function* showOverview(stored: StoredObjects, isJson: boolean): Asy
   if (consumers.length > 0) yield `\n${table(["consumer", "position", "lag"], consumers.map(Object.values))}`;
 }
 
+/** The classes that are being recorded, or still have entries. Those of an erasure need no recording. */
+export async function historiesOf(stored: StoredObjects) {
+  const { logs, recorded } = await stored.ask<HistoryStatus>(HISTORY_STATUS);
+  return logs.flatMap(({ class: name, keepMs, last, dropped }) => {
+    const isRecorded = recorded.includes(name);
+    return isRecorded || last > dropped ? [{ class: name, isRecorded, keepMs, dropped }] : [];
+  });
+}
+
+/** The advice for an error about a missing object, if it has entries. Without `id`, for a whole class. */
+async function historyAdvice(stored: StoredObjects, className: string, id?: string): Promise<string | undefined> {
+  const { done } = await storedEntries(stored, { class: className, id, reverse: true }).next();
+  return done ? undefined : "; it has a history, which --history shows";
+}
+
 /** The ids of a class. @throws Error if it has no objects. */
 export async function* showIds(stored: StoredObjects, className: string, isJson: boolean): AsyncGenerator<string> {
   let isFirst = true;
@@ -84,7 +111,10 @@ export async function* showIds(stored: StoredObjects, className: string, isJson:
     yield isJson ? (isFirst ? "[" : ",") + ids.map(jsonOf).join() : `${ids.map(printable).join("\n")}\n`;
     isFirst = false;
   }
-  if (isFirst) throw new Error(`there is no object of the class ${jsonOf(className)}; leave it out to see the classes`);
+  if (isFirst) {
+    const advice = (await historyAdvice(stored, className)) ?? "; leave it out to see the classes";
+    throw new Error(`there is no object of the class ${jsonOf(className)}${advice}`);
+  }
   if (isJson) yield "]\n";
 }
 
@@ -92,7 +122,8 @@ export async function* showIds(stored: StoredObjects, className: string, isJson:
 export async function* showObject(stored: StoredObjects, object: string, isJson: boolean): AsyncGenerator<string> {
   const { value: line } = await objectLines(stored, object).next();
   const title = object === SINGLETON ? "object of replicate()" : `${classIn(object)} ${jsonOf(idIn(object))}`;
-  if (line === undefined) throw new Error(`there is no ${title}`);
+  if (line === undefined)
+    throw new Error(`there is no ${title}${(await historyAdvice(stored, classIn(object), idIn(object))) ?? ""}`);
   if (isJson) {
     const timers: TimerLine[] = [];
     for await (const timer of timerLines(stored, object)) timers.push(timer);
@@ -133,12 +164,12 @@ function timerInText(timer: TimerLine): string {
   return `\ntimer ${jsonOf(key)}: ${call}, ${facts.join(", ")}\n${sharedInText(shared)}${cause}`;
 }
 
-function sharedInText(shared: readonly Json[] = []): string {
+export function sharedInText(shared: readonly Json[] = []): string {
   return shared.map((json, at) => `<ref ${at + 1}> = ${inText(json)}\n`).join("");
 }
 
 /** References are shown by their numbers: `inspect` would mark only cycles, and repeat what is shared. */
-function inText(json: Json): string {
+export function inText(json: Json): string {
   const decoder = new Decoder(STAND_INS, (id) => ({ [inspect.custom]: () => (id === 0 ? "<this>" : `<ref ${id}>`) }));
   return inspect(decoder.decode(json), IN_FULL).split("\n").map(printable).join("\n");
 }

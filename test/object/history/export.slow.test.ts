@@ -4,10 +4,9 @@ import { checkLine } from "../../../src/object/data/check-line.ts";
 import { exportLines } from "../../../src/object/data/export.ts";
 import { LineRecords } from "../../../src/object/data/line-records.ts";
 import type { HeaderLine } from "../../../src/object/data/lines.ts";
-import type { StoredObjects } from "../../../src/object/data/stored-objects.ts";
 import { SWEEP_HISTORY } from "../../../src/object/history/log/format.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
-import { exportOf, importOf } from "../transfer.ts";
+import { exportOf, importOf, storedIn } from "../transfer.ts";
 import { all, changesOf, take } from "./entries.ts";
 
 class Plain {
@@ -38,17 +37,6 @@ class Note extends Plain {
 
 const CLASSES = { Customer, Note, Plain };
 const openImport = (directory: string) => open(CLASSES, { directory, peers: 1 });
-
-function storedIn({ store }: MemoryCluster): StoredObjects {
-  return {
-    peers: ["p1"],
-    began: undefined,
-    ask: async <Answer>(query: unknown) => (await store.read<Answer>(query, {})).answer,
-    async *records(prefix) {
-      yield [...store.state.entries({ prefix })];
-    },
-  };
-}
 
 /** A store with entries of every shape, whose erased and dropped rows are not swept. */
 async function prepare() {
