@@ -3,7 +3,15 @@ import { invariant } from "../base/errors.ts";
 import { parseBatches, sliceBatch } from "../raft/entry.ts";
 import type { BackupPart, OpenBackup } from "../storage/backup/read-backup.ts";
 import { type ArchiveFiles, DamagedFile, readAhead } from "./files.ts";
-import { type Manifest, type PieceHeader, padded, pieceFile, pieceIn } from "./format.ts";
+import {
+  LATEST_MANIFEST_FORMAT,
+  type Manifest,
+  manifestFormatOf,
+  type PieceHeader,
+  padded,
+  pieceFile,
+  pieceIn,
+} from "./format.ts";
 
 /** The size of a piece before compression. Each is one request, and is held in memory. */
 const PIECE_BYTES = 2 << 20;
@@ -42,12 +50,13 @@ export class BaseUpload {
   }
 
   /** Uploads the rest, and then the manifest. */
-  async finish(facts: Omit<Manifest, "pieces" | "bytes">): Promise<Manifest> {
+  async finish(facts: Omit<Manifest, "format" | "pieces" | "bytes">): Promise<Manifest> {
     await this.#flush();
     await Promise.all(this.#inFlight);
     const manifest = { ...facts, pieces: this.#pieces, bytes: this.#bytes };
-    await this.#files.create(pieceFile(this.id, 0), manifest);
-    return manifest;
+    const format = manifestFormatOf(facts.header);
+    await this.#files.create(pieceFile(this.id, 0), manifest, [], format);
+    return { ...manifest, format };
   }
 
   /** Deletes the pieces of a base that nothing names. Retention deletes those that are left. It never rejects. */
@@ -102,7 +111,8 @@ export async function uploadBackup(
 
 /** @throws DamagedFile */
 export async function readManifest(files: ArchiveFiles, id: string): Promise<Manifest> {
-  return (await files.read<Manifest>(pieceFile(id, 0))).header;
+  const { header, format } = await files.read<Omit<Manifest, "format">>(pieceFile(id, 0), LATEST_MANIFEST_FORMAT);
+  return { ...header, format };
 }
 
 /** Reads the manifest of a base, and checks that its pieces exist, without reading them. */

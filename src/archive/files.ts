@@ -60,14 +60,17 @@ export class ArchiveFiles {
   }
 
   /** @throws DamagedFile; RaftError as `decodeFile` does. */
-  async read<Header>(name: string): Promise<{ header: Header; payload: Buffer; checksum: number }> {
+  async read<Header>(
+    name: string,
+    latestFormat?: number,
+  ): Promise<{ header: Header; payload: Buffer; checksum: number; format: number }> {
     const where = `${this.url}/${name}`;
     const bytes = await this.get(name);
     if (bytes === undefined) throw new DamagedFile(where, "is missing");
     const checksum = checksumOf(name, bytes);
     if (checksum === undefined) throw new DamagedFile(where, "fails its checksum");
-    const [header, payload] = await decodeFile<Header>(where, bytes);
-    return { header, payload, checksum };
+    const [header, payload, format] = await decodeFile<Header>(where, bytes, latestFormat);
+    return { header, payload, checksum, format };
   }
 
   /** @returns the damage instead of throwing it, since the segments before it remain usable. */
@@ -91,8 +94,8 @@ export class ArchiveFiles {
    * @returns its checksum, and whether it was created. If not, the file may still be this one, from a request that was
    * repeated.
    */
-  async create(name: string, header: object, payload?: readonly Uint8Array[]) {
-    const bytes = await encodeFile(name, header, payload);
+  async create(name: string, header: object, payload?: readonly Uint8Array[], format?: number) {
+    const bytes = await encodeFile(name, header, payload, format);
     const isCreated = await this.#request(() => this.#bucket.create(name, bytes, this.#options.signal));
     if (isCreated) this.counts.created += bytes.byteLength;
     return { isCreated, checksum: checksumOf(name, bytes) as number };

@@ -16,10 +16,11 @@ import type { BackupHeader } from "../storage/backup/backup-format.ts";
  *
  *      0 "flotarch"
  *      8 u32 checksum    CRC-32 of the file's name, and then of the rest of the file
- *     12 u32 format      1
+ *     12 u32 format      1, or for a manifest its `manifestFormatOf`
  *     16     gzip of: u32 length of the header, the header as JSON, the payload
  */
 export const FORMAT = 1;
+export const LATEST_MANIFEST_FORMAT = 2;
 const MAGIC = Buffer.from("flotarch");
 const [CHECKSUM_AT, FORMAT_AT, CONTENT_AT] = [8, 12, 16];
 
@@ -41,8 +42,19 @@ export interface BaseName {
   readonly id: string;
 }
 
+/**
+ * Format 2 has the content of format 1. It stops the versions before format 12 of objects, which would replay the log after a
+ * base of their own format, and skip the commands that they do not know. Segments keep format 1, since a writer of such a
+ * version must read them to learn that it was replaced.
+ */
+export function manifestFormatOf({ machineKinds }: BackupHeader): number {
+  return machineKinds?.includes("objects") ? 2 : FORMAT;
+}
+
 /** Describes a base: a backup whose log has only committed entries. */
 export interface Manifest {
+  /** That of its file, whose header has the other fields. */
+  readonly format: number;
   readonly header: BackupHeader;
   /** The term of its last entry. */
   readonly lastTerm: number;
@@ -152,7 +164,12 @@ export function pieceIn(name: string) {
 }
 
 /** Encodes a file. The fastest level of gzip already saves three quarters of a log. */
-export async function encodeFile(name: string, header: object, payload: readonly Uint8Array[] = []): Promise<Buffer> {
+export async function encodeFile(
+  name: string,
+  header: object,
+  payload: readonly Uint8Array[] = [],
+  format = FORMAT,
+): Promise<Buffer> {
   const json = Buffer.from(JSON.stringify(header));
   const content = Buffer.concat([Buffer.alloc(4), json, ...payload]);
   content.writeUInt32LE(json.byteLength);
@@ -161,7 +178,7 @@ export async function encodeFile(name: string, header: object, payload: readonly
     Buffer.alloc(8),
     await promisify(gzip)(content, { level: 1, chunkSize: 1 << 18 }),
   ]);
-  file.writeUInt32LE(FORMAT, FORMAT_AT);
+  file.writeUInt32LE(format, FORMAT_AT);
   file.writeUInt32LE(crc32(file.subarray(FORMAT_AT), crc32(name)), CHECKSUM_AT);
   return file;
 }
@@ -177,17 +194,22 @@ export function checksumOf(name: string, bytes: Uint8Array): number | undefined 
 /**
  * Decodes a file whose checksum holds.
  * @param where names it in an error.
+ * @param latest the latest format of such a file.
  * @throws LaterFormat
  */
-export async function decodeFile<Header>(where: string, bytes: Uint8Array): Promise<[Header, payload: Buffer]> {
+export async function decodeFile<Header>(
+  where: string,
+  bytes: Uint8Array,
+  latest = FORMAT,
+): Promise<[Header, payload: Buffer, format: number]> {
   const format = bufferOf(bytes).readUInt32LE(FORMAT_AT);
-  if (format !== FORMAT) {
-    const message = `${where} has format ${format}, but this version of flotilla reads archives of format ${FORMAT}: upgrade it`;
+  if (format < FORMAT || format > latest) {
+    const message = `${where} has format ${format}, but this version of flotilla reads such files up to format ${latest}: upgrade it`;
     throw new LaterFormat("ERR_STORAGE_LOST", message);
   }
   const content = await promisify(gunzip)(bytes.subarray(CONTENT_AT), { chunkSize: 1 << 18 });
   const end = 4 + content.readUInt32LE();
-  return [JSON.parse(content.toString("utf8", 4, end)), content.subarray(end)];
+  return [JSON.parse(content.toString("utf8", 4, end)), content.subarray(end), format];
 }
 
 function bufferOf(bytes: Uint8Array): Buffer {

@@ -60,7 +60,7 @@ export async function inspectFiles(files: ArchiveFiles): Promise<ArchiveReport> 
   const tail = catalog.tail instanceof DamagedFile ? catalog.latest : catalog.tail;
   return {
     url: files.url,
-    format: FORMAT,
+    format: Math.max(FORMAT, ...survey.bases.map(([, { format }]) => format)),
     cluster: tail?.cluster,
     segments: number - first,
     bytes: files.counts.read,

@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { inspectArchive } from "../../src/archive/inspect-archive.ts";
 import { open } from "../../src/index.ts";
 import { Lottery } from "./lottery.ts";
 import { unpackAside } from "./open-states.ts";
@@ -20,7 +21,7 @@ describe.each(versionsOf("raffle"))("a directory of version %s", (version) => {
         await Promise.all(app.supervisor.peers.map((peer) => peer.snapshot()));
       }
     }
-    return { start: () => open({ Lottery }, { directory, archive, logger }), runAside };
+    return { url: archive.url, start: () => open({ Lottery }, { directory, archive, logger }), runAside };
   }
 
   test.each([
@@ -33,6 +34,14 @@ describe.each(versionsOf("raffle"))("a directory of version %s", (version) => {
     await using app = await start();
     expect(await app.Lottery.get("one").draw()).toHaveLength(3);
     await app.archived({ timeoutMs: 60_000 });
+  });
+
+  test("gives its archive a base of format 2, which stops the versions that would misread the new commands", async () => {
+    const { url, start } = unpack("stopped");
+    const { format, bases } = await inspectArchive(url);
+    expect(format).toBe(1);
+    await using _app = await start();
+    await expect.poll(() => inspectArchive(url)).toMatchObject({ format: 2, bases: [...bases, {}], problems: [] });
   });
 
   test("that was copied while it ran is refused, before and after runs without the archive", async () => {
