@@ -223,6 +223,8 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
       case HELD_STEP:
         return buildHeldIndex(state);
       case UPGRADE_STEP:
+        // The commands that follow may be unknown, and a failed command would be skipped.
+        if (command[1] > STORE_FORMAT) throw new CannotApply(tooOld(command[1]).message);
         state.put(OPENED, command[1]);
         return buildHeldIndex(state);
       case SET_HISTORY:
@@ -433,9 +435,9 @@ function withLayouts(answer: FoundPage | CountStep | IndexRefusal, state: StateR
   return { ...answer, layouts: layoutsText(state, className, found > 0) };
 }
 
-function tooOld(): Error {
+function tooOld(format = STORE_FORMAT): Error {
   return new Error(
-    `a newer version of flotilla has stored objects in format ${STORE_FORMAT}, which this process cannot read: upgrade it`,
+    `a newer version of flotilla has stored objects in format ${format}, which this process cannot read: upgrade it`,
   );
 }
 
