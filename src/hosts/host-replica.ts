@@ -5,6 +5,7 @@ import type { ChannelReply, ChannelRequest } from "../client/protocol.ts";
 import { blockedBy, type PurgeAnswer, type PurgeState } from "../client/purge.ts";
 import { encodeResults } from "../machine/codec.ts";
 import type { FormerCluster } from "../machine/command-clock.ts";
+import { OBJECT_VERSIONS } from "../machine/offers.ts";
 import type { AppliedEntry } from "../monitoring/trace.ts";
 import { EntryReader, parseBatches, stampBatch } from "../raft/entry.ts";
 import type { PeerId } from "../raft/message.ts";
@@ -187,6 +188,8 @@ export class HostReplica {
       sizes: this.#sizes,
       minLogBytes: options.minLogBytes,
       maxLogBytes: () => this.#quota.maxLogBytes,
+      // In a backup, only the snapshot tells the format of objects. An earlier version would misread the log after it.
+      minVersion: replica.version >= OBJECT_VERSIONS ? replica.version : 0,
       write: () => this.#writeDueSnapshot(),
     });
     this.#snapshots = new SnapshotWriter({

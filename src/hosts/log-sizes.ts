@@ -17,6 +17,8 @@ export interface Sizes {
 export class LogSizes implements Sizes {
   generation = 0;
   snapshot = 0;
+  /** The version of the state machine that wrote the last snapshot, or 0. */
+  version = 0;
   log = 0;
   readonly #byGeneration = new Map<number, number>();
 
@@ -29,6 +31,7 @@ export class LogSizes implements Sizes {
   setSnapshot(manifest: Manifest): void {
     this.generation = manifest.generation;
     this.snapshot = manifest.bytes;
+    this.version = manifest.version;
     for (const [generation, bytes] of this.#byGeneration) {
       if (generation >= manifest.generation) continue;
       this.#byGeneration.delete(generation);

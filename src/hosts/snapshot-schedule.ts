@@ -1,5 +1,5 @@
 import { type Clock, sleep } from "../base/clock.ts";
-import type { Sizes } from "./log-sizes.ts";
+import type { LogSizes, Sizes } from "./log-sizes.ts";
 
 /** How long other hosts defer to the host whose batch made a snapshot due, in milliseconds. */
 const OTHERS_WAIT_MS = 5_000;
@@ -8,10 +8,12 @@ const COOLDOWN_MS = 200;
 
 export interface SnapshotScheduleOptions {
   readonly clock: Clock;
-  readonly sizes: Sizes;
+  readonly sizes: Sizes & Pick<LogSizes, "version">;
   /** A snapshot is due when the log is as large as the last one, clamped to these bounds. The upper bound wins. */
   readonly minLogBytes: number;
   readonly maxLogBytes: () => number;
+  /** A snapshot is also due while the last one has an earlier version than this. */
+  readonly minVersion: number;
   /** Tries to write a snapshot. Must not reject. */
   readonly write: () => Promise<void>;
 }
@@ -33,10 +35,10 @@ export class SnapshotSchedule {
 
   /** The log has grown by a batch. @param isMine whether this host wrote it. */
   grown(isMine: boolean): void {
-    const { sizes, minLogBytes, maxLogBytes } = this.#options;
+    const { sizes, minLogBytes, maxLogBytes, minVersion } = this.#options;
     const dueBytes = Math.min(Math.max(minLogBytes, sizes.snapshot), maxLogBytes());
     if (this.#dueAt === Number.NEGATIVE_INFINITY) this.#meanwhile.add(isMine);
-    else if (sizes.log >= dueBytes) this.writeAfter(isMine ? 0 : OTHERS_WAIT_MS);
+    else if (sizes.log >= dueBytes || sizes.version < minVersion) this.writeAfter(isMine ? 0 : OTHERS_WAIT_MS);
   }
 
   writeAfter(waitMs: number): void {
