@@ -6,8 +6,10 @@ import { restore } from "../../src/actors/backups.ts";
 import { startEtcd } from "../../src/etcd/index.ts";
 import { Host } from "../../src/hosts/index.ts";
 import { KvClient } from "../../src/kv/client.ts";
+import { open } from "../../src/object/open.ts";
 import { replicate } from "../../src/object/replicate.ts";
 import { PATIENT, raftError } from "../actors/fixtures/cluster.ts";
+import { Account } from "../object/history/fixtures/accounts.ts";
 
 const LOCAL = { ...PATIENT, consistency: "local" } as const;
 
@@ -106,6 +108,26 @@ it("an object continues after a restore, and so do its readers unless their even
   for (const sound of ["new", "newer"]) await bell.with(PATIENT).ring(sound);
   expect(await bell.with(LOCAL).get()).toBe(3);
   expect((await early.next()).value).toEqual({ event: "new", position: 2, eventId: expect.any(String) });
+  expect(await raftError(late.next())).toMatchObject({ code: "ERR_UNKNOWN_POSITION" });
+});
+
+it("so do the followers of a history, unless they have passed an entry that is lost or replaced", async () => {
+  const server = await startServer();
+  await using app = await open({ Account, Other: class extends Account {} }, { etcd: server.etcd });
+  const add = (id: string) => app.Account.get(id, PATIENT).add(1);
+  const follow = (after: number) => app.Account.changes({ after, follow: true });
+  await add("kept");
+  const early = follow(0);
+  await early.next();
+  await server.backup();
+  await app.Other.get("lost", PATIENT).add(1);
+  await add("lost");
+  const late = follow(2);
+  await late.next();
+  await server.stop();
+  await Promise.all([crashOf(app.host), server.restore()]);
+  for (const id of ["new", "newer", "newest"]) await add(id);
+  expect((await early.next()).value).toMatchObject({ id: "new", position: 2 });
   expect(await raftError(late.next())).toMatchObject({ code: "ERR_UNKNOWN_POSITION" });
 });
 

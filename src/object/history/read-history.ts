@@ -14,6 +14,7 @@ import { CHECK_OPTIONS, watchOf } from "../executor/store-watch.ts";
 import { numberOf } from "../store/positions.ts";
 import { decodeEntry, type HistoryEntry } from "./entry.ts";
 import type { HistoryPage, HistoryQuery } from "./log/format.ts";
+import { RestoreGuard } from "./restore-guard.ts";
 import { requireHistory } from "./settings.ts";
 
 /** The options of `history`. A time is a `Date`, milliseconds since 1970, or a text such as "2026-12-24T10:15:00Z". */
@@ -92,12 +93,13 @@ async function* entriesOf(
       if (page !== undefined) return page;
     }
   };
+  const guard = follows && session.restarts ? new RestoreGuard(session.restarts, readWithRetry) : undefined;
   /** A replica that lags may not have the reader's position yet, so only a linearizable read can refuse it. */
   const awaitPage = (query: HistoryQuery) =>
     watchOf(session).until(NEW_HISTORY, signal, async () => {
       const local = await read(query, { ...limits, ...CHECK_OPTIONS }).catch(unlessTransient);
       const page = local !== undefined && local.last >= (query.after ?? 0) ? local : await readWithRetry(query);
-      return page.last === query.after ? undefined : page;
+      return page.last === query.after && !guard?.isDue ? undefined : page;
     });
   const nextPage = async (query: HistoryQuery, isCurrent: boolean): Promise<HistoryPage> => {
     if (!follows) return gated(session, limits, () => read(query));
@@ -106,12 +108,15 @@ async function* entriesOf(
     return page;
   };
   try {
+    await guard?.begin(first);
     for (let query = first, isCurrent = false; ; ) {
       const page: HistoryPage = await nextPage(query, isCurrent);
       if (query.id === undefined) checkPosition(query.after, page);
+      await guard?.check(query);
       let { next } = page;
       for (const [position, entry] of page.entries) {
         if (signal?.aborted) return;
+        guard?.pass(page, position, entry);
         yield decodeEntry(query.class, position, entry, classes);
         if (!isOutdated(session, page)) continue;
         next = position;
