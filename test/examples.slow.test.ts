@@ -48,6 +48,11 @@ describe("the example", () => {
       /^refused: ann has three open tickets\nurgent: 1\nabout printers: 1, 3\nada works on: 1\nada's minutes: 45\n3 mails took 4 requests\n$/,
     ],
     ["take-back.ts", /^\{ cents: 250, sold: 1 \}\n\{ cents: 300, sold: 0 \}\nfalse\n$/],
+    [
+      "history/bad-deploy.ts",
+      /^importer setPrice\nnut: cents was changed later\npin: the object was deleted later\n.* cents: 250, .*'Lyon' => 7 .*\n$/,
+    ],
+    ["history/report.ts", /^\[ \[ 'Lyon', 1300 \], \[ 'Oslo', 500 \] \]\n$/],
     ["tasks.ts", /^paid with receipt for 4000\n$/],
     ["own-machine.ts", /^5\n$/],
     ["crash-and-partition.ts", / pass 1\n.* fail 0\n/],

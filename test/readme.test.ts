@@ -82,6 +82,13 @@ test("the recipes for migrations are parts of examples/rename-field.ts, which an
   for (const block of blocks) expect(await read("examples/rename-field.ts")).toContain(block);
 });
 
+test("the recipes for history are parts of examples/history, which other tests run", async () => {
+  const blocks = codeBlocks(await read("docs/guides/history.md"));
+  const files = ["bad-deploy", "product", "take-back", "bad-deploy", "mirror"];
+  expect(blocks).toHaveLength(files.length);
+  for (const [at, block] of blocks.entries()) expect(await read(`examples/history/${files[at]}.ts`)).toContain(block);
+});
+
 test("the table of options has every option, and no other", async () => {
   const table = (await read("docs/reference/options.md")).split("\n## ")[0] ?? "";
   const named = [...table.matchAll(/^\| `(\w+)` +\|/gm)].map(([, name]) => name);

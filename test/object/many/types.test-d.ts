@@ -1,5 +1,14 @@
 // Tests of types. Nothing here runs: tsc checks it in `npm run check`.
-import { type EnqueueOptions, enqueue, objectOf, open, schedule, type TaskError } from "../../../src/index.ts";
+import {
+  type EnqueueOptions,
+  enqueue,
+  eraseObject,
+  type HistoryEntry,
+  objectOf,
+  open,
+  schedule,
+  type TaskError,
+} from "../../../src/index.ts";
 import { Account } from "./classes.ts";
 
 class Show {
@@ -101,4 +110,44 @@ export async function typesFlowFromClasses() {
   app.Play.get("a");
   // @ts-expect-error an id is a string
   await open({ Numbered });
+}
+
+class Customer {
+  static history = { keepMs: 1_000 };
+
+  forget() {
+    eraseObject(this);
+    eraseObject(objectOf(Account, "a"));
+    // @ts-expect-error an id is no object
+    eraseObject("a");
+  }
+}
+
+export async function history(signal: AbortSignal) {
+  const { Customer: customers } = await open({ Customer });
+  await customers.get("a", { by: "ada" }).forget();
+  await customers.delete("a", { by: undefined });
+  (await customers.erase("a", { by: "ada", idempotencyKey: "once" })) satisfies boolean;
+  await customers.dropHistory({ signal });
+  for await (const { at, by, changes } of customers.history("a", {
+    from: new Date(),
+    to: "2027-01-01",
+    reverse: true,
+  })) {
+    at.toISOString();
+    changes[0]?.path[0].trim();
+    // @ts-expect-error `by` may be absent
+    by.trim();
+    // @ts-expect-error a value may be of any earlier release
+    changes[0]?.after.trim();
+  }
+  customers.changes({ after: 1, follow: true, signal }) satisfies AsyncIterable<HistoryEntry>;
+  // @ts-expect-error only `changes` follows
+  customers.history("a", { follow: true });
+  // @ts-expect-error a position is a number
+  customers.changes({ after: "1" });
+  // @ts-expect-error `by` is a string
+  customers.get("a", { by: 17 });
+  // @ts-expect-error a query changes nothing
+  await customers.exists("a", { by: "ada" });
 }

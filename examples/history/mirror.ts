@@ -1,0 +1,58 @@
+import { type ClassObjects, type HistoryEntry, RaftError } from "flotilla";
+import type { Product } from "./product.ts";
+import { commit, positionIn, SCHEMA, type Sql, write } from "./tables.ts";
+
+type Products = ClassObjects<typeof Product>;
+
+/** Keeps the tables up to date until the signal is aborted. Nothing else may use this connection meanwhile. */
+export async function mirror(products: Products, sql: Sql, signal: AbortSignal): Promise<void> {
+  sql.exec(SCHEMA);
+  while (!signal.aborted) {
+    try {
+      const after = positionIn(sql) ?? (await commit(sql, () => refill(products, sql)));
+      for await (const entry of products.changes({ after, follow: true, signal }))
+        await commit(sql, () => apply(products, sql, entry));
+    } catch (error) {
+      if (!(error instanceof RaftError && ["ERR_COMPACTED", "ERR_UNKNOWN_POSITION"].includes(error.code))) throw error;
+      sql.exec("delete from mirror");
+    }
+  }
+}
+
+/** Copies all objects, also those without entries, and then applies what has changed meanwhile. */
+async function refill(products: Products, sql: Sql): Promise<number> {
+  let position = await latestPosition(products);
+  sql.exec("delete from products");
+  let next: string | undefined;
+  do {
+    const page = await products.list({ after: next });
+    for (const id of page.ids) await copy(products, sql, id);
+    next = page.next;
+  } while (next !== undefined);
+  for await (const entry of products.changes({ after: position })) position = await apply(products, sql, entry);
+  return position;
+}
+
+async function apply(products: Products, sql: Sql, entry: HistoryEntry): Promise<number> {
+  if (entry.kind !== "deleted" && entry.changes.some(({ isOmitted }) => isOmitted)) await copy(products, sql, entry.id);
+  else write(sql, entry);
+  return entry.position;
+}
+
+/** If the object has been deleted meanwhile, this writes a new instance's fields, and the deletion's entry removes them. */
+async function copy(products: Products, sql: Sql, id: string): Promise<void> {
+  const fields = Object.entries(await products.get(id).view());
+  write(sql, { id, kind: "created", changes: fields.map(([field, after]) => ({ path: [field], after })) });
+}
+
+async function latestPosition(products: Products): Promise<number> {
+  for await (const { position } of products.changes({ reverse: true })) return position;
+  // The class has no entries. If it had some, the error tells where they ended.
+  try {
+    await products.changes({ after: 0 }).next();
+    return 0;
+  } catch (error) {
+    if (error instanceof RaftError && error.firstIndex !== undefined) return error.firstIndex - 1;
+    throw error;
+  }
+}

@@ -1,0 +1,35 @@
+import type { FieldChange } from "flotilla";
+import { revert } from "./revert.ts";
+
+export class Product {
+  static history = true;
+  static reads = ["view"] as const;
+  name = "";
+  cents = 0;
+  /** The number of items, by depot. */
+  stock = new Map<string, number>();
+
+  offer(name: string, cents: number): void {
+    this.name = name;
+    this.cents = cents;
+  }
+
+  setPrice(cents: number): void {
+    this.cents = cents;
+  }
+
+  setStock(depot: string, count: number): void {
+    if (count === 0) this.stock.delete(depot);
+    else this.stock.set(depot, count);
+  }
+
+  view() {
+    return { name: this.name, cents: this.cents, stock: this.stock };
+  }
+
+  takeBack(changes: readonly FieldChange[]): void {
+    // A call to a product that has just been deleted runs on a new instance, and must not store that.
+    if (this.name === "") throw new Error("the product does not exist");
+    revert(this, changes); // throws unless each path still has its `after`, and sets it to its `before`
+  }
+}
