@@ -21,7 +21,7 @@ export async function mirror(products: Products, sql: Sql, signal: AbortSignal):
 
 /** Copies all objects, also those without entries, and then applies what has changed meanwhile. */
 async function refill(products: Products, sql: Sql): Promise<number> {
-  let position = await latestPosition(products);
+  let position = await products.lastPosition();
   sql.exec("delete from products");
   let next: string | undefined;
   do {
@@ -43,16 +43,4 @@ async function apply(products: Products, sql: Sql, entry: HistoryEntry): Promise
 async function copy(products: Products, sql: Sql, id: string): Promise<void> {
   const fields = Object.entries(await products.get(id).view());
   write(sql, { id, kind: "created", changes: fields.map(([field, after]) => ({ path: [field], after })) });
-}
-
-async function latestPosition(products: Products): Promise<number> {
-  for await (const { position } of products.changes({ reverse: true })) return position;
-  // The class has no entries. If it had some, the error tells where they ended.
-  try {
-    await products.changes({ after: 0 }).next();
-    return 0;
-  } catch (error) {
-    if (error instanceof RaftError && error.firstIndex !== undefined) return error.firstIndex - 1;
-    throw error;
-  }
 }

@@ -121,6 +121,7 @@ beforeAll(async () => {
       "ClassObjects.history(options)": (options) => app.Account.history("a", options),
       "ClassObjects.changes(options)": (options) => app.Account.changes(options),
       "ClassObjects.dropHistory(options)": (options) => app.Account.dropHistory(options),
+      "ClassObjects.lastPosition(options)": (options) => app.Account.lastPosition(options),
       "ObjectHandle.enqueue(options)": (options) => app.enqueue("mail", 1, options),
       "ObjectHandle.work(options)": (options) => app.work("mail", () => {}, options),
       "enqueue(options)": (options) => app.Account.get("a").enqueue(options),

@@ -24,6 +24,7 @@ import { EVENTS } from "../events/read-events.ts";
 import type { Subscriptions } from "../events/subscriptions.ts";
 import { gated } from "../executor/archive-gate.ts";
 import type { ObjectCallOptions, ObjectReadOptions } from "../executor/call-queue.ts";
+import { ask } from "../executor/store-reads.ts";
 import { callBuiltin, stubMaker } from "../executor/stubs.ts";
 import type { HistoryEntry } from "../history/entry.ts";
 import { DROP_HISTORY, type DropHistory } from "../history/log/format.ts";
@@ -36,7 +37,7 @@ import type { CountOptions, FindOptions } from "../indexes/types.ts";
 import { askIndex, removeIndex, waitForIndex } from "../indexes/upkeep.ts";
 import { fieldsOf, PAGE_NAMES, RANGE_NAMES } from "../methods/plan-query.ts";
 import type { Served } from "../serving/serve.ts";
-import type { Query } from "../store/protocol.ts";
+import { HEAD, type Head, type Query } from "../store/protocol.ts";
 import { readTimers, type TimerInfo } from "../timers/timer-info.ts";
 import { warnOfOptions } from "./ignored-arguments.ts";
 import { Migration, type MigrationResult } from "./migration.ts";
@@ -46,6 +47,7 @@ const EXISTS = lenientOptions<Omit<ObjectReadOptions, "idempotencyKey" | "by">>(
 const WRITE_NAMES = { ...WAIT_NAMES, idempotencyKey: true, by: true };
 const DELETE = lenientOptions<ObjectCallOptions>("delete: ", WRITE_NAMES);
 const ERASE = strictOptions<ObjectCallOptions>("erase: ", WRITE_NAMES);
+const LAST_POSITION = strictOptions("lastPosition: ", WAIT_NAMES);
 const DROP = strictOptions("dropHistory: ", WAIT_NAMES);
 const LIST = strictOptions<ListOptions>("list: ", { ...READ_NAMES, prefix: true, after: true, limit: true });
 const COUNT = strictOptions<CountOptions>("count: ", { ...READ_NAMES, ...RANGE_NAMES });
@@ -157,6 +159,17 @@ export class ClassObjects<Class extends Replicable> {
   changes(options: ChangesOptions = {}): AsyncGenerator<HistoryEntry, void, undefined> {
     CHANGES.check(options);
     return readHistory(this.#served, this.#name, undefined, options);
+  }
+
+  /**
+   * The position of the latest entry of any class; 0 if there was none. With it as `after`, {@link changes} yields exactly the
+   * later entries. So take it before you copy the objects, and then follow their changes.
+   * @throws RaftError `ERR_INVALID_OPTION`, and as `Session.query` does.
+   */
+  async lastPosition(options: Pick<ObjectCallOptions, "timeoutMs" | "signal"> = {}): Promise<number> {
+    LAST_POSITION.check(options);
+    const limits = waitOptionsOf(options);
+    return (await this.#gated(limits, () => ask<Head>(this.#served.session, HEAD, limits))).history?.last ?? 0;
   }
 
   /**
@@ -370,8 +383,8 @@ export class ClassObjects<Class extends Replicable> {
   async #find<Fields>(index: string, options: FindOptions = {}): Promise<IndexPage<Fields>> {
     FIND.check(options);
     const { select } = options;
-    const ask = this.#pages.over(this.#askIndex(options));
-    const page = await this.#gated(options, () => findPage(ask, this.#name, index, options));
+    const askPage = this.#pages.over(this.#askIndex(options));
+    const page = await this.#gated(options, () => findPage(askPage, this.#name, index, options));
     const { classes } = this.#description;
     const items = page.items.map(([id, text]) => ({ id, fields: fieldsOf(text, select, classes) as Fields }));
     if (options.filter !== undefined) this.#warnOfPaths(Object.keys(options.filter));

@@ -101,6 +101,16 @@ test("the entries of an object, and those of a period, are found without reading
   expect(readsFor({ from: cluster.time - 20, to: cluster.time - 19 })).toBeLessThan(1.5);
 });
 
+test("after lastPosition come exactly the later entries, also if the earlier ones are gone", async () => {
+  await using app = await openInMemory({ Counter, Other });
+  expect(await app.Counter.lastPosition()).toBe(0);
+  for (const objects of [app.Counter, app.Other]) await objects.get("a").add();
+  await app.Counter.dropHistory();
+  const after = await app.Counter.lastPosition();
+  await app.Counter.get("b").add();
+  expect((await all(app.Counter.changes({ after }))).map(({ id }) => id)).toEqual(["b"]);
+});
+
 test("a loop that makes calls does not read its own entries", async () => {
   await using app = await openInMemory({ Counter });
   await times(300, () => app.Counter.get("a").add());
