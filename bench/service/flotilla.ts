@@ -1,5 +1,5 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { loadBuild } from "../build.ts";
+import { upToDate } from "../peers.ts";
 import { DAY_MS, type Line, type Service, totalOf } from "./service.ts";
 
 /** @param path the entry point of a build. @param options further options of `open`. */
@@ -49,11 +49,7 @@ export async function openFlotilla(path: string, directory: string, options = {}
     view: (id) => app.Order.get(id).view(),
     list: (customer) => app.Order.find("byCustomer", { where: [customer], reverse: true, limit: 20 }),
     archived: () => app.archived({ timeoutMs: DAY_MS }),
-    async upToDate() {
-      const statuses = () => Promise.all(app.supervisor.peers.map((peer) => peer.status()));
-      const end = Math.max(...(await statuses()).map(({ lastIndex }) => lastIndex));
-      while ((await statuses()).some(({ lastApplied }) => lastApplied < end)) await sleep(20);
-    },
+    upToDate: () => upToDate(app.supervisor),
     stop: () => app.stop(),
   };
 }

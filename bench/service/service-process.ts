@@ -1,7 +1,6 @@
-import { readdirSync, statSync } from "node:fs";
-import { join } from "node:path";
 import type { ClosedLoop } from "../../src/cli/bench/harness/loops.ts";
 import { anonymousMb } from "../../src/cli/bench/harness/meter.ts";
+import { diskMb } from "../disk.ts";
 import { serveSubject } from "../subject.ts";
 import { openFlotilla } from "./flotilla.ts";
 import { LOADS } from "./service.ts";
@@ -32,12 +31,6 @@ async function openSubject({ series, path, directory, orders }: Setup) {
     },
     stop: service.stop,
   };
-}
-
-function diskMb(directory: string): number {
-  const blocksOf = (name: string) => statSync(join(directory, name), { throwIfNoEntry: false })?.blocks ?? 0;
-  const names = readdirSync(directory, { recursive: true, encoding: "utf8" });
-  return (512 * names.reduce((sum, name) => sum + blocksOf(name), 0)) / 1e6;
 }
 
 await serveSubject(openSubject);
