@@ -9,6 +9,8 @@ import { type HistoryStatus, SWEEP_HISTORY, type SweepHistory } from "./log/form
 /** The bounds on the pause between two sweeps. Each takes local reads, and commands only if there is something to remove. */
 const MIN_PAUSE_MS = 1_000;
 const MAX_PAUSE_MS = 60_000;
+/** How long a sweep waits for further erasures. It scans all retained events once, however many erasures it serves. */
+const BATCH_MS = 100;
 
 /**
  * Removes the rows of everything that was erased, dropped or expired when it was called. The steps are commands, so any
@@ -33,7 +35,7 @@ export async function removeHidden(
 }
 
 /**
- * Runs {@link removeHidden} periodically, and after each erasure of this process, until the objects stop. It never rejects.
+ * Runs {@link removeHidden} periodically, and soon after each erasure of this process, until the objects stop. It never rejects.
  * @param hasHistory whether the store has any. If not, it sends nothing before this process commits an entry.
  */
 export async function runSweeps(
@@ -54,5 +56,6 @@ export async function runSweeps(
     const status = await removeHidden(session, feed.clock, { signal, consistency: "local" }).catch(() => undefined);
     const keepMs = Math.min(...(status?.logs.map((log) => log.keepMs ?? Number.POSITIVE_INFINITY) ?? [0]));
     await sleep(feed.clock, Math.min(MAX_PAUSE_MS, Math.max(MIN_PAUSE_MS, keepMs / 10)), pause.signal);
+    if (pause.signal.aborted) await sleep(feed.clock, BATCH_MS, signal);
   }
 }
