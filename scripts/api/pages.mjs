@@ -18,7 +18,7 @@ export const PAGES = [
     "flotilla",
     "`open`, `replicate`, and the functions that methods call, such as `emit` and `schedule`",
     "open replicate emit schedule unschedule enqueue cancelTask",
-    "idOf objectOf deleteObject PermanentError OpenOptions ReplicateOptions ClassCodec",
+    "idOf objectOf deleteObject eraseObject PermanentError OpenOptions ReplicateOptions ClassCodec",
   ),
   page("flotilla", "The result of `open`", "Objects AllObjects"),
   page("flotilla", "The objects of one class: get, list, find and migrate them", "ClassObjects"),

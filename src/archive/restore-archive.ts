@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { type Members, membersAfter, type RestoreResult, restoreInto } from "../backup/make-cluster.ts";
 import { RaftError } from "../base/errors.ts";
+import { parseTime } from "../base/parse-time.ts";
 import { type Directories, pathsOf } from "../directory/stored-cluster.ts";
 import { restoredClusterId } from "../machine/restores.ts";
 import type { PeerId } from "../raft/message.ts";
@@ -13,7 +14,7 @@ import type { ArchiveFiles } from "./files.ts";
 import { withFiles } from "./open-files.ts";
 import { withRestoredTime } from "./restored-time.ts";
 import type { OnTakeover } from "./takeover-note.ts";
-import { parseTime, timeText } from "./times.ts";
+import { timeText } from "./times.ts";
 
 export type { RestoreProgress };
 

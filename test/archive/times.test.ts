@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { parseTime, timeText } from "../../src/archive/times.ts";
+import { timeText } from "../../src/archive/times.ts";
+import { parseTime } from "../../src/base/parse-time.ts";
 
 const TIME = Date.UTC(2026, 11, 24, 10, 15);
 

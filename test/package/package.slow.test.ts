@@ -166,6 +166,7 @@ describe("the package", { timeout: LONG_MS }, () => {
       "durableKeyValueMap",
       "emit",
       "enqueue",
+      "eraseObject",
       "find",
       "idOf",
       "objectOf",

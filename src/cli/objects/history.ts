@@ -1,4 +1,4 @@
-import { parseTime } from "../../archive/times.ts";
+import { parseTime } from "../../base/parse-time.ts";
 import { storedEntries } from "../../object/data/history-lines.ts";
 import { STAND_INS } from "../../object/data/stand-ins.ts";
 import type { StoredObjects } from "../../object/data/stored-objects.ts";

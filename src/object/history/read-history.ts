@@ -1,7 +1,7 @@
-import { parseTime } from "../../archive/times.ts";
 import { RaftError } from "../../base/errors.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { strictOptions } from "../../base/option-names.ts";
+import { parseTime } from "../../base/parse-time.ts";
 import { unlessTransient } from "../../client/call-errors.ts";
 import { invalidTimeout, type QueryOptions, WAIT_NAMES } from "../../client/call-options.ts";
 import { delay } from "../../timers.ts";
