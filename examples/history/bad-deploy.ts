@@ -12,7 +12,7 @@ await app.Product.get("nut", { by: "ada" }).setPrice(300);
 await app.Product.delete("pin");
 
 let first: HistoryEntry | undefined;
-for await (const entry of app.Product.changes({ from: Date.now() - 86_400_000 })) {
+for await (const entry of app.Product.changes({ from: Date.now() - 86_400_000, changedOnly: true })) {
   if (!entry.changes.some(({ path, after }) => path[0] === "cents" && after === 0)) continue;
   first = entry;
   break;

@@ -22,6 +22,7 @@ export function revert(object: object, changes: readonly FieldChange[]): void {
   }
 }
 
+/** It cannot tell apart values that differ only in private fields. Compare those with their own method. */
 function check(change: FieldChange, isPresent: boolean, value: unknown): void {
   const isAsLeft = "after" in change ? isPresent && isDeepStrictEqual(value, change.after) : !isPresent;
   if (!isAsLeft) throw new Error(`${change.path.join(".")} has another value`);

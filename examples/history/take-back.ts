@@ -1,4 +1,3 @@
-import { isDeepStrictEqual } from "node:util";
 import type { ClassObjects, FieldChange, HistoryEntry } from "flotilla";
 import type { Product } from "./product.ts";
 
@@ -14,14 +13,14 @@ export async function* takeBack(
   isBad: (entry: HistoryEntry) => boolean,
 ): AsyncGenerator<{ entry: HistoryEntry; reason: string }> {
   const ids = new Set<string>();
-  for await (const entry of products.changes({ from })) if (isBad(entry)) ids.add(entry.id);
+  for await (const entry of products.changes({ from, changedOnly: true })) if (isBad(entry)) ids.add(entry.id);
 
   for (const id of ids) {
     const takenBack = new Set<string>();
     const kept: Path[] = []; // what later entries have changed
     let isReplaced = false; // whether a later entry has created or deleted the object
 
-    const undo = async ({ kind, position }: HistoryEntry, changes: FieldChange[]) => {
+    const undo = async ({ kind, position, changes }: HistoryEntry) => {
       if (kind !== "changed") throw new Error(`the call has ${kind} the object`);
       if (isReplaced) throw new Error("the object was deleted later");
       if (changes.some(({ isOmitted }) => isOmitted)) throw new Error("a value is omitted");
@@ -30,25 +29,18 @@ export async function* takeBack(
       await products.get(id, { by: MARK + position }).takeBack(changes);
     };
 
-    for await (const entry of products.history(id, { from, reverse: true })) {
+    for await (const entry of products.history(id, { from, reverse: true, changedOnly: true })) {
       if (entry.by?.startsWith(MARK)) takenBack.add(entry.by);
       if (entry.by?.startsWith(MARK) || takenBack.has(MARK + entry.position)) continue;
-      const changes = entry.changes.filter(isChange);
       if (isBad(entry)) {
-        const error = await undo(entry, changes).catch((thrown: Error) => thrown);
+        const error = await undo(entry).catch((thrown: Error) => thrown);
         if (!error) continue;
         yield { entry, reason: error.message };
       }
-      for (const { path } of changes) kept.push(path);
+      for (const { path } of entry.changes) kept.push(path);
       isReplaced ||= entry.kind !== "changed";
     }
   }
-}
-
-/** An object's first entry also has the fields that the call has left alone. */
-function isChange(change: FieldChange): boolean {
-  if (!("before" in change && "after" in change)) return true;
-  return !isDeepStrictEqual(change.before, change.after);
 }
 
 /** A whole field overlaps with each of its keys. */

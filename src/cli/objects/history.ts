@@ -89,10 +89,10 @@ export async function* showHistory(
  * The entry with only what the call has changed in the wanted fields; undefined if it does not match. An erasure matches
  * every field, since it explains why earlier entries are missing.
  */
-function select({ query, fields, by }: HistoryView, position: number, [id, at, kind, body]: StoredEntry) {
-  const entry = decodeEntry(query.class, position, [id, at, kind, body], STAND_INS);
+function select({ query, fields, by }: HistoryView, position: number, stored: StoredEntry) {
+  const entry = decodeEntry(query.class, position, stored, STAND_INS, true);
   if (by !== undefined && entry.by !== by) return undefined;
-  if (fields === undefined || kind === "erased") return entry;
+  if (fields === undefined || entry.kind === "erased") return entry;
   const changes = entry.changes.filter(({ path }) => fields.includes(path[0]));
   return changes.length > 0 ? { ...entry, changes } : undefined;
 }

@@ -154,7 +154,7 @@ export class ClassObjects<Class extends Replicable> {
    * The entries of all objects of the class, in the order of their commits. Without `follow`, the iteration ends with the
    * entry that was the latest when it began.
    * @throws RaftError `ERR_COMPACTED` if entries after the position have expired or were dropped; `ERR_UNKNOWN_POSITION` if
-   * the position belongs to another cluster, or a restore has discarded it; and as {@link history} does.
+   * the position is beyond the last one, or a restore has discarded it; and as {@link history} does.
    */
   changes(options: ChangesOptions = {}): AsyncGenerator<HistoryEntry, void, undefined> {
     CHANGES.check(options);

@@ -19,7 +19,7 @@ export interface HistoryEntry {
   readonly by?: string;
   /** The outermost call. Besides the class's methods, `method` may be "delete", "erase" or "migrate". */
   readonly call: { readonly class: string; readonly id: string; readonly method: string };
-  /** It has every field in an object's first entry and in a deletion, and is empty in an erasure. */
+  /** It has every field in a deletion and, unless `changedOnly` is set, in an object's first entry. An erasure has none. */
   readonly changes: readonly FieldChange[];
 }
 
@@ -34,14 +34,20 @@ export interface FieldChange {
   readonly isOmitted?: true;
 }
 
-/** @throws TypeError if a codec fails. */
-export function decodeEntry(className: string, position: number, stored: StoredEntry, classes: Classes): HistoryEntry {
+/** @param changedOnly whether to ignore its baseline. @throws TypeError if a codec fails. */
+export function decodeEntry(
+  className: string,
+  position: number,
+  stored: StoredEntry,
+  classes: Classes,
+  changedOnly = false,
+): HistoryEntry {
   const [id, at, kind, body, baseline] = stored;
   const [by, caller, method, own]: EntryBody = JSON.parse(body);
   const call =
     caller === null ? { class: className, id, method } : { class: classIn(caller), id: idIn(caller), method };
   const decoded = own.map((change) => decodeChange(change, classes));
-  const changes = baseline === undefined ? decoded : withBaseline(decoded, baseline, classes);
+  const changes = baseline === undefined || changedOnly ? decoded : withBaseline(decoded, baseline, classes);
   return { position, at: new Date(at), id, kind, ...(by !== null && { by }), call, changes };
 }
 

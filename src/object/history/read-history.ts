@@ -25,6 +25,8 @@ export interface HistoryOptions {
   readonly to?: Date | number | string | undefined;
   /** Whether to begin with the latest entry. Default false. */
   readonly reverse?: boolean | undefined;
+  /** Whether an object's first entry has only what its call has changed, like any other, instead of every field. Default false. */
+  readonly changedOnly?: boolean | undefined;
   /** Ends the iteration, without an error. */
   readonly signal?: AbortSignal | undefined;
   /** How long each page may take, in milliseconds. Default 5,000. With `follow`, a page that fails is read again. */
@@ -39,7 +41,7 @@ export interface ChangesOptions extends HistoryOptions {
   readonly follow?: boolean | undefined;
 }
 
-const HISTORY_NAMES = { ...WAIT_NAMES, from: true, to: true, reverse: true };
+const HISTORY_NAMES = { ...WAIT_NAMES, from: true, to: true, reverse: true, changedOnly: true };
 export const HISTORY = strictOptions<HistoryOptions>("history: ", HISTORY_NAMES);
 export const CHANGES = strictOptions<ChangesOptions>("changes: ", { ...HISTORY_NAMES, after: true, follow: true });
 
@@ -58,26 +60,29 @@ export function readHistory(
   id: string | undefined,
   options: ChangesOptions,
 ): AsyncGenerator<HistoryEntry, void, undefined> {
-  const { after, reverse = false, follow = false, signal, timeoutMs } = options;
+  const { after, reverse = false, follow = false, changedOnly = false, signal, timeoutMs } = options;
   if (after !== undefined && !(Number.isSafeInteger(after) && after >= 0))
     throw invalidOption("after", "the position of an entry, 0 or more", after);
-  if (typeof follow !== "boolean") throw invalidOption("follow", "true or false", follow);
-  if (typeof reverse !== "boolean" || (reverse && follow))
-    throw invalidOption("reverse", follow ? "false with `follow`" : "true or false", reverse);
+  for (const [name, value] of Object.entries({ reverse, follow, changedOnly }))
+    if (typeof value !== "boolean") throw invalidOption(name, "true or false", value);
+  if (reverse && follow) throw invalidOption("reverse", "false with `follow`", reverse);
   const invalid = invalidTimeout(timeoutMs ?? 0);
   if (invalid !== undefined) throw invalid;
   const [from, to] = (["from", "to"] as const).map((name) =>
     options[name] === undefined ? undefined : parseTime(name, options[name]),
   );
   const limits = { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) };
-  return entriesOf(host, { ask: "history", class: className, id, after, from, to, reverse }, limits, follow);
+  return entriesOf(host, { ask: "history", class: className, id, after, from, to, reverse }, limits, {
+    follows: follow,
+    changedOnly,
+  });
 }
 
 async function* entriesOf(
   host: FeatureHost,
   first: HistoryQuery,
   limits: Pick<QueryOptions, "signal" | "timeoutMs">,
-  follows: boolean,
+  { follows, changedOnly }: { readonly follows: boolean; readonly changedOnly: boolean },
 ): AsyncGenerator<HistoryEntry, void, undefined> {
   const { session, descriptions } = host;
   const { signal } = limits;
@@ -117,7 +122,7 @@ async function* entriesOf(
       for (const [position, entry] of page.entries) {
         if (signal?.aborted) return;
         guard?.pass(page, position, entry);
-        yield decodeEntry(query.class, position, entry, classes);
+        yield decodeEntry(query.class, position, entry, classes, changedOnly);
         if (!isOutdated(session, page)) continue;
         next = position;
         break;

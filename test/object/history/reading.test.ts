@@ -180,6 +180,8 @@ test("dropHistory deletes the entries of its class, and the recording continues"
       { path: ["count"], before: 3_000, after: 3_001 },
     ],
   ]);
+  for (const entries of [app.Counter.changes({ changedOnly: true }), app.Counter.history("a", { changedOnly: true })])
+    expect(await changesOf(entries)).toEqual([[{ path: ["count"], before: 3_000, after: 3_001 }]]);
   await expect(all(app.Counter.changes({ after: 1 }))).rejects.toMatchObject({ code: "ERR_COMPACTED" });
   await expect.poll(() => rowsIn(cluster)).toBe(6);
   expect(historyStatus(cluster.store.state).nextExpiry).toBe(null);

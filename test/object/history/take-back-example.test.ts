@@ -61,6 +61,17 @@ describe.each([
     expect(await all(app.Product.changes())).toEqual(entries);
   });
 
+  test("takes back a first entry, whose other fields and keys are omitted or change later", async () => {
+    const shop = await openShop();
+    await using app = shop.app;
+    await shop.good.assign({ manual: "x".repeat(70_000) });
+    await app.Product.dropHistory();
+    await shop.bad.setStock("Lyon", 5);
+    await shop.good.setStock("Oslo", 3);
+    expect(await run(app.Product)).toEqual([]);
+    expect((await shop.good.view()).stock).toEqual(new Map(Object.entries({ Lyon: 1, Oslo: 3 })));
+  });
+
   test("continues a run that has ended early", async () => {
     const shop = await openShop();
     await using app = shop.app;
