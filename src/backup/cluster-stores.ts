@@ -1,4 +1,5 @@
 import { dirname } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { RaftError } from "../base/errors.ts";
 import { MOVED_ADVICE, salvageAdvice } from "../directory/advice.ts";
 import type { Identity } from "../directory/identity.ts";
@@ -6,6 +7,7 @@ import type { StoredCluster } from "../directory/stored-cluster.ts";
 import { type StoredPeer, storedPeersOf } from "../directory/stored-cluster.ts";
 import type { PeerId } from "../raft/message.ts";
 import { majority } from "../raft/quorum.ts";
+import { isStore } from "../storage/inspection/inspect-store.ts";
 import { StoreReader } from "../storage/inspection/read-store.ts";
 import { delay } from "../timers.ts";
 import { mostUpToDate, readEnds, type StoredLog, withWatermarks } from "./stored-logs.ts";
@@ -42,6 +44,14 @@ export interface Choice {
   readonly unusable: readonly UnusableStore[];
 }
 
+/**
+ * Whether a chosen store has been deleted since, as when its peer is replaced. A failure to read it then says nothing about
+ * the cluster, and the caller chooses again.
+ */
+export function hasGone({ path }: StoredLog): boolean {
+  return !isStore(path);
+}
+
 /** The stores of a cluster that may be running. */
 export class ClusterStores {
   readonly #find: () => Promise<FoundCluster>;
@@ -64,8 +74,7 @@ export class ClusterStores {
    * @throws RaftError `ERR_STORAGE_CORRUPT` if there is none.
    */
   async choose(salvage: boolean): Promise<Choice> {
-    for (let attempt = 1; ; attempt++) {
-      // The members may have changed since the last attempt.
+    for (let attempt = 1; ; ) {
       const cluster = await this.#find();
       const { identity } = cluster;
       const peers = storedPeersOf(cluster);
@@ -81,7 +90,9 @@ export class ClusterStores {
       const voters = best?.configuration.voters ?? peers.map(({ id }) => id);
       const hasMajority =
         sound.length > 0 && accountedFor.filter(({ id }) => voters.includes(id)).length >= majority(voters.length);
-      const isLast = attempt === MAX_ATTEMPTS;
+      // The majority may be among peers that the list lacks.
+      if (!hasMajority && !isDeepStrictEqual(identity.peers, (await this.#find()).identity.peers)) continue;
+      const isLast = attempt++ === MAX_ATTEMPTS;
       if (best !== undefined && (hasMajority || (salvage && isLast))) {
         const currentTerm = Math.max(...logs.map((log) => log.currentTerm));
         return { best, currentTerm, identity, hasMajority, unusable };

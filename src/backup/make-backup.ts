@@ -13,7 +13,7 @@ import { storageError } from "../storage/tables/codec.ts";
 import { wallNow } from "../timers.ts";
 import { VERSION } from "../version.ts";
 import { BackupFile } from "./backup-file.ts";
-import { ClusterStores, MAX_ATTEMPTS } from "./cluster-stores.ts";
+import { ClusterStores, hasGone, MAX_ATTEMPTS } from "./cluster-stores.ts";
 import { findRemains, type Salvage, salvageOf } from "./salvage.ts";
 import type { StoredLog } from "./stored-logs.ts";
 
@@ -123,19 +123,25 @@ async function write(
       stores.exclude(best, damage);
       continue;
     }
-    const { report, bytes } = await output.take(origin, best, signal);
+    const isReplaced = () => output.canRetry && hasGone(best);
+    const taken = await output.take(origin, best, signal).catch((error: unknown) => {
+      if (!isReplaced()) throw error;
+    });
+    if (taken === undefined) continue;
+    const { report, bytes } = taken;
     const [problem] = report.problems;
     if (problem === undefined) {
       await output.finish();
       const lastIndex = report.log?.lastIndex ?? best.lastIndex;
       return { cluster, peer: best.id, lastIndex, bytes, ...(salvage && { salvage: salvageOf(choice, report) }) };
     }
+    if (isReplaced()) continue;
     // If nothing was output, the problem may be transient: the store may have changed too fast. Otherwise, or if the
     // problem recurs, the store is damaged.
     const failure = `${best.id}: ${problem}`;
     if (bytes > 0 || failure === lastFailure) stores.exclude(best, problem);
     lastFailure = failure;
-    if (attempt++ === MAX_ATTEMPTS || (bytes > 0 && !output.canRetry)) {
+    if (attempt++ === MAX_ATTEMPTS || !output.canRetry) {
       const advice = "`flotilla backup --salvage` tries the other stores, and says whether its backup is complete";
       throw new RaftError("ERR_STORAGE_CORRUPT", `the store of ${best.id} cannot be read: ${problem}. ${advice}`);
     }
@@ -186,7 +192,7 @@ class FileOutput extends BackupFile implements Output {
 }
 
 class StreamOutput implements Output {
-  readonly canRetry = false;
+  canRetry = true;
   readonly #target: Writable;
 
   constructor(target: Writable) {
@@ -199,6 +205,7 @@ class StreamOutput implements Output {
     const output = (stream: Readable) => {
       stream.on("data", (chunk: Uint8Array) => {
         bytes += chunk.byteLength;
+        this.canRetry = false;
       });
       written = pipeline(stream, this.#target, { end: false, ...(signal && { signal }) });
       // The promise is awaited below.

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { inspectStore } from "../storage/inspection/inspect-store.ts";
 import { EMPTY_REPORT } from "../storage/inspection/store-report.ts";
 import { isArchive } from "./archives.ts";
@@ -6,7 +7,7 @@ import { readWholeBackup } from "./inspect/backup.ts";
 import { comparedInText, compareReplicas } from "./inspect/compare.ts";
 import { type Entry, readEntry } from "./inspect/entries.ts";
 import { backupInText, backupToJson, type Inspected, inText, toJson } from "./inspect/report.ts";
-import { type FoundStore, findStores, problemsOf } from "./inspect/stores.ts";
+import { type FoundStore, type FoundStores, findStores, problemsOf } from "./inspect/stores.ts";
 import { isDirectory, isFile, withoutUnmounted } from "./is-directory.ts";
 import { parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
@@ -63,15 +64,24 @@ export async function inspect(args: string[]): Promise<number> {
     process.stdout.write(values.json ? backupToJson(backup) : backupInText(backup));
     return backup.problems.length === 0 ? 0 : 1;
   }
-  const found = findStores(directory, others);
-  const stores: Inspected[] = [];
-  for (const store of found.stores) stores.push(await inspectOne(store, range));
+  const { found, stores } = await inspectAll(() => findStores(directory, others), range);
   const cluster = { directory: found.directory, cluster: found.cluster, problems: found.problems };
   const compared = values.compare ? await compareReplicas(found, stores, values.machine) : undefined;
   if (values.json) process.stdout.write(toJson({ ...cluster, ...(compared && { compared }) }, stores));
   else process.stdout.write(inText(cluster, stores) + (compared === undefined ? "" : comparedInText(compared)));
   const isSound = found.problems.length === 0 && stores.every(({ report }) => report.problems.length === 0);
   return isSound && compared?.equal !== false ? 0 : 1;
+}
+
+/** A store that is created or deleted meanwhile looks broken, so a problem counts only if the peers have stayed the same. */
+async function inspectAll(find: () => FoundStores, range: readonly [number, number] | undefined) {
+  for (;;) {
+    const found = find();
+    const stores: Inspected[] = [];
+    for (const store of found.stores) stores.push(await inspectOne(store, range));
+    const isSound = stores.every(({ report }) => report.problems.length === 0);
+    if (isSound || isDeepStrictEqual(found.stores, find().stores)) return { found, stores };
+  }
 }
 
 async function inspectOne(store: FoundStore, range: readonly [number, number] | undefined): Promise<Inspected> {

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ClusterStores, MAX_ATTEMPTS } from "../../backup/cluster-stores.ts";
+import { ClusterStores, hasGone, MAX_ATTEMPTS } from "../../backup/cluster-stores.ts";
 import { lockAgainstOtherMachine } from "../../backup/make-backup.ts";
 import { removeTree } from "../../base/busy-files.ts";
 import { RaftError } from "../../base/errors.ts";
@@ -27,7 +27,7 @@ export interface StoredObjects {
 /**
  * Reads the objects of a running or stopped cluster, with everything that it has acknowledged. It chooses the store that
  * a backup would, and reads it in place.
- * @param read is called again with another store if the first turns out to be damaged. It holds a read transaction, so it
+ * @param read is called again with another store if the first is damaged or deleted. It holds a read transaction, so it
  * should not wait for a slow consumer.
  * @param checksAll whether a store is used only if all its records can be found, which takes reading them.
  * @param origin what an error calls the data, if the directories hold only a temporary copy.
@@ -47,7 +47,7 @@ export async function readObjects<Result>(
       if (lock !== undefined) locks.push(lock);
     }
     const stores = new ClusterStores(async () => findCluster(directories), signal);
-    for (let attempt = 1; ; attempt++) {
+    for (let attempt = 1; ; ) {
       const { best, identity } = await stores.choose(false).catch((error: RaftError) => {
         throw withAdvice(error, directories);
       });
@@ -55,9 +55,12 @@ export async function readObjects<Result>(
       const outcome = await question({ peer: best.id, checksAll }, best.path, signal, (askStore) => {
         const ask = refusingOthers(askStore, origin);
         return read({ ...members, ask, records: (prefix) => pagesOf(ask, prefix) });
+      }).catch((error: unknown) => {
+        if (!hasGone(best)) throw error;
       });
-      if ("result" in outcome) return outcome.result;
-      if (attempt === MAX_ATTEMPTS) {
+      if (outcome !== undefined && "result" in outcome) return outcome.result;
+      if (outcome === undefined || hasGone(best)) continue;
+      if (attempt++ === MAX_ATTEMPTS) {
         throw new RaftError("ERR_STORAGE_CORRUPT", `the store of ${best.id} cannot be read: ${outcome.problem}`);
       }
       if (outcome.wasOpened) stores.exclude(best, outcome.problem);

@@ -1,4 +1,4 @@
-import { accessSync, existsSync } from "node:fs";
+import { accessSync, closeSync, existsSync } from "node:fs";
 import { basename } from "node:path";
 import { RaftError } from "../../base/errors.ts";
 import { ChangeBuffer } from "../buffer/change-buffer.ts";
@@ -7,7 +7,7 @@ import { readBookmark } from "../files/bookmark.ts";
 import { inheritOwner } from "../files/owner.ts";
 import { OverlaidRecords } from "../journal/overlaid.ts";
 import { journalPointer, type Pending, readPending } from "../journal/recovery.ts";
-import { checkPlaces, readPlace, valueFile } from "../journal/value-files.ts";
+import { checkPlaces, openValueFile, readPlace, valueFile } from "../journal/value-files.ts";
 import { ValueLocations } from "../journal/value-locations.ts";
 import type { CheckedReader } from "../lmdb/checked-reader.ts";
 import { CheckedTables } from "../lmdb/checked-tables.ts";
@@ -18,6 +18,9 @@ import { MAX_TABLES } from "../lmdb/lmdb-tables.ts";
 import { loadLmdb } from "../lmdb/load-lmdb.ts";
 import { checkCount } from "../lmdb/record-count.ts";
 import type { MachineReads, NumberedTable, ReadableRecords, Table } from "../tables/records.ts";
+
+/** How many value files a reader keeps open: half of a common limit. It opens the others for each value. */
+const MAX_OPEN_FILES = 512;
 
 /** The records of a store, as they were when it was opened. */
 export interface RecordReader extends ReadableRecords {
@@ -65,7 +68,11 @@ export async function openForReading(path: string, isShared = true): Promise<Rec
   };
   const root = isShared ? await withoutCommits(path, openRoot) : openRoot();
   let release: (() => void) | undefined;
+  /** Value files stay open like the data file, so the reader outlasts the deletion of the store. */
+  const descriptors = new Map<number, number>();
   const close = async () => {
+    for (const descriptor of descriptors.values()) closeSync(descriptor);
+    descriptors.clear();
     release?.();
     release = undefined;
     await root.close();
@@ -80,6 +87,9 @@ export async function openForReading(path: string, isShared = true): Promise<Rec
       transaction.done();
     };
     const { writes, places, journalProblem } = readConsistently(tables, path);
+    const problem = journalProblem ?? problemWith(path, places);
+    const files = new Set(problem === undefined ? Array.from(places, ([, { file }]) => file) : []);
+    for (const file of [...files].slice(0, MAX_OPEN_FILES)) descriptors.set(file, openValueFile(path, file));
     const { reader } = tables;
     const state = stateOf(reader, writes);
     const records = overlaid(reader, state, writes, "keysFrom");
@@ -88,7 +98,7 @@ export async function openForReading(path: string, isShared = true): Promise<Rec
       ...state,
       get: (table, key) => {
         const place = places.find(table, key);
-        return place === undefined ? records.get(table, key) : readPlace(path, place);
+        return place === undefined ? records.get(table, key) : readPlace(path, place, descriptors.get(place.file));
       },
       floor: (table, key) => records.floor(table, key),
       keysFrom: (table, key, limit) => records.keysFrom(table, key, limit),
@@ -99,7 +109,7 @@ export async function openForReading(path: string, isShared = true): Promise<Rec
         const place = places.find(table, key);
         return basename(place === undefined ? dataFile(path) : valueFile(path, place.file));
       },
-      journalProblem: journalProblem ?? problemWith(path, places),
+      journalProblem: problem,
       close,
     };
   } catch (error) {

@@ -84,15 +84,23 @@ export function checkPlaces(path: string, places: Iterable<readonly [key: number
   for (const [file, end] of ends) checkValueFile(path, file, end);
 }
 
-/** Reads a long value. @throws RaftError `ERR_STORAGE_CORRUPT` when the file is missing or too short. */
-export function readPlace(path: string, { file, at, byteLength }: ValueLocation): Uint8Array {
-  const bytes = new Uint8Array(byteLength);
-  let descriptor: number;
+/** @returns a descriptor for reading. @throws RaftError `ERR_STORAGE_CORRUPT` when the file is missing. */
+export function openValueFile(path: string, file: number): number {
   try {
-    descriptor = openSync(valueFile(path, file), "r");
+    return openSync(valueFile(path, file), "r");
   } catch (error) {
     throw codeOf(error) === "ENOENT" ? corrupt(`the value file ${valueFile(path, file)} is missing`, error) : error;
   }
+}
+
+/**
+ * Reads a long value.
+ * @param opened the descriptor of its file, if the caller keeps that open.
+ * @throws RaftError `ERR_STORAGE_CORRUPT` when the file is missing or too short.
+ */
+export function readPlace(path: string, { file, at, byteLength }: ValueLocation, opened?: number): Uint8Array {
+  const bytes = new Uint8Array(byteLength);
+  const descriptor = opened ?? openValueFile(path, file);
   try {
     for (let read = 0; read < byteLength; ) {
       const more = readSync(descriptor, bytes, read, byteLength - read, at + read);
@@ -101,7 +109,7 @@ export function readPlace(path: string, { file, at, byteLength }: ValueLocation)
     }
     return bytes;
   } finally {
-    closeSync(descriptor);
+    if (opened === undefined) closeSync(descriptor);
   }
 }
 
