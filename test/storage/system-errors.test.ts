@@ -1,4 +1,5 @@
 import * as fs from "node:fs";
+import { constants } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { momentNow } from "../../src/base/moment.ts";
@@ -38,9 +39,9 @@ beforeEach(() => {
 afterEach(() => void vi.resetAllMocks());
 
 /** Lets the calls of a function fail whose arguments, joined by spaces, match. */
-function fail(name: "openSync" | "readFileSync" | "statSync" | "writeSync", code: string, args = /^/): void {
+function fail(name: "openSync" | "readFileSync" | "statSync" | "writeSync", code: string | number, args = /^/): void {
   mocks[name].mockImplementation((...given: unknown[]) => {
-    if (args.test(given.join(" "))) throw Object.assign(new Error(code), { code });
+    if (args.test(given.join(" "))) throw Object.assign(new Error(String(code)), { code });
     return Reflect.apply(actual[name], undefined, given);
   });
 }
@@ -83,6 +84,21 @@ describe("a store", () => {
     await store.close();
     fail("statSync", "EIO", /values\.\d+ /);
     await expect(openForReading(path)).rejects.toThrow("EIO");
+  });
+
+  it("reports a full disk also by the number that LMDB gives as the code", async () => {
+    fail("openSync", constants.errno.ENOSPC);
+    await expect(open()).rejects.toMatchObject({ code: "ERR_STORAGE_FULL" });
+  });
+
+  it.skipIf(process.platform === "win32")("is read to its end although its folder is deleted meanwhile", async () => {
+    const store = await open();
+    saveLong(store);
+    await store.close();
+    const records = await openForReading(path);
+    onTestFinished(() => records.close());
+    fs.rmSync(path, { recursive: true });
+    expect(records.get("log", 2)?.byteLength).toBeGreaterThan(20_000);
   });
 
   it("is not opened while a commit of a live process does not end", async () => {

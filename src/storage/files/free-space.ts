@@ -1,10 +1,11 @@
 import { writeFileSync } from "node:fs";
+import { constants } from "node:os";
 import { join } from "node:path";
 import { removeFile } from "../../base/busy-files.ts";
 import { inheritOwner } from "./owner.ts";
 
-/** The error codes for a full disk and an exhausted quota. */
-const FULL = new Set<unknown>(["ENOSPC", "EDQUOT"]);
+/** The error codes for a full disk and an exhausted quota. LMDB gives their numbers, and Windows has none for the latter. */
+const FULL = new Set<unknown>(["ENOSPC", "EDQUOT", constants.errno.ENOSPC, constants.errno.EDQUOT].filter(Boolean));
 
 /** Whether `error` is a file system error that means there is no space left. */
 export function isFull(error: unknown): boolean {
