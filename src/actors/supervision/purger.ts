@@ -55,6 +55,8 @@ export class Purger {
     switch (state.step) {
       case "begin":
         await this.#checkPeers();
+        // This makes room, and finds an absent directory without a peer before anything is copied.
+        await directories.deleteLeftovers();
         // A leader that has committed in its term knows of all acknowledged commands (§8).
         if ((await membership.leadership.ask({ type: "settled" })) !== undefined) throw waiting("there is no leader");
         return { step: "snapshot", position: this.#committed };

@@ -37,6 +37,8 @@ const TICK_MS = 1_000;
 export class DiskSet implements ClusterDirectories {
   readonly #durability: Durability;
   readonly #disks = new Map<string, Disk>();
+  /** The paths that the app has given, in the option or for a new peer. The others are known only from their peers. */
+  readonly #named = new Set<string>();
   readonly #timer = setInterval(() => this.#tick(), TICK_MS);
   #known: Identity | undefined;
   #guard: { readonly fence: Fence; readonly onTaken: (error: RaftError) => void } | undefined;
@@ -48,6 +50,7 @@ export class DiskSet implements ClusterDirectories {
 
   /** Opens or creates the cluster. Call `close` also if this fails. @throws RaftError as `openDisks` does. */
   async open(paths: readonly string[], peers: readonly string[] | undefined): Promise<StoredCluster> {
+    for (const path of paths) this.#named.add(path);
     this.#known = await openDisks(paths, peers, (path) => this.#diskAt(path));
     this.#writeAll().catch(() => {});
     return this.stored();
@@ -144,16 +147,16 @@ export class DiskSet implements ClusterDirectories {
     return disk?.call("clearFolder", id, keepFolder).catch(() => undefined);
   }
 
-  /** An absent directory may have the folder of a peer that was replaced meanwhile. */
+  /** An absent directory may have the folder of a peer that was replaced meanwhile. One that is not named counts as lost. */
   async deleteLeftovers(): Promise<void> {
     await this.#writeAll();
     for (const disk of this.#disks.values()) {
       if (disk.hold !== undefined) await disk.call("deleteLeftovers");
       else if (pathsOfPeers(this.#identity).includes(disk.path)) throw disk.absence;
-      else {
+      else if (this.#named.has(disk.path)) {
         const advice = "Mount its disk or, if that is lost, restart without it in the option directories";
         const message = `the directory ${disk.path} is absent, and may have the store of a former peer. ${advice}`;
-        throw new RaftError("ERR_DIRECTORY_ABSENT", message, { cause: disk.failure });
+        throw new RaftError("ERR_DIRECTORY_ABSENT", message);
       }
     }
   }
@@ -293,6 +296,7 @@ export class DiskSet implements ClusterDirectories {
     try {
       if (disk.hold === undefined) await this.#take(disk, true);
       if (disk.hold === undefined) throw disk.failure;
+      this.#named.add(path);
       return disk.hold;
     } catch (cause) {
       if (isNew) {

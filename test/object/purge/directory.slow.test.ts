@@ -108,12 +108,12 @@ test("with directories, a purge waits for an absent one, and each successor stay
 
   // The directory no longer has a peer, but still has that peer's store.
   await app.supervisor.replacePeer("p3", { directory: directories[0] });
-  await expect.poll(() => app.supervisor.configuration.removed).toHaveLength(4);
   const again = untilBlocked();
-  const second = app.purge({ onProgress: (it) => void (it.step === "delete" && again.options.onProgress(it)) });
+  const second = app.purge(again.options);
   expect(await again.blocked).toMatchObject({
     message: expect.stringContaining("may have the store of a former peer"),
   });
+  expect(app.supervisor.configuration.removed).toEqual(["p3"]);
   renameSync(join(root, "unmounted"), join(root, "c"));
   await Promise.all([purge, second]);
   expect(filesWith(SECRET, root)).toEqual([]);
@@ -121,6 +121,19 @@ test("with directories, a purge waits for an absent one, and each successor stay
   await app.stop();
   await using reopened = await open({ Customer }, { directories });
   expect(await reopened.Customer.exists("kept")).toBe(true);
+});
+
+test("a lost disk that is out of the option needs only the replacement of its peer", async () => {
+  const [a, b, lost] = [temporaryFolder(), temporaryFolder(), temporaryFolder()];
+  await (await open({ Customer }, { directories: [a, b, lost] })).stop();
+  rmSync(lost, { recursive: true });
+  await using app = await open({ Customer }, { directories: [a, b] });
+  const { blocked, options } = untilBlocked();
+  const purge = app.purge(options);
+  expect(await blocked).toMatchObject({ message: expect.stringContaining("If it is lost, call replacePeer") });
+  await app.supervisor.replacePeer("p3", { directory: temporaryFolder() });
+  await purge;
+  expect(app.supervisor.configuration.removed).toHaveLength(4);
 });
 
 test("a purge ends with its signal or with stop(), continues across a hot reload, and is refused with readOnly", async () => {
