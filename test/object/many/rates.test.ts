@@ -75,8 +75,11 @@ describe("a rate", () => {
       await delay(20);
       await other.enqueue("mail", count);
       await delay(20);
-      if (count > 1) cluster.time += 20;
-      await vi.waitFor(() => expect(handler).toHaveBeenCalledTimes(count), 20_000);
+      // The clocks keep running, since the worker counts the rest of the hold from when it learns of the task.
+      await vi.waitFor(() => {
+        if (handler.mock.calls.length < count) cluster.time += 20;
+        expect(handler).toHaveBeenCalledTimes(count);
+      }, 20_000);
     }
   });
 
