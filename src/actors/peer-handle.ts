@@ -85,9 +85,9 @@ export class Peer {
   }
 
   /**
-   * Makes the peer take a snapshot and compact its log. If nothing was applied since the last snapshot, that one is
-   * kept.
-   * @returns the index of the last entry that the snapshot covers, once the snapshot is on disk.
+   * Makes the peer take a snapshot of all that it has applied, and compact its log. If nothing was applied since the
+   * last snapshot, that one is kept.
+   * @returns the index of the last entry that the snapshot covers, once the snapshot is on disk and `status` shows it.
    * @throws RaftError `ERR_PEER_DOWN`, or `ERR_MACHINE_THREW` if the state machine threw.
    */
   snapshot(): Promise<number> {

@@ -1,3 +1,9 @@
+/** The functions that settle a call. */
+export interface Outcome<Value> {
+  resolve(value: Value): void;
+  reject(error: unknown): void;
+}
+
 /** A promise and the functions that settle it: `Promise.withResolvers`, which Node 20 lacks. */
 export function deferred<Value = void>() {
   let resolve: (value: Value) => void = () => {};

@@ -148,6 +148,20 @@ describe("a peer", () => {
     expect((await peer.status()).state).toBe("down");
   });
 
+  it("answers a request for a snapshot with one of all that it has applied, although an earlier one is in progress", async () => {
+    const supervisor = await startCluster({ peers: 1, snapshotEvery: 3 });
+    const peer = supervisor.peer("p1");
+    await Promise.all(
+      [1, 2, 3, 4].map((key) => supervisor.propose({ ...PUT, key: `${key}`, value: "x".repeat(500_000) })),
+    );
+    for (let round = 0; round < 10; round++) {
+      for (let count = 0; count < 3; count++) await supervisor.propose(PUT);
+      const { index } = await supervisor.propose(PUT);
+      expect(await peer.snapshot()).toBe(index);
+      expect((await peer.status()).snapshotIndex).toBe(index);
+    }
+  });
+
   it("that is starting executes a request for a snapshot or a pause when it is up", async () => {
     const supervisor = await startCluster({ peers: 1 });
     const peer = supervisor.peer("p1");

@@ -1,4 +1,5 @@
 import type { Clock } from "../../base/clock.ts";
+import type { Outcome } from "../../base/deferred.ts";
 import type { ErrorData } from "../../base/error-data.ts";
 import type { RaftError } from "../../base/errors.ts";
 import type { ChannelReply, ChannelRequest, Consistency } from "../../client/protocol.ts";
@@ -292,9 +293,13 @@ export class Driver {
     this.#raft.reporter = reporter;
   }
 
-  /** Requests a snapshot, however few entries were applied since the last one. @returns false if there were none. */
-  requestSnapshot(): boolean {
-    return this.#snapshots.request();
+  /**
+   * Requests a snapshot of all applied entries, however few are new. If none is, the last snapshot is kept.
+   * @param outcome gets the snapshot's index once that is durable and published, or what the state machine threw.
+   * Requests are answered in order.
+   */
+  requestSnapshot(outcome?: Outcome<number>): void {
+    this.#snapshots.request(outcome);
   }
 
   /** See `Raft.changeMembership`. */
@@ -472,8 +477,15 @@ export class Driver {
     if (leavesObsolete || this.#sweepAt !== Number.POSITIVE_INFINITY) this.#sweepAt = now + SWEEP_AFTER_MS;
     for (const chunk of chunks) this.#replica.prepare(chunk);
     if (restore !== undefined) this.#restore(restore);
-    if (snapshot !== undefined) this.#options.onSnapshot(snapshot, restore !== undefined);
+    if (snapshot !== undefined) this.#announceSnapshot(snapshot, restore !== undefined);
     this.#announceLeader();
+  }
+
+  /** The status comes first, so that whoever learns of the snapshot also finds it there. */
+  #announceSnapshot(snapshot: SnapshotInfo, installed: boolean): void {
+    this.#publish();
+    this.#options.onSnapshot(snapshot, installed);
+    this.#snapshots.saved(snapshot.index);
   }
 
   /** Applies committed entries and answers the queries that are ready. @returns false if time ran out first. */

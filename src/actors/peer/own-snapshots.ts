@@ -1,3 +1,4 @@
+import type { Outcome } from "../../base/deferred.ts";
 import { invariant, RaftError } from "../../base/errors.ts";
 import { membersOf } from "../../raft/configurations.ts";
 import type { PeerId } from "../../raft/message.ts";
@@ -66,6 +67,8 @@ export class OwnSnapshots {
   readonly #sink: ChunkSink;
   #snapshotter: Snapshotter | undefined;
   #isRequested = false;
+  /** The requests that wait for a durable snapshot, each with the last entry that it must cover. Oldest first. */
+  readonly #waiting: { readonly index: number; readonly outcome: Outcome<number> }[] = [];
   /** Whether the snapshot in progress was requested. */
   #wasRequested = false;
   /** The index of the last attempt, so that a failed snapshot is not retried at the very next entry. */
@@ -91,10 +94,18 @@ export class OwnSnapshots {
     return this.#snapshotter?.wakeAt ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Requests a snapshot, however few entries were applied since the last one. @returns false if there were none. */
-  request(): boolean {
+  /** See `Driver.requestSnapshot`. */
+  request(outcome: Outcome<number> | undefined): void {
+    const { raft, replica } = this.#options;
     this.#isRequested = this.#hasNewEntries;
-    return this.#isRequested;
+    if (outcome !== undefined) this.#waiting.push({ index: replica.lastApplied, outcome });
+    if (!this.#isRequested) this.saved(raft.snapshot?.index ?? 0);
+  }
+
+  /** Answers the requests that a durable snapshot meets. One that began before a request may not cover enough. */
+  saved(index: number): void {
+    const waiting = this.#waiting;
+    while (waiting[0] !== undefined && waiting[0].index <= index) waiting.shift()?.outcome.resolve(index);
   }
 
   /**
@@ -235,6 +246,7 @@ export class OwnSnapshots {
       if (!(error instanceof RaftError) || error.code !== "ERR_MACHINE_THREW") throw error;
       this.end();
       onFailed(error);
+      for (const { outcome } of this.#waiting.splice(0)) outcome.reject(error);
     }
   }
 }

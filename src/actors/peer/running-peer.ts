@@ -206,7 +206,10 @@ export class RunningPeer {
     const isStopped = this.#isStopped;
     switch (order.kind) {
       case "snapshot":
-        if (!driver.requestSnapshot()) this.#report({ kind: "snapshot-kept", index: driver.raft.snapshot?.index ?? 0 });
+        driver.requestSnapshot({
+          resolve: (index) => this.#report({ kind: "snapshot-answer", answer: index }),
+          reject: (error) => this.#report({ kind: "snapshot-answer", answer: errorData(error, "ERR_MACHINE_THREW") }),
+        });
         break;
       case "digest":
         if (!isStopped) this.#reportingFailure(() => handleDigestRequest(order.request, driver, machine, this.#report));

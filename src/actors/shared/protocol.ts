@@ -92,9 +92,9 @@ export type PeerEvent =
   | { readonly kind: "needs-preloads" }
   /** The peer has a new snapshot. */
   | { readonly kind: "snapshot"; readonly index: number; readonly bytes: number; readonly installed: boolean }
-  /** Nothing was applied since the last snapshot, so that one is kept. */
-  | { readonly kind: "snapshot-kept"; readonly index: number }
   | { readonly kind: "snapshot-failed"; readonly error: ErrorData }
+  /** Answers the oldest unanswered `snapshot`: with the last entry that the snapshot covers, or with its failure. */
+  | { readonly kind: "snapshot-answer"; readonly answer: number | ErrorData }
   /** How long the fastest of its latest writes took; see timed-store.ts. */
   | { readonly kind: "disk"; readonly writeMs: number }
   | { readonly kind: "digest"; readonly token: string; readonly report: DigestReport }
@@ -135,7 +135,7 @@ export type PeerControl =
   | { readonly kind: "enable-network" }
   /** The peer campaigns only while its log has reached `floor`; see first-election.ts. Sent before `enable-network`, and later. */
   | { readonly kind: "floor"; readonly floor: LogEnd | undefined }
-  /** Answered by `snapshot`, `snapshot-kept` or `snapshot-failed`. */
+  /** Answered by `snapshot-answer`. */
   | { readonly kind: "snapshot" }
   | { readonly kind: "digest"; readonly request: DigestRequest }
   /** A peer was added or removed. `links` replaces `SharedWords.links`. */

@@ -284,10 +284,7 @@ export class PeerLifecycle {
     this.#options.emit({ type: "paused", peer: id });
   }
 
-  /**
-   * Makes the peer take a snapshot. If nothing was applied since the last one, that one is kept.
-   * @returns the index of the last entry that the snapshot covers.
-   */
+  /** See `Peer.snapshot`. */
   async snapshot(): Promise<number> {
     const thread = await this.#whenUp();
     const snapshot = deferred<number>();
@@ -457,15 +454,16 @@ export class PeerLifecycle {
       case "snapshot": {
         const { index, bytes, installed } = event;
         emit({ type: "snapshot", peer: id, index, bytes, installed });
-        for (const { resolve } of thread.snapshots.splice(0)) resolve(index);
         break;
       }
-      case "snapshot-kept":
-        for (const { resolve } of thread.snapshots.splice(0)) resolve(event.index);
+      case "snapshot-answer": {
+        const outcome = thread.snapshots.shift();
+        if (typeof event.answer === "number") outcome?.resolve(event.answer);
+        else outcome?.reject(fromErrorData(event.answer));
         break;
+      }
       case "snapshot-failed":
         emit({ type: "snapshot-failed", peer: id, error: event.error });
-        for (const { reject } of thread.snapshots.splice(0)) reject(fromErrorData(event.error));
         break;
       case "disk":
         this.#options.onDisk?.(event.writeMs);

@@ -1,5 +1,5 @@
 import { MessageChannel, type MessagePort } from "node:worker_threads";
-import { deferred } from "../../base/deferred.ts";
+import { deferred, type Outcome } from "../../base/deferred.ts";
 import { RaftError } from "../../base/errors.ts";
 import { createChannelMemory } from "../../client/channel-ends.ts";
 import { ownModule } from "../../home.ts";
@@ -45,8 +45,8 @@ export class PeerThread extends SupervisedThread<PeerEvent, PeerControl> {
   readonly up = deferred();
   /** Resolved if the thread turns out to hang in native code, where it cannot be terminated. */
   readonly wedged = deferred();
-  /** The calls that wait for the peer's next snapshot, and receive its index. */
-  readonly snapshots: ReturnType<typeof deferred<number>>[] = [];
+  /** Receive the answers to `snapshot`, in order. */
+  readonly snapshots: Outcome<number>[] = [];
   /** Receive the answers to `admin-request`, in order. */
   readonly onAdminAnswer: ((answer: AdminAnswer) => void)[] = [];
   /** Receive the answers to `read-log`, in order. */

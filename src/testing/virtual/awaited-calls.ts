@@ -1,10 +1,10 @@
 import { sleep } from "../../base/clock.ts";
+import type { Outcome } from "../../base/deferred.ts";
 import { RaftError } from "../../base/errors.ts";
 import type { Call } from "../../client/call.ts";
 import type { Proposer } from "../../client/proposer.ts";
 import { clearInterval, setInterval } from "../../timers.ts";
 import { LabError } from "../lab-error.ts";
-import type { Outcome } from "./simulated-peer.ts";
 import { type Awaited, GRACE_MS, type VirtualTime } from "./virtual-time.ts";
 
 /** A watch stops polling when nothing has changed for this long. In that time it has asked every peer several times. */

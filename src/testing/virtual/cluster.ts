@@ -2,6 +2,7 @@ import type { Faults } from "../../actors/fault-control.ts";
 import { Peer } from "../../actors/peer-handle.ts";
 import type { Counters } from "../../actors/transport/network.ts";
 import { sleep } from "../../base/clock.ts";
+import type { Outcome } from "../../base/deferred.ts";
 import { RaftError } from "../../base/errors.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { lenientOptions } from "../../base/option-names.ts";
@@ -19,7 +20,6 @@ import { Violation } from "../simulator/checks/violation.ts";
 import { ClusterWatch } from "../watch.ts";
 import { Looks } from "./looks.ts";
 import { type ClusterSettings, settingsOf } from "./settings.ts";
-import type { Outcome } from "./simulated-peer.ts";
 import { SimulatedPeers } from "./simulated-peers.ts";
 
 const LEADER = lenientOptions("leader: ", { signal: true });

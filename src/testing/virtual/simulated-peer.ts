@@ -1,6 +1,7 @@
 import type { PeerAction } from "../../actors/peer-handle.ts";
 import type { PeerState, PeerStatus } from "../../actors/shared/status-table.ts";
 import type { Network } from "../../actors/transport/network.ts";
+import type { Outcome } from "../../base/deferred.ts";
 import { RaftError } from "../../base/errors.ts";
 import type { Port } from "../../client/channel.ts";
 import type { Client } from "../../client/client.ts";
@@ -18,12 +19,6 @@ import type { VirtualTime } from "./virtual-time.ts";
 
 /** The shortest and the longest delay of a message on a link without faults. */
 export const LATENCY_MS = [0.02, 0.2] as const;
-
-/** Settles a call of the test. */
-export interface Outcome<Value> {
-  resolve(value: Value): void;
-  reject(error: unknown): void;
-}
 
 interface Environment {
   readonly settings: ClusterSettings;
@@ -47,7 +42,8 @@ export class SimulatedPeer {
   #policy: RestartPolicy | undefined;
   #cancelRestart = () => {};
   #isGivenUp = false;
-  readonly #snapshots: Outcome<number>[] = [];
+  /** The calls of `snapshot` that the current process has not answered. */
+  readonly #snapshots = new Set<Outcome<number>>();
 
   constructor(peer: SimPeer, environment: Environment) {
     this.#peer = peer;
@@ -125,20 +121,20 @@ export class SimulatedPeer {
       this.#tell(() => outcome.reject(this.#down("is not up")));
       return;
     }
-    this.#snapshots.push(outcome);
-    this.#order(({ driver, raft }) => {
-      if (!driver.requestSnapshot()) this.#endSnapshots(({ resolve }) => resolve(raft.snapshot?.index ?? 0));
-    });
+    const pending: Outcome<number> = {
+      resolve: (index) => this.#snapshots.delete(pending) && this.#tell(() => outcome.resolve(index)),
+      reject: (error) => this.#snapshots.delete(pending) && this.#tell(() => outcome.reject(error)),
+    };
+    this.#snapshots.add(pending);
+    this.#order(({ driver }) => driver.requestSnapshot(pending));
   }
 
   onSnapshot({ index, bytes }: { readonly index: number; readonly bytes: number }, installed: boolean): void {
     this.#publish({ type: "snapshot", peer: this.#peer.id, index, bytes, installed });
-    this.#endSnapshots(({ resolve }) => resolve(index));
   }
 
   onSnapshotFailed(error: RaftError): void {
     this.#publish({ type: "snapshot-failed", peer: this.#peer.id, error });
-    this.#endSnapshots(({ reject }) => reject(error));
   }
 
   /** Ends the peer permanently, without telling anyone. */
@@ -210,7 +206,7 @@ export class SimulatedPeer {
     this.#peer.kill();
     this.#peer.isPaused = false;
     this.#environment.network.down(id, incarnation);
-    this.#endSnapshots(({ reject }) => reject(this.#down("exited before its snapshot was complete")));
+    for (const { reject } of this.#snapshots) reject(this.#down("exited before its snapshot was complete"));
   }
 
   /** Opens the client's channel to a process. `add` gets the client's end before any reply arrives. */
@@ -243,10 +239,6 @@ export class SimulatedPeer {
     if (process === undefined) return;
     process.takeOrder(() => order(process));
     this.#peer.notify(process);
-  }
-
-  #endSnapshots(settle: (outcome: Outcome<number>) => void): void {
-    for (const outcome of this.#snapshots.splice(0)) this.#tell(() => settle(outcome));
   }
 
   #down(what: string): RaftError {

@@ -5,6 +5,7 @@ import { ClientNetwork } from "../../actors/transport/client-network.ts";
 import { FaultTable } from "../../actors/transport/faults.ts";
 import { type Counters, Network } from "../../actors/transport/network.ts";
 import type { Packet } from "../../actors/transport/wire.ts";
+import type { Outcome } from "../../base/deferred.ts";
 import { RaftError } from "../../base/errors.ts";
 import { unlessThrown } from "../../base/thrown.ts";
 import type { Call } from "../../client/call.ts";
@@ -20,7 +21,7 @@ import { orderedStream, type Stream } from "../simulator/sim-app.ts";
 import { World } from "../simulator/world.ts";
 import { AwaitedCalls } from "./awaited-calls.ts";
 import { type ClusterSettings, planOf } from "./settings.ts";
-import { LATENCY_MS, type Outcome, SimulatedPeer } from "./simulated-peer.ts";
+import { LATENCY_MS, SimulatedPeer } from "./simulated-peer.ts";
 import { VirtualTime } from "./virtual-time.ts";
 
 /** A cluster comes to rest within ten seconds, or within this many election timeouts if that is longer. */

@@ -397,10 +397,31 @@ describe("snapshots", () => {
 
   it("are taken on request, unless nothing was applied since the last one", () => {
     const peer = applying(["a"], 0);
-    expect(peer.driver.requestSnapshot()).toBe(true);
+    const answers = peer.requestSnapshot();
+    expect(answers).toEqual([]);
     while (peer.driver.isBusy || peer.driver.raft.snapshot === undefined) peer.driver.iterate();
     expect(peer.driver.raft.snapshot).toMatchObject({ index: 3, chunks: 1 });
-    expect(peer.driver.requestSnapshot()).toBe(false);
+    expect(answers).toEqual([{ index: 3, snapshotIndex: 3 }]);
+    expect(peer.requestSnapshot()).toEqual(answers);
+  });
+
+  it("answer a request only if they cover all that was applied before it", () => {
+    const peer = applying(["x".repeat(300_000)], 0);
+    const first = peer.requestSnapshot();
+    peer.driver.iterate();
+    peer.driver.request(CLIENT, propose(2, "y"));
+    peer.driver.iterate();
+    expect([peer.driver.raft.snapshot, peer.driver.lastApplied]).toEqual([undefined, 4]);
+    const second = peer.requestSnapshot();
+    for (let turn = 0; turn < 20; turn++) peer.driver.iterate();
+    expect([first, second]).toEqual([[{ index: 3, snapshotIndex: 3 }], [{ index: 4, snapshotIndex: 4 }]]);
+  });
+
+  it("fail a request if the machine throws", () => {
+    const peer = applying(["no snapshots"], 0);
+    const answers = peer.requestSnapshot();
+    for (let turn = 0; turn < 5; turn++) peer.driver.iterate();
+    expect(answers).toMatchObject([{ code: "ERR_MACHINE_THREW" }]);
   });
 
   it("are not taken twice of the same entry if one is requested while it is being taken", () => {
@@ -408,8 +429,9 @@ describe("snapshots", () => {
     peer.driver.requestSnapshot();
     peer.driver.iterate();
     expect(peer.driver.raft.snapshot).toBeUndefined();
-    expect(peer.driver.requestSnapshot()).toBe(true);
+    const answers = peer.requestSnapshot();
     for (let turn = 0; turn < 5; turn++) peer.driver.iterate();
+    expect(answers).toMatchObject([{ index: 4 }]);
     expect(peer.journal.filter((step) => step.includes("snapshot"))).toEqual(["took a snapshot of 4"]);
   });
 
@@ -422,7 +444,7 @@ describe("snapshots", () => {
     peer.driver.iterate();
     const { lastApplied, raft } = peer.driver;
     const { currentTerm: term, log } = raft;
-    expect(peer.driver.requestSnapshot()).toBe(true);
+    const answers = peer.requestSnapshot();
     // The snapshot starts, and the first of its three chunks is staged.
     for (let turn = 0; turn < 2; turn++) peer.driver.iterate();
     expect(peer.saves.at(-1)?.chunks).toHaveLength(1);
@@ -444,6 +466,7 @@ describe("snapshots", () => {
     peer.deliver("c", { type: "AppendEntries", term: term + 2, ...before, ...heartbeat });
     for (let turn = 0; turn < 9; turn++) peer.driver.iterate();
     expect(peer.driver.raft.snapshot?.index).toBe(lastApplied);
+    expect(answers).toMatchObject([{ index: lastApplied }]);
   });
 
   it("are reported if the machine throws, and the log is kept", () => {

@@ -133,7 +133,7 @@ describe("the saved state as the snapshot", () => {
     peer.driver.writeBack();
     commit(5);
     expect([peer.driver.raft.snapshot?.index, peer.driver.lastApplied]).toEqual([17, 22]);
-    expect(peer.driver.requestSnapshot()).toBe(true);
+    peer.driver.requestSnapshot();
     peer.driver.iterate();
     expect(peer.journal).toContain("took a snapshot of 22");
   });

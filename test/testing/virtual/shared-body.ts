@@ -69,11 +69,10 @@ async function helpers(cluster: TestCluster): Promise<void> {
 
 async function peers(cluster: TestCluster): Promise<void> {
   const peer = await cluster.leader();
-  const { incarnation } = await peer.status();
+  const { incarnation, lastApplied } = await peer.status();
   const index = await peer.snapshot();
-  await expect
-    .poll(() => peer.status())
-    .toMatchObject({ id: peer.id, state: "up", snapshotIndex: index, isLearner: false });
+  expect(index).toBeGreaterThanOrEqual(lastApplied);
+  expect(await peer.status()).toMatchObject({ id: peer.id, state: "up", snapshotIndex: index, isLearner: false });
   await peer.pause();
   expect((await peer.status()).state).toBe("paused");
   await peer.resume();
