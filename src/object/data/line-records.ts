@@ -19,7 +19,7 @@ import {
 import type { QueueSizes } from "../store/queue-sizes.ts";
 import type { StoredRate } from "../store/rates.ts";
 import { expiryKey } from "../store/receipts.ts";
-import type { History } from "../store/restore-gaps.ts";
+import type { Timeline } from "../store/restore-gaps.ts";
 import { emptySlot, indexKey, type StoredTimer } from "../store/timers.ts";
 import type { Json } from "../values/format.ts";
 import { HistoryRecords } from "./history-records.ts";
@@ -261,7 +261,7 @@ export class LineRecords {
       [keys.FORMAT, 2],
       [keys.VERSION, randomId()],
       [keys.EVENTS, kept],
-      [keys.HISTORY, ["", this.#gaps] satisfies History],
+      [keys.TIMELINE, ["", this.#gaps] satisfies Timeline],
       [keys.INDEXES, this.#indexes.length > 0 ? this.#indexes : undefined],
       [keys.TIMERS, this.#lastTimer],
       [keys.CONSUMERS, this.#consumers.length > 0 ? this.#consumers : undefined],

@@ -183,7 +183,7 @@ export function fetchPage(session: EventSource, after: number | undefined, optio
   return readErasable<EventPage>(session, eventsAfter(after), options);
 }
 
-/** The number of the event at a position. @throws RaftError `ERR_UNKNOWN_POSITION` if this history has none there. */
+/** The number of the event at a position. @throws RaftError `ERR_UNKNOWN_POSITION` if this timeline has none there. */
 export function numberAt(page: EventPage, position: number): number {
   const number = numberOf(page.gaps ?? [], position);
   if (number === undefined) throw unknown(`there is no event ${position}`);

@@ -4,7 +4,7 @@ import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { consumersIn } from "./consumers.ts";
 import { EVENTS, eventKey, TIMED_SINCE } from "./keys.ts";
 import { ERASED_EVENT, type EventPage, type Version } from "./protocol.ts";
-import { historyIn } from "./restore-gaps.ts";
+import { timelineIn } from "./restore-gaps.ts";
 
 /** The maximum number of events retained for lagging readers, and their maximum total length in characters. */
 export const MAX_EVENTS = 10_000;
@@ -39,7 +39,7 @@ const NONE: KeptEvents = [1, 0, 0];
 export function appendEvents(state: StateWriter, events: readonly StoredEvent[], commit: Version, now: number): void {
   let [first, last, length] = keptIn(state);
   const before = last;
-  const hasIds = historyIn(state) !== undefined;
+  const hasIds = timelineIn(state) !== undefined;
   const isTimed = timedSince(state) !== undefined;
   for (const [object, text] of events) {
     const id = hasIds ? `${commit}.${(last - before).toString(36)}` : "";
@@ -110,7 +110,7 @@ export function readEventPage(state: StateReader, after: number | undefined, isE
     times.push(time);
     length += text.length;
   }
-  const page = { first, events, objects, ids, last, gaps: historyIn(state)?.[1] ?? [] };
+  const page = { first, events, objects, ids, last, gaps: timelineIn(state)?.[1] ?? [] };
   return times.some((time) => time !== null) ? { ...page, times } : page;
 }
 

@@ -9,7 +9,7 @@
  *                                From format 12 on, its text is empty once it is erased
  *     timed                      since when events expire, if they do. Format 6 has none
  *     events                     which events are kept: see `KeptEvents`
- *     history                    see `History`. Format 2 lacks it, and is otherwise the same
+ *     history                    the `Timeline`. Format 2 lacks it, and is otherwise the same
  *     consumers                  the consumers of events, if there are any
  *     t/<object>\0<key>          a timer: [number, timer]
  *     timers                     the number of the latest timer. It orders those that are due at the same time
@@ -53,7 +53,7 @@ export const VERSION = "v/";
 export const ROW_PREFIX = "r/";
 export const EVENTS = "events";
 export const TIMED_SINCE = "timed";
-export const HISTORY = "history";
+export const TIMELINE = "history";
 export const CONSUMERS = "consumers";
 export const TIMER_PREFIX = "t/";
 export const TIMERS = "timers";

@@ -89,7 +89,7 @@ import { rateOf } from "./rates.ts";
 import { readReceipts } from "./receipts.ts";
 import { RecentChanges } from "./recent-changes.ts";
 import { readRecords } from "./records.ts";
-import { beginHistory, historyToBegin } from "./restore-gaps.ts";
+import { beginTimeline, timelineToBegin } from "./restore-gaps.ts";
 import { Snapshots } from "./snapshots.ts";
 import { dropStaged, stage, takeStaged } from "./staging.ts";
 import { clearGroupPositions, exchange, nextTaskDue } from "./tasks.ts";
@@ -212,7 +212,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
       case CONSUME:
         return changeConsumer(state, command, keptIn(state));
       case BEGIN:
-        beginHistory(state, command, keptIn(state)[1]);
+        beginTimeline(state, command, keptIn(state)[1]);
         return true;
       case EXCHANGE:
         this.#queueChanges.add(index, queueObject(command[1]));
@@ -337,7 +337,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
       ...(indexes.length > 0 && { indexes }),
       ...(ledger !== EMPTY_LEDGER && { history: { recorded, last, erasures } }),
     };
-    const toBegin = historyToBegin(state, this.#restore);
+    const toBegin = timelineToBegin(state, this.#restore);
     return toBegin === undefined ? head : { ...head, toBegin };
   }
 

@@ -2,9 +2,9 @@ import { RaftError } from "../../base/errors.ts";
 
 // The store, executors and consumers count events 1, 2, 3...: that is an event's number. Users see its position, which
 // is the same until the first restore. Each restore leaves a gap in the positions, which covers those that the
-// abandoned history has issued. So a position names one event, forever.
+// abandoned timeline has issued. So a position names one event, forever.
 
-/** The positions on either side of a gap. No position between them names an event of this history. */
+/** The positions on either side of a gap. No position between them names an event of this timeline. */
 export type Gap = readonly [before: number, after: number];
 
 /** The clock advances by this many positions in a millisecond, which is more than a cluster can emit. */

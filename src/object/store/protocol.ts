@@ -307,7 +307,7 @@ export type Consume = readonly [
   seen: Consumer,
 ];
 
-/** Begins a history before the commit with this id; see restore-gaps.ts. `now` is the executor's wall clock. */
+/** Begins a timeline before the commit with this id; see restore-gaps.ts. `now` is the executor's wall clock. */
 export type Begin = readonly [op: 6, executor: string, id: Version, now: number, restore: string];
 
 /** An index and its build progress. */

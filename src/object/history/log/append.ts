@@ -5,7 +5,7 @@ import { classIn, idIn } from "../../common/object-names.ts";
 import { keptIn } from "../../store/event-log.ts";
 import { erasureKey, historyKey, LEDGER, latestEntryKey, objectHistoryKey, tombstoneKey } from "../../store/keys.ts";
 import { type Effect, ENTRY, EVENT } from "../../store/protocol.ts";
-import { historyIn } from "../../store/restore-gaps.ts";
+import { timelineIn } from "../../store/restore-gaps.ts";
 import { StoredObject } from "../../store/stored-object.ts";
 import { changesBetween } from "./changes.ts";
 import type { ClassLog, Ledger, StoredEntry, Tombstone } from "./format.ts";
@@ -51,6 +51,6 @@ function isFirst(state: StateReader, object: string, { since, dropped }: ClassLo
 
 /** After a restore, positions continue where those of events do, which is beyond all that were issued; see positions.ts. */
 function pastRestores(state: StateReader, ledger: Ledger): Ledger {
-  const [, floor = 0] = historyIn(state)?.[1].at(-1) ?? [];
+  const [, floor = 0] = timelineIn(state)?.[1].at(-1) ?? [];
   return ledger.last >= floor ? ledger : { ...ledger, last: floor, gaps: [...ledger.gaps, [ledger.last, floor]] };
 }
