@@ -3,7 +3,7 @@ import { storedEntries } from "../../object/data/history-lines.ts";
 import { STAND_INS } from "../../object/data/stand-ins.ts";
 import type { StoredObjects } from "../../object/data/stored-objects.ts";
 import { decodeEntry, type FieldChange, type HistoryEntry } from "../../object/history/entry.ts";
-import type { HistoryQuery, StoredEntry } from "../../object/history/log/format.ts";
+import { continuedAfter, type HistoryQuery, type StoredEntry } from "../../object/history/log/format.ts";
 import { serialize } from "../../object/values/copy.ts";
 import type { Json } from "../../object/values/format.ts";
 import { UsageError } from "../usage.ts";
@@ -49,8 +49,8 @@ export function parseHistoryView(
     throw new UsageError(`objects: --${name}: expected an integer, ${lowest} or more, got ${jsonOf(text)}`);
   };
   const after = integer("after", 0);
-  const start = reverse && after !== undefined ? { upTo: after - 1 } : { after };
-  const query = { class: className, id, from: time("from"), to: time("to"), reverse, ...start };
+  const all = { class: className, id, from: time("from"), to: time("to"), reverse };
+  const query = after === undefined ? all : continuedAfter(all, after);
   return { query, fields, by, limit: integer("limit", 1) ?? DEFAULT_LIMIT };
 }
 

@@ -1,6 +1,7 @@
 import { hashOf } from "../common/ids.ts";
 import { nameOf } from "../common/object-names.ts";
 import {
+  continuedAfter,
   type EntryBody,
   type HistoryPage,
   type HistoryQuery,
@@ -36,7 +37,7 @@ export async function* storedEntries(
     const { entries, next } = await stored.ask<HistoryPage>({ ask: "history", ...query });
     yield* entries;
     if (next === undefined) return;
-    query = query.reverse ? { ...query, upTo: next - 1 } : { ...query, after: next };
+    query = continuedAfter(query, next);
   }
 }
 

@@ -9,6 +9,11 @@ import { EXPIRE, EXPIRY_FORMAT, type Expire, HEAD, type Head, type Query } from 
 const MIN_PAUSE_MS = 1_000;
 const MAX_PAUSE_MS = 60_000;
 
+/** The pause between two sweeps for data that is kept this long, in milliseconds. */
+export function sweepPauseMs(keepMs: number): number {
+  return Math.min(MAX_PAUSE_MS, Math.max(MIN_PAUSE_MS, keepMs / 10));
+}
+
 /** Enforces `eventRetentionMs`. A sweep is idempotent, so any number of processes may run one. */
 export class Retention {
   readonly #session: Pick<Session, "read" | "propose">;
@@ -44,9 +49,8 @@ export class Retention {
 
   /** Sweeps until the objects stop. It never rejects: the next sweep retries a failed one. */
   async run(): Promise<void> {
-    const pauseMs = Math.min(MAX_PAUSE_MS, Math.max(MIN_PAUSE_MS, this.#ms / 10));
     for (;;) {
-      await sleep(this.#clock, pauseMs, this.#signal);
+      await sleep(this.#clock, sweepPauseMs(this.#ms), this.#signal);
       if (this.#signal.aborted) return;
       await this.sweep().catch(() => {});
     }

@@ -13,7 +13,7 @@ import { isOutdated, readErasable } from "../executor/store-reads.ts";
 import { CHECK_OPTIONS, watchOf } from "../executor/store-watch.ts";
 import { numberOf } from "../store/positions.ts";
 import { decodeEntry, type HistoryEntry } from "./entry.ts";
-import type { HistoryPage, HistoryQuery } from "./log/format.ts";
+import { continuedAfter, type HistoryPage, type HistoryQuery } from "./log/format.ts";
 import { RestoreGuard } from "./restore-guard.ts";
 import { requireHistory } from "./settings.ts";
 
@@ -129,9 +129,7 @@ async function* entriesOf(
       }
       if (next === undefined && !follows) return;
       isCurrent = next === undefined;
-      if (follows) query = { ...query, after: next ?? page.last };
-      else if (query.reverse) query = { ...query, upTo: (next as number) - 1 };
-      else query = { ...query, after: next, upTo: query.upTo ?? page.last };
+      query = continuedAfter(follows ? query : { upTo: page.last, ...query }, next ?? page.last);
     }
   } catch (error) {
     if (!signal?.aborted) throw error;

@@ -1,6 +1,6 @@
 import { RaftError } from "../../base/errors.ts";
 import type { WatchedSession } from "../executor/store-watch.ts";
-import type { HistoryPage, HistoryQuery, StoredEntry } from "./log/format.ts";
+import { continuedAfter, type HistoryPage, type HistoryQuery, type StoredEntry } from "./log/format.ts";
 
 type Restarts = NonNullable<WatchedSession["restarts"]>;
 
@@ -56,10 +56,10 @@ export class RestoreGuard {
 
   /** The page that begins with the last entry which precedes those of a query, if there is one. */
   async #pageBefore({ after = 0, ...query }: HistoryQuery): Promise<HistoryPage> {
-    for (let upTo = after; ; ) {
-      const page = await this.#read({ ...query, upTo, reverse: true });
+    for (let backwards: HistoryQuery = { ...query, upTo: after, reverse: true }; ; ) {
+      const page = await this.#read(backwards);
       if (page.entries.length > 0 || page.next === undefined) return page;
-      upTo = page.next - 1;
+      backwards = continuedAfter(backwards, page.next);
     }
   }
 }

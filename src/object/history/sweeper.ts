@@ -1,14 +1,12 @@
 import { type Clock, sleep } from "../../base/clock.ts";
 import type { QueryOptions } from "../../client/call-options.ts";
+import { sweepPauseMs } from "../events/retention.ts";
 import { type CommitFeed, ERASURES, NEW_HISTORY } from "../executor/commit-feed.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { ask } from "../executor/store-reads.ts";
 import { HEAD, type Head, HISTORY_STATUS } from "../store/protocol.ts";
 import { type HistoryStatus, SWEEP_HISTORY, type SweepHistory } from "./log/format.ts";
 
-/** The bounds on the pause between two sweeps. Each takes local reads, and commands only if there is something to remove. */
-const MIN_PAUSE_MS = 1_000;
-const MAX_PAUSE_MS = 60_000;
 /** How long a sweep waits for further erasures. It scans all retained events once, however many erasures it serves. */
 const BATCH_MS = 100;
 
@@ -55,7 +53,7 @@ export async function runSweeps(
     pause = new AbortController();
     const status = await removeHidden(session, feed.clock, { signal, consistency: "local" }).catch(() => undefined);
     const keepMs = Math.min(...(status?.logs.map((log) => log.keepMs ?? Number.POSITIVE_INFINITY) ?? [0]));
-    await sleep(feed.clock, Math.min(MAX_PAUSE_MS, Math.max(MIN_PAUSE_MS, keepMs / 10)), pause.signal);
+    await sleep(feed.clock, sweepPauseMs(keepMs), pause.signal);
     if (pause.signal.aborted) await sleep(feed.clock, BATCH_MS, signal);
   }
 }

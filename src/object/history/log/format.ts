@@ -100,6 +100,11 @@ export interface HistoryQuery {
   readonly reverse?: boolean | undefined;
 }
 
+/** The query for the entries that follow one which `query` has read, in its direction. */
+export function continuedAfter<Query extends Omit<HistoryQuery, "ask">>(query: Query, position: number): Query {
+  return query.reverse ? { ...query, upTo: position - 1 } : { ...query, after: position };
+}
+
 /** Some entries. It may be empty although more follow. */
 export interface HistoryPage extends Pick<Ledger, "last" | "gaps" | "erasures">, Pick<ClassLog, "dropped"> {
   readonly entries: readonly (readonly [position: number, entry: StoredEntry])[];
