@@ -1,5 +1,5 @@
 import type { StateRecord } from "../../machine/offers.ts";
-import { nameOf, QUEUE_MARK, queueIn, SINGLETON } from "../common/object-names.ts";
+import { QUEUE_MARK, queueIn, SINGLETON } from "../common/object-names.ts";
 import { identityAt } from "../events/identity.ts";
 import { FIRST_OBJECT } from "../format/data-kind.ts";
 import type { HistoryStatus } from "../history/log/format.ts";
@@ -10,7 +10,7 @@ import { ERASED_EVENT, eventsAfter, HEAD, HISTORY_STATUS } from "../store/protoc
 import type { Handout, StoredRate } from "../store/rates.ts";
 import type { StoredTimer } from "../store/timers.ts";
 import type { Json } from "../values/format.ts";
-import { hashOfFields, historyLines, latestEntries } from "./history-lines.ts";
+import { historyLines, withLatestEntries } from "./history-lines.ts";
 import {
   type CallbackLine,
   type EventLine,
@@ -42,11 +42,7 @@ export async function* exportLines(stored: StoredObjects): AsyncGenerator<Line> 
   for (const { class: className, name, fields, unique, each } of await indexesOf(stored)) {
     yield { type: "index", class: className, name, fields, unique, ...(each !== undefined && { each }) };
   }
-  const latest = await latestEntries(stored, history);
-  for await (const line of objectLines(stored)) {
-    const position = latest.get(nameOf(line.class, line.id));
-    yield position === undefined ? line : { ...line, latestEntry: { position, hash: hashOfFields(line) } };
-  }
+  yield* withLatestEntries(stored, history, objectLines(stored));
   yield* historyLines(stored, history);
   yield* timerLines(stored);
   yield* taskLines(stored);

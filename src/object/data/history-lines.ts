@@ -1,3 +1,4 @@
+import type { StateRecord } from "../../machine/offers.ts";
 import { hashOf } from "../common/ids.ts";
 import { nameOf } from "../common/object-names.ts";
 import {
@@ -41,18 +42,38 @@ export async function* storedEntries(
   }
 }
 
-/** By object, the position of the entry that has led to its present fields, if that is known and kept. */
-export async function latestEntries(stored: StoredObjects, { logs, recorded }: HistoryStatus) {
-  const positions = new Map<string, number>();
-  for (const { class: className, since, dropped } of logs.filter((log) => recorded.includes(log.class))) {
-    for await (const page of stored.records(OBJECT_HISTORY_PREFIX + nameOf(className, ""))) {
-      for (const [key, position] of page as readonly (readonly [string, number])[]) {
-        const object = key.slice(OBJECT_HISTORY_PREFIX.length, key.indexOf("\0"));
-        if (key === latestEntryKey(object) && position > Math.max(since, dropped)) positions.set(object, position);
-      }
-    }
+/**
+ * Adds to the line of each recorded object the entry that has led to its present fields, if that is known and kept.
+ * @param lines in the order of the store's keys. The records of entries have the same order, so it holds one page of them.
+ */
+export async function* withLatestEntries(
+  stored: StoredObjects,
+  { logs, recorded }: HistoryStatus,
+  lines: AsyncIterable<ObjectLine>,
+): AsyncGenerator<ObjectLine> {
+  const floors = new Map(logs.map((log) => [log.class, Math.max(log.since, log.dropped)]));
+  const valueAt = ascendingLookup(stored.records(OBJECT_HISTORY_PREFIX));
+  for await (const line of lines) {
+    const position = recorded.includes(line.class) && (await valueAt(latestEntryKey(nameOf(line.class, line.id))));
+    const isKept = typeof position === "number" && position > (floors.get(line.class) ?? 0);
+    yield isKept ? { ...line, latestEntry: { position, hash: hashOfFields(line) } } : line;
   }
-  return positions;
+}
+
+/** Returns a function that looks up the values of ascending keys, in one pass over the pages. */
+function ascendingLookup(pages: AsyncIterable<readonly StateRecord[]>): (key: string) => Promise<unknown> {
+  const iterator = pages[Symbol.asyncIterator]();
+  let page: readonly StateRecord[] | undefined = [];
+  let at = 0;
+  return async (key) => {
+    while (page !== undefined) {
+      const record = page[at];
+      if (record === undefined) [page, at] = [(await iterator.next()).value, 0];
+      else if (record[0] < key) at++;
+      else return record[0] === key ? record[1] : undefined;
+    }
+    return undefined;
+  };
 }
 
 export function hashOfFields({ fields, shared = [] }: ObjectLine): string {

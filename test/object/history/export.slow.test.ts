@@ -114,6 +114,34 @@ test("history survives an export and an import, without what is erased or droppe
   expect(old?.[0]).toEqual({ path: ["name"], after: "" });
 });
 
+test("an export finds each object's latest entry without reading ahead", async () => {
+  const cluster = new MemoryCluster();
+  await using app = await cluster.openMany(CLASSES);
+  const ids = ["a", "a b", "a~", "ab", "gone", "é", "😀", "\uffff"];
+  for (const name of ["first", "second"])
+    for (const id of ids) for (const objects of [app.Customer, app.Note, app.Plain]) await objects.get(id).rename(name);
+  await app.Customer.delete("gone");
+  const expected = new Map<string, number>();
+  for (const name of ["Customer", "Note"] as const)
+    for (const { id, position } of await all(app[name].changes())) expected.set(`${name} ${id}`, position);
+  expected.delete("Customer gone");
+
+  let read = 0;
+  async function* records(prefix: string) {
+    for (const record of cluster.store.state.entries({ prefix })) {
+      read++;
+      yield [record];
+    }
+  }
+  const found = new Map<string, number>();
+  for await (const line of exportLines({ ...storedIn(cluster), records })) {
+    if (line.type !== "object" || line.latestEntry === undefined) continue;
+    if (found.size === 0) expect(read).toBeLessThan(ids.length);
+    found.set(`${line.class} ${line.id}`, line.latestEntry.position);
+  }
+  expect(found).toEqual(expected);
+});
+
 const HEADER = {
   type: "flotilla-objects",
   format: 9,
