@@ -119,7 +119,8 @@ test("an owner of an earlier version is sent nothing that it would not understan
   const received: string[] = [];
   const earlier = openLivenessSocket(directory, newSocketName(), (socket) => {
     socket.on("error", () => {});
-    writeFrame(socket, { kind: "greeting", protocol: PROTOCOL, machine: machineKind(undefined), challenge: "c" });
+    const challenge = `c${received.length}`;
+    writeFrame(socket, { kind: "greeting", protocol: PROTOCOL, machine: machineKind(undefined), challenge });
     readFrames(
       socket,
       () => 1_000,
@@ -136,5 +137,11 @@ test("an owner of an earlier version is sent nothing that it would not understan
     message: expect.stringContaining("a version of flotilla without archives"),
   });
   await guest.stop();
-  expect(received).toEqual(["proof"]);
+  const purging = await share(directory);
+  expect(await raftError(purging.purgeStep({ step: "begin" }, new AbortController().signal))).toMatchObject({
+    code: "ERR_INVALID_OPTION",
+    message: expect.stringContaining("runs an earlier version of flotilla"),
+  });
+  await purging.stop();
+  expect(received).toEqual(["proof", "proof"]);
 });

@@ -2,6 +2,7 @@ import { Etcd3 } from "etcd3";
 import { expect, onTestFinished, test } from "vitest";
 import { startEtcd } from "../../../src/etcd/index.ts";
 import { open } from "../../../src/index.ts";
+import { problemLog } from "../../archive/fixtures/clusters.ts";
 import { EtcdServers, hasEtcd } from "../../hosts/etcd-servers.ts";
 import { Customer, KEPT, keepCalling, SECRET, storeAndForget } from "./fixtures/customers.ts";
 
@@ -15,6 +16,34 @@ test.skipIf(!hasEtcd)("so it does on the real etcd", async () => {
   onTestFinished(() => servers.stop());
   await servers.ready();
   await checkPurge(servers, true);
+});
+
+test("a purge fails if etcd refuses the compaction, and succeeds once the advice is followed", async () => {
+  await using server = await startEtcd({ peers: 1 });
+  const hosts = [...server.hosts];
+  const [anonymous, root] = [
+    new Etcd3({ hosts }),
+    new Etcd3({ hosts, auth: { username: "root", password: "secret" } }),
+  ];
+  for (const client of [anonymous, root]) onTestFinished(() => client.close());
+  for (const name of ["root", "app"]) {
+    await anonymous.user(name).create("secret");
+    await anonymous.role(name).create();
+    await anonymous.user(name).addRole(name);
+  }
+  await anonymous.role("app").grant({ permission: "Readwrite", range: anonymous.range({ prefix: "app/" }) });
+  await anonymous.auth.authEnable();
+
+  const etcd = { hosts, prefix: "app/", compact: true, auth: { username: "app", password: "secret" } };
+  await using app = await open({ Customer }, { etcd, logger: problemLog().logger });
+  await app.Customer.get("a").move(SECRET);
+  await app.Customer.erase("a");
+  await expect(app.purge()).rejects.toMatchObject({
+    code: "ERR_STORAGE_FAILED",
+    message: expect.stringContaining("needs the role root"),
+  });
+  await root.user("app").addRole("root");
+  await app.purge();
 });
 
 async function checkPurge(server: { readonly hosts: readonly string[] }, compact: boolean): Promise<void> {
