@@ -16,7 +16,10 @@ export interface PurgeOptions {
   readonly timeoutMs?: number | undefined;
   /** Ends the purge with `ERR_ABORTED`. */
   readonly signal?: AbortSignal | undefined;
-  /** Called when a step begins, and when it has waited for a second. The `logger` receives the same messages. */
+  /**
+   * Called when a step begins, and when it has waited for a second. The `logger` receives the same messages. If it throws or
+   * rejects, the purge ends with that error.
+   */
   readonly onProgress?: ((progress: PurgeProgress) => void) | undefined;
 }
 
@@ -91,11 +94,11 @@ export class Purge {
     if (invalid !== undefined) throw invalid;
     if (typeof onProgress !== "function") throw invalidOption("onProgress", "a function", onProgress);
     if (signal?.aborted) throw aborted(signal);
+    const ended = deferred();
     const purge = new Purge((progress) => {
       context.inform(`purge: ${progress.message}`);
-      onProgress(progress);
+      Promise.resolve(onProgress(progress)).catch(ended.reject);
     });
-    const ended = deferred();
     const onAbort = () => ended.reject(aborted(signal as AbortSignal));
     const onTimeout = () => {
       const what = `the purge, which may be repeated, did not get past "${messageOf(purge.#state)}"`;

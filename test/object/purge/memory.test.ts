@@ -31,6 +31,16 @@ test.each([
   expect(error).toMatchObject({ code: "ERR_INVALID_OPTION", message: expect.stringContaining(text) });
 });
 
+test("a purge ends with the error of onProgress, also of an async one", async () => {
+  await using app = await openInMemory({ Customer });
+  const error = new Error("no progress bar");
+  const fail = () => {
+    throw error;
+  };
+  await expect(app.purge({ onProgress: fail })).rejects.toBe(error);
+  await expect(app.purge({ onProgress: async () => fail() })).rejects.toBe(error);
+});
+
 test("a class named purge hides the method, which the warning's advice reaches", async () => {
   const { lines, logger } = recorder();
   await using app = await openInMemory({ purge: Customer }, { logger });
