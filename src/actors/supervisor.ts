@@ -323,7 +323,8 @@ export class Supervisor extends BaseEngine implements Engine {
    * interrupted: the cluster may have one more peer until then.
    * @throws RaftError
    * - `ERR_TIMEOUT`, whose `cause` is what it was waiting for, if it was,
-   * - `ERR_STORAGE_FULL` if a disk has no room for one more copy of the live data,
+   * - `ERR_STORAGE_FULL` if a disk has no room for about 2.5 times the live data,
+   * - `ERR_INVALID_OPTION` if the directory has written to an archive, but was started without `archive`,
    * - `ERR_ARCHIVE_MISMATCH`, `ERR_ABORTED`, and the errors of {@link Supervisor.replacePeer}.
    */
   async purge(options: PurgeOptions = {}): Promise<void> {

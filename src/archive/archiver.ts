@@ -347,7 +347,9 @@ export class Archiver {
     const page = await log.read(head.lastIndex + 1, SEGMENT_BYTES);
     if (page !== undefined) return sequence.append(page, committed);
     const problem = `the entries after ${head.lastIndex} were compacted before they reached ${this.#files.url}`;
-    const message = `${problem}, so the archive has a gap, and continues from a new base. To avoid gaps, raise maxLogBytes`;
+    const advice =
+      "To avoid gaps, raise maxLogBytes, and give the option archive to every process that opens the directory";
+    const message = `${problem}, so the archive has a gap, and continues from a new base. ${advice}`;
     if (this.#gapAfter !== head.lastIndex) this.#options.report("warn", new RaftError("ERR_ARCHIVE_FAILED", message));
     this.#gapAfter = head.lastIndex;
     await this.#beginHistory();

@@ -92,6 +92,11 @@ export class Writers {
     return run.ends.some((end) => end.term === lastTerm && lastIndex <= end.lastIndex);
   }
 
+  /** The archive to which the latest run has written, or has tried to. */
+  get lastUrl(): string | undefined {
+    return this.#writers.at(-1)?.url;
+  }
+
   /** Whether an earlier run has written to this archive, or has tried to. */
   hasWritten(url: string): boolean {
     return this.#writers.some((writer) => writer.url === url && writer.id !== this.id);

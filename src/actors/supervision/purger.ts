@@ -1,3 +1,4 @@
+import { WRITERS_FILE } from "../../archive/has-writers.ts";
 import { invariant, RaftError, type RaftErrorCode } from "../../base/errors.ts";
 import { blockedBy, type PurgeAnswer, type PurgeState } from "../../client/purge.ts";
 import type { ClusterDirectories } from "../../directory/cluster-directories.ts";
@@ -24,6 +25,8 @@ export interface PurgerOptions {
   readonly membership: Membership;
   readonly directories: Pick<ClusterDirectories, "space" | "deleteLeftovers">;
   readonly archiving: Archiving | undefined;
+  /** The URL of the archive to which the directory has last written, in this run or an earlier one. */
+  readonly lastArchive: string | undefined;
 }
 
 /**
@@ -40,8 +43,14 @@ export class Purger {
     this.#options = options;
   }
 
-  /** See `PurgeStep`. @throws RaftError as `Membership.replace` does, unless the error is transient. */
+  /**
+   * See `PurgeStep`.
+   * @throws RaftError as `Membership.replace` does, unless the error is transient; `ERR_INVALID_OPTION` if the directory has an
+   * archive, but this run does not.
+   */
   async step(state: PurgeState, limits: Limits): Promise<PurgeAnswer> {
+    const { archiving, lastArchive } = this.#options;
+    if (archiving === undefined && lastArchive !== undefined) throw archiveLeftOut(lastArchive);
     try {
       return await this.#take(state, limits);
     } catch (error) {
@@ -137,11 +146,18 @@ export class Purger {
   async #checkSpace(successor: PeerId): Promise<void> {
     const { freeBytes } = await this.#options.directories.space(successor);
     if (freeBytes >= RESERVE_BYTES) return;
-    const advice = `A purge needs room for one more copy of the live data, and ${RESERVE_BYTES >> 20} MiB`;
+    const advice = `A purge needs room for about 2.5 times the live data, and ${RESERVE_BYTES >> 20} MiB`;
     throw new RaftError("ERR_STORAGE_FULL", `${successor} was deleted before it filled its disk. ${advice}`);
   }
 }
 
 function waiting(message: string): RaftError {
   return new RaftError("ERR_TIMEOUT", message);
+}
+
+function archiveLeftOut(url: string): RaftError {
+  const problem = `purge: the directory has written to the archive ${url}, but its owner was started without the option archive`;
+  const harm = "A purge would leave a gap in that archive, and the deleted data in its latest state";
+  const advice = `Start with that option. If you no longer use the archive, stop the app and delete each file ${WRITERS_FILE}`;
+  return new RaftError("ERR_INVALID_OPTION", `${problem}. ${harm}. ${advice}`);
 }

@@ -392,6 +392,7 @@ class Supervision {
       membership: this.membership,
       directories: this.#directories,
       archiving: this.#archiving,
+      lastArchive: this.#writers?.lastUrl,
     });
   }
 

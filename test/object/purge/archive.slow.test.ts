@@ -1,4 +1,4 @@
-import { readdirSync } from "node:fs";
+import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { inspectArchive } from "../../../src/archive/inspect-archive.ts";
@@ -78,4 +78,30 @@ test("a process with an archive does not purge through an owner without one", as
   expect(answer).toMatchObject({ obstacle: { message: expect.stringContaining("without the option archive") } });
   await owner.stop();
   await expect.poll(() => attached.purgeStep({ step: "begin" }, new AbortController().signal)).toHaveProperty("step");
+});
+
+test("a script without the directory's archive is refused, leaves no gap, and can give the archive up", async () => {
+  const { directory, url } = newPlace();
+  const { logger, problems } = problemLog();
+  const options = { directory, peers: 1, logger };
+  const archive = async () => {
+    await using app = await open({ Customer }, { ...options, archive: url });
+    await app.Customer.get("a").visit();
+    await app.archived(PATIENT);
+  };
+  await archive();
+  {
+    await using script = await open({ Customer }, options);
+    await script.Customer.erase("a");
+    for (const purging of [script, script.supervisor]) {
+      const message = expect.stringMatching(/started without the option archive.* delete each file archive@writers$/);
+      expect(await raftError(purging.purge())).toMatchObject({ code: "ERR_INVALID_OPTION", message });
+    }
+  }
+  await archive();
+  expect([(await inspectArchive(url)).ranges.length, problems]).toEqual([1, []]);
+
+  rmSync(join(directory, "archive@writers"));
+  await using app = await open({ Customer }, options);
+  await app.purge();
 });
