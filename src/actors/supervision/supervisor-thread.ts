@@ -404,7 +404,11 @@ class Supervision {
 
   /** Starts a peer, after a stop that was requested earlier. */
   startPeer(id: PeerId): Promise<void> {
-    const start = () => this.peer(id).start();
+    const start = async () => {
+      if (this.#stopped !== undefined)
+        throw new RaftError("ERR_STOPPED", `the supervisor stopped before ${id} started`);
+      await this.peer(id).start();
+    };
     // Like `stopPeer`, it waits directly on that stop, so that the calls keep their order.
     return this.#stopping.get(id)?.then(start, start) ?? start();
   }
