@@ -1,8 +1,12 @@
+import { setTimeout } from "node:timers/promises";
 import { type ClassObjects, type HistoryEntry, RaftError } from "flotilla";
 import type { Product } from "./product.ts";
 import { commit, positionIn, SCHEMA, type Sql, write } from "./tables.ts";
 
 type Products = ClassObjects<typeof Product>;
+
+/** A follower waits out an outage, but the reads of `refill` and `copy` fail with these. */
+const UNAVAILABLE = ["ERR_TIMEOUT", "ERR_NOT_LEADER", "ERR_PEER_DOWN", "ERR_OVERLOADED", "ERR_UNKNOWN_OUTCOME"];
 
 /** Keeps the tables up to date until the signal is aborted. Nothing else may use this connection meanwhile. */
 export async function mirror(products: Products, sql: Sql, signal: AbortSignal): Promise<void> {
@@ -13,8 +17,10 @@ export async function mirror(products: Products, sql: Sql, signal: AbortSignal):
       for await (const entry of products.changes({ after, follow: true, signal }))
         await commit(sql, () => apply(products, sql, entry));
     } catch (error) {
-      if (!(error instanceof RaftError && ["ERR_COMPACTED", "ERR_UNKNOWN_POSITION"].includes(error.code))) throw error;
-      sql.exec("delete from mirror");
+      const code = error instanceof RaftError ? error.code : "";
+      if (code === "ERR_COMPACTED" || code === "ERR_UNKNOWN_POSITION") sql.exec("delete from mirror");
+      else if (UNAVAILABLE.includes(code)) await setTimeout(100);
+      else throw error;
     }
   }
 }

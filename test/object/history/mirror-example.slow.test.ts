@@ -2,11 +2,11 @@ import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "libsql";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { mirror } from "../../../examples/history/mirror.ts";
 import { Product } from "../../../examples/history/product.ts";
 import { positionIn, type Sql } from "../../../examples/history/tables.ts";
-import type { ClassObjects } from "../../../src/index.ts";
+import { type ClassObjects, RaftError } from "../../../src/index.ts";
 import { BEGIN } from "../../../src/object/store/protocol.ts";
 import { openInMemory } from "../../../src/testing/index.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
@@ -42,7 +42,8 @@ async function expectMirrored(products: Products, sql: Database.Database, work =
   const mirroring = mirror(products, used, stopping.signal);
   const caughtUp = async () => {
     const last = (await all(products.changes())).at(-1)?.position ?? 0;
-    const hasCaughtUp = () => !sql.inTransaction && (positionIn(sql) ?? -1) >= last;
+    // If the mirror fails, the poll outlives the test, and libsql aborts the process when a closed connection is used.
+    const hasCaughtUp = () => !sql.open || (!sql.inTransaction && (positionIn(sql) ?? -1) >= last);
     await Promise.race([mirroring, expect.poll(hasCaughtUp, { interval: 1, timeout: 10_000 }).toBeTruthy()]);
   };
   await caughtUp();
@@ -133,6 +134,13 @@ test("the mirror fills the tables again if a restore has discarded its position"
   await cluster.store.propose([BEGIN, "", "id", cluster.time, "a restore"]);
   await restored.Product.get("later").offer("later", 2);
   await expectMirrored(restored.Product, sql);
+});
+
+test("the mirror outlasts an outage while it reads the objects", async () => {
+  await using app = await openShop();
+  const list = vi.spyOn(app.Product, "list").mockRejectedValueOnce(new RaftError("ERR_NOT_LEADER", "no leader"));
+  await expectMirrored(app.Product, connect());
+  expect(list.mock.settledResults[0]?.type).toBe("rejected");
 });
 
 test("the mirror rejects with an error of the database, and leaves no transaction open", async () => {
