@@ -24,7 +24,7 @@ export type { ArchivedOptions } from "./client/archived.ts";
 export type { Proposed, ProposeOptions, QueryOptions, WaitOptions } from "./client/call-options.ts";
 export type { Engine } from "./client/engine.ts";
 export type { Consistency } from "./client/protocol.ts";
-export type { PurgeOptions, PurgeProgress } from "./client/purge.ts";
+export type { PurgeOptions, PurgeProgress, PurgeResult } from "./client/purge.ts";
 export { Session } from "./client/session.ts";
 export type { SessionOptions } from "./client/session-options.ts";
 export { durableKeyValueMap } from "./kv/map/durable-key-value.ts";

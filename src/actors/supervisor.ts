@@ -18,7 +18,7 @@ import { BaseEngine } from "../client/base-engine.ts";
 import type { Proposed, ProposeOptions, QueryOptions, WaitOptions } from "../client/call-options.ts";
 import { findPeer } from "../client/client.ts";
 import type { Engine } from "../client/engine.ts";
-import { Purge, type PurgeOptions, type PurgeStep } from "../client/purge.ts";
+import { Purge, type PurgeOptions, type PurgeResult, type PurgeStep } from "../client/purge.ts";
 import type { Session } from "../client/session.ts";
 import type { SessionOptions } from "../client/session-options.ts";
 import type { DirectoryOptions } from "../directory/locked-cluster.ts";
@@ -317,7 +317,7 @@ export class Supervisor extends BaseEngine implements Engine {
   /**
    * Resolves when the directory's files hold nothing that had left the state before the call, which also gives its disk space
    * back. It replaces each peer, learners too, with one that has a new id, and deletes the folders of former peers. With
-   * `archive` it then uploads a base, so that retention removes the rest after `retainMs`.
+   * `archive` it then uploads a base, so that retention removes the rest after {@link PurgeResult.archivedUntil}.
    *
    * Commands continue meanwhile. While a peer, a directory or the archive is unavailable, it waits. Repeat a purge that was
    * interrupted: the cluster may have one more peer until then.
@@ -327,13 +327,13 @@ export class Supervisor extends BaseEngine implements Engine {
    * - `ERR_INVALID_OPTION` if the directory has written to an archive, but was started without `archive`,
    * - `ERR_ARCHIVE_MISMATCH`, `ERR_ABORTED`, and the errors of {@link Supervisor.replacePeer}.
    */
-  async purge(options: PurgeOptions = {}): Promise<void> {
+  async purge(options: PurgeOptions = {}): Promise<PurgeResult> {
     const { logger, isReadOnly } = this.#options;
     if (isReadOnly)
       throw new RaftError("ERR_READ_ONLY", "purge() replaces the stores, but they were opened with readOnly: true");
     const inform = (message: string) => logger && logText(logger, "info", message);
     const stallCause = () => this.#backend.stallCause();
-    await Purge.run(options, { inform, stallCause }, (purge) => purge.takeSteps(this.purgeStep));
+    return Purge.run(options, { inform, stallCause }, (purge) => purge.takeSteps(this.purgeStep));
   }
 
   /**

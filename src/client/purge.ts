@@ -5,7 +5,7 @@ import type { RaftError } from "../base/errors.ts";
 import { invalidOption } from "../base/invalid-option.ts";
 import { strictOptions } from "../base/option-names.ts";
 import type { PeerId } from "../raft/message.ts";
-import { clearTimeout, delay, MAX_TIMER_MS, performance, setTimeout } from "../timers.ts";
+import { clearTimeout, delay, MAX_TIMER_MS, performance, setTimeout, wallNow } from "../timers.ts";
 import { aborted, late } from "./call-errors.ts";
 import { invalidTimeout, WAIT_NAMES } from "./call-options.ts";
 import type { StallCause } from "./stall-cause.ts";
@@ -33,12 +33,24 @@ export interface PurgeProgress {
   readonly obstacle?: RaftError;
 }
 
+/** The result of `purge`. */
+export interface PurgeResult {
+  /**
+   * The time after which the archive's retention removes the data: the owner's `retainMs` from the end of the purge. The
+   * files go at the next check, which a running app makes at least hourly. With `retainMs: Infinity` it is the latest valid
+   * `Date`. Undefined without an archive.
+   */
+  readonly archivedUntil: Date | undefined;
+}
+
 /**
  * The next step of a purge, with all that it needs. The caller keeps it, so the cluster has no record of a purge, and
  * another owner of the directory can continue one. `segment` is the archive's first one that has only later entries.
  */
 export type PurgeState =
-  | { readonly step: "begin" | "compact" | "done" }
+  | { readonly step: "begin" | "compact" }
+  /** `retainMs` is that of the archive, if there is one. An owner of an earlier version leaves it out. */
+  | { readonly step: "done"; readonly retainMs?: number }
   /** Snapshots must cover the log up to `position`: an index, or on etcd a generation. */
   | { readonly step: "snapshot"; readonly position: number }
   | { readonly step: "replace"; readonly peers: readonly PeerId[]; readonly total: number; readonly segment: number }
@@ -62,6 +74,8 @@ const TIMEOUT_MS = 600_000;
 const POLL_MS = 50;
 /** An obstacle is reported when it has lasted this long, and explains a timeout if it was seen this recently. */
 const OBSTACLE_MS = 1_000;
+/** The latest time that a `Date` can hold. */
+const MAX_TIME = 8.64e15;
 const MESSAGES = {
   begin: "beginning",
   snapshot: "taking snapshots",
@@ -87,14 +101,14 @@ export class Purge {
    * Runs a procedure within the limits of the options.
    * @throws RaftError `ERR_INVALID_OPTION`, `ERR_TIMEOUT` or `ERR_ABORTED`; what the procedure or `onProgress` throws.
    */
-  static async run(options: PurgeOptions, context: PurgeContext, procedure: (purge: Purge) => Promise<void>) {
+  static async run<Result>(options: PurgeOptions, context: PurgeContext, procedure: (purge: Purge) => Promise<Result>) {
     PURGE.check(options);
     const { timeoutMs = TIMEOUT_MS, signal, onProgress = () => {} } = options;
     const invalid = invalidTimeout(timeoutMs);
     if (invalid !== undefined) throw invalid;
     if (typeof onProgress !== "function") throw invalidOption("onProgress", "a function", onProgress);
     if (signal?.aborted) throw aborted(signal);
-    const ended = deferred();
+    const ended = deferred<Result>();
     const purge = new Purge((progress) => {
       context.inform(`purge: ${progress.message}`);
       Promise.resolve(onProgress(progress)).catch(ended.reject);
@@ -108,7 +122,7 @@ export class Purge {
     const timer = timeoutMs <= MAX_TIMER_MS ? setTimeout(onTimeout, timeoutMs) : undefined;
     try {
       procedure(purge).then(ended.resolve, ended.reject);
-      await ended.promise;
+      return await ended.promise;
     } finally {
       clearTimeout(timer);
       forgetAbort(signal, onAbort);
@@ -131,11 +145,11 @@ export class Purge {
   }
 
   /** Takes all steps of an engine. */
-  async takeSteps(take: PurgeStep): Promise<void> {
+  async takeSteps(take: PurgeStep): Promise<PurgeResult> {
     for (;;) {
       this.signal.throwIfAborted();
       this.#report({ step: this.#state.step, message: messageOf(this.#state) });
-      if (this.#state.step === "done") return;
+      if (this.#state.step === "done") return resultOf(this.#state.retainMs);
       this.#state = await this.#repeat(take);
       this.#blocked = undefined;
     }
@@ -160,6 +174,14 @@ export class Purge {
   get #obstacle(): RaftError | undefined {
     return this.#blocked && performance.now() - this.#blocked.at < OBSTACLE_MS ? this.#blocked.obstacle : undefined;
   }
+}
+
+/**
+ * Retention deletes what precedes a base once both the time in its name and the store's time of its listing are `retainMs` old.
+ * The name's time is from before the upload, so it would promise too much. The present is after both.
+ */
+function resultOf(retainMs: number | undefined): PurgeResult {
+  return { archivedUntil: retainMs === undefined ? undefined : new Date(Math.min(wallNow() + retainMs, MAX_TIME)) };
 }
 
 function messageOf(state: PurgeState): string {

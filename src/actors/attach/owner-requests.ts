@@ -65,6 +65,26 @@ export class OwnerRequests {
   }
 }
 
+/**
+ * Completes the last step of a purge through an owner that has an archive, but is of a version that does not report its `retainMs`.
+ * @param ownMs the `retainMs` of this process. Without that, no time can be promised.
+ */
+export function withRetention(
+  take: PurgeStep,
+  ownMs: number | undefined,
+  warn: (warning: RaftError) => void,
+): PurgeStep {
+  return async (state, signal) => {
+    const answer = await take(state, signal);
+    if (!("step" in answer) || answer.step !== "done" || answer.retainMs !== undefined) return answer;
+    const retainMs = ownMs ?? Number.POSITIVE_INFINITY;
+    const problem =
+      "the process that owns the directory runs an earlier version of flotilla, which does not report its own";
+    warn(new RaftError("ERR_INVALID_OPTION", `purge: archivedUntil assumes retainMs: ${retainMs}, since ${problem}`));
+    return { ...answer, retainMs };
+  };
+}
+
 /** Why an owner does not archive, and what to do. */
 export function withoutArchive(archives: false | undefined): string {
   return archives === false

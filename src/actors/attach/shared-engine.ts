@@ -44,7 +44,7 @@ import { pollerOf, writeFrame } from "./frames.ts";
 import { GuestPorts } from "./guest-ports.ts";
 import { machineKind, type Welcome } from "./messages.ts";
 import { type Ownership, ownOrAttach } from "./own-or-attach.ts";
-import { OwnerRequests, withoutArchive } from "./owner-requests.ts";
+import { OwnerRequests, withoutArchive, withRetention } from "./owner-requests.ts";
 import type { Survey } from "./survey.ts";
 
 /** What a shared cluster needs from the supervisor of the process that owns the directory. */
@@ -411,7 +411,10 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
     const requests = new OwnerRequests(socket, welcome, this.#options.isReadOnly ?? false);
     if (!archives && this.#options.archive !== undefined) this.#warnOfNoArchive(withoutArchive(archives));
     this.#setArchiver(requests.archived, archives === true);
-    this.#ownerPurgeStep = requests.purgeStep;
+    const warn = (warning: RaftError) => this.#client.warn(warning);
+    this.#ownerPurgeStep = archives
+      ? withRetention(requests.purgeStep, this.#options.archive?.retainMs, warn)
+      : requests.purgeStep;
     listen((message) => {
       if (message.kind === "event") this.#publish(eventOf(message.event));
       else if (message.kind === "lost") this.#onLost(fromErrorData(message.error));

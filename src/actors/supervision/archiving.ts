@@ -20,16 +20,19 @@ export interface ArchivingOptions extends Omit<Parameters<typeof openArchiver>[0
 /** An archiver that reads the peers' logs, and the calls that wait for it. */
 export class Archiving {
   readonly archiver: Archiver;
+  readonly retainMs: number;
   readonly #cell: ArchiveCell;
 
   /** Call this before any peer starts. @throws RaftError as `openArchiver` does. */
   static async open({ cell, peers, ...options }: ArchivingOptions): Promise<Archiving> {
     const shared = new ArchiveCell(cell);
-    return new Archiving(await openArchiver({ ...options, log: new PeerLogs(shared, peers) }), shared);
+    const archiver = await openArchiver({ ...options, log: new PeerLogs(shared, peers) });
+    return new Archiving(archiver, shared, options.settings.retainMs);
   }
 
-  private constructor(archiver: Archiver, cell: ArchiveCell) {
+  private constructor(archiver: Archiver, cell: ArchiveCell, retainMs: number) {
     this.archiver = archiver;
+    this.retainMs = retainMs;
     this.#cell = cell;
   }
 
