@@ -6,6 +6,7 @@ import { SESSION_HEADER_BYTES } from "../machine/sessions.ts";
 import { Call, type CallOptions, DEFAULT_OPTIONS, type Reject } from "./call.ts";
 import { withCallersStack } from "./call-errors.ts";
 import { type Proposed, QUERY_NAMES, type QueryOptions, WAIT_NAMES, type WaitOptions } from "./call-options.ts";
+import { dropResults } from "./drop-results.ts";
 import type { Restarts } from "./restarts.ts";
 import type { SessionHost, SessionOptions } from "./session-options.ts";
 import { SessionPipeline } from "./session-pipeline.ts";
@@ -79,12 +80,18 @@ export class Session {
     return this.#host.pause(ms);
   }
 
+  /** @internal See `dropResults`. It concerns all sessions of the cluster. */
+  dropResults(signal: AbortSignal): Promise<void> {
+    return dropResults(this.#host, signal);
+  }
+
   /**
    * Applies a command exactly once. You need not await one command before you propose the next: they are applied in
    * order. A command that cannot be delivered blocks the later ones.
    * @throws RaftError `ERR_UNKNOWN_OUTCOME` if the deadline passes or the signal aborts while an attempt may still
    * succeed; `ERR_SESSION_EXPIRED`, with an `outcome`, if the session had expired; `ERR_OVERLOADED` at once, in which
-   * case the command was not applied.
+   * case the command was not applied; `ERR_SESSION_CONFLICT` with the outcome `applied` if the reply was lost, and a purge
+   * has dropped the result before it was requested again.
    */
   propose<Result = unknown>(
     command: unknown,

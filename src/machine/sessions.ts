@@ -32,6 +32,9 @@ export const MAX_SESSIONS = 10_000;
  */
 export const MAX_RESULTS = 1_024;
 
+/** The query that a replica answers itself, with {@link Sessions.acknowledgements}. */
+export const ACKNOWLEDGEMENTS = "\0flotilla.acknowledgements";
+
 /** The fields before the command in an entry's data. */
 export interface SessionHeader {
   readonly session: number;
@@ -199,6 +202,18 @@ export class Sessions {
     return applied;
   }
 
+  /**
+   * The headers of the entries that would drop every cached result that may hold data. Their sequence number is 0, so each
+   * counts as a duplicate, which acknowledges results and consumes no number of the session's client.
+   */
+  acknowledgements(): SessionHeader[] {
+    return [...this.#sessions].flatMap(([id, session]) => {
+      const count = [...session.results].findLastIndex(mayHoldData) + 1;
+      if (count === 0) return [];
+      return { session: id, sequence: 0, acknowledged: firstKept(session) + count, owner: session.owner };
+    });
+  }
+
   /** A frozen view of the table, with one record per session. The records are encoded lazily. */
   freeze(): { readonly count: number; readonly records: Iterable<Uint8Array> } {
     const frozen: Parameters<typeof recordOf>[] = [];
@@ -275,6 +290,11 @@ export class Sessions {
     this.#latest = session;
     this.#latestId = id;
   }
+}
+
+/** False for a result that only tells whether its command has succeeded. */
+function mayHoldData(kept: unknown): boolean {
+  return [kept].flat().some((part) => part != null && typeof part !== "boolean");
 }
 
 /** Drops the results of the commands before `sequence`. */

@@ -14,7 +14,7 @@ import {
   preparesQueries,
   restoresGradually,
 } from "../machine/offers.ts";
-import { SESSION_HEADER_BYTES, Sessions } from "../machine/sessions.ts";
+import { ACKNOWLEDGEMENTS, SESSION_HEADER_BYTES, Sessions } from "../machine/sessions.ts";
 import { joinContent, splitContent } from "../machine/snapshot-content.ts";
 import type { ApplyContext, StateMachine } from "../machine/state-machine.ts";
 import type { AppliedEntry } from "../monitoring/trace.ts";
@@ -182,6 +182,7 @@ export class Replica {
       const refusal = { code: "ERR_INVALID_COMMAND", outcome: "not-applied" } as const;
       return { result: undefined, threw: { name: "RaftError", message: `query: ${headlineOf(error)}`, refusal } };
     }
+    if (query === ACKNOWLEDGEMENTS) return { result: this.#sessions.acknowledgements(), threw: undefined };
     this.#calls.enter("query", this.#lastApplied);
     const work = isPrepared || this.#preparing === undefined ? undefined : prepareQuery(this.#preparing, query);
     const answer = work === undefined ? answerQuery(this.#machine, query) : { work };
