@@ -45,6 +45,7 @@ export function rowsOf(keys: number): Row[] {
   const put = encode("PutRequest", { key: "small", value: VALUE.subarray(0, 100) });
   return [
     restart("restart-ends", 'restart with `verify: "ends"`', "ends"),
+    restart("restart-full", 'restart with `verify: "full"`', "full"),
     restart("restart", "restart with the default"),
     paging(keys, scaled(2_000)),
     largeRange(scaled(100_000)),
@@ -55,7 +56,7 @@ export function rowsOf(keys: number): Row[] {
   ];
 }
 
-function restart(name: string, label: string, verify?: "ends"): Row {
+function restart(name: string, label: string, verify?: "ends" | "full"): Row {
   return { name, label, prepare: (server) => server.stop(), measure: (server) => duration(() => server.start(verify)) };
 }
 

@@ -31,7 +31,7 @@ const FLAGS = {
   "client-crl-file": text,
   "cipher-suites": text,
   peers: { type: "string", default: "1" },
-  verify: { type: "string", default: "full" },
+  verify: { type: "string" },
   directories: text,
   repair: yes,
   version: yes,

@@ -54,7 +54,8 @@ Options, which are etcd's flags:
   --help                         this text
 
   --peers <n>                    not etcd's: the number of members, on consecutive ports (default: 1)
-  --verify <full|ends|false>     not etcd's: how much of the stores is checked for damage at the start (default: full)
+  --verify <full|ends|false>     not etcd's: how much of the stores is checked for damage at the start
+                                 (default: all, but in the background for large stores)
   --directories <paths>          not etcd's: existing directories on several disks, with commas between them, instead of
                                  --data-dir and --peers; a new cluster has one member in each
   --repair                       not etcd's: a member whose store is lost or damaged is replaced by a new one
@@ -126,7 +127,7 @@ async function serve(values: ReturnType<typeof parseFlags>): Promise<number> {
     metricsUrls,
     hostWhitelist: listOf(values["host-whitelist"]),
     cors: listOf(values.cors),
-    verify: parseVerify(values.verify),
+    verify: values.verify === undefined ? undefined : parseVerify(values.verify),
     logger: failureLogger,
     keepHistory: parseRetention(values["auto-compaction-mode"], values["auto-compaction-retention"]),
     limits: {

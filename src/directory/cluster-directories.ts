@@ -64,9 +64,13 @@ export interface ClusterDirectories {
   deleteLeftovers(): Promise<void>;
   /** The free space beside a peer's folder, and the size of that folder. */
   space(id: string): Promise<Space>;
+  /** Whether a peer's store is large and not suspect; see suspect-store.ts. */
+  mayDeferVerification(id: string): Promise<boolean>;
+  /** Records whether a peer's store is suspect, as far as possible. It is not flushed. It never rejects. */
+  setSuspect(id: string, isSuspect: boolean): Promise<void>;
   /**
-   * The watermarks recorded in the present directories; see watermark-file.ts. Those that fail or hang are left out. It
-   * never rejects.
+   * The watermarks recorded in the present directories; see watermark-file.ts. Those that fail or hang are left out. A
+   * directory that lacks some has been absent, so its stores become suspect. It never rejects.
    */
   readWatermarks(): Promise<Watermarks>;
   /** Records watermarks in all present directories, as far as possible. They are not flushed. It never rejects. */

@@ -10,6 +10,7 @@ import { adoptLock, type DirectoryLock, lockDirectory } from "../storage/lock/di
 import { lockFile } from "../storage/lock/lock-chain.ts";
 import type { HeldLock, RenewalOptions } from "../storage/lock/lock-renewer.ts";
 import type { Durability } from "../storage/store.ts";
+import { mayDeferVerification, setSuspect } from "../storage/suspect-store.ts";
 import { prepareStores, refuseOtherBoot } from "./boot-marker.ts";
 import { absent, localPeers } from "./copies.ts";
 import { refuseForeignFiles } from "./foreign-files.ts";
@@ -177,6 +178,15 @@ export class LockedDirectory {
   space(id: string): Space {
     this.checkIntact();
     return spaceOf(this.#path, id);
+  }
+
+  mayDeferVerification(id: string): boolean {
+    return mayDeferVerification(join(this.#path, id));
+  }
+
+  /** Does nothing without the lock. */
+  setSuspect(id: string, isSuspect: boolean): void {
+    if (this.isIntact()) setSuspect(join(this.#path, id), isSuspect);
   }
 
   /** The watermarks recorded beside this directory's stores. */

@@ -114,6 +114,14 @@ export class OnlyDirectory implements ClusterDirectories {
     return explainErrors(`cannot measure the folder of ${id}`, async () => this.#directory.space(id));
   }
 
+  async mayDeferVerification(id: string): Promise<boolean> {
+    return this.#directory.mayDeferVerification(id);
+  }
+
+  async setSuspect(id: string, isSuspect: boolean): Promise<void> {
+    this.#directory.setSuspect(id, isSuspect);
+  }
+
   async readWatermarks(): Promise<Watermarks> {
     return this.#directory.readWatermarks();
   }

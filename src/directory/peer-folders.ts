@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { removeTree, removeTreeSync } from "../base/busy-files.ts";
 import { RaftError } from "../base/errors.ts";
 import { renameSynced, syncNames } from "../storage/files/durable-files.ts";
+import { bytesOf } from "../storage/files/size.ts";
 import type { Identity } from "./identity.ts";
 
 /** The free and the used disk space of a peer. */
@@ -19,12 +20,6 @@ export interface Space {
 export function spaceOf(directory: string, id: string): Space {
   const { bavail, bsize } = statfsSync(directory);
   return { freeBytes: bavail * bsize, storeBytes: bytesOf(join(directory, id)), device: statSync(directory).dev };
-}
-
-function bytesOf(path: string): number {
-  const stats = statSync(path, { throwIfNoEntry: false });
-  if (!stats?.isDirectory()) return stats?.size ?? 0;
-  return readdirSync(path).reduce((sum, name) => sum + bytesOf(join(path, name)), 0);
 }
 
 /** The name under which the folder of a removed peer is kept. No peer can have it. */

@@ -29,6 +29,14 @@ export function mergeWatermarks(all: readonly Watermarks[]): Watermarks {
   return merged;
 }
 
+/** Whether `own` has missed a start or an exit of any of these stores that `all` records. */
+export function hasMissed(own: Watermarks, all: Watermarks, stores: readonly string[]): boolean {
+  return stores.some((store) => {
+    const [known, latest] = [own[store], all[store]];
+    return latest !== undefined && (known === undefined || isBehind(known, latest));
+  });
+}
+
 /** Merges the files in these folders of peers. */
 export function readWatermarks(folders: readonly string[]): Watermarks {
   return mergeWatermarks(folders.map((folder) => parse(() => readFileSync(join(folder, WATERMARK_FILE), "utf8"))));

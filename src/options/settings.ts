@@ -37,7 +37,7 @@ export interface Settings {
   readonly verify: Verify;
   /** Set if this process takes over from a running owner, so that calls are waiting for the start. */
   readonly replacesOwner?: true;
-  /** Set for a takeover: the start leaves the verification of the stores to the scrubber. */
+  /** Set without the option `verify`: the start may leave the verification of a store to the scrubber. */
   readonly defersVerification?: true;
   /** Set if this process proposes no commands, and so must not write to the archive for its own sake. */
   readonly isReadOnly?: true;

@@ -219,8 +219,10 @@ export interface SupervisorOptions {
    * With every setting, a peer checks each page that it uses, and stops with `ERR_STORAGE_CORRUPT` instead of serving
    * damaged data.
    *
-   * Default "full". With `attach`, a process that takes over from a running owner by default checks only the ends
-   * and the free list before it serves. It verifies the rest in the background, as `Supervisor.scrub` checks stores.
+   * By default, a store of 32 MiB or more is verified in the background, as `Supervisor.scrub` checks stores, so a start
+   * does not take longer as the data grows. The default is "full" for a smaller store, and after a power loss, a lock taken
+   * from another host, an absent disk or a report of damage. With `attach`, a process that takes over from a running
+   * owner verifies all stores in the background.
    */
   readonly verify?: Verify | undefined;
   /**
@@ -354,7 +356,7 @@ export function parseOptions(options: unknown = {}): ParsedOptions {
     directory: output.directory,
     directories: output.directories,
     ...(TAKEOVER in Object(options) && { replacesOwner: true }),
-    ...(TAKEOVER in Object(options) && Object(options).verify === undefined && { defersVerification: true }),
+    ...(Object(options).verify === undefined && { defersVerification: true }),
     ...(READ_ONLY in Object(options) && { isReadOnly: true }),
     scrub: output.scrub ?? (output.repair && DEFAULT_SCRUB),
     record: output.record,

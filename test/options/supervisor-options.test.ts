@@ -44,9 +44,9 @@ describe("parseOptions", () => {
       repair: false,
       logger: undefined,
     };
-    expect(parseOptions()).toStrictEqual(defaults);
+    expect(parseOptions()).toStrictEqual({ ...defaults, defersVerification: true });
     const unset = Object.fromEntries(Object.keys(defaults).map((name) => [name, undefined]));
-    expect(parseOptions(unset)).toStrictEqual(defaults);
+    expect(parseOptions(unset)).toStrictEqual({ ...defaults, defersVerification: true });
   });
 
   test("keeps the given values", () => {

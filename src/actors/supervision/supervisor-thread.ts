@@ -43,7 +43,7 @@ import { Repairer } from "./repairer.ts";
 import { Scrubber } from "./scrubber.ts";
 import { SlotAllocator } from "./slot-allocator.ts";
 import { SlowDisks } from "./slow-disks.ts";
-import { Verification } from "./verification.ts";
+import { reportsDamage, Verification } from "./verification.ts";
 
 // The supervisor runs on a dedicated thread, so that an app that blocks its own thread for seconds does not cause an
 // election.
@@ -224,12 +224,18 @@ class Supervision {
   }
 
   /**
-   * A peer checks the ends and the free list whenever it opens its store, and a takeover waits for no more than that. No
-   * call waits for a store that is opened later, as when its disk returns.
+   * A peer checks the ends and the free list whenever it opens its store, and by default a start waits for no more
+   * than that if it is a takeover, or the store is large and not suspect. No call waits for a store that is opened later,
+   * as when its disk returns.
    */
   async #verify(verification: Verification, id: PeerId, path: string, signal: AbortSignal, isNew: boolean) {
-    if (this.#data.settings.defersVerification && !this.#hasStarted) this.scrubber.checkSoon(id);
-    else await verification.verify(id, path, signal, isNew);
+    const { verify, defersVerification, replacesOwner } = this.#data.settings;
+    const directories = this.#directories;
+    if (defersVerification && !this.#hasStarted && (replacesOwner || (await directories.mayDeferVerification(id)))) {
+      return this.scrubber.checkSoon(id);
+    }
+    await verification.verify(id, path, signal, isNew);
+    if (verify === "full") await directories.setSuspect(id, false);
   }
 
   /** See `MembershipOptions.create`. */
@@ -497,6 +503,8 @@ class Supervision {
       // Its directory may be new, or have been absent.
       void this.#saveWriters();
     }
+    // A restart must not return a damaged store to service.
+    if (reportsDamage(event)) void this.#directories.setSuspect(event.peer, true);
     this.#publish({ kind: "event", event });
     if (WAKING_EVENTS.has(event.type)) this.endQuiescence();
     this.#firstElection.take(event);

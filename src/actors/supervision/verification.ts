@@ -125,3 +125,8 @@ export function damageOf(peer: PeerId, path: string, [first, ...others]: readonl
   const more = others.length === 0 ? "" : `, and ${others.length} more`;
   return new RaftError("ERR_STORAGE_CORRUPT", `the store of ${peer} at ${path} is broken: ${first}${more}`);
 }
+
+/** Whether an event says that a peer's store is damaged. */
+export function reportsDamage(event: EventData): event is EventData & { readonly type: "scrub" | "given-up" } {
+  return (event.type === "scrub" || event.type === "given-up") && event.error?.code === "ERR_STORAGE_CORRUPT";
+}

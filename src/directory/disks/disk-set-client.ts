@@ -63,6 +63,8 @@ export function connectDiskSet(port: MessagePort): ClusterDirectories {
     retire: (id, keepFolder) => disks.call("retire", id, keepFolder),
     deleteLeftovers: () => disks.call("deleteLeftovers"),
     space: (id) => disks.call("space", id),
+    mayDeferVerification: (id) => disks.call("mayDeferVerification", id),
+    setSuspect: (id, isSuspect) => disks.call("setSuspect", id, isSuspect).catch(() => {}),
     readWatermarks: () => disks.call("readWatermarks").catch(() => ({})),
     writeWatermarks: (watermarks) => disks.call("writeWatermarks", watermarks).catch(() => {}),
   };

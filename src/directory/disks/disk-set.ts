@@ -24,7 +24,7 @@ import { findPeer, type Identity, peerOf, withoutPeer, withPeer, withRecord } fr
 import { type Intent, type Predecessor, withIntent } from "../intents.ts";
 import type { Space } from "../peer-folders.ts";
 import { folderOf, type PeerDirectory, type StoredCluster } from "../stored-cluster.ts";
-import { mergeWatermarks, WATERMARKS_MS, type Watermarks } from "../watermark-file.ts";
+import { hasMissed, mergeWatermarks, WATERMARKS_MS, type Watermarks } from "../watermark-file.ts";
 import { Disk, type Hold } from "./disk.ts";
 import { openDisks } from "./open-disks.ts";
 
@@ -174,19 +174,38 @@ export class DiskSet implements ClusterDirectories {
     return this.#holdOf(id).disk.call("space", id);
   }
 
+  async mayDeferVerification(id: string): Promise<boolean> {
+    return this.#holdOf(id).disk.call("mayDeferVerification", id);
+  }
+
+  async setSuspect(id: string, isSuspect: boolean): Promise<void> {
+    try {
+      await this.#holdOf(id).disk.call("setSuspect", id, isSuspect);
+    } catch {
+      // The store of an absent directory is suspect when that returns.
+    }
+  }
+
   async readWatermarks(): Promise<Watermarks> {
-    const found: Watermarks[] = [];
-    await this.#askAll(async (disk) => found.push(await disk.call("readWatermarks")));
-    return mergeWatermarks(found);
+    const found = new Map<string, Watermarks>();
+    await this.#askAll(async ({ disk, directory }) => found.set(directory, await disk.call("readWatermarks")));
+    const all = mergeWatermarks([...found.values()]);
+    const stores = Object.values(this.#identity.peers).map(({ store }) => store);
+    for (const [directory, own] of found) {
+      if (!hasMissed(own, all, stores)) continue;
+      // A disk's thread handles its calls in order, so any later call sees the marker.
+      for (const id of peersIn(this.#identity, directory)) void this.setSuspect(id, true);
+    }
+    return all;
   }
 
   writeWatermarks(watermarks: Watermarks): Promise<void> {
-    return this.#askAll((disk) => disk.call("writeWatermarks", watermarks));
+    return this.#askAll(({ disk }) => disk.call("writeWatermarks", watermarks));
   }
 
-  async #askAll(ask: (disk: Disk) => Promise<unknown>): Promise<void> {
+  async #askAll(ask: (hold: Hold) => Promise<unknown>): Promise<void> {
     await withTimeout(
-      Promise.allSettled(this.#holds().map(({ disk }) => ask(disk))).then(() => {}),
+      Promise.allSettled(this.#holds().map(ask)).then(() => {}),
       WATERMARKS_MS,
     );
   }

@@ -35,6 +35,8 @@ function api({ path, durability, control }: DiskData) {
     close: () => serially(() => directory.close()),
     refuseTakenFolder: (id: string) => serially(() => refuseTakenFolder(join(path, id))),
     space: (id: string) => serially(() => directory.space(id)),
+    mayDeferVerification: (id: string) => serially(() => directory.mayDeferVerification(id)),
+    setSuspect: (id: string, isSuspect: boolean) => serially(() => directory.setSuspect(id, isSuspect)),
     readWatermarks: () => serially(() => directory.readWatermarks()),
     writeWatermarks: (watermarks: Watermarks) => serially(() => directory.writeWatermarks(watermarks)),
     findKept: (id: string) => findKept(path, id),

@@ -2,7 +2,8 @@ import { randomUUID } from "node:crypto";
 import { removeFile } from "../../base/busy-files.ts";
 import type { Moment } from "../../base/moment.ts";
 import { adviseIfDenied } from "../files/permanent-errors.ts";
-import { findHolder, heldHere } from "./holder.ts";
+import { suspectAll } from "../suspect-store.ts";
+import { findHolder, heldHere, isOfThisBoot } from "./holder.ts";
 import { isRemoved, type LivenessSocket, openLivenessSocket } from "./liveness-socket.ts";
 import { becomeHolder, lockFile, socketName } from "./lock-chain.ts";
 import { type HeldLock, LockRenewer, type RenewalOptions } from "./lock-renewer.ts";
@@ -36,7 +37,8 @@ export interface DirectoryLock {
  *
  * A dead holder's lock is taken over, whenever it died. The holder may have been a process in this container, in
  * another container or on another machine, or a thread of this process together with all threads that it started. A
- * takeover needs a few seconds if silence is the only evidence that the holder is dead.
+ * takeover needs a few seconds if silence is the only evidence that the holder is dead. Unless the holder is known
+ * to have died during this boot of this machine, its stores become suspect; see suspect-store.ts.
  * @param options `isTemporary`: whether the directory may be removed once this holder has died.
  * @throws RaftError `ERR_DIRECTORY_IN_USE`, whose message names the holder.
  */
@@ -62,6 +64,7 @@ export async function lockDirectory(
     });
     lock = { directory, names: names(), at: taken.at };
     isFormerSilent = taken.isFormerSilent;
+    if (taken.former !== undefined && (isFormerSilent || !isOfThisBoot(taken.former))) suspectAll(directory);
   } catch (error) {
     leave();
     throw error;

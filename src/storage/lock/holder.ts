@@ -3,7 +3,15 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import { threadId } from "node:worker_threads";
 import { RaftError } from "../../base/errors.ts";
-import { isInContainer, isLocal, platform, processOf, readBootId, readPidNamespace } from "../../base/platform.ts";
+import {
+  isInContainer,
+  isLocal,
+  platform,
+  processOf,
+  readBoot,
+  readBootId,
+  readPidNamespace,
+} from "../../base/platform.ts";
 import { unlessThrown } from "../../base/thrown.ts";
 import { wallNow } from "../../timers.ts";
 import { probe } from "./liveness-socket.ts";
@@ -177,6 +185,13 @@ export function isElsewhere(directory: string, holder: Holder): boolean {
  */
 function isSameSystem(holder: Holder): boolean {
   return hasBootIds() ? !isOtherBoot(holder) : holder.host === hostname();
+}
+
+/** Whether the holder is known to have run on this machine since its last boot, so that none of its writes is lost. */
+export function isOfThisBoot(holder: Holder): boolean {
+  const { id, uptimeMs, wallMs } = readBoot();
+  if (id !== undefined) return holder.bootId === id;
+  return holder.host === hostname() && Number(holder.beat) >= wallMs - uptimeMs;
 }
 
 /** Whether the holder shares this process's pid namespace. This is assumed for the older format, which lacks it. */

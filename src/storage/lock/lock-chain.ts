@@ -76,20 +76,23 @@ export function hasContenders(directory: string): boolean {
  * Makes this thread the holder of a directory.
  * @param me called if no live holder was found.
  * @returns `at`: a moment before the new lock became visible to others. `isFormerSilent`: whether the former holder was
- * presumed dead only because it was silent. It may have been suspended, and may resume later.
+ * presumed dead only because it was silent. It may have been suspended, and may resume later. `former`: the holder
+ * that was replaced, if the directory had not been released.
  * @throws RaftError `ERR_DIRECTORY_IN_USE`, whose message names the holder.
  */
 export async function becomeHolder(
   directory: string,
   me: () => Names,
-): Promise<{ readonly at: Moment; readonly isFormerSilent: boolean }> {
+): Promise<{ readonly at: Moment; readonly isFormerSilent: boolean; readonly former: Holder | undefined }> {
   let silenceMs = 0;
-  const at = await takeOver(directory, me, async ({ last }) => {
+  let former: Holder | undefined;
+  const at = await takeOver(directory, me, async ({ head, last }) => {
+    former = head;
     silenceMs = last === undefined ? 0 : await silenceTimeoutOf(directory, last);
     if (last !== undefined && silenceMs === Number.POSITIVE_INFINITY) throw inUse(directory, last);
     return silenceMs;
   });
-  return { at, isFormerSilent: silenceMs > 0 };
+  return { at, isFormerSilent: silenceMs > 0, former };
 }
 
 /**

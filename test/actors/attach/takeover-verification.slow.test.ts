@@ -8,49 +8,16 @@ import {
   Supervisor,
   type SupervisorOptions,
 } from "../../../src/index.ts";
-import { dataFile } from "../../../src/storage/lmdb/lmdb-file.ts";
-import { flipBit, liveFields } from "../../storage/fixtures/live-bits.ts";
 import { applied, PATIENT, temporaryFolder } from "../fixtures/cluster.ts";
 import { emptyDirectories, unmount } from "../fixtures/directories.ts";
+import { DAMAGED, damageMiddle, fill, KEYS, keepLog, textOf, until } from "../fixtures/verified-stores.ts";
 
-const KEYS = Array.from({ length: 300 }, (_, at) => `key-${1_000 + at}`);
-const DAMAGED = "key-1150";
-const textOf = (key: string) => key.repeat(40);
-const until = (check: () => unknown) => vi.waitFor(check, { timeout: 60_000, interval: 20 });
 const get = (cluster: SharedCluster, key: string) => cluster.query({ op: "get", key }, PATIENT);
-
-/** A logger that keeps its lines. Unlike `events()`, it also gets what happens while a cluster starts. */
-function keepLog() {
-  const lines: string[] = [];
-  const keep = (...args: unknown[]) => void lines.push(args.filter((arg) => typeof arg === "string").join());
-  const matching = (pattern: RegExp) => lines.filter((line) => pattern.test(line));
-  return {
-    logger: { debug: keep, info: keep, warn: keep, error: keep },
-    matching,
-    wait: (pattern: RegExp, count = 1) => until(() => expect(matching(pattern)).toHaveLength(count)),
-  };
-}
 
 async function share(options: SupervisorOptions): Promise<SharedCluster> {
   const cluster = await Supervisor.start({ ...options, machine: durableKeyValueMap, attach: true });
   onTestFinished(() => cluster.stop());
   return cluster;
-}
-
-/** Creates a cluster in which every peer has saved the keys, and stops it. */
-async function fill(options: SupervisorOptions): Promise<void> {
-  await using supervisor = await Supervisor.start({ ...options, machine: durableKeyValueMap });
-  const session = supervisor.session();
-  const puts = await Promise.all(KEYS.map((key) => session.propose({ op: "put", key, value: textOf(key) }, PATIENT)));
-  for (const peer of supervisor.peers) await applied(peer, Math.max(...puts.map(({ index }) => index)));
-}
-
-/** Flips a bit in the value of a key in the middle of a store's state. */
-function damageMiddle(store: string): void {
-  const fields = liveFields(dataFile(store)).get("machine leaf value") ?? [];
-  const [field] = fields.filter(({ near }) => near.endsWith(DAMAGED));
-  if (field === undefined) throw new Error(`${store} lacks ${DAMAGED}`);
-  flipBit(dataFile(store), field.at + (field.length >> 1), 0);
 }
 
 /** Attaches to an owner that has verified nothing, and takes over from it. */
