@@ -23,7 +23,7 @@ await runScript({
     await compile(context.folder, ["takeover/app-process.ts"]);
     const build = checkout === undefined ? BUILD : join(checkout, "dist/index.js");
     const start = (objects: number) => {
-      const setup: Setup = { build, directory: join(context.folder, `${objects}`), objects };
+      const setup: Setup = { build, directory: join(context.folder, `${objects}`), objects, attach: true };
       return forkSubject<App>(join(context.folder, "app-process.mjs"), setup, { execArgv: [], signal: context.signal });
     };
     for (const objects of sizes) {

@@ -5,13 +5,14 @@ import { LONG_TIMEOUT } from "../../src/cli/bench/harness/key-value.ts";
 import { loadBuild } from "../build.ts";
 import { serveSubject } from "../subject.ts";
 
-// An app with `attach`, which changes its objects without a break and notes how long each call takes.
+// An app that changes its objects without a break and notes how long each call takes.
 
 export interface Setup {
   /** The entry point of a build of flotilla. */
   readonly build: string;
   readonly directory: string;
   readonly objects: number;
+  readonly attach: boolean;
 }
 
 export type App = Awaited<ReturnType<typeof openApp>>;
@@ -27,9 +28,11 @@ class Note {
   }
 }
 
-async function openApp({ build, directory, objects }: Setup) {
+async function openApp({ build, directory, objects, attach }: Setup) {
   const { open } = await loadBuild(build);
-  const app = await open({ Note }, { directory, attach: true });
+  const openedAt = performance.now();
+  const shared = attach ? await open({ Note }, { directory, attach }) : undefined;
+  const app = shared ?? (await open({ Note }, { directory }));
   const write = (at: number) =>
     app.Note.get(`n${at}`, LONG_TIMEOUT).write(randomBytes(OBJECT_BYTES / 2).toString("hex"));
   const writeAny = () => write(Math.floor(Math.random() * objects));
@@ -39,7 +42,7 @@ async function openApp({ build, directory, objects }: Setup) {
       const began = performance.now();
       await writeAny();
       longest = Math.max(longest, performance.now() - began);
-      if (app.cluster.supervisor !== undefined) left--;
+      if (shared?.cluster.supervisor !== undefined) left--;
     }
     return longest;
   }
@@ -47,6 +50,11 @@ async function openApp({ build, directory, objects }: Setup) {
   return {
     fill: () => forEachIndex(objects, 1_000, write),
     change: (count: number) => forEachIndex(count, 500, writeAny),
+    /** Writes once. @returns the time since `open` was called. */
+    async firstWriteMs() {
+      await writeAny();
+      return performance.now() - openedAt;
+    },
     /** Begins to call, and resolves after the warm-up. The calls go on until this process is the owner. */
     async begin(warmUpMs: number) {
       measured = longestCallMs();
