@@ -4,7 +4,7 @@ import { isObject } from "../../base/is-object.ts";
 import { lenientOptions, strictOptions } from "../../base/option-names.ts";
 import { type ArchivedOptions, parseArchivedOptions } from "../../client/archived.ts";
 import { WAIT_NAMES } from "../../client/call-options.ts";
-import type { PurgeOptions } from "../../client/purge.ts";
+import type { PurgeOptions, PurgeResult } from "../../client/purge.ts";
 import type { Metric } from "../../monitoring/metrics.ts";
 import { MAX_TIMER_MS } from "../../timers.ts";
 import { checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES } from "../common/limits.ts";
@@ -234,9 +234,9 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
    * @throws RaftError as `Supervisor.purge` does; `ERR_INVALID_OPTION` also if an earlier flotilla owns the directory;
    * `ERR_STORAGE_FAILED` if etcd refuses the compaction.
    */
-  async purge(options: PurgeOptions = {}): Promise<void> {
+  async purge(options: PurgeOptions = {}): Promise<PurgeResult> {
     checkWritable(this.#served, "purge");
-    await purgeObjects(this.#served, options);
+    return purgeObjects(this.#served, options);
   }
 
   /**

@@ -1,5 +1,5 @@
 import { RaftError } from "../../base/errors.ts";
-import { Purge, type PurgeOptions, type PurgeStep } from "../../client/purge.ts";
+import { Purge, type PurgeOptions, type PurgeResult, type PurgeStep } from "../../client/purge.ts";
 import type { StateRecord } from "../../machine/offers.ts";
 import { Retention } from "../events/retention.ts";
 import { ask } from "../executor/store-reads.ts";
@@ -10,7 +10,7 @@ import { EXPIRY_PREFIX, integerAt } from "../store/keys.ts";
 import { RELEASE } from "../store/protocol.ts";
 
 /** Implements `ObjectHandle.purge`. What is obsolete leaves the state first, and then the engine purges its files or keys. */
-export function purgeObjects(served: HandleTarget, options: PurgeOptions): Promise<void> {
+export function purgeObjects(served: HandleTarget, options: PurgeOptions): Promise<PurgeResult> {
   const context = { inform: served.inform, stallCause: () => served.backend.session.stallCause };
   return Purge.run(options, context, async (purge) => {
     const limits = { signal: purge.signal, timeoutMs: Number.POSITIVE_INFINITY };
@@ -21,7 +21,7 @@ export function purgeObjects(served: HandleTarget, options: PurgeOptions): Promi
     await onLatest(({ session, backend }) => removeHidden(session, backend.clock, limits));
     await onLatest((latest) => dropExpiredReceipts(latest, limits));
     await onLatest((latest) => dropLeftovers(latest, limits));
-    await purge.takeSteps(take);
+    return purge.takeSteps(take);
   });
 }
 
