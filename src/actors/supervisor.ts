@@ -333,7 +333,11 @@ export class Supervisor extends BaseEngine implements Engine {
       throw new RaftError("ERR_READ_ONLY", "purge() replaces the stores, but they were opened with readOnly: true");
     const inform = (message: string) => logger && logText(logger, "info", message);
     const stallCause = () => this.#backend.stallCause();
-    return Purge.run(options, { inform, stallCause }, (purge) => purge.takeSteps(this.purgeStep));
+    return Purge.run(options, { inform, stallCause }, async (purge) => {
+      await purge.awaitEngine(this.purgeStep);
+      await this.session().dropResults(purge.signal);
+      return purge.takeSteps(this.purgeStep);
+    });
   }
 
   /**

@@ -74,6 +74,8 @@ const TIMEOUT_MS = 600_000;
 const POLL_MS = 50;
 /** An obstacle is reported when it has lasted this long, and explains a timeout if it was seen this recently. */
 const OBSTACLE_MS = 1_000;
+/** A disk that shows free space counts as full when its peers have failed to write for this long, as under a quota. */
+const FULL_MS = 10_000;
 /** The latest time that a `Date` can hold. */
 const MAX_TIME = 8.64e15;
 const MESSAGES = {
@@ -94,6 +96,8 @@ export function blockedBy(obstacle: RaftError): PurgeAnswer {
 export class Purge {
   readonly #over = new AbortController();
   readonly #report: (progress: PurgeProgress) => void;
+  readonly #stallCause: () => StallCause;
+  readonly #fail: (error: unknown) => void;
   #state: PurgeState = { step: "begin" };
   #blocked: { readonly obstacle: RaftError; readonly at: number } | undefined;
 
@@ -109,7 +113,7 @@ export class Purge {
     if (typeof onProgress !== "function") throw invalidOption("onProgress", "a function", onProgress);
     if (signal?.aborted) throw aborted(signal);
     const ended = deferred<Result>();
-    const purge = new Purge((progress) => {
+    const purge = new Purge(context, ended.reject, (progress) => {
       context.inform(`purge: ${progress.message}`);
       Promise.resolve(onProgress(progress)).catch(ended.reject);
     });
@@ -130,7 +134,13 @@ export class Purge {
     }
   }
 
-  private constructor(report: (progress: PurgeProgress) => void) {
+  private constructor(
+    { stallCause }: PurgeContext,
+    fail: (error: unknown) => void,
+    report: (progress: PurgeProgress) => void,
+  ) {
+    this.#stallCause = stallCause;
+    this.#fail = fail;
     this.#report = report;
   }
 
@@ -139,9 +149,25 @@ export class Purge {
     return this.#over.signal;
   }
 
-  /** Waits until the engine could begin. Unlike a command, this learns what is unavailable. */
+  /** Waits until the engine could begin. Unlike a command, this learns what is unavailable. Call it first. */
   async awaitEngine(take: PurgeStep): Promise<void> {
+    this.#watchDisks(take).catch(this.#fail);
     await this.#repeat(take);
+  }
+
+  /**
+   * The procedure's own commands would wait for a full disk until the timeout. The cause of a stall lasts until the peers have
+   * restarted, also if space was freed, so the engine decides: it refuses to begin on a full disk.
+   * @throws RaftError `ERR_STORAGE_FULL`
+   */
+  async #watchDisks(take: PurgeStep): Promise<never> {
+    for (let usableAt = performance.now(); ; await delay(POLL_MS, undefined, { signal: this.signal })) {
+      const cause = this.#stallCause();
+      const isBlocked =
+        cause?.code === "ERR_STORAGE_FULL" && "obstacle" in (await take({ step: "begin" }, this.signal));
+      if (!isBlocked) usableAt = performance.now();
+      else if (performance.now() - usableAt > FULL_MS) throw cause;
+    }
   }
 
   /** Takes all steps of an engine. */

@@ -1,16 +1,21 @@
 import { WRITERS_FILE } from "../../archive/has-writers.ts";
+import { forgetAbort, whenAborted } from "../../base/abort.ts";
 import { invariant, RaftError, type RaftErrorCode } from "../../base/errors.ts";
 import { blockedBy, type PurgeAnswer, type PurgeState } from "../../client/purge.ts";
 import type { ClusterDirectories } from "../../directory/cluster-directories.ts";
+import type { Space } from "../../directory/peer-folders.ts";
 import type { PeerId } from "../../raft/message.ts";
+import { delay } from "../../timers.ts";
 import type { StatusTable } from "../shared/status-table.ts";
 import type { Archiving } from "./archiving.ts";
 import type { Membership } from "./membership.ts";
 import type { Limits, Operation } from "./operation.ts";
 import type { PeerLifecycle } from "./peer-lifecycle.ts";
 
-/** A successor is deleted when less than this is free on its disk, so that the running peers can still write. */
+/** A purge fails, and deletes its successor, when less than this is free on its disk, so that the running peers can still write. */
 const RESERVE_BYTES = 32 << 20;
+/** How often a step looks for a peer that a full disk has stopped. */
+const WATCH_MS = 100;
 /** The errors after which a step is repeated. */
 const TRANSIENT: readonly RaftErrorCode[] = [
   "ERR_TIMEOUT",
@@ -45,17 +50,23 @@ export class Purger {
 
   /**
    * See `PurgeStep`.
-   * @throws RaftError as `Membership.replace` does, unless the error is transient; `ERR_INVALID_OPTION` if the directory has an
-   * archive, but this run does not.
+   * @throws RaftError as `Membership.replace` does, unless the error is transient; `ERR_STORAGE_FULL`; `ERR_INVALID_OPTION`
+   * if the directory has an archive, but this run does not.
    */
   async step(state: PurgeState, limits: Limits): Promise<PurgeAnswer> {
     const { archiving, lastArchive } = this.#options;
     if (archiving === undefined && lastArchive !== undefined) throw archiveLeftOut(lastArchive);
+    const over = new AbortController();
+    const end = () => over.abort();
+    whenAborted(limits.signal, end);
     try {
-      return await this.#take(state, limits);
+      return await Promise.race([this.#take(state, { ...limits, signal: over.signal }), this.#watchDisks(over.signal)]);
     } catch (error) {
       if (!(error instanceof RaftError && TRANSIENT.includes(error.code))) throw error;
       return blockedBy(error);
+    } finally {
+      forgetAbort(limits.signal, end);
+      end();
     }
   }
 
@@ -66,6 +77,7 @@ export class Purger {
         await this.#checkPeers();
         // This makes room, and finds an absent directory without a peer before anything is copied.
         await directories.deleteLeftovers();
+        await this.#checkDisks([...this.#options.peers.keys()]);
         // A leader that has committed in its term knows of all acknowledged commands (§8).
         if ((await membership.leadership.ask({ type: "settled" })) !== undefined) throw waiting("there is no leader");
         return { step: "snapshot", position: this.#committed };
@@ -96,11 +108,18 @@ export class Purger {
     return Math.max(...Array.from(peers.keys(), (id) => statusTable.status(id).commitIndex));
   }
 
-  /** @throws RaftError `ERR_PEER_DOWN` or `ERR_DIRECTORY_ABSENT` unless all peers are up. */
+  /** The peers that are not up. */
+  get #idle(): PeerId[] {
+    const { peers, statusTable } = this.#options;
+    return [...peers.keys()].filter((id) => statusTable.status(id).state !== "up");
+  }
+
+  /** @throws RaftError `ERR_PEER_DOWN`, `ERR_STORAGE_FULL` or `ERR_DIRECTORY_ABSENT` unless all peers are up. */
   async #checkPeers(): Promise<void> {
-    const { peers, statusTable, directories } = this.#options;
-    const idle = Array.from(peers.keys(), (id) => statusTable.status(id)).find(({ state }) => state !== "up");
+    const { statusTable, directories } = this.#options;
+    const [idle] = this.#idle.map((id) => statusTable.status(id));
     if (idle === undefined) return;
+    await this.#checkDisks(this.#idle);
     await directories.space(idle.id).catch((error: RaftError) => {
       if (error.code === "ERR_DIRECTORY_ABSENT") throw error;
     });
@@ -121,13 +140,13 @@ export class Purger {
 
   /** Replaces one of these peers. @returns its id. */
   async #replaceOne(ids: readonly PeerId[], limits: Limits): Promise<PeerId> {
-    const { membership, archiving } = this.#options;
+    const { membership, archiving, directories } = this.#options;
     await this.#checkPeers();
     archiving?.checkShipping();
     // An interrupted replacement is finished before its successor is replaced. The leader is last, so it hands over once.
     const ready = ids.filter((id) => !ids.some((other) => membership.successorOf(other) === id));
     const id = (ready.find((one) => one !== membership.leadership.leader) ?? ready[0]) as PeerId;
-    const watch = (successor: PeerId) => this.#checkSpace(successor);
+    const watch = async (successor: PeerId) => checkSpace(successor, await directories.space(successor));
     const beforeRemoval = (operation: Operation) => this.#awaitArchive(operation);
     await membership.renew(id, { watch, beforeRemoval }, limits).catch(async (error: RaftError) => {
       // The refusal is transient if a peer has gone down meanwhile.
@@ -143,12 +162,34 @@ export class Purger {
     await operation.until(() => (archiving?.hasLog(index) === false ? "the archive" : undefined));
   }
 
-  async #checkSpace(successor: PeerId): Promise<void> {
-    const { freeBytes } = await this.#options.directories.space(successor);
-    if (freeBytes >= RESERVE_BYTES) return;
-    const advice = `A purge needs room for about 2.5 times the live data, and ${RESERVE_BYTES >> 20} MiB`;
-    throw new RaftError("ERR_STORAGE_FULL", `${successor} was deleted before it filled its disk. ${advice}`);
+  /** A peer without space restarts until it has some, and a step would wait for that. @throws RaftError `ERR_STORAGE_FULL` */
+  async #watchDisks(signal: AbortSignal): Promise<never> {
+    for (;;) {
+      await delay(WATCH_MS, undefined, { signal });
+      await this.#checkDisks(this.#idle);
+    }
   }
+
+  /**
+   * Measures the disks of these peers. Their events would be out of date for a purge that begins right after space was freed.
+   * @throws RaftError `ERR_STORAGE_FULL`
+   */
+  async #checkDisks(ids: readonly PeerId[]): Promise<void> {
+    for (const id of ids) {
+      // The peer may have been retired meanwhile, or its directory may be absent.
+      const space = await this.#options.directories.space(id).catch(() => undefined);
+      if (space !== undefined) checkSpace(id, space);
+    }
+  }
+}
+
+function checkSpace(id: PeerId, { freeBytes }: Space): void {
+  if (freeBytes >= RESERVE_BYTES) return;
+  const need = `A purge needs room for about 2.5 times the live data, and ${RESERVE_BYTES >> 20} MiB`;
+  throw new RaftError(
+    "ERR_STORAGE_FULL",
+    `purge: the disk of ${id} had only ${freeBytes >> 20} MiB left. ${need}. Free some space, and purge again`,
+  );
 }
 
 function waiting(message: string): RaftError {

@@ -1,10 +1,17 @@
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { withRetention } from "../../../src/actors/attach/owner-requests.ts";
+import { ArchiveFiles } from "../../../src/archive/files.ts";
 import { inspectArchive } from "../../../src/archive/inspect-archive.ts";
+import { openBucket } from "../../../src/archive/open-bucket.ts";
+import { enforceRetention } from "../../../src/archive/retention.ts";
+import { NODE_CLOCK } from "../../../src/base/clock.ts";
+import { Purge } from "../../../src/client/purge.ts";
 import { open, restore, Supervisor } from "../../../src/index.ts";
 import { PATIENT, raftError } from "../../actors/fixtures/cluster.ts";
 import { newDirectory, newPlace, ON_REQUEST, problemLog } from "../../archive/fixtures/clusters.ts";
+import { compiled } from "../../built/compiled.ts";
 import { Customer, filesWith, KEPT, SECRET, storeAndForget } from "./fixtures/customers.ts";
 
 test("retention removes the data from the archive of an app that is idle after the purge", async () => {
@@ -103,5 +110,57 @@ test("a script without the directory's archive is refused, leaves no gap, and ca
 
   rmSync(join(directory, "archive@writers"));
   await using app = await open({ Customer }, options);
-  await app.purge();
+  expect(await app.purge()).toEqual({ archivedUntil: undefined });
+});
+
+test("retention removes the data at archivedUntil", async () => {
+  const { directory, url } = newPlace();
+  const retainMs = 3_600_000;
+  await using app = await open({ Customer }, { directory, peers: 1, archive: { url, retainMs } });
+  await storeAndForget(app);
+  await app.archived(PATIENT);
+  const began = Date.now();
+  const { archivedUntil } = await app.purge();
+  await app.stop();
+  const leftAt = async (time: number) => {
+    const bucket = Object.assign(await openBucket(url), { now: async () => time });
+    await enforceRetention(
+      new ArchiveFiles(bucket, { attempts: 1, clock: { ...NODE_CLOCK, wall: () => time } }),
+      retainMs,
+      0,
+    );
+    return filesWith(SECRET, url);
+  };
+  expect(await leftAt(began + retainMs)).not.toEqual([]);
+  expect(await leftAt(Number(archivedUntil) + 1)).toEqual([]);
+  expect(Number(archivedUntil)).toBeLessThanOrEqual(Date.now() + retainMs);
+});
+
+test("archivedUntil follows the owner's retainMs, also an infinite one", async () => {
+  const { directory, url } = newPlace();
+  const attach = (retainMs: number) =>
+    open(compiled("test/archive/fixtures/counter.ts"), {
+      directory,
+      peers: 1,
+      attach: true,
+      archive: { url, retainMs },
+    });
+  await using _owner = await attach(Number.POSITIVE_INFINITY);
+  await using attached = await attach(1_000);
+  expect(await attached.purge()).toEqual({ archivedUntil: new Date(8.64e15) });
+});
+
+test.each([5_000, undefined])("an earlier owner's retainMs is assumed, with a warning (%s)", async (ownMs) => {
+  const warnings: string[] = [];
+  const take = withRetention(
+    async () => ({ step: "done" }),
+    ownMs,
+    ({ message }) => warnings.push(message),
+  );
+  const earliest = ownMs === undefined ? 8.64e15 : Date.now() + ownMs;
+  const { archivedUntil } = await Purge.run({}, { inform() {}, stallCause: () => undefined }, (purge) =>
+    purge.takeSteps(take),
+  );
+  expect(Number(archivedUntil)).toBeGreaterThanOrEqual(earliest);
+  expect(warnings).toEqual([expect.stringContaining(`assumes retainMs: ${ownMs ?? "Infinity"}`)]);
 });
