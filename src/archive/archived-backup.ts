@@ -1,6 +1,6 @@
 import { formerOf, type Members } from "../backup/make-cluster.ts";
 import { invariant, RaftError } from "../base/errors.ts";
-import { type Batch, configurationIn } from "../raft/entry.ts";
+import type { Batch } from "../raft/entry.ts";
 import type { BackupHeader } from "../storage/backup/backup-format.ts";
 import type { BackupPart, OpenBackup } from "../storage/backup/read-backup.ts";
 import { BaseUpload, readBase } from "./base.ts";
@@ -9,6 +9,7 @@ import { type ArchiveFiles, DamagedFile } from "./files.ts";
 import { type BaseName, baseFile, type Manifest, type Segment, type TakeoverHeader } from "./format.ts";
 import { type End, History, setbacksSeenAt } from "./history.ts";
 import { findLogEnd } from "./log-end.ts";
+import { RestoredMembers } from "./members.ts";
 import { confirm, fence } from "./takeover.ts";
 import type { OnTakeover } from "./takeover-note.ts";
 
@@ -63,14 +64,14 @@ export class ArchivedBackup implements OpenBackup {
   readonly #goal: RestoreGoal;
   readonly #history: History;
   /** The peers as of the parts so far. */
-  #members: Members;
+  readonly #members: RestoredMembers;
 
   constructor(files: ArchiveFiles, catalog: Catalog, base: BaseName, manifest: Manifest, goal: RestoreGoal) {
     this.#files = files;
     this.#catalog = catalog;
     this.#goal = goal;
     this.#history = new History(files.url, base, manifest, setbacksSeenAt(files.clock.wall(), catalog.latest));
-    this.#members = { peers: manifest.header.peers, began: manifest.header.began };
+    this.#members = new RestoredMembers(manifest.header);
     const parts = this.#read(base, manifest);
     const { at, successor } = goal;
     if (successor === undefined) this.parts = this.#copy(parts);
@@ -79,13 +80,15 @@ export class ArchivedBackup implements OpenBackup {
 
   get header(): BackupHeader {
     const { began: _began, ...header } = this.#history.header;
-    const { peers, began } = this.#members;
+    const { peers, began } = this.#members.current;
     return { ...header, peers, ...(began && { began }) };
   }
 
   async *#read(base: BaseName, manifest: Manifest): AsyncGenerator<BackupPart> {
     for await (const part of readBase(this.#files, base.id, manifest)) yield this.#reported(part);
     yield* this.#follow(this.#catalog.last);
+    const { number, header } = this.#history;
+    await this.#members.lookAhead(this.#files.segments(number + 1, this.#catalog.last), header.lastIndex);
   }
 
   async *#follow(last: number): AsyncGenerator<BackupPart> {
@@ -101,11 +104,10 @@ export class ArchivedBackup implements OpenBackup {
 
   /** The peers change with a takeover, and with the configurations in the log. @param batches those that are restored. */
   #followMembers(segment: Segment, batches: readonly Batch[]): void {
+    if (segment.kind !== "log") return;
     const isPassed = this.#history.number === segment.number;
-    if (isPassed && segment.kind === "log") this.#members = segment.members ?? this.#members;
-    for (const { configuration } of batches.flatMap((batch) => configurationIn(batch) ?? [])) {
-      this.#members = { peers: configuration.voters, began: this.#members.began ?? this.#members.peers };
-    }
+    if (isPassed && segment.members !== undefined) this.#members.onTakeover(segment.members);
+    this.#members.onEntries(segment, batches);
   }
 
   #reported(part: BackupPart): BackupPart {
@@ -114,7 +116,7 @@ export class ArchivedBackup implements OpenBackup {
   }
 
   async #accept(): Promise<Members> {
-    return (await this.#goal.accept?.(this.header)) ?? this.#members;
+    return (await this.#goal.accept?.(this.header)) ?? this.#members.current;
   }
 
   async #fence(known: number, facts: Pick<TakeoverHeader, "cluster" | "from" | "base">) {

@@ -101,6 +101,8 @@ export interface LogHeader {
   readonly skewedUntil?: number;
   /** Present in the segment that completes a takeover: the peers of the new cluster. */
   readonly members?: Pick<BackupHeader, "peers" | "began">;
+  /** For its configuration entries, by index: the voters of a cluster that is restored there, if the writer knew them. */
+  readonly settled?: Readonly<Record<number, readonly string[]>>;
 }
 
 /**

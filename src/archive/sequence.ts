@@ -126,7 +126,11 @@ export class Sequence {
    * @param committed the last entry that was committed when they were read.
    * @throws Mismatch if they do not follow those of `head`.
    */
-  async append({ batches, previousTerm }: LogPage, committed: number): Promise<void> {
+  async append(
+    { batches, previousTerm }: LogPage,
+    committed: number,
+    notes?: Pick<LogHeader, "settled">,
+  ): Promise<void> {
     const [head, first, last] = [this.head, batches[0], batches.at(-1)];
     invariant(head !== undefined && last !== undefined, () => "entries are appended to no history");
     invariant(first?.firstIndex === head.lastIndex + 1, () => `entries do not follow entry ${head.lastIndex}`);
@@ -138,7 +142,7 @@ export class Sequence {
     }
     const position = batches.reduce((sum, { bytes }) => sum + bytes.byteLength, head.position);
     const end = { start: head.start, lastIndex: last.lastIndex, lastTerm: last.term, position };
-    await this.#write(end, { batches, committed });
+    await this.#write({ ...end, ...notes }, { batches, committed });
   }
 
   /** Begins a history with a base that has been uploaded, unless the number is taken. */

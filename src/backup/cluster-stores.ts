@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { RaftError } from "../base/errors.ts";
 import { MOVED_ADVICE, salvageAdvice } from "../directory/advice.ts";
 import type { Identity } from "../directory/identity.ts";
+import { mergeIntents, settledVoters } from "../directory/intents.ts";
 import type { StoredCluster } from "../directory/stored-cluster.ts";
 import { type StoredPeer, storedPeersOf } from "../directory/stored-cluster.ts";
 import type { PeerId } from "../raft/message.ts";
@@ -39,6 +40,8 @@ export interface Choice {
   /** The latest term found in any of the stores. */
   readonly currentTerm: number;
   readonly identity: Identity;
+  /** The voters of a cluster that is restored from it; see `settledVoters`. */
+  readonly peers: readonly PeerId[];
   /** Whether a majority of the voters was read, so that `best` has every acknowledged command. */
   readonly hasMajority: boolean;
   readonly unusable: readonly UnusableStore[];
@@ -95,7 +98,16 @@ export class ClusterStores {
       const isLast = attempt++ === MAX_ATTEMPTS;
       if (best !== undefined && (hasMajority || (salvage && isLast))) {
         const currentTerm = Math.max(...logs.map((log) => log.currentTerm));
-        return { best, currentTerm, identity, hasMajority, unusable };
+        // A replacement may have begun while the stores were read.
+        const intents = mergeIntents([identity, (await this.#find()).identity]);
+        return {
+          best,
+          currentTerm,
+          identity,
+          peers: settledVoters(best.configuration, intents),
+          hasMajority,
+          unusable,
+        };
       }
       if (isLast) {
         const problems = unusable.map(({ problem }) => problem).join("; ");

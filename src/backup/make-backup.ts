@@ -113,9 +113,8 @@ async function write(
   let lastFailure: string | undefined;
   for (let attempt = 1; ; ) {
     const choice = await stores.choose(salvage);
-    const { best, currentTerm, identity } = choice;
+    const { best, currentTerm, identity, peers } = choice;
     const { cluster, former, began = identity.initial } = identity;
-    const peers = best.configuration.voters;
     const origin = { flotilla: VERSION, time, cluster, former, peers, began, machine, currentTerm };
     // A salvage must be able to fall back to the next store, so it reads each one in full before it outputs any of it.
     const damage = salvage ? await findDamage(origin, best, signal) : undefined;

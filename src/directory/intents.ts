@@ -1,4 +1,5 @@
 import * as v from "valibot";
+import type { Configuration } from "../raft/entry.ts";
 
 // What `cluster.json` records about changes of the members beyond their results, so that one that was interrupted can be
 // judged and finished. Like everything else in that file, it can be merged from its copies in any order.
@@ -79,6 +80,26 @@ export function withDiscarded<Identity extends Recorded>(identity: Identity, id:
   const { peers, successions = [], discarded = [] } = identity;
   const hasFailed = successions.some(({ peer, successor }) => successor === id && Object.hasOwn(peers, peer));
   return hasFailed ? { ...identity, discarded: distinct([...discarded, id]) } : identity;
+}
+
+/**
+ * The voters of a configuration, with one for each replacement in progress. A running peer votes together with its successor
+ * for a moment, and a dead one is removed before its successor votes.
+ */
+export function settledVoters(
+  { voters, learners = [], removed = [] }: Configuration,
+  { successions = [], discarded = [] }: Intents,
+): readonly string[] {
+  // A successor that has failed since is remembered only as discarded.
+  let settled = voters.filter((id, at) => at === 0 || !discarded.includes(id));
+  for (const { peer, successor, isVoter, voters: count } of successions.toReversed()) {
+    if (!isVoter) continue;
+    // With any other number of voters, the cluster has been resized since.
+    if (settled.length - 1 === count && settled.includes(peer)) settled = settled.filter((id) => id !== successor);
+    else if (settled.length + 1 === count && removed.includes(peer) && learners.includes(successor))
+      settled = distinct([...settled, successor]);
+  }
+  return settled;
 }
 
 /** Merges the intents of all copies, and drops those that the `retired` peers make obsolete. */
