@@ -3,12 +3,14 @@ import { type Backoff, backoff } from "../base/backoff.ts";
 import { type Clock, sleep } from "../base/clock.ts";
 import { deferred } from "../base/deferred.ts";
 import { RaftError } from "../base/errors.ts";
+import type { Identity } from "../directory/identity.ts";
 import { type ArchiveSettings, waitsForArchive } from "./archived-log.ts";
 import type { Bucket } from "./bucket.ts";
+import { type Coverage, coverageOf, notSent } from "./coverage.ts";
 import { FailureLog } from "./failure-log.ts";
 import { ArchiveFiles } from "./files.ts";
 import { LaterFormat, type LogSegment } from "./format.ts";
-import { hasAllCommands } from "./has-all-commands.ts";
+import { settledIn } from "./members.ts";
 import { Mismatch } from "./mismatch.ts";
 import { Sequence } from "./sequence.ts";
 import { LEADER_POLL_MS, Upkeep, type UpkeepOptions } from "./upkeep.ts";
@@ -26,11 +28,15 @@ const OWNER_CHANGE_MS = 500;
 const SHIPPING_RETRY_MS: Backoff = [100, 2_000];
 const MAX_WASTED_MS = 10_000;
 const ATTEMPTS = 3;
+/** How often an archiver that is standing by looks for a change, while a reader waits for it. That sends no request. */
+const STANDBY_POLL_MS = 100;
 
 export interface ArchiverOptions extends UpkeepOptions {
   readonly settings: UpkeepOptions["settings"] & Pick<ArchiveSettings, "wait">;
   readonly bucket: Bucket;
   readonly writers: Writers;
+  /** Reads `cluster.json`. Without it, segments have no `settled`. */
+  readonly readIdentity?: () => Promise<Identity>;
   /** Whether this process changes nothing. The archiver then stands by until another process needs it. */
   readonly isReadOnly?: boolean | undefined;
   /** Whether this process takes over from another owner of the directory. */
@@ -59,8 +65,8 @@ export class Archiver {
   /** Aborted with the error that ends the archiver. */
   readonly #ended = new AbortController();
   readonly #tasks: Promise<unknown>[] = [];
-  /** Those who wait for the next round, and for a base. */
-  readonly #waiters = { round: new Set<Waiter>(), base: new Set<Waiter>() };
+  /** Those who wait for the next round, for a base, and in {@link awaitCoverage}. */
+  readonly #waiters = { round: new Set<Waiter>(), base: new Set<Waiter>(), coverage: new Set<Waiter>() };
   /** Ends the pause before the next round. */
   #pause = new AbortController();
   /** The last entry before the latest gap that was reported. */
@@ -73,6 +79,8 @@ export class Archiver {
   #patienceMs: number;
   /** Whether it has written nothing, since it is read-only. */
   #isStandingBy: boolean;
+  /** What it has found while standing by. The log gets no command in that time, so it looks once. */
+  #coverage: Coverage | undefined;
 
   constructor(options: ArchiverOptions) {
     const { bucket, clock, writers, report } = options;
@@ -101,8 +109,9 @@ export class Archiver {
     this.#isStandingBy = options.isReadOnly ?? false;
   }
 
-  /** Why it is behind, if a request has failed since the last success. */
+  /** Why it is behind, if a request has failed since the last success, or it is standing by. */
   get lastFailure(): RaftError | undefined {
+    if (this.#isStandingBy && this.#coverage === "incomplete") return notSent(this.#files.url);
     return this.#shippingFailures.last ?? this.#upkeep.lastFailure;
   }
 
@@ -178,6 +187,15 @@ export class Archiver {
   }
 
   /**
+   * Waits while it is standing by and the archive lacks commands of an earlier owner, which {@link archived} ignores for a
+   * read-only process. It never makes the archiver write.
+   * @throws RaftError as {@link archived} does.
+   */
+  async awaitCoverage(signal?: AbortSignal): Promise<void> {
+    if (this.#isStandingBy) await this.#wait("coverage", signal);
+  }
+
+  /**
    * Begins the next round at once, if the archive is behind.
    * @returns the last segment that is known to be written.
    * @throws RaftError why the archiver has ended.
@@ -232,7 +250,7 @@ export class Archiver {
     return outcome.status === "fulfilled";
   }
 
-  async #wait(what: "round" | "base", signal?: AbortSignal): Promise<void> {
+  async #wait(what: "round" | "base" | "coverage", signal?: AbortSignal): Promise<void> {
     this.#ended.signal.throwIfAborted();
     const waiter = deferred();
     const abort = () => waiter.reject(new RaftError("ERR_ABORTED", "the wait for the archive was aborted"));
@@ -252,7 +270,7 @@ export class Archiver {
     if (this.#hasEnded) return;
     this.#ended.abort(reason);
     this.#pause.abort();
-    for (const waiter of [...this.#waiters.round, ...this.#waiters.base]) waiter.reject(reason);
+    for (const waiters of Object.values(this.#waiters)) for (const waiter of waiters) waiter.reject(reason);
   }
 
   /**
@@ -261,24 +279,27 @@ export class Archiver {
    */
   async #standBy(): Promise<void> {
     const { log, writers, settings } = this.#options;
-    for (let hasAll = false; this.#isUnchanged && !this.#hasEnded; ) {
+    const { round: waiters, coverage: readers } = this.#waiters;
+    while (this.#isUnchanged && !this.#hasEnded) {
       this.#pause = new AbortController();
-      const waiters = log.committed === 0 ? [] : [...this.#waiters.round];
       this.#caughtUpAt = this.#clock.now();
       try {
-        if (waiters.length > 0 && !hasAll) {
-          hasAll = await hasAllCommands(this.#files, writers, log);
-          if (!hasAll) break;
+        if (log.committed === 0) await sleep(this.#clock, LEADER_POLL_MS, this.#pause.signal);
+        else if (this.#coverage === undefined && waiters.size + readers.size > 0) {
+          this.#coverage = await coverageOf(this.#files, writers, log);
           this.#shippingFailures.succeeded();
+        } else {
+          if (waiters.size > 0 && this.#coverage !== "complete") break;
+          if (this.#coverage !== "incomplete") for (const waiter of [...waiters, ...readers]) waiter.resolve();
+          await sleep(this.#clock, readers.size > 0 ? STANDBY_POLL_MS : settings.everyMs, this.#pause.signal);
         }
-        for (const waiter of waiters) waiter.resolve();
-        await sleep(this.#clock, log.committed === 0 ? LEADER_POLL_MS : settings.everyMs, this.#pause.signal);
       } catch (error) {
         await this.#recover(error);
       }
     }
     if (this.#hasEnded) return;
     this.#isStandingBy = false;
+    for (const reader of readers) reader.resolve();
     await Promise.all([this.#ship(), this.#upkeep.run(false)]);
   }
 
@@ -339,13 +360,14 @@ export class Archiver {
   }
 
   async #sendNext(): Promise<void> {
-    const [{ log }, sequence] = [this.#options, this.#sequence];
+    const [{ log, readIdentity }, sequence] = [this.#options, this.#sequence];
     const { head } = sequence;
     if (head === undefined) return this.#beginHistory();
     log.hold(head.lastIndex);
     const { committed } = log;
     const page = await log.read(head.lastIndex + 1, SEGMENT_BYTES);
-    if (page !== undefined) return sequence.append(page, committed);
+    if (page !== undefined)
+      return sequence.append(page, committed, readIdentity && (await settledIn(page.batches, readIdentity)));
     const problem = `the entries after ${head.lastIndex} were compacted before they reached ${this.#files.url}`;
     const advice =
       "To avoid gaps, raise maxLogBytes, and give the option archive to every process that opens the directory";

@@ -33,7 +33,8 @@ export async function openArchiver({ machine, stored, ...options }: OpenArchiver
     }
   };
   const bucket = await openBucket(options.settings.url);
-  const archiver = new Archiver({ ...options, bucket, withBackup, clock: NODE_CLOCK });
+  const readIdentity = async () => (await stored()).identity;
+  const archiver = new Archiver({ ...options, readIdentity, bucket, withBackup, clock: NODE_CLOCK });
   await archiver.connect().catch(async (error: unknown) => {
     await archiver.stop(false);
     throw error;

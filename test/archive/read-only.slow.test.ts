@@ -1,6 +1,6 @@
-import { cpSync } from "node:fs";
+import { cpSync, rmSync } from "node:fs";
 import { expect, test } from "vitest";
-import { open, restore } from "../../src/index.ts";
+import { emit, open, restore } from "../../src/index.ts";
 import { PATIENT, raftError } from "../actors/fixtures/cluster.ts";
 import { compiled } from "../built/compiled.ts";
 import { filesIn, newDirectory, newPlace, ON_REQUEST, problemLog } from "./fixtures/clusters.ts";
@@ -60,4 +60,83 @@ test("a read-only owner writes to the archive only for the commands of other pro
     plugIn();
   }
   expect(filesIn(url)).toEqual(after);
+});
+
+class Order {
+  static readonly history = true;
+  static readonly indexes = { byCents: ["cents"] } as const;
+  cents = 0;
+  pay(): void {
+    emit({ cents: ++this.cents });
+  }
+  total(): number {
+    return this.cents;
+  }
+}
+
+/** A directory with two payments, of which its archive has the first, and a copy of it with only that one. */
+async function withUnsentCall() {
+  const [{ directory, url }, outdated] = [newPlace(), newDirectory()];
+  const start = (options: object) => open({ Order }, { directory, peers: 1, logger: problemLog().logger, ...options });
+  for (const archive of [url, undefined]) {
+    if (archive === undefined) cpSync(directory, outdated, { recursive: true });
+    await using app = await start({ archive });
+    await app.Order.waitForIndex("byCents");
+    await app.Order.get("1", PATIENT).pay();
+  }
+  const archive = { url, ...ON_REQUEST, wait: "all" };
+  return { url, outdated, start: (options: object) => start({ archive, ...options }) };
+}
+
+async function expectHeld(read: (limits: { timeoutMs: number }) => Promise<unknown>): Promise<void> {
+  const causeOf = async () => (await raftError(read({ timeoutMs: 200 }))).message;
+  await expect.poll(causeOf).toContain("a read-only process does not send them");
+}
+
+test.each(["archived", "a change"])('readers with wait: "all" get no unsent call until %s', async (release) => {
+  const { url, start } = await withUnsentCall();
+  const before = filesIn(url);
+  await using owner = await start({ attach: true, readOnly: true });
+  await using guest = await start({ attach: true, readOnly: true });
+  const reads = [owner, guest].flatMap((app) => [
+    app.Order.get("1", PATIENT).total(),
+    app.Order.exists("1", PATIENT),
+    app.Order.list(PATIENT),
+    app.Order.find("byCents", PATIENT),
+    app.Order.count("byCents", PATIENT),
+    app.Order.lastPosition(PATIENT),
+    app.Order.changes({ after: 0 }).next(),
+  ]);
+  let settled = 0;
+  for (const read of reads) read.finally(() => settled++).catch(() => {});
+  for (const app of [owner, guest]) await expectHeld((limits) => app.Order.list(limits));
+  expect([settled, filesIn(url)]).toEqual([0, before]);
+
+  await using writer = await start({ attach: true, archive: { url, wait: "none" } });
+  await (release === "archived" ? writer.archived(PATIENT) : writer.Order.get("2", PATIENT).pay());
+  expect((await Promise.all(reads))[0]).toBe(2);
+  const directory = newDirectory();
+  await restore(url, directory);
+  await using copy = await start({ directory, readOnly: true });
+  expect(await copy.Order.get("1", PATIENT).total()).toBe(2);
+});
+
+test("a reader without attach waits too, also after a takeover and for an empty archive", async () => {
+  const { url, start } = await withUnsentCall();
+  for (const prepare of [
+    () => {},
+    () => restore(url, newDirectory(), { takeOver: true }),
+    () => rmSync(url, { recursive: true }),
+  ]) {
+    await prepare();
+    await using reader = await start({ readOnly: true });
+    await expectHeld((limits) => reader.Order.list(limits));
+  }
+});
+
+test("a reader of an outdated copy does not wait", async () => {
+  const { outdated, start } = await withUnsentCall();
+  await (await start({})).stop();
+  await using reader = await start({ directory: outdated, readOnly: true });
+  expect(await reader.Order.get("1", PATIENT).total()).toBe(1);
 });

@@ -115,7 +115,7 @@ test("after a takeover a worker with a backlog is aborted, and every handle is c
   expect(signals[0]?.aborted).toBe(true);
 });
 
-test("an earlier handle follows the wait of a later open, and a read-only start ignores it", async () => {
+test("an earlier handle follows the wait of a later open, and a read-only start reads what is archived", async () => {
   const { directory, url, unplug } = newPlace();
   const earlier = await start(directory, { url, wait: "none" });
   const charged: unknown[] = [];

@@ -20,6 +20,7 @@ export interface ArchivingOptions extends Omit<Parameters<typeof openArchiver>[0
 /** An archiver that reads the peers' logs, and the calls that wait for it. */
 export class Archiving {
   readonly archiver: Archiver;
+  /** Always finite, since it is sent to attached processes as JSON. */
   readonly retainMs: number;
   readonly #cell: ArchiveCell;
 
@@ -32,7 +33,7 @@ export class Archiving {
 
   private constructor(archiver: Archiver, cell: ArchiveCell, retainMs: number) {
     this.archiver = archiver;
-    this.retainMs = retainMs;
+    this.retainMs = Math.min(retainMs, Number.MAX_SAFE_INTEGER);
     this.#cell = cell;
   }
 
@@ -79,6 +80,8 @@ export class Archiving {
     const timer = timeoutMs === undefined ? undefined : setTimeout(end, timeoutMs);
     whenAborted(signal, end);
     try {
+      // Such a request holds back a result, which must not reveal what the archive lacks.
+      if (onlyIfBehind && isReadOnly) await this.archiver.awaitCoverage(over.signal);
       await this.archiver.archived(over.signal, isReadOnly);
       return { isArchived: true };
     } catch (error) {

@@ -36,7 +36,7 @@ export async function serveInDirectory(
   const readOnly = settings.readOnly ? await import("./read-only-directory.ts") : undefined;
   const clusterOptions = readOnly?.clusterOptions(options, parsed) ?? options;
   const storeOptions = withObjectStore({ ...clusterOptions, logCacheBytes }, stuckMs, { isShared: attach });
-  // A read-only process without `attach` ignores the archive, and so does not wait for it.
+  // A read-only process that ignores the archive does not wait for it.
   const archive = clusterOptions.archive === undefined ? undefined : parsed.archive;
   const tryObjects = async (state: Pick<StateMachine, "apply" | "query">) =>
     (await import("./try-objects.ts")).tryObjects(state, code, { ...parsed, ...settings });

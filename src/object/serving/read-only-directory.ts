@@ -14,11 +14,11 @@ import { STORE_FORMAT } from "../store/protocol.ts";
 
 // What precedes the start of a cluster with `readOnly`. That start neither seals the cluster nor writes a marker.
 
-/** A read-only owner needs its archive only for the commits of attached processes. It never takes one over. */
+/** A read-only owner needs its archive only for the commits of attached processes, and for `wait: "all"`. It never takes one over. */
 export function clusterOptions(options: SupervisorOptions, { archive, attach }: ParsedOptions): SupervisorOptions {
   return forReading({
     ...options,
-    archive: attach && archive !== undefined ? { ...archive, restore: false } : undefined,
+    archive: archive !== undefined && (attach || archive.wait === "all") ? { ...archive, restore: false } : undefined,
   });
 }
 
