@@ -1,3 +1,4 @@
+import { sleep } from "../base/clock.ts";
 import type { RaftError } from "../base/errors.ts";
 import { ACKNOWLEDGEMENTS, packSessionCommand, type SessionHeader } from "../machine/sessions.ts";
 import { wholeOf } from "../raft/entry.ts";
@@ -22,7 +23,7 @@ export async function dropResults(host: SessionHost, signal: AbortSignal): Promi
     host.submitQuery(ACKNOWLEDGEMENTS, { ...options, kind: "linearizable" }, resolve, reject),
   );
   if (headers.length === 0) return;
-  await host.pause(GRACE_MS);
+  await sleep(proposer.clock, GRACE_MS, signal);
   // These entries are idempotent and have no sequence numbers, so they need no window.
   const pipeline: Pipeline = { refusals: 0, onAbandoned: () => false, onRefused: () => false, onDone() {} };
   const send = (header: SessionHeader) =>

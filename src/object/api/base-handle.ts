@@ -227,12 +227,12 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Resolves when the directory's files hold nothing that had left the state before the call; see `Supervisor.purge`. It
-   * removes nothing from the state, and calls continue meanwhile. Repeat a purge that was interrupted.
+   * Resolves when the directory's files hold nothing that had become unreadable before the call; see `Supervisor.purge`. It
+   * removes nothing that can be read, and calls continue meanwhile. Repeat a purge that was interrupted.
    *
    * On etcd it covers the keys and, with `etcd.compact`, their history. With `openInMemory` there are no files.
    * @throws RaftError as `Supervisor.purge` does; `ERR_INVALID_OPTION` also if an earlier flotilla owns the directory;
-   * `ERR_STORAGE_FAILED` if etcd refuses the compaction.
+   * `ERR_STORAGE_FAILED` if etcd refuses the compaction; `ERR_MACHINE_MODULE` if it must load an object, and cannot.
    */
   async purge(options: PurgeOptions = {}): Promise<PurgeResult> {
     checkWritable(this.#served, "purge");

@@ -8,6 +8,7 @@ import { type Gap, positionOf } from "../store/positions.ts";
 import type { Callback, Consumer, EventPage, Head, Receipt, StoredIndex, Task } from "../store/protocol.ts";
 import { ERASED_EVENT, eventsAfter, HEAD, HISTORY_STATUS } from "../store/protocol.ts";
 import type { Handout, StoredRate } from "../store/rates.ts";
+import { splitKey } from "../store/records.ts";
 import type { StoredTimer } from "../store/timers.ts";
 import type { Json } from "../values/format.ts";
 import { historyLines, withLatestEntries } from "./history-lines.ts";
@@ -199,11 +200,6 @@ export async function consumersOf(stored: StoredObjects): Promise<{ name: string
 
 function prefixOf(prefix: string, object: string | undefined): string {
   return object === undefined ? prefix : `${prefix}${object}\0`;
-}
-
-function splitKey(prefix: string, key: string): [object: string, rest: string] {
-  const end = key.indexOf("\0");
-  return [key.slice(prefix.length, end), key.slice(end + 1)];
 }
 
 /** Splits a text of values/copy.ts. */

@@ -10,6 +10,7 @@ import type { StateRecord } from "../../machine/offers.ts";
 import { type Ask, type Questioned, questionStore } from "../../storage/inspection/question-store.ts";
 import type { DirectoryLock } from "../../storage/lock/directory-lock.ts";
 import type { Query } from "../store/protocol.ts";
+import { pagesOf } from "../store/records.ts";
 import type { AnswererOptions } from "./store-answerer.ts";
 
 /** One state of a cluster's object store, which does not change. It answers one request at a time. */
@@ -99,14 +100,4 @@ function withAdvice(error: RaftError, directories: Directories): RaftError {
   if (storedPeersOf(findCluster(directories)).every(({ absence }) => absence === undefined)) return error;
   const advice = "If the cluster's other directories have moved, give each with --directory <path>";
   return new RaftError(error.code, `${error.message}. ${advice}`, { cause: error });
-}
-
-async function* pagesOf(ask: StoredObjects["ask"], prefix: string): AsyncGenerator<readonly StateRecord[]> {
-  for (let from = ""; ; ) {
-    const page = await ask<StateRecord[]>({ ask: "records", prefix, from });
-    const last = page.at(-1);
-    if (last === undefined) return;
-    yield page;
-    from = `${last[0]}\0`;
-  }
 }

@@ -238,6 +238,12 @@ export class StoreClient {
     try {
       this.#committing = id;
       ({ result } = await this.#channel.propose(last, { timeoutMs: timeouts.timeoutMs() }));
+    } catch (cause) {
+      const { code, outcome } = cause as RaftError;
+      if (code !== "ERR_SESSION_CONFLICT" || outcome !== "applied") throw cause;
+      // The command was applied, but only its result tells whether the commit had a conflict.
+      const message = "the reply to the commit was lost, and a purge has dropped its result";
+      throw callError("ERR_UNKNOWN_OUTCOME", message, { outcome: "unknown", cause });
     } finally {
       this.#committing = undefined;
     }

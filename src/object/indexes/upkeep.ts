@@ -23,6 +23,7 @@ import {
   INDEX_STEP,
   type IndexCommand,
   type IndexRefusal,
+  isVerified,
   needsVerification,
   type StoredIndex,
   VERIFICATION_FORMAT,
@@ -86,6 +87,25 @@ export async function removeIndex(host: FeatureHost, className: string, name: st
   host.refresh();
   void finishIndexes(host, all);
   return true;
+}
+
+/**
+ * Finishes the removals and verifications that are pending now. Until then, those indexes may have keys that no object has.
+ * @throws RaftError as `Session` does.
+ */
+export async function removeStaleEntries(
+  host: FeatureHost,
+  options: Pick<QueryOptions, "timeoutMs" | "signal">,
+): Promise<void> {
+  let { indexes: all = [] } = await ask<Head>(host.session, HEAD, options);
+  const mayBeStale = (index: StoredIndex) => index.phase === "dropping" || !isVerified(index);
+  const ids = new Set(all.filter(mayBeStale).map(({ id }) => id));
+  const progress = progressOf(host);
+  for (;;) {
+    const pending = all.find((index) => ids.has(index.id) && mayBeStale(index));
+    if (pending === undefined) return;
+    all = await (pending.phase === "ready" ? verifyStep : buildStep)(host, all, progress, options);
+  }
 }
 
 /**

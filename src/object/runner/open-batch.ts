@@ -8,6 +8,7 @@ import { readOnlyError } from "../common/read-only.ts";
 import { traceSync } from "../common/tracing.ts";
 import { noTasks, taskOf } from "../methods/plan-task.ts";
 import { afterFailure, successorOf, type Times } from "../methods/timer-rules.ts";
+import { LargeState } from "../state/large-state.ts";
 import { oldOwner } from "../store/format-errors.ts";
 import {
   CHANGE_TASK,
@@ -30,6 +31,7 @@ import {
   TASK,
   TIMER,
 } from "../store/protocol.ts";
+import { redactTask } from "../store/redaction.ts";
 import { PAGE_TIMERS } from "../store/timers.ts";
 import { NO_CLASSES } from "../values/classes.ts";
 import { serialize } from "../values/copy.ts";
@@ -78,7 +80,7 @@ const MAX_SEARCHES = 1_000;
 const READING: readonly Builtin[] = ["exists", "load", "position"];
 
 /** The builtins that need their object loaded. */
-const LOADING: readonly Builtin[] = ["exists", "load", "delete", "erase"];
+const LOADING: readonly Builtin[] = ["exists", "load", "collect", "delete", "erase"];
 
 /** Stands for the outcome of a call that needs an object loaded, or its receipt read. */
 const STALLED = Symbol("stalled");
@@ -475,7 +477,7 @@ export class OpenBatch implements TransactionHost, KeySource {
     return STALLED;
   }
 
-  #runBuiltin({ object, method, args: [key] }: Invocation): Outcome {
+  #runBuiltin({ object, method, args: [key, callbacks] }: Invocation): Outcome {
     const { transaction } = this;
     if (this.isReadOnly && !READING.includes(method as Builtin))
       throw readOnlyError(`the operation "${method}" changes the stored state`);
@@ -488,6 +490,12 @@ export class OpenBatch implements TransactionHost, KeySource {
       case "load":
         transaction.load(object);
         return undefined;
+      case "collect": {
+        transaction.load(object);
+        const { state } = transaction.use(object);
+        if (state instanceof LargeState) state.removeUnreachable();
+        return undefined;
+      }
       case "delete":
       case "erase": {
         const existed = method === "erase" ? this.erase(object) : transaction.delete(object);
@@ -513,6 +521,9 @@ export class OpenBatch implements TransactionHost, KeySource {
         // The executor replaces this with the store's answer.
         return undefined;
       }
+      case "redact task":
+        transaction.effects.push(...redactTask(object, key as string, JSON.parse(callbacks as string)));
+        return undefined;
       case "position":
         return this.#work.lastEvent + this.#events;
     }

@@ -17,15 +17,17 @@ import type { Idempotency } from "./idempotency.ts";
 /**
  * The operations that are ordered with calls, but run no method:
  * - `create` stores the object as its constructor makes it, unless it exists.
- * - `load` migrates the object, if it exists and needs that.
+ * - `load` migrates the object, if it exists and needs that. `collect` also removes its unreachable rows.
  * - `exists`, `delete` and `erase` return whether it exists, or existed.
  * - `cancel` takes the key of one of its timers, and `retry` and `discard` that of one which has failed permanently.
  * - `enqueue` takes a `TaskPlan` as JSON, and returns the task's key. `cancel task` and `retry task` take that key.
+ * - `redact task` takes the key of a cancelled task, and its `Callbacks` as JSON.
  * - `position` returns the position of the latest event.
  */
 export type Builtin =
   | "create"
   | "load"
+  | "collect"
   | "exists"
   | "delete"
   | "erase"
@@ -35,6 +37,7 @@ export type Builtin =
   | "enqueue"
   | "cancel task"
   | "retry task"
+  | "redact task"
   | "position";
 
 /** A call of a method. */

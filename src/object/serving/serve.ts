@@ -64,8 +64,8 @@ export interface Backend {
   readonly metrics?: () => Promise<readonly Metric[]>;
   /** Undefined in an earlier flotilla that serves after a hot reload. */
   readonly purgeStep?: PurgeStep;
-  /** Undefined then too, and in memory. */
-  readonly newSession?: () => Pick<Session, "propose">;
+  /** See `Session.dropResults`. Undefined then too. */
+  readonly dropResults?: (signal: AbortSignal) => Promise<void>;
   stop(): Promise<void>;
 }
 
@@ -111,7 +111,7 @@ export function backendOf(
     // The supervisor of a shared cluster may stop, and leave the directory to the next owner.
     metrics: () => engine.supervisor?.metrics().catch(() => engine.metrics()) ?? engine.metrics(),
     purgeStep: engine.purgeStep,
-    newSession: () => engine.session(),
+    dropResults: (signal) => engine.session().dropResults(signal),
     stop: () => engine.stop(),
   };
 }

@@ -50,7 +50,7 @@ export function joinValues(roots: readonly Json[], all: Iterable<Json>, nodeAt: 
 }
 
 /** The rows by key, with pages joined and with the entries of each table inside it. */
-function parseRows(rows: readonly (readonly [key: string, text: string])[]): Map<string, Json> {
+export function parseRows(rows: readonly (readonly [key: string, text: string])[]): Map<string, Json> {
   const parsed = new Map<string, Json>();
   const tables = new Map<string, Json[][]>();
   const whole = new Pages().read((visit) => {

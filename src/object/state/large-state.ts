@@ -184,6 +184,11 @@ export class LargeState implements State {
     this.#graph.touchUnreachable();
   }
 
+  /** Between transactions: removes the rows that no field leads to. */
+  removeUnreachable(): void {
+    this.transact(() => this.#graph.touchUnreachable(), false);
+  }
+
   describeChanges(): string | undefined {
     try {
       const changes = this.#changesOf(this.#encodeTouched(true));

@@ -71,6 +71,7 @@ export async function serveInMemory<Classes extends ClassesByName & Openable<Cla
     ended: store.ended,
     // A read rejects once the store has stopped.
     archived: async () => void (await store.read(HEAD)),
+    dropResults: async () => {},
     purgeStep: async () => ({ step: "done" }) as const,
     stop: () => store.stop(),
   };
