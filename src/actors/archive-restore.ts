@@ -3,11 +3,11 @@ import { prepareStart } from "../archive/prepare-start.ts";
 import { type ArchiveRestore, restoreArchive } from "../archive/restore-archive.ts";
 import { notingTakeover, type OnTakeover } from "../archive/takeover-note.ts";
 import type { RestoreResult } from "../backup/make-cluster.ts";
+import { holdsObjects } from "../backup/object-backups.ts";
 import { invariant } from "../base/errors.ts";
 import type { Directories } from "../directory/stored-cluster.ts";
 import { checkHome, ownModule } from "../home.ts";
 import { kindOfModule } from "../machine/kinds.ts";
-import { OBJECT_VERSIONS } from "../machine/offers.ts";
 import type { DurableStateMachine, StateMachine } from "../machine/state-machine.ts";
 import { logText } from "../monitoring/logger.ts";
 import type { ParsedOptions } from "../options/supervisor-options.ts";
@@ -72,12 +72,6 @@ export function restoreForStart(
   const start = { peers: directories ? peers : options.peers, kind, createStore, check, onTakeover };
   const log = (message: string) => logger && logText(logger, "info", message);
   return prepareStart(archive, directories ?? (directory as string), start, log);
-}
-
-/** A cluster from before the kinds were recorded is recognized by the version of its state. */
-function holdsObjects({ machineKinds, state }: BackupHeader): boolean {
-  if (machineKinds !== undefined && machineKinds.join() !== "objects") return false;
-  return state?.index ? state.version >= OBJECT_VERSIONS : machineKinds !== undefined;
 }
 
 /** The object store is loaded by its URL, as in a peer. */

@@ -23,6 +23,7 @@ import { makeDirectorySynced } from "../storage/files/durable-files.ts";
 import { adviseIfDenied } from "../storage/files/permanent-errors.ts";
 import { type DirectoryLock, lockAsOwner } from "../storage/lock/directory-lock.ts";
 import { storageError } from "../storage/tables/codec.ts";
+import { refusingLaterFormats } from "./object-backups.ts";
 
 /** The cluster that `restore` has created. */
 export interface RestoreResult {
@@ -105,7 +106,7 @@ export async function restoreInto(
   signal: AbortSignal | undefined,
   purpose: Purpose = "restore",
 ): Promise<RestoreResult> {
-  const result = await lockAndFill(directories, backup, peers, signal, purpose);
+  const result = await lockAndFill(directories, await refusingLaterFormats(backup), peers, signal, purpose);
   // After the locks are released, so that a kill at any earlier step leaves a restore that can be repeated.
   for (const path of pathsOf(directories)) endRestore(path);
   return result;

@@ -1,6 +1,6 @@
 import { mkdirSync } from "node:fs";
+import { errorTagOf } from "../../base/error-data.ts";
 import { InvariantError, invariant } from "../../base/errors.ts";
-import { CannotApply } from "../../machine/apply.ts";
 import { pack } from "../../machine/codec.ts";
 import { stateRecords } from "../../machine/durable-content.ts";
 import { OBJECT_VERSIONS } from "../../machine/offers.ts";
@@ -57,7 +57,8 @@ export default async function openAnswerer(records: ReadableRecords, options: An
     replica.start({ applied, snapshot }, () => chunksOf(records, pointer));
     applyLog(replica, records, pointer);
   } catch (error) {
-    if (error instanceof CannotApply) return { answer: () => undefined, close };
+    const tag = errorTagOf(error);
+    if (tag === "needs-replay" || tag === "needs-import") return { answer: () => undefined, close };
     await close();
     throw brokenFile((error as Error).cause) ?? error;
   }
