@@ -143,6 +143,7 @@ export class ClassObjects<Class extends Replicable> {
   /**
    * The entries of an object's history, oldest first; see `static history`. They reflect all calls that have resolved before
    * the iteration begins, and outlive the object's deletion.
+   * @throws DecodeError at an entry that this code cannot decode.
    * @throws RaftError `ERR_INVALID_OPTION`, and as `Session.query` does.
    */
   history(id: string, options: HistoryOptions = {}): AsyncGenerator<HistoryEntry, void, undefined> {

@@ -13,6 +13,7 @@ import { CHECK_OPTIONS, type WatchedSession, watchOf } from "../executor/store-w
 import { type Gap, numberOf, positionOf } from "../store/positions.ts";
 import { ERASED_EVENT, type EventPage, eventsAfter } from "../store/protocol.ts";
 import { deserialize } from "../values/copy.ts";
+import { DecodeError } from "../values/decode-error.ts";
 import { identityAt } from "./identity.ts";
 
 /** The delay before a query is retried. */
@@ -101,16 +102,22 @@ export async function isErased(session: EventSource, page: EventPage, at: number
   return known.events[number - known.first] === ERASED_EVENT;
 }
 
-/** Decodes an event of a page. */
+/** Decodes an event of a page. @throws DecodeError */
 export function eventAt<Event>(
   page: EventPage,
   at: number,
   descriptions: ReadonlyMap<string, Description>,
 ): AddressedEvent<Event> {
   const object = page.objects[at] as string;
-  const name = classIn(object);
-  const event = deserialize(page.events[at] as string, classesOf(descriptions, name)) as Event;
-  return { event, ...identityAt(page, at), class: name, id: idIn(object) };
+  const address = { ...identityAt(page, at), class: classIn(object), id: idIn(object) };
+  try {
+    return {
+      event: deserialize(page.events[at] as string, classesOf(descriptions, address.class)) as Event,
+      ...address,
+    };
+  } catch (cause) {
+    throw new DecodeError("event", address, cause);
+  }
 }
 
 /** @throws RaftError `ERR_INVALID_OPTION` */

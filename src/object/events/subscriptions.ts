@@ -1,12 +1,11 @@
-import type { Description } from "../classes/description.ts";
-import { classIn, SINGLETON } from "../common/object-names.ts";
+import { SINGLETON } from "../common/object-names.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { callBuiltin, type Target } from "../executor/stubs.ts";
 import { positionOf } from "../store/positions.ts";
-import { deserialize } from "../values/copy.ts";
 import { EventTail } from "./event-tail.ts";
 import {
   checkPosition,
+  eventAt,
   fetchWithRetry,
   isErased,
   numberAt,
@@ -35,7 +34,6 @@ export class Subscriptions {
     { after, signal }: ObjectEventsOptions,
   ): AsyncGenerator<ObjectEvent<Event>, void, undefined> {
     const { session, descriptions } = this.#served;
-    const { classes } = descriptions.get(classIn(object)) as Description;
     const last = await latest;
     if (last === undefined) return;
     let number = last;
@@ -49,8 +47,10 @@ export class Subscriptions {
       const found = await tail.next(object, number, signal);
       if (found === undefined) return;
       number = found.number;
-      if (await isErased(session, found.page, number - found.page.first, signal)) continue;
-      yield { event: deserialize(found.text, classes) as Event, position: found.position, eventId: found.eventId };
+      const at = number - found.page.first;
+      if (await isErased(session, found.page, at, signal)) continue;
+      const { event, position, eventId } = eventAt<Event>(found.page, at, descriptions);
+      yield { event, position, eventId };
     }
   }
 }

@@ -1,6 +1,7 @@
 import { classIn, idIn } from "../common/object-names.ts";
 import type { Classes } from "../values/classes.ts";
 import { decodeCopy } from "../values/copy.ts";
+import { DecodeError } from "../values/decode-error.ts";
 import { type EntryBody, OMITTED, type StoredChange, type StoredEntry, type StoredValue } from "./log/format.ts";
 
 /** What one call has done to one object. */
@@ -34,7 +35,7 @@ export interface FieldChange {
   readonly isOmitted?: true;
 }
 
-/** @param changedOnly whether to ignore its baseline. @throws TypeError if a codec fails. */
+/** @param changedOnly whether to ignore its baseline. @throws DecodeError */
 export function decodeEntry(
   className: string,
   position: number,
@@ -46,9 +47,13 @@ export function decodeEntry(
   const [by, caller, method, own]: EntryBody = JSON.parse(body);
   const call =
     caller === null ? { class: className, id, method } : { class: classIn(caller), id: idIn(caller), method };
-  const decoded = own.map((change) => decodeChange(change, classes));
-  const changes = baseline === undefined || changedOnly ? decoded : withBaseline(decoded, baseline, classes);
-  return { position, at: new Date(at), id, kind, ...(by !== null && { by }), call, changes };
+  try {
+    const decoded = own.map((change) => decodeChange(change, classes));
+    const changes = baseline === undefined || changedOnly ? decoded : withBaseline(decoded, baseline, classes);
+    return { position, at: new Date(at), id, kind, ...(by !== null && { by }), call, changes };
+  } catch (cause) {
+    throw new DecodeError("entry", { class: className, id, position }, cause);
+  }
 }
 
 function decodeChange([field, before, after, ...key]: StoredChange, classes: Classes): FieldChange {
