@@ -2,11 +2,14 @@ import { invariant } from "../../base/errors.ts";
 import { isObject } from "../../base/is-object.ts";
 import { headlineOf } from "../../base/thrown.ts";
 import type { Method, ObjectClass } from "../classes/class-definition.ts";
+import { AssignmentWatch } from "../state/assignments.ts";
 import { type Declarer, formatDeclared, METHOD, parseDeclared } from "../state/declared.ts";
 import { copyExactly } from "../state/exact-copy.ts";
+import { areSameNames } from "../state/properties.ts";
 import type { Declaration } from "../state/rows.ts";
 import { SmallState } from "../state/small-state.ts";
 import type { State } from "../state/state.ts";
+import type { Classes } from "../values/classes.ts";
 
 /*
  * The rules for an object that another release of its class has stored. Its fields must not depend on which compatible
@@ -14,7 +17,7 @@ import type { State } from "../state/state.ts";
  *
  * - A field gets its initial value once. If it is recorded and missing, it was deleted.
  * - A compatible migration drops a field only if the class does not declare it, and only lower versions have.
- * - It never drops a field that a method had added before any class declared it.
+ * - It never drops a field that a method has assigned while its class did not declare it, before or after another has.
  * - A lower version may lack a field that it declares only if it, or a version before it, has deleted that field.
  */
 
@@ -69,7 +72,7 @@ export function adopt(state: State, loaded: ObjectClass, initial: object, run: M
       declared: formatDeclared([...kept, ...names.map((field): Declarer => [field, version])], version),
     });
     try {
-      if (isOlder) run(migrate as Method, [from, old]);
+      if (isOlder) declaring(state, classes, names, undefined, () => run(migrate as Method, [from, old]));
     } catch (cause) {
       throw new Error(`migrate() from version ${from} failed, and nothing was changed: ${headlineOf(cause)}`, {
         cause,
@@ -97,11 +100,11 @@ function planMigration(state: State, { version, compatibleSince }: ObjectClass, 
   return { dropped, kept };
 }
 
-/** The stored records, and one for each field of the class that a method has added before the class declared it. */
+/** The stored records, and one for each field that a method has added, and that this class or a lower version declares. */
 function declarersOf({ instance, version = 0, declared }: State, initial: object): Declarer[] {
   const isField = (name: string) => Object.hasOwn(instance, name) || Object.hasOwn(initial, name);
   const stored = parseDeclared({ version, declared }, isField);
-  const added = Object.keys(initial).filter(
+  const added = [...Object.keys(initial), ...stored.map(([field]) => field)].filter(
     (field) => Object.hasOwn(instance, field) && versionsOf(field, stored).every((by) => by < version),
   );
   return [...stored, ...added.map((field): Declarer => [field, METHOD])];
@@ -152,12 +155,42 @@ function declaredAfterLowering(state: State, version: number, initial: object): 
   return formatDeclared([...own, ...others], version);
 }
 
-/** Extends the work of a transaction: if it changes the object, it also replaces its declaration. */
-export function declaring<Result>(state: State, declaration: Declaration, work: () => Result): () => Result {
-  return () => {
-    const before = state.describeChanges();
-    const result = work();
-    if (state.describeChanges() !== before) state.declare(declaration);
-    return result;
-  };
+/**
+ * Within a transaction: runs a method or `migrate`, and updates the declaration with what it has done.
+ * @param own the fields that the constructor of this code has produced.
+ * @param afterChange see {@link declarationAfterChange}.
+ */
+export function declaring<Result>(
+  state: State,
+  classes: Classes,
+  own: readonly string[],
+  afterChange: Declaration | undefined,
+  work: () => Result,
+): Result {
+  const watch = watchForeignFields(state, classes, own);
+  const before = afterChange && state.describeChanges();
+  const result = watch === undefined ? work() : watch.during(work);
+  if (afterChange !== undefined && state.describeChanges() !== before) state.declare(afterChange);
+  if (watch !== undefined && watch.assigned.size > 0) recordAssigned(state, [...watch.assigned]);
+  return result;
+}
+
+/**
+ * Watches the fields that only other releases declare, and that a migration would therefore drop. Had none of those releases
+ * loaded the object, an assignment would add the field, and it would be kept.
+ */
+function watchForeignFields(state: State, classes: Classes, own: readonly string[]): AssignmentWatch | undefined {
+  if (state.declared === own || areSameNames(state.declared, own)) return undefined;
+  const { instance, version = 0 } = state;
+  const declared = state.declared.filter((entry) => !own.includes(entry));
+  const declarers = parseDeclared({ version, declared }, (name) => Object.hasOwn(instance, name));
+  const fields = new Set(declarers.map(([field]) => field));
+  for (const [field, by] of declarers) if (by === METHOD || own.includes(field)) fields.delete(field);
+  return fields.size === 0 ? undefined : new AssignmentWatch(instance, [...fields], classes);
+}
+
+function recordAssigned(state: State, fields: readonly string[]): void {
+  const { version = 0, compatibleSince, declared } = state;
+  const added = fields.map((field): Declarer => [field, METHOD]);
+  state.declare({ version, compatibleSince, declared: [...new Set([...declared, ...formatDeclared(added, version)])] });
 }

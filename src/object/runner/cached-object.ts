@@ -6,17 +6,18 @@ import { classIn, idIn, SINGLETON } from "../common/object-names.ts";
 import { SHRUNK_LENGTH, toLarge, toSmall } from "../state/convert.ts";
 import { LargeState } from "../state/large-state.ts";
 import { forEachLine, type Lines, lineOf, REMOVED, WHOLE_KEY } from "../state/lines.ts";
-import { type Fields, holdsObjects, plainNamesOf } from "../state/properties.ts";
-import type { Declaration, RowSource } from "../state/rows.ts";
+import { type Fields, holdsObjects, interned, plainNamesOf } from "../state/properties.ts";
+import type { RowSource } from "../state/rows.ts";
 import { SMALL_LENGTH, SmallState } from "../state/small-state.ts";
 import type { Rules, State } from "../state/state.ts";
 import type { RowPage } from "../store/protocol.ts";
-import { adopt, declarationAfterChange, type Migrate } from "./adoption.ts";
+import { adopt, declarationAfterChange, declaring, type Migrate } from "./adoption.ts";
 
 /** An estimate of the memory of an entry without its state, in bytes. */
 const ENTRY_BYTES = 280;
 
 const NO_ROWS: Lines[] = [];
+const NO_NAMES: readonly string[] = [];
 /** How the only line of a small object begins. */
 const WHOLE_START = `${WHOLE_KEY}\t`;
 
@@ -48,6 +49,8 @@ class Content {
    * One of a higher version never does.
    */
   initial: object | undefined;
+  /** The names of the properties that the constructor has produced. */
+  ownFields = NO_NAMES;
   isAdopted = false;
   /** The committed rows, if the instance differs from them for good; see `adoptInMemory`. */
   stored: Lines | undefined;
@@ -133,10 +136,11 @@ export class CachedObject {
     return this.name === SINGLETON ? this.class.name : `${classIn(this.name)} ${quote(idIn(this.name))}`;
   }
 
-  /** What it must record if this code changes it; undefined if it records that already. It must be adopted. */
-  get declarationAfterChange(): Declaration | undefined {
-    const { state, initial } = this.#content;
-    return declarationAfterChange(state as State, this.class, initial);
+  /** Within a transaction: runs a method that may change it, and records what migrations must know. It must be adopted. */
+  change<Result>(work: () => Result): Result {
+    const { state, initial, ownFields } = this.#content;
+    const afterChange = declarationAfterChange(state as State, this.class, initial);
+    return declaring(state as State, this.class.classes, ownFields, afterChange, work);
   }
 
   /** An entry of its own, outside the cache, if it is small and has no instance yet. */
@@ -324,6 +328,7 @@ export class CachedObject {
     const instance = loader.construct(this);
     const content = this.#content;
     const names = plainNamesOf(instance);
+    content.ownFields = interned(names ?? Object.keys(instance));
     // Primitives need not be copied, so a new object with only primitives needs no adoption.
     if (!this.exists && names !== undefined && !holdsObjects(instance as Fields)) {
       const { version, compatibleSince } = this.class;

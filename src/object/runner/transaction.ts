@@ -4,12 +4,12 @@ import { MAX_DEPTH, MAX_REACH } from "../common/limits.ts";
 import { classIn, idIn, SINGLETON } from "../common/object-names.ts";
 import { readOnlyError } from "../common/read-only.ts";
 import { CallRecord, type Origin } from "../history/recording/call-record.ts";
+import { AssignmentWatch } from "../state/assignments.ts";
 import { AFTER_RETURN, READ_ONLY, type State } from "../state/state.ts";
 import { DELETE, type Effect, EVENT, type FindQuery, RENEW, TASK, TIMER } from "../store/protocol.ts";
 import { callbacksOf } from "../store/tasks.ts";
 import { serialize } from "../values/copy.ts";
 import { Misuse } from "../values/refusal.ts";
-import { declaring } from "./adoption.ts";
 import type { BatchIndexes, IndexKeys } from "./batch-indexes.ts";
 import type { CachedObject, Loader } from "./cached-object.ts";
 import type { Override } from "./find-in-method.ts";
@@ -459,9 +459,9 @@ export class Transaction {
 
   #transact(state: State, frame: Frame, args: Invocation["args"]): Outcome {
     const isRead = frame.read !== undefined;
-    const declaration = isRead ? undefined : frame.object.declarationAfterChange;
+    const mayStore = !isRead && !this.#host.isReadOnly;
     const work = () => this.#invoke(state, frame, args);
-    const outcome = state.transact(declaration === undefined ? work : declaring(state, declaration, work), isRead);
+    const outcome = state.transact(mayStore ? () => frame.object.change(work) : work, isRead);
     this.changedLength += state.changedLength;
     state.changedLength = 0;
     return outcome;
@@ -473,14 +473,15 @@ export class Transaction {
    */
   #reenter(outer: Frame, frame: Frame, args: Invocation["args"]): Outcome {
     const state = frame.object.state as State;
-    const before = state.describeChanges();
+    const describeChanges = () => AssignmentWatch.suspended(state.instance, () => state.describeChanges());
+    const before = describeChanges();
     const held = state.objects();
     let hasChanged = false;
     let outcome: Outcome;
     try {
       outcome = this.#invoke(state, frame, args);
     } finally {
-      const after = state.describeChanges();
+      const after = describeChanges();
       hasChanged = after !== before;
       // A value that was replaced by an equal one is detached too.
       const kept = state.objects();

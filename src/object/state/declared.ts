@@ -5,7 +5,7 @@ import type { Declaration } from "./rows.ts";
  *
  *     total        the object's own version has declared this field
  *     coupon@2     version 2 has, which is another one
- *     note@method  a method had added this field before a class declared it
+ *     note@method  a method has assigned this field, and its class did not declare it
  *
  * The last two serve compatible migrations; see runner/adoption.ts. Code that does not know them sees the name
  * of a deleted field that no class declares, and ignores it.

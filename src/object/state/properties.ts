@@ -72,3 +72,14 @@ export function areSameNames(one: readonly string[], other: readonly string[]): 
   for (let at = 0; at < one.length; at++) if (one[at] !== other[at]) return false;
   return true;
 }
+
+/** The latest lists of names. Most objects of a class have the same one, and should not each keep a copy. */
+const recentNames: (readonly string[])[] = [];
+const RECENT_NAMES = 32;
+
+/** An equal list that is shared, if there is one. */
+export function interned(names: readonly string[]): readonly string[] {
+  const known = recentNames.find((other) => areSameNames(other, names));
+  if (known === undefined && recentNames.unshift(names) > RECENT_NAMES) recentNames.pop();
+  return known ?? names;
+}

@@ -1,5 +1,6 @@
 import { isObject } from "../../base/is-object.ts";
 import { Misuse, Refusal } from "../values/refusal.ts";
+import { AssignmentWatch } from "./assignments.ts";
 import { detach, objectsOf } from "./detach.ts";
 import { type Lines, lineOf, WHOLE_KEY } from "./lines.ts";
 import {
@@ -9,6 +10,7 @@ import {
   fieldNamesOf,
   fixedInstance,
   holdsObjects,
+  interned,
   plainNamesOf,
   removeProperties,
 } from "./properties.ts";
@@ -175,7 +177,7 @@ export class SmallState implements State {
   }
 
   objects(): ReadonlySet<object> {
-    return objectsOf(this.instance);
+    return AssignmentWatch.suspended(this.instance, () => objectsOf(this.instance));
   }
 
   rowAt(key: string): string | undefined {
@@ -309,14 +311,4 @@ export class SmallState implements State {
 function sizeOf(value: unknown): number {
   if (!isObject(value)) return 0;
   return Array.isArray(value) ? value.length : value instanceof Map || value instanceof Set ? value.size : 0;
-}
-
-/** The latest lists of names. Most objects of a class have the same one, and should not each keep a copy. */
-const recentNames: (readonly string[])[] = [];
-const RECENT_NAMES = 32;
-
-function interned(names: readonly string[]): readonly string[] {
-  const known = recentNames.find((other) => areSameNames(other, names));
-  if (known === undefined && recentNames.unshift(names) > RECENT_NAMES) recentNames.pop();
-  return known ?? names;
 }
