@@ -1,4 +1,5 @@
 import { execFile } from "node:child_process";
+import { existsSync } from "node:fs";
 import { cp, readdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -21,23 +22,29 @@ declare module "vitest" {
 
 const ROOT = new URL("../../", import.meta.url);
 
-/** The URLs of this run's builds. They are unique to it, since several runs may overlap. */
+/** Whether this run uses the builds of an earlier one, however old they are, and keeps them for the next. */
+const KEEPS_BUILDS = process.env["FLOTILLA_TEST_KEEP_BUILD"] === "1";
+/** Other builds are unique to their run, since several runs may overlap. */
+const NAME = KEEPS_BUILDS ? "kept" : process.pid;
+
+/** The URLs of this run's builds. */
 export const BUILDS = {
   /** The modules and bundles of the package, which load the installed dependencies. */
-  published: new URL(`.test-build/${process.pid}-published/`, ROOT).href,
+  published: new URL(`.test-build/${NAME}-published/`, ROOT).href,
   /** A copy that code-cache.ts has rewritten, so that its threads start faster. */
-  cached: new URL(`.test-build/${process.pid}/`, ROOT).href,
+  cached: new URL(`.test-build/${NAME}/`, ROOT).href,
 } as const;
 
 /**
  * Builds the source with the steps of scripts/build.mjs, but without checking types.
- * @returns a function that removes the builds.
+ * @returns a function that removes the builds, unless they are kept.
  */
-export async function setup(): Promise<() => Promise<void>> {
+export async function setup(): Promise<(() => Promise<void>) | undefined> {
   const [published, cached] = [fileURLToPath(BUILDS.published), fileURLToPath(BUILDS.cached)];
   const remove = async () => {
     await Promise.all([published, cached].map((folder) => rm(folder, { recursive: true, force: true })));
   };
+  if (KEEPS_BUILDS && existsSync(join(cached, "dist"))) return undefined;
   await remove();
   await run(
     "node_modules/.bin/tsc",
@@ -56,7 +63,7 @@ export async function setup(): Promise<() => Promise<void>> {
   await cp(published, cached, { recursive: true });
   await addCodeCaches(cached, fileURLToPath(new URL("node_modules", ROOT)));
   for (const folder of [published, cached]) await symlink(join(folder, "src"), join(folder, "dist"), "junction");
-  return remove;
+  return KEEPS_BUILDS ? undefined : remove;
 }
 
 /** The compiler rewrites the extension in imports, but not in the URL of a state machine. */
