@@ -9,7 +9,7 @@ import {
 import { wallNow } from "../timers.ts";
 import { VERSION } from "../version.ts";
 import { asText, decodeBatch, decodeJson, type Guard, type Layout, type Manifest } from "./layout.ts";
-import { type KeyValue, type Outline, type PrefixReader, readBatches, readChunks } from "./stored-log.ts";
+import { type KeyValue, type Outline, type PrefixReader, readChunks, readLog } from "./stored-log.ts";
 
 /** The peers of a cluster that is created from the data in etcd. */
 const PEERS = ["p1", "p2", "p3"];
@@ -31,7 +31,7 @@ export async function contentOf(place: PrefixReader, outline: Outline): Promise<
   const manifest = outline.manifest && decodeJson<Manifest>(layout.manifest, outline.manifest.value);
   const { index, term, time, version, bytes } = manifest ?? INITIAL_STATE;
   const state = { index, term, time, version, bytes };
-  const batches = stampLog(await readBatches(place, outline, manifest?.generation ?? 0), state, layout);
+  const batches = stampLog(await readLog(place, outline, manifest?.generation ?? 0), state, layout);
   const lastIndex = batches.at(-1)?.lastIndex ?? index;
   const header: BackupHeader = {
     flotilla: VERSION,

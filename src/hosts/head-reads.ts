@@ -2,7 +2,7 @@ import type { LogReader } from "./log-reader.ts";
 import type { PrefixClient } from "./stored-log.ts";
 
 export interface HeadReadsOptions extends PrefixClient {
-  readonly reader: Pick<LogReader, "head" | "revision" | "expect" | "restored">;
+  readonly reader: Pick<LogReader, "head" | "expect" | "restored">;
   /** The query with this id may be answered from the current state. */
   readonly release: (id: number) => void;
   readonly onFailed: (error: unknown) => void;
@@ -59,8 +59,8 @@ export class HeadReads {
       // A later read is valid for earlier queries too. It is lower only if a restore lost the batch they wait for.
       this.#waiting = this.#waiting.map((waiting) => ({ ...waiting, revision: Math.min(waiting.revision, revision) }));
       if (ids.length > 0) this.#waiting.push({ revision, ids });
-      this.reached(reader.revision);
-      reader.expect(revision);
+      this.reached(reader.head);
+      reader.expect("head", revision);
     } catch (error) {
       onFailed(error);
     }

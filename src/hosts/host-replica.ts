@@ -15,6 +15,7 @@ import { Queries, type QueryBatch } from "../replica/queries.ts";
 import { describeApplied, type Replica } from "../replica/replica.ts";
 import { Replies } from "../replica/replies.ts";
 import { type Etcd, is, isRefusal, REQUEST_TIMEOUT_MS, RetryingClient, refusalOf } from "./etcd.ts";
+import { GenerationStarts } from "./generation-starts.ts";
 import { HeadReads } from "./head-reads.ts";
 import { HostLease } from "./host-lease.ts";
 import { join, lost, type StartPoint } from "./join.ts";
@@ -106,10 +107,14 @@ export class HostReplica {
   readonly #quota: Quota;
   readonly #presence: Presence;
   readonly #digests = new ResultDigest();
+  readonly #starts = new GenerationStarts();
+  readonly #warned = new Set<string>();
   readonly #sizes = new LogSizes();
   readonly #schedule: SnapshotSchedule;
   #guard: Guard | undefined;
   #generation = 0;
+  /** The last generation in which a host or a snapshot had other batches. A snapshot of a later one settles that. */
+  #disputed = -1;
   /** See {@link Report}. */
   #joined = 0;
   #knowsTime = false;
@@ -127,11 +132,7 @@ export class HostReplica {
     const requests = new RetryingClient(etcd, clock, this.#over.signal);
     requests.outlastsDenial = options.cluster !== undefined;
     this.#requests = requests;
-    const warned = new Set<string>();
-    const warn = (message: string) => {
-      if (!warned.has(message)) options.onWarning(message);
-      warned.add(message);
-    };
+    const warn = (message: string) => this.#warn(message);
     const shared = { requests, layout, clock, host, lease: () => this.#membership.lease };
     this.#replies = new Replies((_client, replies) => options.reply(replies));
     this.#answerer = new Answerer({ replica, queries: this.#queries, replies: this.#replies, now: () => clock.now() });
@@ -140,7 +141,7 @@ export class HostReplica {
       etcd,
       stamp: () => this.#time.stamp(clock.now(), clock.wall()),
       onPut: (batch, previous) => this.#reader.put(batch, previous),
-      onFound: (revision) => this.#reader.expect(revision),
+      onFound: (key, revision) => this.#reader.expect(key, revision),
       onNoSpace: () => this.#quota.alarmed(),
       onRefused: (proposals, error) => this.#refuse(proposals, refusalOf(error)),
     });
@@ -151,6 +152,7 @@ export class HostReplica {
       onGap: (kv) => this.#checkGuard(decodeJson<Guard>(kv.key, kv.value)),
       lastApplied: () => replica.lastApplied,
       onLost: (error) => this.#fail(error),
+      warn,
     });
     this.#headReads = new HeadReads({
       ...shared,
@@ -165,7 +167,10 @@ export class HostReplica {
     this.#presence = new Presence({
       ...shared,
       report: () => this.#report(),
-      onReport: (report, other) => this.#compare(report, other),
+      onReport: (report, other) => {
+        this.#compareBatches(report, other);
+        this.#compare(report, other);
+      },
     });
     this.#quota = new Quota({
       ...shared,
@@ -200,7 +205,7 @@ export class HostReplica {
         await this.#presence.requestReports().catch(() => {});
         this.#over.signal.throwIfAborted();
       },
-      onPut: (revision) => this.#reader.expect(revision),
+      onPut: (key, revision) => this.#reader.expect(key, revision),
       onProgress: options.onProgress,
       warn,
     });
@@ -310,15 +315,16 @@ export class HostReplica {
     // These requests are not retried: stopping must not wait for an unavailable etcd.
     const reports = await this.#presence.requestReports();
     const head = (await etcd.call("Range", { key: layout.head, keys_only: true })).kvs[0]?.mod_revision ?? 0;
-    this.#reader.expect(head);
+    this.#reader.expect("head", head);
     const isLast = reports.every(({ isLeaving }) => isLeaving);
     for (;;) {
       // A host with newer code may be waiting for this snapshot.
       await this.#handingOver;
+      const isOutdated = this.#sizes.log > 0 || this.#reader.head < head;
       // Finish a snapshot that is already in progress, since all hosts benefit.
-      const isNeeded = this.#snapshots.isWriting || (isLast && (this.#sizes.log > 0 || this.#reader.revision < head));
+      const isNeeded = this.#snapshots.isWriting || this.#isDisputed || (isLast && isOutdated);
       if (!isNeeded || this.#over.signal.aborted) return;
-      if (!this.#snapshots.isWriting && this.#reader.revision >= head) {
+      if (!this.#snapshots.isWriting && this.#reader.head >= head) {
         // Without a lease, which a full etcd does not grant, the lock cannot be taken.
         const canWrite = this.#quota.snapshotFits && this.#membership.lease !== undefined;
         if (!canWrite || (await this.#writeSnapshot())) return;
@@ -338,7 +344,13 @@ export class HostReplica {
     this.#over.abort(reason);
     this.#reader.end();
     this.#writer.end();
+    this.#snapshots.end();
     this.#quota.end();
+  }
+
+  #warn(message: string): void {
+    if (!this.#warned.has(message)) this.#options.onWarning(message);
+    this.#warned.add(message);
   }
 
   #fail(error: unknown): void {
@@ -363,6 +375,7 @@ export class HostReplica {
         replica.prepare({ number: chunks.push(data) - 1, data, of: info });
       }
       replica.restore(info, chunks);
+      this.#starts.add(manifest);
       this.#time.seen(info.time, clock.now(), clock.wall());
       this.#sizes.setSnapshot(manifest);
       onSnapshot({ index: info.index, bytes: info.bytes, installed: true });
@@ -387,7 +400,35 @@ export class HostReplica {
     const { clock, replica } = this.#options;
     this.#published = replica.lastApplied;
     const time = this.#knowsTime ? this.#time.stamp(clock.now(), clock.wall()) : undefined;
-    return { joined: this.#joined, time, marks: this.#digests.marks, isLeaving: this.#isLeaving };
+    return {
+      joined: this.#joined,
+      time,
+      marks: this.#digests.marks,
+      starts: this.#starts.recent,
+      isLeaving: this.#isLeaving,
+    };
+  }
+
+  /** @throws RaftError `ERR_STORAGE_LOST` if this host lacks entries that the other has. */
+  #compareBatches({ marks, starts = [] }: Report, other: string): void {
+    const isAhead = starts.some((start) => this.#starts.isAheadOf(start, `the host ${other}`));
+    if (!isAhead && !marks.some((mark) => this.#digests.hasOtherBatches(mark))) return;
+    const warning =
+      `the host ${other} has applied other commands than this one: a part of the log was missed, or etcd was restored. ` +
+      "Restart that host if it runs an earlier version of flotilla";
+    // An earlier version never reloads for this, and must not cause a snapshot with each report.
+    if (!this.#warned.has(warning)) this.#dispute(warning);
+  }
+
+  /** Writes a snapshot, which makes all hosts compare the start of its generation. Those that lack entries reload. */
+  #dispute(warning: string): void {
+    this.#warn(warning);
+    this.#disputed = this.#generation;
+    if (this.#isUp) this.#schedule.writeAfter(0);
+  }
+
+  get #isDisputed(): boolean {
+    return this.#sizes.generation <= this.#disputed && !this.#guard?.isClosing;
   }
 
   /** @throws RaftError `ERR_MACHINE_MODULE` if the results differ from those of a host that joined earlier. */
@@ -414,6 +455,8 @@ export class HostReplica {
       this.#presence.publish();
     if (!this.#isUp) return;
     this.#headReads.poll();
+    void this.#reader.poll();
+    if (this.#isDisputed) this.#schedule.writeAfter(0);
     if (this.#membership.lease === undefined) this.#quota.alarmed();
   }
 
@@ -431,6 +474,7 @@ export class HostReplica {
     this.#checkGuard(guard);
     this.#guard = guard;
     this.#generation = kv.mod_revision;
+    this.#starts.add({ generation: kv.mod_revision, index: this.#options.replica.lastApplied });
     this.#snapshots.guarded(kv.mod_revision, guard.by === this.#options.host && !guard.isClosing);
     this.#writer.guarded(guard.isClosing ? undefined : kv.mod_revision);
     if (guard.isClosing) {
@@ -460,6 +504,12 @@ export class HostReplica {
   #onManifest(kv: KeyValue): void {
     const manifest = decodeJson<Manifest>(kv.key, kv.value);
     this.#sizes.setSnapshot(manifest);
+    if (this.#starts.isAheadOf(manifest, "the snapshot in etcd")) {
+      this.#dispute(
+        "another host has written a snapshot that lacks commands, so this host writes a new one. " +
+          "Restart the hosts that run an earlier version of flotilla",
+      );
+    }
     this.#quota.update();
     this.#options.onSnapshot({ index: manifest.index, bytes: manifest.bytes, installed: false });
   }

@@ -8,7 +8,7 @@ import type { FormerCluster } from "../machine/command-clock.ts";
  *     log/guard                    the code that applies the log; each put of this key begins a new generation
  *     log/manifest                 the last complete snapshot
  *     log/<generation>/<host>/<n>  a batch of commands; <n> is its number, "+" and its bytes, or only its number
- *     head                         the key of the last batch; written in the same transaction
+ *     head                         the key of the last batch; written in the same transaction, so its version counts the batches
  *     state/<generation>/<n>       a snapshot chunk
  *     lock                         the host that is writing a snapshot, attached to its lease
  *     hosts/<host>                 the hosts that are up, with their leases; see presence.ts
@@ -83,9 +83,13 @@ export class Layout {
     return startingWith(`${this.prefix}log/`);
   }
 
-  /** What a host watches: the hosts, the lock and the log. */
+  get guardAndManifest(): KeyRange {
+    return { key: this.guard, range_end: `${this.manifest}\0` };
+  }
+
+  /** What a host watches: the head, the hosts, the lock and the log. */
   get watched(): KeyRange {
-    return { key: this.hosts.key, range_end: this.log.range_end };
+    return { key: this.head, range_end: this.log.range_end };
   }
 
   get everything(): KeyRange {

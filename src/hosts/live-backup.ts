@@ -78,6 +78,7 @@ export async function copyPrefix<Written>(
 function pinnedTo(revision: number, { requests, layout }: PrefixReader): PrefixReader {
   let isCompacted = false;
   const call: PrefixReader["requests"]["call"] = async (method, request, isLarge) => {
+    if (request.revision !== undefined) return requests.call(method, request, isLarge);
     try {
       if (!isCompacted) return await requests.call(method, { ...request, revision }, isLarge);
     } catch (error) {

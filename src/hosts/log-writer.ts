@@ -5,6 +5,7 @@ import { EtcdError } from "../etcd/errors.ts";
 import type { Fields } from "../etcd/proto/messages.ts";
 import { type Etcd, is, isRefusal, RETRY_MS, timeoutOf } from "./etcd.ts";
 import { encodeBatch, type Layout } from "./layout.ts";
+import type { LogKey } from "./log-position.ts";
 import type { KeyValue } from "./stored-log.ts";
 
 /** The most command bytes per put, unless a single message is larger. etcd refuses requests of 1.5 MiB. */
@@ -34,7 +35,7 @@ export interface LogWriterOptions<Given> {
   /** A batch was put into the log. `previous` is what the key `head` was before; undefined for the first batch. */
   readonly onPut: (batch: KeyValue, previous: KeyValue | undefined) => void;
   /** The log has a put that this host needs to see: a new guard, or its batch from an attempt without a response. */
-  readonly onFound: (revision: number) => void;
+  readonly onFound: (key: LogKey, revision: number) => void;
   /** etcd has reached its quota. */
   readonly onNoSpace: () => void;
   /** etcd refuses to write these commands, and they will never be in the log. */
@@ -48,7 +49,7 @@ export interface LogWriterOptions<Given> {
  * the key's generation, and that the key is absent. This makes it idempotent, so it is retried until a response
  * arrives. A late duplicate has no effect even if the log was deleted meanwhile, because the guard changes first.
  *
- * A watch delivers events in order. So a batch that was not seen before a new guard will never be in the log, and its
+ * The reader leaves no gaps. So a batch that was not seen before a new guard will never be in the log, and its
  * commands are resent.
  */
 export class LogWriter<Given extends Commands> {
@@ -163,10 +164,10 @@ export class LogWriter<Given extends Commands> {
       try {
         const { succeeded, header, responses } = await etcd.call("Txn", request, timeoutMs);
         const found = responses[0]?.response_range?.kvs[0];
-        if (succeeded) onPut({ key: put.key, value, mod_revision: header?.revision ?? 0 }, found);
-        else if (found !== undefined) onFound(found.mod_revision);
+        if (succeeded) onPut({ key: put.key, value, mod_revision: header?.revision ?? 0, version: 1 }, found);
+        else if (found !== undefined) onFound("head", found.mod_revision);
         // The guard has changed. `guarded` sends the commands again when this host sees it.
-        else return onFound(responses[1]?.response_range?.kvs[0]?.mod_revision ?? 0);
+        else return onFound("guard", responses[1]?.response_range?.kvs[0]?.mod_revision ?? 0);
         this.#end(put);
         return;
       } catch (error) {

@@ -1,4 +1,5 @@
 import { type Clock, sleep } from "../base/clock.ts";
+import type { GenerationStart } from "./generation-starts.ts";
 import { asText } from "./layout.ts";
 import type { Mark } from "./result-digest.ts";
 import type { KeyValue, PrefixClient } from "./stored-log.ts";
@@ -16,6 +17,8 @@ export interface Report {
   /** The log's time when this was written. Missing until the host knows it. */
   readonly time?: number | undefined;
   readonly marks: readonly Mark[];
+  /** Missing in the reports of earlier versions. */
+  readonly starts?: readonly GenerationStart[];
   /** Whether the host is stopping, and will append no more batches. */
   readonly isLeaving: boolean;
 }
@@ -33,7 +36,7 @@ export interface PresenceOptions extends PrefixClient {
   readonly host: string;
   readonly lease: () => bigint | undefined;
   readonly report: () => Report;
-  /** Another host has published a report. Every batch that it had applied has already been applied here. */
+  /** Another host has published a report. Its batches were applied here, unless the watch has skipped the last ones. */
   readonly onReport: (report: Report, host: string) => void;
 }
 

@@ -54,9 +54,19 @@ export class ResultDigest {
     this.#recent.set(index, mark);
   }
 
-  /** Whether this host's results differ from the mark. False if it has no comparable mark. */
+  /** Whether this host has applied other batches up to the mark's index. False outside the indexes that it keeps. */
+  hasOtherBatches([keys, index]: Mark): boolean {
+    const [first = Number.POSITIVE_INFINITY] = (this.#older.size > 0 ? this.#older : this.#recent).keys();
+    return index >= first && index <= (this.#latest?.[1] ?? 0) && this.#markAt(index)?.[0] !== keys;
+  }
+
+  /** Whether this host has other results for the same batches. */
   contradicts([keys, index, digest]: Mark): boolean {
-    const own = this.#recent.get(index) ?? this.#older.get(index);
+    const own = this.#markAt(index);
     return own !== undefined && own[0] === keys && own[2] !== digest;
+  }
+
+  #markAt(index: number): Mark | undefined {
+    return this.#recent.get(index) ?? this.#older.get(index);
   }
 }

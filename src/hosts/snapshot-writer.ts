@@ -22,7 +22,7 @@ export interface SnapshotWriterOptions extends PrefixClient {
   /** Resolves when the other hosts have checked this host's results. Rejects if the snapshot must not be published. */
   readonly confirm: () => Promise<void>;
   /** A guard or a manifest was put at this revision. */
-  readonly onPut: (revision: number) => void;
+  readonly onPut: (key: "guard" | "manifest", revision: number) => void;
   /** A chunk was written. */
   readonly onProgress: () => void;
   readonly warn: (message: string) => void;
@@ -82,6 +82,11 @@ export class SnapshotWriter {
     this.#onFrozen = undefined;
   }
 
+  /** The reader has ended, so an attempt must not wait for its guard. */
+  end(): void {
+    this.#onFrozen?.(undefined);
+  }
+
   /** Freezes the current state, which is the state at the start of `generation`. */
   #freeze(generation: number): Frozen {
     const { replica } = this.#options;
@@ -109,7 +114,7 @@ export class SnapshotWriter {
     );
     // An earlier attempt, whose response was lost, may have written the guard.
     const current = responses[0]?.response_range?.kvs[0];
-    this.#options.onPut((succeeded ? header?.revision : current?.mod_revision) ?? 0);
+    this.#options.onPut("guard", (succeeded ? header?.revision : current?.mod_revision) ?? 0);
     if (succeeded) return true;
     if (current === undefined || current.mod_revision === generation) return false;
     return decodeJson<Guard>(current.key, current.value).by === host;
@@ -148,7 +153,7 @@ export class SnapshotWriter {
     await confirm();
     const { succeeded } = await this.#change([{ request_put: { key: layout.manifest, value: encodeJson(manifest) } }]);
     if (!succeeded) return false;
-    this.#options.onPut(this.#lockPut);
+    this.#options.onPut("manifest", this.#lockPut);
     await this.#change([
       { request_delete_range: layout.batches(0, generation) },
       { request_delete_range: layout.chunks(0, generation) },

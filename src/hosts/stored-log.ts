@@ -17,7 +17,14 @@ const UNKNOWN_BYTES = LOG_READ_BYTES / 2;
 const LISTED_KEYS = 256;
 
 /** A put in the log. */
-export type KeyValue = Pick<Message<"KeyValue">, "key" | "value" | "mod_revision">;
+export type KeyValue = Pick<Message<"KeyValue">, "key" | "value" | "mod_revision" | "version">;
+
+/** A put, and its place in the log. */
+export interface LogPut {
+  readonly kv: KeyValue;
+  /** How many batches were ever written before it, according to the head's version. Undefined if that is unknown. */
+  readonly batchesBefore: number | undefined;
+}
 
 /** An etcd client, and the keys of one prefix. */
 export interface PrefixClient {
@@ -70,6 +77,32 @@ export async function* readChunks(
       .kvs;
     if (chunk === undefined) throw await missing(place, outline, `chunk ${number} of the snapshot`);
     yield chunk.value;
+  }
+}
+
+/**
+ * Reads all batches after the outline's snapshot, and checks them against the head.
+ * @param generation the generation of that snapshot, or 0.
+ * @throws Replaced; RaftError `ERR_STORAGE_LOST`; EtcdError
+ */
+export async function readLog(place: PrefixReader, outline: Outline, generation: number): Promise<KeyValue[]> {
+  const { head } = outline;
+  const before = await countBatches(place, generation);
+  const batches = await readBatches(place, outline, generation);
+  const last = head && head.mod_revision > generation ? Buffer.from(head.value).toString("latin1") : undefined;
+  const isCountRight = before === undefined || before + batches.length === (head?.version ?? 0);
+  if (isCountRight && batches.at(-1)?.key === last) return batches;
+  throw await missing(place, outline, "a part of the log");
+}
+
+/** How many batches were written up to a revision. Undefined if etcd no longer has that revision. */
+async function countBatches({ requests, layout }: PrefixReader, revision: number): Promise<number | undefined> {
+  if (revision === 0) return 0;
+  try {
+    return (await requests.call("Range", { key: layout.head, revision })).kvs[0]?.version ?? 0;
+  } catch (error) {
+    if (is(error, "compacted") || is(error, "futureRevision")) return undefined;
+    throw error;
   }
 }
 
@@ -133,5 +166,10 @@ async function checkManifest({ requests, layout }: PrefixReader, { manifest }: O
 
 async function missing(place: PrefixReader, outline: Outline, what: string): Promise<RaftError> {
   await checkManifest(place, outline);
+  return absent(what);
+}
+
+/** The error for keys that etcd should have. */
+export function absent(what: string): RaftError {
   return new RaftError("ERR_STORAGE_LOST", `${what} in etcd is missing`);
 }

@@ -22,15 +22,22 @@ it("takes a host's own batch immediately only after the batch that it has read",
     onPut: ({ key }) => read.push(key),
     onHost: () => {},
     onGap: () => {},
+    warn: expect.unreachable,
     lastApplied: () => 0,
     onLost: (error) => {
       throw error;
     },
   });
-  const batch = (name: string, mod_revision: number): KeyValue => ({ key: name, value: Buffer.alloc(0), mod_revision });
+  const batch = (name: string, mod_revision: number): KeyValue => ({
+    key: name,
+    value: Buffer.alloc(0),
+    mod_revision,
+    version: 1,
+  });
   const head = (name: string, mod_revision: number) => ({
     ...batch(layout.head, mod_revision),
     value: Buffer.from(name),
+    version: mod_revision - 4,
   });
   reader.put(batch("first", 5), undefined);
   reader.put(batch("second", 6), head("first", 5));

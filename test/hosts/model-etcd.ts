@@ -29,6 +29,8 @@ export interface Troubles {
   readonly exhausted: number;
   /** A watch that is refused, as with a token that has expired. */
   readonly refuseWatch: number;
+  /** An event that a watch leaves out without saying so. As often, it leaves out a whole response. */
+  readonly skipEvent: number;
 }
 
 export const NONE: Troubles = {
@@ -39,6 +41,7 @@ export const NONE: Troubles = {
   pause: 0,
   exhausted: 0,
   refuseWatch: 0,
+  skipEvent: 0,
 };
 
 /** A cluster of etcd: one history, and members that report it late. Its keys and transactions are those of `src/etcd`. */
@@ -79,8 +82,8 @@ export class ModelEtcd {
     this.#random = random;
   }
 
-  /** What a host uses. `cutOff` keeps it from all members. */
-  client(): Etcd & { cutOff(isCutOff: boolean): void } {
+  /** What a host uses. `cutOff` keeps it from all members. @param skips whether its watches leave out a key's event. */
+  client(skips = (_key: string) => false): Etcd & { cutOff(isCutOff: boolean): void } {
     let isCutOff = false;
     const unreachable = () => new EtcdError("UNAVAILABLE", "connect ECONNREFUSED");
     const call: MemberLinks["call"] = async (member, method, request, timeoutMs) => {
@@ -97,7 +100,14 @@ export class ModelEtcd {
           this.#time.after(1, () => watcher.onEnd(unreachable()));
           return () => {};
         }
-        const watch = new ModelWatch(member, request, watcher);
+        const watch = new ModelWatch(member, request, {
+          ...watcher,
+          onResponse: (response) => {
+            const events = response.events.filter(({ kv }) => !skips(kv?.key ?? "") && !this.#isSkipped());
+            // Without events, it looks like a progress notification.
+            watcher.onResponse({ ...response, events: this.#isSkipped() ? [] : events });
+          },
+        });
         this.#watches.add(watch);
         this.#later(member, () => {
           this.#tell(watch, { created: true });
@@ -171,6 +181,10 @@ export class ModelEtcd {
     }
     this.#restores++;
     this.breakWatches();
+  }
+
+  #isSkipped(): boolean {
+    return this.troubles.skipEvent > 0 && this.#random() < this.troubles.skipEvent;
   }
 
   #delay(): number {

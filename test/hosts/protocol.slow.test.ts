@@ -14,6 +14,7 @@ const TROUBLES = {
   pause: 0.003,
   exhausted: 0.005,
   refuseWatch: 0.1,
+  skipEvent: 0.01,
 };
 const QUOTA_BYTES = 1_000_000;
 

@@ -74,6 +74,7 @@ describe("a reader of the log", () => {
       onGap: () => {},
       lastApplied: () => 0,
       onLost: (error) => errors.push(error),
+      warn: () => {},
       ...options,
     });
     await time.settled(readOutline(place).then((outline) => reader.begin(outline)));
@@ -153,10 +154,10 @@ describe("a reader of the log", () => {
     const { reader, read, errors } = await follow();
     const backup = etcd.changes;
     putBatch("a");
-    reader.expect(etcd.revision);
+    reader.expect("head", etcd.revision);
     await time.pass(5_000);
     expect({ read, errors }).toEqual({ read: [batchOf("a")], errors: [] });
-    reader.expect(etcd.revision + 1);
+    reader.expect("head", etcd.revision + 1);
     etcd.restore(backup);
     await time.pass(5_000);
     expect(errors).toMatchObject([{ code: "ERR_STORAGE_LOST" }]);
@@ -253,7 +254,7 @@ it("a query stops waiting for a batch that a restore has lost", async () => {
   const reads = new HeadReads({
     ...place,
     // Its watch never delivers the second batch.
-    reader: { head: applied, revision: applied, expect: () => {}, restored: expect.unreachable },
+    reader: { head: applied, expect: () => {}, restored: expect.unreachable },
     release: (id) => released.push(id),
     onFailed: (error) => expect.unreachable(String(error)),
   });

@@ -37,6 +37,8 @@ export class SimHost {
   readonly notices: ChannelReply[] = [];
   /** The error of the last call that was refused. */
   refusal = "";
+  /** Whether this host's watch leaves out an event of a key. */
+  skips = (_key: string) => false;
   readonly #etcd: ReturnType<ModelEtcd["client"]>;
   #nextId = 1;
   readonly #waiting = new Map<number, (outcome: Outcome) => void>();
@@ -59,7 +61,7 @@ export class SimHost {
     }: SimHostOptions = {},
   ) {
     this.machine = machine;
-    this.#etcd = etcd.client();
+    this.#etcd = etcd.client((key) => this.skips(key));
     const calls = { enter: () => {}, leave: () => {} };
     this.replica = new HostReplica({
       id: name,
