@@ -32,7 +32,7 @@ import { type ChangeOptions, parseChangeOptions } from "./membership-options.ts"
 import { Peer, type PeerAction, type PeerBackend } from "./peer-handle.ts";
 import { ArchiveCell } from "./shared/archive-cell.ts";
 import { createGates, guardExit } from "./shared/gates.ts";
-import type { ArchiveReport, Notification, SharedWords } from "./shared/protocol.ts";
+import type { LogLine, Notification, SharedWords } from "./shared/protocol.ts";
 import { createStatusTable, type PeerStatus, StatusTable } from "./shared/status-table.ts";
 import type { CallLimits, SupervisorApi, SupervisorThreadData } from "./supervision/supervisor-thread.ts";
 import { ClientNetwork } from "./transport/client-network.ts";
@@ -98,7 +98,7 @@ export class OwnPeers implements Backend, PeerBackend {
     this.thread = new Control(port1, this.#worker);
     this.#calls = new LimitedCalls(this.thread);
     // Notifications share the port with the results of calls, so a result arrives after those that were sent before it.
-    port1.on("message", (message: Notification | ArchiveReport | { readonly kind?: never }) => {
+    port1.on("message", (message: Notification | LogLine | { readonly kind?: never }) => {
       if (message.kind !== undefined) this.#onNotification(message);
     });
     // An `exit` follows every `error`.
@@ -309,7 +309,7 @@ export class OwnPeers implements Backend, PeerBackend {
     return !this.#roster.some((slot) => slot.id === id);
   }
 
-  #onNotification(notification: Notification | ArchiveReport): void {
+  #onNotification(notification: Notification | LogLine): void {
     switch (notification.kind) {
       case "channel": {
         const position = this.#roster.find(({ id }) => id === notification.peer)?.position ?? 0;
@@ -324,7 +324,7 @@ export class OwnPeers implements Backend, PeerBackend {
       case "members":
         this.#setMembers(notification.roster, notification.configuration);
         break;
-      case "archive-report":
+      case "log":
         logReport(this.#options.logger, notification.level, fromErrorData(notification.error));
         break;
       case "lost": {

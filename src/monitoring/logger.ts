@@ -43,7 +43,7 @@ export function logWarning(logger: Logger, error: RaftError): void {
   log(logger, { level: "warn", message: error.message }, { error });
 }
 
-/** Logs a report of the archiver. Without a logger, warnings and errors become warnings of the process. */
+/** Logs a report of the supervisor's thread. Without a logger, warnings and errors become warnings of the process. */
 export function logReport(logger: Logger | undefined, level: "info" | "warn" | "error", error: RaftError): void {
   if (logger !== undefined) log(logger, { level, message: error.message }, level === "info" ? {} : { error });
   else if (level !== "info") processWarning(error);

@@ -28,6 +28,8 @@ export interface Settings {
   readonly durability: Durability;
   readonly heartbeatMs: number;
   readonly electionMs: readonly [number, number];
+  /** See `RaftOptions`. Set unless `electionMs` was given. */
+  readonly maxElectionBackoff?: number | undefined;
   readonly quiesce: boolean;
   readonly maxClockDrift: number;
   readonly restart: RestartSettings | false;

@@ -154,7 +154,9 @@ export interface SupervisorOptions {
   /**
    * The bounds of the randomized election timeout (§5.2), in milliseconds. The lower bound is the earliest that
    * followers replace a silent leader; set it above the longest expected stall of a thread or the disk. A wider range
-   * makes split votes rarer. Default [150, 300].
+   * makes split votes rarer.
+   *
+   * Default [150, 300], which grows up to 32-fold while stalls cause one election after another. A given value is fixed.
    */
   readonly electionMs?: readonly [number, number] | undefined;
   /**
@@ -295,6 +297,9 @@ export interface ParsedOptions extends Settings {
   readonly logger: Logger | undefined;
 }
 
+/** The default election timeout grows to at most 4.8 to 9.6 seconds. */
+const MAX_ELECTION_BACKOFF = 5;
+
 /** Marks the options of a takeover. It is a symbol so that it survives a copy of the options, but is not an option. */
 const TAKEOVER = Symbol("takeover");
 
@@ -357,6 +362,7 @@ export function parseOptions(options: unknown = {}): ParsedOptions {
     directories: output.directories,
     ...(TAKEOVER in Object(options) && { replacesOwner: true }),
     ...(Object(options).verify === undefined && { defersVerification: true }),
+    ...(Object(options).electionMs === undefined && { maxElectionBackoff: MAX_ELECTION_BACKOFF }),
     ...(READ_ONLY in Object(options) && { isReadOnly: true }),
     scrub: output.scrub ?? (output.repair && DEFAULT_SCRUB),
     record: output.record,

@@ -68,6 +68,7 @@ export function onTimeoutNow(state: State, now: number): void {
 function becomeCandidate(state: State, now: number, isTransferee = false): void {
   state.role = "candidate";
   state.isTransferee = isTransferee;
+  if (!isTransferee) state.backoff.countElection(now);
   setTerm(state, currentTerm(state) + 1, state.options.id);
   state.granted = new Set();
   revokePreVotes(state);
@@ -193,6 +194,7 @@ const SPREAD_MS = 10;
 export function leaderDied(state: State, leader: PeerId, now: number): void {
   becomeFollower(state, currentTerm(state), undefined, now);
   state.lastLeaderContact = Number.NEGATIVE_INFINITY;
+  state.backoff.leaderDied();
   campaignSoon(
     state,
     votersOf(state).filter((voter) => voter !== leader),

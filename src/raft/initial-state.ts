@@ -1,6 +1,7 @@
 import { Fifo } from "../base/fifo.ts";
 import { Configurations, scanConfigurations } from "./configurations.ts";
 import type { HardState } from "./effects.ts";
+import { ElectionBackoff } from "./election-backoff.ts";
 import type { Configuration, ConfigurationEntry } from "./entry.ts";
 import type { Log, LogReader, StoredLog } from "./log.ts";
 import type { RaftOptions } from "./options.ts";
@@ -64,6 +65,7 @@ export function initialState(
     commitIndex: Math.max(index, applied?.index ?? 0),
     durableIndex: stored.lastIndex,
     electionDeadline: now,
+    backoff: new ElectionBackoff(options),
     lastLeaderContact: Number.NEGATIVE_INFINITY,
     noVoteBefore: stored.used && !options.coldStart ? now + options.electionMs[0] : Number.NEGATIVE_INFINITY,
     quiescence: { isQuiescent: false, isAsleep: false, firstRound: 0, awakeBeats: 0 },

@@ -68,13 +68,13 @@ export function changeMembership(state: State, change: MembershipChange, time: n
 /** Whether a follower answers, and could have the whole log within an election timeout (dissertation 4.2.1). */
 export function isCaughtUp(state: State, progress: Progress | undefined, now: number): boolean {
   return (
-    isResponsive(state, progress, now) && progress.isCaughtUp(state.log.lastIndex, now, state.options.electionMs[0])
+    isResponsive(state, progress, now) && progress.isCaughtUp(state.log.lastIndex, now, state.backoff.timeoutMs[0])
   );
 }
 
-function isResponsive({ options }: State, progress: Progress | undefined, now: number): progress is Progress {
+function isResponsive({ backoff }: State, progress: Progress | undefined, now: number): progress is Progress {
   if (progress === undefined || progress.ackedRound === 0) return false;
-  return progress.lastContact > progress.diedAt && now - progress.lastContact <= options.electionMs[1];
+  return progress.lastContact > progress.diedAt && now - progress.lastContact <= backoff.timeoutMs[1];
 }
 
 function configurationAfter(before: Configuration, { type, peer }: MembershipChange): Configuration | Refusal {

@@ -56,6 +56,8 @@ export interface AppendEntries {
   readonly isQuiet: boolean;
   /** Whether the next heartbeat may be as late as `RaftOptions.probeMs`. A quiescent heartbeat is never quiet. */
   readonly isQuiescent?: boolean;
+  /** How many times the leader has doubled the election timeout; see `RaftOptions.maxElectionBackoff`. Absent for 0. */
+  readonly backoff?: number;
   /** The entries after `prevLogIndex`, in consecutive batches. */
   readonly batches: readonly Batch[];
 }

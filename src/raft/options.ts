@@ -13,6 +13,13 @@ export interface RaftOptions {
    * vote after hearing from a leader.
    */
   readonly electionMs: readonly [number, number];
+  /**
+   * How many times the election timeout may double while peers stall and elections follow each other. It returns to
+   * `electionMs` about 50 to 100 maximum election timeouts after the last stall. The refusal to vote and leases keep the
+   * configured minimum. It should be the same for all peers, and the transport must carry `AppendEntries.backoff`.
+   * Default 0: the timeout is fixed.
+   */
+  readonly maxElectionBackoff?: number | undefined;
   /** The maximum size of the entries in one AppendEntries, in bytes. A single larger entry is sent on its own. */
   readonly maxMessageBytes: number;
   /**
@@ -92,6 +99,7 @@ export const RAFT_OPTIONS = lenientOptions<RaftOptions>("Raft: ", {
   id: true,
   heartbeatMs: true,
   electionMs: true,
+  maxElectionBackoff: true,
   maxMessageBytes: true,
   maxInflightMessages: true,
   maxInflightBytes: true,

@@ -16,8 +16,8 @@ interface Transfer {
   nextChunk: number;
   /** The chunk after the last run that was sent. */
   runEnd: number;
-  /** Whether the last run was sent after the last heartbeat, so that its reply may still be in flight. */
-  isFresh: boolean;
+  /** How many more heartbeats pass without resending the last run, since its reply may still be in flight. */
+  graceBeats: number;
 }
 
 /**
@@ -164,9 +164,9 @@ export class Progress {
   }
 
   /** Records that the chunks before `runEnd` were sent. */
-  sentChunks(transfer: Transfer, runEnd: number): void {
+  sentChunks(transfer: Transfer, runEnd: number, graceBeats: number): void {
     transfer.runEnd = runEnd;
-    transfer.isFresh = true;
+    transfer.graceBeats = graceBeats;
     this.probing = true;
   }
 
@@ -185,8 +185,8 @@ export class Progress {
   heartbeat(isSilent: boolean): void {
     if (isSilent) this.lost();
     const { transfer } = this;
-    this.probing = isSilent || (transfer?.isFresh ?? false);
-    if (transfer !== undefined) transfer.isFresh = false;
+    this.probing = isSilent || (transfer?.graceBeats ?? 0) > 0;
+    if (transfer !== undefined) transfer.graceBeats = Math.max(0, transfer.graceBeats - 1);
   }
 
   /** Handles the loss of in-flight messages: resends from `matchIndex` or, when probing, repeats the probe. */
@@ -199,7 +199,7 @@ export class Progress {
   sendSnapshot(snapshot: SnapshotInfo): void {
     this.probe(this.nextIndex);
     this.state = "snapshot";
-    this.transfer = { snapshot, nextChunk: 0, runEnd: 0, isFresh: false };
+    this.transfer = { snapshot, nextChunk: 0, runEnd: 0, graceBeats: 0 };
   }
 
   /** Switches to state `probe`, at `nextIndex` or just after `matchIndex`, whichever is higher. */

@@ -153,9 +153,9 @@ export class Raft {
    * transfer.
    */
   isSendingSnapshot(now: number): boolean {
-    const { progress, options } = this.#state;
+    const { progress, backoff } = this.#state;
     return [...progress.values()].some(
-      ({ state, lastContact }) => state === "snapshot" && now - lastContact <= options.electionMs[1],
+      ({ state, lastContact }) => state === "snapshot" && now - lastContact <= backoff.timeoutMs[1],
     );
   }
 
@@ -193,6 +193,11 @@ export class Raft {
     return this.#state.role === "leader" ? undefined : this.#state.electionDeadline;
   }
 
+  /** The current bounds of the election timeout: the option `electionMs`, or a multiple; see `maxElectionBackoff`. */
+  get electionMs(): readonly [number, number] {
+    return this.#state.backoff.timeoutMs;
+  }
+
   /** Whether this peer's timers are slowed down, or are about to be, because the cluster is idle; see `probeMs`. */
   get isQuiescent(): boolean {
     return this.#state.quiescence.isQuiescent;
@@ -216,6 +221,7 @@ export class Raft {
     this.#assertSaved();
     const state = this.#state;
     state.clock = now;
+    this.#measureTimerDelay(now);
     if (from === state.options.id || !this.#isCurrent(from, incarnation)) return;
     if (this.isQuiescent && message.type !== (state.role === "leader" ? "AppendEntriesReply" : "AppendEntries")) {
       wake(state);
@@ -226,6 +232,7 @@ export class Raft {
     // Figure 2, rules for all servers: a message of a later term makes this peer a follower in that term.
     if (message.term > currentTerm(state) && carriesActualTerm(message)) {
       if (message.type === "RequestVote" && ignoresVoteRequest(state, message, now)) return;
+      if (message.type === "RequestVote" && !message.isTransfer) state.backoff.countElection(now);
       becomeFollower(state, message.term, undefined, now);
     }
     const stale = message.term < currentTerm(state);
@@ -379,6 +386,7 @@ export class Raft {
     this.#assertSaved();
     const state = this.#state;
     state.clock = now;
+    this.#measureTimerDelay(now);
     if (state.role === "leader") {
       if (now >= state.heartbeatAt) {
         retryTransfer(state, now);
@@ -426,6 +434,15 @@ export class Raft {
     if (!this.#state.options.probeMs) return;
     this.#state.clock = now;
     wake(this.#state);
+  }
+
+  /**
+   * Reports that the caller has suspended this peer on purpose until now, so that its overdue timers are no sign of
+   * overload. It has no effect without `maxElectionBackoff`.
+   */
+  resumed(now: number): void {
+    this.#assertSaved();
+    this.#state.backoff.resumed(now);
   }
 
   /** Reports that messages to a peer were lost. */
@@ -484,6 +501,7 @@ export class Raft {
     const saving = this.#saving;
     invariant(saving !== undefined, () => "no save is in progress");
     this.#saving = undefined;
+    state.backoff.measureDelay(state.clock, now);
     state.clock = now;
     state.durableIndex = saving.lastIndex;
     state.log.evict();
@@ -491,6 +509,12 @@ export class Raft {
       countVote(state, state.options.id, now);
     }
     if (state.role === "leader") advanceCommit(state, now);
+  }
+
+  #measureTimerDelay(now: number): void {
+    const { role, heartbeatAt, electionDeadline, quiescence, backoff } = this.#state;
+    // Waking a leader sets its timer to a time in the past.
+    if (!quiescence.isAsleep) backoff.measureDelay(role === "leader" ? heartbeatAt : electionDeadline, now);
   }
 
   #reply(to: PeerId, message: Message): void {

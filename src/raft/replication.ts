@@ -76,14 +76,20 @@ function canBeQuiet(state: State, progress: Progress, now: number): boolean {
  * partitioned leader would keep its role for as long as reads arrive.
  */
 export function heartbeat(state: State, now: number): void {
-  const [, maxTimeout] = state.options.electionMs;
   beforeHeartbeat(state, now);
+  // The deadline of a transfer was set for the current timeout.
+  if (state.handover === undefined) state.backoff.adjust(now, (ms) => hasQuorumContact(state, now, ms));
+  const [, maxTimeout] = state.backoff.timeoutMs;
   if (!hasQuorumContact(state, now, maxTimeout)) {
     becomeFollower(state, currentTerm(state), undefined, now);
     return;
   }
   state.heartbeatAt = now + state.options.heartbeatMs;
-  for (const progress of state.progress.values()) progress.heartbeat(progress.silentMs(now) > maxTimeout);
+  for (const progress of state.progress.values()) {
+    // No window limits repeated probes and chunks, so the backoff must not prolong them.
+    const limitMs = progress.state === "replicate" ? maxTimeout : state.options.electionMs[1];
+    progress.heartbeat(progress.silentMs(now) > limitMs);
+  }
   broadcast(state, (progress) => canBeQuiet(state, progress, now));
   sleepIfAgreed(state, now);
 }
@@ -189,7 +195,7 @@ function sendAppend(state: State, progress: Progress, batches: readonly Batch[],
     () => `the log has no entry ${prevLogIndex} to precede what ${progress.id} needs`,
   );
   progress.sentCommit = state.commitIndex;
-  const message: AppendEntries = {
+  let message: AppendEntries = {
     type: "AppendEntries",
     term: currentTerm(state),
     prevLogIndex,
@@ -199,6 +205,7 @@ function sendAppend(state: State, progress: Progress, batches: readonly Batch[],
     isQuiet,
     batches,
   };
+  if (state.backoff.level > 0) message = { ...message, backoff: state.backoff.level };
   const isQuiescent = state.quiescence.isQuiescent && prevLogIndex === state.log.lastIndex;
   // The leader's term and its own vote were durable before it was elected, so this need not wait for the next save.
   state.before.push({ to: progress.id, message: isQuiescent ? { ...message, isQuiescent } : message });
@@ -206,6 +213,8 @@ function sendAppend(state: State, progress: Progress, batches: readonly Batch[],
 
 /** Handles a reply of the current term; see Raft.step for other terms. */
 export function onAppendEntriesReply(state: State, from: PeerId, message: AppendEntriesReply, now: number): void {
+  // This peer has stepped down for lack of replies, but they were only late.
+  if (state.role !== "leader" && message.success) state.backoff.stalled(now);
   const progress = state.progress.get(from);
   if (state.role !== "leader" || progress === undefined) return;
   progress.lastContact = now;
@@ -254,6 +263,7 @@ export function unreachable(state: State, peer: PeerId): void {
 /** Handles an AppendEntries of the current term. A term has at most one leader (§5.2), so the sender is the leader. */
 export function onAppendEntries(state: State, from: PeerId, message: AppendEntries, now: number): void {
   invariant(state.role !== "leader", () => `${from} and this peer both lead in term ${message.term}`);
+  state.backoff.follow(message.backoff ?? 0, now);
   becomeFollower(state, message.term, from, now);
   resetElectionTimer(state, now);
   state.lastLeaderContact = now;

@@ -29,11 +29,11 @@ export function compactionIndex(state: State, info: SnapshotInfo, now: number, h
  * to `snapshotTailMax`: they are cheaper to send than a whole state. `snapshotTailBytes` limits both.
  */
 function followersIndex(state: State, info: SnapshotInfo, now: number): number {
-  const { snapshotTail, snapshotTailMax, snapshotTailBytes = Number.POSITIVE_INFINITY, electionMs } = state.options;
+  const { snapshotTail, snapshotTailMax, snapshotTailBytes = Number.POSITIVE_INFINITY } = state.options;
   let needed = info.index;
   let isReplicated = true;
   for (const { lastContact, matchIndex } of state.progress.values()) {
-    const isLive = now - lastContact <= electionMs[1];
+    const isLive = now - lastContact <= state.backoff.timeoutMs[1];
     if (isLive) needed = Math.min(needed, Math.max(matchIndex, info.index - snapshotTailMax));
     isReplicated &&= matchIndex >= info.index;
   }
@@ -55,7 +55,7 @@ function limitSize({ log }: State, info: SnapshotInfo, keepFrom: number, maxByte
 function limitAge(state: State, info: SnapshotInfo, keepFrom: number, minBytes: number): number {
   const { log, options } = state;
   if (options.streamedTailMs === undefined) return keepFrom;
-  const minTime = info.time - options.streamedTailMs;
+  const minTime = info.time - options.streamedTailMs * 2 ** state.backoff.level;
   const isRecent = (index: number) => log.timeAt(Math.max(log.firstIndex, index + 1)) >= minTime;
   return lowestIndex(keepFrom, limitSize(state, info, keepFrom, minBytes), isRecent);
 }

@@ -91,7 +91,9 @@ export function sendChunks(state: State, progress: Progress): boolean {
     size = data.byteLength;
     remaining -= size;
   } while ((isStreamed(snapshot) ? size > 0 : chunk < snapshot.chunks) && size <= remaining);
-  progress.sentChunks(transfer, chunk);
+  // Resending a run to a follower that is merely slow would add to the load.
+  const backoffMs = state.backoff.timeoutMs[1] - state.options.electionMs[1];
+  progress.sentChunks(transfer, chunk, 1 + Math.ceil(backoffMs / state.options.heartbeatMs));
   return true;
 }
 

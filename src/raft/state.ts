@@ -1,6 +1,7 @@
 import type { Fifo } from "../base/fifo.ts";
 import type { Configurations } from "./configurations.ts";
 import type { HardState, Outgoing, ReleasedRead, SnapshotChunk } from "./effects.ts";
+import type { ElectionBackoff } from "./election-backoff.ts";
 import type { Log } from "./log.ts";
 import type { Message, PeerId } from "./message.ts";
 import type { RaftOptions } from "./options.ts";
@@ -88,6 +89,7 @@ export interface State {
 
   /** When the election timer fires. For a candidate, when the next attempt starts. */
   electionDeadline: number;
+  readonly backoff: ElectionBackoff;
   /** When this peer last heard from a leader that it does not know to be dead (dissertation 4.2.3). */
   lastLeaderContact: number;
   /**
@@ -179,6 +181,6 @@ export function sendAfterSave(state: State, to: PeerId, message: Message): void 
 
 /** Sets a new random election timeout, so that peers rarely time out together (§5.2). */
 export function resetElectionTimer(state: State, now: number): void {
-  const [min, max] = state.options.electionMs;
+  const [min, max] = state.backoff.timeoutMs;
   state.electionDeadline = now + min + state.options.random() * (max - min);
 }

@@ -20,7 +20,7 @@ export function transferLeadership(state: State, to: PeerId | undefined, now: nu
     .filter((voter) => isCaughtUp(state, progress.get(voter), now))
     .sort((one, other) => matchIndexOf(state, other) - matchIndexOf(state, one));
   if (target === undefined) return "lagging";
-  state.handover = { to: target, deadline: now + options.electionMs[0], isSent: false };
+  state.handover = { to: target, deadline: now + state.backoff.timeoutMs[0], isSent: false };
   return undefined;
 }
 

@@ -210,7 +210,7 @@ const REPLICATION: readonly Mutant[] = [
     "this.#unsaved = cut(this.#unsaved, index, kept); this.#cached = cut(this.#cached, index, kept);",
   ]),
   mutant("raft/progress.ts", "a lost probe is not repeated", [
-    "this.probing = isSilent || (transfer?.isFresh ?? false);",
+    "this.probing = isSilent || (transfer?.graceBeats ?? 0) > 0;",
     "this.probing ||= isSilent;",
   ]),
   mutant("raft/progress.ts", "the window of unacknowledged messages is never freed", [

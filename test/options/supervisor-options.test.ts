@@ -44,9 +44,9 @@ describe("parseOptions", () => {
       repair: false,
       logger: undefined,
     };
-    expect(parseOptions()).toStrictEqual({ ...defaults, defersVerification: true });
+    expect(parseOptions()).toStrictEqual({ ...defaults, defersVerification: true, maxElectionBackoff: 5 });
     const unset = Object.fromEntries(Object.keys(defaults).map((name) => [name, undefined]));
-    expect(parseOptions(unset)).toStrictEqual({ ...defaults, defersVerification: true });
+    expect(parseOptions(unset)).toStrictEqual({ ...defaults, defersVerification: true, maxElectionBackoff: 5 });
   });
 
   test("keeps the given values", () => {

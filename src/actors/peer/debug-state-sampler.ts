@@ -1,6 +1,6 @@
 import type { PeerDebugState } from "../../monitoring/debug-state.ts";
 import type { TermRun } from "../../raft/log.ts";
-import type { RaftOptions } from "../../raft/options.ts";
+import type { PeerId } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
 
 /** The time between two samples, in milliseconds. */
@@ -13,20 +13,19 @@ export class DebugStateSampler {
   /** When the next one is due. */
   wakeAt = Number.NEGATIVE_INFINITY;
   readonly #raft: Raft;
-  readonly #options: Pick<RaftOptions, "id" | "electionMs">;
+  readonly #id: PeerId;
 
-  constructor(raft: Raft, options: Pick<RaftOptions, "id" | "electionMs">) {
+  constructor(raft: Raft, id: PeerId) {
     this.#raft = raft;
-    this.#options = options;
+    this.#id = id;
   }
 
   /** @returns undefined if none is due. */
   take(now: number): PeerDebugState | undefined {
     if (now < this.wakeAt) return undefined;
     this.wakeAt = now + EVERY_MS;
-    const { log, electionDeadline, transferTarget, configuration } = this.#raft;
-    const { id, electionMs } = this.#options;
-    const hasTimer = electionDeadline !== undefined && configuration.voters.includes(id);
+    const { log, electionDeadline, electionMs, transferTarget, configuration } = this.#raft;
+    const hasTimer = electionDeadline !== undefined && configuration.voters.includes(this.#id);
     const timer = hasTimer ? { leftMs: Math.max(0, electionDeadline - now), maxMs: electionMs[1] } : undefined;
     return { terms: lastRuns(log), lastIndex: log.lastIndex, timer, transferTarget };
   }

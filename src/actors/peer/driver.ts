@@ -239,6 +239,7 @@ export class Driver {
     | "transferTarget"
     | "isCaughtUp"
     | "isQuiescent"
+    | "electionMs"
   > {
     return this.#raft;
   }
@@ -277,7 +278,7 @@ export class Driver {
    */
   watch(isWanted: boolean): void {
     this.#debugStates = isWanted
-      ? (this.#debugStates ?? new DebugStateSampler(this.#raft, this.#options.raft))
+      ? (this.#debugStates ?? new DebugStateSampler(this.#raft, this.#options.raft.id))
       : undefined;
     if (isWanted === (this.#watch !== undefined) || this.#options.trace === true) return;
     if (!isWanted) {
@@ -315,6 +316,11 @@ export class Driver {
   /** See `Raft.wake`. */
   wake(): void {
     this.#raft.wake(this.#now());
+  }
+
+  /** See `Raft.resumed`. */
+  resumed(): void {
+    this.#raft.resumed(this.#now());
   }
 
   /** Appends the entry at which the replicas are compared, if this peer accepts commands; see {@link StateHasher}. */

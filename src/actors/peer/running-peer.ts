@@ -80,6 +80,7 @@ export class RunningPeer {
   readonly #driver: Driver;
   readonly #inbox: Inbox;
   #reported: { readonly latest: Configuration; readonly committed: Configuration } | undefined;
+  #reportedTimeoutMs: number;
   #expectsQueries = false;
   #isStopped = false;
 
@@ -98,6 +99,7 @@ export class RunningPeer {
     this.#rings = new IncomingRings(endpoint);
     this.#channels.set(APP, new PeerEnd(data.channel, data.channelMemory));
     this.#driver = this.#createDriver();
+    this.#reportedTimeoutMs = data.settings.electionMs[1];
     this.#inbox = new Inbox([
       { next: messagesOf(supervisor), receive: (message) => control.handle(message as PeerControl) },
       ...deliverySources(rpc, this.#rings, (delivery) => this.#driver.deliver(delivery)),
@@ -171,12 +173,13 @@ export class RunningPeer {
     for (;;) {
       const seenWakeups = wakeupCount(wakeups, position);
       // After the count was read, so that the wake-up for a later pause request is not lost.
-      freezeIfAsked(this.#pauses, position);
+      if (freezeIfAsked(this.#pauses, position)) driver.resumed();
       this.#watch();
       // Messages come before timers. After a pause, a heartbeat may be waiting that shows that the leader is alive.
       const isEmpty = this.#inbox.drain();
       if (this.#isStopped) return;
       driver.iterate();
+      this.#reportElectionTimeout();
       const now = monotonicNow();
       const isUncalled = calls.count === called;
       const yieldAt = began + (isUncalled ? IDLE_EVENT_LOOP_EVERY_MS : EVENT_LOOP_EVERY_MS);
@@ -272,6 +275,13 @@ export class RunningPeer {
     if (this.#reported?.latest === latest && this.#reported.committed === committed) return;
     this.#reported = { latest, committed };
     this.#report({ kind: "configuration", latest, committed, lastTerm: log.lastTerm, lastIndex: log.lastIndex });
+  }
+
+  #reportElectionTimeout(): void {
+    const maxMs = this.#driver.raft.electionMs[1];
+    if (maxMs === this.#reportedTimeoutMs) return;
+    this.#reportedTimeoutMs = maxMs;
+    this.#report({ kind: "election-timeout", maxMs });
   }
 
   #publish(): void {

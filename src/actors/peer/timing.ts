@@ -26,13 +26,24 @@ const STREAMED_TAIL_ELECTIONS = 5;
 const PROBE_ELECTIONS = 20;
 
 /** The settings that determine Raft's timing. */
-type Timing = Pick<Settings, "heartbeatMs" | "electionMs" | "maxClockDrift" | "snapshotEvery" | "quiesce">;
+type Timing = Pick<
+  Settings,
+  "heartbeatMs" | "electionMs" | "maxElectionBackoff" | "maxClockDrift" | "snapshotEvery" | "quiesce"
+>;
 
 /** Derives Raft's options from a cluster's timing. */
-export function timingOf({ heartbeatMs, electionMs, maxClockDrift, snapshotEvery, quiesce }: Timing) {
+export function timingOf({
+  heartbeatMs,
+  electionMs,
+  maxElectionBackoff = 0,
+  maxClockDrift,
+  snapshotEvery,
+  quiesce,
+}: Timing) {
   return {
     heartbeatMs,
     electionMs,
+    ...(maxElectionBackoff > 0 && { maxElectionBackoff }),
     // Followers refuse other candidates for the minimum election timeout, which may be shorter by the leader's clock.
     leaseMs: (electionMs[0] * (1 - maxClockDrift)) / (1 + maxClockDrift),
     probeMs: quiesce ? PROBE_ELECTIONS * electionMs[1] : 0,

@@ -113,6 +113,9 @@ export class RecordedRaft extends TracedRaft {
     );
   }
 
+  /** Does nothing, since records have no such step: a pause counts as a stall. */
+  override resumed(_now: number): void {}
+
   override read(id: number): boolean {
     return this.#run(
       () => super.read(id),

@@ -7,11 +7,15 @@ const RUNNING = 0;
 const REQUESTED = 1;
 const FROZEN = 2;
 
-/** Blocks while the peer is paused. The peer's thread calls this at the start of each loop iteration. */
-export function freezeIfAsked(words: Int32Array, peer: number): void {
-  if (Atomics.load(words, peer) === RUNNING) return;
+/**
+ * Blocks while the peer is paused. The peer's thread calls this at the start of each loop iteration.
+ * @returns whether it was paused.
+ */
+export function freezeIfAsked(words: Int32Array, peer: number): boolean {
+  if (Atomics.load(words, peer) === RUNNING) return false;
   Atomics.compareExchange(words, peer, REQUESTED, FROZEN);
   Atomics.wait(words, peer, FROZEN);
+  return true;
 }
 
 /** Requests a pause, which takes effect at the start of the peer's next loop iteration. Wake the peer afterwards. */

@@ -97,6 +97,8 @@ export type PeerEvent =
   | { readonly kind: "snapshot-answer"; readonly answer: number | ErrorData }
   /** How long the fastest of its latest writes took; see timed-store.ts. */
   | { readonly kind: "disk"; readonly writeMs: number }
+  /** Its maximum election timeout has changed; see election-backoff.ts. */
+  | { readonly kind: "election-timeout"; readonly maxMs: number }
   | { readonly kind: "digest"; readonly token: string; readonly report: DigestReport }
   /** Sent before `up`, and whenever one of the two configurations has changed. */
   | ({ readonly kind: "configuration" } & ConfigurationReport)
@@ -183,8 +185,8 @@ export type Notification =
   | { readonly kind: "lost"; readonly error: ErrorData };
 
 /** A line for the owner's logger, from the supervisor's thread to the app's. */
-export interface ArchiveReport {
-  readonly kind: "archive-report";
+export interface LogLine {
+  readonly kind: "log";
   readonly level: "info" | "warn" | "error";
   readonly error: ErrorData;
 }

@@ -57,13 +57,13 @@ export class Leadership {
 
   /** Passes a request to the leader. `not-leader` also means that there is none, or that it has not answered in time. */
   ask(request: AdminRequest): Promise<AdminAnswer> {
-    return this.#askLeader(this.leader, request);
+    return this.#askLeader(this.leader, request, this.#answerMs);
   }
 
   /** @param leader the latest value of `leader`. Reading it again could find the successor of the one that is meant. */
-  async #askLeader(leader: PeerId | undefined, request: AdminRequest): Promise<AdminAnswer> {
+  async #askLeader(leader: PeerId | undefined, request: AdminRequest, timeoutMs: number): Promise<AdminAnswer> {
     const peer = leader === undefined ? undefined : this.#options.peers.get(leader);
-    return peer === undefined ? "not-leader" : peer.administer(request, this.#term, this.#patienceMs);
+    return peer === undefined ? "not-leader" : peer.administer(request, this.#term, timeoutMs);
   }
 
   /** @throws RaftError `ERR_MEMBERSHIP` unless a majority of these voters is up or starting. */
@@ -90,7 +90,7 @@ export class Leadership {
       if (leader !== undefined && (to === undefined ? leader !== from : leader === to)) return undefined;
       this.#checkTarget(operation, from, to);
       this.checkQuorum(operation);
-      const answer = await this.#askLeader(leader, { type: "transfer", to });
+      const answer = await this.#askLeader(leader, { type: "transfer", to }, this.#answerMs);
       return describe(answer, to ?? "a voter") ?? `${to ?? "a voter"} to be elected`;
     });
     const successor = leader as PeerId;
@@ -109,7 +109,7 @@ export class Leadership {
     const isWithin = (ms: number) => performance.now() < began + Math.min(ms, this.#patienceMs);
     let hasBegun = false;
     while (!hasBegun && this.leader === id && hasSuccessor() && isWithin(2 * settings.heartbeatMs)) {
-      hasBegun = (await this.#askLeader(id, { type: "transfer", to: undefined })) === undefined;
+      hasBegun = (await this.#askLeader(id, { type: "transfer", to: undefined }, this.#patienceMs)) === undefined;
       await delay(1);
     }
     if (!hasBegun) return;
@@ -150,8 +150,15 @@ export class Leadership {
     await this.#briefly(() => !this.isUp(id) || statusTable.status(id).lastApplied >= lastIndex);
   }
 
+  /** How long the leader may take to answer. A late answer is dropped, so this grows with the peers' backoff. */
+  get #answerMs(): number {
+    const { settings, peers } = this.#options;
+    const lengthened = Array.from(peers.values(), (peer) => peer.electionTimeoutMs ?? 0);
+    return Math.max(Math.min(settings.electionMs[1], MAX_HANDOVER_MS), ...lengthened);
+  }
+
   get #patienceMs(): number {
-    return Math.min(this.#options.settings.electionMs[1], MAX_HANDOVER_MS);
+    return Math.min(this.#answerMs, MAX_HANDOVER_MS);
   }
 
   async #briefly(isDone: () => boolean): Promise<void> {

@@ -73,6 +73,8 @@ export interface PeerLifecycleOptions {
   readonly onConfiguration: (report: ConfigurationReport) => void;
   /** Called with each report on the speed of its disk. */
   readonly onDisk?: (writeMs: number) => void;
+  /** Called when its election timeout has changed. The first change lengthens it. */
+  readonly onBackoff?: () => void;
   readonly emit: (event: EventData) => void;
   /** Called with the peer's answers to `ask`. */
   readonly onDigest?: (token: string, report: DigestReport) => void;
@@ -170,6 +172,11 @@ export class PeerLifecycle {
     const memory = createChannelMemory();
     this.#thread.send({ kind: "relay", port: port2, memory }, [port2]);
     return { port: port1, memory };
+  }
+
+  /** The current maximum election timeout of its thread. Undefined if that has always been the configured one. */
+  get electionTimeoutMs(): number | undefined {
+    return this.#thread?.electionTimeoutMs;
   }
 
   /** Passes a request to a peer that is up. Resolves with `not-leader` if it has not answered within `timeoutMs`. */
@@ -464,6 +471,10 @@ export class PeerLifecycle {
       }
       case "snapshot-failed":
         emit({ type: "snapshot-failed", peer: id, error: event.error });
+        break;
+      case "election-timeout":
+        thread.electionTimeoutMs = event.maxMs;
+        this.#options.onBackoff?.();
         break;
       case "disk":
         this.#options.onDisk?.(event.writeMs);

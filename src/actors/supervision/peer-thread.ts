@@ -47,6 +47,8 @@ export class PeerThread extends SupervisedThread<PeerEvent, PeerControl> {
   readonly wedged = deferred();
   /** Receive the answers to `snapshot`, in order. */
   readonly snapshots: Outcome<number>[] = [];
+  /** The maximum election timeout that the thread has last reported. */
+  electionTimeoutMs: number | undefined;
   /** Receive the answers to `admin-request`, in order. */
   readonly onAdminAnswer: ((answer: AdminAnswer) => void)[] = [];
   /** Receive the answers to `read-log`, in order. */

@@ -21,7 +21,7 @@ import { MachineCalls } from "../../threads/machine-calls.ts";
 import { Preloads } from "../../threads/preloads.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
 import { closeGates, guardExit } from "../shared/gates.ts";
-import type { ArchiveReport, Notification, RelayMessage, SupervisorData } from "../shared/protocol.ts";
+import type { LogLine, Notification, RelayMessage, SupervisorData } from "../shared/protocol.ts";
 import { StatusTable } from "../shared/status-table.ts";
 import { FaultTable, type LinkRule } from "../transport/faults.ts";
 import type { LabrpcProfile } from "../transport/labrpc.ts";
@@ -30,6 +30,7 @@ import { type Counters, Network } from "../transport/network.ts";
 import { firstRoster, type Slot } from "../transport/roster.ts";
 import { TYPE_CODES } from "../transport/wire.ts";
 import type { Archiving } from "./archiving.ts";
+import { backoffWarning } from "./backoff-warning.ts";
 import { claimsOf } from "./directory-claims.ts";
 import { FirstElection } from "./first-election.ts";
 import { FirstStart } from "./first-start.ts";
@@ -86,6 +87,7 @@ class Supervision {
   readonly #verification: Verification | undefined;
   /** The leaders that are handing over before they stop. */
   readonly #stopping = new Map<PeerId, Promise<void>>();
+  #hasWarnedOfBackoff = false;
   /** The feed of the relay, if processes may attach. */
   #relay: MessagePort | undefined;
   /** Undefined without the option `archive`, and until it is open. */
@@ -217,6 +219,7 @@ class Supervision {
       // The thread of a removed peer may have been wedged, and exit only now.
       emit: (event) => void (this.#peers.has(id) && this.#emit(event)),
       onDisk: (writeMs) => this.#slowDisks.take(id, writeMs),
+      onBackoff: () => this.#warnOfBackoff(),
       onDigest: (token, report) => this.scrubber.take(id, token, report),
     });
     this.#peers.set(id, peer);
@@ -355,7 +358,7 @@ class Supervision {
 
   async #openArchive(settings: ArchiveSettings, writers: Writers): Promise<void> {
     const { Archiving } = await import("./archiving.ts");
-    const { shared, control } = this.#data;
+    const { shared } = this.#data;
     this.#archiving = await Archiving.open({
       settings,
       writers,
@@ -368,14 +371,18 @@ class Supervision {
         statuses: () => [...this.#peers.keys()].map((id) => this.#statusTable.status(id)),
         read: async (id, ...request) => this.#peers.get(id)?.readLog(...request),
       },
-      report: (level, error) =>
-        control.postMessage({
-          kind: "archive-report",
-          level,
-          error: errorData(error, error.code),
-        } satisfies ArchiveReport),
+      report: (level, error) => this.#log(level, error),
       onTakeover: (error) => this.#onTakeover(errorData(error, error.code)),
     });
+  }
+
+  #warnOfBackoff(): void {
+    if (!this.#hasWarnedOfBackoff) this.#log("warn", backoffWarning(this.#data.settings.electionMs));
+    this.#hasWarnedOfBackoff = true;
+  }
+
+  #log(level: LogLine["level"], error: RaftError): void {
+    this.#data.control.postMessage({ kind: "log", level, error: errorData(error, error.code) } satisfies LogLine);
   }
 
   /** Stops at once: the app's thread may be blocked, while attached processes make calls. */

@@ -13,6 +13,7 @@ import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
  *            5     the message's fields in the order of their declaration: numbers as f64, booleans as u8. An AppendEntries
  *                  ends with its batches (see entry.ts). An InstallSnapshot ends with the length of its info as f64, the info as
  *                  JSON, and the data. `isQuiet` and `isQuiescent` exclude each other, and share a u8 with the values 1 and 2.
+ *                  The upper six bits of that u8 hold `backoff`.
  *
  * All numbers are little-endian. The network reads only lengths and types.
  */
@@ -104,6 +105,7 @@ const FRAME_HEADER_BYTES = 5;
 const MAX_FRAME_BYTES = 2 ** 32 - 1;
 const QUIET = 1;
 const QUIESCENT = 2;
+const BACKOFF_SHIFT = 2;
 const NOTHING = new Uint8Array();
 
 /** The code of each message type in a frame. */
@@ -211,16 +213,13 @@ class Cursor {
   }
 
   flag(): boolean {
-    const value = this.#bytes[this.#offset++] ?? 0;
+    const value = this.byte();
     if (value > 1) throw new InvariantError(`a boolean is 0 or 1, got ${value} at byte ${this.#offset - 1} of a frame`);
     return value === 1;
   }
 
-  /** Skips the next byte if it has this value. @returns whether it has. */
-  skip(value: number): boolean {
-    const isFound = this.#bytes[this.#offset] === value;
-    if (isFound) this.#offset++;
-    return isFound;
+  byte(): number {
+    return this.#bytes[this.#offset++] ?? 0;
   }
 }
 
@@ -271,7 +270,9 @@ function writeFields(message: Message): void {
       cursor.putNumber(message.prevLogTerm);
       cursor.putNumber(message.leaderCommit);
       cursor.putNumber(message.round);
-      cursor.putChoice(message.isQuiescent ? QUIESCENT : message.isQuiet ? QUIET : 0);
+      cursor.putChoice(
+        (message.isQuiescent ? QUIESCENT : message.isQuiet ? QUIET : 0) | ((message.backoff ?? 0) << BACKOFF_SHIFT),
+      );
       return;
     case "AppendEntriesReply":
       cursor.putNumber(message.term);
@@ -347,9 +348,13 @@ export function decodeFrame(bytes: Uint8Array, type: MessageType, start: number,
         isQuiet: false,
         batches: parseBatches(bytes, rest, end),
       };
-      if (cursor.skip(QUIESCENT)) return { ...request, isQuiescent: true };
-      request.isQuiet = cursor.flag();
-      return request;
+      const bits = cursor.byte();
+      const backoff = bits >> BACKOFF_SHIFT;
+      const isQuiescent = (bits & QUIESCENT) !== 0;
+      request.isQuiet = (bits & QUIET) !== 0;
+      if (bits <= QUIET) return request;
+      if (isQuiescent && request.isQuiet) throw new InvariantError("a heartbeat is both quiet and quiescent");
+      return { ...request, ...(isQuiescent && { isQuiescent }), ...(backoff > 0 && { backoff }) };
     }
     case "AppendEntriesReply":
       return {

@@ -56,6 +56,8 @@ export interface Owed {
 export class Server {
   readonly id: string;
   readonly electionMs: readonly [number, number];
+  /** The longest election timeout, with all the backoff that the options allow. */
+  readonly #maxTimeoutMs: number;
   readonly leaseMs: number;
 
   // Figure 2, persistent state, and the part of it that is on disk.
@@ -126,6 +128,7 @@ export class Server {
     const { options, stored, now } = start;
     this.id = options.id;
     this.electionMs = options.electionMs;
+    this.#maxTimeoutMs = options.electionMs[1] * 2 ** (options.maxElectionBackoff ?? 0);
     this.leaseMs = options.leaseMs ?? 0;
     this.currentTerm = stored.hardState.currentTerm;
     this.votedFor = stored.hardState.votedFor;
@@ -179,7 +182,7 @@ export class Server {
    * for the longest election timeout.
    */
   endPreVotes(now: number): void {
-    for (const [from, at] of this.preVotes) if (now - at >= this.electionMs[1]) this.preVotes.delete(from);
+    for (const [from, at] of this.preVotes) if (now - at >= this.#maxTimeoutMs) this.preVotes.delete(from);
   }
 
   /**

@@ -239,6 +239,7 @@ export interface Start {
     readonly id: string;
     readonly incarnation?: number | undefined;
     readonly electionMs: readonly [number, number];
+    readonly maxElectionBackoff?: number | undefined;
     readonly leaseMs?: number | undefined;
     /** Whether, at some time since the peer's previous incarnation, no peer was running. */
     readonly coldStart?: boolean | undefined;

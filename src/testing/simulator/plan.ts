@@ -31,6 +31,8 @@ export interface Plan {
   readonly forMs: number;
   readonly heartbeatMs: number;
   readonly electionMs: readonly [number, number];
+  /** How many times the election timeout may double. */
+  readonly maxElectionBackoff: number;
   /** The maximum drift of a peer's clock rate: 0.1 means 10 %. Leases allow for it. */
   readonly maxClockDrift: number;
   /** The speed of each peer's clock, relative to virtual time. */
@@ -126,6 +128,7 @@ export function drawPlan(
     voters,
     forMs,
     ...timing,
+    maxElectionBackoff: new Draw(seed, "backoff").pick([0, 0, 0, 0, 1, 3]),
     maxClockDrift,
     clockRates: Array.from({ length: peers }, () => 1 + draw.between([-maxClockDrift, maxClockDrift])),
     leases,

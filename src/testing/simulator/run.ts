@@ -77,7 +77,7 @@ export async function runPlan(plan: Plan, simulated: Simulated, more: ScenarioOp
 async function recover(scenario: Scenario): Promise<void> {
   const { world } = scenario;
   const { plan, checker } = world;
-  const timeoutMs = plan.electionMs[1] + 4 * plan.saveMs[1];
+  const timeoutMs = plan.electionMs[1] * 2 ** plan.maxElectionBackoff + 4 * plan.saveMs[1];
   const inside = world.drawMajority();
   const names = inside.map(({ id }) => id).join(" ");
   world.heal(inside);

@@ -175,7 +175,7 @@ export class SimPeer {
           image: this.image,
           checker,
           contact: new Contact(timingOf(plan)),
-          preVotes: new PreVotes(plan),
+          preVotes: new PreVotes(),
           createRaft,
           reports: this.#options.reports,
           ambush,

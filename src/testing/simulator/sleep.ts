@@ -25,6 +25,9 @@ export function checkSleep(world: World): void {
   const isAsleep = () => running().every(({ process }) => process?.raft.isQuiescent);
   world.run(queue.now + limitMs, isAsleep);
   expectThat(isAsleep(), "sleeps when idle", () => `the cluster is idle and healthy, but awake after ${limitMs} ms`);
+  const isRelaxed = () => running().every(({ process }) => process?.raft.electionMs[1] === plan.electionMs[1]);
+  if (!isRelaxed()) world.run(queue.now + limitMs, () => isRelaxed() && isAsleep());
+  expectThat(isRelaxed(), "liveness", () => `the election timeout is still lengthened after ${limitMs} ms of sleep`);
   // The leader hangs while the followers' reports are still on their way to the clients, or long afterwards.
   world.run(queue.now + draw.pick([0, draw.between([0, 30 * timeoutMs])]));
 

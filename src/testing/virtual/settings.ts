@@ -77,6 +77,7 @@ export function planOf(settings: ClusterSettings): Plan {
   const { seed, peers, heartbeatMs, electionMs, maxClockDrift, quiesce, snapshotEvery, maxPendingBytes } = settings;
   return {
     ...{ seed, heartbeatMs, electionMs, maxClockDrift, quiesce, snapshotEvery, maxPendingBytes },
+    maxElectionBackoff: settings.maxElectionBackoff ?? 0,
     peers: peers.length,
     voters: peers.length,
     clockRates: peers.map(() => 1),

@@ -106,6 +106,7 @@ export class SimulatedPeer {
         break;
       case "resume":
         if (!peer.isPaused) break;
+        peer.process?.driver.resumed();
         peer.resume();
         this.#publish({ type: "resumed", peer: peer.id });
         break;

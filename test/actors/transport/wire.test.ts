@@ -213,6 +213,16 @@ describe("bytes that are no frames", () => {
     expect(encodeFrames([quiescent])).toHaveLength(encodeFrames([plain]).length);
   });
 
+  test("keep the backoff of every kind of heartbeat", () => {
+    const sent = [{}, { isQuiet: true }, { isQuiescent: true }].map((kind) => ({
+      ...appendEntries("a"),
+      isQuiet: false,
+      ...kind,
+      backoff: 5,
+    }));
+    expect(decodeFrames(encodeFrames(sent))).toEqual(sent);
+  });
+
   test("are refused if a boolean is neither 0 nor 1", () => {
     const bytes = encodeFrames([{ type: "RequestVoteReply", term: 1, voteGranted: true }]);
     bytes[bytes.byteLength - 1] = 2;

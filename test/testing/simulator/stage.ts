@@ -79,6 +79,7 @@ class Stage {
       ...drawPlan(1, { peers: count, forMs: 100 }),
       heartbeatMs: 50,
       electionMs: [150, 300],
+      maxElectionBackoff: 0,
       maxClockDrift: 0,
       leases: true,
       majorityFirst: false,

@@ -62,7 +62,7 @@ export class Checker {
     this.#snapshotEvery = snapshotEvery;
     const first = { voters: peers.slice(0, voters) };
     this.#stickiness = new Stickiness(electionMs[0]);
-    this.#transfers = new Transfers(electionMs[0] + heartbeatMs);
+    this.#transfers = new Transfers(heartbeatMs);
     this.images = new Map(peers.map((id) => [id, new DiskImage(id, record, first)]));
     this.#states = new States(machines, report);
     const name = "the full replay";

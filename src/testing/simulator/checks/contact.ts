@@ -13,7 +13,8 @@ const SLACK_MS = 50;
  * Otherwise clients would wait for it forever. There is one instance per process.
  */
 export class Contact {
-  readonly #withinMs: number;
+  /** The time that a leader has beyond its current election timeout. */
+  readonly #graceMs: number;
   /** When the process last received a message from each of the other peers. */
   readonly #heard = new Map<PeerId, number>();
   /** When the process began its first iteration as leader. Undefined if it is not the leader. */
@@ -22,7 +23,7 @@ export class Contact {
   constructor({ heartbeatMs, electionMs, probeMs = 0 }: Pick<RaftOptions, "heartbeatMs" | "electionMs" | "probeMs">) {
     // A leader may fall asleep when a follower's last reply is an election timeout old.
     const sleepMs = probeMs > 0 ? electionMs[1] + probeMs : 0;
-    this.#withinMs = sleepMs + electionMs[1] + heartbeatMs + SLACK_MS;
+    this.#graceMs = sleepMs + heartbeatMs + SLACK_MS;
   }
 
   /** The process receives a message from a peer. */
@@ -38,12 +39,13 @@ export class Contact {
 
   /** The iteration that began at the time `began` has ended. */
   ends(subject: Subject, began: number): void {
+    const withinMs = subject.raft.electionMs[1] + this.#graceMs;
     const since = this.#leadsSince;
-    if (since === undefined || subject.raft.role !== "leader" || began - since <= this.#withinMs) return;
+    if (since === undefined || subject.raft.role !== "leader" || began - since <= withinMs) return;
     const heard = [subject.id];
-    for (const [from, at] of this.#heard) if (began - at <= this.#withinMs) heard.push(from);
+    for (const [from, at] of this.#heard) if (began - at <= withinMs) heard.push(from);
     expectThat(isMajorityOf(subject.raft.configuration, heard), "steps down without a majority", () => {
-      return `${nameOf(subject)} leads in term ${subject.raft.currentTerm}, but has heard from only ${heard.slice(1).join(" ") || "nobody"} in ${this.#withinMs} ms`;
+      return `${nameOf(subject)} leads in term ${subject.raft.currentTerm}, but has heard from only ${heard.slice(1).join(" ") || "nobody"} in ${withinMs} ms`;
     });
   }
 }

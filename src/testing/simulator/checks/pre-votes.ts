@@ -14,7 +14,6 @@ const SLACK_MS = 50;
  * heard from a leader by now. There is one instance per process.
  */
 export class PreVotes {
-  readonly #maxAttemptMs: number;
   /** The peers whose pre-votes for the next term have arrived, with the times when the process received them. */
   readonly #heard = new Map<PeerId, number>();
   #term: number | undefined;
@@ -22,10 +21,6 @@ export class PreVotes {
   #configuration: Configuration = { voters: [] };
   /** Whether a TimeoutNow arrived in this iteration. It replaces the pre-votes (dissertation 3.10). */
   #isInvited = false;
-
-  constructor({ electionMs }: { electionMs: readonly [number, number] }) {
-    this.#maxAttemptMs = electionMs[1] + SLACK_MS;
-  }
 
   /** A loop iteration begins. Must be called before the inbox is drained. */
   begins({ raft }: Subject): void {
@@ -48,7 +43,7 @@ export class PreVotes {
 
   /** The iteration that began at the time `began` has ended. */
   ends(subject: Subject, began: number): void {
-    const { currentTerm, votedFor, configuration } = subject.raft;
+    const { currentTerm, votedFor, configuration, electionMs } = subject.raft;
     if (currentTerm === (this.#term ?? 0) + 1 && votedFor === subject.id && !this.#isInvited) {
       const willing = [subject.id, ...this.#heard.keys()];
       expectThat(
@@ -59,6 +54,6 @@ export class PreVotes {
         },
       );
     }
-    for (const [from, at] of this.#heard) if (began - at > this.#maxAttemptMs) this.#heard.delete(from);
+    for (const [from, at] of this.#heard) if (began - at > electionMs[1] + SLACK_MS) this.#heard.delete(from);
   }
 }

@@ -18,6 +18,7 @@ export interface Subject {
     | "configuration"
     | "committedConfiguration"
     | "transferTarget"
+    | "electionMs"
   >;
   readonly lastApplied: number;
   /** The current or last loop iteration. `since` is when its first input arrived, by the process's clock. */

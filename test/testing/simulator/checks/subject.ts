@@ -29,6 +29,7 @@ export function subject(incarnation: number, more: Partial<Subject["raft"]> = {}
       ...raft,
       configuration: CONFIGURATION,
       committedConfiguration: CONFIGURATION,
+      electionMs: [150, 300],
       transferTarget: undefined,
       log,
       snapshot: undefined,
