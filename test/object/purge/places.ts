@@ -114,7 +114,7 @@ function deletionOf({ app, id, pick }: Scene, name: keyof typeof CLASSES): () =>
 function leasedBy(queue: "idle" | "blocked" | "killed"): Place {
   return async ({ app, options, id, text, pick }) => {
     const key = await app.Box.get(id).send(queue, text, pick({}, { group: "group" }));
-    const child = spawn(process.execPath, [HOLDING_WORKER, JSON.stringify(options), queue], {
+    const child = spawn(process.execPath, ["--no-warnings", HOLDING_WORKER, JSON.stringify(options), queue], {
       stdio: ["ignore", "pipe", "inherit"],
     });
     onTestFinished(() => void child.kill("SIGKILL"));
