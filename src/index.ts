@@ -115,6 +115,7 @@ export type { WorkOptions } from "./object/tasks/work-options.ts";
 export type { TaskWorker } from "./object/tasks/worker.ts";
 export type { TimerAddress, TimerInfo } from "./object/timers/timer-info.ts";
 export type { ClassCodec } from "./object/values/codec.ts";
+export { DecodeError } from "./object/values/decode-error.ts";
 export type { Trace } from "./options/settings.ts";
 export type {
   ArchiveOptions,

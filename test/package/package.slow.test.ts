@@ -154,6 +154,7 @@ describe("the package", { timeout: LONG_MS }, () => {
     expect(main?.split(" ")).toEqual([
       "KeyValueMap",
       "Peer",
+      "DecodeError",
       "PermanentError",
       "RaftError",
       "RetryLater",
