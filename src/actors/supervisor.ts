@@ -327,7 +327,7 @@ export class Supervisor extends BaseEngine implements Engine {
    * - `ERR_INVALID_OPTION` if the directory has written to an archive, but was started without `archive`,
    * - `ERR_ARCHIVE_MISMATCH`, `ERR_ABORTED`, and the errors of {@link Supervisor.replacePeer}.
    */
-  async purge(options: PurgeOptions = {}): Promise<PurgeResult> {
+  async purge(options: PurgeOptions = {}): Promise<PurgeResult | undefined> {
     const { logger, isReadOnly } = this.#options;
     if (isReadOnly)
       throw new RaftError("ERR_READ_ONLY", "purge() replaces the stores, but they were opened with readOnly: true");

@@ -33,14 +33,14 @@ export interface PurgeProgress {
   readonly obstacle?: RaftError;
 }
 
-/** The result of `purge`. */
+/** The result of `purge` with an archive. Without one, it resolves with undefined. */
 export interface PurgeResult {
   /**
    * The time after which the archive's retention removes the data: the owner's `retainMs` from the end of the purge. The
    * files go at the next check, which a running app makes at least hourly. With `retainMs: Infinity` it is the latest valid
-   * `Date`. Undefined without an archive.
+   * `Date`.
    */
-  readonly archivedUntil: Date | undefined;
+  readonly archivedUntil: Date;
 }
 
 /**
@@ -171,7 +171,7 @@ export class Purge {
   }
 
   /** Takes all steps of an engine. */
-  async takeSteps(take: PurgeStep): Promise<PurgeResult> {
+  async takeSteps(take: PurgeStep): Promise<PurgeResult | undefined> {
     for (;;) {
       this.signal.throwIfAborted();
       this.#report({ step: this.#state.step, message: messageOf(this.#state) });
@@ -206,8 +206,8 @@ export class Purge {
  * Retention deletes what precedes a base once both the time in its name and the store's time of its listing are `retainMs` old.
  * The name's time is from before the upload, so it would promise too much. The present is after both.
  */
-function resultOf(retainMs: number | undefined): PurgeResult {
-  return { archivedUntil: retainMs === undefined ? undefined : new Date(Math.min(wallNow() + retainMs, MAX_TIME)) };
+function resultOf(retainMs: number | undefined): PurgeResult | undefined {
+  return retainMs === undefined ? undefined : { archivedUntil: new Date(Math.min(wallNow() + retainMs, MAX_TIME)) };
 }
 
 function messageOf(state: PurgeState): string {

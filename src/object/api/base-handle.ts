@@ -234,7 +234,7 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
    * @throws RaftError as `Supervisor.purge` does; `ERR_INVALID_OPTION` also if an earlier flotilla owns the directory;
    * `ERR_STORAGE_FAILED` if etcd refuses the compaction; `ERR_MACHINE_MODULE` if it must load an object, and cannot.
    */
-  async purge(options: PurgeOptions = {}): Promise<PurgeResult> {
+  async purge(options: PurgeOptions = {}): Promise<PurgeResult | undefined> {
     checkWritable(this.#served, "purge");
     return purgeObjects(this.#served, options);
   }

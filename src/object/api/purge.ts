@@ -5,7 +5,7 @@ import type { Served } from "../serving/serve.ts";
 import { OBSOLETE_DATA } from "./obsolete-data.ts";
 
 /** Implements `ObjectHandle.purge`. What is obsolete leaves the state first, and then the engine purges its files or keys. */
-export function purgeObjects(served: HandleTarget, options: PurgeOptions): Promise<PurgeResult> {
+export function purgeObjects(served: HandleTarget, options: PurgeOptions): Promise<PurgeResult | undefined> {
   const context = { inform: served.inform, stallCause: () => served.backend.session.stallCause };
   return Purge.run(options, context, async (purge) => {
     const limits = { signal: purge.signal, timeoutMs: Number.POSITIVE_INFINITY };

@@ -110,7 +110,7 @@ test("a script without the directory's archive is refused, leaves no gap, and ca
 
   rmSync(join(directory, "archive@writers"));
   await using app = await open({ Customer }, options);
-  expect(await app.purge()).toEqual({ archivedUntil: undefined });
+  expect(await app.purge()).toBeUndefined();
 });
 
 test("retention removes the data at archivedUntil", async () => {
@@ -120,7 +120,7 @@ test("retention removes the data at archivedUntil", async () => {
   await storeAndForget(app);
   await app.archived(PATIENT);
   const began = Date.now();
-  const { archivedUntil } = await app.purge();
+  const archivedUntil = (await app.purge())?.archivedUntil;
   await app.stop();
   const leftAt = async (time: number) => {
     const bucket = Object.assign(await openBucket(url), { now: async () => time });
@@ -158,9 +158,7 @@ test.each([5_000, undefined])("an earlier owner's retainMs is assumed, with a wa
     ({ message }) => warnings.push(message),
   );
   const earliest = ownMs === undefined ? 8.64e15 : Date.now() + ownMs;
-  const { archivedUntil } = await Purge.run({}, { inform() {}, stallCause: () => undefined }, (purge) =>
-    purge.takeSteps(take),
-  );
-  expect(Number(archivedUntil)).toBeGreaterThanOrEqual(earliest);
+  const result = await Purge.run({}, { inform() {}, stallCause: () => undefined }, (purge) => purge.takeSteps(take));
+  expect(Number(result?.archivedUntil)).toBeGreaterThanOrEqual(earliest);
   expect(warnings).toEqual([expect.stringContaining(`assumes retainMs: ${ownMs ?? "Infinity"}`)]);
 });
