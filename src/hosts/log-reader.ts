@@ -125,6 +125,8 @@ export class LogReader {
     const start = batches.length === 0 ? head : { ...seenOf(undefined), version: head.version - batches.length };
     this.#position = { head: start, guard, manifest };
     if (!this.#takeCurrent(outline, batches)) throw absent("a part of the log");
+    // In a prefix that was copied key by key, the head has a revision of its own.
+    this.#position = { ...this.#position, head };
     this.#watch(outline.revision);
   }
 

@@ -90,8 +90,9 @@ export async function readLog(place: PrefixReader, outline: Outline, generation:
   const before = await countBatches(place, generation);
   const batches = await readBatches(place, outline, generation);
   const last = head && head.mod_revision > generation ? Buffer.from(head.value).toString("latin1") : undefined;
-  const isCountRight = before === undefined || before + batches.length === (head?.version ?? 0);
-  if (isCountRight && batches.at(-1)?.key === last) return batches;
+  // In a prefix that was copied key by key, the head has a lower version.
+  const isComplete = before === undefined || before + batches.length >= (head?.version ?? 0);
+  if (isComplete && batches.at(-1)?.key === last) return batches;
   throw await missing(place, outline, "a part of the log");
 }
 
