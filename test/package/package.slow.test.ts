@@ -152,9 +152,9 @@ describe("the package", { timeout: LONG_MS }, () => {
     await writeFile(join(project, "imports.js"), [...imports, ...prints].join("\n"));
     const [main, raft, storage, kv, etcd, hosts, page, testing] = (await node("imports.js")).trim().split("\n");
     expect(main?.split(" ")).toEqual([
+      "DecodeError",
       "KeyValueMap",
       "Peer",
-      "DecodeError",
       "PermanentError",
       "RaftError",
       "RetryLater",

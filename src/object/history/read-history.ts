@@ -23,6 +23,8 @@ export interface HistoryOptions {
   readonly from?: Date | number | string | undefined;
   /** Only entries before this time. */
   readonly to?: Date | number | string | undefined;
+  /** Only entries below this position. With `reverse`, pass that of the last entry already seen. */
+  readonly before?: number | undefined;
   /** Whether to begin with the latest entry. Default false. */
   readonly reverse?: boolean | undefined;
   /** Whether an object's first entry has only what its call has changed, like any other, instead of every field. Default false. */
@@ -37,11 +39,11 @@ export interface HistoryOptions {
 export interface ChangesOptions extends HistoryOptions {
   /** The position of the last entry already seen, or 0 for all, if none has expired yet. Default: all that are kept. */
   readonly after?: number | undefined;
-  /** Whether to wait for new entries, until the signal is aborted. It excludes `reverse`. Default false. */
+  /** Whether to wait for new entries, until the signal is aborted. It excludes `reverse` and `before`. Default false. */
   readonly follow?: boolean | undefined;
 }
 
-const HISTORY_NAMES = { ...WAIT_NAMES, from: true, to: true, reverse: true, changedOnly: true };
+const HISTORY_NAMES = { ...WAIT_NAMES, from: true, to: true, before: true, reverse: true, changedOnly: true };
 export const HISTORY = strictOptions<HistoryOptions>("history: ", HISTORY_NAMES);
 export const CHANGES = strictOptions<ChangesOptions>("changes: ", { ...HISTORY_NAMES, after: true, follow: true });
 
@@ -60,9 +62,12 @@ export function readHistory(
   id: string | undefined,
   options: ChangesOptions,
 ): AsyncGenerator<HistoryEntry, void, undefined> {
-  const { after, reverse = false, follow = false, changedOnly = false, signal, timeoutMs } = options;
+  const { after, before, reverse = false, follow = false, changedOnly = false, signal, timeoutMs } = options;
   if (after !== undefined && !(Number.isSafeInteger(after) && after >= 0))
     throw invalidOption("after", "the position of an entry, 0 or more", after);
+  if (before !== undefined && !(Number.isSafeInteger(before) && before >= 1))
+    throw invalidOption("before", "the position of an entry, 1 or more", before);
+  if (before !== undefined && follow) throw invalidOption("before", "no value with `follow`", before);
   for (const [name, value] of Object.entries({ reverse, follow, changedOnly }))
     if (typeof value !== "boolean") throw invalidOption(name, "true or false", value);
   if (reverse && follow) throw invalidOption("reverse", "false with `follow`", reverse);
@@ -72,7 +77,8 @@ export function readHistory(
     options[name] === undefined ? undefined : parseTime(name, options[name]),
   );
   const limits = { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) };
-  return entriesOf(host, { ask: "history", class: className, id, after, from, to, reverse }, limits, {
+  const positions = { after, ...(before !== undefined && { upTo: before - 1 }) };
+  return entriesOf(host, { ask: "history", class: className, id, ...positions, from, to, reverse }, limits, {
     follows: follow,
     changedOnly,
   });

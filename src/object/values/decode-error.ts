@@ -11,13 +11,13 @@ export class DecodeError extends TypeError {
   readonly class: string;
   /** The id of the object. */
   readonly id: string;
-  /** The position of the entry or event. Pass it as `after` to skip that. */
+  /** The position of the entry or event. Pass it as `after` to skip that, or with `reverse` as `before`. */
   readonly position: number;
 
   constructor(kind: "entry" | "event", place: Pick<DecodeError, "class" | "id" | "position">, cause: unknown) {
     const object = place.class === "" ? "" : ` of ${place.class} ${quote(place.id)}`;
     const problem = `the ${kind}${object} at position ${place.position} cannot be decoded: ${messageOf(cause)}`;
-    super(`${problem}. Make \`static classes\` accept the value, or resume after this position`, { cause });
+    super(`${problem}. Make \`static classes\` accept the value, or resume from this position`, { cause });
     this.class = place.class;
     this.id = place.id;
     this.position = place.position;

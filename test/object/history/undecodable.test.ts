@@ -44,6 +44,9 @@ test("a reader can pass an entry that cannot be decoded", async () => {
   await failureOf(app.Page.changes({ follow: true }));
   const { position: after } = await failureOf(app.Page.changes());
   expect(await all(app.Page.changes({ after }))).toMatchObject([{ position: 3 }]);
+  const backwards = { reverse: true, before: after };
+  expect(await all(app.Page.changes(backwards))).toMatchObject([{ position: 1 }]);
+  expect(await all(app.Page.history("home", backwards))).toMatchObject([{ position: 1 }]);
 });
 
 test("a subscriber can pass an event that cannot be decoded", async () => {
