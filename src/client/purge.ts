@@ -74,8 +74,8 @@ const TIMEOUT_MS = 600_000;
 const POLL_MS = 50;
 /** An obstacle is reported when it has lasted this long, and explains a timeout if it was seen this recently. */
 const OBSTACLE_MS = 1_000;
-/** A disk that shows free space counts as full when its peers have failed to write for this long, as under a quota. */
-const FULL_MS = 10_000;
+/** A purge fails when damaged stores, or a full disk that shows free space, as under a quota, have blocked calls for this long. */
+const UNUSABLE_MS = 10_000;
 /** The latest time that a `Date` can hold. */
 const MAX_TIME = 8.64e15;
 const MESSAGES = {
@@ -156,17 +156,17 @@ export class Purge {
   }
 
   /**
-   * The procedure's own commands would wait for a full disk until the timeout. The cause of a stall lasts until the peers have
+   * The procedure's own commands would wait for a full disk or a damaged store until the timeout. The cause of a stall lasts until the peers have
    * restarted, also if space was freed, so the engine decides: it refuses to begin on a full disk.
-   * @throws RaftError `ERR_STORAGE_FULL`
+   * @throws RaftError `ERR_STORAGE_FULL` or `ERR_STORAGE_CORRUPT`
    */
   async #watchDisks(take: PurgeStep): Promise<never> {
     for (let usableAt = performance.now(); ; await delay(POLL_MS, undefined, { signal: this.signal })) {
       const cause = this.#stallCause();
-      const isBlocked =
-        cause?.code === "ERR_STORAGE_FULL" && "obstacle" in (await take({ step: "begin" }, this.signal));
+      const isUnusable = cause?.code === "ERR_STORAGE_FULL" || cause?.code === "ERR_STORAGE_CORRUPT";
+      const isBlocked = isUnusable && "obstacle" in (await take({ step: "begin" }, this.signal));
       if (!isBlocked) usableAt = performance.now();
-      else if (performance.now() - usableAt > FULL_MS) throw cause;
+      else if (performance.now() - usableAt > UNUSABLE_MS) throw cause;
     }
   }
 

@@ -5,7 +5,7 @@ import type { PeerId } from "../raft/message.ts";
 /** Why calls get no answer at present. Undefined if no reason is known. */
 export type StallCause = RaftError | undefined;
 
-/** The peers whose disks are full or absent, by their events. */
+/** The peers whose disks are full or absent, or whose stores are damaged, by their events. */
 export class DiskFailures {
   readonly #errors = new Map<PeerId, RaftError>();
 
@@ -15,6 +15,8 @@ export class DiskFailures {
     else if (event.type === "directory-absent") this.#errors.set(event.peer, event.error);
     else if ((event.type === "disk-full" || event.type === "crash") && event.error?.code === "ERR_STORAGE_FULL") {
       this.#errors.set(event.peer, event.error);
+    } else if (event.type === "given-up" && event.error.code === "ERR_STORAGE_CORRUPT") {
+      this.#errors.set(event.peer, event.error);
     }
   }
 
@@ -23,6 +25,7 @@ export class DiskFailures {
     const failed = [...this.#errors].filter(([peer]) => voters.includes(peer));
     const cause = failed[0]?.[1];
     if (cause === undefined || (hasLeader && 2 * failed.length < voters.length)) return undefined;
+    if (cause.code === "ERR_STORAGE_CORRUPT") return cause;
     const names = failed
       .flatMap(([peer, { code }]) => (code === cause.code ? [peer] : []))
       .sort()

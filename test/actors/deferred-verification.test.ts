@@ -93,3 +93,12 @@ test("of several disks, only one that was absent during an earlier run is verifi
   await expect.poll(() => matching(/p2 .* is broken/)).not.toEqual([]);
   expect(matching(/^scrubbing/)).toEqual([]);
 });
+
+test("when damage has stopped the only peer, a purge names it instead of timing out", async () => {
+  const { options, store } = await largeStore();
+  damageMiddle(store);
+  await using supervisor = await start({ ...options, logger: keepLog().logger });
+  supervisor.query({ op: "get", key: DAMAGED }, PATIENT).catch(() => {});
+  await expect.poll(async () => (await supervisor.peer("p1").status()).state).toBe("given-up");
+  await expect(supervisor.purge({ timeoutMs: 60_000 })).rejects.toMatchObject(CORRUPT);
+});
