@@ -90,9 +90,11 @@ export async function readLog(place: PrefixReader, outline: Outline, generation:
   const before = await countBatches(place, generation);
   const batches = await readBatches(place, outline, generation);
   const last = head && head.mod_revision > generation ? Buffer.from(head.value).toString("latin1") : undefined;
-  // In a prefix that was copied key by key, the head has a lower version.
+  // In a prefix that was copied key by key, the head has a lower version, and may name the former prefix.
   const isComplete = before === undefined || before + batches.length >= (head?.version ?? 0);
-  if (isComplete && batches.at(-1)?.key === last) return batches;
+  const found = batches.at(-1)?.key.slice(place.layout.prefix.length);
+  const endsAtHead = found === undefined ? last === undefined : last?.endsWith(found);
+  if (isComplete && endsAtHead) return batches;
   throw await missing(place, outline, "a part of the log");
 }
 
