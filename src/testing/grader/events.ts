@@ -7,6 +7,9 @@ export type Request = {
   [Method in RpcMethod]: { call: number; from: number; to: number; method: Method; args: RpcArgs[Method] };
 }[RpcMethod];
 
+/** `getState()` shows only a leader. A candidate has asked for votes in its term, and accepted no leader of it since. */
+export type Role = "follower" | "candidate" | "leader";
+
 /** Something that happened in a run, without its time. */
 export type Happening =
   | ({ kind: "request" } & Request)
@@ -20,8 +23,8 @@ export type Happening =
   | { kind: "start"; peer: number; command: unknown; index: number; term: number }
   | { kind: "save"; peer: number; stateBytes: number; snapshotBytes: number | undefined }
   | { kind: "apply"; peer: number; index: number; command?: unknown; isSnapshot?: true }
-  /** `getState()` has changed. */
-  | { kind: "state"; peer: number; term: number; isLeader: boolean }
+  /** The peer's term or role has changed. */
+  | { kind: "state"; peer: number; term: number; isLeader: boolean; role: Role }
   /** A line of the solution's `console.log`. */
   | { kind: "log"; peer: number; text: string }
   /** A step of the test, a crash, a restart or a change of the network. */

@@ -4,7 +4,7 @@ import { BroadcastChannel } from "node:worker_threads";
 import { isPausedInDebugger } from "../../threads/debugger.ts";
 import { type Pool, startPool } from "../../threads/pool.ts";
 import { delay } from "../../timers.ts";
-import { ENTRIES, EXITING, MICROTASKS, type Outcome, type Run, type Task, THREAD } from "./task.ts";
+import { ENTRIES, EXITING, LOADING, MICROTASKS, type Outcome, type Run, type Task, THREAD } from "./task.ts";
 
 export type { Failed, Outcome } from "./task.ts";
 
@@ -65,7 +65,7 @@ function isEndless(outcome: Outcome): boolean {
 
 /** A thread in an endless loop is terminated. The run is then repeated up to that point, to learn its events. */
 async function runOne(pool: Threads, href: string, run: Run, signal: AbortSignal): Promise<Outcome> {
-  const pulse = new Int32Array(new SharedArrayBuffer(3 * Int32Array.BYTES_PER_ELEMENT));
+  const pulse = new Int32Array(new SharedArrayBuffer(4 * Int32Array.BYTES_PER_ELEMENT));
   const channel = new BroadcastChannel(randomUUID());
   const sent = once(channel, "message").then(([event]): Outcome => event.data);
   const ended = new AbortController();
@@ -87,11 +87,11 @@ async function runOne(pool: Threads, href: string, run: Run, signal: AbortSignal
     end();
   }
   const stopAt = Atomics.load(pulse, ENTRIES);
-  if (stopAt === 0) throw new LoadError("The code at the top of a file does not finish.");
+  if (Atomics.load(pulse, LOADING) === 1) throw new LoadError("The code at the top of a file does not finish.");
   if (run.stopAt === undefined) return runOne(pool, href, { ...run, stopAt }, signal);
   const message = "The solution is in an endless loop, at a place that differs between runs with the same seed.";
   const error = { message, rule: undefined, peer: undefined, isEndless: true, timeline: [] };
-  return { seed: run.seed, events: [], trace: [], error };
+  return { seed: run.seed, events: [], trace: [], verdict: "failed", error };
 }
 
 /** Counts looks instead of time, so that a suspended process does not seem stalled. */
@@ -102,7 +102,7 @@ async function untilStalled(pulse: Int32Array, signal: AbortSignal): Promise<voi
     const [thread, now] = [Atomics.load(pulse, THREAD), progress()];
     looks = thread === 0 || now !== seen ? 0 : looks + 1;
     seen = now;
-    if (looks < MAX_LOOKS[Atomics.load(pulse, ENTRIES) === 0 ? "loading" : "running"]) continue;
+    if (looks < MAX_LOOKS[Atomics.load(pulse, LOADING) === 1 ? "loading" : "running"]) continue;
     if (!(await isPausedInDebugger(thread)) && progress() === seen) return;
     looks = 0;
   }

@@ -5,7 +5,7 @@ import { headlineOf, isError, messageOf } from "../../base/thrown.ts";
 import { nextIteration } from "../../timers.ts";
 import { inspectShort } from "../inspect-short.ts";
 import { EventQueue } from "../simulator/event-queue.ts";
-import type { Happening, LabEvent, Reply, Request } from "./events.ts";
+import type { Happening, LabEvent, Reply, Request, Role } from "./events.ts";
 import { Failure } from "./failure.ts";
 import { Service, snapshotOf } from "./service.ts";
 import { copyOf, misfit, REQUESTS, SHAPES, type Shape } from "./shapes.ts";
@@ -33,11 +33,19 @@ export interface Test {
   run(sandbox: Sandbox): Promise<void>;
 }
 
+interface State {
+  readonly term: number;
+  readonly isLeader: boolean;
+  readonly role: Role;
+}
+
 /** A peer from a start to the next crash. */
 interface Incarnation extends Host {
   readonly service: Service;
   solution?: Solution;
-  state?: { term: number; isLeader: boolean };
+  state?: State;
+  /** The term in which it has asked for votes, until it accepts that term's leader. */
+  candidacy?: number | undefined;
   isAlive: boolean;
 }
 
@@ -49,6 +57,10 @@ interface Incarnation extends Host {
 export class Sandbox {
   readonly events: LabEvent[] = [];
   readonly peers: number;
+  /** How many runs of this test and seed came before. Each has other random numbers. */
+  readonly attempt: number;
+  /** Why the run has no verdict, if it has none. */
+  spoiltBy: string | undefined;
   /** For the test's own choices. */
   readonly random: Random;
   /** Carries a peer's request. Resolves with the reply, or with undefined for a loss. By default all are lost. */
@@ -70,15 +82,21 @@ export class Sandbox {
   readonly #entered = new Set<number>();
   readonly #delivered = new WeakSet<Request>();
   #class: SolutionClass | undefined;
+  #loadAgain: (() => Promise<SolutionClass>) | undefined;
+  /** Virtual time stands still until this settles. */
+  #loading: Promise<unknown> | undefined;
+  /** The host of the code at the top of the solution's modules. */
+  #modules: Incarnation | undefined;
   #incarnations = 0;
   #calls = 0;
   #failure: Failure | undefined;
   #isOver = false;
 
-  constructor(test: Test, seed: number) {
+  constructor(test: Test, seed: number, attempt = 0) {
     installVirtualGlobals();
     this.#test = test;
-    this.#seed = hashSeed(seed, test.name);
+    this.#seed = attempt === 0 ? hashSeed(seed, test.name) : hashSeed(seed, test.name, attempt);
+    this.attempt = attempt;
     this.peers = test.peers;
     this.random = seededRandom(this.#seed);
     // Timers that are due at the same time fire in the order in which they were set.
@@ -93,12 +111,27 @@ export class Sandbox {
 
   /** Evaluates the solution's modules, whose own timers and random numbers are virtual too. */
   load<Loaded>(load: () => Loaded): Loaded {
-    return hosts.run(this.#incarnate(undefined), load);
+    if (this.#modules !== undefined) this.#modules.isAlive = false;
+    this.#modules = this.#incarnate(undefined);
+    return hosts.run(this.#modules, load);
   }
 
-  /** Runs the test. @returns why it failed, or undefined if it passed. */
-  async run(Class: SolutionClass): Promise<Failure | undefined> {
+  /** Evaluates the solution afresh for the peers that start from now on, as a new process would. It takes no virtual time. */
+  async reload(): Promise<void> {
+    const loading = this.#loadAgain?.();
+    this.#loading = loading?.catch(() => {});
+    this.#class = (await loading) ?? this.#class;
+    this.#loading = undefined;
+  }
+
+  /**
+   * Runs the test.
+   * @param loadAgain serves `reload`. By default the class stays.
+   * @returns why it failed, or undefined if it did not.
+   */
+  async run(Class: SolutionClass, loadAgain?: () => Promise<SolutionClass>): Promise<Failure | undefined> {
     this.#class = Class;
+    this.#loadAgain = loadAgain;
     const onThrown = (thrown: unknown) => this.#threw(hosts.getStore()?.peer ?? [...this.#entered].at(-1), thrown);
     process.on("unhandledRejection", onThrown).on("uncaughtException", onThrown);
     let isDone = false;
@@ -109,6 +142,7 @@ export class Sandbox {
     for (;;) {
       // All promises that can run do so before the next event.
       await nextIteration();
+      while (this.#loading !== undefined && !this.#isOver) await this.#loading.then(() => nextIteration());
       this.onStep();
       for (const peer of this.#entered) this.stateOf(peer);
       this.#entered.clear();
@@ -126,6 +160,12 @@ export class Sandbox {
     if (!this.#isOver) this.#failure = failure;
     this.#isOver = true;
     return this.#failure ?? failure;
+  }
+
+  /** Leaves the run without a verdict, since a legal move has spoilt its situation. The test should then return. */
+  spoil(reason: string): void {
+    this.spoiltBy = reason;
+    this.note(`no verdict: ${reason}`);
   }
 
   /** Runs a task of the tester after a delay. @returns a function that cancels it. */
@@ -182,16 +222,18 @@ export class Sandbox {
   }
 
   /** The peer's `getState()`. A peer that is down is in term 0. */
-  stateOf(peer: number): { term: number; isLeader: boolean } {
+  stateOf(peer: number): State {
     const state = this.#invoke(peer, "getState", (solution, self) => {
       const { term, isLeader } = checked(peer, "the result of getState()", solution.getState(), SHAPES.getState);
-      if (term === self.state?.term && isLeader === self.state.isLeader) return self.state;
-      self.state = { term, isLeader };
-      this.#record({ kind: "state", peer, term, isLeader });
+      const role = isLeader ? "leader" : self.candidacy === term ? "candidate" : "follower";
+      if (isLeader) self.candidacy = undefined;
+      if (term === self.state?.term && role === self.state.role) return self.state;
+      self.state = { term, isLeader, role };
+      this.#record({ kind: "state", peer, ...self.state });
       if (isLeader) this.#leads(peer, term);
       return self.state;
     });
-    return state ?? { term: 0, isLeader: false };
+    return state ?? { term: 0, isLeader: false, role: "follower" };
   }
 
   /** The peer's `start(command)`. */
@@ -238,6 +280,7 @@ export class Sandbox {
           const result = await solution[method](copyOf(args) as never);
           if (!self.isAlive) return resolve(undefined);
           const reply = copyOf(checked(to, `the reply to ${method}`, result, SHAPES[method]));
+          if (method !== "requestVote" && args.term === self.candidacy) self.candidacy = undefined;
           this.#record({ kind: "reply", call, reply });
           resolve(reply);
         } catch (thrown) {
@@ -327,6 +370,7 @@ export class Sandbox {
     }
     const request = this.#request(from, to, method, checked(from, `a request ${method}`, args, REQUESTS[method]));
     const { call } = request;
+    if (method === "requestVote") self.candidacy = request.args.term;
     void this.transport(request).then((reply) => {
       if (!self.isAlive) return;
       if (reply !== undefined && !this.#delivered.has(request)) {

@@ -30,6 +30,8 @@ export const EXITING = -1;
 export const ENTRIES = 1;
 /** The place in `pulse` that counts the promises and microtasks of the current step. */
 export const MICROTASKS = 2;
+/** The place in `pulse` that is 1 while the solution is being loaded. */
+export const LOADING = 3;
 
 /** A failure as plain data, with the last events as text. */
 export interface Failed extends Pick<Failure, "message" | "rule" | "peer" | "isEndless"> {
@@ -40,4 +42,9 @@ export interface Failed extends Pick<Failure, "message" | "rule" | "peer" | "isE
 export type Outcome = Pick<Run, "seed" | "stopAt"> & {
   readonly events: readonly LabEvent[];
   readonly trace: readonly string[];
-} & ({ readonly columns: LabColumns } | { readonly error: Failed });
+} & (
+    | { readonly verdict: "passed"; readonly columns: LabColumns }
+    /** A legal move has spoilt every attempt at a script. `reason` is such as "the peer did not grant a vote". */
+    | { readonly verdict: "none"; readonly columns: LabColumns; readonly reason: string }
+    | { readonly verdict: "failed"; readonly error: Failed }
+  );

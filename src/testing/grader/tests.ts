@@ -5,9 +5,9 @@ import type { Scenario } from "../lab/scenario.ts";
 import type { Totals } from "../lab-helpers.ts";
 import { Failure } from "./failure.ts";
 import { startLabCluster } from "./lab-cluster.ts";
-import type { Sandbox, Test } from "./sandbox.ts";
-
+import { Sandbox, type Test } from "./sandbox.ts";
 import { scripts } from "./scripts/index.ts";
+import { type Play, type Trial, tryScript } from "./trial.ts";
 
 const PARTS = ["3A", "3B", "3C", "3D"] as const;
 
@@ -21,11 +21,11 @@ const RULES: Readonly<Record<string, string>> = {
   "3D": "§7: a snapshot replaces the entries that it covers, also in the saved state",
 };
 
-/** A script or one of the lab's tests, with what the table says about it. */
+/** A script, one of the lab's tests or a search, with what the table says about it. */
 export interface GradedTest extends Omit<Test, "run">, Pick<Scenario, "mit" | "unreliable"> {
-  readonly kind: "script" | "lab";
-  /** Resolves with the totals, if it is one of the lab's tests. */
-  run(sandbox: Sandbox): Promise<Totals | undefined>;
+  readonly kind: "script" | "lab" | "search";
+  /** Tests a solution, in as many sandboxes as it takes. The seed decides all of them. */
+  grade(seed: number, play: Play): Promise<Trial>;
 }
 
 /** All tests of a solution: for each part its scripts, and then the lab's tests. */
@@ -35,8 +35,8 @@ export const tests: readonly GradedTest[] = PARTS.flatMap((part) => [
 ]);
 
 function ofScript(script: Test): GradedTest {
-  const run = (sandbox: Sandbox) => script.run(sandbox).then(() => undefined);
-  return { ...script, kind: "script", mit: undefined, unreliable: false, run };
+  const grade = (seed: number, play: Play) => tryScript(script, seed, play);
+  return { ...script, kind: "script", mit: undefined, unreliable: false, grade };
 }
 
 function ofScenario(scenario: Scenario<RaftLab>, part: Test["part"]): GradedTest {
@@ -60,5 +60,13 @@ function ofScenario(scenario: Scenario<RaftLab>, part: Test["part"]): GradedTest
       throw new Failure(`${messageOf(error)}\nThe test's step: ${lab.lastStep}.`, { rule });
     }
   }
-  return { ...scenario, part, kind: "lab", run };
+  async function grade(seed: number, play: Play): Promise<Trial> {
+    let totals: Totals | undefined;
+    const keepTotals = async () => {
+      totals = await run(sandbox);
+    };
+    const sandbox = new Sandbox({ ...scenario, part, run: keepTotals }, seed);
+    return { sandbox, failure: await play(sandbox), totals };
+  }
+  return { ...scenario, part, kind: "lab", grade };
 }

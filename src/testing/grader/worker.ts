@@ -1,13 +1,13 @@
 import { createHook } from "node:async_hooks";
 import { BroadcastChannel, threadId } from "node:worker_threads";
 import { messageOf } from "../../base/thrown.ts";
-import type { Totals } from "../lab-helpers.ts";
 import { Failure } from "./failure.ts";
 import { loadSolution } from "./load.ts";
-import { nameOf, Sandbox } from "./sandbox.ts";
-import { ENTRIES, EXITING, MICROTASKS, type Outcome, type Task, THREAD } from "./task.ts";
+import { nameOf, type Sandbox } from "./sandbox.ts";
+import { ENTRIES, EXITING, LOADING, MICROTASKS, type Outcome, type Task, THREAD } from "./task.ts";
 import { tests } from "./tests.ts";
 import { timelineOf } from "./timeline.ts";
+import type { Trial } from "./trial.ts";
 import { hosts } from "./virtual-globals.ts";
 
 /** How many of its last events a failure shows. */
@@ -17,30 +17,45 @@ const MAX_MICROTASKS = 200_000;
 
 process.setSourceMapsEnabled(true);
 
+class Unloadable extends Error {}
+
 /** Runs one test with one seed, in a thread of the pool. */
 export default async function runTask(task: Task): Promise<Outcome | { unloadable: string }> {
-  const { href, name, seed, pulse, stopAt } = task;
+  const { name, seed, pulse } = task;
   const test = tests.find((one) => one.name === name);
   if (test === undefined) throw new RangeError(`There is no test "${name}".`);
-  let totals: Totals | undefined;
-  const run = async () => {
-    totals = await test.run(sandbox);
-  };
-  const sandbox = new Sandbox({ ...test, run }, seed);
+  Atomics.store(pulse, THREAD, threadId);
+  try {
+    const trial = await test.grade(seed, (sandbox) => play(task, sandbox));
+    Atomics.store(pulse, THREAD, 0);
+    return outcomeOf(task, trial);
+  } catch (error) {
+    if (error instanceof Unloadable) return { unloadable: error.message };
+    throw error;
+  }
+}
+
+/** Runs a sandbox on a fresh load of the solution, and shows its progress. */
+async function play(task: Task, sandbox: Sandbox): Promise<Failure | undefined> {
+  const { href, pulse, stopAt } = task;
   sandbox.onEnter = (peer, what) => {
     if (Atomics.add(pulse, ENTRIES, 1) + 1 !== stopAt) return;
     const did = `${what}, or promises that follow from it, kept running and never waited for a timer or a reply`;
     throw new Failure(`${nameOf(peer)} is in an endless loop: ${did}.`, { peer, isEndless: true });
   };
-
-  Atomics.store(pulse, THREAD, threadId);
-  const Class = await loadSolution(href, sandbox).catch((error: unknown) => messageOf(error));
-  if (typeof Class === "string") return { unloadable: Class };
+  const load = async () => {
+    Atomics.store(pulse, LOADING, 1);
+    const Class = await loadSolution(href, sandbox).catch((error: unknown) => {
+      throw new Unloadable(messageOf(error));
+    });
+    Atomics.store(pulse, LOADING, 0);
+    return Class;
+  };
+  const Class = await load();
   const watch = watchMicrotasks(task, sandbox).enable();
-  const failure = await sandbox.run(Class);
+  const failure = await sandbox.run(Class, load);
   watch.disable();
-  Atomics.store(pulse, THREAD, 0);
-  return outcomeOf(task, sandbox, failure, totals);
+  return failure;
 }
 
 /**
@@ -58,7 +73,7 @@ function watchMicrotasks(task: Task, sandbox: Sandbox) {
       const endless = new Failure(`${nameOf(peer)} is in an endless loop: ${did}.`, { peer, isEndless: true });
       // Within a peer, the globals are virtual.
       hosts.run(undefined, () => {
-        new BroadcastChannel(task.channel).postMessage(outcomeOf(task, sandbox, sandbox.fail(endless)));
+        new BroadcastChannel(task.channel).postMessage(outcomeOf(task, { sandbox, failure: sandbox.fail(endless) }));
         Atomics.store(pulse, THREAD, EXITING);
         process.exit(1);
       });
@@ -66,9 +81,9 @@ function watchMicrotasks(task: Task, sandbox: Sandbox) {
   });
 }
 
-function outcomeOf(task: Task, sandbox: Sandbox, failure: Failure | undefined, totals?: Totals): Outcome {
+function outcomeOf(task: Task, { sandbox, failure, totals }: Trial): Outcome {
   const { seed, stopAt } = task;
-  const { events, peers } = sandbox;
+  const { events, peers, spoiltBy: reason } = sandbox;
   const kept = {
     seed,
     stopAt,
@@ -77,9 +92,12 @@ function outcomeOf(task: Task, sandbox: Sandbox, failure: Failure | undefined, t
   };
   if (failure === undefined) {
     const rpcs = events.filter(({ kind }) => kind === "request").length;
-    return { ...kept, columns: { seconds: sandbox.now / 1_000, rpcs, bytes: 0, commands: 0, ...totals } };
+    const columns = { seconds: sandbox.now / 1_000, rpcs, bytes: 0, commands: 0, ...totals };
+    return reason === undefined
+      ? { ...kept, verdict: "passed", columns }
+      : { ...kept, verdict: "none", columns, reason };
   }
   const { message, rule, peer, isEndless } = failure;
   const timeline = timelineOf(events, peers, { last: LAST_EVENTS });
-  return { ...kept, error: { message, rule, peer, isEndless, timeline } };
+  return { ...kept, verdict: "failed", error: { message, rule, peer, isEndless, timeline } };
 }
