@@ -69,21 +69,24 @@ function temporarily<Result>(install: () => void, run: () => Result): Result {
   }
 }
 
+/** The command's next random number in [0, 1); undefined between commands. */
+export function commandRandom(): number | undefined {
+  const high = commandWord();
+  return high === undefined ? undefined : ((high >>> 5) * 2 ** 26 + ((commandWord() ?? 0) >>> 6)) / 2 ** 53;
+}
+
 function replaceRandom(): void {
-  replace(Math, "random", (real) => () => {
-    const high = commandWord();
-    return high === undefined ? real() : ((high >>> 5) * 2 ** 26 + ((commandWord() ?? 0) >>> 6)) / 2 ** 53;
-  });
+  replace(Math, "random", (real) => () => commandRandom() ?? real());
   const { webcrypto } = crypto;
   for (const owner of [crypto, webcrypto]) {
     replace(owner, "randomUUID", (real) => (...options: []) => {
       const bytes = new Uint8Array(16);
-      return fill(bytes) ? uuidOf(bytes) : real.apply(owner, options);
+      return fillFromCommand(bytes) ? uuidOf(bytes) : real.apply(owner, options);
     });
   }
   // `getRandomValues` of `node:crypto` delegates to this one.
   replace(webcrypto, "getRandomValues", (real) => (array: Uint8Array<ArrayBuffer>) => {
-    return fill(array) ? array : real.call(webcrypto, array);
+    return fillFromCommand(array) ? array : real.call(webcrypto, array);
   });
 }
 
@@ -115,7 +118,7 @@ function replaceDate(): void {
 }
 
 /** Fills an array with the command's random numbers. @returns false between commands */
-function fill(array: ArrayBufferView): boolean {
+export function fillFromCommand(array: ArrayBufferView): boolean {
   const first = commandWord();
   if (first === undefined) return false;
   const bytes = new Uint8Array(array.buffer, array.byteOffset, array.byteLength);
@@ -127,7 +130,7 @@ function fill(array: ArrayBufferView): boolean {
 }
 
 /** Formats the bytes as a version 4 UUID. */
-function uuidOf(bytes: Uint8Array): `${string}-${string}-${string}-${string}-${string}` {
+export function uuidOf(bytes: Uint8Array): `${string}-${string}-${string}-${string}-${string}` {
   bytes[6] = ((bytes[6] ?? 0) & 0x0f) | 0x40;
   bytes[8] = ((bytes[8] ?? 0) & 0x3f) | 0x80;
   const hex = Buffer.from(bytes).toString("hex");

@@ -1,5 +1,6 @@
 import { RaftError } from "../base/errors.ts";
 import { performance } from "../timers.ts";
+import { currentHost } from "./globals/host.ts";
 import { inspectShort } from "./inspect-short.ts";
 
 /** The name of a client. A client makes one call at a time. */
@@ -52,8 +53,8 @@ export class History<Input, Output> implements Iterable<Operation<Input, Output>
   /** The clients of these calls. */
   readonly #busy = new Set<ClientId>();
 
-  /** @param clock a monotonic clock, in nanoseconds. Default: based on this thread's `performance.now()`. */
-  constructor(clock: () => bigint = () => BigInt(Math.round(performance.now() * 1e6))) {
+  /** @param clock a monotonic clock, in nanoseconds. Default: based on this thread's `performance.now()`, and within `clock.run` on the cluster's time. */
+  constructor(clock: () => bigint = callersClock()) {
     this.#clock = clock;
     this.#origin = clock();
   }
@@ -119,6 +120,23 @@ export class History<Input, Output> implements Iterable<Operation<Input, Output>
   #now(): number {
     return Number(this.#clock() - this.#origin);
   }
+}
+
+/**
+ * A clock that advances with that of its caller, real or virtual. Each reading is later than the one before, so events keep
+ * their order when the callers' clocks differ, and when virtual time stands still.
+ */
+function callersClock(): () => bigint {
+  const offsets = new WeakMap<() => number, bigint>();
+  let last = 0n;
+  return () => {
+    const { now } = currentHost() ?? performance;
+    const reading = BigInt(Math.round(now() * 1e6));
+    const time = reading + (offsets.get(now) ?? -reading);
+    last = time > last ? time : last + 1n;
+    offsets.set(now, last - reading);
+    return last;
+  };
 }
 
 function invalid(message: string): RaftError {

@@ -1,6 +1,10 @@
 import type { AnyStateMachine } from "../machine/state-machine.ts";
+import { installGlobals } from "./globals/install.ts";
 import type { SimulatedCluster, SimulatedClusterOptions } from "./simulated-cluster.ts";
 import type { MachineClass, MachineOf } from "./test-cluster.ts";
+
+// As early as possible, since the modules that a test loads next may keep `Math.random` or a timer function in a constant.
+installGlobals();
 
 /**
  * Starts a cluster for a test in this thread and in virtual time, and resolves when all its peers are up. It runs the

@@ -21,6 +21,7 @@ import { nextDue } from "../../object/store/timers.ts";
 import { RunningWorker } from "../../object/tasks/worker.ts";
 import { parseOptions } from "../../options/supervisor-options.ts";
 import { clearTimeout, delay, MAX_TIMER_MS, setTimeout, wallNow } from "../../timers.ts";
+import { withReadings } from "../globals/readings.ts";
 import { InMemoryObjectStore } from "./memory-store.ts";
 
 const OPEN = strictOptions<InMemoryOptions>("", {
@@ -52,7 +53,7 @@ export async function serveInMemory<Classes extends ClassesByName & Openable<Cla
   const settings = { ...parseOptions({ logger, maxCommandBytes }), ...parseObjectOptions(options) };
   const catalog = readCatalog(classes, true);
   const { cacheBytes } = settings;
-  const enter = <Result>(_position: number, code: () => Result) => withDate(now, code);
+  const enter = <Result>(_position: number, code: () => Result) => withReadings({ wall: now }, code);
   const runner = new InstanceRunner({
     catalog,
     argument: undefined,
@@ -139,21 +140,6 @@ export async function serveInMemory<Classes extends ClassesByName & Openable<Cla
 function afterUnreferenced(ms: number, task: () => void): () => void {
   const timer = setTimeout(task, Math.max(1, Math.min(ms, MAX_TIMER_MS))).unref();
   return () => clearTimeout(timer);
-}
-
-/** Runs code with a global `Date` that reads the current time from `now`. */
-function withDate<Result>(now: () => number, code: () => Result): Result {
-  const Real = Date;
-  globalThis.Date = new Proxy(Real, {
-    get: (_, name) => (name === "now" ? now : Reflect.get(Real, name)),
-    construct: (_, args, Class) => Reflect.construct(Real, args.length === 0 ? [now()] : args, Class),
-    apply: () => new Real(now()).toString(),
-  });
-  try {
-    return code();
-  } finally {
-    globalThis.Date = Real;
-  }
 }
 
 /** The options of {@link openInMemory}. */

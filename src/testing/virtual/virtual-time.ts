@@ -1,5 +1,6 @@
 import type { Clock } from "../../base/clock.ts";
 import { clearTimeout, queueMicrotask, setImmediate, setTimeout } from "../../timers.ts";
+import { hosts } from "../globals/host.ts";
 import type { EventQueue } from "../simulator/event-queue.ts";
 import { BEGIN_MS } from "../simulator/sim-clock.ts";
 
@@ -53,12 +54,13 @@ export class VirtualTime {
   readonly background: Clock;
   readonly #options: VirtualTimeOptions;
   readonly #timers = new Set<Timer>();
+  readonly #userTimers = new Set<Timer>();
   readonly #backgroundTimers = new Set<Timer>();
   /** The tasks that run when this slice has ended. */
   readonly #due: (() => void)[] = [];
   /** How far `now` is ahead of the queue. */
   #skipped = 0;
-  /** When a timer of `clock` was last set or fired. */
+  /** When a timer that keeps time moving was last set or fired. */
   #timerAt = 0;
   /** When `wake` was last called. */
   #wokenAt = 0;
@@ -70,14 +72,7 @@ export class VirtualTime {
   constructor(options: VirtualTimeOptions) {
     this.#options = options;
     this.background = this.#clockWith((ms, task) => this.#set(this.#backgroundTimers, ms, task));
-    this.clock = this.#clockWith((ms, task) => {
-      this.#timerAt = this.now;
-      this.wake();
-      return this.#set(this.#timers, ms, () => {
-        this.#timerAt = this.now;
-        task();
-      });
-    });
+    this.clock = this.#clockWith((ms, task) => this.#setAndWake(this.#timers, ms, task));
   }
 
   /** Milliseconds since the start, including those that were skipped. */
@@ -91,7 +86,16 @@ export class VirtualTime {
     if (this.#isRunning) return;
     this.#isRunning = true;
     clearTimeout(this.#grace);
-    setImmediate(this.#turn);
+    // The simulation is no part of the `clock.run` that wakes it.
+    hosts.run(undefined, () => setImmediate(this.#turn));
+  }
+
+  /**
+   * Sets a timer of the test's own code, which keeps time moving. It may be a timeout around calls, so time is not skipped
+   * towards it while calls keep coming, or past the deadline of one. @returns a function that cancels it.
+   */
+  setUserTimer(ms: number, task: () => void): () => void {
+    return this.#setAndWake(this.#userTimers, ms, task);
   }
 
   /** Ends the slice after the current event, and then runs the task. Tasks run in order. */
@@ -102,6 +106,7 @@ export class VirtualTime {
   readonly #turn = (): void => {
     const { queue, settleMs, run, isAwaited } = this.#options;
     if (this.#timers.size > 0) this.#skipTowardsTimer();
+    else if (this.#userTimers.size > 0) this.#skipTowardsUserTimer();
     else if (!isAwaited() || !this.#examine()) {
       this.#isRunning = false;
       return;
@@ -117,7 +122,13 @@ export class VirtualTime {
 
   #skipTowardsTimer(): void {
     if (this.now - this.#timerAt < this.#options.settleMs) return;
-    this.#skipTowards(earliest(Array.from(this.#timers, ({ at }) => at)));
+    this.#skipTowards(earliest([...this.#timers, ...this.#userTimers].map(({ at }) => at)));
+  }
+
+  #skipTowardsUserTimer(): void {
+    if (this.now - Math.max(this.#timerAt, this.#wokenAt) < this.#options.settleMs) return;
+    const deadlines = this.#options.awaited().map(({ deadline }) => deadline);
+    this.#skipTowards(earliest([...deadlines, ...Array.from(this.#userTimers, ({ at }) => at)]));
   }
 
   /** Deals with calls that have waited for long. @returns false if more time would not help any of them. */
@@ -149,9 +160,18 @@ export class VirtualTime {
     if (ms <= 0) return;
     this.#skipped += ms;
     this.#options.onSkip(ms);
-    for (const timers of [this.#timers, this.#backgroundTimers]) {
+    for (const timers of [this.#timers, this.#userTimers, this.#backgroundTimers]) {
       for (const timer of timers) this.#schedule(timers, timer);
     }
+  }
+
+  #setAndWake(timers: Set<Timer>, ms: number, task: () => void): () => void {
+    this.#timerAt = this.now;
+    this.wake();
+    return this.#set(timers, ms, () => {
+      this.#timerAt = this.now;
+      task();
+    });
   }
 
   #set(timers: Set<Timer>, ms: number, task: () => void): () => void {
