@@ -1,4 +1,5 @@
 import crypto from "node:crypto";
+import perfHooks from "node:perf_hooks";
 import { commandTime } from "../../machine/command-clock.ts";
 import { commandRandom, fillFromCommand, uuidOf } from "../../machine/replace-clocks.ts";
 import { BEGIN_MS } from "../simulator/sim-clock.ts";
@@ -69,7 +70,8 @@ function drawUuid(): string | undefined {
 /** Replaces the functions that {@link Readings} stand for. */
 export function replaceReadings(): void {
   replaceDate();
-  replace(globalThis.performance, () => readings.now?.(), { now: itself });
+  // A test environment may have a `performance` of its own.
+  for (const owner of [perfHooks.performance, performance]) replace(owner, () => readings.now?.(), { now: itself });
   replace(Math, () => readings.random?.(), { random: itself });
   for (const owner of [crypto, crypto.webcrypto]) replace(owner, drawUuid, { randomUUID: itself });
   // `getRandomValues` of `node:crypto` delegates to this one.

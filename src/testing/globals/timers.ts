@@ -1,4 +1,3 @@
-// biome-ignore-all lint/style/noRestrictedImports: this file replaces the functions of these modules.
 import timers, * as timerImports from "node:timers";
 import promises, * as promiseImports from "node:timers/promises";
 import { format } from "node:util";

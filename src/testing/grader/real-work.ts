@@ -6,7 +6,6 @@ import { Socket } from "node:net";
 import { Worker } from "node:worker_threads";
 import zlib from "node:zlib";
 import { queueMicrotask } from "../../timers.ts";
-import { hosts } from "../globals/host.ts";
 import { intercept } from "../globals/replace.ts";
 import type { LabEvent } from "./events.ts";
 import { Failure } from "./failure.ts";
@@ -140,7 +139,8 @@ function asynchronous(module: object): string[] {
 
 /** Runs a task when all promises have run that can, and before the event loop continues. */
 function afterPromises(task: () => void): void {
-  hosts.run(undefined, () => queueMicrotask(() => process.nextTick(task)));
+  // biome-ignore lint/plugin: nothing fakes timers in the grader's threads.
+  queueMicrotask(() => process.nextTick(task));
 }
 
 /** An error with a long stack. */

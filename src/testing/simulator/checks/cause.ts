@@ -5,7 +5,8 @@ const REPLAYS = 8;
 
 const NONDETERMINISM =
   "The cause is nondeterminism: replays of the same log disagree. The machine may depend only on its own state, the " +
-  "command and the context, and not on module variables, process.hrtime() or node:crypto.";
+  "command and the context, and not on module variables, process.hrtime() or node:crypto. Another possible cause is a " +
+  "module that captured Math.random or Date.now before it could be replaced: import flotilla/testing first.";
 const QUERIES =
   "The cause is an earlier query: a replay differs too if it answers the same queries on the way. A query changes the " +
   "state, or fills a cache that apply does not clear.";
