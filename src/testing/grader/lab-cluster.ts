@@ -7,8 +7,8 @@ import { ClusterWatch } from "../watch.ts";
 import { Failure } from "./failure.ts";
 import { Network } from "./network.ts";
 import type { Sandbox } from "./sandbox.ts";
+import { diagnose, ELECTION } from "./stall.ts";
 
-const ELECTION = "§5.2: a connected majority elects a leader, and the lab gives it five seconds";
 const MAJORITY = "§5.2: a candidate becomes the leader only with the votes of a majority";
 const TERMS = "§5.1, §5.2: a server adopts any later term that it sees, and heartbeats prevent new elections";
 const AGREEMENT = "§5.3: a leader brings its followers' logs up to date, and every server applies what is committed";
@@ -83,17 +83,32 @@ export function startLabCluster(sandbox: Sandbox): RaftCluster {
     }
   }
 
+  /** Adds a diagnosis to the failures of a helper that waits. The rule of a finding replaces the general one. */
+  function waiting<Args extends unknown[], Result>(general: string, helper: (...args: Args) => Promise<Result>) {
+    return (...args: Args) => {
+      const since = sandbox.now;
+      return helper(...args).catch((error: unknown) => {
+        const states = peers.map(({ id, number }) => ({
+          isConnected: helpers.connected.has(id),
+          applied: sandbox.appliedBy(number).length,
+        }));
+        const { rule = general, lines } = diagnose({ events: sandbox.events, since, now: sandbox.now, peers: states });
+        throw new Failure([messageOf(error), ...lines].join("\n"), { rule });
+      });
+    };
+  }
+
   for (const { number } of peers) sandbox.start(number);
   return {
     ...helpers,
     peers,
     peer,
     faults: { labrpc: async (profile) => void Object.assign(network, { profile }) },
-    checkOneLeader: checking(ELECTION, checkOneLeader),
+    checkOneLeader: waiting(ELECTION, checkOneLeader),
     checkNoLeader: checking(MAJORITY, helpers.checkNoLeader),
     checkTerms: checking(TERMS, helpers.checkTerms),
-    one: checking(AGREEMENT, helpers.one),
-    wait: checking(AGREEMENT, helpers.wait),
+    one: waiting(AGREEMENT, helpers.one),
+    wait: waiting(AGREEMENT, helpers.wait),
   };
 }
 

@@ -65,7 +65,7 @@ function describe(event: Exclude<LabEvent, { call: number }>): string {
         ? `applies snapshot to ${event.index}`
         : `applies ${event.index}: ${inspectShort(event.command)}`;
     case "state":
-      return `${event.isLeader ? "LEADER" : "not leader"}, t${event.term}`;
+      return `${event.isLeader ? "LEADER" : event.role}, t${event.term}`;
     case "log":
       return `> ${event.text}`;
     case "note":
@@ -91,6 +91,7 @@ function describeReply(reply: { readonly term: number }): string {
   return `${success ? "success" : "rejected"} t${term}${Object.keys(hints).length > 0 ? ` ${inspectShort(hints)}` : ""}`;
 }
 
-function entry(index: number, term: number): string {
+/** Formats the index and the term of an entry. */
+export function entry(index: number, term: number): string {
   return `${index}/t${term}`;
 }

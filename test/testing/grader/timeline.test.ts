@@ -55,10 +55,10 @@ describe("the timeline", () => {
       events.push(
         { at, kind: "save", peer: 0, stateBytes: 9, snapshotBytes: undefined },
         { at, kind: "request", call: term, from: 0, to: 1, method: "requestVote", args },
-        { at, kind: "state", peer: 0, term, isLeader: false },
+        { at, kind: "state", peer: 0, term, isLeader: false, role: "candidate" },
       );
     }
-    expect(timelineOf(events, 3, { last: 12 }).join("\n")).toMatch(/matters.*not leader, t99$/s);
+    expect(timelineOf(events, 3, { last: 12 }).join("\n")).toMatch(/matters.*candidate, t99$/s);
   });
 
   test("cuts long text only in a summary, and says so", () => {
