@@ -20,6 +20,8 @@ export interface DiagramRow {
   readonly lostTo?: number | undefined;
   /** What the event reveals about the logs. */
   readonly changes?: readonly LogChange[] | undefined;
+  /** The peer's role and term, if they change here. */
+  readonly state?: { readonly role: string; readonly term: number } | undefined;
   /** The index up to which the peer has now applied its log. */
   readonly applied?: number | undefined;
 }
@@ -33,6 +35,8 @@ export interface Diagram {
   readonly rows: readonly DiagramRow[];
   /** What failed. Undefined if the run passed. */
   readonly problem: string | undefined;
+  /** Why the run has neither passed nor failed. */
+  readonly noVerdict?: string | undefined;
   /** The command that reproduces the run. */
   readonly command: string;
 }

@@ -2,7 +2,8 @@ import { inspect } from "node:util";
 import { type DiagramRow, diagramHtml } from "../../page/diagram.ts";
 import type { LabEvent } from "./events.ts";
 import { isIndex, revealedLogs } from "./revealed-logs.ts";
-import { rowsOf, seconds } from "./rows.ts";
+import { revealedRoles } from "./revealed-roles.ts";
+import { type Row, rowsOf, seconds } from "./rows.ts";
 
 /** A browser cannot scroll through many more rows than this. Only an endless loop has as many. */
 const MAX_ROWS = 200_000;
@@ -18,27 +19,43 @@ export interface DrawnRun {
   readonly failure:
     | { readonly message: string; readonly rule?: string | undefined; readonly peer?: number | undefined }
     | undefined;
+  /** Why a script has neither passed nor failed. */
+  readonly noVerdict?: string | undefined;
   /** The command that repeats the run. */
   readonly command: string;
 }
 
 /** Renders a run as a self-contained HTML file with a diagram of its messages. The failure is the last row. */
-export function pageOf({ title, peers, events, failure, command }: DrawnRun): Promise<string> {
+export function pageOf({ title, peers, events, failure, noVerdict, command }: DrawnRun): Promise<string> {
   const omitted = events.length - MAX_ROWS;
   const gap: LabEvent = { at: events[omitted]?.at ?? 0, kind: "note", text: `${omitted} earlier events omitted` };
   const described = rowsOf(omitted > 0 ? [gap, ...events.slice(omitted)] : events);
   const changes = revealedLogs(described);
-  const rows = described.map(({ event, peer, text, sentIn, lostTo }, position): DiagramRow => {
-    const kind = event.kind === "answer" && event.reply === undefined ? "silence" : event.kind;
+  const roles = revealedRoles(described);
+  const rows = described.map((row, position): DiagramRow => {
+    const { event, peer, text, sentIn, lostTo } = row;
     const applied = event.kind === "apply" && isIndex(event.index) ? event.index : undefined;
     const detail = event.kind === "request" ? inspect(event.args, DETAIL) : undefined;
-    return { time: seconds(event.at), peer, kind, text, detail, sentIn, lostTo, changes: changes[position], applied };
+    const revealed = { changes: changes[position], state: roles[position], applied };
+    return { time: seconds(event.at), peer, kind: kindOf(row), text, detail, sentIn, lostTo, ...revealed };
   });
   if (failure !== undefined) {
     const time = seconds(events.at(-1)?.at ?? 0);
-    rows.push({ time, peer: failure.peer, kind: "failure", text: `FAILED: ${failure.message}`, detail: failure.rule });
+    const [headline, ...rest] = failure.message.split("\n");
+    const detail = [...rest, failure.rule].join("\n");
+    rows.push({ time, peer: failure.peer, kind: "failure", text: `FAILED: ${headline}`, detail });
   }
   const problem = failure && [failure.rule, failure.message].filter((part) => part !== undefined).join("\n");
   const names = Array.from({ length: peers }, (_, peer) => `peer ${peer}`);
-  return diagramHtml({ title, peers: names, rows, problem, command });
+  return diagramHtml({ title, peers: names, rows, problem, command, noVerdict });
+}
+
+function kindOf({ event, request }: Row): string {
+  if (!("reply" in event)) return event.kind;
+  const { reply } = event;
+  if (reply === undefined) return "silence";
+  if ("voteGranted" in reply) return reply.voteGranted ? event.kind : "rejection";
+  if ("success" in reply) return reply.success ? event.kind : "rejection";
+  // A snapshot is refused by a later term alone.
+  return reply.term > (request?.args.term ?? reply.term) ? "rejection" : event.kind;
 }
