@@ -8,7 +8,7 @@ import { runScenario, type Scenario, scenarios } from "../testing/lab/index.ts";
 import { timeline } from "../testing/timeline.ts";
 import { interruptible } from "./interrupt.ts";
 import { select } from "./lab/select.ts";
-import { HEADING, type LabRun, row } from "./lab/table.ts";
+import { type LabRun, tableOf } from "./lab/table.ts";
 import { parseInteger, parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
 const HELP = `flotilla lab [name...]: runs the tests of MIT's 6.5840 labs 3 and 4, and prints their figures beside MIT's
@@ -109,7 +109,8 @@ export async function lab(args: string[]): Promise<number> {
  */
 async function testAll(plan: Plan, print: ((line: string) => void) | undefined): Promise<readonly Tested[]> {
   const tested: Tested[] = [];
-  for (const line of HEADING) print?.(line.trimEnd());
+  const { heading, row } = tableOf(plan.selected);
+  for (const line of heading) print?.(line.trimEnd());
   for (const scenario of plan.selected) {
     const runs: LabRun[] = [];
     for (let time = 1; time <= plan.times; time++) {

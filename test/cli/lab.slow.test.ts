@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { flotilla } from "../../src/cli/commands.ts";
-import { HEADING, row } from "../../src/cli/lab/table.ts";
+import { tableOf } from "../../src/cli/lab/table.ts";
 import { UsageError } from "../../src/cli/usage.ts";
 import { type Scenario, scenarios } from "../../src/testing/lab/index.ts";
 import { command } from "../built/command.ts";
@@ -139,6 +139,8 @@ describe("flotilla lab", { timeout: LONG_MS }, () => {
 });
 
 describe("a row of the lab's table", () => {
+  const { heading, row } = tableOf(scenarios);
+
   test("shows the medians of the runs that passed, and how many did", () => {
     const columns = { seconds: 2, rpcs: 20, bytes: 200, commands: 4 };
     const cells = row(scenario("BasicAgree3B"), [
@@ -153,7 +155,7 @@ describe("a row of the lab's table", () => {
   test("is as wide as the heading for every test", () => {
     const columns = { seconds: 119.9, rpcs: 99_999, bytes: 44_771_259, commands: 1_544 };
     for (const one of scenarios) {
-      for (const runs of [[], [{ seed: 1, columns }]]) expect(row(one, runs).length).toBe(HEADING[1]?.length);
+      for (const runs of [[], [{ seed: 1, columns }]]) expect(row(one, runs).length).toBe(heading[1]?.length);
     }
   });
 });

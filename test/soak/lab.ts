@@ -1,6 +1,6 @@
 import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
-import { HEADING, type LabRun, row } from "../../src/cli/lab/table.ts";
+import { type LabRun, tableOf } from "../../src/cli/lab/table.ts";
 import type * as lab from "../../src/testing/lab/index.ts";
 
 // Runs the lab's scenarios many times, several at once:
@@ -51,7 +51,8 @@ async function work(): Promise<void> {
 
 await Promise.all(Array.from({ length: Number(values["at-once"]) }, work));
 
-for (const line of HEADING) console.log(line.trimEnd());
+const { heading, row } = tableOf(scenarios);
+for (const line of heading) console.log(line.trimEnd());
 for (const scenario of selected) {
   const mine = runs.filter((run) => run.scenario === scenario);
   console.log(

@@ -11,10 +11,12 @@ import { interruptible } from "../interrupt.ts";
 import { UsageError } from "../usage.ts";
 import { gradeCommand } from "./command-line.ts";
 import { select } from "./select.ts";
-import { HEADING, row } from "./table.ts";
+import { tableOf } from "./table.ts";
 
 /** How often progress is printed where a line cannot be overwritten. */
 const PROGRESS_MS = 5_000;
+/** A longer list of later failures would push the first one off the screen. */
+const MAX_LATER_FAILURES = 10;
 
 interface GradeOptions {
   readonly times: number;
@@ -73,16 +75,19 @@ async function runTests(file: string, graded: readonly Graded[], options: GradeO
     progress.clear();
     stream.write(lines.map((line) => `${line.trimEnd()}\n`).join(""));
   };
+  const { heading, row } = tableOf(tests);
   let [done, failed] = [0, 0];
   try {
     for await (const outcome of runAll(pathToFileURL(file).href, planned, threads, signal)) {
       const { test, runs } = graded[Math.floor(done / times)] as Graded;
-      if (done++ === 0 && !json) print(HEADING);
+      if (done++ === 0 && !json) print(heading);
       if ("error" in outcome) failed++;
       runs.push({ ...outcome, trace: [] });
       if (isTraced)
         print([`--- ${test.name}, seed ${outcome.seed}`, ...outcome.trace], json ? process.stderr : undefined);
-      if (!json && (runs.length === times || ("error" in outcome && outcome.error.isEndless))) print([row(test, runs)]);
+      if (!json && (runs.length === times || ("error" in outcome && outcome.error.isEndless))) {
+        print([row(test, runs, runs.filter(({ verdict }) => verdict === "none").length)]);
+      }
       if (times > 1) progress.show(`${done} of ${planned.length} runs, ${failed} failed`);
     }
   } finally {
@@ -104,12 +109,26 @@ function progressOn(stream: NodeJS.WriteStream) {
   };
 }
 
-/** The counts, a line for each later test that failed, and the first failure in full. */
+/** The counts, the first failure in full, and a line for each of the next. */
 function summaryOf(file: string, graded: readonly Graded[], { times, seed }: GradeOptions): string[] {
   const failuresOf = ({ test, runs }: Graded) => runs.flatMap((run) => ("error" in run ? [{ test, ...run }] : []));
   const [first, ...others] = graded.flatMap((one) => failuresOf(one).slice(0, 1));
   const seeds = times === 1 ? `seed ${seed}` : `${times} seeds from ${seed}`;
-  if (first === undefined) return ["", `Passed ${graded.length} of ${graded.length} tests, with ${seeds}.`];
+  if (first === undefined) {
+    const undecided = graded.flatMap(({ test, runs }) => {
+      const [run] = runs;
+      return verdictOf(runs) === "none" && run?.verdict === "none" ? [`  ${test.name}: ${run.reason}`] : [];
+    });
+    return [
+      "",
+      `Passed ${graded.length - undecided.length} of ${graded.length} tests, with ${seeds}.`,
+      ...(undecided.length > 0 ? ["None failed. A legal move left these without a verdict:", ...undecided] : []),
+    ];
+  }
+  const later = others
+    .slice(0, MAX_LATER_FAILURES)
+    .map(({ test, seed, error }) => `  ${test.name}, seed ${seed}: ${error.message.split("\n")[0]}`);
+  if (others.length > later.length) later.push(`  and ${others.length - later.length} more, which --json lists`);
   const failedSeeds = new Set(graded.flatMap(failuresOf).map((run) => run.seed)).size;
   const skipped = graded.filter(({ runs }) => runs.length === 0).length;
   return [
@@ -117,7 +136,6 @@ function summaryOf(file: string, graded: readonly Graded[], { times, seed }: Gra
     `Failed ${1 + others.length} of ${graded.length} tests, with ${seeds}.`,
     ...(times > 1 ? [`${failedSeeds} of ${times} seeds failed.`] : []),
     ...(skipped > 0 ? [`Not run after the endless loop: ${skipped}.`] : []),
-    ...others.map(({ test, seed, error }) => `  ${test.name}, seed ${seed}: ${error.message.split("\n")[0]}`),
     "",
     `The first failure: ${first.test.name} (${first.test.title}), seed ${first.seed}`,
     explanationOf(first.error),
@@ -126,7 +144,14 @@ function summaryOf(file: string, graded: readonly Graded[], { times, seed }: Gra
     "",
     "Repeat it with this command. Add --trace for all events, or --page failure.html for a diagram.",
     `  ${repeatCommand(file, first.test, first.seed)}`,
+    ...(later.length > 0 ? ["", "Later failures, which may have the same cause:", ...later] : []),
   ];
+}
+
+/** A test has no verdict only if no seed gave one. It has failed if an endless loop kept it from running. */
+function verdictOf(runs: readonly Outcome[]): Outcome["verdict"] {
+  if (runs.length === 0 || runs.some(({ verdict }) => verdict === "failed")) return "failed";
+  return runs.some(({ verdict }) => verdict === "passed") ? "passed" : "none";
 }
 
 function explanationOf({ rule, message }: Failed): string {
@@ -144,21 +169,24 @@ async function writePage(path: string, file: string, shown: { test: GradedTest; 
   const run = { name: test.name, seed, stopAt, keepsEvents: true };
   for await (const outcome of runAll(pathToFileURL(file).href, [run], 1, signal)) {
     const failure = "error" in outcome ? outcome.error : undefined;
+    const noVerdict = outcome.verdict === "none" ? outcome.reason : undefined;
     const command = repeatCommand(file, test, seed);
     await writeFile(
       path,
-      await pageOf({ title: test.name, peers: test.peers, events: outcome.events, failure, command }),
+      await pageOf({ title: test.name, peers: test.peers, events: outcome.events, failure, noVerdict, command }),
     );
   }
 }
 
 function asJson(file: string, { test, runs }: Graded) {
   const { name, title, part, kind, peers, unreliable, mit = null } = test;
-  const passed = runs.length > 0 && runs.every((run) => "columns" in run);
+  const verdict = verdictOf(runs);
   const described = runs.map(({ seed, ...run }) => {
-    if ("columns" in run) return { seed, passed: true, ...run.columns };
+    if (run.verdict === "passed") return { seed, passed: true, verdict: run.verdict, ...run.columns };
+    if (run.verdict === "none") return { seed, passed: true, verdict: run.verdict, reason: run.reason, ...run.columns };
     const { message: error, rule = null, peer = null, timeline } = run.error;
-    return { seed, passed: false, error, rule, peer, timeline, command: repeatCommand(file, test, seed) };
+    const command = repeatCommand(file, test, seed);
+    return { seed, passed: false, verdict: run.verdict, error, rule, peer, timeline, command };
   });
-  return { name, title, part, kind, peers, unreliable, mit, passed, runs: described };
+  return { name, title, part, kind, peers, unreliable, mit, passed: verdict !== "failed", verdict, runs: described };
 }

@@ -7,28 +7,48 @@ export type LabRun = { readonly seed: number } & (
   | { readonly error: Pick<Error, "message"> }
 );
 
-const NAME_WIDTH = 60;
-const COUNT_WIDTH = 8;
-const FIGURE_WIDTH = 10;
+type Listed = Pick<Scenario, "name" | "peers" | "mit">;
 
-const COLUMNS = ["seconds", "rpcs", "bytes", "commands"] as const;
+/** The width that a name shares with its count of passes. The table then has 100 columns. */
+const LABEL_WIDTH = 39;
+const PEERS_WIDTH = 6;
 
-/** The two lines above the rows. */
-export const HEADING: readonly string[] = [
-  line("", "", "", ["seconds", ""], ["rpcs", ""], ["bytes", ""], ["commands", ""]),
-  line("", "passed", "peers", ...COLUMNS.map(() => ["here", "MIT"] as const)),
-];
+/** The widths of each figure, and of MIT's beside it. */
+const COLUMNS = [
+  ["seconds", 6, 6],
+  ["rpcs", 7, 6],
+  ["bytes", 10, 9],
+  ["commands", 6, 5],
+] as const;
 
-/** A row of the table: the medians of the runs that passed, each beside MIT's figure. */
-export function row({ name, peers, mit }: Pick<Scenario, "name" | "peers" | "mit">, runs: readonly LabRun[]): string {
-  const passed = runs.flatMap((run) => ("columns" in run ? [run.columns] : []));
-  const cells = COLUMNS.map((column) => {
-    const values = passed.map((columns) => columns[column]);
-    // Not the mean of two middle values, so that counts stay whole numbers.
-    const median = values.length === 0 ? undefined : quantile(values, 0.5);
-    return [cell(column, median), cell(column, mit?.[column])] as const;
-  });
-  return line(name, `${passed.length}/${runs.length}`, String(peers), ...cells);
+/** The table of these tests. Only the long names of lab 4 make it wider than 100 columns. */
+export function tableOf(tests: readonly Listed[]) {
+  const width = Math.max(LABEL_WIDTH, ...tests.map(({ name }) => `${name} 10/10`.length));
+  const line = (name: string, passed: string, peers: string, rest: readonly string[]) =>
+    name + aligned(passed, width - name.length) + aligned(peers, PEERS_WIDTH) + rest.join("");
+  const titles = COLUMNS.map(([column, here, mit]) => aligned(column, here + mit));
+  const sources = COLUMNS.map(([, here, mit]) => aligned("here", here) + aligned("MIT", mit));
+  return {
+    heading: [line("", "", "", titles), line("", "passed", "peers", sources)],
+
+    /**
+     * The medians of the runs that passed, each beside MIT's figure.
+     * @param undecided how many of those runs had no verdict. The row then says so instead.
+     */
+    row({ name, peers, mit }: Listed, runs: readonly LabRun[], undecided = 0): string {
+      const passed = runs.flatMap((run) => ("columns" in run ? [run.columns] : []));
+      const cells = COLUMNS.map(([column, hereWidth, mitWidth]) => {
+        const values = passed.map((columns) => columns[column]);
+        // Not the mean of two middle values, so that counts stay whole numbers.
+        const median = values.length === 0 ? undefined : quantile(values, 0.5);
+        return aligned(cell(column, median), hereWidth) + aligned(cell(column, mit?.[column]), mitWidth);
+      });
+      const remark = `   no verdict${undecided < runs.length ? ` in ${undecided} of ${runs.length} runs` : ""}`;
+      const count =
+        undecided > 0 && undecided === runs.length ? "-" : `${passed.length - undecided}/${runs.length - undecided}`;
+      return line(name, count, String(peers), undecided > 0 ? [remark] : cells);
+    },
+  };
 }
 
 function cell(column: keyof LabColumns, value: number | undefined): string {
@@ -36,7 +56,7 @@ function cell(column: keyof LabColumns, value: number | undefined): string {
   return column === "seconds" ? value.toFixed(1) : String(value);
 }
 
-function line(name: string, passed: string, peers: string, ...pairs: readonly (readonly [string, string])[]): string {
-  const figures = pairs.map((pair) => pair.map((text) => text.padStart(FIGURE_WIDTH)).join(""));
-  return `${name.padEnd(NAME_WIDTH)}${passed.padStart(COUNT_WIDTH)}${peers.padStart(COUNT_WIDTH)}${figures.join("")}`;
+/** Text that is too wide still keeps a space before it. */
+function aligned(text: string, width: number): string {
+  return ` ${text}`.padStart(width);
 }
