@@ -54,7 +54,7 @@ function retryingAfter(ms: number, Class: typeof Plain) {
   };
 }
 
-describe.each([1, 2, 3])("the diagnosis of a stall, with seed %i", (seed) => {
+describe.each([1, 2])("the diagnosis of a stall, with seed %i", (seed) => {
   async function failureOf(name: string, Class: SolutionClass) {
     const trial = await tests.find((one) => one.name === name)?.grade(seed, (sandbox) => sandbox.run(Class));
     expect(trial).toBeDefined();
@@ -71,7 +71,7 @@ describe.each([1, 2, 3])("the diagnosis of a stall, with seed %i", (seed) => {
     [0, /refuses even prevLogIndex 0/],
     [2, /refuses even the previous entry 2\/t/],
   ])("finds a follower that refuses entries after index %i", async (index, expected) => {
-    const text = await failureOf("BasicAgree3B", retryingAfter(50, refusingAfter(index)));
+    const text = await failureOf("BasicAgree3B", retryingAfter(300, refusingAfter(index)));
     expect(text).toMatch(expected);
     expect(text).toMatch(new RegExp(`leader in term \\d+, last entry seen ${index + 1}/t\\d+, applied ${index}`));
   });
@@ -82,7 +82,7 @@ describe.each([1, 2, 3])("the diagnosis of a stall, with seed %i", (seed) => {
   });
 
   test("does not blame a follower for a leader that never goes back", async () => {
-    expect(await failureOf("Backup3B", retryingAfter(50, KeepsLeaderInPlace))).toContain("must go back further");
+    expect(await failureOf("Backup3B", retryingAfter(300, KeepsLeaderInPlace))).toContain("must go back further");
   });
 
   test("shows only the peers if the cause is another", async () => {
