@@ -7,6 +7,8 @@ import { inspectShort } from "../inspect-short.ts";
 import { EventQueue } from "../simulator/event-queue.ts";
 import type { Happening, LabEvent, Reply, Request, Role } from "./events.ts";
 import { Failure } from "./failure.ts";
+import { Monitor } from "./monitor.ts";
+import { RealWork } from "./real-work.ts";
 import { Service, snapshotOf } from "./service.ts";
 import { copyOf, misfit, REQUESTS, SHAPES, type Shape } from "./shapes.ts";
 import type { ApplyMessage, Environment, RpcArgs, RpcMethod, RpcReplies, Solution, SolutionClass } from "./solution.ts";
@@ -19,9 +21,14 @@ const MAX_PER_SECOND = 15_000;
 /** Bounds the memory of a run. The longest tests have a tenth of this. */
 const MAX_EVENTS = 2_000_000;
 
-const ELECTION_SAFETY = "§5.2, Figure 3, Election Safety: at most one leader is elected in a term";
+/** The time that a peer sees, in milliseconds. */
+export interface PeerTime {
+  readonly now: number;
+  /** @returns a function that cancels the task. */
+  after(ms: number, task: () => void): () => void;
+}
 
-/** A script, or one of the lab's tests. */
+/** A script, one of the lab's tests, or a run of a search. */
 export interface Test {
   readonly name: string;
   readonly title: string;
@@ -29,6 +36,10 @@ export interface Test {
   readonly peers: number;
   /** With 10, the services take snapshots at the indexes 9, 19 and so on. Default: they take none. */
   readonly snapshotEvery?: number | undefined;
+  /** Whether a {@link Monitor} watches the run, for which all peers must be the solution's. Default: false. */
+  readonly isMonitored?: boolean;
+  /** The limit of virtual time. Default: the lab's 120 seconds. */
+  readonly maxMs?: number | undefined;
   /** No peer runs at first. @throws Failure */
   run(sandbox: Sandbox): Promise<void>;
 }
@@ -51,7 +62,7 @@ interface Incarnation extends Host {
 
 /**
  * Runs one test on a solution, in virtual time. The seed decides everything. It checks what holds in every test: the
- * shapes of values, the order of applies, State Machine Safety and Election Safety. The first failure ends the run,
+ * shapes of values, the order of applies and State Machine Safety. The first failure ends the run,
  * and none of the test's promises settles after it.
  */
 export class Sandbox {
@@ -65,6 +76,8 @@ export class Sandbox {
   readonly random: Random;
   /** Carries a peer's request. Resolves with the reply, or with undefined for a loss. By default all are lost. */
   transport: (request: Request) => Promise<Reply | undefined> = () => this.sleep(100).then(() => undefined);
+  /** The time of a peer that starts. By default it is the sandbox's. */
+  timeOf: (peer: number) => PeerTime = () => this;
   /** Called with each event that has passed the checks. It may throw a Failure. */
   onEvent: (event: LabEvent) => void = () => {};
   /** Called before the solution's code runs. `what` is such as "start()". It may throw a Failure. */
@@ -77,10 +90,11 @@ export class Sandbox {
   readonly #running = new Map<number, Incarnation>();
   readonly #disks = new Map<number, { state: Uint8Array; snapshot: Uint8Array | undefined }>();
   readonly #agreed: { peer: number; command: unknown }[] = [];
-  readonly #leaders = new Map<number, number>();
+  readonly #monitor: Monitor | undefined;
   /** The peers whose code has run in this step. */
   readonly #entered = new Set<number>();
   readonly #delivered = new WeakSet<Request>();
+  readonly #realWork = new RealWork(this, withLines);
   #class: SolutionClass | undefined;
   #loadAgain: (() => Promise<SolutionClass>) | undefined;
   /** Virtual time stands still until this settles. */
@@ -98,6 +112,7 @@ export class Sandbox {
     this.#seed = attempt === 0 ? hashSeed(seed, test.name) : hashSeed(seed, test.name, attempt);
     this.attempt = attempt;
     this.peers = test.peers;
+    this.#monitor = test.isMonitored ? new Monitor(test.peers) : undefined;
     this.random = seededRandom(this.#seed);
     // Timers that are due at the same time fire in the order in which they were set.
     let order = 0;
@@ -132,7 +147,11 @@ export class Sandbox {
   async run(Class: SolutionClass, loadAgain?: () => Promise<SolutionClass>): Promise<Failure | undefined> {
     this.#class = Class;
     this.#loadAgain = loadAgain;
-    const onThrown = (thrown: unknown) => this.#threw(hosts.getStore()?.peer ?? [...this.#entered].at(-1), thrown);
+    const { maxMs = MAX_MS } = this.#test;
+    const onThrown = (thrown: unknown) => {
+      const self = hosts.getStore() as Incarnation | undefined;
+      if (self?.isAlive !== false) this.#threw(self?.peer ?? [...this.#entered].at(-1), thrown);
+    };
     process.on("unhandledRejection", onThrown).on("uncaughtException", onThrown);
     let isDone = false;
     this.#test.run(this).then(
@@ -147,7 +166,7 @@ export class Sandbox {
       for (const peer of this.#entered) this.stateOf(peer);
       this.#entered.clear();
       if (isDone || this.#isOver) break;
-      if (!this.#queue.step(MAX_MS)) this.fail(new Failure(`The test did not finish in ${MAX_MS / 1_000} seconds.`));
+      if (!this.#queue.step(maxMs)) this.fail(new Failure(`The test did not finish in ${maxMs / 1_000} seconds.`));
     }
     this.#isOver = true;
     await nextIteration();
@@ -157,7 +176,7 @@ export class Sandbox {
 
   /** Ends the run. Only the first failure counts. @returns that one. */
   fail(failure: Failure): Failure {
-    if (!this.#isOver) this.#failure = failure;
+    if (!this.#isOver) this.#failure = this.#realWork.annotate(failure);
     this.#isOver = true;
     return this.#failure ?? failure;
   }
@@ -230,7 +249,6 @@ export class Sandbox {
       if (term === self.state?.term && role === self.state.role) return self.state;
       self.state = { term, isLeader, role };
       this.#record({ kind: "state", peer, ...self.state });
-      if (isLeader) this.#leads(peer, term);
       return self.state;
     });
     return state ?? { term: 0, isLeader: false, role: "follower" };
@@ -238,13 +256,16 @@ export class Sandbox {
 
   /** The peer's `start(command)`. */
   propose(peer: number, command: unknown): { index: number; term: number } | undefined {
-    return this.#invoke(peer, "start", (solution) => {
+    const start = (solution: Solution) => {
       const result = solution.start(copyOf(command));
       if (result === undefined) return undefined;
       const { index, term } = checked(peer, "the result of start(), unless undefined,", result, SHAPES.start);
       this.#record({ kind: "start", peer, command, index, term });
       return { index, term };
-    });
+    };
+    return this.#invoke(peer, "start", (solution) =>
+      this.#monitor === undefined ? start(solution) : this.#monitor.duringStart(() => start(solution)),
+    );
   }
 
   /** The peer's `snapshot()`, with its service's state at `index`, which it must have applied. */
@@ -298,24 +319,26 @@ export class Sandbox {
 
   /** @param peer undefined for the code at the top of the solution's modules. */
   #incarnate(peer: number | undefined): Incarnation & { spend(): void } {
+    const time: PeerTime = peer === undefined ? this : this.timeOf(peer);
     let since = 0;
     let spent = 0;
     const self = {
       peer,
       isAlive: true,
+      realWork: this.#realWork,
       service: new Service(peer ?? 0, this.#agreed),
       random: seededRandom(hashSeed(this.#seed, this.#incarnations++)),
-      now: () => this.now,
+      now: () => time.now,
       after: (ms: number, task: () => void) => {
         self.spend();
-        return this.#isLive(self) ? this.after(ms, () => this.#enter(self, "a timer", task)) : () => {};
+        return this.#isLive(self) ? time.after(ms, () => this.#enter(self, "a timer", task)) : () => {};
       },
       log: (text: string) => {
         if (!self.isAlive) return;
         this.#record(peer === undefined ? { kind: "note", text } : { kind: "log", peer, text });
       },
       spend: () => {
-        if (this.now - since >= 1_000) [since, spent] = [this.now, 0];
+        if (time.now - since >= 1_000) [since, spent] = [time.now, 0];
         if (!self.isAlive || ++spent !== MAX_PER_SECOND) return;
         const did = `it began ${MAX_PER_SECOND} requests and timers within a second. Let the loop end, or pause`;
         this.fail(new Failure(`${nameOf(peer)} is in an endless loop: ${did}.`, { peer, isEndless: true }));
@@ -395,16 +418,6 @@ export class Sandbox {
     if (!isSnapshot && solution !== undefined && every && (index + 1) % every === 0) this.snapshot(peer, index);
   }
 
-  #leads(peer: number, term: number): void {
-    const other = this.#leaders.get(term) ?? peer;
-    this.#leaders.set(term, other);
-    if (other === peer) return;
-    throw new Failure(`Peer ${peer} leads in term ${term}, which peer ${other} has won.`, {
-      rule: ELECTION_SAFETY,
-      peer,
-    });
-  }
-
   /** The event is recorded before `check` runs, so that a failure shows it. */
   #record(happening: Happening, check?: () => void): void {
     if (this.#isOver) return;
@@ -416,6 +429,7 @@ export class Sandbox {
         throw new Failure(`${nameOf(peer)} is in an endless loop: ${did}.`, { peer, isEndless: true });
       }
       check?.();
+      this.#monitor?.observe(event);
       this.onEvent(event);
     } catch (thrown) {
       this.#threw(undefined, thrown);
@@ -443,7 +457,8 @@ export class Sandbox {
       if (self.peer !== undefined) this.#entered.add(self.peer);
       return hosts.run(self, task);
     } catch (thrown) {
-      this.#threw(self.peer, thrown);
+      // After a crash at a save, the code runs on without effect, and may trip over that.
+      if (self.isAlive || thrown instanceof Failure) this.#threw(self.peer, thrown);
       return undefined;
     }
   }

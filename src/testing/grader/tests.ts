@@ -7,6 +7,7 @@ import { Failure } from "./failure.ts";
 import { startLabCluster } from "./lab-cluster.ts";
 import { Sandbox, type Test } from "./sandbox.ts";
 import { scripts } from "./scripts/index.ts";
+import { runSearch, type Search, searches } from "./search/search.ts";
 import { type Play, type Trial, tryScript } from "./trial.ts";
 
 const PARTS = ["3A", "3B", "3C", "3D"] as const;
@@ -28,11 +29,17 @@ export interface GradedTest extends Omit<Test, "run">, Pick<Scenario, "mit" | "u
   grade(seed: number, play: Play): Promise<Trial>;
 }
 
-/** All tests of a solution: for each part its scripts, and then the lab's tests. */
+/** All tests of a solution: for each part its scripts, the lab's tests, and then its search. */
 export const tests: readonly GradedTest[] = PARTS.flatMap((part) => [
   ...scripts.filter((script) => script.part === part).map(ofScript),
   ...raftScenarios.filter((scenario) => scenario.part === part).map((scenario) => ofScenario(scenario, part)),
+  ...searches.filter((search) => search.part === part).map(ofSearch),
 ]);
+
+function ofSearch(search: Search): GradedTest {
+  const grade = (seed: number, play: Play) => runSearch(search, seed, play);
+  return { ...search, kind: "search", mit: undefined, unreliable: true, grade };
+}
 
 function ofScript(script: Test): GradedTest {
   const grade = (seed: number, play: Play) => tryScript(script, seed, play);
@@ -65,7 +72,7 @@ function ofScenario(scenario: Scenario<RaftLab>, part: Test["part"]): GradedTest
     const keepTotals = async () => {
       totals = await run(sandbox);
     };
-    const sandbox = new Sandbox({ ...scenario, part, run: keepTotals }, seed);
+    const sandbox = new Sandbox({ ...scenario, part, isMonitored: true, run: keepTotals }, seed);
     return { sandbox, failure: await play(sandbox), totals };
   }
   return { ...scenario, part, kind: "lab", grade };
