@@ -84,6 +84,8 @@ export class Sandbox {
   onEnter: (peer: number | undefined, what: string) => void = () => {};
   /** Called when all promises have run that could. */
   onStep: () => void = () => {};
+  /** Called when a peer has begun too many requests and timers. It may add a diagnosis to the failure. */
+  explainLoop: (failure: Failure) => Failure = (failure) => failure;
   readonly #test: Test;
   readonly #seed: number;
   readonly #queue: EventQueue;
@@ -341,7 +343,8 @@ export class Sandbox {
         if (time.now - since >= 1_000) [since, spent] = [time.now, 0];
         if (!self.isAlive || ++spent !== MAX_PER_SECOND) return;
         const did = `it began ${MAX_PER_SECOND} requests and timers within a second. Let the loop end, or pause`;
-        this.fail(new Failure(`${nameOf(peer)} is in an endless loop: ${did}.`, { peer, isEndless: true }));
+        const endless = new Failure(`${nameOf(peer)} is in an endless loop: ${did}.`, { peer, isEndless: true });
+        this.fail(this.explainLoop(endless));
       },
     };
     return self;
