@@ -1,8 +1,13 @@
 // Part 3A: terms and votes. All logs are empty, and the peer never restarts.
+import type { LabEntry } from "../solution.ts";
+import { DUTIES } from "./duties.ts";
+import type { Leader } from "./leader.ts";
 import { agree, type Script, type Stage } from "./stage.ts";
+import { Unreached } from "./unreached.ts";
 
 const STALE = "§5.1, Figure 2: a server rejects a request of an earlier term, and replies with its own term";
-const ONE_VOTE = "§5.2, Figure 2: a server votes for at most one candidate in a term";
+export const DEFEAT = "§5.2, Figure 2: a candidate that hears from the leader of its term becomes a follower";
+export const ONE_VOTE = "§5.2, Figure 2: a server votes for at most one candidate in a term";
 const MAJORITY = "§5.2, Figure 2: a candidate wins only with the votes of a majority, all given in its current term";
 export const LATER_TERM = "§5.1, Figure 2: a server that sees a later term adopts it and becomes a follower";
 
@@ -15,8 +20,43 @@ export async function expectDeposed(s: Stage, term: number, message: string): Pr
   s.forbid(leadsIt(), `saw term ${term} in ${message}, but says that it leads that term, which it never won.`);
 }
 
-async function expectNoSecondVote(s: Stage, term: number, history: string): Promise<void> {
-  s.forbid(await s.votesFor(2, term), `${history} It then voted for peer 2 in that term, so two leaders could win it.`);
+export async function expectNoSecondVote(
+  s: Stage,
+  term: number,
+  history: string,
+  log?: readonly LabEntry[],
+): Promise<void> {
+  s.forbid(
+    await s.votesFor(2, term, log),
+    `${history} It then voted for peer 2 in that term, so two leaders could win it.`,
+  );
+}
+
+/**
+ * Peer 1 wins the term of the peer's candidacy, and repeats a request. No late votes test the peer's role, since a
+ * solution may rely on there being no second majority. It may also repeat a request until that is answered (§5.1).
+ */
+export async function expectConcession(s: Stage, adds: number, accepts: (winner: Leader) => Promise<boolean>) {
+  let askedAt = 0;
+  s.answer = ({ args: { term } }) => {
+    askedAt = s.now;
+    return { term, voteGranted: false };
+  };
+  const { term } = await s.candidacy();
+  const winner = s.leader(1, { term, adds });
+  const { now } = s;
+  const replies: boolean[] = [];
+  for (; s.now < now + 2000 && s.term === term; await s.pause()) replies.push(await accepts(winner));
+  // The first request may only end the candidacy, and the last may have met the next one.
+  s.forbid(
+    replies.length > 2 && !replies.includes(true),
+    `was a candidate in term ${term}, and rejected every request of that term's leader.`,
+  );
+  if (s.term > term) throw new Unreached(`left term ${term}`);
+  s.forbid(
+    askedAt > now + 1000,
+    `still asked for votes in term ${term}, a second after it had heard from that term's leader.`,
+  );
 }
 
 async function expectNoWin(s: Stage, ms: number, votes: string): Promise<void> {
@@ -81,7 +121,7 @@ export const elections: Script[] = [
         isTold = true;
         return { term, success: false };
       };
-      await s.reach("send a heartbeat", () => isTold);
+      await s.requireOfLeader(DUTIES.heartbeat, "send a heartbeat", () => isTold);
       await expectDeposed(s, term, "a reply to its appendEntries");
     },
   },
@@ -108,6 +148,19 @@ export const elections: Script[] = [
       s.forbid(success, `was in term ${leader.term}, but accepted a heartbeat of term ${old.term}.`);
       s.forbid(s.term < leader.term, `went back from term ${leader.term} to term ${s.term}.`);
       s.forbid(term < leader.term, `was in term ${leader.term}, but told a deposed leader that the term is ${term}.`);
+    },
+  },
+  {
+    name: "GrantVote",
+    title: "each term brings a new vote",
+    rule: DUTIES.vote,
+    async play(s) {
+      await s.getVote(1);
+      await s.getVote(2, [], "Its vote for peer 1 was of an earlier term.");
+      await s.candidacy();
+      await s.getVote(1, [], "Its vote for itself was of an earlier term.");
+      await s.leader(1).store();
+      await s.getVote(2);
     },
   },
   {
@@ -138,6 +191,12 @@ export const elections: Script[] = [
       await s.leader(1, { term }).store();
       await expectNoSecondVote(s, term, `voted for peer 1 in term ${term}, and got a heartbeat of the same term.`);
     },
+  },
+  {
+    name: "CandidateConcedes",
+    title: "a candidate follows the winner of its term",
+    rule: DEFEAT,
+    play: (s) => expectConcession(s, 0, async (winner) => (await winner.append()).success),
   },
   {
     name: "VoteAfterDefeat",

@@ -4,6 +4,7 @@ import { persistence } from "./persistence.ts";
 import { replication } from "./replication.ts";
 import { snapshots } from "./snapshots.ts";
 import { type Script, Stage } from "./stage.ts";
+import { timer } from "./timer.ts";
 import { Unreached } from "./unreached.ts";
 
 function testsOf(part: Test["part"], list: readonly Script[]): Test[] {
@@ -17,7 +18,7 @@ function testsOf(part: Test["part"], list: readonly Script[]): Test[] {
         await play(new Stage(sandbox, rule));
       } catch (thrown) {
         if (!(thrown instanceof Unreached)) throw thrown;
-        sandbox.note(`no verdict: the peer ${thrown.message}`);
+        sandbox.spoil(`the peer ${thrown.message}`);
       }
     },
   }));
@@ -25,7 +26,7 @@ function testsOf(part: Test["part"], list: readonly Script[]): Test[] {
 
 /** The checks of single rules, with one real peer. Each needs only its own part of a solution, and those before it. */
 export const scripts: readonly Test[] = [
-  ...testsOf("3A", elections),
+  ...testsOf("3A", [...elections, ...timer]),
   ...testsOf("3B", replication),
   ...testsOf("3C", persistence),
   ...testsOf("3D", snapshots),

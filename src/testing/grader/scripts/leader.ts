@@ -7,10 +7,8 @@ import type {
   RpcMethod,
   RpcReplies,
 } from "../solution.ts";
+import { DUTIES, PATIENCE_MS } from "./duties.ts";
 import { Unreached } from "./unreached.ts";
-
-const HEARTBEAT_MS = 50;
-const MAX_HEARTBEATS = 100;
 
 /** The entries of a request, by default the whole log, and its `leaderCommit`, by default 0. */
 interface Range {
@@ -23,8 +21,11 @@ interface Range {
 interface Stage {
   committed: readonly LabEntry[];
   readonly applied: number;
+  readonly now: number;
+  readonly hint: string;
   call<Method extends RpcMethod>(from: number, method: Method, args: RpcArgs[Method]): Promise<RpcReplies[Method]>;
-  within(ms: number, condition: () => boolean): Promise<boolean>;
+  pause(): Promise<void>;
+  neglected(duty: string, did: string, hint?: string): never;
 }
 
 /** A leader that a script plays. Its log is fixed, and its requests may arrive in any order. */
@@ -53,25 +54,23 @@ export class Leader {
     });
   }
 
-  /** An `append` that the peer must accept for the script to go on. */
-  async store(range?: Range): Promise<void> {
-    if (!(await this.append(range)).success) throw new Unreached(`rejected a request of term ${this.term}`);
+  /** An `append` that the peer must accept: it has the entry before the range, and has committed none after that. */
+  store(range: Range = {}): Promise<void> {
+    const did = `matches its leader's log at prevLogIndex ${range.after ?? 0}, but accepted no such request`;
+    return this.#insist(DUTIES.accept, did, async () => this.#ofOwnTerm(await this.append(range)).success);
   }
 
   /** Whether the peer has this leader's entry, as the consistency check of a heartbeat shows. */
   async finds(index: number): Promise<boolean> {
-    const { success, term } = await this.append({ after: index, through: index });
-    if (term > this.term) throw new Unreached(`left term ${this.term}`);
-    return success;
+    return this.#ofOwnTerm(await this.append({ after: index, through: index })).success;
   }
 
   /** Sends heartbeats that commit an entry which the peer has, until it is applied. */
-  async commit(index: number): Promise<void> {
-    for (let sent = 0; sent < MAX_HEARTBEATS; sent++) {
+  commit(index: number): Promise<void> {
+    return this.#insist(DUTIES.apply, `accepted leaderCommit ${index}, but did not apply that entry`, async () => {
       await this.store({ after: index, through: index, commit: index });
-      if (await this.#stage.within(HEARTBEAT_MS, () => this.#stage.applied >= index)) return;
-    }
-    throw new Unreached(`did not apply entry ${index}`);
+      return this.#stage.applied >= index;
+    });
   }
 
   install(index: number): Promise<InstallSnapshotReply> {
@@ -83,6 +82,27 @@ export class Leader {
       lastIncludedTerm: this.log[index - 1]?.term ?? 0,
       data: snapshotOf(this.log.slice(0, index).map(({ command }) => command)),
     });
+  }
+
+  /** Sends a snapshot whose last entry the peer lacks, until it is applied. */
+  restore(index: number): Promise<void> {
+    return this.#insist(DUTIES.install, `did not apply a snapshot that ends with entry ${index}`, async () => {
+      this.#ofOwnTerm(await this.install(index));
+      return this.#stage.applied >= index;
+    });
+  }
+
+  /** Repeats a request until it has had its effect. */
+  async #insist(duty: string, did: string, send: () => Promise<boolean>): Promise<void> {
+    const stage = this.#stage;
+    for (const end = stage.now + PATIENCE_MS; stage.now < end; await stage.pause()) if (await send()) return;
+    stage.neglected(duty, did, stage.hint);
+  }
+
+  /** @throws Unreached if an election of the peer has deposed this leader. */
+  #ofOwnTerm<Reply extends { readonly term: number }>(reply: Reply): Reply {
+    if (reply.term > this.term) throw new Unreached(`left term ${this.term}`);
+    return reply;
   }
 
   #committed(index: number): void {

@@ -1,20 +1,20 @@
 // Part 3C: the peer restarts as soon as it has promised something, and must still keep the promise.
 import { agree, type Script, type Stage } from "./stage.ts";
 
-const saves = (what: string) => `§5.1, Figure 2: a server saves ${what} before it replies or relies on it`;
+export const saves = (what: string) => `§5.1, Figure 2: a server saves ${what} before it replies or relies on it`;
 
-async function expectTermKept(s: Stage, term: number, source: string): Promise<void> {
-  s.restart();
-  const { success } = await s.leader(4, { term: term - 1 }).append();
+export async function expectTermKept(s: Stage, term: number, source: string): Promise<void> {
+  await s.restart();
+  const { success } = await s.leader(4, { term: term - 1, log: s.committed }).append({ after: s.committed.length });
   s.forbid(
     success,
     `learned of term ${term} from ${source}, but after a restart it accepted a leader of term ${term - 1}.`,
   );
 }
 
-async function expectVoteKept(s: Stage, term: number, candidate: string): Promise<void> {
+export async function expectVoteKept(s: Stage, term: number, candidate: string): Promise<void> {
   s.answer = () => undefined;
-  s.restart();
+  await s.restart();
   s.forbid(
     await s.votesFor(2, term, s.committed),
     `voted for ${candidate} in term ${term}, and after a restart for peer 2 in the same term.`,
@@ -32,11 +32,9 @@ export const persistence: Script[] = [
       await first.store();
       await expectTermKept(s, first.term, "a heartbeat");
 
-      const term = s.laterTerm(100);
-      s.answer = () => ({ term, voteGranted: false });
-      await s.reach("adopt the term of a reply", () => s.term >= term);
-      s.answer = () => undefined;
-      await s.settle(50);
+      await s.candidacy();
+      const term = await s.deposeByReply();
+      await s.pause();
       await s.leader(1, { term }).store();
       await expectTermKept(s, term, "a reply, and acknowledged a heartbeat of that term");
 
@@ -83,13 +81,13 @@ export const persistence: Script[] = [
       const old = s.leader(1, { adds: 2 });
       await old.store({ through: 0 });
       await old.store();
-      s.restart();
+      await s.restart();
       s.forbid(!(await old.finds(2)), "acknowledged entries 1 and 2, but did not have them after a restart.");
 
       const leader = s.leader(2, { log: old.log.slice(0, 1), adds: 1 });
       await leader.store({ through: 0 });
       await leader.store({ after: 1 });
-      s.restart();
+      await s.restart();
       s.forbid(!(await leader.finds(2)), "acknowledged a replacement of entry 2, but did not have it after a restart.");
     },
   },
@@ -101,9 +99,9 @@ export const persistence: Script[] = [
       await s.elect();
       s.answer = (request) => (request.to === 1 ? agree(request) : undefined);
       s.committed = [s.start()];
-      await s.reach("apply its entry", () => s.applied === 1);
+      await s.commitment(1);
       s.answer = () => undefined;
-      s.restart();
+      await s.restart();
       s.forbid(
         !(await s.leader(1, { log: s.committed }).finds(1)),
         "counted itself in the majority that committed entry 1, but did not have the entry after a restart.",
@@ -118,7 +116,7 @@ export const persistence: Script[] = [
       const leader = s.leader(1, { adds: 3 });
       await leader.store();
       await leader.commit(2);
-      s.restart();
+      await s.restart();
       s.hint = "A restart loses the service's state, so it needs every entry again.";
       await leader.commit(3);
     },

@@ -1,6 +1,9 @@
 // Part 3B: the log. The peer never restarts. Scripts that overwrite an entry have five peers, since among three, an
 // entry that a leader and a follower hold is on a majority.
+import { DUTIES } from "./duties.ts";
+import { DEFEAT, expectConcession, expectNoSecondVote, ONE_VOTE } from "./elections.ts";
 import { agree, lastIndexOf, type Script, type Stage, through } from "./stage.ts";
+import { expectNoReset, expectReset, NO_RESET, RESETS } from "./timer.ts";
 
 export const UP_TO_DATE = "§5.4.1, Figure 2: a server votes only for a candidate whose log is at least as up to date";
 export const LAST_ENTRY = "§5.4.1, Figure 2: a candidate states the index and the term of its last entry";
@@ -48,7 +51,7 @@ async function reelect(s: Stage, isDelayed: boolean): Promise<void> {
   s.start();
   await s.delivery(1, 2);
   s.answer = () => undefined;
-  await s.settle(50);
+  await s.pause();
   await s.leader(2, { adds: 1 }).store();
   await s.elect([2, 3, 4]);
   s.answer = (request) => (request.to === 2 ? agree(request) : undefined);
@@ -77,8 +80,8 @@ export const replication: Script[] = [
       const leader = s.leader(1, { adds: 5 });
       await leader.store({ through: 3 });
       await leader.commit(3);
-      await leader.store({ after: 1, through: 1, commit: 1 });
-      await s.settle(50);
+      await leader.append({ after: 1, through: 1, commit: 1 });
+      await s.pause();
       await leader.store({ after: 3, commit: 4 });
       await leader.commit(5);
     },
@@ -127,6 +130,57 @@ export const replication: Script[] = [
     },
   },
   {
+    name: "VoteForUpToDate",
+    title: "a log that is up to date gets the vote",
+    rule: DUTIES.vote,
+    peers: 5,
+    async play(s) {
+      const old = s.leader(1, { adds: 4 });
+      await old.store({ through: 3 });
+      await s.getVote(1, old.log, "The candidate's log ends in the same term as its own, and is longer.");
+      const { log } = s.leader(2, { adds: 1 });
+      await s.getVote(2, log, "The candidate's log is shorter than its own, but ends in a later term, which decides.");
+      const leader = s.leader(2, { log, adds: 1 });
+      await leader.store();
+      await s.getVote(3, leader.log, "The candidate's log is the same as its own.");
+    },
+  },
+  {
+    name: "OutdatedLogTimer",
+    title: "an outdated candidate does not reset the timer",
+    rule: NO_RESET,
+    async play(s) {
+      await s.leader(1, { adds: 1 }).store();
+      const term = s.laterTerm();
+      await expectNoReset(s, "requests from a candidate whose log is behind its own", () => s.ask(2, term));
+    },
+  },
+  {
+    name: "VoteAfterEntries",
+    title: "entries do not clear the vote",
+    rule: ONE_VOTE,
+    peers: 5,
+    async play(s) {
+      const { log } = s.leader(3, { adds: 2 });
+      const term = await s.getVote(1, log);
+      const leader = s.leader(1, { term, log });
+      await leader.append({ after: 2 });
+      await leader.store();
+      await expectNoSecondVote(s, term, `voted for peer 1 in term ${term}, and got entries from it.`, log);
+    },
+  },
+  {
+    name: "CandidateAppends",
+    title: "a candidate accepts the winner's entries",
+    rule: DEFEAT,
+    play: (s) =>
+      expectConcession(s, 2, async (winner) => {
+        const { success } = await winner.append();
+        s.forbid(success && !(await winner.finds(2)), "acknowledged entries as a candidate, but did not store them.");
+        return success;
+      }),
+  },
+  {
     name: "CandidateLog",
     title: "a candidate describes its log truly",
     rule: LAST_ENTRY,
@@ -149,6 +203,26 @@ export const replication: Script[] = [
     rule: CONSISTENCY,
     peers: 5,
     play: (s) => expectConsistencyCheck(s, 0, "a heartbeat"),
+  },
+  {
+    name: "AppendTimer",
+    title: "the leader resets the timer, even if rejected",
+    rule: RESETS,
+    peers: 5,
+    async play(s) {
+      await s.leader(1, { adds: 1 }).store();
+      const { log } = s.leader(2, { adds: 2 });
+      for (const [after, did] of [
+        [2, "rejected a request of its leader, since it lacked the entry at prevLogIndex"],
+        [1, "rejected a request of its leader, since prevLogTerm differed"],
+        [0, "got entries from its leader"],
+      ] as const) {
+        await expectReset(s, did, () => {
+          const leader = s.leader(2, { log });
+          return () => leader.append({ after });
+        });
+      }
+    },
   },
   {
     name: "TruncateConflict",
@@ -217,7 +291,7 @@ export const replication: Script[] = [
       const leader = s.leader(2, { log: old.log.slice(0, 1), adds: 2 });
       s.hint = "The requests show only that entry 1 matches the leader's log, whatever their leaderCommit.";
       await leader.store({ after: 1, through: 1, commit: 2 });
-      await leader.store({ through: 1, commit: 3 });
+      await leader.append({ through: 1, commit: 3 });
       await s.settle();
     },
   },
@@ -324,7 +398,7 @@ export const replication: Script[] = [
       const third = s.start();
       log.push(third);
       s.forbid(third.index !== 3, `had two entries, but gave the next command index ${third.index}. ${s.hint}`);
-      await s.reach("apply its entries", () => s.applied === 3);
+      await s.commitment(3);
     },
   },
 ];

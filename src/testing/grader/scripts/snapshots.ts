@@ -1,9 +1,13 @@
 // Part 3D: snapshots, both the service's own and those that a leader sends.
-import { expectDeposed, LATER_TERM } from "./elections.ts";
+import type { LabEntry } from "../solution.ts";
+import { DEFEAT, expectConcession, expectDeposed, expectNoSecondVote, LATER_TERM, ONE_VOTE } from "./elections.ts";
 import type { Leader } from "./leader.ts";
+import { expectTermKept, expectVoteKept, saves } from "./persistence.ts";
 import { expectLastEntry, LAST_ENTRY, MATCH_INDEX, UP_TO_DATE } from "./replication.ts";
 import { agree, type Script, type Stage } from "./stage.ts";
+import { expectNoReset, expectReset, NO_RESET, RESETS } from "./timer.ts";
 
+const COVERED = "§5.3, §7: a follower skips the entries that its snapshot covers, or rejects the request";
 const SAVED = "§7, Figure 13: a server saves its snapshot together with its state, in every save";
 
 /** The peer gets `stored` of a leader's five entries, and its service takes a snapshot of the first three. */
@@ -19,15 +23,38 @@ async function compact(s: Stage, stored: number): Promise<Leader> {
 async function leaveBehind(s: Stage, onSnapshot: Stage["answer"]): Promise<void> {
   await s.elect();
   let isSent = false;
+  let straggler: Stage["answer"] = () => undefined;
   s.answer = (request) => {
-    if (request.method !== "installSnapshot") return request.to === 1 ? agree(request) : undefined;
+    if (request.method !== "installSnapshot") return request.to === 1 ? agree(request) : straggler(request);
     isSent = true;
     return onSnapshot(request);
   };
   s.committed = [s.start()];
-  await s.reach("apply its entry", () => s.applied === 1);
+  await s.commitment(1);
   await s.snapshot();
+  // A leader may wait for a rejection before it sends a snapshot.
+  if (!(await s.within(1000, () => isSent))) straggler = s.emptyFollower(2);
   await s.reach("send its snapshot to peer 2", () => isSent);
+}
+
+/** A leader whose entries each have another term, so that no entry can be mistaken for another. */
+function leaderOfManyTerms(s: Stage, length: number): Leader {
+  let log: readonly LabEntry[] = [];
+  while (log.length < length - 1) ({ log } = s.leader(1, { log, adds: 1 }));
+  return s.leader(1, { log, adds: 1 });
+}
+
+/** Every request that begins at or before the end of the peer's snapshot arrives late. The peer has `last` entries. */
+async function expectLateRequestsIgnored(s: Stage, leader: Leader, last: number): Promise<void> {
+  for (let after = 0; after <= s.applied; after++) {
+    for (let through = after; through <= last; through++) {
+      await leader.append({ after, through });
+      s.forbid(
+        !(await leader.finds(last)),
+        `had a snapshot up to entry ${s.applied}, and lost entry ${last} to a delayed request with prevLogIndex ${after}.`,
+      );
+    }
+  }
 }
 
 export const snapshots: Script[] = [
@@ -73,6 +100,62 @@ export const snapshots: Script[] = [
     },
   },
   {
+    name: "SnapshotTimer",
+    title: "the leader's snapshots reset the timer",
+    rule: RESETS,
+    async play(s) {
+      await s.leader(1, { adds: 1 }).restore(1);
+      await expectReset(s, "got a new snapshot from its leader", () => {
+        const term = s.laterTerm();
+        return () => s.leader(1, { term, log: s.committed, adds: 1 }).install(s.committed.length + 1);
+      });
+    },
+  },
+  {
+    name: "StaleSnapshotTimer",
+    title: "a stale snapshot does not reset the timer",
+    rule: NO_RESET,
+    async play(s) {
+      const old = s.leader(1, { adds: 2 });
+      await s.leader(2, { log: old.log }).store({ through: 0 });
+      await expectNoReset(s, "snapshots of an earlier term", () => old.install(2));
+    },
+  },
+  {
+    name: "CandidateInstalls",
+    title: "a candidate accepts the winner's snapshot",
+    rule: DEFEAT,
+    async play(s) {
+      await expectConcession(s, 0, async ({ term }) => {
+        // Each snapshot is new, since a peer may disregard one that it has.
+        await s.leader(1, { term, log: s.committed, adds: 1 }).install(s.committed.length + 1);
+        // The reply does not tell, and a peer may apply late.
+        return s.applied > 0 || s.hasSavedSnapshot;
+      });
+    },
+  },
+  {
+    name: "VoteAfterSnapshot",
+    title: "a snapshot does not clear the vote",
+    rule: ONE_VOTE,
+    peers: 5,
+    async play(s) {
+      for (const candidate of ["peer 1", "itself"]) {
+        const { log } = s.leader(3, { term: await s.getVote(3, s.committed), log: s.committed, adds: 2 });
+        const term = candidate === "itself" ? (await s.candidacy()).term : await s.getVote(1, log);
+        const leader = s.leader(1, { term, log });
+        await leader.restore(log.length);
+        await leader.install(log.length - 1);
+        await expectNoSecondVote(
+          s,
+          term,
+          `voted for ${candidate} in term ${term}, and got snapshots of that term.`,
+          log,
+        );
+      }
+    },
+  },
+  {
     name: "SnapshotMatchIndex",
     title: "an acknowledged snapshot covers only its entries",
     rule: MATCH_INDEX,
@@ -105,7 +188,7 @@ export const snapshots: Script[] = [
       const leader = s.leader(1, { adds: 5 });
       await leader.store();
       await leader.install(3);
-      await s.settle(50);
+      await s.pause();
       s.forbid(
         !(await leader.finds(5)),
         "acknowledged entries 1 to 5, but lost entry 5 to a snapshot that ends at entry 3.",
@@ -122,8 +205,7 @@ export const snapshots: Script[] = [
       const old = s.leader(1, { adds: 4 });
       await old.store();
       const leader = s.leader(2, { adds: 2 });
-      await leader.install(2);
-      await s.reach("apply the snapshot", () => s.applied === 2);
+      await leader.restore(2);
       const { lastLogIndex } = await s.candidacy();
       s.forbid(
         lastLogIndex > 2,
@@ -144,7 +226,7 @@ export const snapshots: Script[] = [
   {
     name: "AppendOverSnapshot",
     title: "a request may begin inside the snapshot",
-    rule: "§5.3, §7: a follower skips the entries that its snapshot covers, or rejects the request",
+    rule: COVERED,
     async play(s) {
       const leader = await compact(s, 4);
       s.hint = "A request began before the snapshot's last entry.";
@@ -154,6 +236,24 @@ export const snapshots: Script[] = [
       if (!success) await leader.store({ after: 4 });
       s.forbid(!(await leader.finds(5)), `acknowledged entry 5, but does not have it. ${s.hint}`);
       await leader.commit(5);
+    },
+  },
+  {
+    name: "DelayedOverSnapshot",
+    title: "a delayed request leaves a compacted log alone",
+    rule: COVERED,
+    async play(s) {
+      const leader = leaderOfManyTerms(s, 6);
+      await leader.restore(2);
+      await leader.store({ after: 2, through: 2 });
+      await expectLateRequestsIgnored(s, leader, 2);
+      await leader.store({ after: 2 });
+      await leader.commit(4);
+      await s.snapshot();
+      await leader.store({ after: 4, through: 4 });
+      await expectLateRequestsIgnored(s, leader, 6);
+      await leader.commit(6);
+      await expectLastEntry(s, 6, leader.term);
     },
   },
   {
@@ -182,8 +282,7 @@ export const snapshots: Script[] = [
     async play(s) {
       const old = await compact(s, 3);
       await expectLastEntry(s, 3, old.term);
-      await s.leader(1, { log: old.log }).install(5);
-      await s.reach("apply the snapshot", () => s.applied === 5);
+      await s.leader(1, { log: old.log }).restore(5);
       await expectLastEntry(s, 5, old.term);
     },
   },
@@ -194,15 +293,37 @@ export const snapshots: Script[] = [
     async play(s) {
       const leader = s.leader(1, { adds: 4 });
       await leader.store({ through: 0 });
-      await leader.install(3);
-      await s.reach("apply the snapshot", () => s.applied === 3);
+      await leader.restore(3);
       await s.settle(50);
-      s.restart();
+      await s.restart();
       s.forbid(s.applied !== 3, "installed a snapshot, but the persister did not have it at a restart.");
       s.forbid(
         !(await leader.finds(3)),
         "installed a snapshot, but after a restart did not know its last index and term.",
       );
+    },
+  },
+  {
+    name: "SavedWithSnapshot",
+    title: "term and vote are saved with a snapshot",
+    rule: saves("currentTerm and votedFor"),
+    peers: 5,
+    async play(s) {
+      const { log } = s.leader(3, { adds: 3 });
+      const first = s.leader(1, { term: await s.getVote(1, log), log });
+      await first.restore(2);
+      await expectVoteKept(s, first.term, "peer 1");
+
+      const second = s.leader(1, { term: await s.getVote(1, log), log });
+      await second.restore(2);
+      await second.store({ after: 2 });
+      await second.commit(3);
+      await s.snapshot();
+      await expectVoteKept(s, second.term, "peer 1");
+
+      const third = s.leader(1, { log });
+      await third.install(2);
+      await expectTermKept(s, third.term, "a snapshot that it did not need");
     },
   },
   {
@@ -218,7 +339,7 @@ export const snapshots: Script[] = [
           wasSaved && !s.hasSavedSnapshot,
           `erased its snapshot when it saved entry ${index}. save() replaces both, so pass the snapshot every time, and read it back at a restart.`,
         );
-        s.restart();
+        await s.restart();
         await leader.commit(index);
       }
     },

@@ -3,17 +3,18 @@ import type { LabEvent, Reply, Request } from "../events.ts";
 import { Failure } from "../failure.ts";
 import type { Sandbox } from "../sandbox.ts";
 import type { LabEntry, RequestVoteArgs, RpcArgs, RpcMethod, RpcReplies } from "../solution.ts";
+import { DUTIES, PATIENCE_MS } from "./duties.ts";
 import { Leader } from "./leader.ts";
 import { Unreached } from "./unreached.ts";
 
 /** The real peer. The script plays all others. */
 const PEER = 0;
-/** How long a script waits for something that a correct peer does in its own time. */
-const PATIENCE_MS = 20_000;
-/** How long a lost request takes to fail, and the pause before a played peer repeats one. */
-const RETRY_MS = 50;
+/** How long a lost request takes to fail. */
+const LOSS_MS = 50;
+/** The pause before a played peer goes on, in the first attempt. */
+const PAUSE_MS = 50;
 
-/** A check of one rule. It sends only what correct peers could have sent, and fails only if the rule is broken. */
+/** A check of one rule. It sends only what correct peers could have sent, and fails only if the rule or a duty is broken. */
 export interface Script {
   readonly name: string;
   readonly title: string;
@@ -24,7 +25,7 @@ export interface Script {
 }
 
 /** What a played peer replies. Undefined loses the request. */
-type Answer = (request: Request) => Reply | Promise<Reply> | undefined;
+type Answer = (request: Request) => Reply | Promise<Reply | undefined> | undefined;
 
 /** The reply of a peer that grants or accepts the request. */
 export function agree({ method, args: { term } }: Request): Reply {
@@ -51,6 +52,8 @@ export class Stage {
   committed: readonly LabEntry[] = [];
   /** Explains a wrong commit in this situation. */
   hint = "";
+  /** The longest time that a handler of the peer has taken. */
+  slowestReplyMs = 0;
   readonly #sandbox: Sandbox;
   readonly #rule: string;
   readonly #held: (() => void)[] = [];
@@ -72,6 +75,15 @@ export class Stage {
     };
     sandbox.transport = (request) => this.#carry(request);
     sandbox.start(PEER);
+  }
+
+  get now(): number {
+    return this.#sandbox.now;
+  }
+
+  /** The latest term in which the peer has asked for a vote since it started, or 0. */
+  get lastCampaign(): number {
+    return this.#voteRequest?.term ?? 0;
   }
 
   get term(): number {
@@ -97,8 +109,19 @@ export class Stage {
   }
 
   /** Fails the script if the rule is broken. `did` continues "Peer 0 ". */
-  forbid(isBroken: boolean, did: string): void {
-    if (isBroken) throw new Failure(`Peer ${PEER} ${did}`.trim(), { rule: this.#rule, peer: PEER });
+  forbid(isBroken: boolean, did: string, rule = this.#rule): void {
+    if (isBroken) throw new Failure(`Peer ${PEER} ${did}`.trim(), { rule, peer: PEER });
+  }
+
+  /** Fails the script, since the peer has had ample time for a duty. It is excused if it may be waiting for a reply. */
+  neglected(duty: string, did: string, hint = ""): never {
+    if (this.held > 0) throw new Unreached(`${did} while a reply was delayed`);
+    const message = `Peer ${PEER} ${did} in ${PATIENCE_MS / 1000} seconds. ${hint}`;
+    throw new Failure(message.trim(), { rule: duty, peer: PEER });
+  }
+
+  note(text: string): void {
+    this.#sandbox.note(text);
   }
 
   /** Waits until the condition holds, at most `ms`. @returns whether it does. */
@@ -113,9 +136,24 @@ export class Stage {
     return condition();
   }
 
-  /** Waits for the peer to do what the script needs. */
+  /** Waits for the peer to do what the script needs, but no rule demands. */
   async reach(what: string, condition: () => boolean): Promise<void> {
     if (!(await this.within(PATIENCE_MS, condition))) throw new Unreached(`did not ${what}`);
+  }
+
+  /** Waits for the peer to do what it must for as long as it leads. It may step down, if it misses its followers. */
+  async requireOfLeader(duty: string, what: string, condition: () => boolean): Promise<void> {
+    const { term } = this;
+    const leads = () => this.isLeader && this.term === term;
+    await this.within(PATIENCE_MS, () => condition() || !leads());
+    if (condition()) return;
+    if (!leads()) throw new Unreached(`stepped down, and did not ${what}`);
+    this.neglected(duty, `led, but did not ${what}`);
+  }
+
+  /** A short wait. It shrinks with each attempt, which leaves the peer less time to spoil the script. */
+  pause(): Promise<void> {
+    return this.settle(Math.ceil(PAUSE_MS / (1 + this.#sandbox.attempt)));
   }
 
   /** Lets time pass. The default is enough for a peer that applies late. */
@@ -141,20 +179,17 @@ export class Stage {
 
   /** Sends a played peer's request. */
   async call<Method extends RpcMethod>(from: number, method: Method, args: RpcArgs[Method]) {
-    let reply: RpcReplies[Method] | undefined;
-    void this.#sandbox.call(from, PEER, method, args).then((result) => {
-      reply = result;
-      this.#wake();
-    });
-    await this.within(PATIENCE_MS, () => reply !== undefined);
-    if (reply === undefined) throw new Unreached(`did not reply to ${method}`);
-    return reply;
+    const isStale = args.term < this.term;
+    const reply = await this.#send(from, method, args, PATIENCE_MS);
+    if (reply === undefined && isStale) throw new Unreached("did not reply to a request of an earlier term");
+    return reply ?? this.neglected(DUTIES.reply, `did not reply to ${method}`);
   }
 
   /** Asks once for a vote, for a candidate with this log. */
   async ask(candidateId: number, term: number, log: readonly LabEntry[] = []): Promise<boolean> {
     const args = { term, candidateId, lastLogIndex: log.length, lastLogTerm: log.at(-1)?.term ?? 0 };
-    return (await this.call(candidateId, "requestVote", args)).voteGranted;
+    // A peer that disregards a candidate (§6) need not reply.
+    return (await this.#send(candidateId, "requestVote", args, 1000))?.voteGranted ?? false;
   }
 
   /** Asks until the peer votes or campaigns, since it may refuse everyone for a while after it has heard a leader. */
@@ -163,25 +198,33 @@ export class Stage {
     const deadline = this.#sandbox.now + PATIENCE_MS / 4;
     while (this.term <= last && this.#sandbox.now < deadline) {
       if (await this.ask(candidateId, term, log)) return true;
-      await this.settle(RETRY_MS);
+      await this.pause();
     }
     return false;
   }
 
-  /** Gets the vote of a peer with an empty log. @returns its term. */
-  async getVote(candidateId: number): Promise<number> {
-    const term = this.laterTerm();
-    if (!(await this.votesFor(candidateId, term))) throw new Unreached("did not grant a vote");
-    return term;
+  /**
+   * Gets a vote that is due, in a new term. No leader is heard meanwhile, so even a sticky peer (§6) must grant it.
+   * @param hint says why `log` is up to date.
+   * @returns the term.
+   */
+  async getVote(candidateId: number, log: readonly LabEntry[] = [], hint = ""): Promise<number> {
+    for (const end = this.now + PATIENCE_MS; this.now < end; ) {
+      const term = this.laterTerm();
+      if (await this.votesFor(candidateId, term, log)) return term;
+    }
+    this.neglected(DUTIES.vote, "heard from no leader, but granted no vote to a candidate of a later term", hint);
   }
 
   /** Waits for the peer's next election. @returns its request. */
   async candidacy(): Promise<RequestVoteArgs> {
     const before = this.term;
-    await this.within(PATIENCE_MS, () => (this.#voteRequest?.term ?? 0) > before);
+    await this.within(PATIENCE_MS, () => this.lastCampaign > before);
     const request = this.#voteRequest;
-    if (request === undefined) throw stalled("heard from no leader, but asked nobody for a vote");
-    if (request.term <= before || request.term > this.term) throw new Unreached("did not begin an election");
+    if (request === undefined || request.term <= before) {
+      this.neglected(DUTIES.campaign, "heard from no leader, but asked nobody for a vote of a new term");
+    }
+    await this.reach("enter the term of its election", () => this.term >= request.term);
     return request;
   }
 
@@ -193,13 +236,35 @@ export class Stage {
       return request.method === "requestVote" ? agree(request) : follow(request);
     };
     if (await this.within(PATIENCE_MS, () => this.isLeader)) return this.term;
-    if (this.held > 0) throw new Unreached("did not win an election while a reply was delayed");
-    throw stalled("was offered the votes of a majority, but did not become leader");
+    if (this.lastCampaign === 0) await this.candidacy();
+    this.neglected(DUTIES.win, "was offered the votes of a majority, but did not become leader");
+  }
+
+  /** The played peers move on to a later term, and say so in their replies. @returns that term, once the peer has it. */
+  async deposeByReply(): Promise<number> {
+    const term = this.laterTerm(100);
+    this.answer = ({ method }) => (method === "requestVote" ? { term, voteGranted: false } : { term, success: false });
+    await this.reach("adopt the term of a reply", () => this.term >= term);
+    this.answer = () => undefined;
+    return term;
+  }
+
+  /** Waits until the peer, as leader, has applied an entry that a majority acknowledges. */
+  commitment(index: number): Promise<void> {
+    const what = `apply entry ${index} with a majority that acknowledged every request`;
+    return this.requireOfLeader(DUTIES.commit, what, () => this.applied >= index);
+  }
+
+  /** Answers with a new instance of the solution, since only that can reject entries in the way that the peer expects. */
+  emptyFollower(id: number): Answer {
+    this.#sandbox.start(id);
+    return (request) => this.#sandbox.deliver(request);
   }
 
   /** Waits until the peer has sent the entry to a played follower, which got it. */
   delivery(to: number, index: number): Promise<void> {
-    return this.reach(`send entry ${index} to peer ${to}`, () => (this.#delivered.get(to) ?? 0) >= index);
+    const isDelivered = () => (this.#delivered.get(to) ?? 0) >= index;
+    return this.requireOfLeader(DUTIES.replicate, `send entry ${index} to peer ${to}`, isDelivered);
   }
 
   /** Delays a reply until `release`. */
@@ -221,17 +286,21 @@ export class Stage {
 
   start(): LabEntry {
     const entry = this.tryStart();
-    if (entry === undefined) throw new Unreached("did not accept a command");
-    return entry;
+    if (entry !== undefined) return entry;
+    this.forbid(this.isLeader, "says that it leads, but start() returned undefined.", DUTIES.replicate);
+    throw new Unreached("stepped down before it got a command");
   }
 
   /** The service takes a snapshot of all that it has. */
   async snapshot(): Promise<void> {
     this.#sandbox.snapshot(PEER, this.applied);
-    await this.settle(RETRY_MS);
+    await this.pause();
   }
 
-  restart(): void {
+  /** The peer crashes at once. Its modules are loaded afresh, so only what it has saved survives. */
+  async restart(): Promise<void> {
+    this.#sandbox.crash(PEER);
+    await this.#sandbox.reload();
     this.#voteRequest = undefined;
     this.#sandbox.start(PEER);
   }
@@ -240,14 +309,28 @@ export class Stage {
     return 100 + ++this.#commands;
   }
 
+  /** @returns the reply, or undefined if there is none within `ms`. */
+  async #send<Method extends RpcMethod>(from: number, method: Method, args: RpcArgs[Method], ms: number) {
+    const { now } = this;
+    let reply = undefined as RpcReplies[Method] | undefined;
+    void this.#sandbox.call(from, PEER, method, args).then((result) => {
+      reply = result;
+      this.slowestReplyMs = Math.max(this.slowestReplyMs, this.now - now);
+      this.#wake();
+    });
+    await this.within(ms, () => reply !== undefined);
+    return reply;
+  }
+
   async #carry(request: Request): Promise<Reply | undefined> {
+    if (request.from !== PEER) return this.settle(LOSS_MS).then(() => undefined);
     if (request.to === PEER) return this.settle(1).then(() => this.#sandbox.deliver(request));
-    if (request.method === "requestVote") this.#voteRequest = request.args;
+    if (request.method === "requestVote" && request.args.term > this.lastCampaign) this.#voteRequest = request.args;
     const reply = this.answer(request);
     if (reply !== undefined && lastIndexOf(request) > (this.#delivered.get(request.to) ?? 0)) {
       this.#delivered.set(request.to, lastIndexOf(request));
     }
-    await this.settle(reply === undefined ? RETRY_MS : 1);
+    await this.settle(reply === undefined ? LOSS_MS : 1);
     return reply;
   }
 
@@ -271,10 +354,4 @@ export class Stage {
       }
     }
   }
-}
-
-/** No rule of safety is broken, but no correct peer is this slow. */
-function stalled(did: string): Failure {
-  const message = `Peer ${PEER} ${did} in ${PATIENCE_MS / 1000} seconds, so the script could not check its rule.`;
-  return new Failure(message, { peer: PEER });
 }
