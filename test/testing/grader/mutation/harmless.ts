@@ -1,0 +1,1 @@
+export const HARMLESS: Record<string, Record<string, readonly string[]>> = {};
