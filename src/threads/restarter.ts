@@ -1,11 +1,11 @@
 import type { Backoff } from "../base/backoff.ts";
 import { backoff } from "../base/backoff.ts";
+import { type Clock, NODE_CLOCK } from "../base/clock.ts";
 import { type ErrorData, errorData } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
 import type { EventData } from "../monitoring/cluster-event.ts";
 import type { PeerId } from "../raft/message.ts";
 import { isShortage } from "../storage/files/shortage.ts";
-import { clearTimeout, performance, setTimeout } from "../timers.ts";
 import { type CurrentCall, describeCall } from "./machine-calls.ts";
 
 /**
@@ -31,13 +31,16 @@ export interface RestarterOptions {
   readonly launch: () => void;
   readonly giveUp: (error: RaftError) => void;
   readonly emit: (event: EventData) => void;
+  /** Default: real time. */
+  readonly clock?: Clock;
 }
 
 /** Restarts a peer's thread after a crash or a failed start, until the restart policy marks the peer as failed. */
 export class Restarter {
   readonly #options: RestarterOptions;
+  readonly #clock: Clock;
   #policy: RestartPolicy | undefined;
-  #timer: NodeJS.Timeout | undefined;
+  #cancelTimer = () => {};
   /** Whether the last attempt failed because the disk was full. */
   #isFull = false;
   /** Whether the last attempt failed for lack of file descriptors, memory or threads. */
@@ -47,6 +50,7 @@ export class Restarter {
 
   constructor(options: RestarterOptions) {
     this.#options = options;
+    this.#clock = options.clock ?? NODE_CLOCK;
     this.renew();
   }
 
@@ -64,8 +68,7 @@ export class Restarter {
 
   /** Cancels a scheduled restart. */
   cancel(): void {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
+    this.#cancelTimer();
   }
 
   /** Call this when the peer is up, which shows that its disk has free space. */
@@ -92,13 +95,13 @@ export class Restarter {
     if (this.#policy === undefined) return;
     if (error !== undefined && isFull(error)) this.#waitForSpace(this.#policy, error);
     else if (isShortage(error)) this.#outlastShortage(this.#policy, this.#isShort ? error : undefined);
-    else this.#execute(this.#policy.onExit(performance.now(), call, error));
+    else this.#execute(this.#policy.onExit(this.#clock.now(), call, error));
   }
 
   /** Call this instead of `onExit` if the exit is not the peer's fault. It does not count towards the restart limit. */
   onBlamelessExit(): void {
     if (this.#policy !== undefined)
-      this.#execute({ action: "restart", delayMs: this.#policy.delayMs(performance.now()) });
+      this.#execute({ action: "restart", delayMs: this.#policy.delayMs(this.#clock.now()) });
   }
 
   /** Call this if the thread could not be started. The `restart` or `given-up` event then carries the error. */
@@ -107,7 +110,7 @@ export class Restarter {
     if (this.#policy === undefined) this.#options.giveUp(error);
     else if (isFull(error)) this.#waitForSpace(this.#policy, error);
     else if (isShortage(error)) this.#outlastShortage(this.#policy, error);
-    else this.#execute(this.#policy.onExit(performance.now(), undefined, error), errorData(error, "ERR_STOPPED"));
+    else this.#execute(this.#policy.onExit(this.#clock.now(), undefined, error), errorData(error, "ERR_STOPPED"));
   }
 
   /** If the error is that of an absent directory, emits its event, once until the peer is up again. */
@@ -133,7 +136,7 @@ export class Restarter {
       this.#isFull = true;
       emit({ type: "disk-full", peer: id, error: errorData(error, "ERR_STORAGE_FULL") });
     }
-    this.#launchIn(policy.delayMs(performance.now()));
+    this.#launchIn(policy.delayMs(this.#clock.now()));
   }
 
   /**
@@ -142,7 +145,7 @@ export class Restarter {
    */
   #outlastShortage(policy: RestartPolicy, error: RaftError | undefined): void {
     this.#isShort = true;
-    const delayMs = policy.delayMs(performance.now());
+    const delayMs = policy.delayMs(this.#clock.now());
     this.#execute({ action: "restart", delayMs }, error && errorData(error, "ERR_STOPPED"));
   }
 
@@ -161,15 +164,15 @@ export class Restarter {
     const { isElecting, launch } = this.#options;
     this.cancel();
     let sawElection = isElecting();
-    const deadline = performance.now() + delayMs + MAX_ELECTION_MS;
+    const deadline = this.#clock.now() + delayMs + MAX_ELECTION_MS;
     const poll = () => {
-      if (isElecting() && performance.now() < deadline) {
+      if (isElecting() && this.#clock.now() < deadline) {
         sawElection = true;
-        this.#timer = setTimeout(poll, POLL_MS);
-      } else if (sawElection) this.#timer = setTimeout(launch, FIRST_COMMITS_MS);
+        this.#cancelTimer = this.#clock.after(POLL_MS, poll);
+      } else if (sawElection) this.#cancelTimer = this.#clock.after(FIRST_COMMITS_MS, launch);
       else launch();
     };
-    this.#timer = setTimeout(poll, delayMs);
+    this.#cancelTimer = this.#clock.after(delayMs, poll);
   }
 }
 

@@ -24,6 +24,7 @@ import { committedPage } from "./committed-page.ts";
 import type { Control, PeerOrder } from "./control.ts";
 import { Driver } from "./driver.ts";
 import { freeBuffer } from "./free-buffer.ts";
+import { statusReport } from "./status-report.ts";
 import { timingOf } from "./timing.ts";
 
 /**
@@ -287,21 +288,9 @@ export class RunningPeer {
   #publish(): void {
     this.#reportConfiguration();
     const { data, store } = this.#opened;
-    const { role, currentTerm, votedFor, leader, commitIndex, log, snapshot } = this.#driver.raft;
-    this.#statusTable.publish(data.id, {
-      role,
-      currentTerm,
-      votedFor,
-      leader,
-      commitIndex,
-      lastApplied: this.#driver.lastApplied,
-      firstIndex: log.firstIndex,
-      lastIndex: log.lastIndex,
-      snapshotIndex: snapshot?.index ?? 0,
-      logBytes: log.bytes,
-      incarnation: store.state.incarnation,
-    });
+    this.#statusTable.publish(data.id, statusReport(this.#driver, store.state.incarnation));
     if (data.settings.archive === undefined) return;
+    const { role, currentTerm, commitIndex, log } = this.#driver.raft;
     this.#archiveCell.publishCommit(commitIndex, role === "leader" && log.termAt(commitIndex) === currentTerm);
   }
 }

@@ -1,3 +1,4 @@
+import { type Clock, NODE_CLOCK, sleep } from "../../base/clock.ts";
 import { RaftError } from "../../base/errors.ts";
 import type { EventData } from "../../monitoring/cluster-event.ts";
 import type { Settings } from "../../options/settings.ts";
@@ -5,7 +6,6 @@ import { membersOf } from "../../raft/configurations.ts";
 import type { Configuration } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { isQuorum, majority } from "../../raft/quorum.ts";
-import { delay, performance } from "../../timers.ts";
 import type { AdminAnswer, AdminRequest } from "../shared/protocol.ts";
 import type { StatusTable } from "../shared/status-table.ts";
 import type { Obstacle, Operation } from "./operation.ts";
@@ -16,22 +16,26 @@ const MAX_HANDOVER_MS = 1_000;
 
 export interface LeadershipOptions {
   /** The peers that the supervisor runs now. */
-  readonly peers: ReadonlyMap<PeerId, PeerLifecycle>;
+  readonly peers: ReadonlyMap<PeerId, Pick<PeerLifecycle, "isUp" | "isStarting" | "electionTimeoutMs" | "administer">>;
   readonly statusTable: StatusTable;
   readonly settings: Pick<Settings, "heartbeatMs" | "electionMs">;
   /** The latest configuration that is known to be committed. */
   readonly configuration: () => Configuration;
   readonly emit: (event: EventData) => void;
+  /** Default: real time. */
+  readonly clock?: Clock;
 }
 
 /** Finds the leader, passes requests to it, and transfers the leadership. */
 export class Leadership {
   readonly #options: LeadershipOptions;
+  readonly #clock: Clock;
   /** The latest term in which a leader was seen. A leader of an earlier one has not yet learned that it was deposed. */
   #term = 0;
 
   constructor(options: LeadershipOptions) {
     this.#options = options;
+    this.#clock = options.clock ?? NODE_CLOCK;
   }
 
   /** The leader, if its thread is up. */
@@ -105,12 +109,12 @@ export class Leadership {
   async handOver(id: PeerId): Promise<void> {
     const { settings, emit } = this.#options;
     const hasSuccessor = () => this.hasMajorityWithout(id);
-    const began = performance.now();
-    const isWithin = (ms: number) => performance.now() < began + Math.min(ms, this.#patienceMs);
+    const began = this.#clock.now();
+    const isWithin = (ms: number) => this.#clock.now() < began + Math.min(ms, this.#patienceMs);
     let hasBegun = false;
     while (!hasBegun && this.leader === id && hasSuccessor() && isWithin(2 * settings.heartbeatMs)) {
       hasBegun = (await this.#askLeader(id, { type: "transfer", to: undefined }, this.#patienceMs)) === undefined;
-      await delay(1);
+      await sleep(this.#clock, 1);
     }
     if (!hasBegun) return;
     await this.#briefly(() => !hasSuccessor() || (this.leader ?? id) !== id);
@@ -146,7 +150,7 @@ export class Leadership {
     const { statusTable, settings } = this.#options;
     if (!this.isUp(id)) return;
     const { lastIndex } = statusTable.status(id);
-    await delay(Math.min(settings.heartbeatMs, MAX_HANDOVER_MS));
+    await sleep(this.#clock, Math.min(settings.heartbeatMs, MAX_HANDOVER_MS));
     await this.#briefly(() => !this.isUp(id) || statusTable.status(id).lastApplied >= lastIndex);
   }
 
@@ -162,8 +166,8 @@ export class Leadership {
   }
 
   async #briefly(isDone: () => boolean): Promise<void> {
-    const deadline = performance.now() + this.#patienceMs;
-    while (!isDone() && performance.now() < deadline) await delay(1);
+    const deadline = this.#clock.now() + this.#patienceMs;
+    while (!isDone() && this.#clock.now() < deadline) await sleep(this.#clock, 1);
   }
 
   #checkTarget(operation: Operation, from: PeerId | undefined, to: PeerId | undefined): void {

@@ -9,6 +9,7 @@ import type { MembershipChange } from "../../raft/membership.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { describe, Leadership, type LeadershipOptions, unknownPeer } from "./leadership.ts";
 import { type Limits, Operation } from "./operation.ts";
+import type { PeerLifecycle } from "./peer-lifecycle.ts";
 import { type NewPeer, Successions, type SuccessionsOptions } from "./successions.ts";
 
 export type { NewPeer };
@@ -33,6 +34,7 @@ export interface Replacement extends NewPeer {
 
 export interface MembershipOptions
   extends Omit<LeadershipOptions & SuccessionsOptions, "configuration" | "isAvailable"> {
+  readonly peers: ReadonlyMap<PeerId, PeerLifecycle>;
   /** The ids that `cluster.json` had retired at the start. */
   readonly retired: readonly PeerId[];
   /** Records a peer in `cluster.json`, and puts it among `peers` without starting it. */

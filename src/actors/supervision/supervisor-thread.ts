@@ -38,7 +38,9 @@ import { KnownWatermarks } from "./known-watermarks.ts";
 import { unknownPeer } from "./leadership.ts";
 import { Membership, type NewPeer } from "./membership.ts";
 import type { Limits } from "./operation.ts";
+import { changeReach, WAKING_EVENTS } from "./peer-events.ts";
 import { PeerLifecycle } from "./peer-lifecycle.ts";
+import { PeerStops } from "./peer-stops.ts";
 import { Purger } from "./purger.ts";
 import { Repairer } from "./repairer.ts";
 import { Scrubber } from "./scrubber.ts";
@@ -53,8 +55,6 @@ import { reportsDamage, Verification } from "./verification.ts";
 const CLEANUP_AFTER_MS = 1_000;
 /** How long `stop` waits for that cleanup. */
 const CLEANUP_TIMEOUT_MS = 1_000;
-/** The events after which a quiescent cluster may have to elect a leader, or to bring a peer up to date. */
-const WAKING_EVENTS: ReadonlySet<EventData["type"]> = new Set(["up", "crash", "down", "paused", "resumed", "wedged"]);
 
 /** The `workerData` of the thread. */
 export interface SupervisorThreadData extends SupervisorData {
@@ -85,8 +85,7 @@ class Supervision {
   readonly #statusTable: StatusTable;
   readonly #preloads: Preloads;
   readonly #verification: Verification | undefined;
-  /** The leaders that are handing over before they stop. */
-  readonly #stopping = new Map<PeerId, Promise<void>>();
+  readonly #stops: PeerStops;
   #hasWarnedOfBackoff = false;
   /** The feed of the relay, if processes may attach. */
   #relay: MessagePort | undefined;
@@ -163,6 +162,7 @@ class Supervision {
       onConfiguration: () => this.#publishMembers(),
       emit,
     });
+    this.#stops = new PeerStops(this.membership.leadership, (id) => this.peer(id));
     this.#slowDisks = new SlowDisks(this.membership);
     this.#repairer = settings.repair
       ? new Repairer({ space: (id) => directories.space(id), peers: this.#peers, membership: this.membership, emit })
@@ -422,45 +422,25 @@ class Supervision {
         throw new RaftError("ERR_STOPPED", `the supervisor stopped before ${id} started`);
       await this.peer(id).start();
     };
-    // Like `stopPeer`, it waits directly on that stop, so that the calls keep their order.
-    return this.#stopping.get(id)?.then(start, start) ?? start();
+    return this.#stops.after(id, start);
   }
 
   /** Stops a peer. A leader hands over first. */
   stopPeer(id: PeerId): Promise<void> {
-    const peer = this.peer(id);
-    const { leadership } = this.membership;
-    let stopping = this.#stopping.get(id);
-    if (stopping !== undefined) return stopping.finally(() => this.stopPeer(id));
-    if (leadership.leader !== id) return peer.stop();
-    stopping = leadership
-      .handOver(id)
-      .then(() => peer.stop())
-      .finally(() => this.#stopping.delete(id));
-    this.#stopping.set(id, stopping);
-    return stopping;
+    return this.#stops.stop(id);
   }
 
   /** Changes the injected faults, and emits an event for each peer whose set of reachable peers has changed. */
   changeFaults(change: (faults: FaultTable) => void): void {
-    const before = this.#reach();
-    change(this.#faults);
+    const events = changeReach(this.#faults, [...this.#peers.keys()], change);
     this.#network.updateLinks();
     this.endQuiescence();
-    for (const [peer, peers] of this.#reach()) {
-      if (before.get(peer)?.join() !== peers.join()) this.#emit({ type: "reach", peer, peers });
-    }
+    for (const event of events) this.#emit(event);
   }
 
   /** Wakes the cluster, so that it reacts to a change as quickly as if it had not been asleep. */
   endQuiescence(): void {
     if (this.#data.settings.quiesce) for (const peer of this.#peers.values()) peer.deliver({ kind: "wake" }, []);
-  }
-
-  #reach(): Map<PeerId, readonly PeerId[]> {
-    const ids = [...this.#peers.keys()];
-    const isOpen = (from: PeerId, to: PeerId) => from !== to && this.#faults.rule(from, to)?.blocked !== true;
-    return new Map(ids.map((from) => [from, ids.filter((to) => isOpen(from, to))]));
   }
 
   counters(): Counters {
