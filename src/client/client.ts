@@ -38,7 +38,7 @@ export interface Backend extends ProposerEvents {
   /** See `SessionHost.restarts`. */
   readonly restarts?: Restarts;
   /** Replaces the real delay of `SessionHost.pause`. */
-  pause?(ms: number): Promise<void>;
+  pause?(ms: number, signal: AbortSignal): Promise<void>;
   /** Receives the number of readers that have subscribed to the peers' steps, whenever it changes. */
   onWatchers?(count: number): void;
   /** @throws RaftError `ERR_UNKNOWN_PEER` if there is no such peer. */
@@ -155,8 +155,8 @@ export class Client implements SessionHost {
     return call;
   }
 
-  pause(ms: number): Promise<void> {
-    return this.#backend.pause?.(ms) ?? delay(ms);
+  pause(ms: number, signal: AbortSignal): Promise<void> {
+    return this.#backend.pause?.(ms, signal) ?? delay(ms);
   }
 
   events(options: EventsOptions): ClusterEvents {

@@ -31,7 +31,7 @@ export interface SessionHost {
   /** Receives the warnings about unknown options. */
   readonly warn: Warn;
   /** Waits between two attempts of a caller that polls. */
-  pause(ms: number): Promise<void>;
+  pause(ms: number, signal: AbortSignal): Promise<void>;
   /** Overrides defaults with a caller's options. @throws RaftError `ERR_INVALID_OPTION`, `ERR_UNKNOWN_PEER` */
   queryOptions(defaults: CallOptions, input: QueryInput): CallOptions;
   /** @throws RaftError `ERR_INVALID_COMMAND` if the query cannot be encoded. */

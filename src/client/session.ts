@@ -76,8 +76,8 @@ export class Session {
   }
 
   /** @internal See `SessionHost.pause`. */
-  pause(ms: number): Promise<void> {
-    return this.#host.pause(ms);
+  pause(ms: number, signal: AbortSignal): Promise<void> {
+    return this.#host.pause(ms, signal);
   }
 
   /** @internal See `dropResults`. It concerns all sessions of the cluster. */

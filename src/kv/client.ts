@@ -104,7 +104,7 @@ export class KvClient {
         // If all of them were removed, the watch ends with the error of a query to one.
         return remaining.length > 0 ? remaining : (via ?? peers);
       },
-      pause: (ms) => this.#session.pause(ms),
+      pause: (ms, signal) => this.#session.pause(ms, signal),
       positions: new Positions(cluster.cluster),
       stopped: new StoppedWatches(),
     };

@@ -61,8 +61,8 @@ export interface Watcher {
   readonly restarts?: Restarts | undefined;
   /** The peers that the watch may query now. */
   readonly via: () => readonly PeerId[];
-  /** Waits before a retry. Default: in real time. */
-  readonly pause?: (ms: number) => Promise<void>;
+  /** Waits before a retry. The signal is aborted when the watch ends. Default: in real time. */
+  readonly pause?: (ms: number, signal: AbortSignal) => Promise<void>;
   readonly positions: Positions;
   readonly stopped: StoppedWatches;
 }
@@ -248,7 +248,7 @@ class Watch {
       return await this.#watcher.session.read<Answer>(query, { ...options, signal: this.#ended.signal });
     } catch (error) {
       if (!(error instanceof RaftError) || (!this.#isOver && FATAL_CODES.includes(error.code))) throw error;
-      if (!this.#isOver) await (this.#watcher.pause ?? delay)(RETRY_DELAY_MS);
+      if (!this.#isOver) await (this.#watcher.pause?.(RETRY_DELAY_MS, this.#ended.signal) ?? delay(RETRY_DELAY_MS));
       return error.code;
     } finally {
       forgetAbort(signal, this.end);

@@ -9,6 +9,8 @@ import { LabError } from "./lab-error.ts";
 /** How many bytes of results are kept for the peers that apply a command later. The oldest are dropped first. */
 const MAX_KEPT_BYTES = 64 << 20;
 
+const ADVICE = "Run the test on simulateCluster, which replays the log to find the cause.";
+
 /** A command's outcome on one peer. */
 interface Report {
   readonly peer: PeerId;
@@ -37,7 +39,7 @@ export class AppliedResults {
       `The command ${inspectShort(command)} at index ${index} ${mismatch.one} on ${first.peer}, but ` +
         `${mismatch.other} on ${report.peer}${again}.`,
       mismatch.detail,
-      likelyCause(first, report),
+      possibleCauses(first, report),
     ];
     throw new LabError(lines.filter((line) => line !== "").join("\n"));
   }
@@ -82,19 +84,20 @@ function contentOf(outcome: TracedOutcome): Applied | string {
   }
 }
 
-/** Peers that began at the same entry have been given the same calls, so only `apply` can have set them apart. */
-function likelyCause(one: Report, other: Report): string {
+/** Unlike the simulator, threads have no replays that could show the cause, so this names the suspects. */
+function possibleCauses(one: Report, other: Report): string {
   const [earlier, later] = one.outcome.restoredAt <= other.outcome.restoredAt ? [one, other] : [other, one];
   const { restoredAt } = later.outcome;
   if (restoredAt === earlier.outcome.restoredAt) {
     return (
-      `The cause is nondeterminism: both applied the same commands, from index ${restoredAt + 1} on. ` +
-      "A result may depend only on the state, the command and the context."
+      `Both applied the same commands, from index ${restoredAt + 1} on. Possible causes are nondeterminism in apply, ` +
+      `and a query or a snapshot() that changes the state. ${ADVICE}`
     );
   }
   return (
-    `The likely cause is the snapshot: ${later.peer} was restored from its state at index ${restoredAt}, whereas ` +
+    `One possible cause is the snapshot: ${later.peer} was restored from its state at index ${restoredAt}, whereas ` +
     `${earlier.peer} had applied that entry itself. Check that snapshot() and restore() keep every field and the ` +
-    "order of collections, or that a durable state machine rebuilds its fields in opened()."
+    "order of collections, or that a durable state machine rebuilds its fields in opened(). " +
+    `Others are nondeterminism in apply, and a query that changes the state. ${ADVICE}`
   );
 }

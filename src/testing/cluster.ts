@@ -2,7 +2,8 @@ import { Supervisor, type SupervisorOf } from "../actors/supervisor.ts";
 import { invalidOption } from "../base/invalid-option.ts";
 import type { Trace } from "../options/settings.ts";
 import type { SupervisorOptions } from "../options/supervisor-options.ts";
-import { checkCompareResults } from "./compare-results-option.ts";
+import { clusterEnding } from "./cluster-ending.ts";
+import { checkCompareResults, traceFor } from "./compare-results-option.ts";
 import { type LabHelpers, labHelpers } from "./lab-helpers.ts";
 import type { MachineClass, TestClusterOf } from "./test-cluster.ts";
 import { ClusterWatch } from "./watch.ts";
@@ -40,17 +41,15 @@ export async function spawnCluster(options: ClusterOptions = {}): Promise<Cluste
   const { compareResults = true, trace: wanted = "applied", quiesce = false, ...rest } = options;
   checkCompareResults(compareResults, rest);
   refuseClass(options.machine);
-  const trace = compareResults && wanted === "applied" ? "results" : wanted;
+  const trace = traceFor(wanted, compareResults);
   const supervisor = await Supervisor.start({ restart: false, ...rest, trace, quiesce });
   const watch = new ClusterWatch(options.restart !== undefined && options.restart !== false, compareResults);
   const following = watch.follow(supervisor.events({ maxUnread: Number.POSITIVE_INFINITY }));
-  const stop = async () => {
-    await watch.settle();
+  const ending = clusterEnding(watch, supervisor.peers, async () => {
     await Supervisor.prototype.stop.call(supervisor);
     await following;
-    watch.check();
-  };
-  const cluster = Object.assign(supervisor, { ...labHelpers(supervisor, watch), stop });
+  });
+  const cluster = Object.assign(supervisor, labHelpers(supervisor, watch), ending);
   try {
     // For a peer that is already up, `start()` resolves at once.
     await Promise.all(supervisor.peers.map((peer) => peer.start()));

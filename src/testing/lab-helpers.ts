@@ -3,6 +3,7 @@ import type { Faults } from "../actors/fault-control.ts";
 import type { Peer } from "../actors/peer-handle.ts";
 import type { PeerStatus } from "../actors/shared/status-table.ts";
 import type { Counters } from "../actors/transport/network.ts";
+import { deferred } from "../base/deferred.ts";
 import { RaftError } from "../base/errors.ts";
 import { lenientOptions, type Warn } from "../base/option-names.ts";
 import type { PeerId } from "../raft/message.ts";
@@ -117,7 +118,10 @@ export interface LabHelpers {
   rpcCount(id?: PeerId): Promise<number>;
   /** Returns the cluster's totals since it started. */
   totals(): Promise<Totals>;
-  /** Stops the cluster. @throws LabError if the cluster has failed. */
+  /**
+   * Stops the cluster. So does `await using`, which throws the failure only if no call has thrown it yet.
+   * @throws LabError if the cluster has failed.
+   */
   stop(): Promise<void>;
 }
 
@@ -165,11 +169,13 @@ export function labHelpers<Handle extends LabPeer>(
   async function begin(id: PeerId, command: unknown): Promise<Began | undefined> {
     watch.check();
     const peer = cluster.peer(id);
-    const began = await new Promise<Began | undefined>((resolve, reject) => {
-      const settled = (error?: unknown) =>
-        error === undefined || isRefusal(error) ? resolve(undefined) : reject(error);
-      peer.propose(command, { onAppended: resolve }).then(() => settled(), settled);
-    });
+    const appended = deferred<Began>();
+    const proposed = peer.propose(command, { onAppended: appended.resolve }).then(
+      () => undefined,
+      (error: unknown) => (isRefusal(error) ? undefined : Promise.reject(error)),
+    );
+    const began = await Promise.race([appended.promise, proposed]);
+    proposed.catch((error: unknown) => watch.onIgnored(error));
     if (began !== undefined) watch.leads(id, began.term);
     return began;
   }

@@ -16,8 +16,6 @@ interface WatchOptions {
   readonly clock?: Clock;
   /** The last line of every failure's message, which says how to repeat the run. */
   readonly postscript?: string;
-  /** Called with the first failure. */
-  readonly onFailure?: (error: LabError) => void;
 }
 
 /**
@@ -32,6 +30,8 @@ export class ClusterWatch {
   readonly #leaders = new Map<number, PeerId>();
   readonly #waiting = new Set<() => void>();
   #failure: LabError | undefined;
+  /** How many of the test's calls have thrown the failure. */
+  #throws = 0;
 
   /** @param mayCrash whether unexpected crashes are allowed. */
   constructor(mayCrash: boolean, comparesResults = true, options: WatchOptions = {}) {
@@ -54,14 +54,14 @@ export class ClusterWatch {
     this.#wake();
   }
 
-  /** Records a failure. Only the first is kept, since it usually causes the others. */
-  fail(error: LabError): void {
+  /** Records a failure. Only the first is kept, since it usually causes the others. @returns that one. */
+  fail(error: LabError): LabError {
     if (this.#failure === undefined) {
       const isComplete = this.#options.postscript === undefined;
       this.#failure = isComplete ? error : this.error(error.message, { cause: error.cause });
-      this.#options.onFailure?.(this.#failure);
     }
     this.#wake();
+    return this.#failure;
   }
 
   /** Creates the error for an expectation that the cluster has not met. */
@@ -72,7 +72,28 @@ export class ClusterWatch {
 
   /** @throws LabError if the cluster has failed. */
   check(): void {
-    if (this.#failure !== undefined) throw this.#failure;
+    if (this.#failure === undefined) return;
+    this.onThrown(this.#failure);
+    throw this.#failure;
+  }
+
+  get failure(): LabError | undefined {
+    return this.#failure;
+  }
+
+  /** Whether the failure has reached the test. */
+  get wasThrown(): boolean {
+    return this.#throws > 0;
+  }
+
+  /** A call has rejected with this error. */
+  onThrown(error: unknown): void {
+    if (error !== undefined && error === this.#failure) this.#throws++;
+  }
+
+  /** Undoes `onThrown`, for a call whose error does not reach the test. */
+  onIgnored(error: unknown): void {
+    if (error !== undefined && error === this.#failure) this.#throws--;
   }
 
   /**

@@ -43,14 +43,14 @@ describe("The results of a command", () => {
     expect(failure(returned({ token: 2 }), returned({ token: 1 }))?.split("\n")).toEqual([
       "The command 'go' at index 1 returned { token: 2 } on p1, but returned { token: 1 } on p2.",
       "They first differ in .token: 2 and 1.",
-      expect.stringMatching(/^The cause is nondeterminism/),
+      expect.stringMatching(/^Both applied.*Possible causes are nondeterminism.*a query/),
     ]);
   });
 
   it("point to the snapshot of the peer that was restored last, whichever reports first", () => {
     expect(failure(returned(1, 7), returned(2))).toMatch(/cause is the snapshot: p1 .* index 7/);
     expect(failure(returned(1, 3), returned(2, 7))).toMatch(/cause is the snapshot: p2 .* index 7/);
-    expect(failure(returned(1, 7), returned(2, 7))).toMatch(/cause is nondeterminism/);
+    expect(failure(returned(1, 7), returned(2, 7))).toMatch(/causes are nondeterminism/);
   });
 
   it("are compared with those of the peer's earlier incarnation", () => {

@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { inspect, isDeepStrictEqual } from "node:util";
 import { decodeWithin, packTransient } from "../../machine/codec.ts";
+import { replicaLocal } from "../../machine/replica-local.ts";
 import { joinRows, type RowPlace } from "../../machine/rows.ts";
 import type { Cell, Cells, WritableCells } from "./cells.ts";
 import { type ChangeHistory, sizeOf } from "./change-history.ts";
@@ -118,7 +119,7 @@ export function answer(cells: Cells, query: KeyValueQuery, history: ChangeHistor
       }
       checkText("changes", "prefix", prefix);
       const fits = key === undefined ? (other: string) => other.startsWith(prefix) : (other: string) => other === key;
-      return told === undefined ? history.since(after, fits, MAX_PAGE) : history.part(after, told, fits);
+      return replicaLocal(told === undefined ? history.since(after, fits, MAX_PAGE) : history.part(after, told, fits));
     }
     case "size":
       return cells.size;

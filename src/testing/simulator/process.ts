@@ -2,6 +2,7 @@ import { Driver, type DriverOptions } from "../../actors/peer/driver.ts";
 import { timingOf } from "../../actors/peer/timing.ts";
 import type { RaftFactory } from "../../actors/recording/traced-raft.ts";
 import { arrived, type Delivery, type Packet, packetOf } from "../../actors/transport/wire.ts";
+import type { RaftError } from "../../base/errors.ts";
 import { hashSeed, seededRandom } from "../../base/random.ts";
 import type { ChannelReply, ChannelRequest } from "../../client/protocol.ts";
 import type { Role } from "../../raft/state.ts";
@@ -28,7 +29,12 @@ export interface ArmedCrash {
 }
 
 /** What a process reports besides its replies, and to whom. */
-export type Reports = Pick<DriverOptions, "trace" | "onSnapshot" | "onSnapshotFailed">;
+export interface Reports extends Pick<DriverOptions, "trace" | "onSnapshot" | "onSnapshotFailed"> {
+  /** See `DriverOptions.publish`. */
+  publish(process: Process): void;
+  /** The state machine has ended the process, or prevented its start. */
+  onMachineFailed(error: RaftError): void;
+}
 
 /** The environment of a process. */
 export interface ProcessOptions {
@@ -46,7 +52,7 @@ export interface ProcessOptions {
   /** Omitted when `contact` is. */
   readonly preVotes?: PreVotes;
   readonly createRaft: RaftFactory | undefined;
-  /** Default: it traces nothing, and a failed snapshot is a violation. */
+  /** Default: it traces nothing, and a failed snapshot or restore is a violation. */
   readonly reports?: Reports | undefined;
   readonly ambush?: RareCrashes | undefined;
   /** Called before each command is applied. */
@@ -133,7 +139,10 @@ export class Process implements Subject {
           if (call === "apply") this.at("after apply");
         },
       },
-      publish: () => this.at("before reply"),
+      publish: () => {
+        this.at("before reply");
+        reports?.publish(this);
+      },
       snapshotEvery: plan.snapshotEvery,
       chunkBytes: plan.chunkBytes,
       maxPendingBytes: plan.maxPendingBytes,

@@ -332,10 +332,11 @@ export class SimPeer {
   #onError(process: Process | undefined, error: unknown): void {
     this.#elapsed = 0;
     this.#isBusy = false;
-    const { checker, onDeath } = this.#options;
+    const { checker, onDeath, reports } = this.#options;
     const isKilled = (thrown: unknown): thrown is Killed => thrown instanceof Killed;
     const cause = error instanceof RaftError && isKilled(error.cause) ? error.cause : error;
-    if (!isKilled(cause) && !this.#isExpected(cause)) {
+    const isReported = reports !== undefined && cause instanceof RaftError && cause.code.startsWith("ERR_MACHINE_");
+    if (!isKilled(cause) && !isReported && !this.#isExpected(cause)) {
       checker.broken(process ?? { id: this.id, incarnation: this.starts }, cause);
     }
     if (process !== undefined && process === this.lingering) {
@@ -345,6 +346,7 @@ export class SimPeer {
     this.process = undefined;
     if (process !== undefined) this.#markDead(process);
     onDeath({ process, role: process?.role ?? "follower", point: isKilled(cause) ? cause.point : "disk" });
+    if (isReported) reports.onMachineFailed(cause);
   }
 
   /** Whether a fault of this peer's disk explains the error. */

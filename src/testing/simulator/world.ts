@@ -59,8 +59,6 @@ export interface WorldOptions {
   readonly compareResults?: boolean | undefined;
   /** Whether equal states must have equal snapshots, as those of the built-in machines must. Default: false. */
   readonly exactSnapshots?: boolean | undefined;
-  /** Called with each encoded query that a replica has just answered. Whether others may answer otherwise. Default: no. */
-  readonly mayDiffer?: ((query: Uint8Array) => boolean) | undefined;
   readonly next: NextStep;
   /**
    * Creates the algorithm for each incarnation of a peer, which `options.id` and `options.incarnation` identify. With a

@@ -1,11 +1,11 @@
+import { forgetAbort, whenAborted } from "../../base/abort.ts";
 import { sleep } from "../../base/clock.ts";
-import type { Outcome } from "../../base/deferred.ts";
+import { deferred, type Outcome } from "../../base/deferred.ts";
 import { RaftError } from "../../base/errors.ts";
 import type { Call } from "../../client/call.ts";
 import type { Proposer } from "../../client/proposer.ts";
-import { clearInterval, setInterval } from "../../timers.ts";
 import { LabError } from "../lab-error.ts";
-import { type Awaited, GRACE_MS, type VirtualTime } from "./virtual-time.ts";
+import type { Awaited, VirtualTime } from "./virtual-time.ts";
 
 /** A watch stops polling when nothing has changed for this long. In that time it has asked every peer several times. */
 const IDLE_WATCH_MS = 40_000;
@@ -15,6 +15,7 @@ export class AwaitedCalls {
   readonly #time: VirtualTime;
   readonly #proposer: Proposer;
   readonly #seed: number;
+  readonly #onThrown: (error: Error) => void;
   readonly #controls = new Map<Outcome<never>, number>();
   /** The watches that wait for a change. They do not keep time moving. */
   readonly #idle = new Set<Outcome<void>>();
@@ -23,7 +24,9 @@ export class AwaitedCalls {
   #changedAt = 0;
   #ended: Error | undefined;
 
-  constructor(time: VirtualTime, proposer: Proposer, seed: number) {
+  /** @param onThrown called for each call that is rejected with the error given to `end`. */
+  constructor(time: VirtualTime, proposer: Proposer, seed: number, onThrown: (error: Error) => void) {
+    this.#onThrown = onThrown;
     this.#time = time;
     this.#proposer = proposer;
     this.#seed = seed;
@@ -49,7 +52,9 @@ export class AwaitedCalls {
 
   /** @throws the error given to `end`. */
   check(): void {
-    if (this.#ended !== undefined) throw this.#ended;
+    if (this.#ended === undefined) return;
+    this.#onThrown(this.#ended);
+    throw this.#ended;
   }
 
   /** Keeps time moving until `begin` settles the outcome. */
@@ -68,7 +73,7 @@ export class AwaitedCalls {
 
   /** The client is about to admit a call. */
   onCall(call: Call): void {
-    if (this.#ended instanceof LabError) rejectWith(call, this.#ended);
+    if (this.#ended instanceof LabError) this.#reject(call, this.#ended);
     else this.#time.wake();
     const { signal } = call.options;
     if (signal === undefined || this.#signals.has(signal)) return;
@@ -83,39 +88,43 @@ export class AwaitedCalls {
   }
 
   /** The pause between two attempts of a watch, which would otherwise keep time moving forever. */
-  async pause(ms: number): Promise<void> {
-    if (this.#ended instanceof LabError) throw this.#ended;
+  async pause(ms: number, signal: AbortSignal): Promise<void> {
+    if (this.#ended instanceof LabError) this.check();
     if (this.#ended !== undefined) return;
-    if (this.#time.now - this.#changedAt >= IDLE_WATCH_MS) await this.#untilChange();
+    if (this.#time.now - this.#changedAt >= IDLE_WATCH_MS) await this.#untilChange(signal);
+    if (signal.aborted) return;
     await this.hold<void>(({ resolve, reject }) => sleep(this.#time.background, ms).then(resolve, reject));
   }
 
   /** Rejects everything that is awaited, now and later. The client rejects its own calls when it is stopped. */
   end(error: Error): void {
     this.#ended ??= error;
-    if (error instanceof LabError) for (const call of this.#calls()) rejectWith(call, error);
-    for (const { reject } of [...this.#controls.keys(), ...this.#idle]) reject(error);
+    if (error instanceof LabError) for (const call of this.#calls()) this.#reject(call, error);
+    for (const { reject } of [...this.#controls.keys(), ...this.#idle]) {
+      this.#onThrown(error);
+      reject(error);
+    }
     this.#time.wake();
   }
 
-  /** Rejects if time stands still for long, since the test then awaits nothing that could cause a change. */
-  async #untilChange(): Promise<void> {
-    let outcome!: Outcome<void>;
-    const changed = new Promise<void>((resolve, reject) => {
-      outcome = { resolve, reject };
-    });
-    let seen = this.#time.now;
-    const timer = setInterval(() => {
-      if (this.#time.now === seen) outcome.reject(this.#hopeless());
-      seen = this.#time.now;
-    }, GRACE_MS).unref();
-    this.#idle.add(outcome);
+  /** There is no limit, since the test may await something real for any time before it changes a key. */
+  async #untilChange(signal: AbortSignal): Promise<void> {
+    const changed = deferred();
+    this.#idle.add(changed);
+    whenAborted(signal, changed.resolve);
     try {
-      await changed;
+      await changed.promise;
     } finally {
-      clearInterval(timer);
-      this.#idle.delete(outcome);
+      forgetAbort(signal, changed.resolve);
+      this.#idle.delete(changed);
     }
+  }
+
+  /** Settles the caller's promise first, since the client passes on only RaftErrors. */
+  #reject(call: Call, error: LabError): void {
+    if (call.weight === 0 || call.reject === undefined) return;
+    this.#onThrown(error);
+    (call.reject as (error: Error) => void)(error);
   }
 
   /** A session's own commands have no caller. */
@@ -127,9 +136,4 @@ export class AwaitedCalls {
     const message = `the call has no deadline, and cannot succeed unless the test changes something (seed ${this.#seed})`;
     return new RaftError("ERR_TIMEOUT", message);
   }
-}
-
-/** Settles the caller's promise first, since the client passes on only RaftErrors. */
-function rejectWith(call: Call, error: LabError): void {
-  if (call.weight > 0) (call.reject as ((error: Error) => void) | undefined)?.(error);
 }

@@ -1,5 +1,6 @@
 import type { Faults } from "../../actors/fault-control.ts";
 import { Peer } from "../../actors/peer-handle.ts";
+import { collectMetrics } from "../../actors/peer-metrics.ts";
 import type { Counters } from "../../actors/transport/network.ts";
 import { sleep } from "../../base/clock.ts";
 import type { Outcome } from "../../base/deferred.ts";
@@ -10,8 +11,10 @@ import { messageOf } from "../../base/thrown.ts";
 import { BaseEngine } from "../../client/base-engine.ts";
 import type { QueryOptions } from "../../client/call-options.ts";
 import { findPeer } from "../../client/client.ts";
+import type { Metric } from "../../monitoring/metrics.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { virtualClocks } from "../cluster-clocks.ts";
+import { clusterEnding } from "../cluster-ending.ts";
 import { inspectShort } from "../inspect-short.ts";
 import { LabError } from "../lab-error.ts";
 import { labHelpers } from "../lab-helpers.ts";
@@ -45,13 +48,15 @@ class VirtualCluster extends BaseEngine {
   readonly clock: ClusterClock;
   readonly #backend: SimulatedPeers;
   readonly #watch: ClusterWatch;
-  readonly #following: Promise<void>;
-  #stopped: Promise<void> | undefined;
+  readonly #ending: ReturnType<typeof clusterEnding>;
   readonly #looks: Looks;
 
   constructor(settings: ClusterSettings) {
     const { seed } = settings;
-    const backend = new SimulatedPeers(settings, (violation) => this.#watch.fail(failureOf(violation)));
+    const backend = new SimulatedPeers(settings, {
+      onViolation: (violation) => this.#watch.fail(failureOf(violation)),
+      onThrown: (error) => this.#watch.onThrown(error),
+    });
     super(backend.client);
     const { time, awaited } = backend;
     this.#backend = backend;
@@ -63,7 +68,7 @@ class VirtualCluster extends BaseEngine {
     this.peers = settings.peers.map((id) => this.#handleOf(id));
     this.clock = {
       now: time.clock.wall,
-      async advance(ms) {
+      advance: async (ms) => {
         if (!(typeof ms === "number" && ms >= 0 && Number.isSafeInteger(Math.ceil(time.clock.wall() + ms)))) {
           throw invalidOption("ms", "a finite number of milliseconds, 0 or more", ms);
         }
@@ -71,15 +76,20 @@ class VirtualCluster extends BaseEngine {
         await awaited
           .hold<void>(({ resolve }) => sleep(time.clock, ms, ended.signal).then(resolve))
           .finally(() => ended.abort());
+        this.#watch.check();
       },
     };
     // The world's checker compares the results.
     this.#watch = new ClusterWatch(settings.restart !== false, false, {
       clock: time.clock,
       postscript: `The seed is ${seed}. To repeat the run, set FLOTILLA_SEED=${seed}, or pass it as the option seed.`,
-      onFailure: (error) => backend.halt(error),
     });
-    this.#following = this.#watch.follow(this.events({ maxUnread: Number.POSITIVE_INFINITY }));
+    const following = this.#watch.follow(this.events({ maxUnread: Number.POSITIVE_INFINITY }));
+    this.#ending = clusterEnding(this.#watch, this.peers, async () => {
+      backend.checkAtEnd();
+      await backend.client.stop(new RaftError("ERR_STOPPED", "the supervisor was stopped"));
+      await following;
+    });
   }
 
   peer(id: PeerId): Peer {
@@ -98,9 +108,20 @@ class VirtualCluster extends BaseEngine {
     return this.#looks.take("counters", () => this.#backend.counters());
   }
 
+  override metrics(): Promise<readonly Metric[]> {
+    const backend = this.#backend;
+    return this.#looks.take("metrics", () => {
+      const statuses = this.peers.map(({ id }) => backend.status(id));
+      return collectMetrics({ ...this.metricSources(), network: backend.counters(), statuses });
+    });
+  }
+
   stop(): Promise<void> {
-    this.#stopped ??= this.#stop();
-    return this.#stopped;
+    return this.#ending.stop();
+  }
+
+  override [Symbol.asyncDispose](): Promise<void> {
+    return this.#ending[Symbol.asyncDispose]();
   }
 
   /** The lab's helpers, to be assigned to the cluster. */
@@ -131,14 +152,6 @@ class VirtualCluster extends BaseEngine {
       rpcCount: look(helpers.rpcCount),
       totals: look(helpers.totals),
     };
-  }
-
-  async #stop(): Promise<void> {
-    await this.#watch.settle();
-    this.#backend.checkAtEnd();
-    await this.#backend.client.stop(new RaftError("ERR_STOPPED", "the supervisor was stopped"));
-    await this.#following;
-    this.#watch.check();
   }
 
   #handleOf(id: PeerId): Peer {

@@ -5,7 +5,7 @@ import { factoryOf, importDefaultClass } from "../../machine/load.ts";
 import type { AnyStateMachine, StateMachineClass } from "../../machine/state-machine.ts";
 import { type ParsedOptions, parseOptions } from "../../options/supervisor-options.ts";
 import { DEFAULT_LIMITS } from "../../raft/options.ts";
-import { checkCompareResults } from "../compare-results-option.ts";
+import { checkCompareResults, traceFor } from "../compare-results-option.ts";
 import type { SimulatedClusterOptions } from "../simulated-cluster.ts";
 import type { Plan } from "../simulator/plan.ts";
 
@@ -52,7 +52,12 @@ export async function settingsOf(given: SimulatedClusterOptions): Promise<Cluste
   const parsed = parseOptions({ ...options, machine: checked, seed, restart, quiesce, trace });
   if (parsed.trace === false) throw invalidOption("trace", 'true or "applied"', false);
   const { module, options: argument } = parsed.machine;
-  const settings = { ...parsed, compareResults, isCustom: module !== undefined };
+  const settings = {
+    ...parsed,
+    trace: traceFor(parsed.trace, compareResults),
+    compareResults,
+    isCustom: module !== undefined,
+  };
   if (module === undefined) return { ...settings, createMachine: () => new KeyValueMap() };
   const Machine = isClass ? (spec.module as StateMachineClass) : await importDefaultClass(module, []);
   const name = isClass ? `the class ${Machine.name || "without a name"}` : module;

@@ -1,14 +1,21 @@
-import type { PeerAction } from "../../actors/peer-handle.ts";
-import type { PeerState, PeerStatus } from "../../actors/shared/status-table.ts";
+import { handleAdminRequest } from "../../actors/peer/admin-requests.ts";
+import type { AdminAnswer, AdminRequest } from "../../actors/shared/protocol.ts";
+import type { PeerState, StatusTable } from "../../actors/shared/status-table.ts";
+import {
+  INITIAL,
+  type LifecycleInput,
+  type LifecycleState,
+  transition,
+} from "../../actors/supervision/lifecycle-state.ts";
 import type { Network } from "../../actors/transport/network.ts";
-import type { Outcome } from "../../base/deferred.ts";
+import { deferred, type Outcome } from "../../base/deferred.ts";
+import { errorData, fromErrorData } from "../../base/error-data.ts";
 import { RaftError } from "../../base/errors.ts";
 import type { Port } from "../../client/channel.ts";
 import type { Client } from "../../client/client.ts";
 import type { ChannelReply } from "../../client/protocol.ts";
-import type { ClusterEvent } from "../../monitoring/cluster-event.ts";
-import { majority } from "../../raft/quorum.ts";
-import { RestartPolicy } from "../../threads/restarter.ts";
+import type { EventData } from "../../monitoring/cluster-event.ts";
+import { Restarter } from "../../threads/restarter.ts";
 import { Draw } from "../simulator/draw.ts";
 import type { Process } from "../simulator/process.ts";
 import { orderedStream, type Stream } from "../simulator/sim-app.ts";
@@ -19,6 +26,8 @@ import type { VirtualTime } from "./virtual-time.ts";
 
 /** The shortest and the longest delay of a message on a link without faults. */
 export const LATENCY_MS = [0.02, 0.2] as const;
+/** How long a start takes until the store is opened. A stop or a crash that follows at once interrupts it. */
+const SPAWN_MS = 1;
 
 interface Environment {
   readonly settings: ClusterSettings;
@@ -26,10 +35,14 @@ interface Environment {
   readonly time: VirtualTime;
   readonly network: Network;
   readonly client: Client;
+  readonly statusTable: StatusTable;
+  readonly emit: (event: EventData) => void;
+  /** Runs code that may call the state machine or fail a check. */
+  readonly inWorld: (action: () => void) => void;
 }
 
 /**
- * Supervises one peer of the world, as `PeerLifecycle` does a thread. Its actions run within events of the world. What it
+ * Supervises one peer of the world, as `PeerLifecycle` does a thread: with the same methods, states and restarter. What it
  * tells the client arrives in order, between slices.
  */
 export class SimulatedPeer {
@@ -37,177 +50,208 @@ export class SimulatedPeer {
   readonly #environment: Environment;
   readonly #toClient: Stream;
   readonly #fromClient: Stream;
-  /** The latest process, which may be dead. */
-  #last: Process | undefined;
-  #policy: RestartPolicy | undefined;
-  #cancelRestart = () => {};
-  #isGivenUp = false;
+  readonly #restarter: Restarter;
+  #state: LifecycleState = INITIAL;
+  /** Settles when the latest start has succeeded or failed. */
+  #up = deferred();
+  #cancelSpawn = () => {};
+  #isWatched = false;
   /** The calls of `snapshot` that the current process has not answered. */
   readonly #snapshots = new Set<Outcome<number>>();
 
   constructor(peer: SimPeer, environment: Environment) {
     this.#peer = peer;
     this.#environment = environment;
-    const draw = new Draw(environment.settings.seed, "channel", peer.id);
-    this.#toClient = orderedStream(environment.world.queue, () => draw.between(LATENCY_MS));
-    this.#fromClient = orderedStream(environment.world.queue, () => draw.between(LATENCY_MS));
+    const { settings, world, time, statusTable, emit } = environment;
+    const draw = new Draw(settings.seed, "channel", peer.id);
+    this.#toClient = orderedStream(world.queue, () => draw.between(LATENCY_MS));
+    this.#fromClient = orderedStream(world.queue, () => draw.between(LATENCY_MS));
+    this.#restarter = new Restarter({
+      id: peer.id,
+      restart: settings.restart,
+      clock: time.background,
+      emit,
+      isElecting: () => statusTable.isElecting(peer.id),
+      giveUp: (error) => this.#giveUp(error),
+      launch: () => this.#spawn(),
+    });
   }
 
-  get status(): PeerStatus {
-    const { id, isUp } = this.#peer;
-    const raft = this.#last?.raft;
-    return {
-      id,
-      state: this.#state,
-      isLearner: false,
-      role: (isUp && raft?.role) || "follower",
-      currentTerm: raft?.currentTerm ?? 0,
-      votedFor: raft?.votedFor,
-      leader: isUp ? raft?.leader : undefined,
-      commitIndex: raft?.commitIndex ?? 0,
-      lastApplied: this.#last?.lastApplied ?? 0,
-      firstIndex: raft?.log.firstIndex ?? 0,
-      lastIndex: raft?.log.lastIndex ?? 0,
-      snapshotIndex: raft?.snapshot?.index ?? 0,
-      logBytes: raft?.log.bytes ?? 0,
-      incarnation: this.#last?.incarnation ?? 0,
-    };
+  get isUp(): boolean {
+    return this.#environment.statusTable.status(this.#peer.id).state === "up";
   }
 
-  get #state(): PeerState {
-    if (this.#peer.isUp) return this.#peer.isPaused ? "paused" : "up";
-    return this.#isGivenUp ? "given-up" : "down";
+  get isStarting(): boolean {
+    return this.#state.kind === "running" && this.#state.phase !== "up";
   }
 
-  /** Performs an action of `Peer`. It settles once the client knows of its effects. */
-  control(action: PeerAction, outcome: Outcome<void>): void {
+  get electionTimeoutMs(): number | undefined {
+    return this.#peer.process?.raft.electionMs[1];
+  }
+
+  start(): Promise<void> {
+    if (this.#state.kind !== "running") {
+      this.#restarter.renew();
+      this.#spawn();
+    }
+    return this.#up.promise;
+  }
+
+  crash(): void {
+    this.#terminate("crash");
+  }
+
+  async stop(): Promise<void> {
+    this.#restarter.cancel();
+    if (this.isUp) this.#environment.inWorld(() => this.#peer.process?.driver.writeBack());
+    this.#terminate("stop");
+  }
+
+  async pause(): Promise<void> {
+    await this.#whenUp();
+    this.#peer.isPaused = true;
+    this.#setStatus("paused");
+    this.#environment.emit({ type: "paused", peer: this.#peer.id });
+  }
+
+  resume(): void {
     const peer = this.#peer;
-    const done = () => this.#tell(() => outcome.resolve());
-    switch (action) {
-      case "stopPeer":
-        this.#stop(done);
-        return;
-      case "crash":
-        this.#crash();
-        break;
-      case "startPeer": {
-        const { restart } = this.#environment.settings;
-        if (!peer.isUp && restart !== false) this.#policy = new RestartPolicy(peer.id, restart);
-        this.#start();
-        break;
-      }
-      case "pause":
-        if (!peer.isUp) {
-          this.#tell(() => outcome.reject(this.#down("is not up")));
-          return;
-        }
-        peer.isPaused = true;
-        this.#publish({ type: "paused", peer: peer.id });
-        break;
-      case "resume":
-        if (!peer.isPaused) break;
-        peer.process?.driver.resumed();
-        peer.resume();
-        this.#publish({ type: "resumed", peer: peer.id });
-        break;
-      default:
-        action satisfies never;
-    }
-    done();
+    if (!peer.isPaused) return;
+    peer.process?.driver.resumed();
+    peer.resume();
+    this.#setStatus("up");
+    this.#environment.emit({ type: "resumed", peer: peer.id });
   }
 
-  /** See `Peer.snapshot`. */
-  snapshot(outcome: Outcome<number>): void {
-    if (!this.#peer.isUp) {
-      this.#tell(() => outcome.reject(this.#down("is not up")));
-      return;
-    }
-    const pending: Outcome<number> = {
-      resolve: (index) => this.#snapshots.delete(pending) && this.#tell(() => outcome.resolve(index)),
-      reject: (error) => this.#snapshots.delete(pending) && this.#tell(() => outcome.reject(error)),
-    };
-    this.#snapshots.add(pending);
-    this.#order(({ driver }) => driver.requestSnapshot(pending));
+  async snapshot(): Promise<number> {
+    await this.#whenUp();
+    const snapshot = deferred<number>();
+    this.#snapshots.add(snapshot);
+    this.#order(({ driver }) =>
+      driver.requestSnapshot({
+        resolve: (index) => this.tell(() => snapshot.resolve(index)),
+        reject: (error) => this.tell(() => snapshot.reject(asReceived(error))),
+      }),
+    );
+    return snapshot.promise.finally(() => this.#snapshots.delete(snapshot));
   }
 
-  onSnapshot({ index, bytes }: { readonly index: number; readonly bytes: number }, installed: boolean): void {
-    this.#publish({ type: "snapshot", peer: this.#peer.id, index, bytes, installed });
+  administer(request: AdminRequest, term: number, timeoutMs: number): Promise<AdminAnswer> {
+    return new Promise((resolve) => {
+      this.#environment.time.background.after(timeoutMs, () => resolve("not-leader"));
+      this.#order((process) => {
+        const answer = handleAdminRequest(process.driver, request, term, process.now());
+        this.tell(() => resolve(answer));
+      });
+    });
   }
 
-  onSnapshotFailed(error: RaftError): void {
-    this.#publish({ type: "snapshot-failed", peer: this.#peer.id, error });
+  /** See `Driver.watch`. It applies to later processes too. */
+  watch(isWanted: boolean): void {
+    this.#isWatched = isWanted;
+    this.#order(({ driver }) => driver.watch(isWanted));
   }
 
-  /** Ends the peer permanently, without telling anyone. */
+  /** Ends the peer permanently, and tells the client at once. */
   close(): void {
-    this.#cancelRestart();
+    this.#restarter.cancel();
+    this.#cancelSpawn();
     this.#peer.giveUp();
+    if (this.#state.kind !== "running") return;
+    this.#state = INITIAL;
+    this.#setStatus("down");
+    this.#environment.client.publish({ type: "down", peer: this.#peer.id });
   }
 
-  #start(): void {
+  /** The process has ended, or could not start. @param thrown undefined if that was requested. */
+  onExit(thrown?: RaftError): void {
+    const { network, emit } = this.#environment;
+    const { id: peer, starts } = this.#peer;
+    const error = thrown && asReceived(thrown);
+    // Each start opens the store, but a thread reports its incarnation only once it has loaded the state machine.
+    const isOpening = "phase" in this.#state && this.#state.phase === "opening";
+    const incarnation = isOpening && error?.code !== "ERR_MACHINE_THREW" ? 0 : starts;
+    const state = transition(this.#state, { kind: "exit", peer, code: 1, error, blame: (reason) => reason });
+    this.#state = state;
+    this.#peer.isPaused = false;
+    network.down(peer, incarnation);
+    this.#setStatus("down");
+    if (state.kind === "crashed" || state.kind === "failed") {
+      emit({
+        type: "crash",
+        peer,
+        incarnation,
+        requested: state.requested,
+        error: error && errorData(error, error.code),
+      });
+      if (state.kind === "failed") this.#giveUp(state.error);
+      else this.#restarter.onExit(error, undefined);
+    } else emit({ type: "down", peer });
+    this.#up.reject(error ?? this.#down("was terminated while it was starting"));
+    for (const { reject } of this.#snapshots)
+      this.tell(() => reject(this.#down("exited before its snapshot was complete")));
+  }
+
+  /** Runs a task between slices, after all that the client has been told so far. */
+  tell(task: () => void, at = this.#environment.world.queue.now): void {
+    this.#toClient(at, () => this.#environment.time.emit(task));
+  }
+
+  #spawn(): void {
+    const { time, inWorld } = this.#environment;
+    this.#step({ kind: "spawn" });
+    this.#up = deferred();
+    // Nobody awaits a restart, whose failure is an event.
+    this.#up.promise.catch(() => {});
+    this.#cancelSpawn = time.background.after(SPAWN_MS, () => inWorld(() => this.#open()));
+  }
+
+  #open(): void {
     const peer = this.#peer;
-    if (peer.isUp || peer.isGivenUp) return;
-    this.#cancelRestart();
-    this.#isGivenUp = false;
+    const { network, client, time } = this.#environment;
+    peer.isCold = peer.starts === 0;
     peer.start();
-    // Without faults of the disk, a start either succeeds or throws a violation.
     const { process, id } = peer;
     if (process === undefined) return;
-    const { network, client } = this.#environment;
-    this.#last = process;
+    this.#step({ kind: "progress", phase: "opened" });
     network.up(id, process.incarnation);
     this.#connect(process, (port) => client.proposer.addChannel(id, port));
-    this.#publish({ type: "up", peer: id, incarnation: process.incarnation });
+    process.driver.watch(this.#isWatched);
+    // A peer is up after its first loop iteration.
+    this.#order(() => time.emit(() => process.isDead || this.#onUp(process)));
   }
 
-  #crash(): void {
-    const { process, id } = this.#peer;
-    if (process === undefined) return;
-    const { time, world } = this.#environment;
-    this.#kill(process);
-    this.#publish({ type: "crash", peer: id, incarnation: process.incarnation, requested: true, error: undefined });
-    const decision = this.#policy?.onExit(time.now);
-    if (decision?.action === "give-up") {
-      this.#isGivenUp = true;
-      this.#publish({ type: "given-up", peer: id, error: decision.error });
-    } else if (decision !== undefined) {
-      this.#publish({ type: "restart", peer: id, delayMs: decision.delayMs });
-      this.#cancelRestart = time.background.after(decision.delayMs, () => {
-        world.queue.add(world.queue.now, () => this.#start());
-      });
-    }
+  #onUp({ id, incarnation }: Process): void {
+    this.#step({ kind: "progress", phase: "up" });
+    this.#setStatus("up");
+    this.#environment.emit({ type: "up", peer: id, incarnation });
+    this.#up.resolve();
   }
 
-  /** A leader hands over first, if the others are a majority without it. */
-  #stop(done: () => void): void {
-    const { world, settings } = this.#environment;
-    const { queue } = world;
-    const peer = this.#peer;
-    const { process } = peer;
-    const others = world.peers.filter((other) => other !== peer && other.isUp && !other.isPaused);
-    const handsOver = world.leader === peer && !peer.isPaused && others.length >= majority(world.peers.length);
-    if (handsOver) this.#order(({ driver }) => driver.transferLeadership(undefined));
-    const deadline = queue.now + (handsOver ? 2 * settings.electionMs[1] : 0);
-    const poll = () => {
-      const successor = process?.raft.leader === peer.id ? undefined : process?.raft.leader;
-      const hasDrained = process?.lastApplied === process?.raft.log.lastIndex;
-      if (queue.now < deadline && !(successor !== undefined && hasDrained)) return queue.add(queue.now + 1, poll);
-      if (handsOver && successor !== undefined) this.#publish({ type: "transfer", peer: peer.id, to: successor });
-      this.#cancelRestart();
-      if (peer.process !== undefined) {
-        this.#kill(peer.process);
-        this.#publish({ type: "down", peer: peer.id });
-      }
-      done();
-    };
-    poll();
-  }
-
-  #kill({ id, incarnation }: Process): void {
+  #terminate(kind: "crash" | "stop"): void {
+    if (this.#state.kind !== "running") return;
+    this.#step({ kind });
+    this.#cancelSpawn();
     this.#peer.kill();
-    this.#peer.isPaused = false;
-    this.#environment.network.down(id, incarnation);
-    for (const { reject } of this.#snapshots) reject(this.#down("exited before its snapshot was complete"));
+    this.onExit();
+  }
+
+  #giveUp(error: RaftError): void {
+    this.#setStatus("given-up");
+    this.#environment.emit({ type: "given-up", peer: this.#peer.id, error: errorData(error, error.code) });
+  }
+
+  async #whenUp(): Promise<void> {
+    if (this.#state.kind !== "running") throw this.#down("is not up");
+    await this.#up.promise;
+  }
+
+  #step(input: LifecycleInput): void {
+    this.#state = transition(this.#state, input);
+  }
+
+  #setStatus(state: PeerState): void {
+    this.#environment.statusTable.setState(this.#peer.id, state);
   }
 
   /** Opens the client's channel to a process. `add` gets the client's end before any reply arrives. */
@@ -217,7 +261,7 @@ export class SimulatedPeer {
     const client = world.attach(process, (replies, at) => {
       // The applied commands belong to the machine, which may change them.
       const copies = replies.map((reply) => (reply.kind === "applied" ? structuredClone(reply) : reply));
-      this.#tell(() => {
+      this.tell(() => {
         for (const reply of copies) onReply?.(reply);
       }, at);
     });
@@ -231,7 +275,7 @@ export class SimulatedPeer {
         onReply = undefined;
       },
     };
-    this.#tell(() => add(port));
+    this.tell(() => add(port));
   }
 
   /** Calls `order` in the next loop iteration of the running process. */
@@ -245,13 +289,9 @@ export class SimulatedPeer {
   #down(what: string): RaftError {
     return new RaftError("ERR_PEER_DOWN", `${this.#peer.id} ${what}`);
   }
+}
 
-  #publish(event: ClusterEvent): void {
-    const { client } = this.#environment;
-    this.#tell(() => client.isStopped || client.publish(event));
-  }
-
-  #tell(task: () => void, at = this.#environment.world.queue.now): void {
-    this.#toClient(at, () => this.#environment.time.emit(task));
-  }
+/** An error as it arrives from another thread. */
+function asReceived(error: unknown): RaftError {
+  return fromErrorData(errorData(error, "ERR_MACHINE_THREW"));
 }

@@ -1,22 +1,28 @@
 import type { Faults } from "../../actors/fault-control.ts";
+import { statusReport } from "../../actors/peer/status-report.ts";
 import type { PeerAction, PeerBackend } from "../../actors/peer-handle.ts";
-import type { PeerStatus } from "../../actors/shared/status-table.ts";
+import { createStatusTable, type PeerStatus, StatusTable } from "../../actors/shared/status-table.ts";
+import { Leadership } from "../../actors/supervision/leadership.ts";
+import { changeReach, WAKING_EVENTS } from "../../actors/supervision/peer-events.ts";
+import { PeerStops } from "../../actors/supervision/peer-stops.ts";
 import { ClientNetwork } from "../../actors/transport/client-network.ts";
 import { FaultTable } from "../../actors/transport/faults.ts";
 import { type Counters, Network } from "../../actors/transport/network.ts";
+import { firstRoster } from "../../actors/transport/roster.ts";
 import type { Packet } from "../../actors/transport/wire.ts";
-import type { Outcome } from "../../base/deferred.ts";
+import { errorData } from "../../base/error-data.ts";
 import { RaftError } from "../../base/errors.ts";
 import { unlessThrown } from "../../base/thrown.ts";
 import type { Call } from "../../client/call.ts";
 import type { Proposed, ProposeOptions, QueryOptions } from "../../client/call-options.ts";
 import { type Backend, Client, findPeer } from "../../client/client.ts";
-import { decodeWithin } from "../../machine/codec.ts";
 import { seedCommands, setCommandSeed } from "../../machine/command-clock.ts";
 import { forwardNamedImports, withClocks } from "../../machine/replace-clocks.ts";
+import { type EventData, eventOf } from "../../monitoring/cluster-event.ts";
 import type { AppliedEntry, TraceStep } from "../../monitoring/trace.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { Draw } from "../simulator/draw.ts";
+import type { Reports } from "../simulator/process.ts";
 import { orderedStream, type Stream } from "../simulator/sim-app.ts";
 import { World } from "../simulator/world.ts";
 import { AwaitedCalls } from "./awaited-calls.ts";
@@ -27,15 +33,16 @@ import { VirtualTime } from "./virtual-time.ts";
 /** A cluster comes to rest within ten seconds, or within this many election timeouts if that is longer. */
 const SETTLE = { ms: 10_000, elections: 30 } as const;
 
-/** Each peer's map keeps the changes since its own start. */
-function mayDiffer(query: Uint8Array): boolean {
-  const { op, after } = Object(decodeWithin(query, 0, query.length));
-  return op === "changes" && typeof after === "number";
+interface FailureListener {
+  /** Called with what a check has thrown. The world cannot go on, so all calls reject with the error that this returns. */
+  onViolation(violation: unknown): Error;
+  /** Called for each of these calls. */
+  onThrown(error: Error): void;
 }
 
 /**
  * The backend of a simulated cluster, as `OwnPeers` is that of a supervisor. The peers, their disks and the checks are the
- * world's. The client, the network and its faults are those that threads use.
+ * world's. The client, the network, the status table and the handover of a leader are those that threads use.
  */
 export class SimulatedPeers implements Backend, PeerBackend {
   /** The cluster's id, which follows from the seed. */
@@ -52,31 +59,25 @@ export class SimulatedPeers implements Backend, PeerBackend {
   readonly #peers: readonly { readonly id: PeerId; readonly peer: SimulatedPeer }[];
   readonly #draw: Draw;
   readonly #onViolation: (violation: unknown) => void;
+  readonly #statusTable: StatusTable;
+  readonly #stops: PeerStops;
   #isHalted = false;
 
-  /** @param onViolation called with what a check has thrown. It must call `halt`. */
-  constructor(settings: ClusterSettings, onViolation: (violation: unknown) => void) {
-    const { seed, peers: ids, electionMs, trace, createMachine, compareResults } = settings;
+  constructor(settings: ClusterSettings, { onViolation, onThrown }: FailureListener) {
+    const { seed, peers: ids, electionMs, createMachine, compareResults } = settings;
     this.#settings = settings;
-    this.#onViolation = onViolation;
+    this.#onViolation = (violation) => this.#halt(onViolation(violation));
     this.#draw = new Draw(seed, "cluster");
     this.id = "xxxxxxxx-xxxx-4xxx-8xxx-xxxxxxxxxxxx".replace(/x/g, () => this.#draw.integer(0, 15).toString(16));
     if (settings.isCustom) forwardNamedImports();
     const supervision = {
       ids,
       send: (packet: Packet, at: number) => this.#send(packet, at),
-      reportsOf: (id: PeerId) => {
-        const peer = () => this.#peer(id);
-        return {
-          trace,
-          onSnapshot: (...snapshot: Parameters<SimulatedPeer["onSnapshot"]>) => peer().onSnapshot(...snapshot),
-          onSnapshotFailed: (error: RaftError) => peer().onSnapshotFailed(error),
-        };
-      },
+      reportsOf: (id: PeerId) => this.#reportsOf(id),
     };
     const plan = planOf(settings);
     const world = this.#asMachine(
-      () => new World({ plan, createMachine, compareResults, mayDiffer, next: () => ({}), supervision }),
+      () => new World({ plan, createMachine, compareResults, next: () => ({}), supervision }),
     );
     this.#world = world;
     const time = new VirtualTime({
@@ -101,24 +102,50 @@ export class SimulatedPeers implements Backend, PeerBackend {
     this.network = new ClientNetwork(this.#faults, new Draw(seed, "clients").random);
     const drawOwner = () => this.#draw.integer(1, 2 ** 32);
     this.client = new Client({ ...settings, retryMs: electionMs[1] * 2, clock: time.background, drawOwner }, this);
-    this.awaited = new AwaitedCalls(time, this.client.proposer, seed);
-    const environment = { settings, world, time, network: this.#links, client: this.client };
+    this.awaited = new AwaitedCalls(time, this.client.proposer, seed, onThrown);
+    const roster = firstRoster(ids);
+    const statusTable = new StatusTable(createStatusTable(roster), roster);
+    this.#statusTable = statusTable;
+    const emit = (event: EventData) => this.#emit(event);
+    const inWorld = (action: () => void) => this.#inWorld(action);
+    const environment = {
+      settings,
+      world,
+      time,
+      network: this.#links,
+      client: this.client,
+      statusTable,
+      emit,
+      inWorld,
+    };
     this.#peers = world.peers.map((peer) => ({ id: peer.id, peer: new SimulatedPeer(peer, environment) }));
+    const leadership = new Leadership({
+      peers: new Map(this.#peers.map(({ id, peer }) => [id, peer])),
+      statusTable,
+      settings,
+      configuration: () => ({ voters: ids }),
+      emit,
+      clock: time.background,
+    });
+    this.#stops = new PeerStops(leadership, (id) => this.#peer(id));
   }
 
   faults(): Faults {
     const table = this.#faults;
+    const reroute = () => {
+      this.client.proposer.reroute();
+      this.awaited.onChange();
+      // The timer tells the clock that stalled calls have a new chance.
+      return new Promise<void>((resolve) => this.time.clock.immediate(resolve));
+    };
     const change =
       <Arguments extends unknown[]>(method: (...values: Arguments) => void) =>
       async (...values: Arguments) => {
-        this.awaited.check();
-        const before = this.#reach();
-        method.apply(table, values);
-        this.client.proposer.reroute();
-        this.awaited.onChange();
-        this.#announceReach(before);
-        // The timer tells the clock that stalled calls have a new chance.
-        await new Promise<void>((resolve) => this.time.clock.immediate(resolve));
+        this.#checkRunning();
+        const events = changeReach(table, this.#settings.peers, () => method.apply(table, values));
+        for (const event of events) this.client.publish(event);
+        this.#endQuiescence();
+        await reroute();
       };
     return {
       partition: change<Parameters<Faults["partition"]>>(table.partition),
@@ -127,41 +154,41 @@ export class SimulatedPeers implements Backend, PeerBackend {
       heal: change(table.heal),
       link: change(table.link),
       all: change(table.all),
-      client: change(table.client),
+      client: async (name, reach) => {
+        table.client(name, reach);
+        await reroute();
+      },
       labrpc: change(table.labrpc),
     };
   }
 
   counters(): Counters {
-    this.awaited.check();
+    this.#checkRunning();
     return this.#links.counters();
   }
 
   /** The checks at the end of a run, for the peers that have applied the whole log. */
   checkAtEnd(): void {
-    if (this.#isHalted) return;
     const { checker, peers } = this.#world;
-    try {
+    this.#inWorld(() => {
       checker.checkRefused();
       if (!this.#settings.compareResults) return;
       for (const { process } of peers) {
         if (process?.lastApplied !== checker.commits.lastIndex) continue;
         const { machine } = process;
         // A machine whose `snapshot` is not written yet can still pass a short test.
-        this.#asMachine(() => unlessThrown(() => machine.image()) && checker.compareAtEnd(machine));
+        if (unlessThrown(() => machine.image())) checker.compareAtEnd(machine);
       }
-    } catch (violation) {
-      this.#onViolation(violation);
-    }
+    });
   }
 
   /** Ends all peers, and rejects what is awaited. Timers keep running, so that whatever waits for one ends too. */
-  halt(reason: Error): void {
+  #halt(reason: Error): void {
     this.#isHalted = true;
     this.#links.close();
-    for (const { peer } of this.#peers) peer.close();
     this.awaited.end(reason);
     this.client.proposer.end(new RaftError("ERR_STOPPED", reason.message));
+    for (const { peer } of this.#peers) peer.close();
   }
 
   // What the handles of the peers use.
@@ -175,15 +202,19 @@ export class SimulatedPeers implements Backend, PeerBackend {
   }
 
   status(id: PeerId): PeerStatus {
-    return this.#peer(id).status;
+    return this.#statusTable.status(id);
   }
 
   control(action: PeerAction, id: PeerId): Promise<void> {
-    return this.#inWorld((outcome) => this.#peer(id).control(action, outcome));
+    return this.#request(id, async (peer) => {
+      if (action === "stopPeer") await this.#stops.stop(id);
+      else if (action === "startPeer") await this.#stops.after(id, () => peer.start());
+      else await peer[action]();
+    });
   }
 
   snapshot(id: PeerId): Promise<number> {
-    return this.#inWorld((outcome) => this.#peer(id).snapshot(outcome));
+    return this.#request(id, (peer) => peer.snapshot());
   }
 
   // What the client uses.
@@ -196,8 +227,8 @@ export class SimulatedPeers implements Backend, PeerBackend {
     this.awaited.onCall(call);
   }
 
-  pause(ms: number): Promise<void> {
-    return this.awaited.pause(ms);
+  pause(ms: number, signal: AbortSignal): Promise<void> {
+    return this.awaited.pause(ms, signal);
   }
 
   onLeader(peer: PeerId, term: number): void {
@@ -210,11 +241,17 @@ export class SimulatedPeers implements Backend, PeerBackend {
   }
 
   onTrace(peer: PeerId, incarnation: number, steps: readonly TraceStep[]): void {
-    this.client.publish({ type: "trace", peer, incarnation, steps });
+    const event = { type: "trace", peer, incarnation, steps } as const;
+    if (this.#settings.trace === true) this.client.publish(event);
+    else this.client.feed.pushToWatchers(event);
+  }
+
+  onWatchers(count: number): void {
+    for (const { peer } of this.#peers) peer.watch(count > 0);
   }
 
   async close(): Promise<void> {
-    this.halt(this.client.proposer.stopReason ?? new RaftError("ERR_STOPPED", "the cluster was stopped"));
+    this.#halt(this.client.proposer.stopReason ?? new RaftError("ERR_STOPPED", "the cluster was stopped"));
     this.client.feed.end();
   }
 
@@ -222,19 +259,56 @@ export class SimulatedPeers implements Backend, PeerBackend {
     return findPeer(this.#peers, id).peer;
   }
 
-  /** Runs an action as an event of the world, after those that were requested earlier. */
-  #inWorld<Value>(action: (outcome: Outcome<Value>) => void): Promise<Value> {
+  #reportsOf(peer: PeerId): Reports {
+    return {
+      trace: this.#settings.trace,
+      publish: ({ driver, incarnation }) => this.#statusTable.publish(peer, statusReport(driver, incarnation)),
+      onSnapshot: ({ index, bytes }, installed) => this.#emit({ type: "snapshot", peer, index, bytes, installed }),
+      onSnapshotFailed: (error) => this.#emit({ type: "snapshot-failed", peer, error: errorData(error, error.code) }),
+      onMachineFailed: (error) => this.#peer(peer).onExit(error),
+    };
+  }
+
+  #emit(event: EventData): void {
+    this.#peer(event.peer).tell(() => this.#isHalted || this.client.publish(eventOf(event)));
+    if (WAKING_EVENTS.has(event.type)) this.#endQuiescence();
+  }
+
+  #endQuiescence(): void {
+    if (this.#settings.quiesce)
+      for (const position of this.#peers.keys()) this.#world.deliver(position, { kind: "wake" });
+  }
+
+  /** @throws what a call to the supervisor's thread does after its end, or the error of a violation. */
+  #checkRunning(): void {
+    if (this.client.isStopped) throw new RaftError("ERR_STOPPED", "the supervisor was stopped", { outcome: "unknown" });
+    this.awaited.check();
+  }
+
+  /** Begins an action after those that were requested earlier. Settles once the client knows of its effects. */
+  async #request<Value>(id: PeerId, action: (peer: SimulatedPeer) => Promise<Value>): Promise<Value> {
+    this.#checkRunning();
     this.awaited.onChange();
-    return this.awaited.hold<Value>((outcome) => {
-      this.#stream("test")(this.#world.queue.now, () => this.#isHalted || action(outcome));
+    const peer = this.#peer(id);
+    return this.awaited.hold<Value>(({ resolve, reject }) => {
+      const begin = () =>
+        action(peer)
+          .finally(() => new Promise<void>((told) => peer.tell(told)))
+          .then(resolve, reject);
+      this.#stream("test")(this.#world.queue.now, () => this.time.emit(() => this.#isHalted || begin()));
     });
   }
 
   #run(until: number, isDone: () => boolean): void {
     const world = this.#world;
+    if (this.#isHalted) while (world.queue.step(until) && !isDone());
+    else this.#inWorld(() => world.run(until, isDone));
+  }
+
+  /** Runs code that may call the machine or fail a check, unless the world has halted. */
+  #inWorld(action: () => void): void {
     try {
-      if (this.#isHalted) while (world.queue.step(until) && !isDone());
-      else this.#asMachine(() => world.run(until, isDone));
+      if (!this.#isHalted) this.#asMachine(action);
     } catch (violation) {
       this.#onViolation(violation);
     }
@@ -262,22 +336,5 @@ export class SimulatedPeers implements Backend, PeerBackend {
       this.#streams.set(name, stream);
     }
     return stream;
-  }
-
-  /** Each peer, with those that its messages can reach. */
-  #reach(): { readonly peer: PeerId; readonly peers: readonly PeerId[] }[] {
-    const ids = this.#settings.peers;
-    return ids.map((peer) => ({
-      peer,
-      peers: ids.filter((to) => to !== peer && !this.#faults.rule(peer, to)?.blocked),
-    }));
-  }
-
-  /** Reports the peers whose reach has changed, and wakes a sleeping cluster so that it notices. */
-  #announceReach(before: readonly { readonly peers: readonly PeerId[] }[]): void {
-    for (const [position, reach] of this.#reach().entries()) {
-      if (reach.peers.join() !== before[position]?.peers.join()) this.client.publish({ type: "reach", ...reach });
-      if (this.#settings.quiesce) this.#world.deliver(position, { kind: "wake" });
-    }
   }
 }

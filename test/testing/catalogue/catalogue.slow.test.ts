@@ -59,9 +59,7 @@ async function exercised(starting: Promise<TestCluster>): Promise<string | undef
     await follower.start();
     await round(cluster);
   } catch (error) {
-    // If the test and the disposal both throw, the second error wraps the first.
-    const failure: unknown = Object(error).suppressed ?? error;
-    if (failure instanceof LabError) return failure.message;
+    if (error instanceof LabError) return error.message;
     throw error;
   }
   return undefined;

@@ -288,17 +288,24 @@ describe("time", () => {
     await expect(cluster.clock.advance(ms as number)).rejects.toMatchObject({ code: "ERR_INVALID_OPTION" });
   });
 
-  test("ends the calls that can never succeed", async () => {
+  test("ends the calls that can never succeed, but no idle watch", async () => {
     await using cluster = await simulateCluster({ seed: 9 });
     await using watched = await simulateCluster({ seed: 9 });
     await cluster.faults.all({ blocked: true });
     await expect(cluster.propose(PUT, { timeoutMs: DAY_MS })).rejects.toMatchObject({ outcome: "not-applied" });
     const endless = { timeoutMs: Infinity };
     const change = new KvClient(watched).watch().next();
-    const calls = [cluster.propose(PUT, endless), cluster.session().propose(PUT, endless), cluster.leader(), change];
+    const unwanted = new KvClient(watched).watch();
+    const end = unwanted.next();
+    await watched.clock.advance(DAY_MS);
+    const calls = [cluster.propose(PUT, endless), cluster.session().propose(PUT, endless), cluster.leader()];
     await Promise.all(calls.map((call) => expect(call).rejects.toThrow(/cannot succeed.*seed 9/)));
     await cluster.faults.heal();
     await cluster.propose(PUT);
+    await unwanted.return();
+    expect((await end).done).toBe(true);
+    await watched.propose(PUT);
+    expect((await change).value).toMatchObject({ key: "a" });
   });
 
   test("ends with stop(), which settles what is pending", async () => {

@@ -15,7 +15,7 @@ import { DurableState } from "../../../replica/durable-state.ts";
 import { Replica } from "../../../replica/replica.ts";
 import type { GradualTable } from "../../../storage/store.ts";
 import { mismatchOf, type Outcome, outcomeOf } from "./outcome.ts";
-import { type StateImage, snapshotOf } from "./state-image.ts";
+import { chunksOf, type StateImage, snapshotOf } from "./state-image.ts";
 
 const NO_CALLS = { enter: () => {}, leave: () => {} };
 /** An empty backing table for a durable state that is never written back. */
@@ -115,6 +115,13 @@ export class Replay {
   imageReadAt(index: number): StateImage | undefined {
     const machine = this.#machine;
     return machine instanceof DurableState ? undefined : snapshotOf(machine, () => this.advanceTo(index));
+  }
+
+  /** The chunks of the snapshot after this entry. Undefined for a durable machine. */
+  chunksAt(index: number): Uint8Array[] | undefined {
+    if (this.#machine instanceof DurableState) return undefined;
+    this.advanceTo(index);
+    return chunksOf(this.#machine);
   }
 
   image(): StateImage {

@@ -23,6 +23,11 @@ export interface Tolerance {
  * @param meanwhile called after the first chunk, which a peer too reads before it applies another command.
  */
 export function snapshotOf(machine: StateMachine, meanwhile?: () => void): Uint8Array {
+  return Buffer.concat(chunksOf(machine, meanwhile));
+}
+
+/** Like `snapshotOf`, but keeps the chunks apart. */
+export function chunksOf(machine: StateMachine, meanwhile?: () => void): Uint8Array[] {
   const view = construct(() => machine.snapshot());
   const pieces = construct(() => (types.isUint8Array(view) ? [view] : view)[Symbol.iterator]());
   const chunks: Buffer[] = [];
@@ -37,7 +42,7 @@ export function snapshotOf(machine: StateMachine, meanwhile?: () => void): Uint8
   construct(() => {
     for (let hasMore = hasChunk; hasMore; ) hasMore = read();
   });
-  return Buffer.concat(chunks);
+  return chunks;
 }
 
 export function checksumOf(image: StateImage): number {

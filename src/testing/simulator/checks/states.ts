@@ -6,6 +6,7 @@ import type { AnyStateMachine, StateMachine } from "../../../machine/state-machi
 import { compareOutcomes } from "../../difference.ts";
 import type { Model } from "../../linearizability/model.ts";
 import { type Experiment, findCause, type Suspect } from "./cause.ts";
+import { checkChunkBoundaries } from "./chunk-boundaries.ts";
 import { checkModel } from "./model.ts";
 import { decodeOutcome, describeInput, explainMismatch, mismatchOf, type Outcome } from "./outcome.ts";
 import { QueryAnswers } from "./query-answers.ts";
@@ -29,7 +30,6 @@ export interface CheckedMachines {
   readonly reference?: AnyStateMachine;
   readonly compareResults?: boolean | undefined;
   readonly exactSnapshots?: boolean | undefined;
-  readonly mayDiffer?: ((query: Uint8Array) => boolean) | undefined;
 }
 
 /** The record of a command's first application by any replica. */
@@ -128,14 +128,16 @@ export class States implements Observer {
 
   answered(machine: Watched, asked: AskedQuery, outcome: Outcome): void {
     // A run with a reference of its own checks its reads against that.
-    if (this.#machines.reference !== undefined || this.#machines.mayDiffer?.(asked.query)) return;
+    if (this.#machines.reference !== undefined) return;
     if (this.#comparesResults) this.#try(() => this.#answers.check({ ...asked, outcome, by: machine.origin }));
     this.#answers.asked.push(asked);
   }
 
   /** Checks that replicas have equal states before the same entry, including those restored from a snapshot. */
   compare(machine: Watched, before: number): void {
-    const image = machine.image();
+    // A snapshot that throws is reported when a peer takes one. It must not become the outcome of the next command.
+    const image = machine instanceof WatchedDurable ? machine.image() : unlessThrown(() => machine.image());
+    if (image === undefined) return;
     const checksum = checksumOf(image);
     const known = this.#checksums.get(before) ?? checksum;
     this.#checksums.set(before, known);
@@ -157,6 +159,7 @@ export class States implements Observer {
       if (this.#finishedAt === lastIndex) return;
       this.#finishedAt = lastIndex;
       this.#checkFrozenView(lastIndex);
+      this.#checkRestores(lastIndex);
       if (this.#replay === undefined) return;
       // Some snapshots differed harmlessly, perhaps in their order. A restore may change that, but chance must not.
       const replayAll = () => this.#newReplay().advanceTo(lastIndex);
@@ -192,6 +195,17 @@ export class States implements Observer {
     if (mismatch === undefined) return;
     const names = [`read after entry ${lastIndex}, it`, "read at once, it"] as const;
     throw new Violation("equal state", explainMismatch(headline, names, mismatch, LIVE_VIEW));
+  }
+
+  /** Restores the snapshots of the log's middle and end from other chunks. The last state alone may be empty. */
+  #checkRestores(lastIndex: number): void {
+    const { reference, exactSnapshots, createMachine } = this.#machines;
+    if (reference !== undefined || exactSnapshots) return;
+    const replay = this.#newReplay();
+    for (const index of [this.#log[this.#log.length >> 1]?.previous || lastIndex, lastIndex]) {
+      const chunks = unlessThrown(() => replay.chunksAt(index));
+      if (chunks !== undefined) checkChunkBoundaries(chunks, index, () => createMachine() as StateMachine);
+    }
   }
 
   /** Compares a state with that of a replay, which stands at the entry `index`. */

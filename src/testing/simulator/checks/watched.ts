@@ -2,7 +2,8 @@ import { types } from "node:util";
 import { RaftError } from "../../../base/errors.ts";
 import { decodeWithin, encode, pack } from "../../../machine/codec.ts";
 import { beginCommand, type Entry, endCommand, runAt } from "../../../machine/command-clock.ts";
-import { acceptsEncoded, type EncodedMachine, restoresGradually } from "../../../machine/offers.ts";
+import { acceptsEncoded, type EncodedMachine, preparesQueries, restoresGradually } from "../../../machine/offers.ts";
+import { isReplicaLocal } from "../../../machine/replica-local.ts";
 import type {
   ApplyContext,
   DurableStateMachine,
@@ -98,7 +99,8 @@ export abstract class Watched {
     const encoded = settle(() => encode(query, "query", Number.POSITIVE_INFINITY));
     const at = this.#nextCall();
     const settled = settle(() => runAt(at, answer));
-    if ("value" in encoded && !isDiskError(settled)) {
+    const isComparable = "value" in settled ? !isReplicaLocal(settled.value) : !isDiskError(settled);
+    if ("value" in encoded && isComparable) {
       const asked = { index: this.lastIndex, query: encoded.value, at };
       this.#observer.answered(
         this,
@@ -165,12 +167,19 @@ export class WatchedInMemory extends Watched implements StateMachine {
   readonly #inner: StateMachine;
   readonly #encoded: EncodedMachine | undefined;
   readonly beginRestore?: () => Restoration;
+  readonly prepareQuery?: (query: unknown) => Iterator<unknown> | undefined;
 
   constructor(inner: StateMachine, who: string, observer: Observer, options: WatchOptions) {
     super(who, observer, options);
     this.#inner = inner;
     this.#encoded = !options.decodes && acceptsEncoded(inner) ? inner : undefined;
     if (restoresGradually(inner)) this.beginRestore = () => inner.beginRestore();
+    if (preparesQueries(inner)) {
+      this.prepareQuery = (query) => {
+        const steps = this.inVirtualTime(() => inner.prepareQuery(query));
+        return steps && this.#timed(steps);
+      };
+    }
   }
 
   get version(): number {
@@ -194,12 +203,17 @@ export class WatchedInMemory extends Watched implements StateMachine {
 
   snapshot(): Uint8Array | Iterable<Uint8Array> {
     const view = this.inVirtualTime(() => this.#inner.snapshot());
-    if (types.isUint8Array(view)) return view;
-    const chunks = this.inVirtualTime(() => view[Symbol.iterator]());
-    const timed: IterableIterator<Uint8Array> = {
+    // The peer explains what is wrong with a value that is not iterable.
+    if (types.isUint8Array(view) || !(Symbol.iterator in Object(view))) return view;
+    return this.#timed(this.inVirtualTime(() => view[Symbol.iterator]()));
+  }
+
+  /** Takes each step of an iterator in virtual time. */
+  #timed<Item>(steps: Iterator<Item>): IterableIterator<Item> {
+    const timed: IterableIterator<Item> = {
       [Symbol.iterator]: () => timed,
-      next: () => this.inVirtualTime(() => chunks.next()),
-      return: (value) => this.inVirtualTime(() => chunks.return?.(value) ?? { done: true, value }),
+      next: () => this.inVirtualTime(() => steps.next()),
+      return: (value) => this.inVirtualTime(() => steps.return?.(value) ?? { done: true, value }),
     };
     return timed;
   }
