@@ -23,7 +23,7 @@ export interface SimulatedClusterOptions<Machine extends AnyStateMachine | Machi
   readonly seed?: number | undefined;
 }
 
-/** The virtual clock of a simulated cluster. It moves while a call to the cluster is pending, and stands still otherwise. */
+/** The virtual clock of a simulated cluster. It moves while a call to the cluster or a timer of `run` is pending, and stands still otherwise. */
 export interface ClusterClock {
   /** Milliseconds since 1970. Every run begins on 1 January 2026. */
   now(): number;
@@ -34,6 +34,19 @@ export interface ClusterClock {
    * @throws RaftError `ERR_INVALID_OPTION`, `ERR_STOPPED`; LabError if the cluster has failed.
    */
   advance(ms: number): Promise<void>;
+  /**
+   * Runs a function in the cluster's time, and settles as it does. Within it and all that it starts, timers (also those of
+   * `node:timers/promises` and `AbortSignal.timeout`), `Date`, `performance.now`, `process.hrtime` and `History` use this
+   * clock, also under fake timers. `Math.random`, `randomUUID`, `getRandomValues`, `randomBytes` and `randomInt` follow from
+   * the seed. A function that a module has put in a constant before `flotilla/testing` was imported stays real.
+   *
+   * Time moves while a timer is set, even an unreferenced one, and does not wait for files or sockets. A long span between
+   * timers is skipped as in `advance`. When the function has settled, its timers are cancelled, and code that it has left
+   * running gets the time of the caller of `run`. Runs may overlap and nest.
+   * @throws whatever the function or the callback of one of its timers throws; RaftError `ERR_INVALID_OPTION`. If the cluster
+   * has ended before the call or before a timer fires, RaftError `ERR_STOPPED`, or the LabError with which it has failed.
+   */
+  run<Result>(code: () => Result): Promise<Awaited<Result>>;
 }
 
 /** A cluster in the test's own thread, in virtual time; see `simulateCluster`. */

@@ -21,6 +21,7 @@ import { labHelpers } from "../lab-helpers.ts";
 import type { ClusterClock, SimulatedCluster, SimulatedClusterOptions } from "../simulated-cluster.ts";
 import { Violation } from "../simulator/checks/violation.ts";
 import { ClusterWatch } from "../watch.ts";
+import { ClockRuns } from "./clock-runs.ts";
 import { Looks } from "./looks.ts";
 import { type ClusterSettings, settingsOf } from "./settings.ts";
 import { SimulatedPeers } from "./simulated-peers.ts";
@@ -66,7 +67,9 @@ class VirtualCluster extends BaseEngine {
     virtualClocks.set(this.faults, time.clock);
     this.#looks = new Looks(time.clock);
     this.peers = settings.peers.map((id) => this.#handleOf(id));
+    const runs = new ClockRuns(time, seed, () => awaited.check());
     this.clock = {
+      run: (code) => runs.run(code),
       now: time.clock.wall,
       advance: async (ms) => {
         if (!(typeof ms === "number" && ms >= 0 && Number.isSafeInteger(Math.ceil(time.clock.wall() + ms)))) {

@@ -17,10 +17,10 @@ import type { Call } from "../../client/call.ts";
 import type { Proposed, ProposeOptions, QueryOptions } from "../../client/call-options.ts";
 import { type Backend, Client, findPeer } from "../../client/client.ts";
 import { seedCommands, setCommandSeed } from "../../machine/command-clock.ts";
-import { forwardNamedImports, withClocks } from "../../machine/replace-clocks.ts";
 import { type EventData, eventOf } from "../../monitoring/cluster-event.ts";
 import type { AppliedEntry, TraceStep } from "../../monitoring/trace.ts";
 import type { PeerId } from "../../raft/message.ts";
+import { COMMAND_READINGS, withReadings } from "../globals/readings.ts";
 import { Draw } from "../simulator/draw.ts";
 import type { Reports } from "../simulator/process.ts";
 import { orderedStream, type Stream } from "../simulator/sim-app.ts";
@@ -69,7 +69,6 @@ export class SimulatedPeers implements Backend, PeerBackend {
     this.#onViolation = (violation) => this.#halt(onViolation(violation));
     this.#draw = new Draw(seed, "cluster");
     this.id = "xxxxxxxx-xxxx-4xxx-8xxx-xxxxxxxxxxxx".replace(/x/g, () => this.#draw.integer(0, 15).toString(16));
-    if (settings.isCustom) forwardNamedImports();
     const supervision = {
       ids,
       send: (packet: Packet, at: number) => this.#send(packet, at),
@@ -319,7 +318,7 @@ export class SimulatedPeers implements Backend, PeerBackend {
     if (!this.#settings.isCustom) return run();
     seedCommands(this.id);
     try {
-      return withClocks(run);
+      return withReadings(COMMAND_READINGS, run);
     } finally {
       setCommandSeed(0);
     }
