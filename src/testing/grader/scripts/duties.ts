@@ -9,6 +9,7 @@ export const DUTIES = {
   win: "§5.2, Figure 2: a candidate with the votes of a majority becomes leader",
   heartbeat: "§5.2, Figure 2: a leader keeps sending heartbeats to each server, and begins no election",
   replicate: "§5.3, Figure 2: a leader appends each command to its log, and sends it to every follower",
+  repair: "§5.3, §7: after a rejection, a leader sends earlier entries or its snapshot, until the logs match",
   accept: "§5.3, Figure 2: a server accepts its leader's request if it has prevLogTerm at prevLogIndex",
   commit: "§5.3, Figure 2: a leader commits and applies an entry of its term once a majority has it",
   apply: "§5.3, Figure 2: a follower commits up to leaderCommit, and applies what is committed",

@@ -116,13 +116,19 @@ export const elections: Script[] = [
       await s.elect();
       const term = s.laterTerm(100);
       let isTold = false;
-      s.answer = ({ method }) => {
+      let isUsurping = false;
+      s.answer = ({ method, args }) => {
         if (method !== "appendEntries") return undefined;
         isTold = true;
+        isUsurping ||= args.term >= term;
         return { term, success: false };
       };
       await s.requireOfLeader(DUTIES.heartbeat, "send a heartbeat", () => isTold);
       await expectDeposed(s, term, "a reply to its appendEntries");
+      s.forbid(
+        await s.within(1000, () => isUsurping),
+        "was deposed, but sent a heartbeat in a term that it never won.",
+      );
     },
   },
   {
@@ -170,6 +176,8 @@ export const elections: Script[] = [
     async play(s) {
       const term = await s.getVote(1);
       await expectNoSecondVote(s, term, `voted for peer 1 in term ${term}.`);
+      const next = await s.getVote(2);
+      s.forbid(await s.votesFor(1, next), `voted for peer 2 and then for peer 1 in term ${next}.`);
     },
   },
   {

@@ -8,7 +8,8 @@ import { expectNoReset, expectReset, NO_RESET, RESETS } from "./timer.ts";
 export const UP_TO_DATE = "§5.4.1, Figure 2: a server votes only for a candidate whose log is at least as up to date";
 export const LAST_ENTRY = "§5.4.1, Figure 2: a candidate states the index and the term of its last entry";
 export const MATCH_INDEX = "§5.3, Figure 2: matchIndex is what a follower is known to hold, in this leader's term";
-const CONSISTENCY = "§5.3, Figure 2: a follower rejects a request unless it has prevLogTerm at prevLogIndex";
+const CONFLICT = "§5.3, Figure 2: a follower deletes an entry that conflicts with a new one, and all that follow it";
+export const CONSISTENCY = "§5.3, Figure 2: a follower rejects a request unless it has prevLogTerm at prevLogIndex";
 const ONLY_CONFLICTS = "§5.3, Figure 2: a follower deletes entries only if they conflict with new ones";
 const FOLLOWER_COMMIT = "§5.3, Figure 2: a follower commits up to min(leaderCommit, index of the last new entry)";
 const OWN_TERM = "§5.4.2, Figure 8: a leader commits by counting replicas only an entry of its own term";
@@ -63,6 +64,13 @@ async function reelect(s: Stage, isDelayed: boolean): Promise<void> {
   // A leader may look for a majority only when an acknowledgement brings news.
   if (s.isLeader) s.start();
   await s.settle();
+}
+
+/** Peer 2 returns with an empty log, and the peer, which leads, must bring it up to date. */
+export function expectRepair(s: Stage): Promise<void> {
+  const follower = s.emptyFollower(2);
+  s.answer = (request) => (request.to === 2 ? follower(request) : agree(request));
+  return s.repairOf(2);
 }
 
 /** Gives the peer an uncommitted entry, which peers 1 and 2 also have. */
@@ -227,7 +235,7 @@ export const replication: Script[] = [
   {
     name: "TruncateConflict",
     title: "a conflict deletes the entry and all after it",
-    rule: "§5.3, Figure 2: a follower deletes an entry that conflicts with a new one, and all that follow it",
+    rule: CONFLICT,
     peers: 5,
     async play(s) {
       const old = s.leader(1, { adds: 3 });
@@ -237,6 +245,28 @@ export const replication: Script[] = [
       s.forbid(!(await leader.finds(2)), `acknowledged entry 2 of term ${leader.term}, but did not replace its own.`);
       const { success } = await s.leader(1, { log: old.log }).append({ after: 3 });
       s.forbid(success, `replaced entry 2, but kept entry 3 of term ${old.term}, which followed the deleted entry.`);
+    },
+  },
+  {
+    name: "LaterConflict",
+    title: "an entry of a later term conflicts too",
+    rule: CONFLICT,
+    peers: 5,
+    async play(s) {
+      const old = s.leader(1, { adds: 1 });
+      const rival = s.leader(2, { adds: 1 });
+      await rival.store();
+      const leader = s.leader(1, { log: old.log });
+      s.forbid(
+        await leader.finds(1),
+        `accepted prevLogTerm ${old.term}, but its entry 1 has term ${rival.term}.`,
+        CONSISTENCY,
+      );
+      await leader.store();
+      s.forbid(
+        !(await leader.finds(1)),
+        `acknowledged entry 1 of term ${old.term}, but kept its own of term ${rival.term}.`,
+      );
     },
   },
   {
@@ -379,6 +409,36 @@ export const replication: Script[] = [
     rule: MATCH_INDEX,
     peers: 5,
     play: (s) => reelect(s, true),
+  },
+  {
+    name: "RejectedEntries",
+    title: "a rejection is no acknowledgement",
+    rule: MATCH_INDEX,
+    async play(s) {
+      await s.leader(1, { adds: 2 }).store();
+      await s.elect([1], () => undefined);
+      const follower = s.emptyFollower(2);
+      s.answer = (request) => {
+        const isRejected = request.to === 2 && request.method === "appendEntries" && request.args.prevLogIndex > 0;
+        return isRejected ? follower(request) : undefined;
+      };
+      s.hint = "Peer 2 has an empty log, so it can only have rejected the requests that reached it.";
+      s.start();
+      await s.settle();
+    },
+  },
+  {
+    name: "RepairFollower",
+    title: "a leader goes back for a follower that lags",
+    rule: DUTIES.repair,
+    async play(s) {
+      const old = s.leader(1, { adds: 3 });
+      await old.store();
+      await s.elect([1]);
+      s.committed = [...old.log, s.start()];
+      await s.commitment(4);
+      await expectRepair(s);
+    },
   },
   {
     name: "LeaderAppendOnly",

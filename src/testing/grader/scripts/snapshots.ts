@@ -1,9 +1,10 @@
 // Part 3D: snapshots, both the service's own and those that a leader sends.
 import type { LabEntry } from "../solution.ts";
+import { DUTIES } from "./duties.ts";
 import { DEFEAT, expectConcession, expectDeposed, expectNoSecondVote, LATER_TERM, ONE_VOTE } from "./elections.ts";
 import type { Leader } from "./leader.ts";
 import { expectTermKept, expectVoteKept, saves } from "./persistence.ts";
-import { expectLastEntry, LAST_ENTRY, MATCH_INDEX, UP_TO_DATE } from "./replication.ts";
+import { CONSISTENCY, expectLastEntry, expectRepair, LAST_ENTRY, MATCH_INDEX, UP_TO_DATE } from "./replication.ts";
 import { agree, type Script, type Stage } from "./stage.ts";
 import { expectNoReset, expectReset, NO_RESET, RESETS } from "./timer.ts";
 
@@ -176,6 +177,7 @@ export const snapshots: Script[] = [
       const leader = await compact(s, 5);
       await leader.install(2);
       await leader.commit(5);
+      await leader.append({ after: 3, through: 3, commit: 3 });
       await leader.install(4);
       await s.settle();
     },
@@ -211,6 +213,12 @@ export const snapshots: Script[] = [
         lastLogIndex > 2,
         `installed a snapshot that ends with entry 2 of term ${leader.term}, but kept entries of term ${old.term} after it: it campaigned with lastLogIndex ${lastLogIndex}.`,
       );
+
+      // This time its own entries have the later term.
+      const { log } = s.leader(1, { log: leader.log, adds: 1 });
+      await s.leader(2, { log: leader.log, adds: 2 }).store({ after: 2 });
+      await s.leader(1, { log, adds: 1 }).restore(3);
+      await expectLastEntry(s, 3, log[2]?.term ?? 0);
     },
   },
   {
@@ -254,6 +262,46 @@ export const snapshots: Script[] = [
       await expectLateRequestsIgnored(s, leader, 6);
       await leader.commit(6);
       await expectLastEntry(s, 6, leader.term);
+    },
+  },
+  {
+    name: "CheckAfterSnapshot",
+    title: "a compacted log gets the consistency check",
+    rule: CONSISTENCY,
+    peers: 5,
+    async play(s) {
+      // The snapshot's index is first below the terms, and then above them.
+      for (const adds of [3, 60]) {
+        const after = s.committed.length;
+        const old = s.leader(1, { log: s.committed, adds });
+        const last = old.log.length;
+        await old.store({ after });
+        await old.commit(last - 1);
+        await s.snapshot();
+        const leader = s.leader(2, { log: s.committed, adds: 2 });
+        s.forbid(
+          await leader.finds(last + 1),
+          `accepted prevLogIndex ${last + 1}, although its log ends at index ${last}.`,
+        );
+        s.forbid(
+          await leader.finds(last),
+          `accepted prevLogTerm ${leader.term}, but its entry ${last} has term ${old.term}.`,
+        );
+        await leader.store({ after: last - 1 });
+        await leader.commit(last + 1);
+      }
+    },
+  },
+  {
+    name: "RepairBySnapshot",
+    title: "a follower gets the snapshot, and what follows",
+    rule: DUTIES.repair,
+    async play(s) {
+      const old = await compact(s, 5);
+      await s.elect([1]);
+      s.committed = [...old.log, s.start()];
+      await s.commitment(6);
+      await expectRepair(s);
     },
   },
   {

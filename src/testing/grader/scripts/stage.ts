@@ -14,6 +14,8 @@ const LOSS_MS = 50;
 /** The pause before a played peer goes on, in the first attempt. */
 const PAUSE_MS = 50;
 
+const LAST_INCLUDED = "§7, Figure 13: a snapshot states the index and the term of the last entry that it replaces";
+
 /** A check of one rule. It sends only what correct peers could have sent, and fails only if the rule or a duty is broken. */
 export interface Script {
   readonly name: string;
@@ -261,6 +263,13 @@ export class Stage {
     return (request) => this.#sandbox.deliver(request);
   }
 
+  /** Waits until an `emptyFollower` has applied all that is committed. */
+  repairOf(id: number): Promise<void> {
+    const { length } = this.committed;
+    const what = `get peer ${id}, which runs the same code and began with an empty log, to apply entry ${length}`;
+    return this.requireOfLeader(DUTIES.repair, what, () => this.#sandbox.appliedBy(id).length >= length);
+  }
+
   /** Waits until the peer has sent the entry to a played follower, which got it. */
   delivery(to: number, index: number): Promise<void> {
     const isDelivered = () => (this.#delivered.get(to) ?? 0) >= index;
@@ -336,12 +345,16 @@ export class Stage {
 
   #check(event: LabEvent): void {
     const { committed, hint } = this;
-    if (event.kind === "apply") {
+    if (event.kind === "apply" && event.peer === PEER) {
       const { index, command, isSnapshot } = event;
       const right = committed[index - 1]?.command;
       this.forbid(right === undefined, `applied index ${index}, which is not committed. ${hint}`);
       const did = `applied ${inspectShort(command)} at index ${index}, where ${right} is committed. ${hint}`;
       this.forbid(!isSnapshot && command !== right, did);
+    } else if (event.kind === "request" && event.from === PEER && event.method === "installSnapshot") {
+      const { lastIncludedIndex: index, lastIncludedTerm: term } = event.args;
+      const did = `sent a snapshot that ends with entry ${index} of term ${term}, but no such entry is committed.`;
+      this.forbid(index > 0 && committed[index - 1]?.term !== term, did, LAST_INCLUDED);
     } else if (event.kind === "request" && event.from === PEER && event.method === "appendEntries") {
       const { leaderCommit, entries, prevLogIndex, prevLogTerm } = event.args;
       this.forbid(leaderCommit > committed.length, `sent leaderCommit ${leaderCommit}, which is too high. ${hint}`);
