@@ -1,12 +1,8 @@
-import crypto, * as cryptoImports from "node:crypto";
+import crypto from "node:crypto";
 import Module from "node:module";
-import timers, * as timerImports from "node:timers";
-import promises, * as promiseImports from "node:timers/promises";
 import { commandTime, commandWord } from "./command-clock.ts";
 
 let isDone = false;
-/** The functions that undo each replacement, while they are collected. */
-let undos: (() => void)[] | undefined;
 
 /**
  * Replaces this thread's clocks and random number sources with ones that are deterministic while a command runs, and
@@ -19,54 +15,6 @@ export function replaceClocks(): void {
   replaceRandom();
   // Some versions of Deno lack the named export, and would fail before flotilla can refuse them.
   Module.syncBuiltinESMExports();
-}
-
-/** Like {@link replaceClocks}, but only while `run` runs, for a thread that the state machine shares with a test. */
-export function withClocks<Result>(run: () => Result): Result {
-  return temporarily(() => {
-    replaceTime();
-    replaceRandom();
-  }, run);
-}
-
-const forwardedUuid: typeof crypto.randomUUID = (...options) => crypto.randomUUID(...options);
-
-/**
- * Lets {@link withClocks} reach `import { randomUUID } from "node:crypto"`, by binding that name to a function which calls
- * the module's current one. Node.js can only rebind the names of all its modules at once, which is too slow for each call.
- */
-export function forwardNamedImports(): void {
-  if (cryptoImports.randomUUID === forwardedUuid) return;
-  temporarily(
-    () => {
-      replace(crypto, "randomUUID", () => forwardedUuid);
-      // A test's fake timers must not be bound, since they would outlast it.
-      for (const [exports, imports] of [
-        [timers, timerImports],
-        [promises, promiseImports],
-      ] as [object, object][]) {
-        for (const [name, bound] of Object.entries(imports)) {
-          if (typeof bound === "function" && Reflect.get(exports, name) !== bound)
-            replace(exports, name as never, () => bound);
-        }
-      }
-    },
-    () => Module.syncBuiltinESMExports(),
-  );
-}
-
-/** Undoes the replacements that `install` makes, once `run` has ended. */
-function temporarily<Result>(install: () => void, run: () => Result): Result {
-  const own: (() => void)[] = [];
-  undos = own;
-  try {
-    install();
-    undos = undefined;
-    return run();
-  } finally {
-    undos = undefined;
-    for (const undo of own.reverse()) undo();
-  }
 }
 
 /** The command's next random number in [0, 1); undefined between commands. */
@@ -101,8 +49,6 @@ function replace<Owner extends object, Name extends keyof Owner>(
   name: Name,
   make: (real: Owner[Name]) => unknown,
 ): void {
-  const before = Object.getOwnPropertyDescriptor(owner, name);
-  undos?.push(() => (before ? Object.defineProperty(owner, name, before) : Reflect.deleteProperty(owner, name)));
   Object.defineProperty(owner, name, { value: make(owner[name]), configurable: true, writable: true });
 }
 
