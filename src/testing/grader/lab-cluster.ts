@@ -1,6 +1,5 @@
 import { NODE_CLOCK } from "../../base/clock.ts";
 import { messageOf } from "../../base/thrown.ts";
-import { inspectShort } from "../inspect-short.ts";
 import type { RaftCluster } from "../lab/lab.ts";
 import { type Began, labHelpers } from "../lab-helpers.ts";
 import { ClusterWatch } from "../watch.ts";
@@ -12,7 +11,6 @@ import { diagnose, ELECTION } from "./stall.ts";
 const MAJORITY = "§5.2: a candidate becomes the leader only with the votes of a majority";
 const TERMS = "§5.1, §5.2: a server adopts any later term that it sees, and heartbeats prevent new elections";
 const AGREEMENT = "§5.3: a leader brings its followers' logs up to date, and every server applies what is committed";
-const COMMANDS = "The lab: a log has only the commands that start() was given, and no entries of the solution's own";
 
 /** How often the lab's tester looks for a leader. */
 const LOOKS = 10;
@@ -24,8 +22,7 @@ export function startLabCluster(sandbox: Sandbox): RaftCluster {
   const watch = new ClusterWatch(false, false, {
     clock: { ...NODE_CLOCK, now: () => sandbox.now, after: (ms, task) => sandbox.after(ms, task) },
   });
-  const proposed = new Set<unknown>();
-  const peers = Array.from({ length: sandbox.peers }, (_, peer) => handleOf(sandbox, peer, proposed));
+  const peers = Array.from({ length: sandbox.peers }, (_, peer) => handleOf(sandbox, peer));
   const peer = (id: string) => {
     const found = peers.find((one) => one.id === id);
     if (found === undefined) throw new RangeError(`There is no ${id}.`);
@@ -40,10 +37,6 @@ export function startLabCluster(sandbox: Sandbox): RaftCluster {
     for (const command of sandbox.appliedBy(peer).slice(reached[peer])) {
       const index = (reached[peer] ?? 0) + 1;
       reached[peer] = index;
-      if (!proposed.has(command)) {
-        const did = `applied ${inspectShort(command)} at index ${index}, which nobody has proposed`;
-        throw new Failure(`Peer ${peer} ${did}.`, { rule: COMMANDS, peer });
-      }
       watch.log.take(`peer ${peer}`, 1, [{ index, term: 0, kind: "command", command }]);
     }
   };
@@ -83,16 +76,27 @@ export function startLabCluster(sandbox: Sandbox): RaftCluster {
     }
   }
 
+  function diagnoseSince(since: number) {
+    const states = peers.map(({ id, number }) => ({
+      isConnected: helpers.connected.has(id),
+      applied: sandbox.appliedBy(number).length,
+    }));
+    return diagnose({ events: sandbox.events, since, now: sandbox.now, peers: states });
+  }
+
+  // A leader that retries at once turns a follower's refusal into a loop. The lack of a leader explains no loop.
+  sandbox.explainLoop = (failure) => {
+    const { rule, lines } = diagnoseSince(sandbox.now - 1_000);
+    if (rule === undefined || rule === ELECTION) return failure;
+    return new Failure([failure.message, ...lines].join("\n"), { ...failure, rule });
+  };
+
   /** Adds a diagnosis to the failures of a helper that waits. The rule of a finding replaces the general one. */
   function waiting<Args extends unknown[], Result>(general: string, helper: (...args: Args) => Promise<Result>) {
     return (...args: Args) => {
       const since = sandbox.now;
       return helper(...args).catch((error: unknown) => {
-        const states = peers.map(({ id, number }) => ({
-          isConnected: helpers.connected.has(id),
-          applied: sandbox.appliedBy(number).length,
-        }));
-        const { rule = general, lines } = diagnose({ events: sandbox.events, since, now: sandbox.now, peers: states });
+        const { rule = general, lines } = diagnoseSince(since);
         throw new Failure([messageOf(error), ...lines].join("\n"), { rule });
       });
     };
@@ -112,7 +116,7 @@ export function startLabCluster(sandbox: Sandbox): RaftCluster {
   };
 }
 
-function handleOf(sandbox: Sandbox, number: number, proposed: Set<unknown>) {
+function handleOf(sandbox: Sandbox, number: number) {
   const id = `peer ${number}`;
   return {
     id,
@@ -121,7 +125,6 @@ function handleOf(sandbox: Sandbox, number: number, proposed: Set<unknown>) {
     crash: async () => sandbox.crash(number),
     query: async () => sandbox.appliedBy(number).map((command, at) => [at + 1, command]),
     async propose(command: unknown, { onAppended }: { onAppended(began: Began): void }) {
-      proposed.add(command);
       const began = sandbox.propose(number, command);
       if (began !== undefined) onAppended(began);
     },

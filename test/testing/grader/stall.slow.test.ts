@@ -76,6 +76,10 @@ describe.each([1, 2])("the diagnosis of a stall, with seed %i", (seed) => {
     expect(text).toMatch(new RegExp(`leader in term \\d+, last entry seen ${index + 1}/t\\d+, applied ${index}`));
   });
 
+  test("finds the refusal behind a leader's endless retries", async () => {
+    expect(await failureOf("BasicAgree3B", refusingAfter(2))).toMatch(/^§5\.3.*endless loop.*refuses even/s);
+  });
+
   test("finds a leader that goes back by one entry at a time, if that is too slow", async () => {
     expect(await failureOf("Backup3B", GivesNoHint)).toBeUndefined();
     expect(await failureOf("Backup3B", retryingAfter(300, GivesNoHint))).toMatch(/one entry at a time.*, cut off/s);
