@@ -18,8 +18,10 @@ A name selects every test whose name contains it, such as "3B". Without a name a
 
 Your own Raft:
   --init <file>  writes a skeleton, in TypeScript or JavaScript according to the file's name; overwrites nothing
-  --raft <file>  tests that solution instead of flotilla, in virtual time: a script for each safety rule, and then the
-                 tests of lab 3. A seed repeats a run exactly, and --times runs the seeds that follow it, in parallel
+  --raft <file>  tests that solution instead of flotilla, in virtual time. Each part has a script for each rule, the
+                 tests of lab 3, and a random search for unsafe behaviour, such as Search3A. A script that a legal move
+                 spoils has "no verdict", and does not fail. A seed repeats a run exactly, and --times runs the seeds
+                 that follow it, in parallel
 
 Options:
   --times <n>    how often each test runs (default 1); the figures are medians
@@ -32,7 +34,7 @@ Options:
 Tests:
 ${scenarios.map(({ name, title }) => `  ${name.padEnd(59)} ${title}`).join("\n")}
 
-Exit codes: 0 all tests passed, 1 one failed, 2 wrong usage or a solution that cannot be loaded, 130 interrupted.
+Exit codes: 0 no test failed, 1 one failed, 2 wrong usage or a solution that cannot be loaded, 130 interrupted.
 `;
 
 /** A test and its runs. */

@@ -122,7 +122,7 @@ function summaryOf(file: string, graded: readonly Graded[], { times, seed }: Gra
     return [
       "",
       `Passed ${graded.length - undecided.length} of ${graded.length} tests, with ${seeds}.`,
-      ...(undecided.length > 0 ? ["None failed. A legal move left these without a verdict:", ...undecided] : []),
+      ...(undecided.length > 0 ? ["None failed, but these have no verdict:", ...undecided] : []),
     ];
   }
   const later = others

@@ -42,13 +42,52 @@ function solution(code: string, members = ""): string {
 }
 
 describe("flotilla lab --raft", { timeout: 120_000 }, () => {
-  test("a correct solution passes the scripts and the 28 tests", async () => {
+  test("a correct solution passes the scripts, the 28 tests and the searches", async () => {
     const { code, out } = await (await project()).lab("--raft", PLAIN, "--seed", "1", "--json");
-    const tests: { kind: string; passed: boolean }[] = JSON.parse(out);
-    expect(tests.filter(({ passed }) => !passed)).toEqual([]);
+    const tests: { kind: string; part: string; passed: boolean; verdict: string }[] = JSON.parse(out);
+    expect(tests.filter(({ passed, verdict }) => !passed || verdict !== "passed")).toEqual([]);
     expect(tests.filter(({ kind }) => kind === "lab")).toHaveLength(28);
     expect(tests[0]?.kind).toBe("script");
+    for (const part of ["3A", "3B", "3C", "3D"]) {
+      expect(tests.findLast((one) => one.part === part)).toMatchObject({ name: `Search${part}`, kind: "search" });
+    }
     expect(code).toBe(0);
+  });
+
+  test("the table fits in 100 columns, and the first failure comes before the others", async () => {
+    const { lab } = await project({ "raft.mjs": "export default class { constructor() { null.x; } }" });
+    const { out } = await lab("--raft", "raft.mjs", "--seed", "1");
+    const [table = "", counts, first, ...rest] = out.split("\n\n");
+    expect(table).toContain("Search3D");
+    expect(table.split("\n").filter((line) => line.length > 100)).toEqual([]);
+    expect(counts).toMatch(/^Failed (\d+) of \1 tests, with seed 1\.$/);
+    expect(first).toContain(`The first failure: ${table.split("\n")[2]?.split(" ")[0]} `);
+    expect(rest.at(-1)).toMatch(/^Later failures.*and \d+ more/s);
+  });
+
+  test("a test without a verdict says so, and does not fail", async () => {
+    const { cwd, lab } = await project({ "raft.mjs": solution("") });
+    const args = ["--raft", "raft.mjs", "Search3A", "--seed", "1"];
+    const reason = "no peer became the leader";
+    const { code, out } = await lab(...args, "--page", "a.html");
+    expect(out).toMatch(/^Search3A .* no verdict$/m);
+    expect(out).toContain(reason);
+    expect(code).toBe(0);
+    expect(await readFile(join(cwd, "a.html"), "utf8")).toContain(reason);
+    const none = { passed: true, verdict: "none" };
+    expect(JSON.parse((await lab(...args, "--json")).out)).toMatchObject([{ ...none, runs: [{ ...none, reason }] }]);
+  });
+
+  test("a failure of the search has a rule, a short timeline, and a command that repeats it", async () => {
+    const { lab } = await project({ "raft.mts": (await readFile(PLAIN, "utf8")).replace("|| !isFree", "") });
+    const [search] = JSON.parse((await lab("--raft", "raft.mts", "Search3A", "--seed", "1", "--json")).out);
+    expect(search).toMatchObject({ kind: "search", passed: false, verdict: "failed" });
+    const { rule, error, timeline, command } = search.runs[0];
+    expect(rule).toContain("at most one candidate");
+    expect(timeline.join()).not.toContain("omitted");
+    const { code, out } = await lab(...command.split(" ").slice(3));
+    expect(out).toContain([`Rule: ${rule}`, error, "", ...timeline].join("\n"));
+    expect(code).toBe(1);
   });
 
   test.each([

@@ -5,7 +5,7 @@ import { HEADING_HEIGHT, type Layout, LINE_HEIGHT, layoutOf } from "./layout.ts"
 import { logTable } from "./logs.ts";
 
 /** In px. A narrower window scrolls sideways. */
-const MIN_WIDTH = 640;
+const MIN_WIDTH = 600;
 
 const diagram = JSON.parse(byId("diagram").textContent ?? "") as Diagram;
 const { rows } = diagram;
