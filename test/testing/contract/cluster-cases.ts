@@ -155,9 +155,10 @@ export const CLUSTER: Cases<TestCluster> = {
   async totals({ cluster }) {
     const { commands, bytes } = await cluster.totals();
     await cluster.one("x".repeat(1_000), 3);
-    const after = await cluster.totals();
-    expect(after.commands).toBe(commands + 1);
-    expect(after.bytes).toBeGreaterThan(bytes + 2_000);
+    expect((await cluster.totals()).commands).toBe(commands + 1);
+    // A thread counts a packet after it has sent it, so only a later reply shows that it has.
+    await cluster.propose("counted");
+    expect((await cluster.totals()).bytes).toBeGreaterThan(bytes + 2_000);
   },
   async stop({ start }) {
     const cluster = await start({ machine: PROBE, peers: 1 });
