@@ -139,11 +139,12 @@ export class Monitor {
       this.#logs.acknowledge(leader, to, index);
     }
 
-    // A reply with a later term deposes the caller, whatever else it says.
-    if (reply.term > args.term || !isPlain(args, REQUESTS[method]) || !isPlain(reply, SHAPES[method])) return;
+    if (!isPlain(args, REQUESTS[method]) || !isPlain(reply, SHAPES[method])) return;
     if (args.term < termAtArrival) {
       throw broken(TERMS, to, `accepted ${method} of term ${args.term}, after it had been in term ${termAtArrival}`);
     }
+    // A reply with a later term deposes the caller, whatever else it says.
+    if (reply.term > args.term) return;
     if (method === "requestVote") this.#grants(to, from, args);
     if (method === "appendEntries" && leader !== undefined) this.#accepts(to, leader, args);
   }

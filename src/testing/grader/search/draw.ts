@@ -9,6 +9,7 @@ const KINDS: readonly (readonly [Step["kind"], Test["part"], least: number, most
   ["deliver", "3A", 0, 10],
   ["lose", "3A", 0, 1],
   ["burst", "3A", 0, 4],
+  ["flush", "3A", 0, 3],
   ["timer", "3A", 0, 3],
   ["start", "3B", 2, 7],
   ["crash", "3C", 0, 2],
@@ -37,10 +38,13 @@ export function* drawSteps(
   const all = Array.from({ length: peers }, (_, peer) => peer);
   /** No round reaches this peer for a while, so that it falls behind. */
   let isolated: number | undefined;
+  let peer = 0;
 
   for (;;) {
     if (random() < 0.08) isolated = random() < 0.5 ? below(peers) : undefined;
-    const [kind, peer, leader] = [pick(kinds), below(peers), pick(cluster.leaders)];
+    // Many mistakes need several things to happen to one peer.
+    if (random() < 0.7) peer = below(peers);
+    const [kind, leader] = [pick(kinds), pick(cluster.leaders)];
     switch (kind) {
       case "round": {
         const sender = random() < stability ? (leader ?? peer) : peer;
@@ -57,6 +61,7 @@ export function* drawSteps(
       case "start":
         if (leader !== undefined) yield { kind, peer: random() < 0.9 ? leader : peer };
         break;
+      case "flush":
       case "timer":
       case "crash":
         yield { kind, peer };

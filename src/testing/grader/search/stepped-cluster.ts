@@ -6,8 +6,8 @@ import type { Address, Round, Step } from "./steps.ts";
 
 /** What a step takes on the timeline, whose seconds thus number the steps. The peers do not see this time. */
 const STEP_MS = 1_000;
-/** Beyond this many messages in flight, the oldest are lost. */
-const MAX_IN_FLIGHT = 24;
+/** A message is lost when its address has this age. So heartbeats do not displace a rare message, such as a snapshot. */
+const MAX_AGE = 3;
 /** The most timers that fire while the cluster waits for a peer to do something. */
 const MAX_TIMERS = 200;
 /** After this many, each timer is `LATE_MS` late, so that a peer which polls its clock costs little more than others. */
@@ -16,6 +16,7 @@ const LATE_MS = 50;
 
 /** A call in flight: its request, or its reply once it has one. */
 interface Message {
+  readonly channel: string;
   readonly request: Request;
   readonly reply?: Reply;
   readonly answer: (reply: Reply | undefined) => void;
@@ -45,7 +46,7 @@ export class SteppedCluster {
     this.#peers = Array.from({ length: sandbox.peers }, () => new Peer());
     sandbox.timeOf = (peer) => this.#peer(peer).clock;
     sandbox.onEvent = (event) => this.#onEvent(event);
-    sandbox.transport = (request) => new Promise((answer) => this.#inFlight.push({ request, answer }));
+    sandbox.transport = (request) => new Promise((answer) => this.#post({ request, answer }));
   }
 
   /** The peers that believe that they lead. */
@@ -56,10 +57,7 @@ export class SteppedCluster {
   /** The address of a message in flight, from 0 for the newest to just below 1 for the oldest. */
   addressAt(fraction: number): Address | undefined {
     const message = this.#inFlight.at(-1 - Math.floor(fraction * this.#inFlight.length));
-    if (message === undefined) return undefined;
-    const { from, to, method } = message.request;
-    const fields = { from, to, method, isReply: message.reply !== undefined };
-    return { ...fields, age: this.#matching(fields).indexOf(message) };
+    return message && { channel: message.channel, age: this.#on(message.channel).indexOf(message) };
   }
 
   /** Starts the peers, and takes the steps. Each is read once the one before it has ended. */
@@ -73,7 +71,12 @@ export class SteppedCluster {
 
   /** Starts the peers that are down, and moves on to the time of the next step. */
   async #prepare(): Promise<void> {
-    for (const message of this.#inFlight.slice(0, -MAX_IN_FLIGHT)) await this.#lose(message);
+    const counts = new Map<string, number>();
+    for (const message of this.#inFlight.toReversed()) {
+      const age = counts.get(message.channel) ?? 0;
+      counts.set(message.channel, age + 1);
+      if (age >= MAX_AGE) await this.#lose(message);
+    }
     for (const [number, peer] of this.#peers.entries()) {
       if (this.#sandbox.incarnationOf(number) !== undefined) continue;
       this.#sandbox.start(number);
@@ -90,7 +93,7 @@ export class SteppedCluster {
         return this.#round(step);
       case "deliver":
       case "lose": {
-        const message = this.#matching(step.message)[step.message.age];
+        const message = this.#on(step.message.channel)[step.message.age];
         if (message === undefined) return;
         return step.kind === "lose" ? this.#lose(message) : this.#deliver([message]);
       }
@@ -98,6 +101,11 @@ export class SteppedCluster {
         const requests = this.#inFlight.filter(({ request, reply }) => request.to === step.peer && !reply);
         return this.#handle(step.peer, requests.slice(-step.count));
       }
+      case "flush":
+        for (const message of this.#inFlight.toReversed()) {
+          if (message.request[message.reply ? "from" : "to"] === step.peer) await this.#deliver([message]);
+        }
+        return;
       case "timer":
         this.#peer(step.peer).clock.fire();
         return this.#settle();
@@ -119,9 +127,13 @@ export class SteppedCluster {
     const { clock } = this.#peer(peer);
     const calls = () => this.#inFlight.filter(({ request }) => request.from === peer);
     await this.#runTimers(peer, () => this.#lastCall > before);
-    // It may have a timer for each of the others, or be waiting for its earlier calls to end.
+    // It may have a timer for each of the others.
     for (let left = this.#peers.length; left > 0 && clock.fire(clock.now); left--) await this.#settle();
-    if (this.#lastCall === before) for (const message of calls()) await this.#lose(message);
+    // It may have one call to each at a time, and be waiting for that to end.
+    for (const to of reaches) {
+      const open = calls().filter(({ request }) => request.to === to);
+      if (open.every(({ request }) => request.call <= before)) for (const message of open) await this.#lose(message);
+    }
     for (let hop = 0; hop < hops; hop++) {
       for (const message of calls()) {
         const { call, to } = message.request;
@@ -162,7 +174,7 @@ export class SteppedCluster {
         // The peer is down, and its restart fails the call.
         if (reply === undefined) return;
         handling.delete(message);
-        this.#inFlight.push({ request, reply, answer });
+        this.#post({ request, reply, answer });
       });
     }
     return this.#settle();
@@ -199,12 +211,14 @@ export class SteppedCluster {
     }
   }
 
-  /** The messages with these fields. The newest comes first. */
-  #matching({ from, to, method, isReply }: Omit<Address, "age">): Message[] {
-    return this.#inFlight
-      .filter(({ request }) => request.from === from && request.to === to && request.method === method)
-      .filter(({ reply }) => (reply !== undefined) === isReply)
-      .reverse();
+  #post(message: Omit<Message, "channel">): void {
+    const { from, to, method } = message.request;
+    this.#inFlight.push({ ...message, channel: `${from} ${to} ${method} ${message.reply ? "reply" : "request"}` });
+  }
+
+  /** The messages of a channel. The newest comes first. */
+  #on(channel: string): Message[] {
+    return this.#inFlight.filter((message) => message.channel === channel).reverse();
   }
 
   /** Lets all promises run that can. */

@@ -1,12 +1,8 @@
-import type { RpcMethod } from "../solution.ts";
-
-/** Names a message in flight by its call. It usually names the same message after earlier steps are removed. */
+/** Names a message in flight. It usually names the same message after earlier steps are removed. */
 export interface Address {
-  readonly from: number;
-  readonly to: number;
-  readonly method: RpcMethod;
-  readonly isReply: boolean;
-  /** How many newer messages have the same fields. */
+  /** The caller, the callee, the method, and whether it is a reply. */
+  readonly channel: string;
+  /** How many newer messages the channel has. */
   readonly age: number;
 }
 
@@ -26,6 +22,8 @@ export type Step =
   | { readonly kind: "deliver" | "lose"; readonly message: Address }
   /** The newest requests to the peer arrive together, so that their handlers overlap. */
   | { readonly kind: "burst"; readonly peer: number; readonly count: number }
+  /** All delayed messages to the peer arrive, the newest first. */
+  | { readonly kind: "flush"; readonly peer: number }
   | { readonly kind: "timer" | "start" | "crash"; readonly peer: number }
   /** The peer will crash right after its `count`th save from now. */
   | { readonly kind: "crashAtSave"; readonly peer: number; readonly count: number }
