@@ -19,6 +19,8 @@ const COMMIT = "§5.3, §5.4.2: a leader commits only up to an entry of its own 
 const COMPLETENESS = "§5.4, Figure 3, Leader Completeness: the leaders of later terms have every committed entry";
 const COMMANDS = "The lab: a log has only the commands that start() was given, and no entries of the solution's own";
 
+const UNCOMMITTED = "is not committed: no majority has acknowledged it, or an entry after it, in that entry's own term";
+
 type Position = Pick<Entry, "index" | "term">;
 type Event<Kind> = Extract<Happening, { kind: Kind }>;
 
@@ -156,7 +158,7 @@ export class Monitor {
     if (entry === undefined) {
       const did = `applied ${isSnapshot ? "a snapshot" : inspectShort(command)} at index ${index}`;
       if (created.length === 0) throw broken(COMMANDS, peer, `${did}, which nobody has proposed at that index`);
-      throw broken(COMMIT, peer, `${did}, which is not committed`);
+      throw broken(COMMIT, peer, `${did}, which ${UNCOMMITTED}`);
     }
     if (another === undefined) this.#noteCommitted(entry);
   }
@@ -238,7 +240,7 @@ export class Monitor {
 
   #commits({ peer, log }: Leader, what: string, index: number): void {
     const entry = log[index];
-    if (!entry?.isCommittable) throw broken(COMMIT, peer, `sent ${what} ${index}, but that entry is not committed`);
+    if (!entry?.isCommittable) throw broken(COMMIT, peer, `sent ${what} ${index}, but that entry ${UNCOMMITTED}`);
     this.#noteCommitted(entry);
   }
 

@@ -424,7 +424,7 @@ export class Sandbox {
   /** The event is recorded before `check` runs, so that a failure shows it. */
   #record(happening: Happening, check?: () => void): void {
     if (this.#isOver) return;
-    const event = { at: this.now, ...happening };
+    const event = Object.assign({ at: this.now }, happening);
     try {
       if (this.events.push(event) > MAX_EVENTS) {
         const peer = [...this.#entered].at(-1);

@@ -5,15 +5,18 @@ import { Sandbox, type Test } from "./sandbox.ts";
 /** How often a script is played before it is left without a verdict. */
 const ATTEMPTS = 6;
 
-/** Runs a new sandbox on the solution, such as `(sandbox) => sandbox.run(Class)`. */
-export type Play = (sandbox: Sandbox) => Promise<Failure | undefined>;
+/**
+ * Runs a new sandbox on the solution, such as `(sandbox) => sandbox.run(Class)`.
+ * @param reusesLoad whether the test's previous load of the solution will do, with whatever its modules remember.
+ */
+export type Play = (sandbox: Sandbox, reusesLoad?: boolean) => Promise<Failure | undefined>;
 
 /** The run that decides a test. A test may take many, and this one is shown. */
 export interface Trial {
   readonly sandbox: Sandbox;
   readonly failure: Failure | undefined;
   /** The figures for the table, unless the sandbox's events give them. */
-  readonly totals?: Totals | undefined;
+  readonly totals?: (Totals & { readonly seconds?: number }) | undefined;
 }
 
 /** Plays a script, and again with other timing for as long as a legal move spoils it. */

@@ -4,14 +4,15 @@ import { messageOf } from "../../base/thrown.ts";
 import { Failure } from "./failure.ts";
 import { loadSolution } from "./load.ts";
 import { nameOf, type Sandbox } from "./sandbox.ts";
+import type { SolutionClass } from "./solution.ts";
 import { ENTRIES, EXITING, LOADING, MICROTASKS, type Outcome, type Task, THREAD } from "./task.ts";
 import { tests } from "./tests.ts";
 import { timelineOf } from "./timeline.ts";
-import type { Trial } from "./trial.ts";
+import type { Play, Trial } from "./trial.ts";
 import { hosts } from "./virtual-globals.ts";
 
-/** How many of its last events a failure shows. */
-const LAST_EVENTS = 30;
+/** How many of its last events a failure shows. Every step of a shrunk search matters. */
+const LAST_EVENTS = { script: 30, lab: 30, search: 100 };
 /** More promises and microtasks in one step are an endless loop. Applying a long log takes some thousands. */
 const MAX_MICROTASKS = 200_000;
 
@@ -26,18 +27,20 @@ export default async function runTask(task: Task): Promise<Outcome | { unloadabl
   if (test === undefined) throw new RangeError(`There is no test "${name}".`);
   Atomics.store(pulse, THREAD, threadId);
   try {
-    const trial = await test.grade(seed, (sandbox) => play(task, sandbox));
+    const trial = await test.grade(seed, playerOf(task));
     Atomics.store(pulse, THREAD, 0);
-    return outcomeOf(task, trial);
+    return outcomeOf(task, trial, LAST_EVENTS[test.kind]);
   } catch (error) {
     if (error instanceof Unloadable) return { unloadable: error.message };
     throw error;
   }
 }
 
-/** Runs a sandbox on a fresh load of the solution, and shows its progress. */
-async function play(task: Task, sandbox: Sandbox): Promise<Failure | undefined> {
+/** Runs a task's sandboxes on the solution, and shows their progress. */
+function playerOf(task: Task): Play {
   const { href, pulse, stopAt } = task;
+  let loaded: SolutionClass | undefined;
+  return async (sandbox, reusesLoad) => {
   sandbox.onEnter = (peer, what) => {
     if (Atomics.add(pulse, ENTRIES, 1) + 1 !== stopAt) return;
     const did = `${what}, or promises that follow from it, kept running and never waited for a timer or a reply`;
@@ -51,11 +54,13 @@ async function play(task: Task, sandbox: Sandbox): Promise<Failure | undefined> 
     Atomics.store(pulse, LOADING, 0);
     return Class;
   };
-  const Class = await load();
+  // A load has its own random numbers, so the sandbox must count one either way.
+  loaded = reusesLoad && loaded !== undefined ? sandbox.load(() => loaded as SolutionClass) : await load();
   const watch = watchMicrotasks(task, sandbox).enable();
-  const failure = await sandbox.run(Class, load);
+  const failure = await sandbox.run(loaded, load);
   watch.disable();
   return failure;
+};
 }
 
 /**
@@ -81,7 +86,7 @@ function watchMicrotasks(task: Task, sandbox: Sandbox) {
   });
 }
 
-function outcomeOf(task: Task, { sandbox, failure, totals }: Trial): Outcome {
+function outcomeOf(task: Task, { sandbox, failure, totals }: Trial, last = LAST_EVENTS.lab): Outcome {
   const { seed, stopAt } = task;
   const { events, peers, spoiltBy: reason } = sandbox;
   const kept = {
@@ -98,6 +103,6 @@ function outcomeOf(task: Task, { sandbox, failure, totals }: Trial): Outcome {
       : { ...kept, verdict: "none", columns, reason };
   }
   const { message, rule, peer, isEndless } = failure;
-  const timeline = timelineOf(events, peers, { last: LAST_EVENTS });
+  const timeline = timelineOf(events, peers, { last });
   return { ...kept, verdict: "failed", error: { message, rule, peer, isEndless, timeline } };
 }

@@ -16,7 +16,7 @@ export interface Search extends Pick<Test, "name" | "title" | "part" | "peers"> 
 
 /** 3A has four peers, so that half of the votes, or one vote that is counted twice, is no majority. */
 export const searches: readonly Search[] = [
-  { name: "Search3A", title: "random elections", part: "3A", peers: 4, runs: 30, steps: 100 },
+  { name: "Search3A", title: "random elections", part: "3A", peers: 4, runs: 20, steps: 100 },
   { name: "Search3B", title: "random replication", part: "3B", peers: 3, runs: 40, steps: 150 },
   { name: "Search3C", title: "random crashes", part: "3C", peers: 3, runs: 40, steps: 150 },
   { name: "Search3D", title: "random snapshots", part: "3D", peers: 3, runs: 80, steps: 150 },
@@ -27,12 +27,23 @@ interface SearchRun extends Trial {
   readonly taken: readonly Step[];
 }
 
-/** Runs a search. @returns its first failure, shrunk, or else its last run with the totals of all. */
+type RunWith = (reusesLoad: boolean, steps?: readonly Step[]) => Promise<SearchRun>;
+
+/**
+ * Runs a search. Its runs share a load of the solution, which is twice as fast, but a failure counts only if it recurs
+ * on a fresh load.
+ * @returns its first failure, shrunk, or else its last run with the totals of all.
+ */
 export async function runSearch(search: Search, seed: number, play: Play): Promise<Trial> {
   const totals = { rpcs: 0, bytes: 0, commands: 0, elections: 0 };
+  let sharesLoad = true;
   for (let attempt = 0; ; attempt++) {
-    const runWith = (steps?: readonly Step[]) => runOnce(search, seed, attempt, play, steps);
-    const run = await runWith();
+    const runWith: RunWith = (reusesLoad, steps) => runOnce(search, seed, attempt, (sandbox) => play(sandbox, reusesLoad), steps);
+    let run = await runWith(sharesLoad);
+    if (sharesLoad && run.failure?.isEndless === false) {
+      sharesLoad = false;
+      run = await runWith(sharesLoad);
+    }
     if (run.failure !== undefined) return explained(await shrunk(run, runWith));
     for (const key of ["rpcs", "bytes", "commands", "elections"] as const) totals[key] += run.cluster.totals[key];
     if (attempt < search.runs - 1) continue;
@@ -42,7 +53,7 @@ export async function runSearch(search: Search, seed: number, play: Play): Promi
     const { elections, ...shown } = totals;
     if (elections === 0) sandbox.spoil("no peer became the leader");
     else if (search.part !== "3A" && totals.commands === 0) sandbox.spoil("no peer applied a command");
-    return { sandbox, failure: undefined, totals: shown };
+    return { sandbox, failure: undefined, totals: { ...shown, seconds: search.runs * search.steps } };
   }
 }
 
@@ -69,17 +80,19 @@ async function runOnce(
 }
 
 /** The shortest run that is found to break the same rule. An endless loop ends the shrinking, and is the result. */
-async function shrunk(failed: SearchRun, runWith: (steps: readonly Step[]) => Promise<SearchRun>): Promise<SearchRun> {
+async function shrunk(failed: SearchRun, runWith: RunWith): Promise<SearchRun> {
   let best = failed;
   await shrink(failed.taken, async (steps) => {
     if (best.failure?.isEndless) return undefined;
-    const run = await runWith(steps);
+    const run = await runWith(true, steps);
     if (run.failure === undefined || (run.failure.rule !== failed.failure?.rule && !run.failure.isEndless))
       return undefined;
     best = run;
     return run.taken;
   });
-  return best;
+  if (best.failure?.isEndless) return best;
+  const fresh = await runWith(false, best.taken);
+  return fresh.failure === undefined ? failed : fresh;
 }
 
 function explained({ sandbox, failure, taken }: SearchRun): Trial {

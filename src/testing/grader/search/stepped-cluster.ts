@@ -18,7 +18,7 @@ const LATE_MS = 50;
 interface Message {
   readonly channel: string;
   readonly request: Request;
-  readonly reply?: Reply;
+  readonly reply?: Reply | undefined;
   readonly answer: (reply: Reply | undefined) => void;
 }
 
@@ -211,9 +211,9 @@ export class SteppedCluster {
     }
   }
 
-  #post(message: Omit<Message, "channel">): void {
-    const { from, to, method } = message.request;
-    this.#inFlight.push({ ...message, channel: `${from} ${to} ${method} ${message.reply ? "reply" : "request"}` });
+  #post({ request, reply, answer }: Omit<Message, "channel">): void {
+    const channel = `${request.from} ${request.to} ${request.method} ${reply ? "reply" : "request"}`;
+    this.#inFlight.push({ channel, request, reply, answer });
   }
 
   /** The messages of a channel. The newest comes first. */
