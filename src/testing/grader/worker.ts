@@ -41,26 +41,26 @@ function playerOf(task: Task): Play {
   const { href, pulse, stopAt } = task;
   let loaded: SolutionClass | undefined;
   return async (sandbox, reusesLoad) => {
-  sandbox.onEnter = (peer, what) => {
-    if (Atomics.add(pulse, ENTRIES, 1) + 1 !== stopAt) return;
-    const did = `${what}, or promises that follow from it, kept running and never waited for a timer or a reply`;
-    throw new Failure(`${nameOf(peer)} is in an endless loop: ${did}.`, { peer, isEndless: true });
+    sandbox.onEnter = (peer, what) => {
+      if (Atomics.add(pulse, ENTRIES, 1) + 1 !== stopAt) return;
+      const did = `${what}, or promises that follow from it, kept running and never waited for a timer or a reply`;
+      throw new Failure(`${nameOf(peer)} is in an endless loop: ${did}.`, { peer, isEndless: true });
+    };
+    const load = async () => {
+      Atomics.store(pulse, LOADING, 1);
+      const Class = await loadSolution(href, sandbox).catch((error: unknown) => {
+        throw new Unloadable(messageOf(error));
+      });
+      Atomics.store(pulse, LOADING, 0);
+      return Class;
+    };
+    // A load has its own random numbers, so the sandbox must count one either way.
+    loaded = reusesLoad && loaded !== undefined ? sandbox.load(() => loaded as SolutionClass) : await load();
+    const watch = watchMicrotasks(task, sandbox).enable();
+    const failure = await sandbox.run(loaded, load);
+    watch.disable();
+    return failure;
   };
-  const load = async () => {
-    Atomics.store(pulse, LOADING, 1);
-    const Class = await loadSolution(href, sandbox).catch((error: unknown) => {
-      throw new Unloadable(messageOf(error));
-    });
-    Atomics.store(pulse, LOADING, 0);
-    return Class;
-  };
-  // A load has its own random numbers, so the sandbox must count one either way.
-  loaded = reusesLoad && loaded !== undefined ? sandbox.load(() => loaded as SolutionClass) : await load();
-  const watch = watchMicrotasks(task, sandbox).enable();
-  const failure = await sandbox.run(loaded, load);
-  watch.disable();
-  return failure;
-};
 }
 
 /**

@@ -35,6 +35,7 @@ export function* drawSteps(
   const stability = part === "3A" ? 0.5 * random() : 0.5 + 0.45 * random();
   /** How likely a round reaches a peer. */
   const reach = 0.4 + 0.55 * random();
+  const pauseMs = random() < 0.4 ? 3_000 : 0;
   const all = Array.from({ length: peers }, (_, peer) => peer);
   /** No round reaches this peer for a while, so that it falls behind. */
   let isolated: number | undefined;
@@ -49,7 +50,8 @@ export function* drawSteps(
       case "round": {
         const sender = random() < stability ? (leader ?? peer) : peer;
         const reaches = all.filter((to) => to !== sender && to !== isolated && random() < reach);
-        yield { kind, peer: sender, reaches, hops: pick([1, 2, 2, 3, 6, 6]) ?? 0 };
+        const hops = pick([1, 2, 2, 3, 6, 6]) ?? 0;
+        yield { kind, peer: sender, reaches, hops, pauseMs: sender === leader ? 0 : pauseMs };
         break;
       }
       case "deliver":

@@ -38,7 +38,8 @@ export async function runSearch(search: Search, seed: number, play: Play): Promi
   const totals = { rpcs: 0, bytes: 0, commands: 0, elections: 0 };
   let sharesLoad = true;
   for (let attempt = 0; ; attempt++) {
-    const runWith: RunWith = (reusesLoad, steps) => runOnce(search, seed, attempt, (sandbox) => play(sandbox, reusesLoad), steps);
+    const runWith: RunWith = (reusesLoad, steps) =>
+      runOnce(search, seed, attempt, (sandbox) => play(sandbox, reusesLoad), steps);
     let run = await runWith(sharesLoad);
     if (sharesLoad && run.failure?.isEndless === false) {
       sharesLoad = false;

@@ -122,7 +122,7 @@ export class SteppedCluster {
     }
   }
 
-  async #round({ peer, reaches, hops }: Round): Promise<void> {
+  async #round({ peer, reaches, hops, pauseMs = 0 }: Round): Promise<void> {
     const before = this.#lastCall;
     const { clock } = this.#peer(peer);
     const calls = () => this.#inFlight.filter(({ request }) => request.from === peer);
@@ -134,6 +134,7 @@ export class SteppedCluster {
       const open = calls().filter(({ request }) => request.to === to);
       if (open.every(({ request }) => request.call <= before)) for (const message of open) await this.#lose(message);
     }
+    for (const to of reaches) this.#peer(to).clock.now += pauseMs;
     for (let hop = 0; hop < hops; hop++) {
       for (const message of calls()) {
         const { call, to } = message.request;

@@ -14,6 +14,8 @@ export interface Round {
   readonly reaches: readonly number[];
   /** How many messages follow each other: 1 for the requests, 2 for their replies too, 3 for the requests these cause. */
   readonly hops: number;
+  /** How far the receivers' clocks move first, with no timer firing. A peer may refuse candidates until time has passed. */
+  readonly pauseMs?: number;
 }
 
 /** A step of a run, as plain data. One that does not apply does nothing, so any list of steps is a legal run. */
