@@ -18,9 +18,10 @@ export const FAULTS: Cases<Faults> = {
     await expectReach(fixture, ["p2"], ["p2", "p3"]);
   },
   async isolate({ cluster, leader }) {
+    const { lastIndex } = await leader.status();
     await cluster.faults.isolate(leader.id);
     await expect(leader.propose("lost", { timeoutMs: 100 })).rejects.toMatchObject({ outcome: "unknown" });
-    expect(await cluster.appliedBy("lost")).toEqual([]);
+    expect((await leader.status()).commitIndex).toBe(lastIndex);
   },
   async connect(fixture) {
     const { faults } = fixture.cluster;
