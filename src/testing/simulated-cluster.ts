@@ -38,7 +38,8 @@ export interface ClusterClock {
    * Runs a function in the cluster's time, and settles as it does. Within it and all that it starts, timers (also those of
    * `node:timers/promises` and `AbortSignal.timeout`), `Date`, `performance.now`, `process.hrtime` and `History` use this
    * clock, also under fake timers. `Math.random`, `randomUUID`, `getRandomValues`, `randomBytes` and `randomInt` follow from
-   * the seed. A function that a module has put in a constant before `flotilla/testing` was imported stays real.
+   * the seed. A function that a module has put in a constant before `flotilla/testing` was imported stays real, and so do
+   * a constant for the class `Date` and the current time in `Intl`.
    *
    * Time moves while a timer is set, even an unreferenced one, and does not wait for files or sockets. A long span between
    * timers is skipped as in `advance`. When the function has settled, its timers are cancelled, and code that it has left

@@ -91,6 +91,11 @@ export class ClusterWatch {
     if (error !== undefined && error === this.#failure) this.#throws++;
   }
 
+  /** Undoes every `onThrown` so far. */
+  onAllIgnored(): void {
+    this.#throws = 0;
+  }
+
   /** Undoes `onThrown`, for a call whose error does not reach the test. */
   onIgnored(error: unknown): void {
     if (error !== undefined && error === this.#failure) this.#throws--;

@@ -44,12 +44,14 @@ let readings = HOST_READINGS;
 /** Runs code without a host, and with the given readings until it returns. */
 export function withReadings<Result>(given: Readings, code: () => Result): Result {
   replaceReadings();
+  const release = holdVirtualTime();
   const outer = readings;
   readings = given;
   try {
     return hosts.run(undefined, code);
   } finally {
     readings = outer;
+    release();
   }
 }
 
@@ -67,9 +69,9 @@ function drawUuid(): string | undefined {
   return readings.fill?.(bytes) ? uuidOf(bytes) : undefined;
 }
 
-/** Replaces the functions that {@link Readings} stand for. */
+/** Replaces the functions that {@link Readings} stand for, except the class `Date`; see {@link holdVirtualTime}. */
 export function replaceReadings(): void {
-  replaceDate();
+  replace(Date, () => readings.wall(), { now: itself });
   // A test environment may have a `performance` of its own.
   for (const owner of [perfHooks.performance, performance]) replace(owner, () => readings.now?.(), { now: itself });
   replace(Math, () => readings.random?.(), { random: itself });
@@ -81,9 +83,27 @@ export function replaceReadings(): void {
   });
 }
 
+let holds = 0;
+/** Each undoes one replacement of `Date`. There are several if fake timers came or went during a hold. */
+const undos: (() => void)[] = [];
+
+/**
+ * Replaces the class `Date` until all holds are released. Other code could notice it if this or the tracking of hosts stayed:
+ * libraries keep tables by constructor, and an `AsyncLocalStorage` slows every promise.
+ * @returns the function that releases the hold. Call it once.
+ */
+export function holdVirtualTime(): () => void {
+  holds++;
+  replaceDate();
+  return () => {
+    if (--holds > 0) return;
+    for (const undo of undos.splice(0).reverse()) undo();
+    hosts.disable();
+  };
+}
+
 function replaceDate(): void {
   const Real = Date;
-  replace(Real, () => readings.wall(), { now: itself });
   intercept(globalThis, "Date", {
     apply() {
       const time = readings.wall();
@@ -94,5 +114,13 @@ function replaceDate(): void {
       return Reflect.construct(Real, time === undefined ? args : [time], Class);
     },
   });
-  if (Real.prototype.constructor === Real) Real.prototype.constructor = Date;
+  const Virtual = Date;
+  if (Virtual === Real) return;
+  if (Real.prototype.constructor === Real) Real.prototype.constructor = Virtual;
+  undos.push(() => {
+    // Fake timers that have replaced it will put it back.
+    if (Date !== Virtual) return;
+    globalThis.Date = Real;
+    if (Real.prototype.constructor === Virtual) Real.prototype.constructor = Real;
+  });
 }

@@ -3,6 +3,7 @@ import { syncBuiltinESMExports } from "node:module";
 import { format } from "node:util";
 import { type Host as AnyHost, hosts as allHosts } from "../globals/host.ts";
 import { installGlobals } from "../globals/install.ts";
+import { holdVirtualTime } from "../globals/readings.ts";
 import { replace } from "../globals/replace.ts";
 import { interceptRealWork, type RealWork } from "./real-work.ts";
 
@@ -30,6 +31,7 @@ export function installVirtualGlobals(): void {
   if (isInstalled) return;
   isInstalled = true;
   installGlobals();
+  holdVirtualTime();
   replace(process, gradedHost, {
     exit() {
       throw new Error("process.exit() would end the tester too");

@@ -3,6 +3,7 @@ import { invalidOption } from "../../base/invalid-option.ts";
 import { hashSeed, seededRandom } from "../../base/random.ts";
 import { currentHost, hosts } from "../globals/host.ts";
 import { installGlobals } from "../globals/install.ts";
+import { holdVirtualTime } from "../globals/readings.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
 /** The resolution of `performance.now`. With a power of two, a sleep of 100 ms measures exactly 100. */
@@ -34,6 +35,7 @@ export class ClockRuns {
     if (typeof code !== "function") throw invalidOption("code", "a function, such as async () => { ... }", code);
     this.#check();
     installGlobals();
+    const release = holdVirtualTime();
     const timers = new Set<() => void>();
     let fail: (error: unknown) => void;
     const host = {
@@ -67,7 +69,14 @@ export class ClockRuns {
     } finally {
       host.hasEnded = true;
       for (const cancel of timers) cancel();
+      release();
     }
+  }
+
+  /** Runs a task once the timers that are due now have fired. */
+  afterDueTimers(task: () => void): void {
+    if (this.#lists.has(this.#now())) this.#after(0, task);
+    else task();
   }
 
   /** The simulation orders simultaneous events at random, so timers that are due together share one. */

@@ -69,7 +69,12 @@ class VirtualCluster extends BaseEngine {
     this.peers = settings.peers.map((id) => this.#handleOf(id));
     const runs = new ClockRuns(time, seed, () => awaited.check());
     this.clock = {
-      run: (code) => runs.run(code),
+      run: (code) =>
+        runs.run(code).then((result) => {
+          // The code under test may catch every error, as a client that retries does.
+          this.#watch.onAllIgnored();
+          return result;
+        }),
       now: time.clock.wall,
       advance: async (ms) => {
         if (!(typeof ms === "number" && ms >= 0 && Number.isSafeInteger(Math.ceil(time.clock.wall() + ms)))) {
@@ -77,7 +82,7 @@ class VirtualCluster extends BaseEngine {
         }
         const ended = new AbortController();
         await awaited
-          .hold<void>(({ resolve }) => sleep(time.clock, ms, ended.signal).then(resolve))
+          .hold<void>(({ resolve }) => sleep(time.clock, ms, ended.signal).then(() => runs.afterDueTimers(resolve)))
           .finally(() => ended.abort());
         this.#watch.check();
       },

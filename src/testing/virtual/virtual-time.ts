@@ -11,7 +11,7 @@ const STALLED = 3;
 /** After this many `settleMs`, a call without a deadline is abandoned even while other calls keep coming. */
 const STARVED = 12;
 /** The real time in which a test may still come to the aid of stalled calls, since it may be awaiting something else. */
-export const GRACE_MS = 2_000;
+const GRACE_MS = 2_000;
 
 /** Something that a test awaits, other than a timer. Times are those of {@link VirtualTime.now}. */
 export interface Awaited {

@@ -5,7 +5,7 @@ import { readFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { scheduler, setTimeout as sleep } from "node:timers/promises";
-import { promisify } from "node:util";
+import { promisify, types } from "node:util";
 import { runInNewContext } from "node:vm";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { History, simulateCluster } from "../../../src/testing/index.ts";
@@ -172,4 +172,32 @@ describe("a machine that keeps Math.random in a constant", () => {
     const cluster = await simulateCluster({ machine: diceWith(runInNewContext("Math.random")) });
     await expect(cluster.propose(null).finally(() => cluster.stop())).rejects.toThrow(/captured Math\.random/);
   });
+});
+
+test("a failure that the code of a run has swallowed fails the disposal", async () => {
+  const printed = vi.spyOn(console, "error").mockImplementation(() => {});
+  onTestFinished(() => printed.mockRestore());
+  const cluster = await simulateCluster({ machine: diceWith(runInNewContext("Math.random")) });
+  await cluster.clock.run(async () => {
+    for (let attempt = 0; attempt < 3; attempt++) await cluster.propose(null).catch(() => {});
+  });
+  await expect(cluster[Symbol.asyncDispose]()).rejects.toThrow(/captured Math\.random/);
+});
+
+test("advance includes the timers that are due at its end", async () => {
+  for (let seed = 1; seed <= 10; seed++) {
+    await using cluster = await simulateCluster({ seed, peers: 1 });
+    let ticks = 0;
+    await cluster.clock.run(async () => {
+      setInterval(() => ticks++, 100);
+      await cluster.clock.advance(1_000);
+      expect(ticks).toBe(10);
+    });
+  }
+});
+
+test("outside a run, Date is the real class, which libraries use as a key", async () => {
+  await using cluster = await simulateCluster();
+  await Promise.all([1, 2].map((ms) => cluster.clock.run(() => sleep(ms))));
+  expect([types.isProxy(Date), types.isProxy(new Date().constructor)]).toEqual([false, false]);
 });
