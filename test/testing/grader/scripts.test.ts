@@ -1,63 +1,15 @@
-import { readFileSync } from "node:fs";
-import { transformSync } from "esbuild";
-import { describe, expect, inject, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import type { LabEvent } from "../../../src/testing/grader/events.ts";
 import type { Test } from "../../../src/testing/grader/sandbox.ts";
 import { DUTIES } from "../../../src/testing/grader/scripts/duties.ts";
 import { scripts } from "../../../src/testing/grader/scripts/index.ts";
-import type { SolutionClass } from "../../../src/testing/grader/solution.ts";
-import { tryScript } from "../../../src/testing/grader/trial.ts";
 import { MUTANTS } from "./fixtures/mutants.ts";
 import Plain from "./fixtures/plain.ts";
-import { STYLES } from "./fixtures/styles.ts";
+import { edited, play } from "./play-script.ts";
 
 const SEEDS = [0, 1, 2];
-const PLAIN = readFileSync(new URL("fixtures/plain.ts", import.meta.url), "utf8");
-
-/** Evaluates a solution. */
-type Load = () => SolutionClass;
-
-async function play(script: Test, load: Load, seed: number) {
-  const { failure, sandbox } = await tryScript(script, seed, (one) => one.run(load(), async () => load()));
-  return { failure, hasVerdict: sandbox.spoiltBy === undefined, events: sandbox.events, attempt: sandbox.attempt };
-}
-
-function edited(edits: readonly (readonly [string, string])[]): Load {
-  let text = PLAIN;
-  for (const [from, to] of edits) {
-    expect(text.split(from), from).toHaveLength(2);
-    text = text.replace(from, to);
-  }
-  const { code } = transformSync(text, { loader: "ts", format: "iife", globalName: "solution" });
-  return new Function(`${code}; return solution.default;`) as Load;
-}
-
-async function fixture(name: string, settings?: object): Promise<Load> {
-  const { withSettings } = await import(new URL(`fixtures/${name}`, import.meta.url).href);
-  return () => withSettings(settings);
-}
-
-async function expectPasses(load: Load): Promise<void> {
-  for (const script of scripts) {
-    const { failure, hasVerdict } = await play(script, load, inject("seed"));
-    expect.soft({ message: failure?.message, hasVerdict }, script.name).toEqual({ hasVerdict: true });
-  }
-}
 
 describe("a correct solution", () => {
-  it.each<[string, object]>([
-    ["loops.ts", {}],
-    ["loops.ts", { electionMs: 150, handlerMs: 30, saveMs: 40, applyMs: 300 }],
-    ["loops.ts", { electionMs: 2000, handlerMs: 0, saveMs: 10, applyMs: 100 }],
-    ["ticks.js", {}],
-    ["ticks.js", { electionMs: 150, maxEntries: 1, sendsAtHeartbeats: true }],
-    ["ticks.js", { electionMs: 3000, maxEntries: 1 }],
-  ])("passes every script: %s with %o", async (name, settings) => {
-    await expectPasses(await fixture(name, settings));
-  });
-
-  it.each(Object.entries(STYLES))("passes every script if it %s", (_, edits) => expectPasses(edited(edits)));
-
   it.each(scripts)("reaches the end of $name, and needs nothing of a later part", async (script) => {
     const { failure, hasVerdict, events } = await play(script, () => Plain, 0);
     expect({ failure, hasVerdict }).toEqual({ failure: undefined, hasVerdict: true });

@@ -305,6 +305,20 @@ export const snapshots: Script[] = [
     },
   },
   {
+    name: "StaleSnapshotReply",
+    title: "a reply to an earlier term's snapshot is ignored",
+    rule: MATCH_INDEX,
+    async play(s) {
+      const rejection = { term: 0 };
+      await leaveBehind(s, () => s.hold(rejection));
+      await s.deposeByReply();
+      rejection.term = await s.elect([1]);
+      s.hint = "It had rejected a snapshot of an earlier term. Compare the request's term when a reply comes.";
+      s.release();
+      await expectRepair(s);
+    },
+  },
+  {
     name: "VoteAfterCompaction",
     title: "a snapshot's last entry counts in votes",
     rule: UP_TO_DATE,

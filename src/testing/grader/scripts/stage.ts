@@ -52,7 +52,7 @@ export class Stage {
   answer: Answer = () => undefined;
   /** The entries that are committed, or that the script's replies may commit, from index 1. */
   committed: readonly LabEntry[] = [];
-  /** Explains a wrong commit in this situation. */
+  /** Explains a wrong commit or a neglected duty in this situation. */
   hint = "";
   /** The longest time that a handler of the peer has taken. */
   slowestReplyMs = 0;
@@ -150,7 +150,7 @@ export class Stage {
     await this.within(PATIENCE_MS, () => condition() || !leads());
     if (condition()) return;
     if (!leads()) throw new Unreached(`stepped down, and did not ${what}`);
-    this.neglected(duty, `led, but did not ${what}`);
+    this.neglected(duty, `led, but did not ${what}`, this.hint);
   }
 
   /** A short wait. It shrinks with each attempt, which leaves the peer less time to spoil the script. */

@@ -65,9 +65,5 @@ export const HARMLESS: Record<string, Record<string, readonly string[]>> = {
       'replicate: if («role !== "leader" || term !== args.term → (term !== args.term)») return;',
       'sendSnapshot: if («role === "leader" && term === args.term → (term === args.term)») matched(peer, args.lastIncludedIndex);',
     ],
-    "A snapshot holds committed entries, which the follower keeps in every later term.": [
-      'sendSnapshot: if («role === "leader" && term === args.term → (role === "leader")») matched(peer, args.lastIncludedIndex);',
-      "sendSnapshot: && term «=== → >=» args.term) matched(peer,",
-    ],
   },
 };
