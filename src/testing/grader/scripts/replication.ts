@@ -67,10 +67,22 @@ async function reelect(s: Stage, isDelayed: boolean): Promise<void> {
 }
 
 /** Peer 2 returns with an empty log, and the peer, which leads, must bring it up to date. */
-export function expectRepair(s: Stage): Promise<void> {
+export async function expectRepair(s: Stage): Promise<void> {
   const follower = s.emptyFollower(2);
-  s.answer = (request) => (request.to === 2 ? follower(request) : agree(request));
-  return s.repairOf(2);
+  let rejections = 0;
+  s.answer = async (request) => {
+    if (request.to !== 2) return agree(request);
+    const reply = await follower(request);
+    if (reply !== undefined && "success" in reply && !reply.success) rejections++;
+    await s.settle(10);
+    return reply;
+  };
+  const { length } = s.committed;
+  const what = `get peer 2, which runs the same code and began with an empty log, to apply entry ${length}`;
+  const isRepaired = () => s.appliedBy(2) >= length;
+  // A leader that retries at once would otherwise be reported as an endless loop, without a rule.
+  await s.requireOfLeader(DUTIES.repair, what, () => isRepaired() || rejections >= 1000);
+  s.forbid(!isRepaired(), `was rejected ${rejections} times, and did not ${what}. ${s.hint}`);
 }
 
 /** Gives the peer an uncommitted entry, which peers 1 and 2 also have. */

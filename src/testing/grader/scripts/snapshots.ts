@@ -313,7 +313,7 @@ export const snapshots: Script[] = [
       await leaveBehind(s, () => s.hold(rejection));
       await s.deposeByReply();
       rejection.term = await s.elect([1]);
-      s.hint = "It had rejected a snapshot of an earlier term. Compare the request's term when a reply comes.";
+      s.hint = "Peer 2 had rejected a snapshot of an earlier term. Compare the request's term when a reply comes.";
       s.release();
       await expectRepair(s);
     },

@@ -263,11 +263,9 @@ export class Stage {
     return (request) => this.#sandbox.deliver(request);
   }
 
-  /** Waits until an `emptyFollower` has applied all that is committed. */
-  repairOf(id: number): Promise<void> {
-    const { length } = this.committed;
-    const what = `get peer ${id}, which runs the same code and began with an empty log, to apply entry ${length}`;
-    return this.requireOfLeader(DUTIES.repair, what, () => this.#sandbox.appliedBy(id).length >= length);
+  /** The last index that the service of an `emptyFollower` has. */
+  appliedBy(id: number): number {
+    return this.#sandbox.appliedBy(id).length;
   }
 
   /** Waits until the peer has sent the entry to a played follower, which got it. */
