@@ -359,10 +359,16 @@ export const replication: Script[] = [
       s.answer = (request) => (lastIndexOf(request) === 0 ? agree(request) : s.hold(agree(request)));
       s.committed = [s.start()];
       await s.delivery(1, 1);
-      s.answer = through(1);
+      let isSent = false;
+      s.answer = (request) => {
+        isSent ||= lastIndexOf(request) === 2;
+        return through(1)(request);
+      };
       s.start();
       s.hint =
         "The acknowledged requests ended at entry 1. Use their prevLogIndex + entries.length, since the log has grown.";
+      // A leader that pipelines has then moved its nextIndex too.
+      await s.within(200, () => isSent);
       await s.settle(5);
       s.release();
       await s.settle();

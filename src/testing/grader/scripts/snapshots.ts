@@ -180,6 +180,16 @@ export const snapshots: Script[] = [
       await leader.append({ after: 3, through: 3, commit: 3 });
       await leader.install(4);
       await s.settle();
+
+      // This time a peer that applies late has not yet applied the newer snapshot.
+      const next = s.leader(1, { log: leader.log, adds: 3 });
+      await next.install(8);
+      const hadIt = await next.finds(8);
+      await next.install(7);
+      s.forbid(
+        hadIt && !(await next.finds(8)),
+        "had a snapshot up to entry 8, but replaced it with one up to entry 7.",
+      );
     },
   },
   {
