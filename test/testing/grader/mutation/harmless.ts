@@ -2,6 +2,7 @@
 export const HARMLESS: Record<string, Record<string, readonly string[]>> = {
   "plain.ts": {
     "The delay is as good as the original.": [
+      "top: HEARTBEAT_MS = «100 → 200»;",
       "top: ELECTION_MS = «300 → 600»;",
       "start: sendIn(«1 → 0»);",
       "start: sendIn(«1 → 2»);",
@@ -9,9 +10,17 @@ export const HARMLESS: Record<string, Record<string, readonly string[]>> = {
       "lead: sendIn(«0 → 1»);",
     ],
     "Terms may begin at any number.": ["top: term = «0 → 1»;"],
+    "The next heartbeat makes up for it.": [
+      "start: «sendIn(1); → ;»",
+      "appendEntries: commit(Math.min(args.leaderCommit, args.prevLogIndex «+ → -» args.entries.length));",
+      "replicate: «return replicate(peer); → ;»",
+    ],
     "The service takes each snapshot at a new index.": [
       "snapshot: «if (index <= base.index) return; → ;»",
       "snapshot: if (index «<= → <» base.index) return;",
+    ],
+    "Compaction only waits until the index has passed the snapshot's term.": [
+      "snapshot: (index <= base.«index → term») return;",
     ],
     "The value is never undefined, so its default is not used.": [
       "snapshot: term = «termAt(index) ?? 0 → (termAt(index))»;",
@@ -45,6 +54,9 @@ export const HARMLESS: Record<string, Record<string, readonly string[]>> = {
     "A repeated request for a vote is refused, which is like a lost reply.": [
       "requestVote: isFree = «votedFor === null || votedFor === args.candidateId → (votedFor === null)»;",
     ],
+    "A request that begins inside the snapshot may be rejected.": [
+      "appendEntries: if («args.prevLogIndex >= base.index && termAt(args.prevLogIndex) !== args.prevLogTerm → (termAt(args.prevLogIndex) !== args.prevLogTerm)») {",
+    ],
     "The snapshot's last entry is committed, so it matches that of every leader.": [
       "appendEntries: if (args.prevLogIndex «>= → >» base.index &&",
     ],
@@ -60,10 +72,37 @@ export const HARMLESS: Record<string, Record<string, readonly string[]>> = {
       "commit: (index <= «commitIndex → lastApplied») return;",
       "replicate: leaderCommit: «commitIndex → lastApplied»",
     ],
+    "A log that is too short is found one entry at a time, but conflicts are still skipped by terms.": [
+      "conflictIndex: return «log.find((entry) => entry.term === term)?.index ?? lastIndex() + 1 → (log.find((entry) => entry.term === term)?.index)»;",
+    ],
+    "nextIndex is a guess. One that is too low repeats entries, and a rejection corrects one that is too high.": [
+      "conflictIndex: => entry.term «=== → >=» term)?.index ??",
+      "conflictIndex: => entry.term «=== → <=» term)?.index ??",
+      "conflictIndex: ?? lastIndex() «+ → -» 1;",
+      "conflictIndex: lastIndex() + «1 → 0»;",
+      "lead: «nextIndex = new Array(env.peers).fill(lastIndex() + 1); → ;»",
+      "lead: «nextIndex → matchIndex» = new",
+      "replicate: «if (nextIndex[peer] !== prevLogIndex + 1) return; → ;»",
+      "replicate: if (nextIndex[peer] «!== → >» prevLogIndex +",
+      "replicate: if (nextIndex[peer] «!== → <» prevLogIndex +",
+      "replicate: nextIndex[peer] = «Math.max(reply.conflictIndex ?? prevLogIndex, (matchIndex[peer] ?? 0) + 1) → (reply.conflictIndex ?? prevLogIndex)»;",
+      "replicate: nextIndex[peer] = «Math.max(reply.conflictIndex ?? prevLogIndex, (matchIndex[peer] ?? 0) + 1) → ((matchIndex[peer] ?? 0) + 1)»;",
+      "replicate: nextIndex[peer] = Math.«max → min»(reply.conflictIndex ?? prevLogIndex,",
+      "replicate: ?? 0) «+ → -» 1);",
+      "replicate: ?? prevLogIndex, («matchIndex[peer] ?? 0 → (0)») + 1);",
+      "replicate: 0) + «1 → 0»);",
+    ],
     "A defeated candidate asks no more, and its term has no second majority.": ['follow: «role = "follower"; → ;»'],
+    "A further vote makes the leader forget its followers' progress, which it learns again.": [
+      'askForVote: if («role !== "candidate" || term !== args.term → (term !== args.term)» || !vote.voteGranted)',
+    ],
     "A leader loses its role only together with its term.": [
       'replicate: if («role !== "leader" || term !== args.term → (term !== args.term)») return;',
       'sendSnapshot: if («role === "leader" && term === args.term → (term === args.term)») matched(peer, args.lastIncludedIndex);',
+    ],
+    "A delayed reply lowers matchIndex, which stays a lower bound, and the next reply raises it.": [
+      "matched: match = «Math.max(matchIndex[peer] ?? 0, index) → (index)»;",
+      "matched: match = Math.max(«matchIndex[peer] ?? 0 → (0)», index);",
     ],
   },
 };
