@@ -53,7 +53,7 @@ export function tableOf(tests: readonly Listed[]) {
 
 function cell(column: keyof LabColumns, value: number | undefined): string {
   if (value === undefined) return "-";
-  return column === "seconds" ? value.toFixed(1) : String(value);
+  return column === "seconds" ? value.toFixed(value < 1_000 ? 1 : 0) : String(value);
 }
 
 /** Text that is too wide still keeps a space before it. */

@@ -211,9 +211,9 @@ export class Sandbox {
     this.note("starts", peer);
     const self = this.#incarnate(peer);
     this.#running.set(peer, self);
-    const snapshot = this.#disks.get(peer)?.snapshot;
+    const saved = this.#disks.get(peer);
     this.#enter(self, "its constructor", () => {
-      if (snapshot !== undefined && snapshot.length > 0) self.service.restore(snapshot);
+      if (saved !== undefined) self.service.restart(saved.snapshot);
       if (this.#class !== undefined) self.solution = new this.#class(this.#environment(peer, self));
     });
   }

@@ -19,6 +19,8 @@ export class Service {
   commands: unknown[] = [];
   readonly #peer: number;
   readonly #agreed: { peer: number; command: unknown }[];
+  /** The index of the snapshot that was on the disk at a restart, or 0. Undefined if nothing had been saved. */
+  #restartedAt: number | undefined;
 
   /** @param agreed what was first applied at each index, shared by all services of a run. */
   constructor(peer: number, agreed: { peer: number; command: unknown }[]) {
@@ -29,7 +31,10 @@ export class Service {
   apply(index: number, command: unknown): void {
     const peer = this.#peer;
     const next = this.commands.length + 1;
-    if (index !== next) throw this.#failure(`applied index ${index}, but its service expects ${next} next`, IN_ORDER);
+    if (index !== next) {
+      const advice = index > next && this.#restartedAt === next - 1 ? restartAdvice(next - 1) : "";
+      throw this.#failure(`applied index ${index}, but its service expects ${next} next${advice}`, IN_ORDER);
+    }
     const first = this.#agreed[index - 1] ?? { peer, command };
     this.#agreed[index - 1] = first;
     if (!isDeepStrictEqual(first.command, command)) {
@@ -37,6 +42,12 @@ export class Service {
       throw this.#failure(`applied ${inspectShort(command)} at index ${index}, where ${other}`, SAFETY);
     }
     this.commands.push(command);
+  }
+
+  /** Continues from the snapshot of the peer's last save. */
+  restart(snapshot: Uint8Array | undefined): void {
+    if (snapshot !== undefined && snapshot.length > 0) this.restore(snapshot);
+    this.#restartedAt = this.commands.length;
   }
 
   /** @param index undefined for the saved snapshot, at a restart. */
@@ -54,4 +65,9 @@ export class Service {
   #failure(did: string, rule: string): Failure {
     return new Failure(`Peer ${this.#peer} ${did}.`, { rule, peer: this.#peer });
   }
+}
+
+function restartAdvice(index: number): string {
+  const found = index === 0 ? "no snapshot" : `a snapshot up to index ${index}`;
+  return `.\nThe peer has restarted, and its last save had ${found}. It must apply all later entries again.\nSo a save that shortens the log must include the new snapshot`;
 }

@@ -14,7 +14,7 @@ const PARTS = ["3A", "3B", "3C", "3D"] as const;
 
 /** The rule behind a scenario's own checks, by its name or else its part. */
 const RULES: Readonly<Record<string, string>> = {
-  RPCBytes3B: "§5.3, Figure 2: a leader sends a follower only the entries from its nextIndex on",
+  RPCBytes3B: "The lab's budget of bytes: a follower gets most entries only once, even if its reply takes a while",
   Count3B: "§5.2, and the lab's budget of requests: about ten heartbeats a second, and few requests for a command",
   "3A": "§5.2, Figure 2: a candidate begins its election by incrementing its term",
   "3B": "§5.3: a leader appends each command at its next index, and commits it only when a majority has it",
