@@ -3,9 +3,10 @@ import type { LabEvent } from "../../../src/testing/grader/events.ts";
 import type { Test } from "../../../src/testing/grader/sandbox.ts";
 import { DUTIES } from "../../../src/testing/grader/scripts/duties.ts";
 import { scripts } from "../../../src/testing/grader/scripts/index.ts";
+import { edited } from "./fixtures/edited.ts";
 import { MUTANTS } from "./fixtures/mutants.ts";
 import Plain from "./fixtures/plain.ts";
-import { edited, play } from "./play-script.ts";
+import { play } from "./play-script.ts";
 
 const SEEDS = [0, 1, 2];
 

@@ -1,7 +1,8 @@
 import { describe, expect, inject, it } from "vitest";
 import { scripts } from "../../../src/testing/grader/scripts/index.ts";
+import { edited } from "./fixtures/edited.ts";
 import { STYLES } from "./fixtures/styles.ts";
-import { edited, type Load, play } from "./play-script.ts";
+import { type Load, play } from "./play-script.ts";
 
 async function fixture(name: string, settings?: object): Promise<Load> {
   const { withSettings } = await import(new URL(`fixtures/${name}`, import.meta.url).href);
