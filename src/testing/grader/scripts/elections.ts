@@ -258,6 +258,19 @@ export const elections: Script[] = [
     },
   },
   {
+    name: "LateMinority",
+    title: "a late vote does not undo a defeat",
+    rule: MAJORITY,
+    peers: 5,
+    async play(s) {
+      s.answer = (request) => (request.to === 2 ? s.hold(agree(request)) : undefined);
+      const { term } = await s.candidacy();
+      await s.leader(1, { term }).store();
+      s.release();
+      await expectNoWin(s, 300, "with 2 of 5 votes. The second arrived after it had followed the winner.");
+    },
+  },
+  {
     name: "VoteAfterDeposal",
     title: "a deposed candidate counts no votes",
     rule: MAJORITY,

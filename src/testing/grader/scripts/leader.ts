@@ -23,7 +23,12 @@ interface Stage {
   readonly applied: number;
   readonly now: number;
   readonly hint: string;
-  call<Method extends RpcMethod>(from: number, method: Method, args: RpcArgs[Method]): Promise<RpcReplies[Method]>;
+  call<Method extends RpcMethod>(
+    from: number,
+    method: Method,
+    args: RpcArgs[Method],
+    to?: number,
+  ): Promise<RpcReplies[Method]>;
   pause(): Promise<void>;
   neglected(duty: string, did: string, hint?: string): never;
 }
@@ -42,16 +47,18 @@ export class Leader {
     this.log = log;
   }
 
-  append({ after = 0, through = this.log.length, commit = 0 }: Range = {}): Promise<AppendEntriesReply> {
+  /** @param to by default the peer. */
+  append({ after = 0, through = this.log.length, commit = 0 }: Range = {}, to?: number): Promise<AppendEntriesReply> {
     this.#committed(commit);
-    return this.#stage.call(this.#id, "appendEntries", {
+    const args = {
       term: this.term,
       leaderId: this.#id,
       prevLogIndex: after,
       prevLogTerm: this.log[after - 1]?.term ?? 0,
       entries: this.log.slice(after, through),
       leaderCommit: commit,
-    });
+    };
+    return this.#stage.call(this.#id, "appendEntries", args, to);
   }
 
   /** An `append` that the peer must accept: it has the entry before the range, and has committed none after that. */
@@ -73,15 +80,17 @@ export class Leader {
     });
   }
 
-  install(index: number): Promise<InstallSnapshotReply> {
+  /** @param to by default the peer. */
+  install(index: number, to?: number): Promise<InstallSnapshotReply> {
     this.#committed(index);
-    return this.#stage.call(this.#id, "installSnapshot", {
+    const args = {
       term: this.term,
       leaderId: this.#id,
       lastIncludedIndex: index,
       lastIncludedTerm: this.log[index - 1]?.term ?? 0,
       data: snapshotOf(this.log.slice(0, index).map(({ command }) => command)),
-    });
+    };
+    return this.#stage.call(this.#id, "installSnapshot", args, to);
   }
 
   /** Sends a snapshot whose last entry the peer lacks, until it is applied. */

@@ -1,5 +1,6 @@
 // Part 3B: the log. The peer never restarts. Scripts that overwrite an entry have five peers, since among three, an
 // entry that a leader and a follower hold is on a majority.
+import type { LabEntry } from "../solution.ts";
 import { DUTIES } from "./duties.ts";
 import { DEFEAT, expectConcession, expectNoSecondVote, ONE_VOTE } from "./elections.ts";
 import { agree, lastIndexOf, type Script, type Stage, through } from "./stage.ts";
@@ -66,9 +67,13 @@ async function reelect(s: Stage, isDelayed: boolean): Promise<void> {
   await s.settle();
 }
 
-/** Peer 2 returns with an empty log, and the peer, which leads, must bring it up to date. */
-export async function expectRepair(s: Stage): Promise<void> {
-  const follower = s.emptyFollower(2);
+/**
+ * Peer 2 returns, and the peer, which leads, must bring it up to date.
+ * @param prepare sends peer 2 an earlier leader's request, which leaves it with what `had` describes.
+ */
+export async function expectRepair(s: Stage, had = "an empty log", prepare?: () => Promise<unknown>): Promise<void> {
+  const follower = s.realFollower(2);
+  await prepare?.();
   let rejections = 0;
   s.answer = async (request) => {
     if (request.to !== 2) return agree(request);
@@ -78,11 +83,18 @@ export async function expectRepair(s: Stage): Promise<void> {
     return reply;
   };
   const { length } = s.committed;
-  const what = `get peer 2, which runs the same code and began with an empty log, to apply entry ${length}`;
+  const what = `get peer 2, which runs the same code and began with ${had}, to apply entry ${length}`;
   const isRepaired = () => s.appliedBy(2) >= length;
   // A leader that retries at once would otherwise be reported as an endless loop, without a rule.
   await s.requireOfLeader(DUTIES.repair, what, () => isRepaired() || rejections >= 1000);
   s.forbid(!isRepaired(), `was rejected ${rejections} times, and did not ${what}. ${s.hint}`);
+}
+
+/** The peer, which has `log`, is elected and commits an entry of its own. Only the voters hear of it. */
+export async function takeOver(s: Stage, log: readonly LabEntry[], voters: readonly number[]): Promise<void> {
+  await s.elect(voters);
+  s.committed = [...log, s.start()];
+  await s.commitment(s.committed.length);
 }
 
 /** Gives the peer an uncommitted entry, which peers 1 and 2 also have. */
@@ -429,13 +441,33 @@ export const replication: Script[] = [
     play: (s) => reelect(s, true),
   },
   {
+    name: "DeposedCommit",
+    title: "a deposed leader counts no replicas",
+    rule: MATCH_INDEX,
+    peers: 5,
+    async play(s) {
+      const old = s.leader(1, { adds: 2 });
+      const rival = s.leader(3, { adds: 1 });
+      await s.leader(1, { log: old.log }).store();
+      await s.elect([1, 2]);
+      await s.delivery(2, 2);
+      await s.pause();
+      s.answer = () => undefined;
+      s.hint = "Another leader has overwritten the entries that its followers had acknowledged.";
+      // A leader that saves in the background counts again when that is done.
+      s.start();
+      await s.leader(3, { log: rival.log, adds: 1 }).store();
+      await s.settle();
+    },
+  },
+  {
     name: "RejectedEntries",
     title: "a rejection is no acknowledgement",
     rule: MATCH_INDEX,
     async play(s) {
       await s.leader(1, { adds: 2 }).store();
       await s.elect([1], () => undefined);
-      const follower = s.emptyFollower(2);
+      const follower = s.realFollower(2);
       s.answer = (request) => {
         const isRejected = request.to === 2 && request.method === "appendEntries" && request.args.prevLogIndex > 0;
         return isRejected ? follower(request) : undefined;
@@ -452,10 +484,23 @@ export const replication: Script[] = [
     async play(s) {
       const old = s.leader(1, { adds: 3 });
       await old.store();
-      await s.elect([1]);
-      s.committed = [...old.log, s.start()];
-      await s.commitment(4);
+      await takeOver(s, old.log, [1]);
       await expectRepair(s);
+    },
+  },
+  {
+    name: "RepairConflict",
+    title: "a leader goes back past conflicting entries",
+    rule: DUTIES.repair,
+    peers: 5,
+    async play(s) {
+      // The rival's term is later than that of the peer's entry 3, and earlier than that of its entry 4.
+      const { log } = s.leader(1, { adds: 3 });
+      const rival = s.leader(3, { log: log.slice(0, 1), adds: 6 });
+      const old = s.leader(1, { log, adds: 2 });
+      await old.store();
+      await takeOver(s, old.log, [1, 4]);
+      await expectRepair(s, "conflicting entries from index 2 on", () => rival.append({}, 2));
     },
   },
   {

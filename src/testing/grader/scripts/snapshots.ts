@@ -4,7 +4,15 @@ import { DUTIES } from "./duties.ts";
 import { DEFEAT, expectConcession, expectDeposed, expectNoSecondVote, LATER_TERM, ONE_VOTE } from "./elections.ts";
 import type { Leader } from "./leader.ts";
 import { expectTermKept, expectVoteKept, saves } from "./persistence.ts";
-import { CONSISTENCY, expectLastEntry, expectRepair, LAST_ENTRY, MATCH_INDEX, UP_TO_DATE } from "./replication.ts";
+import {
+  CONSISTENCY,
+  expectLastEntry,
+  expectRepair,
+  LAST_ENTRY,
+  MATCH_INDEX,
+  takeOver,
+  UP_TO_DATE,
+} from "./replication.ts";
 import { agree, type Script, type Stage } from "./stage.ts";
 import { expectNoReset, expectReset, NO_RESET, RESETS } from "./timer.ts";
 
@@ -34,7 +42,7 @@ async function leaveBehind(s: Stage, onSnapshot: Stage["answer"]): Promise<void>
   await s.commitment(1);
   await s.snapshot();
   // A leader may wait for a rejection before it sends a snapshot.
-  if (!(await s.within(1000, () => isSent))) straggler = s.emptyFollower(2);
+  if (!(await s.within(1000, () => isSent))) straggler = s.realFollower(2);
   await s.reach("send its snapshot to peer 2", () => isSent);
 }
 
@@ -297,8 +305,15 @@ export const snapshots: Script[] = [
           await leader.finds(last),
           `accepted prevLogTerm ${leader.term}, but its entry ${last} has term ${old.term}.`,
         );
-        await leader.store({ after: last - 1 });
-        await leader.commit(last + 1);
+        const { lastLogIndex } = await s.candidacy();
+        s.forbid(
+          lastLogIndex > last,
+          `had ${last} entries, but after two rejections campaigned with lastLogIndex ${lastLogIndex}.`,
+          LAST_ENTRY,
+        );
+        const next = s.leader(3, { log: s.committed, adds: 2 });
+        await next.store({ after: last - 1 });
+        await next.commit(last + 1);
       }
     },
   },
@@ -308,10 +323,60 @@ export const snapshots: Script[] = [
     rule: DUTIES.repair,
     async play(s) {
       const old = await compact(s, 5);
-      await s.elect([1]);
-      s.committed = [...old.log, s.start()];
-      await s.commitment(6);
+      await takeOver(s, old.log, [1]);
       await expectRepair(s);
+    },
+  },
+  {
+    name: "LostSnapshot",
+    title: "a lost snapshot is sent again",
+    rule: DUTIES.repair,
+    async play(s) {
+      await takeOver(s, (await compact(s, 5)).log, [1]);
+      const follower = s.realFollower(2);
+      let isLost = false;
+      s.answer = async (request) => {
+        if (request.to !== 2) return agree(request);
+        isLost ||= request.method === "installSnapshot";
+        const reply = isLost ? undefined : await follower(request);
+        // Rejections are slow, so that one is still in flight when the snapshot is lost.
+        await Promise.race([s.settle(150), ...(reply ? [s.hold(reply)] : [])]);
+        return reply;
+      };
+      if (await s.within(2000, () => isLost)) s.hint = "The first snapshot that it sent was lost.";
+      s.release();
+      await expectRepair(s);
+    },
+  },
+  {
+    name: "ConflictAtSnapshot",
+    title: "a conflict at its last entry needs the snapshot",
+    rule: DUTIES.repair,
+    peers: 5,
+    async play(s) {
+      // The snapshot's index is first below the terms, and then above them.
+      for (const adds of [3, 45]) {
+        const after = s.committed.length;
+        const rival = s.leader(3, { log: s.committed, adds });
+        const old = s.leader(1, { log: s.committed, adds });
+        await old.store({ after });
+        await old.commit(after + adds);
+        await s.snapshot();
+        await takeOver(s, old.log, [1, 4]);
+        await expectRepair(s, `conflicting entries up to index ${after + adds}`, () => rival.append({ after }, 2));
+        s.answer = () => undefined;
+      }
+    },
+  },
+  {
+    name: "RepairCompacted",
+    title: "a follower may compact before its leader",
+    rule: DUTIES.repair,
+    async play(s) {
+      const old = s.leader(1, { adds: 5 });
+      await old.store();
+      await takeOver(s, old.log, [1]);
+      await expectRepair(s, "a snapshot up to entry 3", () => old.install(3, 2));
     },
   },
   {

@@ -179,10 +179,10 @@ export class Stage {
     return new Leader(this, id, term, [...log, ...own]);
   }
 
-  /** Sends a played peer's request. */
-  async call<Method extends RpcMethod>(from: number, method: Method, args: RpcArgs[Method]) {
+  /** Sends a played peer's request, to the peer or to a `realFollower`. */
+  async call<Method extends RpcMethod>(from: number, method: Method, args: RpcArgs[Method], to = PEER) {
     const isStale = args.term < this.term;
-    const reply = await this.#send(from, method, args, PATIENCE_MS);
+    const reply = await this.#send(from, to, method, args, PATIENCE_MS);
     if (reply === undefined && isStale) throw new Unreached("did not reply to a request of an earlier term");
     return reply ?? this.neglected(DUTIES.reply, `did not reply to ${method}`);
   }
@@ -191,7 +191,7 @@ export class Stage {
   async ask(candidateId: number, term: number, log: readonly LabEntry[] = []): Promise<boolean> {
     const args = { term, candidateId, lastLogIndex: log.length, lastLogTerm: log.at(-1)?.term ?? 0 };
     // A peer that disregards a candidate (§6) need not reply.
-    return (await this.#send(candidateId, "requestVote", args, 1000))?.voteGranted ?? false;
+    return (await this.#send(candidateId, PEER, "requestVote", args, 1000))?.voteGranted ?? false;
   }
 
   /** Asks until the peer votes or campaigns, since it may refuse everyone for a while after it has heard a leader. */
@@ -258,12 +258,12 @@ export class Stage {
   }
 
   /** Answers with a new instance of the solution, since only that can reject entries in the way that the peer expects. */
-  emptyFollower(id: number): Answer {
+  realFollower(id: number): Answer {
     this.#sandbox.start(id);
     return (request) => this.#sandbox.deliver(request);
   }
 
-  /** The last index that the service of an `emptyFollower` has. */
+  /** The last index that the service of a `realFollower` has. */
   appliedBy(id: number): number {
     return this.#sandbox.appliedBy(id).length;
   }
@@ -317,10 +317,10 @@ export class Stage {
   }
 
   /** @returns the reply, or undefined if there is none within `ms`. */
-  async #send<Method extends RpcMethod>(from: number, method: Method, args: RpcArgs[Method], ms: number) {
+  async #send<Method extends RpcMethod>(from: number, to: number, method: Method, args: RpcArgs[Method], ms: number) {
     const { now } = this;
     let reply = undefined as RpcReplies[Method] | undefined;
-    void this.#sandbox.call(from, PEER, method, args).then((result) => {
+    void this.#sandbox.call(from, to, method, args).then((result) => {
       reply = result;
       this.slowestReplyMs = Math.max(this.slowestReplyMs, this.now - now);
       this.#wake();

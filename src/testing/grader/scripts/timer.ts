@@ -166,10 +166,10 @@ export const timer: Script[] = [
     title: "a leader does not time out",
     rule: DUTIES.heartbeat,
     async play(s) {
-      const term = await s.elect();
+      const term = await s.elect([1]);
       s.forbid(
         await s.within(LONGEST_TIMEOUT_MS, () => s.term > term),
-        `gave up term ${term}, which it led, although both followers acknowledged every request.`,
+        `gave up term ${term}, which it led, although peer 1 acknowledged every request, and the two are a majority.`,
       );
       const reached = new Set<number>();
       s.answer = (request) => {
