@@ -7,7 +7,7 @@ import { Failure } from "../../../../src/testing/grader/failure.ts";
 import type { Sandbox } from "../../../../src/testing/grader/sandbox.ts";
 import type { SolutionClass } from "../../../../src/testing/grader/solution.ts";
 import { type GradedTest, tests } from "../../../../src/testing/grader/tests.ts";
-import { HARMLESS } from "./harmless.ts";
+import { HARMLESS, UNDETECTED } from "./harmless.ts";
 import { metered, mutantsOf } from "./mutate.ts";
 
 /*
@@ -89,7 +89,10 @@ const entryPoints = [fileURLToPath(new URL(`../fixtures/${args.solution}`, impor
 const { outputFiles } = buildSync({ entryPoints, bundle: true, write: false, format: "esm", platform: "node" });
 const source = outputFiles[0]?.text ?? "";
 const mutants = mutantsOf(source);
-const harmless = new Set(Object.values(HARMLESS[args.solution] ?? {}).flat());
+const labels = new Map<string, string>();
+for (const [label, reasons] of Object.entries({ harmless: HARMLESS, undetected: UNDETECTED })) {
+  for (const name of Object.values(reasons[args.solution] ?? {}).flat()) labels.set(name, label);
+}
 const lines = args.journal && existsSync(args.journal) ? readFileSync(args.journal, "utf8").split("\n") : [];
 const journal = new Map<string, Result>(lines.slice(0, -1).map((line) => JSON.parse(line)));
 const selected = await testsByCost(source);
@@ -101,19 +104,19 @@ function complain(text: string): void {
   process.exitCode = 1;
 }
 
-for (const name of harmless) if (!mutants.some((one) => one.name === name)) complain(`no such mutant: ${name}`);
+for (const name of labels.keys()) if (!mutants.some((one) => one.name === name)) complain(`no such mutant: ${name}`);
 for (const { name, code } of mutants.filter((one) => new RegExp(args.only).test(one.name))) {
   const key = `${args.solution} ${args.seed} ${name}`;
   const result = journal.get(key) ?? { passed: [] };
-  const isHarmless = harmless.has(name);
+  const label = labels.get(name);
   if (result.failed === undefined) {
-    await complete(result, code, isHarmless && !args.harmless ? scripts : selected);
+    await complete(result, code, label === "harmless" && !args.harmless ? scripts : selected);
     if (args.journal) appendFileSync(args.journal, `${JSON.stringify([key, result])}\n`);
   }
   const { failed } = result;
-  if (failed && isHarmless) complain(`listed as harmless: ${name}\n  ${failed.name}: ${failed.message}`);
-  if (!failed && !isHarmless) complain(`survived: ${name}`);
-  const outcome = failed ? `failed (${failed.kind})` : isHarmless ? "harmless" : "survived";
+  if (failed && label) complain(`listed as ${label}: ${name}\n  ${failed.name}: ${failed.message}`);
+  if (!failed && !label) complain(`survived: ${name}`);
+  const outcome = failed ? `failed (${failed.kind})` : (label ?? "survived");
   counts[outcome] = (counts[outcome] ?? 0) + 1;
 }
 console.log(`${args.solution}, ${selected.length} of ${tests.length} tests:`, counts);
