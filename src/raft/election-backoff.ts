@@ -9,8 +9,8 @@ const RECENT_TIMEOUTS = 50;
  * Raft makes progress only while a broadcast takes much less than the election timeout (§5.6). On an overloaded machine,
  * work that every leader must do can take longer, and then deposes one leader after the other.
  *
- * 1. A peer doubles its timeout at an election, if it has recently seen another election and a stall. Elections without
- *    stalls are due to the network or to crashes, where waiting longer would not help.
+ * 1. A peer doubles its timeout at an election, if it has recently seen another election, and a stall of more than half its
+ *    current minimum. Other elections are due to the network or to crashes, where waiting longer would not help.
  * 2. Followers adopt their leader's level. The shortest timer decides, so a new or restarted peer must not keep its own.
  * 3. The leader fits a lengthened timeout to the stalls that it measures. It raises the level at once, and lowers it by one
  *    after a period that has needed less, since heavy work comes in bursts. A period without any stall ends the backoff.
@@ -49,11 +49,11 @@ export class ElectionBackoff {
   measureDelay(dueAt: number, now: number): void {
     const neededFactor = (2 * (now - Math.max(dueAt, this.#resumedAt))) / this.#configuredMs[0];
     if (neededFactor <= 1) return;
-    this.stalled(now);
+    if (neededFactor > 2 ** this.#level) this.stalled(now);
     this.#period.neededLevel = Math.max(this.#period.neededLevel, Math.ceil(Math.log2(neededFactor)));
   }
 
-  /** Records a stall of this peer or of another. */
+  /** Records a stall of this peer or of another, for which the current timeout is too short. */
   stalled(now: number): void {
     this.#stalledAt = now;
   }
@@ -102,6 +102,7 @@ export class ElectionBackoff {
 
   #beginPeriod(level: number, now: number): void {
     const [min, max] = this.#configuredMs;
+    if (level > this.#level) this.#stalledAt = Number.NEGATIVE_INFINITY;
     this.#level = Math.min(level, this.#maxLevel);
     this.#timeoutMs = [min * 2 ** this.#level, max * 2 ** this.#level];
     this.#period = { began: now, neededLevel: 0 };

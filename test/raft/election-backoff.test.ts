@@ -49,7 +49,11 @@ describe("the election timeout", () => {
   const UNCHANGED = [1, 1, 1, 1, 1];
 
   it("doubles up to its limit while stalls and elections follow each other", () => {
-    expect(factorsAfter(stall)).toEqual([1, 2, 4, 8, 8]);
+    expect(factorsAfter((peer) => stall(peer, 8 * MIN))).toEqual([1, 2, 4, 8, 8]);
+  });
+
+  it("grows no further than the stalls need, however many elections the network causes", () => {
+    expect(factorsAfter((peer) => stall(peer, 0.75 * MIN))).toEqual([1, 2, 2, 2, 2]);
   });
 
   it("is fixed by default, whatever the leader announces", () => {

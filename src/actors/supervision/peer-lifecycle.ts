@@ -73,8 +73,8 @@ export interface PeerLifecycleOptions {
   readonly onConfiguration: (report: ConfigurationReport) => void;
   /** Called with each report on the speed of its disk. */
   readonly onDisk?: (writeMs: number) => void;
-  /** Called when its election timeout has changed. The first change lengthens it. */
-  readonly onBackoff?: () => void;
+  /** Called when its election timeout has changed. */
+  readonly onBackoff?: (maxTimeoutMs: number) => void;
   readonly emit: (event: EventData) => void;
   /** Called with the peer's answers to `ask`. */
   readonly onDigest?: (token: string, report: DigestReport) => void;
@@ -474,7 +474,7 @@ export class PeerLifecycle {
         break;
       case "election-timeout":
         thread.electionTimeoutMs = event.maxMs;
-        this.#options.onBackoff?.();
+        this.#options.onBackoff?.(event.maxMs);
         break;
       case "disk":
         this.#options.onDisk?.(event.writeMs);

@@ -30,7 +30,7 @@ import { type Counters, Network } from "../transport/network.ts";
 import { firstRoster, type Slot } from "../transport/roster.ts";
 import { TYPE_CODES } from "../transport/wire.ts";
 import type { Archiving } from "./archiving.ts";
-import { backoffWarning } from "./backoff-warning.ts";
+import { backoffWarning, WARNING_FACTOR } from "./backoff-warning.ts";
 import { claimsOf } from "./directory-claims.ts";
 import { FirstElection } from "./first-election.ts";
 import { FirstStart } from "./first-start.ts";
@@ -219,7 +219,7 @@ class Supervision {
       // The thread of a removed peer may have been wedged, and exit only now.
       emit: (event) => void (this.#peers.has(id) && this.#emit(event)),
       onDisk: (writeMs) => this.#slowDisks.take(id, writeMs),
-      onBackoff: () => this.#warnOfBackoff(),
+      onBackoff: (maxTimeoutMs) => this.#warnOfBackoff(maxTimeoutMs),
       onDigest: (token, report) => this.scrubber.take(id, token, report),
     });
     this.#peers.set(id, peer);
@@ -376,8 +376,10 @@ class Supervision {
     });
   }
 
-  #warnOfBackoff(): void {
-    if (!this.#hasWarnedOfBackoff) this.#log("warn", backoffWarning(this.#data.settings.electionMs));
+  #warnOfBackoff(maxTimeoutMs: number): void {
+    const { electionMs } = this.#data.settings;
+    if (this.#hasWarnedOfBackoff || maxTimeoutMs < WARNING_FACTOR * electionMs[1]) return;
+    this.#log("warn", backoffWarning(electionMs));
     this.#hasWarnedOfBackoff = true;
   }
 
