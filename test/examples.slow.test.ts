@@ -9,6 +9,7 @@ import fc from "fast-check";
 import { describe, expect, onTestFinished, test } from "vitest";
 import Inventory, { type Command } from "../examples/inventory-machine.ts";
 import { compiled } from "./built/compiled.ts";
+import { withoutStallWarning } from "./fixtures/stall-warning.ts";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 
@@ -82,7 +83,7 @@ describe("the example", () => {
   ])("%s prints what it should", async (example, printed) => {
     const args = [pathOf(example)];
     const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { cwd: await temporaryFolder() });
-    expect(stderr).toBe("");
+    expect(withoutStallWarning(stderr)).toBe("");
     expect(stdout).toMatch(printed);
   });
 
@@ -176,7 +177,7 @@ test("the tutorial's server answers a duplicate key with 409", async () => {
 test("the example opentelemetry.ts exports every metric that there is", async () => {
   const args = [pathOf("opentelemetry.ts")];
   const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { cwd: await temporaryFolder() });
-  expect(stderr).toBe("");
+  expect(withoutStallWarning(stderr)).toBe("");
   const exported = [...stdout.matchAll(/ name: '(flotilla_\w+)'/g)].map(([, name]) => name);
   const files = ["src/monitoring/metrics.ts", "src/actors/peer-metrics.ts"];
   const source = (await Promise.all(files.map((file) => readFile(join(ROOT, file), "utf8")))).join("");

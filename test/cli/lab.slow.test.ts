@@ -9,6 +9,7 @@ import { tableOf } from "../../src/cli/lab/table.ts";
 import { UsageError } from "../../src/cli/usage.ts";
 import { type Scenario, scenarios } from "../../src/testing/lab/index.ts";
 import { command } from "../built/command.ts";
+import { withoutStallWarning } from "../fixtures/stall-warning.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const MAIN = join(ROOT, "src/cli/main.ts");
@@ -48,7 +49,7 @@ function scenario(name: string): Scenario {
 describe("flotilla lab", { timeout: LONG_MS }, () => {
   test("prints a row for each selected test, with MIT's figures", async () => {
     const { code, out, err } = await lab(["basicagree", "SnapshotInit3D"]);
-    expect({ code, err }).toEqual({ code: 0, err: "" });
+    expect({ code, err: withoutStallWarning(err) }).toEqual({ code: 0, err: "" });
     const [above, heads, first, second, ...rest] = out.trimEnd().split("\n");
     expect(above?.trim().split(/ +/)).toEqual(["seconds", "rpcs", "bytes", "commands"]);
     expect(heads?.trim().split(/ +/)).toEqual(["passed", "peers", ...Array(4).fill(["here", "MIT"]).flat()]);

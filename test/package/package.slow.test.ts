@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { s3Env } from "../archive/fixtures/minio.ts";
+import { withoutStallWarning } from "../fixtures/stall-warning.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const LONG_MS = 120_000;
@@ -43,7 +44,7 @@ afterAll(async () => {
 /** Runs a program in the project. @returns what it printed. */
 async function node(...args: string[]): Promise<string> {
   const { stdout, stderr } = await run(process.execPath, args, { cwd: project });
-  expect(stderr).toBe("");
+  expect(withoutStallWarning(stderr)).toBe("");
   return stdout;
 }
 

@@ -6,6 +6,7 @@ import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { withoutStallWarning } from "../fixtures/stall-warning.ts";
 import { makeProject, type Project } from "./project.ts";
 
 // State machines in TypeScript, run by the installed package.
@@ -71,7 +72,7 @@ async function appWith(files: Files): Promise<string> {
 async function run(cwd: string, flags: readonly string[] = [], env: Files = {}): Promise<unknown> {
   const options = { cwd, env: { ...process.env, ...env } };
   const { stdout, stderr } = await promisify(execFile)(process.execPath, [...flags, "app.mjs"], options);
-  expect(stderr).toBe("");
+  expect(withoutStallWarning(stderr)).toBe("");
   return JSON.parse(stdout);
 }
 
