@@ -90,7 +90,7 @@ export async function expectRepair(s: Stage, had = "an empty log", prepare?: () 
   s.forbid(!isRepaired(), `was rejected ${rejections} times, and did not ${what}. ${s.hint}`);
 }
 
-/** The peer, which has `log`, is elected and commits an entry of its own. Only the voters hear of it. */
+/** The peer, which has `log`, is elected and commits an entry of its own. Only the voters receive it. */
 export async function takeOver(s: Stage, log: readonly LabEntry[], voters: readonly number[]): Promise<void> {
   await s.elect(voters);
   s.committed = [...log, s.start()];

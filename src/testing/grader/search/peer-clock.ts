@@ -1,6 +1,6 @@
 import type { PeerTime } from "../sandbox.ts";
 
-/** The clock of one peer, which stands still until it is told to fire a timer. Safety must not depend on clocks (§2). */
+/** The clock of one peer, which advances only when a step fires a timer. Safety must not depend on clocks (§2). */
 export class PeerClock implements PeerTime {
   now = 0;
   /** In the order in which they were set. A peer has few. */
