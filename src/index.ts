@@ -102,6 +102,7 @@ export {
   schedule,
   unschedule,
 } from "./object/methods/in-methods.ts";
+export { invertChanges, type PatchChange } from "./object/methods/patch/changes.ts";
 export type { TaskOptions } from "./object/methods/plan-task.ts";
 export type { Queues } from "./object/methods/queue-types.ts";
 export { type OpenOnHostsOptions, type OpenOptions, open } from "./object/open.ts";

@@ -39,6 +39,10 @@ export type RaftErrorCode =
   | "ERR_IDEMPOTENCY_CONFLICT"
   /** A call would give two objects the same key in a unique index. */
   | "ERR_DUPLICATE_KEY"
+  /** The object of a `patch` does not exist. */
+  | "ERR_NO_OBJECT"
+  /** A path of a `patch` does not have its `before`. The patch has changed nothing. */
+  | "ERR_PATCH_CONFLICT"
   /** An index is still being built, or some objects have duplicate or invalid keys. */
   | "ERR_INDEX_UNAVAILABLE"
   /** The objects were opened with `readOnly: true`, and the call or the start would change them. Nothing was changed. */

@@ -25,7 +25,7 @@ import type { Subscriptions } from "../events/subscriptions.ts";
 import { gated } from "../executor/archive-gate.ts";
 import type { ObjectCallOptions, ObjectReadOptions } from "../executor/call-queue.ts";
 import { ask } from "../executor/store-reads.ts";
-import { callBuiltin, stubMaker } from "../executor/stubs.ts";
+import { callBuiltin, callerOf, stubMaker } from "../executor/stubs.ts";
 import type { HistoryEntry } from "../history/entry.ts";
 import { DROP_HISTORY, type DropHistory } from "../history/log/format.ts";
 import { CHANGES, type ChangesOptions, HISTORY, type HistoryOptions, readHistory } from "../history/read-history.ts";
@@ -35,6 +35,7 @@ import { CachedPages } from "../indexes/cached-pages.ts";
 import { type AskIndex, countAll, findPage, sumAll } from "../indexes/queries.ts";
 import type { CountOptions, FindOptions } from "../indexes/types.ts";
 import { askIndex, removeIndex, waitForIndex } from "../indexes/upkeep.ts";
+import { editsOf, type PatchChange } from "../methods/patch/changes.ts";
 import { fieldsOf, PAGE_NAMES, RANGE_NAMES } from "../methods/plan-query.ts";
 import type { Served } from "../serving/serve.ts";
 import { HEAD, type Head, type Query } from "../store/protocol.ts";
@@ -44,7 +45,9 @@ import { Migration, type MigrationResult } from "./migration.ts";
 
 const READ_NAMES = { ...WAIT_NAMES, consistency: true };
 const EXISTS = lenientOptions<Omit<ObjectReadOptions, "idempotencyKey" | "by">>("exists: ", READ_NAMES);
+const FIELDS = strictOptions<Omit<ObjectReadOptions, "idempotencyKey" | "by">>("fields: ", READ_NAMES);
 const WRITE_NAMES = { ...WAIT_NAMES, idempotencyKey: true, by: true };
+const PATCH = strictOptions<ObjectCallOptions>("patch: ", WRITE_NAMES);
 const DELETE = lenientOptions<ObjectCallOptions>("delete: ", WRITE_NAMES);
 const ERASE = strictOptions<ObjectCallOptions>("erase: ", WRITE_NAMES);
 const LAST_POSITION = strictOptions("lastPosition: ", WAIT_NAMES);
@@ -115,6 +118,32 @@ export class ClassObjects<Class extends Replicable> {
   async exists(id: string, options?: Omit<ObjectReadOptions, "idempotencyKey" | "by">): Promise<boolean> {
     EXISTS.check(options, this.#served.warnOnce);
     return callBuiltin(this.#served, "exists", this.#objectOf(id), options);
+  }
+
+  /**
+   * A copy of an object's stored fields; undefined if it does not exist. It is ordered with calls, and fails as they do. It
+   * stores nothing, and runs no constructor, method or `migrate`, so the fields may be those of an earlier version.
+   * @throws TypeError if a `decode` in `static classes` refuses a value.
+   */
+  async fields(
+    id: string,
+    options: Omit<ObjectReadOptions, "idempotencyKey" | "by"> = {},
+  ): Promise<FieldsOf<Class> | undefined> {
+    FIELDS.check(options);
+    const text = await callBuiltin<string | undefined>(this.#served, "fields", this.#objectOf(id), options);
+    return text === undefined ? undefined : (fieldsOf(text, undefined, this.#description.classes) as FieldsOf<Class>);
+  }
+
+  /**
+   * Gives each path its `after`, provided that all have their `before`. It is a call like any other: it migrates the object
+   * first, is atomic, updates the indexes, and is recorded with the method "patch". It bypasses what the class's methods
+   * check, emit and schedule. To take an entry of the history back, pass `invertChanges(entry.changes)`.
+   * @throws RaftError `ERR_NO_OBJECT`; `ERR_PATCH_CONFLICT` if a path does not have its `before`; `ERR_INVALID_OPTION` for
+   * a malformed or omitted change, overlapping paths, or a path through a prototype; the errors of a call.
+   */
+  async patch(id: string, changes: readonly PatchChange[], options: ObjectCallOptions = {}): Promise<void> {
+    PATCH.check(options);
+    await callerOf(this.#served, this.#description, "patch", true)(this.#objectOf(id), options, [editsOf(changes)]);
   }
 
   /**

@@ -91,10 +91,10 @@ export function callBuiltin<Result>(
 ): Promise<Result> {
   return new Promise<unknown>((resolve, reject) => {
     checkOptions(options);
-    const isRead = method === "exists" || method === "position";
+    const isRead = method === "exists" || method === "fields" || method === "position";
     const { idempotencyKey: key } = options;
-    // The sign keeps the receipt apart from those of a method of the same name. A queue has no methods.
-    const [name, bytes] = method === "enqueue" ? [method, args[0]?.length ?? 0] : [`#${method}`, 0];
+    // A queue has no methods.
+    const [name, bytes] = method === "enqueue" ? [method, args[0]?.length ?? 0] : [builtinInReceipts(method), 0];
     const idempotency =
       key === undefined || isRead
         ? undefined
@@ -104,17 +104,19 @@ export function callBuiltin<Result>(
   }) as Promise<Result>;
 }
 
-function callerOf(target: Target, { reads, classes }: Description, method: string) {
-  const isRead = reads.includes(method);
+/** A function that submits calls of a method, or of a builtin whose arguments are the user's values. */
+export function callerOf(target: Target, { reads, classes }: Description, method: string, isBuiltin = false) {
+  const isRead = !isBuiltin && reads.includes(method);
+  const name = isBuiltin ? builtinInReceipts(method) : method;
   const call = (object: string, options: ObjectReadOptions, values: readonly unknown[]) =>
     new Promise((resolve, reject) => {
       if (options !== NO_OPTIONS) checkOptions(options);
       const { args, bytes } = copyArguments(method, values, classes, target.maxCommandBytes);
       const key = isRead ? undefined : options.idempotencyKey;
-      const receiptKey = key === undefined ? key : receiptKeyOf(nameInReceipts(target, object), method, key);
+      const receiptKey = key === undefined ? key : receiptKeyOf(nameInReceipts(target, object), name, key);
       const idempotency =
         receiptKey === undefined ? receiptKey : idempotencyOf(receiptKey, values, classes, target.idempotencyMs);
-      const invocation = { object, method, isBuiltin: false, args, isRead, idempotency };
+      const invocation = { object, method, isBuiltin, args, isRead, idempotency };
       target.executor.submit(new QueuedCall(invocation, options, classes, bytes, resolve, reject));
     });
   const traced: typeof call = (object, options, values) =>
@@ -123,6 +125,11 @@ function callerOf(target: Target, { reads, classes }: Description, method: strin
     );
   return (object: string, options: ObjectReadOptions, values: readonly unknown[]) =>
     (isTraced() ? traced : call)(object, options, values);
+}
+
+/** The sign keeps a builtin's receipts apart from those of a method of the same name. */
+function builtinInReceipts(builtin: string): string {
+  return `#${builtin}`;
 }
 
 /** See `HEIR` in store/keys.ts. */

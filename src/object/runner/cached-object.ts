@@ -11,6 +11,7 @@ import type { RowSource } from "../state/rows.ts";
 import { SMALL_LENGTH, SmallState } from "../state/small-state.ts";
 import type { Rules, State } from "../state/state.ts";
 import type { RowPage } from "../store/protocol.ts";
+import { storedFormOf } from "../store/stored-form.ts";
 import { adopt, declarationAfterChange, declaring, type Migrate } from "./adoption.ts";
 
 /** An estimate of the memory of an entry without its state, in bytes. */
@@ -151,9 +152,16 @@ export class CachedObject {
 
   /** The committed rows by key, while it has no instance. */
   bufferedRows(): Map<string, string> {
-    const texts = new Map<string, string>();
-    this.#rows()((key, text) => (text.startsWith(REMOVED) ? texts.delete(key) : texts.set(key, text)));
-    return texts;
+    return textsOf(this.#rows());
+  }
+
+  /** Between transactions: its stored fields as a text of state/whole.ts, if it exists. It runs none of the user's code. */
+  wholeText(): string | undefined {
+    const { state, stored } = this.#content;
+    if (stored === undefined && state !== undefined)
+      return storedFormOf(state).textOf(undefined, Number.POSITIVE_INFINITY);
+    const rows = stored === undefined ? this.bufferedRows() : textsOf((visit) => forEachLine(stored, visit));
+    return rows.size === 0 ? undefined : storedFormOf(undefined, rows).textOf(undefined, Number.POSITIVE_INFINITY);
   }
 
   addPage([, from, rows, next]: RowPage): void {
@@ -402,6 +410,13 @@ function rulesOf(loaded: ObjectClass, isSingleton: boolean): Rules {
     rules.set(loaded, found);
   }
   return found;
+}
+
+/** The rows that remain, by key. */
+function textsOf(rows: RowSource): Map<string, string> {
+  const texts = new Map<string, string>();
+  rows((key, text) => (text.startsWith(REMOVED) ? texts.delete(key) : texts.set(key, text)));
+  return texts;
 }
 
 /** The last text of each key. */

@@ -77,10 +77,10 @@ const BATCHED_REACH = 3;
 const MAX_SEARCHES = 1_000;
 
 /** The builtins that a read-only batch runs. */
-const READING: readonly Builtin[] = ["exists", "load", "position"];
+const READING: readonly Builtin[] = ["exists", "fields", "load", "position"];
 
 /** The builtins that need their object loaded. */
-const LOADING: readonly Builtin[] = ["exists", "load", "collect", "delete", "erase"];
+const LOADING: readonly Builtin[] = ["exists", "fields", "patch", "load", "collect", "delete", "erase"];
 
 /** Stands for the outcome of a call that needs an object loaded, or its receipt read. */
 const STALLED = Symbol("stalled");
@@ -477,7 +477,8 @@ export class OpenBatch implements TransactionHost, KeySource {
     return STALLED;
   }
 
-  #runBuiltin({ object, method, args: [key, callbacks] }: Invocation): Outcome {
+  #runBuiltin({ object, method, args }: Invocation): Outcome {
+    const [key, callbacks] = args;
     const { transaction } = this;
     if (this.isReadOnly && !READING.includes(method as Builtin))
       throw readOnlyError(`the operation "${method}" changes the stored state`);
@@ -487,6 +488,10 @@ export class OpenBatch implements TransactionHost, KeySource {
         return undefined;
       case "exists":
         return transaction.use(object).exists;
+      case "fields":
+        return transaction.use(object).wholeText();
+      case "patch":
+        return transaction.patch(object, args);
       case "load":
         transaction.load(object);
         return undefined;

@@ -1,9 +1,12 @@
 import { invariant, RaftError } from "../../base/errors.ts";
+import type { Method } from "../classes/class-definition.ts";
 import { mistakesOfInstance } from "../classes/mistakes.ts";
 import { MAX_DEPTH, MAX_REACH } from "../common/limits.ts";
 import { classIn, idIn, SINGLETON } from "../common/object-names.ts";
 import { readOnlyError } from "../common/read-only.ts";
 import { CallRecord, type Origin } from "../history/recording/call-record.ts";
+import { applyEdits } from "../methods/patch/apply.ts";
+import type { Edit } from "../methods/patch/changes.ts";
 import { AssignmentWatch } from "../state/assignments.ts";
 import { AFTER_RETURN, READ_ONLY, type State } from "../state/state.ts";
 import { DELETE, type Effect, EVENT, type FindQuery, RENEW, TASK, TIMER } from "../store/protocol.ts";
@@ -52,6 +55,8 @@ export interface Frame {
   readonly object: CachedObject;
   /** Undefined for a constructor and for `migrate`. */
   readonly method: string | undefined;
+  /** What runs in place of the class's method of that name. */
+  readonly builtin?: Method | undefined;
   /** The method in `reads` that this one is, or was called by. */
   readonly read: string | undefined;
   /** Whether the object is deleted when the method returns. */
@@ -143,15 +148,15 @@ export class Transaction {
    * Runs a method, as the call itself or from within another method.
    * @throws what the method throws, after undoing it.
    */
-  call(name: string, method: string, args: Invocation["args"]): Outcome {
+  call(name: string, method: string, args: Invocation["args"], builtin?: Method): Outcome {
     const object = this.use(name);
     const frames = this.#frames;
     if (frames.length >= MAX_DEPTH) {
       throw this.#exceed(`calls between objects may nest ${MAX_DEPTH} deep, and ${method}() is deeper`);
     }
     const outer = frames.length === 0 ? undefined : frames.find((frame) => frame.object === object);
-    const read = frames.at(-1)?.read ?? (object.class.reads.includes(method) ? method : undefined);
-    const frame: Frame = { object, method, read, isDeleting: false, failure: undefined };
+    const read = frames.at(-1)?.read ?? (!builtin && object.class.reads.includes(method) ? method : undefined);
+    const frame: Frame = { object, method, builtin, read, isDeleting: false, failure: undefined };
     const { length: effects } = this.effects;
     const { length: undoable } = this.#undoLog;
     try {
@@ -165,6 +170,16 @@ export class Transaction {
       this.#undo(effects, undoable, thrown);
       throw thrown;
     }
+  }
+
+  /** Runs a patch as the call itself. @throws RaftError `ERR_NO_OBJECT`; as `applyEdits` and {@link call} do. */
+  patch(name: string, args: Invocation["args"]): Outcome {
+    const { exists, title, class: loaded } = this.use(name);
+    if (!exists)
+      throw new RaftError("ERR_NO_OBJECT", `patch: ${title} does not exist, and only a method can create it`);
+    return this.call(name, "patch", args, function (this: object, edits: unknown) {
+      applyEdits(this, edits as Edit[], loaded, title);
+    });
   }
 
   /** Ends the outermost call. @throws as `BatchIndexes.accept` does. */
@@ -499,7 +514,7 @@ export class Transaction {
     const { instance } = state;
     const { methods, classes } = frame.object.class;
     const name = frame.method as string;
-    const method = methods.get(name);
+    const method = frame.builtin ?? methods.get(name);
     if (method === undefined) {
       throw new RaftError("ERR_MACHINE_MODULE", `${frame.object.title} has no method ${name}`);
     }
