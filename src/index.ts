@@ -63,15 +63,20 @@ export type { HistogramValue, Metric, MetricLabels, MetricValue } from "./monito
 export type { ScrubFinding, ScrubReport } from "./monitoring/scrub-report.ts";
 export type { AppliedEntry, TracedMessage, TracedOutcome, TraceStep } from "./monitoring/trace.ts";
 export type { ObjectHandle } from "./object/api/base-handle.ts";
+export type { BulkOptions } from "./object/api/bulk-actions.ts";
 export type { ClassObjects, IdPage, ListOptions } from "./object/api/class-namespace.ts";
 export type { MigrationResult } from "./object/api/migration.ts";
 export type { AllObjects, Objects } from "./object/api/open-handle.ts";
+export type { QueueInfo } from "./object/api/queues.ts";
 export type {
   Replicated,
   ReplicatedObject,
   ReplicatedOnHosts,
   ReplicatedShared,
 } from "./object/api/replicate-handle.ts";
+export type { TaskFilter, TimerFilter, WorkConditions } from "./object/api/work-filters.ts";
+export type { ListedTimer, TaskInfo, WorkInfo } from "./object/api/work-items.ts";
+export type { WorkCountOptions, WorkPage, WorkScanOptions } from "./object/api/work-scans.ts";
 export type {
   FilterOf,
   Found,
@@ -110,6 +115,7 @@ export { type ReplicateOnHostsOptions, type ReplicateOptions, replicate } from "
 export type { Rate } from "./object/schedules/rate.ts";
 export { PermanentError, RetryLater, type RetryPolicy } from "./object/schedules/retry.ts";
 export type { TaskError } from "./object/store/protocol.ts";
+export type { WorkCount, WorkOrigin, WorkState } from "./object/store/work-protocol.ts";
 export type { TaskContext, TaskHandler } from "./object/tasks/attempt.ts";
 export type { FailedTask } from "./object/tasks/task-info.ts";
 export type { WorkOptions } from "./object/tasks/work-options.ts";

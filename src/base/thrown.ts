@@ -66,6 +66,14 @@ export function headlineOf(thrown: unknown): string {
   return isError(thrown) ? `${errorName(thrown, STORED_LENGTH)}: ${messageOf(thrown)}` : printed(thrown);
 }
 
+/** The stack of an error, as it is stored; undefined if it has none. A long message is cut, to leave room for the frames. */
+export function storedStack(thrown: unknown): string | undefined {
+  const stack = propertyOf(thrown, "stack");
+  if (typeof stack !== "string") return undefined;
+  const frames = stack.indexOf("\n    at ");
+  return printed(frames > NESTED_LENGTH ? stack.slice(0, NESTED_LENGTH) + stack.slice(frames) : stack, STORED_LENGTH);
+}
+
 export function describeThrown(thrown: unknown): ErrorDescription {
   const seen = new Set<unknown>();
   const describe = (value: unknown, maxLength: number): ErrorDescription => {

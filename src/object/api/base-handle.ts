@@ -3,7 +3,7 @@ import { invalidOption } from "../../base/invalid-option.ts";
 import { isObject } from "../../base/is-object.ts";
 import { lenientOptions, strictOptions } from "../../base/option-names.ts";
 import { type ArchivedOptions, parseArchivedOptions } from "../../client/archived.ts";
-import { WAIT_NAMES } from "../../client/call-options.ts";
+import { WAIT_NAMES, type WaitOptions } from "../../client/call-options.ts";
 import type { PurgeOptions, PurgeResult } from "../../client/purge.ts";
 import type { Metric } from "../../monitoring/metrics.ts";
 import { MAX_TIMER_MS } from "../../timers.ts";
@@ -27,15 +27,28 @@ import type { HandleTarget } from "../serving/forwarder.ts";
 import { archivedIn, clusterMetricsOf, type HandlerKey, type Handlers, stopServing } from "../serving/serve.ts";
 import { numberOf } from "../store/positions.ts";
 import { type Consumer, type EventPage, HEAD, type Head, TASK_FORMAT } from "../store/protocol.ts";
+import type { WorkCount } from "../store/work-protocol.ts";
 import type { TaskHandler } from "../tasks/attempt.ts";
 import { type FailedTask, readFailedTasks } from "../tasks/task-info.ts";
 import { parseWorkOptions, type WorkOptions } from "../tasks/work-options.ts";
 import { declareRate, RunningWorker, type TaskWorker } from "../tasks/worker.ts";
 import { readTimers, type TimerAddress, type TimerInfo } from "../timers/timer-info.ts";
 import { NO_CLASSES } from "../values/classes.ts";
+import { type BulkOptions, runBulkAction } from "./bulk-actions.ts";
 import { warnOfArguments, warnOfOptions } from "./ignored-arguments.ts";
 import { objectMetrics } from "./metrics.ts";
 import { purgeObjects } from "./purge.ts";
+import { changePause, type QueueInfo, readQueues } from "./queues.ts";
+import type { TaskFilter, TimerFilter } from "./work-filters.ts";
+import type { ListedTimer, TaskInfo } from "./work-items.ts";
+import {
+  countStep,
+  listAll,
+  scanStep,
+  type WorkCountOptions,
+  type WorkPage,
+  type WorkScanOptions,
+} from "./work-scans.ts";
 
 const LEASE_MS = 5_000;
 const CONSUME = lenientOptions<ConsumeOptions>("consume: ", { leaseMs: true, from: true });
@@ -216,6 +229,74 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
   }
 
   /**
+   * The tasks that match a filter, or all of them, by queue and key. It reads them in steps, and yields none twice.
+   * @throws RaftError `ERR_INVALID_OPTION`; `ERR_MACHINE_MODULE` if an earlier flotilla owns the directory; as `Session.query` does.
+   */
+  listTasks(filter: TaskFilter = {}): AsyncGenerator<TaskInfo, void, undefined> {
+    return listAll(this.#served, "task", filter);
+  }
+
+  /**
+   * One step of {@link listTasks}. Its cost is bounded, however few tasks match.
+   * @throws RaftError as {@link listTasks} does.
+   */
+  scanTasks(filter: TaskFilter = {}, options: WorkScanOptions = {}): Promise<WorkPage<TaskInfo>> {
+    return scanStep(this.#served, "task", filter, options);
+  }
+
+  /**
+   * One bounded step of counting the tasks that match, by state and by error. Add up the steps until `next` is undefined.
+   * @throws RaftError as {@link listTasks} does.
+   */
+  countTasks(filter: TaskFilter = {}, options: WorkCountOptions = {}): Promise<WorkCount> {
+    return countStep(this.#served, "task", filter, options);
+  }
+
+  /**
+   * Gives the failed tasks that match a new series of attempts, and makes the waiting ones due now. It skips running ones.
+   * It works in steps while calls continue, and handles each task once, even if that fails again meanwhile.
+   * @returns their number.
+   * @throws RaftError `ERR_INVALID_OPTION` also for an empty filter; as {@link listTasks} and a call do.
+   */
+  retryTasks(filter: TaskFilter, options: BulkOptions = {}): Promise<number> {
+    return runBulkAction(this.#served, "retry", "task", filter, options);
+  }
+
+  /**
+   * Cancels the tasks that match, in steps while calls continue. No callback runs.
+   * @returns their number.
+   * @throws RaftError as {@link retryTasks} does.
+   */
+  cancelTasks(filter: TaskFilter, options: BulkOptions = {}): Promise<number> {
+    return runBulkAction(this.#served, "cancel", "task", filter, options);
+  }
+
+  /**
+   * The queues that have tasks or are paused. The cost does not depend on the number of tasks.
+   * @throws RaftError as `Session.query` does.
+   */
+  queues(options: Pick<WaitOptions, "signal" | "timeoutMs"> = {}): Promise<QueueInfo[]> {
+    return readQueues(this.#served, options);
+  }
+
+  /**
+   * Keeps the workers of all processes from taking tasks of a queue until {@link resumeQueue}, also after a restart. Running
+   * handlers finish, enqueuing continues, and no attempt is used up. The queue may be empty, or paused already.
+   * @throws RaftError `ERR_MACHINE_MODULE` if an earlier flotilla owns the directory; as a call does.
+   */
+  pauseQueue(queue: string, options: ObjectCallOptions = {}): Promise<void> {
+    return changePause(this.#served, "pause", queue, options);
+  }
+
+  /**
+   * Ends the pause of a queue, if it has one.
+   * @throws RaftError as {@link pauseQueue} does.
+   */
+  resumeQueue(queue: string, options: ObjectCallOptions = {}): Promise<void> {
+    return changePause(this.#served, "resume", queue, options);
+  }
+
+  /**
    * Resolves once every call that had resolved before this one, in any process, is in the archive, so that a restore
    * contains it. It sends them at once, and concurrent calls share the upload. With `openInMemory` it resolves at once.
    * @throws RaftError as `Supervisor.archived` does: `ERR_INVALID_OPTION` without the option `archive`, as on hosts;
@@ -288,6 +369,49 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
    */
   async cancelTimer(timer: TimerAddress | TimerInfo): Promise<void> {
     await this.#changeTimer("due" in timer && timer.due === undefined ? "discard" : "cancel", timer);
+  }
+
+  /**
+   * The timers that match a filter, or all of them, by object and key. It reads them in steps, and yields none twice.
+   * @throws RaftError `ERR_INVALID_OPTION`; `ERR_MACHINE_MODULE` if an earlier flotilla owns the directory; as `Session.query` does.
+   */
+  listTimers(filter: TimerFilter = {}): AsyncGenerator<ListedTimer, void, undefined> {
+    return listAll(this.#served, "timer", filter);
+  }
+
+  /**
+   * One step of {@link listTimers}. Its cost is bounded, however few timers match.
+   * @throws RaftError as {@link listTimers} does.
+   */
+  scanTimers(filter: TimerFilter = {}, options: WorkScanOptions = {}): Promise<WorkPage<ListedTimer>> {
+    return scanStep(this.#served, "timer", filter, options);
+  }
+
+  /**
+   * One bounded step of counting the timers that match, by state and by error. Add up the steps until `next` is undefined.
+   * @throws RaftError as {@link listTimers} does.
+   */
+  countTimers(filter: TimerFilter = {}, options: WorkCountOptions = {}): Promise<WorkCount> {
+    return countStep(this.#served, "timer", filter, options);
+  }
+
+  /**
+   * Gives the failed timers that match a new series of attempts, and makes the waiting ones due now. Later occurrences keep their times.
+   * It works in steps while calls continue, and handles each timer once, even if that fails again meanwhile.
+   * @returns their number.
+   * @throws RaftError `ERR_INVALID_OPTION` also for an empty filter; as {@link listTimers} and a call do.
+   */
+  retryTimers(filter: TimerFilter, options: BulkOptions = {}): Promise<number> {
+    return runBulkAction(this.#served, "retry", "timer", filter, options);
+  }
+
+  /**
+   * Cancels the timers that match, in steps while calls continue. A repeating one ends for good.
+   * @returns their number.
+   * @throws RaftError as {@link retryTimers} does.
+   */
+  cancelTimers(filter: TimerFilter, options: BulkOptions = {}): Promise<number> {
+    return runBulkAction(this.#served, "cancel", "timer", filter, options);
   }
 
   /**

@@ -1,6 +1,6 @@
 import type { Metric } from "../../monitoring/metrics.ts";
 import { queueIn, SINGLETON } from "../common/object-names.ts";
-import { ask } from "../executor/store-reads.ts";
+import { fetchBacklog } from "../executor/store-reads.ts";
 import type { Served } from "../serving/serve.ts";
 import type { Backlog } from "../store/protocol.ts";
 import { MAX_COUNTED_TIMERS } from "../store/timers.ts";
@@ -77,15 +77,4 @@ function metric(
   const kind = name.endsWith("_total") ? "counter" : "gauge";
   const unit = name.endsWith("_seconds") ? "seconds" : "1";
   return { kind, name, help, unit, values: typeof values === "number" ? [{ labels: {}, value: values }] : values };
-}
-
-/** Reads the queues a page at a time, so that a replica is never busy for long. */
-async function fetchBacklog(session: Served["session"]): Promise<Backlog> {
-  const queues: Backlog["queues"][number][] = [];
-  for (let from = ""; ; ) {
-    const answer = await ask<Backlog>(session, { ask: "backlog", from }, { consistency: "local" });
-    for (const queue of answer.queues) queues.push(queue);
-    if (answer.next === undefined) return { ...answer, queues };
-    from = answer.next;
-  }
 }

@@ -28,6 +28,7 @@ const TEXT: Rule = ["a string", (value) => typeof value === "string"];
 const TEXTS: Rule = ["an array of strings", (value) => Array.isArray(value) && value.every(TEXT[1])];
 const COUNT: Rule = ["an integer, 0 or more", isCount];
 const TIME: Rule = ["milliseconds since 1970", (value) => Number.isFinite(value)];
+const DATE: Rule = [TIME[0], (value) => typeof value === "number" && !Number.isNaN(new Date(value).getTime())];
 const VALUE: Rule = ["a value", (value) => value !== undefined];
 const TRUE: Rule = ["true", (value) => value === true];
 const BOOLEAN: Rule = ["true or false", (value) => typeof value === "boolean"];
@@ -108,7 +109,7 @@ const RULES: Readonly<Record<Line["type"], Readonly<Record<string, Rule>>>> = {
   entry: {
     ...ADDRESS,
     position: COUNT,
-    at: ["milliseconds since 1970", (value) => typeof value === "number" && !Number.isNaN(new Date(value).getTime())],
+    at: DATE,
     kind: [`one of ${KINDS.join(", ")}`, (value) => KINDS.includes(value)],
     by: optional(TEXT),
     call: VALUE,
@@ -134,6 +135,7 @@ const RULES: Readonly<Record<Line["type"], Readonly<Record<string, Rule>>>> = {
     error: optional(TEXT),
     errorDetails: DETAILS,
     postponedSince: optional(TIME),
+    failedAt: optional(DATE),
   },
   task: {
     queue: TEXT,
@@ -144,6 +146,7 @@ const RULES: Readonly<Record<Line["type"], Readonly<Record<string, Rule>>>> = {
     due: DUE,
     order: COUNT,
     origin: optional(TEXT),
+    originId: optional(TEXT),
     group: optional(TEXT),
     isBlocked: optional(TRUE),
     isCancelled: optional(TRUE),
@@ -155,7 +158,10 @@ const RULES: Readonly<Record<Line["type"], Readonly<Record<string, Rule>>>> = {
     error: optional(TEXT),
     errorDetails: DETAILS,
     postponedSince: optional(TIME),
+    failedAt: optional(DATE),
+    stack: optional(TEXT),
   },
+  pause: { queue: TEXT },
   rate: {
     queue: TEXT,
     max: COUNT,
@@ -190,6 +196,7 @@ export function checkLine(json: Json): Line {
   if (line.type === "timer") checkRules(line);
   else if (line.type === "task") checkTask(line);
   else if (line.type === "rate") checkRate(line);
+  else if (line.type === "pause") checkQueue(line.queue, "queue");
   else if (line.type === "entry") checkEntry(line);
   else if (line.type === "event" && (line.event === undefined) !== (line.isErased === true))
     throw new Error(`event: expected ${line.isErased ? "none with isErased" : "a value"}, got ${quote(line.event)}`);
@@ -248,6 +255,7 @@ function checkRate({ queue, max, perMs }: RateLine): void {
 
 function checkTask(line: TaskLine): void {
   checkQueue(line.queue);
+  if (line.originId) checkNames({ type: "callback", class: line.origin ?? "", id: line.originId });
   checkValues([line.input], line, 1);
   if (line.retry !== undefined) readRetryPolicy(line.retry);
   if (line.group !== undefined || line.isBlocked) checkName("group", line.group, MAX_KEY_BYTES);

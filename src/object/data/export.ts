@@ -3,7 +3,15 @@ import { QUEUE_MARK, queueIn, SINGLETON } from "../common/object-names.ts";
 import { identityAt } from "../events/identity.ts";
 import { FIRST_OBJECT } from "../format/data-kind.ts";
 import type { HistoryStatus } from "../history/log/format.ts";
-import { callbackKey, handoutPrefix, RATE_PREFIX, RECEIPT_PREFIX, ROW_PREFIX, TIMER_PREFIX } from "../store/keys.ts";
+import {
+  callbackKey,
+  handoutPrefix,
+  PAUSE_PREFIX,
+  RATE_PREFIX,
+  RECEIPT_PREFIX,
+  ROW_PREFIX,
+  TIMER_PREFIX,
+} from "../store/keys.ts";
 import { type Gap, positionOf } from "../store/positions.ts";
 import type { Callback, Consumer, EventPage, Head, Receipt, StoredIndex, Task } from "../store/protocol.ts";
 import { ERASED_EVENT, eventsAfter, HEAD, HISTORY_STATUS } from "../store/protocol.ts";
@@ -48,6 +56,8 @@ export async function* exportLines(stored: StoredObjects): AsyncGenerator<Line> 
   yield* timerLines(stored);
   yield* taskLines(stored);
   yield* rateLines(stored);
+  for await (const page of stored.records(PAUSE_PREFIX))
+    for (const [key] of page) yield { type: "pause", queue: queueIn(key.slice(PAUSE_PREFIX.length)) };
   yield* receiptLines(stored);
   for (let after = 0; ; ) {
     const page = await stored.ask<EventPage>(eventsAfter(after));

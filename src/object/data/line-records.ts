@@ -32,6 +32,7 @@ import type {
   IndexLine,
   Line,
   ObjectLine,
+  PauseLine,
   RateLine,
   ReceiptLine,
   Sharing,
@@ -88,6 +89,8 @@ export class LineRecords {
         return this.#task(line);
       case "rate":
         return this.#rate(line);
+      case "pause":
+        return this.#pause(line);
       case "heir":
         return this.#heir(line);
       case "receipt":
@@ -147,7 +150,7 @@ export class LineRecords {
   }
 
   #task(line: TaskLine): StateRecord[] {
-    const { type: _type, shared: _shared, queue, key, order, input, onSuccess, onFailure, ...rest } = line;
+    const { type: _type, shared: _shared, queue, key, order, input, originId, onSuccess, onFailure, ...rest } = line;
     const callbackOf = (one: CallbackLine): Callback => [
       nameOf(one.class, one.id),
       one.method,
@@ -157,6 +160,8 @@ export class LineRecords {
       ...rest,
       method: "",
       given: copyText(input, line),
+      // The empty id names nothing once the object of `replicate` has become one of `open`.
+      ...(originId !== undefined && (originId !== "" || this.#isSingleton) && { originId }),
       ...(onSuccess && { onSuccess: callbackOf(onSuccess) }),
       ...(onFailure && { onFailure: callbackOf(onFailure) }),
     };
@@ -192,6 +197,13 @@ export class LineRecords {
       [keys.RATE_PREFIX + object, { first: 0, end: handouts.length, used, max, perMs } satisfies StoredRate],
       ...handouts.map((handout, number): StateRecord => [keys.handoutKey(object, number), handout]),
     ];
+  }
+
+  #pause({ queue }: PauseLine): StateRecord[] {
+    const object = queueObject(queue);
+    this.#once(keys.PAUSE_PREFIX + object, () => `the pause of the queue ${quote(queue)}`);
+    if (!this.#queues.has(object)) this.#queues.set(object, { pending: 0, failed: 0 });
+    return [[keys.PAUSE_PREFIX + object, true]];
   }
 
   #heir(line: HeirLine): StateRecord[] {

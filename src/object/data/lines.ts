@@ -10,11 +10,12 @@ import type { Json } from "../values/format.ts";
 // The lines of an export. docs/guides/object-data.md describes them to users. This is a stored format: add, never change.
 
 /**
- * Format 8 lacks history and erased events, format 7 also `compatibleSince`, format 6 also `each`, rates and `postponedSince`,
+ * Format 9 lacks pauses, `originId`, `failedAt` and `stack`,
+ * format 8 also history and erased events, format 7 also `compatibleSince`, format 6 also `each`, rates and `postponedSince`,
  * format 5 also `heir` and the codes and causes of errors, format 4 also the `time` of events, format 3 also tasks,
  * format 2 also indexes, cron and retry policies, and format 1 also `gaps` and `eventId`. They are otherwise the same.
  */
-export const EXPORT_FORMAT = 9;
+export const EXPORT_FORMAT = 10;
 
 /** The first line. */
 export interface HeaderLine {
@@ -95,7 +96,7 @@ export interface TimerLine extends Address, Sharing, Omit<Timer, "given"> {
  */
 export interface TaskLine
   extends Sharing,
-    Pick<Task, "origin" | "group" | "isBlocked" | "isCancelled">,
+    Pick<Task, "origin" | "originId" | "stack" | "group" | "isBlocked" | "isCancelled">,
     Pick<
       TimerLine,
       | "key"
@@ -108,6 +109,7 @@ export interface TaskLine
       | "postponedSince"
       | "error"
       | "errorDetails"
+      | "failedAt"
     > {
   readonly type: "task";
   readonly queue: string;
@@ -122,6 +124,12 @@ export interface RateLine extends Rate {
   readonly type: "rate";
   readonly queue: string;
   readonly handouts?: readonly Handout[];
+}
+
+/** A queue that is paused. */
+export interface PauseLine {
+  readonly type: "pause";
+  readonly queue: string;
 }
 
 /** See `Callback`. */
@@ -185,6 +193,7 @@ export type Line =
   | TimerLine
   | TaskLine
   | RateLine
+  | PauseLine
   | HeirLine
   | ReceiptLine
   | EventLine

@@ -1,6 +1,7 @@
 import { forgetAbort, whenAborted } from "../../base/abort.ts";
 import type { Clock } from "../../base/clock.ts";
-import { CHANGE_TASK, type Effect, ENTRY, EVENT, TASK } from "../store/protocol.ts";
+import { BULK_STEP, CHANGE_TASK, type Effect, ENTRY, EVENT, PAUSE, TASK } from "../store/protocol.ts";
+import { objectsIn } from "../store/work-protocol.ts";
 
 /** The topic of those who wait for events. That of a worker is its queue's pseudo-object. */
 export const NEW_EVENTS = "events";
@@ -58,7 +59,8 @@ export class CommitFeed {
         if (effect[0] === EVENT) listener(NEW_EVENTS);
         else if (effect[0] === ENTRY) listener(NEW_HISTORY);
         else if (effect[0] === TASK) listener(effect[1], effect[3]?.due ?? undefined);
-        else if (effect[0] === CHANGE_TASK) listener(effect[1]);
+        else if (effect[0] === CHANGE_TASK || effect[0] === PAUSE) listener(effect[1]);
+        else if (effect[0] === BULK_STEP) for (const queue of objectsIn(effect[2], "task")) listener(queue);
       }
     }
   }

@@ -1,5 +1,6 @@
 import type { Clock } from "../../base/clock.ts";
 import { invariant, type RaftError } from "../../base/errors.ts";
+import type { Answer } from "../store/protocol.ts";
 import type { DirectLeases } from "./direct-leases.ts";
 import type { StoreClient, Timeouts, Writes } from "./store-client.ts";
 
@@ -58,7 +59,7 @@ export class Committer {
     const commitLeaseMs = Math.ceil(COMMIT_LEASE_MS + 2 * Math.max(this.#attemptMs, clock.now() - began));
     const now = clock.wall();
     const { effects, leases } = this.#directLeases?.grant(planned, now) ?? { effects: planned, leases: [] };
-    let answers: readonly boolean[] | undefined;
+    let answers: readonly Answer[] | undefined;
     try {
       answers = await this.#store.commit({ effects, layouts }, commitLeaseMs, now, timeouts);
     } catch (error) {
@@ -81,7 +82,7 @@ export class Committer {
   }
 
   /** Reads the store at a point after which no earlier command can be applied. */
-  async readSettled<Answer>(timeoutMs: () => number, read: () => Promise<Answer>): Promise<Answer> {
+  async readSettled<Result>(timeoutMs: () => number, read: () => Promise<Result>): Promise<Result> {
     invariant(this.#standing !== "committing", () => "an executor catches up while its commit is in flight");
     if (this.#standing === "indeterminate") {
       await this.#store.release(this.#directLeases !== undefined, timeoutMs());

@@ -1,5 +1,5 @@
 import { nextAttempt } from "../schedules/retry.ts";
-import { CHANGE_TASK, type Effect, type Exchanged, TASK, type Task } from "../store/protocol.ts";
+import { CHANGE_TASK, type Effect, type Exchanged, PAUSE, TASK, type Task } from "../store/protocol.ts";
 
 /** The terms on which a worker takes new tasks. */
 export interface DirectLease {
@@ -22,12 +22,29 @@ export interface LeasedEffects {
 
 /**
  * Lets a commit store its new tasks as already leased to a waiting worker of the same process, which saves that worker a
- * command. The store does not check such a lease, so a task that a group or a rate might hold back must not get one. Only
- * the sole owner of a store can know that a queue has no rate.
+ * command. The store does not check such a lease, so a task that a group, a rate or a pause might hold back must not get one. Only
+ * the sole owner of a store can know that a queue has no rate and is not paused.
  */
 export class DirectLeases {
   /** By the queue's pseudo-object. */
   readonly #takers = new Map<string, TaskTaker>();
+  /** The pseudo-objects of the queues that may be paused. A pause counts once it is sent, and its end once that is applied. */
+  readonly #paused = new Set<string>();
+
+  /** Takes note of the queues that are paused when the executor opens. */
+  opened(paused: readonly string[]): void {
+    for (const object of paused) this.#paused.add(object);
+  }
+
+  /** Takes note of a commit that was applied. */
+  committed(effects: readonly Effect[]): void {
+    if (this.#paused.size === 0) return;
+    for (const [op, object, isPaused] of effects) {
+      if (op !== PAUSE) continue;
+      if (isPaused) this.#paused.add(object);
+      else this.#paused.delete(object);
+    }
+  }
 
   /** Offers a queue's new tasks to `taker`, until the returned function is called. */
   offerTo(object: string, taker: TaskTaker): () => void {
@@ -39,10 +56,11 @@ export class DirectLeases {
 
   /** Leases the tasks among these effects that a worker takes. @param now on the wall clock. */
   grant(effects: readonly Effect[], now: number): LeasedEffects {
+    for (const effect of effects) if (effect[0] === PAUSE) this.#paused.add(effect[1]);
     if (this.#takers.size === 0) return { effects, leases: [] };
     const granted = new Map<string, DirectLease>();
     for (const [object, tasks] of leasableTasks(effects, now)) {
-      const terms = this.#takers.get(object)?.(tasks);
+      const terms = this.#paused.has(object) ? undefined : this.#takers.get(object)?.(tasks);
       if (terms !== undefined) granted.set(object, terms);
     }
     const withLease = (effect: Effect): Effect => {

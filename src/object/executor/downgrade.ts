@@ -53,6 +53,13 @@ function withoutErrorDetails(effect: Effect): Effect {
   return [TIMER, effect[1], effect[2], timer];
 }
 
+/** The same for a store before format 13. */
+export function withoutOriginId(effect: Effect): Effect {
+  if (effect[0] !== TASK || effect[3]?.originId === undefined) return effect;
+  const { originId: _originId, ...task } = effect[3];
+  return [TASK, effect[1], effect[2], task];
+}
+
 /** The timers and tasks of the store, after the effects so far. */
 class CommitView {
   readonly #read: ReadTimer;

@@ -4,8 +4,10 @@ import { DEFAULT_OPTIONS } from "../../client/call.ts";
 import { isTransient } from "../../client/call-errors.ts";
 import type { StallCause } from "../../client/stall-cause.ts";
 import { emptyContext } from "../common/async-context.ts";
+import { outcomeOf } from "../runner/invoke.ts";
 import { type Batch, hasOneItem, type Outcome, type Runner, RunnerLost, type Work } from "../runner/runner.ts";
 import {
+  type Answer,
   type Cursor,
   type Effect,
   FREE_KEYS_FORMAT,
@@ -13,6 +15,7 @@ import {
   REQUIRE_FREE,
   type Version,
 } from "../store/protocol.ts";
+import { NO_CLASSES } from "../values/classes.ts";
 import { CacheSync, type Prepared } from "./cache-sync.ts";
 import { BATCH_CALLS, CallQueue, isLocal, type QueuedCall } from "./call-queue.ts";
 import { CommitFeed } from "./commit-feed.ts";
@@ -32,6 +35,8 @@ const RETRY_MS = 10;
 /** The timeout of each request while opening; the peers may have a long log to apply first. */
 export const OPEN_MS = 60_000;
 
+/** The builtins whose result is an answer of the store. */
+const ANSWERED: readonly string[] = ["cancel task", "retry task", "bulk step"];
 const NO_NAMES: readonly string[] = [];
 const NO_TIMERS = { timers: [], dueBy: 0 };
 
@@ -145,6 +150,7 @@ export class Executor {
       () => this.#store.head(this.#timers.classes, { consistency: "linearizable", timeoutMs: OPEN_MS }),
     );
     this.heir = head.heir;
+    this.directLeases?.opened(head.paused ?? []);
     this.#store.moveTo(head);
     this.#timers.read(head);
     // The loops outlive the request in which the app may have opened its objects.
@@ -420,6 +426,7 @@ export class Executor {
     this.#runner.keep();
     this.#sync.committed(last);
     this.#timers.committed(applied.effects);
+    this.directLeases?.committed(applied.effects);
     this.commitFeed.committed(applied.effects);
     return applied.answers;
   }
@@ -464,15 +471,15 @@ function hasAssumptions({ assumed, freeKeys }: Batch): boolean {
   return assumed.length + freeKeys.length > 0;
 }
 
-/** The outcomes, with the store's answers for the calls that cancel or retry a task. Each of those has one, in order. */
+/** The outcomes, with the store's answers for the calls in {@link ANSWERED}. Each of those has one, in order. */
 function withAnswers(
   calls: readonly QueuedCall[],
   outcomes: readonly Outcome[],
-  answers: readonly boolean[],
+  answers: readonly Answer[],
 ): readonly Outcome[] {
   if (answers.length === 0) return outcomes;
   let next = 0;
   return calls.map(({ isBuiltin, method }, at) =>
-    isBuiltin && (method === "cancel task" || method === "retry task") ? answers[next++] : outcomes[at],
+    isBuiltin && ANSWERED.includes(method) ? outcomeOf(answers[next++], method, NO_CLASSES) : outcomes[at],
   );
 }

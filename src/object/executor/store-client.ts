@@ -8,6 +8,7 @@ import type { Batch, FailedSearch, Source, Work } from "../runner/runner.ts";
 import { isSameLayout } from "../store/layouts.ts";
 import {
   ABSENT,
+  type Answer,
   BEGIN,
   COMMIT,
   type Command,
@@ -35,9 +36,10 @@ import {
   type Timer,
   type Version,
   type View,
+  WORK_FORMAT,
 } from "../store/protocol.ts";
 import { emptySlot, type StoredTimer } from "../store/timers.ts";
-import { downgrade } from "./downgrade.ts";
+import { downgrade, withoutOriginId } from "./downgrade.ts";
 
 /** How much longer the last command of a staged commit may take for each MiB, in milliseconds. */
 const FINISH_MS_PER_MIB = 1_000;
@@ -169,7 +171,7 @@ export class StoreClient {
   }
 
   async head(classes: readonly string[], options: QueryOptions): Promise<Head> {
-    return (await this.#channel.read({ ask: "head", classes }, options)).answer as Head;
+    return (await this.#channel.read({ ask: "head", classes, listsPaused: true }, options)).answer as Head;
   }
 
   /** What was committed since `version`, what the executor needs, and the log index that the answer reflects. */
@@ -213,11 +215,12 @@ export class StoreClient {
    * @returns the answers of the effects that have one; undefined after a conflict.
    */
   async commit(
-    { effects: original, layouts: written }: Writes,
+    { effects: planned, layouts: written }: Writes,
     commitLeaseMs: number,
     now: number,
     timeouts: Timeouts,
-  ): Promise<readonly boolean[] | undefined> {
+  ): Promise<readonly Answer[] | undefined> {
+    const original = this.format < WORK_FORMAT ? planned.map(withoutOriginId) : planned;
     const { effects, answers } =
       this.format < RENEWAL_FORMAT
         ? await downgrade(original, now, (object, key) => this.#readTimer(object, key, timeouts))

@@ -1,5 +1,5 @@
 import type { Session } from "../../client/session.ts";
-import type { KeyedTimer, Query, TimerPage } from "../store/protocol.ts";
+import type { Backlog, KeyedTimer, Query, TimerPage } from "../store/protocol.ts";
 import { gated } from "./archive-gate.ts";
 import type { WatchedSession } from "./store-watch.ts";
 
@@ -12,6 +12,17 @@ export async function ask<Answer>(
   options?: Parameters<Reader["read"]>[1],
 ): Promise<Answer> {
   return (await session.read<Answer>(query, options)).answer;
+}
+
+/** Reads the queues a page at a time, so that a replica is never busy for long. The reads are local by default. */
+export async function fetchBacklog(session: Reader, options?: Parameters<Reader["read"]>[1]): Promise<Backlog> {
+  const queues: Backlog["queues"][number][] = [];
+  for (let from = ""; ; ) {
+    const answer = await ask<Backlog>(session, { ask: "backlog", from }, { consistency: "local", ...options });
+    for (const queue of answer.queues) queues.push(queue);
+    if (answer.next === undefined) return { ...answer, queues };
+    from = answer.next;
+  }
 }
 
 /** By page, the `CommitFeed.erasureEpoch` in which it was requested. */

@@ -1,7 +1,8 @@
 import { type Clock, sleep } from "../../base/clock.ts";
 import { classIn } from "../common/object-names.ts";
 import { timerName } from "../runner/runner.ts";
-import { type Effect, type Head, type KeyedTimer, RENEW, RETRY, TIMER } from "../store/protocol.ts";
+import { BULK_STEP, type Effect, type Head, type KeyedTimer, RENEW, RETRY, TIMER } from "../store/protocol.ts";
+import { objectsIn } from "../store/work-protocol.ts";
 import { ask } from "./store-reads.ts";
 import { CHECK_OPTIONS, NEW_ENTRIES, type WatchedSession, watchOf } from "./store-watch.ts";
 
@@ -103,6 +104,7 @@ export class TimerWatch {
   committed(effects: readonly Effect[]): void {
     for (const effect of effects) {
       if (effect[0] === RETRY) this.#expect(effect[1], 0);
+      if (effect[0] === BULK_STEP) for (const object of objectsIn(effect[2], "timer")) this.#expect(object, 0);
       if (effect[0] !== TIMER && effect[0] !== RENEW) continue;
       const [, object, key, timer] = effect;
       if (this.crashed.size > 0) this.crashed.delete(timerName(object, key));

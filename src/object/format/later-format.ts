@@ -6,7 +6,7 @@ import { SESSION_HEADER_BYTES } from "../../machine/sessions.ts";
 import { type Batch, EntryKind, EntryReader } from "../../raft/entry.ts";
 import type { BackupPart, OpenBackup } from "../../storage/backup/read-backup.ts";
 import { SWEEP_HISTORY } from "../history/log/format.ts";
-import { COMMIT, ENTRY, STORE_FORMAT, UPGRADE_STEP } from "../store/protocol.ts";
+import { BULK_STEP, COMMIT, STORE_FORMAT, UPGRADE_STEP } from "../store/protocol.ts";
 
 /*
  * The log in a backup or an archive can have a later format than the state before it. The store fails a command that it does
@@ -18,7 +18,7 @@ import { COMMIT, ENTRY, STORE_FORMAT, UPGRADE_STEP } from "../store/protocol.ts"
 
 /** The highest codes of this format. A test compares them with those that the store accepts. */
 export const LAST_COMMAND = SWEEP_HISTORY;
-export const LAST_EFFECT = ENTRY;
+export const LAST_EFFECT = BULK_STEP;
 
 /** Passes on the parts of a backup of objects. @throws RaftError `ERR_MACHINE_MODULE` before a part of a later format. */
 export default async function* untilLaterFormat({ header, parts }: OpenBackup): AsyncGenerator<BackupPart> {

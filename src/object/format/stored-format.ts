@@ -7,7 +7,7 @@ import { EntryKind } from "../../raft/entry.ts";
 import { inspectStore } from "../../storage/inspection/inspect-store.ts";
 import type { EntryReport } from "../../storage/inspection/store-report.ts";
 import { findHolder, isElsewhere } from "../../storage/lock/holder.ts";
-import { HELD_FORMAT, HELD_STEP, STORE_FORMAT, UPGRADE_STEP } from "../store/protocol.ts";
+import { HELD_FORMAT, HELD_STEP, HISTORY_FORMAT, STORE_FORMAT, UPGRADE_STEP } from "../store/protocol.ts";
 import { readMarker } from "./format-marker.ts";
 
 /**
@@ -60,6 +60,7 @@ export async function storedVersion(path: string): Promise<StoredVersion> {
   if (problems.length > 0 || version >= OBJECT_VERSIONS + STORE_FORMAT) return { version, problems };
   const marks = [
     [HELD_FORMAT, pack([HELD_STEP])],
+    [HISTORY_FORMAT, pack([UPGRADE_STEP, HISTORY_FORMAT])],
     [STORE_FORMAT, pack([UPGRADE_STEP, STORE_FORMAT])],
   ] as const;
   const onEntries = (entries: readonly EntryReport[]) => {

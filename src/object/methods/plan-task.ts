@@ -27,10 +27,14 @@ export type TaskPlan = Omit<Task, "at" | "due"> & { readonly delayMs: number; re
 export const TASK_NAMES = { in: true, at: true, group: true, retry: true };
 const MAX_MS = 4e15;
 
-/** The pseudo-object of a queue. @throws RaftError `ERR_INVALID_OPTION`, `ERR_LIMIT_EXCEEDED` */
-export function checkQueue(queue: unknown): string {
-  const name = checkName("queue", queue, MAX_NAME_BYTES);
-  if (name.includes("/")) throw invalid("queue", "a name without a slash", name);
+/**
+ * The pseudo-object of a queue.
+ * @param option what an error calls the name.
+ * @throws RaftError `ERR_INVALID_OPTION`, `ERR_LIMIT_EXCEEDED`
+ */
+export function checkQueue(queue: unknown, option?: string): string {
+  const name = checkName(option ?? "queue", queue, MAX_NAME_BYTES);
+  if (name.includes("/")) throw invalidOption(option ?? "enqueue: queue", "a name without a slash", name);
   return queueObject(name);
 }
 

@@ -141,8 +141,9 @@ export class MethodScope implements Scope {
     const plan = planTask(input, options, loaded.classes);
     const { onSuccess, onFailure } = options;
     const task = {
+      originId: idIn(name),
       ...taskOf(plan, batch.times().now),
-      ...(loaded.classes.size > 0 && { origin: classIn(name) }),
+      ...((name !== SINGLETON || loaded.classes.size > 0) && { origin: classIn(name) }),
       ...(onSuccess !== undefined && { onSuccess: this.#callbackOf("onSuccess", onSuccess) }),
       ...(onFailure !== undefined && { onFailure: this.#callbackOf("onFailure", onFailure) }),
     };

@@ -11,6 +11,7 @@ import { afterFailure, successorOf, type Times } from "../methods/timer-rules.ts
 import { LargeState } from "../state/large-state.ts";
 import { oldOwner } from "../store/format-errors.ts";
 import {
+  BULK_STEP,
   CHANGE_TASK,
   type Cursor,
   DISCARD,
@@ -23,6 +24,7 @@ import {
   HISTORY_FORMAT,
   type IndexRefusal,
   type KeyedTimer,
+  PAUSE,
   PUT_RECEIPT,
   RECEIPT,
   RENEW,
@@ -30,6 +32,7 @@ import {
   type Receipt,
   TASK,
   TIMER,
+  WORK_FORMAT,
 } from "../store/protocol.ts";
 import { redactTask } from "../store/redaction.ts";
 import { PAGE_TIMERS } from "../store/timers.ts";
@@ -526,6 +529,14 @@ export class OpenBatch implements TransactionHost, KeySource {
         // The executor replaces this with the store's answer.
         return undefined;
       }
+      case "bulk step":
+        transaction.effects.push([BULK_STEP, object, JSON.parse(key as string)]);
+        return undefined;
+      case "pause":
+      case "resume":
+        if (this.#work.format < WORK_FORMAT) throw oldOwner("pauses of queues");
+        transaction.effects.push([PAUSE, object, method === "pause"]);
+        return true;
       case "redact task":
         transaction.effects.push(...redactTask(object, key as string, JSON.parse(callbacks as string)));
         return undefined;
@@ -585,6 +596,8 @@ function invocationOf([object, , { method, given: args }]: KeyedTimer): Invocati
 function textLengthOf(effect: Effect): number {
   if (effect[0] === EVENT) return effect[2].length;
   if (effect[0] === ENTRY) return effect[3].length;
+  // A step is as much work as a commit should have, so it fills the batch.
+  if (effect[0] === BULK_STEP) return BATCH_LENGTH;
   if (effect[0] === RECEIPT || effect[0] === PUT_RECEIPT) return effect[2][2].length;
   return effect[0] === TIMER || effect[0] === RENEW || effect[0] === TASK ? (effect[3]?.given.length ?? 0) : 0;
 }

@@ -22,6 +22,7 @@ import type { Idempotency } from "./idempotency.ts";
  * - `fields` returns its text of state/whole.ts, if it exists. `patch` takes a list of `Edit`s.
  * - `cancel` takes the key of one of its timers, and `retry` and `discard` that of one which has failed permanently.
  * - `enqueue` takes a `TaskPlan` as JSON, and returns the task's key. `cancel task` and `retry task` take that key.
+ * - `bulk step` takes a `BulkStep` as JSON. `pause` and `resume` apply to a queue, and return true.
  * - `redact task` takes the key of a cancelled task, and its `Callbacks` as JSON.
  * - `position` returns the position of the latest event.
  */
@@ -41,6 +42,9 @@ export type Builtin =
   | "cancel task"
   | "retry task"
   | "redact task"
+  | "bulk step"
+  | "pause"
+  | "resume"
   | "position";
 
 /** A call of a method. */

@@ -4,9 +4,10 @@ import { consumersIn } from "./consumers.ts";
 import type { Floors } from "./due-floors.ts";
 import { keptIn } from "./event-log.ts";
 import { earliestDue } from "./held-timers.ts";
+import { isPaused } from "./pauses.ts";
 import type { Backlog } from "./protocol.ts";
 import { queuesIn } from "./queue-sizes.ts";
-import { classesWithTimers, countFailed } from "./timers.ts";
+import { classesWithTimers, countFailed, MAX_COUNTED_TIMERS } from "./timers.ts";
 
 /** The queues in one answer. Each takes a read of its two indexes. */
 const PAGE_QUEUES = 256;
@@ -18,15 +19,32 @@ const PAGE_QUEUES = 256;
 export function readBacklog(state: StateReader, floors: Floors, from: string | undefined): Backlog {
   const [, lastEvent] = keptIn(state);
   const queues: Backlog["queues"][number][] = [];
+  const failedByClass = countFailed(state);
+  const timers = Array.from(new Set([...classesWithTimers(state), ...failedByClass.keys()]), (name) => ({
+    class: name,
+    failed: failedByClass.get(name) ?? 0,
+    nextDue: earliestDue(state, [name], floors),
+  }));
+  const dues = timers.flatMap(({ nextDue }) => nextDue ?? []);
   const backlog: Backlog = {
-    nextDue: earliestDue(state, classesWithTimers(state), floors),
-    failedTimers: countFailed(state),
+    nextDue: dues.length === 0 ? null : Math.min(...dues),
+    failedTimers: Math.min(
+      MAX_COUNTED_TIMERS,
+      timers.reduce((sum, { failed }) => sum + failed, 0),
+    ),
+    timers,
     consumers: consumersIn(state).map(({ name, position }) => [name, lastEvent - position]),
     queues,
   };
   for (const [object, [pending, failed]] of queuesIn(state, from ?? "")) {
     if (from !== undefined && queues.length === PAGE_QUEUES) return { ...backlog, next: object };
-    queues.push({ object, pending, failed, nextDue: earliestDue(state, [classIn(object)], floors) });
+    queues.push({
+      object,
+      pending,
+      failed,
+      nextDue: earliestDue(state, [classIn(object)], floors),
+      ...(isPaused(state, object) && { isPaused: true }),
+    });
   }
   return backlog;
 }

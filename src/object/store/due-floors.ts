@@ -1,6 +1,7 @@
 import { classIn } from "../common/object-names.ts";
 import { sortable } from "./keys.ts";
-import { type Effect, RENEW, RETRY, TIMER, type Version } from "./protocol.ts";
+import { BULK_STEP, type Effect, RENEW, RETRY, TIMER, type Version } from "./protocol.ts";
+import { objectsIn } from "./work-protocol.ts";
 
 /**
  * For each class, a position in its index of timers before which there is no entry. Likewise for the key prefix of the
@@ -36,6 +37,7 @@ export class DueFloors {
     for (const effect of effects) {
       const due = effect[0] === TIMER || effect[0] === RENEW ? effect[3]?.due : effect[0] === RETRY ? now : undefined;
       if (due != null) lowerFloor(floors, effect[1], due);
+      if (effect[0] === BULK_STEP) for (const object of objectsIn(effect[2], "timer")) lowerFloor(floors, object, now);
     }
   }
 }

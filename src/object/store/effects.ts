@@ -1,9 +1,12 @@
 import { beginStep } from "../../machine/command-clock.ts";
 import type { StateWriter } from "../../machine/state-machine.ts";
+import { takeBulkStep } from "./bulk-step.ts";
 import type { Floors } from "./due-floors.ts";
 import { appendEvents, type StoredEvent } from "./event-log.ts";
 import { deleteRows, writeRows } from "./object-rows.ts";
 import {
+  type Answer,
+  BULK_STEP,
   CHANGE_TASK,
   DELETE,
   DISCARD,
@@ -11,6 +14,7 @@ import {
   ENTRY,
   EVENT,
   isSubjectTo,
+  PAUSE,
   PUT_RECEIPT,
   RECEIPT,
   RENEW,
@@ -26,6 +30,7 @@ import {
 import { purgeReceipts, putReceipt, putReceipts } from "./receipts.ts";
 import { Tasks } from "./tasks.ts";
 import { cancelCallbacks, cancelTimers, readSlot, Timers } from "./timers.ts";
+import { recordsFailures } from "./version.ts";
 
 /** The replica reports progress after this many effects, so that a large commit does not count as stuck. */
 const EFFECTS_PER_STEP = 1_024;
@@ -43,12 +48,12 @@ export function applyEffects(
   effects: readonly Effect[],
   now: number,
   floors: Floors,
-): boolean[] {
+): Answer[] {
   const timers = new Timers(state);
   const tasks = new Tasks(state, floors, timers);
   const events: StoredEvent[] = [];
   const added = new Map<string, Receipt>();
-  const answers: boolean[] = [];
+  const answers: Answer[] = [];
   let receipts = 0;
   let count = 0;
   for (const effect of effects) {
@@ -65,9 +70,12 @@ export function applyEffects(
       case EVENT:
         events.push([effect[1], effect[2]]);
         break;
-      case TIMER:
-        timers.set(effect[1], effect[2], effect[3]);
+      case TIMER: {
+        const [, object, key, timer] = effect;
+        const hasFailed = timer?.error !== undefined && recordsFailures(state);
+        timers.set(object, key, hasFailed ? { ...timer, failedAt: now } : timer);
         break;
+      }
       case RENEW:
         timers.renew(effect[1], effect[2], effect[3]);
         break;
@@ -97,6 +105,13 @@ export function applyEffects(
         else tasks.retry(object, key, now);
         break;
       }
+      case PAUSE:
+        tasks.pause(effect[1], effect[2]);
+        break;
+      case BULK_STEP:
+        answers.push(takeBulkStep({ state, timers, tasks, now }, effect[2]));
+        if (effect[2].receipt !== undefined) receipts++;
+        break;
       // The commit has handled these before its other effects.
       case REQUIRE_FREE:
       case ENTRY:

@@ -1,5 +1,5 @@
 /*
- * The keys of the object store, format 12. The name of an object contains no NUL.
+ * The keys of the object store, format 13. The name of an object contains no NUL.
  *
  *     format                     1 after a snapshot of that format was imported; 2 from the first command of a later one on
  *     v/                         the version
@@ -21,7 +21,8 @@
  *     h/<queue>\0<group>         a group that has a pending task: 0. See `clearGroupPositions`
  *     w/<queue>\0<group>\0<n>    the tasks that wait for the head of their group, in order: <queue>\0<key>
  *     c/<object>\0<key>          a task that is to call this object back
- *     q/<queue>                  the `QueueSizes` of a queue that has tasks
+ *     q/<queue>                  the `QueueSizes` of a queue that has tasks or is paused
+ *     p/<queue>                  a queue that is paused: true. Format 12 has none
  *     l/<queue>                  the `StoredRate` of a queue that has one. Format 9 has none
  *     m/<queue>\0<number>        a `Handout` within that rate's period
  *     queues                     the same for all queues, in formats 6 and 7. The migration splits it
@@ -63,6 +64,7 @@ export const FAILED_TASK_PREFIX = "g/";
 export const GROUP_PREFIX = "h/";
 export const DUE_PREFIX = "d/";
 export const QUEUE_PREFIX = "q/";
+export const PAUSE_PREFIX = "p/";
 export const RATE_PREFIX = "l/";
 export const JOINED_QUEUES = "queues";
 export const RECEIPT_PREFIX = "i/";

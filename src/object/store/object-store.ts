@@ -29,9 +29,12 @@ import { advanceIndexes, areKeysFree, defineIndex, dropIndex, IndexUpdate, index
 import { FAILED_TASK_PREFIX, FORMAT, HEIR, OPENED, VERSION } from "./keys.ts";
 import { beginPass, endPass, layoutsText, recordLayouts } from "./layouts.ts";
 import { areSmallWrites, listObjects, readPages, writeSmall } from "./object-rows.ts";
+import { pausedQueues } from "./pauses.ts";
 import {
+  type Answer,
   BEGIN,
   BEGIN_PASS,
+  BULK_STEP,
   CHANGE_TASK,
   type Change,
   COMMIT,
@@ -66,6 +69,7 @@ import {
   type IndexRefusal,
   isRecentTimer,
   LAYOUT_FORMAT,
+  PAUSE,
   type Query,
   RELEASE,
   RETRY_TASK,
@@ -95,7 +99,9 @@ import { dropStaged, stage, takeStaged } from "./staging.ts";
 import { clearGroupPositions, exchange, nextTaskDue } from "./tasks.ts";
 import { argumentLength, bytesOf, dueTimers, listTimers, nextDue } from "./timers.ts";
 import { Totals } from "./totals.ts";
-import { versionOf } from "./version.ts";
+import { openedFormat, versionOf } from "./version.ts";
+import { objectsIn } from "./work-protocol.ts";
+import { countWork, listWork, selectWork } from "./work-scan.ts";
 
 /** The options of {@link ObjectStore}. */
 export interface ObjectStoreOptions {
@@ -107,7 +113,7 @@ export interface ObjectStoreOptions {
 
 type Result =
   | boolean
-  | readonly boolean[]
+  | readonly Answer[]
   | number
   | Consumer
   | null
@@ -225,7 +231,8 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
       case UPGRADE_STEP:
         // The commands that follow may be unknown, and a failed command would be skipped.
         if (command[1] > STORE_FORMAT) throw new CannotApply(tooOld(command[1]).message);
-        state.put(OPENED, command[1]);
+        // An attached process of an earlier version may take a step too.
+        state.put(OPENED, Math.max(openedFormat(state), command[1]));
         return buildHeldIndex(state);
       case SET_HISTORY:
         setHistory(state, command[2], command[3]);
@@ -276,6 +283,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
           ...(heir !== undefined && { heir }),
           ...(hasHeldIndex(state) && { hasHeldIndex: true }),
           ...(openedBy !== undefined && { openedBy }),
+          ...(query.listsPaused && { paused: pausedQueues(state) }),
         };
         const changedQueues =
           query.changedAfter === undefined ? undefined : this.#queueChanges.since(query.changedAfter);
@@ -297,6 +305,12 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
         return consumersIn(state);
       case "failed tasks":
         return listTimers(state, undefined, query.from, FAILED_TASK_PREFIX);
+      case "list work":
+        return listWork(state, query, query.limit);
+      case "count work":
+        return countWork(state, query);
+      case "select work":
+        return selectWork(state, query);
       case "backlog":
         return readBacklog(state, this.#floors.of(versionOf(state)), query.from);
       case "expiry":
@@ -359,7 +373,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
     command: Commit | SingleCommit,
     { index, time }: ApplyContext,
     state: StateWriter,
-  ): boolean | readonly boolean[] {
+  ): boolean | readonly Answer[] {
     const [, executor, id, commitLeaseMs, expected, now, effects, layouts] =
       command[0] === COMMIT ? command : widened(command, time);
     const isCurrent = versionOf(state) === expected && areKeysFree(state, effects);
@@ -375,8 +389,10 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
     finishRecord?.(expected, id);
     state.put(VERSION, id);
     this.#floors.follow(expected, id, effects, now);
-    for (const [op, object] of effects)
-      if (op === TASK || op === RETRY_TASK || op === CHANGE_TASK) this.#queueChanges.add(index, object);
+    for (const [op, object, step] of effects) {
+      if (op === TASK || op === RETRY_TASK || op === CHANGE_TASK || op === PAUSE) this.#queueChanges.add(index, object);
+      else if (op === BULK_STEP) for (const queue of objectsIn(step, "task")) this.#queueChanges.add(index, queue);
+    }
     if (this.#isShared) this.#recent.add(expected, id, effects.filter(isChange));
     if (isSmall) defer(state, (later) => writeSmall(later, effects));
     return answers.length === 0 || answers;

@@ -8,6 +8,7 @@ import type { Lines } from "../state/lines.ts";
 import type { Declaration } from "../state/rows.ts";
 import type { ExactSum } from "./exact-sum.ts";
 import type { Gap } from "./positions.ts";
+import type { BulkAnswer, BulkStep, WorkScan } from "./work-protocol.ts";
 
 // The commands and queries of the object store. Commands are arrays that begin with a number, which distinguishes them
 // from the calls in a format 1 log. They refer to events by number; see positions.ts.
@@ -16,9 +17,11 @@ import type { Gap } from "./positions.ts";
  * The format of the store. Format 4 has added small objects, 5 indexes, cron and retry policies, 6 tasks, 7 expiry, 8
  * timers that keep their next occurrence, and the codes and causes of errors, 9 commits that require free
  * keys, 10 indexes with `each`, rates, and postponed attempts, 11 the verification of indexes, layouts,
- * `compatibleSince`, and the index of held timers, and 12 history and erasure.
+ * `compatibleSince`, and the index of held timers, 12 history and erasure, and 13 filters of work, bulk actions, pauses,
+ * the origins of tasks, and the times and stacks of failures.
  */
-export const STORE_FORMAT = 12;
+export const STORE_FORMAT = 13;
+export const WORK_FORMAT = 13;
 export const HISTORY_FORMAT = 12;
 export const VERIFICATION_FORMAT = 11;
 export const LAYOUT_FORMAT = 11;
@@ -69,6 +72,8 @@ export interface Timer {
   readonly error?: string;
   /** From format 8 on: the code and the causes of `error`, if it has any. */
   readonly errorDetails?: ErrorDetails;
+  /** When the last attempt failed. The store sets it; see `recordsFailures`. */
+  readonly failedAt?: number;
 }
 
 /** Whether an executor before format 4 would run it wrongly. */
@@ -83,6 +88,10 @@ export type Callback = readonly [object: string, method: string, others: string]
 export interface Task extends Timer {
   /** The class whose `static classes` the input may use. */
   readonly origin?: string;
+  /** From format 13 on: the id of the object that has enqueued it. `origin` is its class, and may be absent if that is empty. */
+  readonly originId?: string;
+  /** The stack of `error`; see `recordsFailures`. */
+  readonly stack?: string;
   readonly group?: string;
   /** Whether an earlier task of its group is pending. */
   readonly isBlocked?: true;
@@ -111,7 +120,13 @@ export interface TaskError extends ErrorDetails {
 export type Report =
   | readonly [key: string, lease: string, state: "running" | "released"]
   | readonly [key: string, lease: string, state: "succeeded", result: string]
-  | readonly [key: string, lease: string, state: "failed" | "failed for good", error: TaskError]
+  | readonly [
+      key: string,
+      lease: string,
+      state: "failed" | "failed for good",
+      error: TaskError,
+      stack?: string | undefined,
+    ]
   /** From format 10 on. The error counts only if the task's `forMs` has passed. */
   | readonly [key: string, lease: string, state: "postponed", error: TaskError, ms: number];
 
@@ -161,11 +176,14 @@ export interface Exchanged {
 export interface Backlog {
   readonly nextDue: number | null;
   readonly failedTimers: number;
+  /** The classes that have timers. `failed` stops at `MAX_COUNTED_TIMERS`, as `failedTimers` does. Absent before format 13. */
+  readonly timers?: readonly { readonly class: string; readonly failed: number; readonly nextDue: number | null }[];
   readonly consumers: readonly (readonly [name: string, lag: number])[];
   readonly queues: readonly {
     readonly object: string;
     readonly pending: number;
     readonly failed: number;
+    readonly isPaused?: true;
     readonly nextDue: number | null;
   }[];
   /** The `from` of the next page of queues; absent after the last one. */
@@ -194,6 +212,8 @@ export const RENEW = 10;
 export const CHANGE_TASK = 11;
 export const REQUIRE_FREE = 12;
 export const ENTRY = 13;
+export const PAUSE = 14;
+export const BULK_STEP = 15;
 
 /**
  * What an executor before format 11 believes of an object's keys in all indexes: they stay as they are, or the object did
@@ -225,8 +245,15 @@ export type Effect =
   | readonly [op: 12, entry: string]
   /** Adds an entry to the object's history; see history/log/append.ts. `body` is an `EntryBody` as JSON. */
   | readonly [op: 13, object: string, kind: EntryKind, body: string]
+  /** Pauses or resumes a queue; see pauses.ts. */
+  | readonly [op: 14, object: string, isPaused: boolean]
+  /** Retries or cancels tasks or timers, and adds its answer to the commit's result. `object` names nothing. */
+  | readonly [op: 15, object: string, step: BulkStep]
   /** Stores a receipt. From format 4 on, 7 does so without reading, and with one entry in the index for the commit. */
   | readonly [op: 5 | 7, key: string, receipt: Receipt];
+
+/** What an effect adds to the result of its commit. */
+export type Answer = boolean | BulkAnswer;
 
 /** The version and the declared fields with which some objects of a class are stored, and one of those objects. */
 export interface Layout extends Pick<Declaration, "version" | "declared"> {
@@ -449,8 +476,15 @@ export type Query =
   /**
    * Answered with a {@link Head}. `changedAfter` is a log index; see `Head.changedQueues`. With `now`, which is a worker's
    * wall clock, the time at which a rate allows the next task is on that clock instead of the log's.
+   * With `listsPaused`, the answer has `paused`.
    */
-  | { readonly ask: "head"; readonly classes: readonly string[]; readonly changedAfter?: number; readonly now?: number }
+  | {
+      readonly ask: "head";
+      readonly classes: readonly string[];
+      readonly changedAfter?: number;
+      readonly now?: number;
+      readonly listsPaused?: true;
+    }
   /** Answered with the names of up to `limit` objects, in order. */
   | { readonly ask: "objects"; readonly prefix: string; readonly after: string | undefined; readonly limit: number }
   /** Answered with a {@link TimerPage}: the timers of one object, or all that have failed permanently. */
@@ -466,6 +500,10 @@ export type Query =
   | { readonly ask: "consumers" }
   /** Answered with a {@link TimerPage}. */
   | { readonly ask: "failed tasks"; readonly from: string }
+  /** Answered with a {@link TimerPage}. */
+  | ({ readonly ask: "list work"; readonly limit: number } & WorkScan)
+  /** Answered with a `WorkCount`, or with a `Selection`. */
+  | ({ readonly ask: "count work" | "select work" } & WorkScan)
   /** Answered with a {@link Backlog}. It has a page of the queues or, without `from` or before format 8, all of them. */
   | { readonly ask: "backlog"; readonly from?: string }
   /** Answered with the time from which an {@link Expire} would have an effect, or with null. */
@@ -566,6 +604,8 @@ export interface Head {
   readonly nextDue: number | null;
   /** Present if one queue was requested, and it has a rate. The store of an earlier version may omit it. */
   readonly hasRate?: true;
+  /** The pseudo-objects of the paused queues, if they were requested. Absent before format 13. */
+  readonly paused?: readonly string[];
   /** The number of the latest event. */
   readonly lastEvent: number;
   /** Present if a {@link Begin} with this restore must precede the next event. A store of format 2 never asks for one. */

@@ -6,7 +6,7 @@ import { type Callback, DISCARD, type Effect, RENEW, type Task } from "./protoco
 export type Callbacks = Pick<Task, "onSuccess" | "onFailure">;
 
 /**
- * The effects that remove the input, the error and the callbacks' arguments of a cancelled task.
+ * The effects that remove the input, the origin's id, the error and the callbacks' arguments of a cancelled task.
  *
  * Its worker may remove the task at any time without a conflict, so they must not bring it back. A renewal merges into the
  * stored task and keeps its lease. If there is none, it stores a failed one, which the second effect discards.
@@ -19,6 +19,8 @@ export function redactTask(object: string, key: string, { onSuccess, onFailure }
     due: null,
     error: undefined,
     errorDetails: undefined,
+    stack: undefined,
+    originId: undefined,
     ...(onSuccess && { onSuccess: withoutArguments(onSuccess) }),
     ...(onFailure && { onFailure: withoutArguments(onFailure) }),
   };

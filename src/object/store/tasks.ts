@@ -8,6 +8,7 @@ import type { Json } from "../values/format.ts";
 import { mapReferences } from "../values/references.ts";
 import { type Floors, lowerFloor, setGroupFloor } from "./due-floors.ts";
 import { callbackKey, GROUP_PREFIX, groupKey, sortable, TIMERS, waitingPrefix } from "./keys.ts";
+import { isPaused, setPaused } from "./pauses.ts";
 import type { Callback, Exchange, Exchanged, Report, Task, TaskError, Timer } from "./protocol.ts";
 import { addToSizes } from "./queue-sizes.ts";
 import { declareRate, opensAt, withinRate } from "./rates.ts";
@@ -23,6 +24,7 @@ import {
   type TimerSlot,
   Timers,
 } from "./timers.ts";
+import { recordsFailures } from "./version.ts";
 
 /*
  * A task is a timer of its queue's pseudo-object, which no executor runs. A worker leases it by moving its due time to
@@ -45,20 +47,22 @@ export function exchange(state: StateWriter, floors: Floors, command: Exchange, 
   const [object, terms] = [queueObject(queue), command[9]];
   if (terms?.rate !== undefined) declareRate(state, object, terms.rate);
   const tasks = new Tasks(state, floors);
-  const exchanged = tasks.exchange(command, time);
+  const mayLease = !isPaused(state, object);
+  const exchanged = tasks.exchange(command, time, mayLease);
   tasks.finish();
   if (terms === undefined) return exchanged;
   const opens = opensAt(state, object);
   const held = opens !== undefined && { opensAt: now + opens - time };
-  return { ...exchanged, nextDue: nextDue(state, [classIn(object)], floors), ...held };
+  return { ...exchanged, nextDue: mayLease ? nextDue(state, [classIn(object)], floors) : null, ...held };
 }
 
 /**
- * When a queue can next hand out a task; null if it has none.
+ * When a queue can next hand out a task; null if it has none, or is paused.
  * @param object its pseudo-object.
  * @param aheadMs how far the log's time, by which its rate runs, is ahead of the clock on which the result counts.
  */
 export function nextTaskDue(state: StateReader, object: string, floors?: Floors, aheadMs = 0): number | null {
+  if (isPaused(state, object)) return null;
   const due = nextDue(state, [classIn(object)], floors);
   const opens = opensAt(state, object);
   return due === null || opens === undefined ? due : Math.max(due, opens - aheadMs);
@@ -117,8 +121,25 @@ export class Tasks {
     this.#admit(object, key, { ...rest, due: now, failures: 0 });
   }
 
+  /** Ends the delay of a waiting task. It keeps its attempts, and its place in its group. */
+  makeDue(object: string, key: string, now: number): void {
+    const slot = readSlot(this.#state, object, key);
+    const [number, task] = slot.stored ?? [];
+    if (task?.due == null || task.due <= now) return;
+    this.#read = undefined;
+    this.#timers.replace(slot, { ...task, at: Math.min(task.at, now), due: now }, number);
+    lowerFloor(this.#floors, object, now, number);
+  }
+
+  /** Pauses or resumes a queue. */
+  pause(object: string, pauses: boolean): void {
+    if (pauses === isPaused(this.#state, object)) return;
+    setPaused(this.#state, object, pauses);
+    addToSizes(this.#state, object, [0, 0]);
+  }
+
   /** Applies a worker's reports, and then leases it the tasks that are due. @param time the log's. */
-  exchange(command: Exchange, time: number): Exchanged {
+  exchange(command: Exchange, time: number, mayLease: boolean): Exchanged {
     const [, queue, now, , leaseMs, reports, wanted, releasesLost] = command;
     const object = queueObject(queue);
     const lost: string[] = [];
@@ -135,7 +156,7 @@ export class Tasks {
     const leased: [key: string, task: Task][] = [];
     let hasMore = false;
     withinRate(this.#state, object, time, (allowed) => {
-      hasMore = this.#lease(command, Math.min(wanted, PAGE_TIMERS, allowed), leased);
+      hasMore = mayLease && this.#lease(command, Math.min(wanted, PAGE_TIMERS, allowed), leased);
       return leased.length;
     });
     return { leased, lost, hasMore, hasCalledBack: this.#hasCalledBack };
@@ -168,7 +189,8 @@ export class Tasks {
 
   finish(): void {
     this.#timers.finish();
-    for (const [object, { pending, failed }] of this.#added) addToSizes(this.#state, object, [pending, failed]);
+    for (const [object, { pending, failed }] of this.#added)
+      if (pending !== 0 || failed !== 0) addToSizes(this.#state, object, [pending, failed]);
   }
 
   #take(object: string, task: Task, report: Report, now: number, leaseMs: number): void {
@@ -194,13 +216,21 @@ export class Tasks {
         break;
       }
       default:
-        this.#fail(object, key, task, report[3], report[2] === "failed for good", now);
+        this.#fail(object, key, task, report[3], report[2] === "failed for good", now, report[4]);
     }
   }
 
   /** A task whose final error reaches a callback is removed. Any other is kept among the failed ones. */
-  #fail(object: string, key: string, task: Task, error: TaskError, isPermanent: boolean, now: number): void {
-    const { lease: _lease, errorDetails: _earlier, ...free } = task;
+  #fail(
+    object: string,
+    key: string,
+    task: Task,
+    error: TaskError,
+    isPermanent: boolean,
+    now: number,
+    stack?: string,
+  ): void {
+    const { lease: _lease, errorDetails: _earlier, stack: _stack, ...free } = task;
     const failures = (task.failures ?? 0) + 1;
     const since = failingSince(task, now);
     const due = isPermanent ? null : nextAttempt(task.retry ?? {}, { count: failures, since, subject: key }, now);
@@ -209,7 +239,14 @@ export class Tasks {
       this.#remove(object, key, task);
       return;
     }
-    const failed = { ...free, due, failures, failingSince: since, error: `${error.name}: ${error.message}` };
+    const failed = {
+      ...free,
+      due,
+      failures,
+      failingSince: since,
+      error: `${error.name}: ${error.message}`,
+      ...(recordsFailures(this.#state) && { failedAt: now, ...(stack && { stack }) }),
+    };
     const errorDetails = detailsOf(error);
     this.#set(object, key, errorDetails === undefined ? failed : { ...failed, errorDetails });
     if (due !== null) return;

@@ -1,7 +1,7 @@
 import { erase, insert } from "../../machine/built-in-writer.ts";
 import { beginStep } from "../../machine/command-clock.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
-import { classIn, QUEUE_MARK } from "../common/object-names.ts";
+import { classIn, QUEUE_MARK, SINGLETON } from "../common/object-names.ts";
 import type { Floors } from "./due-floors.ts";
 import {
   callbackKey,
@@ -17,6 +17,7 @@ import {
   waitingPrefix,
 } from "./keys.ts";
 import type { KeyedTimer, Task, Timer, TimerPage } from "./protocol.ts";
+import { splitKey } from "./records.ts";
 import { renewed } from "./renewal.ts";
 
 // Each timer is stored under its object and key, and has one entry in an index: by due time, or among the failed ones.
@@ -31,7 +32,7 @@ export const MAX_COUNTED_TIMERS = 1_000;
 /** A position after every entry of an index. */
 const AFTER_ALL = "~";
 /** The first class name after those of all queues. */
-const AFTER_QUEUES = String.fromCharCode(QUEUE_MARK.charCodeAt(0) + 1);
+export const AFTER_QUEUES = String.fromCharCode(QUEUE_MARK.charCodeAt(0) + 1);
 
 /** What is stored for a timer. */
 export type StoredTimer = readonly [number: number, timer: Timer];
@@ -95,8 +96,11 @@ export class Timers {
     this.replace(readSlot(this.#state, object, key), timer);
   }
 
-  /** The same for a timer that has not changed since its slot was read. */
-  replace({ object, name, storeKey, stored: before }: TimerSlot, timer: Timer | null): void {
+  /**
+   * The same for a timer that has not changed since its slot was read.
+   * @param keptNumber the number that it has, if it is to keep its place in the order.
+   */
+  replace({ object, name, storeKey, stored: before }: TimerSlot, timer: Timer | null, keptNumber?: number): void {
     const state = this.#state;
     if (before !== undefined) {
       erase(state, indexKey(object, name, before));
@@ -108,7 +112,7 @@ export class Timers {
       return;
     }
     this.#latest = (this.#latest ?? (state.get(TIMERS) as number | undefined) ?? 0) + 1;
-    const stored: StoredTimer = [this.#latest, timer];
+    const stored: StoredTimer = [keptNumber ?? this.#latest, timer];
     if (before === undefined) insert(state, storeKey, stored);
     else state.put(storeKey, stored);
     insert(state, indexKey(object, name, stored), name);
@@ -221,10 +225,21 @@ export function classesWithTimers(state: StateReader): string[] {
   }
 }
 
-export function countFailed(state: StateReader): number {
-  let count = 0;
-  for (const _ of state.entries({ prefix: FAILED_PREFIX })) if (++count === MAX_COUNTED_TIMERS) break;
-  return count;
+/** By class, how many timers have failed permanently, up to {@link MAX_COUNTED_TIMERS} each. */
+export function countFailed(state: StateReader): Map<string, number> {
+  const counts = new Map<string, number>();
+  for (let from = ""; ; ) {
+    const [first] = state.entries({ prefix: FAILED_PREFIX, from });
+    if (first === undefined) return counts;
+    const className = classIn(splitKey(FAILED_PREFIX, first[0])[0]);
+    // The character that follows the class in a key, and the next higher one.
+    const [separator, higher] = className === SINGLETON ? ["\0", "\x01"] : ["/", "0"];
+    let count = 0;
+    for (const _ of state.entries({ prefix: FAILED_PREFIX + className + separator }))
+      if (++count === MAX_COUNTED_TIMERS) break;
+    counts.set(className, count);
+    from = FAILED_PREFIX + className + higher;
+  }
 }
 
 function readTimers(

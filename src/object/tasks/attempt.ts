@@ -1,6 +1,6 @@
 import type { Clock } from "../../base/clock.ts";
 import { RaftError } from "../../base/errors.ts";
-import { describeThrown, messageOf } from "../../base/thrown.ts";
+import { describeThrown, messageOf, storedStack } from "../../base/thrown.ts";
 import type { Description } from "../classes/description.ts";
 import { classesOf } from "../classes/description.ts";
 import { classIn } from "../common/object-names.ts";
@@ -111,7 +111,7 @@ export class Attempt {
     const [ms, error] = [delayOf(thrown), describeThrown(thrown)];
     const isOver = ms === undefined ? isPermanent(thrown) : !postponed(this.#task, ms, this.#host.clock.wall());
     if (ms !== undefined && !isOver) this.#end([this.key, this.lease, "postponed", error, ms]);
-    else this.#end([this.key, this.lease, isOver ? "failed for good" : "failed", error], thrown);
+    else this.#end([this.key, this.lease, isOver ? "failed for good" : "failed", error, storedStack(thrown)], thrown);
   }
 
   #end(report: Report, thrown?: unknown): void {

@@ -497,8 +497,9 @@ export class RunningWorker implements TaskWorker {
 /** How many of the reports fit into a command; at least one. */
 function fittingCount(reports: readonly Report[]): number {
   let bytes = 0;
-  const end = reports.findIndex(([, , , detail = ""], at) => {
+  const end = reports.findIndex(([, , , detail = "", stack], at) => {
     bytes += REPORT_OVERHEAD + Buffer.byteLength(typeof detail === "string" ? detail : JSON.stringify(detail));
+    if (typeof stack === "string") bytes += Buffer.byteLength(stack);
     return at > 0 && bytes > REPORT_BYTES;
   });
   return end < 0 ? reports.length : end;

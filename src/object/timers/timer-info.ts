@@ -3,6 +3,7 @@ import { classesOf } from "../classes/description.ts";
 import { classIn, idIn } from "../common/object-names.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { allTimers } from "../executor/store-reads.ts";
+import type { KeyedTimer } from "../store/protocol.ts";
 import { deserialize } from "../values/copy.ts";
 
 /** Names a timer. */
@@ -35,22 +36,25 @@ export async function* readTimers(
   { session, descriptions }: FeatureHost,
   object: string | undefined,
 ): AsyncGenerator<TimerInfo, void, undefined> {
-  for await (const [name, key, timer] of allTimers(session, { ask: "timers", object, from: "" })) {
-    const { method, given, due, everyMs, cron, timeZone, failures = 0, error, errorDetails } = timer;
-    const args = deserialize(given, classesOf(descriptions, classIn(name))) as unknown[];
-
-    yield {
-      class: classIn(name),
-      id: idIn(name),
-      key,
-      method,
-      args,
-      due: due === null ? undefined : new Date(due),
-      every: everyMs,
-      ...(cron !== undefined && { cron, timeZone }),
-      failures,
-      error,
-      ...errorDetails,
-    };
+  for await (const timer of allTimers(session, { ask: "timers", object, from: "" })) {
+    const [name, , { given }] = timer;
+    yield timerInfoOf(timer, deserialize(given, classesOf(descriptions, classIn(name))) as unknown[]);
   }
+}
+
+export function timerInfoOf([name, key, timer]: KeyedTimer, args: readonly unknown[]): TimerInfo {
+  const { method, due, everyMs, cron, timeZone, failures = 0, error, errorDetails } = timer;
+  return {
+    class: classIn(name),
+    id: idIn(name),
+    key,
+    method,
+    args,
+    due: due === null ? undefined : new Date(due),
+    every: everyMs,
+    ...(cron !== undefined && { cron, timeZone }),
+    failures,
+    error,
+    ...errorDetails,
+  };
 }

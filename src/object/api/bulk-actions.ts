@@ -1,0 +1,105 @@
+import { sleep } from "../../base/clock.ts";
+import { RaftError } from "../../base/errors.ts";
+import { invalidOption } from "../../base/invalid-option.ts";
+import { strictOptions } from "../../base/option-names.ts";
+import { WAIT_NAMES, type WaitOptions } from "../../client/call-options.ts";
+import { hashOf } from "../common/ids.ts";
+import { QUEUE_MARK } from "../common/object-names.ts";
+import { checkWritable } from "../common/read-only.ts";
+import { ask } from "../executor/store-reads.ts";
+import { callBuiltin } from "../executor/stubs.ts";
+import { receiptKeyOf } from "../runner/idempotency.ts";
+import type { Served } from "../serving/serve.ts";
+import type { TaskAction } from "../store/protocol.ts";
+import type { BulkAnswer, BulkItem, BulkStep, Selected, Selection, WorkFilter } from "../store/work-protocol.ts";
+import { parseBulkFilter, type WorkConditions, type WorkKind } from "./work-filters.ts";
+import { type Limits, requireWorkFormat } from "./work-scans.ts";
+
+/** The options of a bulk action. `timeoutMs` applies to each step. After an error or an abort, the earlier steps stay. */
+export interface BulkOptions extends Pick<WaitOptions, "signal" | "timeoutMs"> {
+  /**
+   * Names the action, in up to 256 bytes. A repetition within `idempotencyMs`, in any process, handles no item a second time.
+   * It finishes the action if necessary, and resolves with the total. With another filter it fails with
+   * `ERR_IDEMPOTENCY_CONFLICT`.
+   */
+  readonly idempotencyKey?: string | undefined;
+  /** Called after each step with the number of items so far. If it throws, the action ends with that error. */
+  readonly onProgress?: ((count: number) => void) | undefined;
+}
+
+/** How many items, and about how many of their bytes, one step changes. Calls wait for at most one step. */
+const STEP_ITEMS = 256;
+const STEP_BYTES = 1 << 20;
+const BULK = strictOptions<BulkOptions>("", { ...WAIT_NAMES, idempotencyKey: true, onProgress: true });
+
+const ORDERS: Readonly<Record<TaskAction, (one: Selected, other: Selected) => number>> = {
+  // The tasks of a group have failed in its order, and so join it again in that order.
+  retry: ([, , one], [, , other]) => one - other,
+  // The head of a group goes last, since its removal would let the next task run.
+  cancel: ([, , , , isBlocked], [, , , , isOtherBlocked]) => Number(isOtherBlocked) - Number(isBlocked),
+};
+
+/**
+ * Retries or cancels what matches a filter. It selects all items before it changes any, so it handles each once, and ends
+ * whatever fails or is added meanwhile. Each step is a call, and takes its turn with the others.
+ * @returns how many items it has handled.
+ */
+export async function runBulkAction(
+  served: Served,
+  action: TaskAction,
+  kind: WorkKind,
+  conditions: WorkConditions,
+  options: BulkOptions,
+): Promise<number> {
+  const method = `${action}${kind === "task" ? "Tasks" : "Timers"}`;
+  checkWritable(served, method);
+  const filter = parseBulkFilter(kind, conditions);
+  BULK.check(options);
+  const { idempotencyKey: key, onProgress = () => {}, ...limits } = options;
+  if (typeof onProgress !== "function") throw invalidOption("onProgress", "a function", onProgress);
+  const keyed = key !== undefined && {
+    receipt: [receiptKeyOf(QUEUE_MARK, method, key), hashOf(JSON.stringify(filter)), served.idempotencyMs] as const,
+  };
+  const take = async (items: readonly BulkItem[], count: number, isLast: boolean) => {
+    const step: BulkStep = { action, filter, items, isLast, count, ...keyed };
+    const answer = await callBuiltin<BulkAnswer>(served, "bulk step", QUEUE_MARK, limits, [JSON.stringify(step)]);
+    if (answer !== false) return answer;
+    const problem = `${method}(): this idempotencyKey was used with another filter`;
+    throw new RaftError("ERR_IDEMPOTENCY_CONFLICT", `${problem}; another action needs its own key`);
+  };
+
+  await requireWorkFormat(served, "bulk actions", limits);
+  // The empty step follows the calls that were made before, and finds or creates the receipt.
+  let progress = await take([], 0, false);
+  const remaining = progress.isDone ? [] : (await select(served, filter, limits)).sort(ORDERS[action]).reverse();
+  while (!progress.isDone) {
+    const items = popStep(remaining);
+    progress = await take(items, progress.count, remaining.length === 0);
+    onProgress(progress.count);
+  }
+  return progress.count;
+}
+
+async function select({ session, backend }: Served, filter: WorkFilter, limits: Limits): Promise<Selected[]> {
+  const all: Selected[] = [];
+  for (let from = ""; ; ) {
+    const query = { ask: "select work", filter, from, now: backend.clock.wall() } as const;
+    const { selected, next } = await ask<Selection>(session, query, limits);
+    all.push(...selected);
+    if (next === undefined) return all;
+    from = next;
+    // A store in this thread answers without yielding to the event loop.
+    await sleep(backend.clock, 0);
+  }
+}
+
+/** Removes the items of the next step from the end of the list. */
+function popStep(remaining: Selected[]): BulkItem[] {
+  const items: BulkItem[] = [];
+  for (let total = 0; remaining.length > 0 && items.length < STEP_ITEMS && total < STEP_BYTES; ) {
+    const [object, key, number, bytes] = remaining.pop() as Selected;
+    items.push([object, key, number]);
+    total += bytes;
+  }
+  return items;
+}

@@ -1,0 +1,68 @@
+import { beginStep } from "../../machine/command-clock.ts";
+import type { StateWriter } from "../../machine/state-machine.ts";
+import { TIMERS } from "./keys.ts";
+import { putReceipt, readReceipts } from "./receipts.ts";
+import type { Tasks } from "./tasks.ts";
+import { readSlot, type Timers } from "./timers.ts";
+import { matches, stateOf } from "./work-filter.ts";
+import type { BulkAnswer, BulkItem, BulkStep } from "./work-protocol.ts";
+
+/*
+ * A bulk action selects its items with a scan, and then changes them in steps; see api/bulk-actions.ts.
+ *
+ * With an idempotency key, a receipt holds its progress. A repetition makes its own selection, in which a retried item may
+ * appear again. But that item then has a number above `latest` or, if it has kept its number, one up to `passed`.
+ */
+
+/** `passed` is the number of the last item so far, and `latest` the highest one in the store when the action began. */
+type Progress = readonly [count: number, isDone: boolean, passed: number, latest: number];
+
+/** What a step shares with the other effects of its commit. `now` is the executor's wall clock. */
+interface CommitContext {
+  readonly state: StateWriter;
+  readonly timers: Timers;
+  readonly tasks: Tasks;
+  readonly now: number;
+}
+
+export function takeBulkStep(context: CommitContext, step: BulkStep): BulkAnswer {
+  const { state, timers, now } = context;
+  const handle = (items: readonly BulkItem[]) => items.filter((item) => change(context, step, item)).length;
+  if (step.receipt === undefined) return { count: step.count + handle(step.items), isDone: step.isLast };
+
+  const [key, fingerprint, retentionMs] = step.receipt;
+  const [stored] = readReceipts(state, [key]);
+  const receipt = stored && stored[0] >= now ? stored : undefined;
+  if (receipt !== undefined && receipt[1] !== fingerprint) return false;
+  const [before, isDone, passed, latest]: Progress =
+    receipt === undefined
+      ? [step.count, false, -1, timers.latest ?? state.get(TIMERS) ?? 0]
+      : JSON.parse(receipt[2])[0];
+  if (isDone) return { count: before, isDone };
+  // A cancelled item is gone, and a running one gets a new number with each renewal of its lease.
+  const items = step.items.filter(([, , number]) => step.action === "cancel" || (number > passed && number <= latest));
+  const count = before + handle(items);
+  const progress: Progress = [count, step.isLast, items.at(-1)?.[2] ?? passed, latest];
+  putReceipt(state, key, [now + retentionMs, fingerprint, JSON.stringify([progress])]);
+  return { count, isDone: step.isLast };
+}
+
+/** @returns whether the action applies to the item. */
+function change({ state, timers, tasks, now }: CommitContext, { action, filter }: BulkStep, item: BulkItem): boolean {
+  beginStep();
+  const [object, key, selectedNumber] = item;
+  const slot = readSlot(state, object, key);
+  const [number, work] = slot.stored ?? [];
+  if (work === undefined || !matches(filter, [object, key, work], now)) return false;
+  if (filter.kind === "task") {
+    if (action === "cancel") tasks.cancel(object, key);
+    else if (stateOf(work, now) === "running") return false;
+    else if (work.due === null) tasks.retry(object, key, now);
+    else tasks.makeDue(object, key, now);
+  } else if (action === "cancel") timers.replace(slot, null);
+  // The timer has run or was replaced meanwhile, and its successor must not run early.
+  else if (number !== selectedNumber) return false;
+  else if (work.due === null) timers.resolveFailed(object, key, now);
+  else if (work.due > now) timers.replace(slot, { ...work, due: now });
+  return true;
+}
