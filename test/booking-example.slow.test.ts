@@ -8,6 +8,7 @@ import { createInterface } from "node:readline";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { providerAt, startProvider } from "../examples/booking-provider.ts";
 import { compiled } from "./built/compiled.ts";
+import { withoutStallWarning } from "./fixtures/stall-warning.ts";
 
 const PATIENCE = { timeout: 60_000 };
 /** The lines of the warning about an attempt that the provider has failed. */
@@ -67,7 +68,9 @@ async function start(holdMs: number) {
     },
     async pressCtrlC() {
       signalAll("SIGINT");
-      expect([await closed, errors.filter((line) => !FAILED_ATTEMPT.test(line))]).toEqual([[0, null], []]);
+      expect(await closed).toEqual([0, null]);
+      const others = errors.filter((line) => !FAILED_ATTEMPT.test(line));
+      expect(withoutStallWarning(others.map((line) => `${line}\n`).join(""))).toBe("");
     },
   };
 }

@@ -18,6 +18,7 @@ test("a cluster whose every write outlasts the default timeout replaces a peer, 
   expect(await client.append("key", "x", PATIENT)).toBe(1);
   await supervisor.replacePeer(leader.id);
   expect(await client.append("key", "x", PATIENT)).toBe(2);
+  while (warnings.length === 0) await client.append("key", "x", PATIENT);
   expect(warnings).toEqual([expect.stringMatching(/election timeout of 150 to 300 ms.*set electionMs/)]);
 }, 180_000);
 

@@ -3,6 +3,7 @@ import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import type { ArchiveSettings } from "../../archive/archived-log.ts";
 import { hasWriters } from "../../archive/has-writers.ts";
 import type { Writers } from "../../archive/writers.ts";
+import { NODE_CLOCK } from "../../base/clock.ts";
 import { type ErrorData, errorData } from "../../base/error-data.ts";
 import { RaftError } from "../../base/errors.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
@@ -30,7 +31,7 @@ import { type Counters, Network } from "../transport/network.ts";
 import { firstRoster, type Slot } from "../transport/roster.ts";
 import { TYPE_CODES } from "../transport/wire.ts";
 import type { Archiving } from "./archiving.ts";
-import { backoffWarning, WARNING_FACTOR } from "./backoff-warning.ts";
+import { BackoffWarning } from "./backoff-warning.ts";
 import { claimsOf } from "./directory-claims.ts";
 import { FirstElection } from "./first-election.ts";
 import { FirstStart } from "./first-start.ts";
@@ -86,7 +87,7 @@ class Supervision {
   readonly #preloads: Preloads;
   readonly #verification: Verification | undefined;
   readonly #stops: PeerStops;
-  #hasWarnedOfBackoff = false;
+  readonly #backoffWarning: BackoffWarning;
   /** The feed of the relay, if processes may attach. */
   #relay: MessagePort | undefined;
   /** Undefined without the option `archive`, and until it is open. */
@@ -103,6 +104,9 @@ class Supervision {
     this.#data = data;
     const directories = adoptDirectories(data.handover, data.settings.durability);
     this.#directories = directories;
+    this.#backoffWarning = new BackoffWarning(data.settings.electionMs, NODE_CLOCK, (error) =>
+      this.#log("warn", error),
+    );
     this.scrubber = new Scrubber({
       settings: data.settings.scrub,
       peers: () => this.#peers,
@@ -219,7 +223,7 @@ class Supervision {
       // The thread of a removed peer may have been wedged, and exit only now.
       emit: (event) => void (this.#peers.has(id) && this.#emit(event)),
       onDisk: (writeMs) => this.#slowDisks.take(id, writeMs),
-      onBackoff: (maxTimeoutMs) => this.#warnOfBackoff(maxTimeoutMs),
+      onBackoff: (maxTimeoutMs) => this.#backoffWarning.take(maxTimeoutMs),
       onDigest: (token, report) => this.scrubber.take(id, token, report),
     });
     this.#peers.set(id, peer);
@@ -374,13 +378,6 @@ class Supervision {
       report: (level, error) => this.#log(level, error),
       onTakeover: (error) => this.#onTakeover(errorData(error, error.code)),
     });
-  }
-
-  #warnOfBackoff(maxTimeoutMs: number): void {
-    const { electionMs } = this.#data.settings;
-    if (this.#hasWarnedOfBackoff || maxTimeoutMs < WARNING_FACTOR * electionMs[1]) return;
-    this.#log("warn", backoffWarning(electionMs));
-    this.#hasWarnedOfBackoff = true;
   }
 
   #log(level: LogLine["level"], error: RaftError): void {
