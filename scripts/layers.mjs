@@ -22,7 +22,7 @@ const BELOW_OBJECT = [...RUNTIME, ACTORS, "hosts"];
 const OBJECT_LAYERS = [
   ...["common", "values", "schedules", "state", "classes", "store", "history/log", "history/recording"],
   ...["methods", "runner", "executor"],
-  ...["indexes", "timers", "tasks", "events", "history"],
+  ...["indexes", "timers", "tasks", "events", "history", "health"],
   ...["format", "data", "legacy", "serving", "api"],
 ].map((folder) => `object/${folder}`);
 

@@ -60,6 +60,7 @@ export type { ClusterConfiguration, ClusterEvent, ScrubEvent } from "./monitorin
 export type { ClusterEvents, EventsOptions } from "./monitoring/event-feed.ts";
 export type { Logger } from "./monitoring/logger.ts";
 export type { HistogramValue, Metric, MetricLabels, MetricValue } from "./monitoring/metrics.ts";
+export { toPrometheus } from "./monitoring/prometheus.ts";
 export type { ScrubFinding, ScrubReport } from "./monitoring/scrub-report.ts";
 export type { AppliedEntry, TracedMessage, TracedOutcome, TraceStep } from "./monitoring/trace.ts";
 export type { ObjectHandle } from "./object/api/base-handle.ts";
@@ -77,6 +78,7 @@ export type {
 export type { TaskFilter, TimerFilter, WorkConditions } from "./object/api/work-filters.ts";
 export type { ListedTimer, TaskInfo, WorkInfo } from "./object/api/work-items.ts";
 export type { WorkCountOptions, WorkPage, WorkScanOptions } from "./object/api/work-scans.ts";
+export type { ClassInfo, IndexInfo } from "./object/classes/class-info.ts";
 export type {
   FilterOf,
   Found,
@@ -87,9 +89,11 @@ export type {
 } from "./object/classes/index-types.ts";
 export type { ObjectDiagnostic } from "./object/common/tracing.ts";
 export type { ConsumeOptions, EventConsumer, EventHandler } from "./object/events/consumer.ts";
+export type { ConsumerInfo } from "./object/events/consumer-info.ts";
 export type { AddressedEvent, ObjectEvent, ObjectEventsOptions } from "./object/events/read-events.ts";
 export type { ObjectCallOptions, ObjectReadOptions } from "./object/executor/call-queue.ts";
 export type { UpgradeOptions } from "./object/format/upgrade-options.ts";
+export type { Health, HealthOptions, HealthProblem, ProblemCode } from "./object/health/report.ts";
 export type { FieldChange, HistoryEntry } from "./object/history/entry.ts";
 export type { ChangesOptions, HistoryOptions } from "./object/history/read-history.ts";
 export type { CountOptions, FindOptions } from "./object/indexes/types.ts";

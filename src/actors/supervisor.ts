@@ -26,6 +26,7 @@ import { type OpenedCluster, openCluster } from "../directory/open-cluster.ts";
 import { checkHome } from "../home.ts";
 import { kindOfModule } from "../machine/kinds.ts";
 import type { AnswerOf, AnyStateMachine, CommandOf, QueryOf, ResultOf } from "../machine/state-machine.ts";
+import type { ClusterCondition } from "../monitoring/cluster-condition.ts";
 import { type ClusterConfiguration, scrubReportOf } from "../monitoring/cluster-event.ts";
 import type { PeerDebugState } from "../monitoring/debug-state.ts";
 import { logText } from "../monitoring/logger.ts";
@@ -368,6 +369,12 @@ export class Supervisor extends BaseEngine implements Engine {
     return [...metrics, ...archiveMetrics(await this.#backend.thread.call("archiveStatus"))];
   }
 
+  /** @internal */
+  async condition(timeoutMs: number): Promise<ClusterCondition> {
+    const measured = await this.#backend.thread.call("condition", timeoutMs);
+    return { ...this.incidents(), ...measured, peers: this.peers.map(({ id }) => this.#backend.status(id)) };
+  }
+
   /**
    * Resolves once every command that was acknowledged before the call is in the archive, so that a restore contains it.
    * It sends them at once, and concurrent calls share the upload.
@@ -449,6 +456,12 @@ export class SharedCluster extends SharedEngine<Supervisor> {
       supervisor.countCallsWith(this);
       return supervisor;
     });
+  }
+
+  /** @internal */
+  async condition(timeoutMs: number): Promise<ClusterCondition> {
+    const unseen = ["Only the process that owns the directory sees all peers, their disks and the archive."];
+    return this.supervisor?.condition(timeoutMs) ?? { ...this.incidents(), unseen };
   }
 }
 

@@ -1,13 +1,13 @@
-import { clearTimeout, setTimeout } from "../timers.ts";
+import { clearTimeout, MAX_TIMER_MS, setTimeout } from "../timers.ts";
 
-/** Waits for the promise, or resolves after `timeoutMs`. The timer is removed in both cases. */
-export async function withTimeout(promise: Promise<unknown>, timeoutMs: number): Promise<void> {
+/** Waits for the promise, or resolves with undefined after `timeoutMs`. The timer is removed in both cases. */
+export async function withTimeout<Result>(promise: Promise<Result>, timeoutMs: number): Promise<Result | undefined> {
   let timer: NodeJS.Timeout | undefined;
-  const timeout = new Promise<void>((resolve) => {
-    timer = setTimeout(resolve, timeoutMs);
+  const timeout = new Promise<undefined>((resolve) => {
+    timer = setTimeout(() => resolve(undefined), Math.min(timeoutMs, MAX_TIMER_MS));
   });
   try {
-    await Promise.race([promise, timeout]);
+    return await Promise.race([promise, timeout]);
   } finally {
     clearTimeout(timer);
   }

@@ -1,5 +1,6 @@
 import type { RaftError } from "../base/errors.ts";
 import type { ClusterEvents, EventsOptions } from "../monitoring/event-feed.ts";
+import type { Incidents } from "../monitoring/incidents.ts";
 import { type AppMetricSources, appMetrics, type Metric } from "../monitoring/metrics.ts";
 import type { Proposed, ProposeOptions, QueryOptions } from "./call-options.ts";
 import type { Client } from "./client.ts";
@@ -62,6 +63,11 @@ export abstract class BaseEngine {
   countCallsWith(other: BaseEngine): void {
     this.#partner = other.#client;
     this.#client.proposer.pending.meter = other.#client.proposer.pending.meter;
+  }
+
+  /** @internal */
+  protected incidents(): Incidents {
+    return this.#client.feed.incidents.current();
   }
 
   /** @internal */

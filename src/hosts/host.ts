@@ -8,6 +8,7 @@ import type { PurgeStep } from "../client/purge.ts";
 import { Restarts } from "../client/restarts.ts";
 import type { StallCause } from "../client/stall-cause.ts";
 import { checkHome } from "../home.ts";
+import type { ClusterCondition } from "../monitoring/cluster-condition.ts";
 import { type EventData, eventOf } from "../monitoring/cluster-event.ts";
 import { logText, logWarning } from "../monitoring/logger.ts";
 import { type HostOptions, parseHostOptions } from "./options.ts";
@@ -106,6 +107,12 @@ export class Host extends BaseEngine implements Engine {
    */
   stop(): Promise<void> {
     return this.#client.stop(new RaftError("ERR_STOPPED", "the host was stopped"));
+  }
+
+  /** @internal */
+  async condition(): Promise<ClusterCondition> {
+    const unseen = ["A host does not see the disks, the members of etcd or the other hosts."];
+    return { ...this.incidents(), recentElections: 0, unseen };
   }
 
   /** @internal */

@@ -3,7 +3,9 @@ import { AsyncQueue } from "../base/async-queue.ts";
 import { invalidOption } from "../base/invalid-option.ts";
 import { lenientOptions, type Warn } from "../base/option-names.ts";
 import type { PeerId } from "../raft/message.ts";
+import { performance } from "../timers.ts";
 import type { ClusterEvent } from "./cluster-event.ts";
+import { IncidentTracker } from "./incidents.ts";
 import { EventMeter } from "./meter.ts";
 
 /** The default of `maxUnread`. Without `trace`, a cluster takes hours to produce that many events. */
@@ -37,6 +39,7 @@ export interface ClusterEvents extends AsyncIterableIterator<ClusterEvent> {
 /** Delivers each event to all readers, and counts it. */
 export class EventFeed {
   readonly meter: EventMeter;
+  readonly incidents = new IncidentTracker(performance.now);
   readonly #readers = new Set<AsyncQueue<ClusterEvent>>();
   /** The readers that have subscribed to the peers' steps. */
   readonly #watchers = new Set<AsyncQueue<ClusterEvent>>();
@@ -50,6 +53,7 @@ export class EventFeed {
 
   push(event: ClusterEvent): void {
     this.meter.take(event);
+    this.incidents.take(event);
     for (const reader of this.#readers) this.meter.dropped += reader.push(event);
   }
 

@@ -55,8 +55,8 @@ export function warningsTo(logger: Logger | undefined): Warn {
 }
 
 /** Logs a line that belongs to no event and no error. */
-export function logText(logger: Logger, level: keyof Logger, message: string): void {
-  log(logger, { level, message }, {});
+export function logText(logger: Logger, level: keyof Logger, message: string, fields: object = {}): void {
+  log(logger, { level, message }, fields);
 }
 
 /**

@@ -74,7 +74,7 @@ test("nothing is restored into a directory whose cluster.json is damaged", async
 test("nothing is restored into a directory whose disk does not answer", async () => {
   const { directory, prepare, isTakenOver } = await place();
   vi.mocked(access).mockReturnValueOnce(new Promise(() => {}));
-  vi.mocked(withTimeout).mockResolvedValueOnce();
+  vi.mocked(withTimeout).mockResolvedValueOnce(undefined);
   await prepare(true);
   expect([readdirSync(directory), isTakenOver()]).toEqual([[], false]);
 });

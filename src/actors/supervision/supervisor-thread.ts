@@ -14,6 +14,7 @@ import type { Predecessor, Succession } from "../../directory/intents.ts";
 import type { Handover } from "../../directory/locked-cluster.ts";
 import type { PeerDirectory } from "../../directory/stored-cluster.ts";
 import { removeAbandoned } from "../../directory/temporary-folders.ts";
+import type { ClusterCondition } from "../../monitoring/cluster-condition.ts";
 import type { EventData } from "../../monitoring/cluster-event.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { Fence } from "../../storage/lock/fence.ts";
@@ -380,6 +381,24 @@ class Supervision {
     });
   }
 
+  /** A disk that is absent or does not answer in time is left out. */
+  async condition(timeoutMs: number): Promise<Pick<ClusterCondition, "disks" | "archive" | "unseen">> {
+    const ids = [...this.#peers.keys()];
+    const measure = async (id: PeerId) => ({
+      directory: this.#peerDirectories.get(id) ?? id,
+      ...(await this.#directories.space(id)),
+    });
+    const disks = await Promise.all(ids.map((id) => withTimeout(measure(id), timeoutMs).catch(() => undefined)));
+    const { archive } = this.#data.settings;
+    const archiver = this.#archiving?.archiver;
+    return {
+      disks: disks.filter((disk) => disk !== undefined),
+      archive: archive &&
+        archiver && { lagMs: archiver.status.lagMs, everyMs: archive.everyMs, failure: archiver.lastFailure?.message },
+      unseen: ids.filter((_, at) => disks[at] === undefined).map((id) => `The disk of ${id} could not be measured.`),
+    };
+  }
+
   #log(level: LogLine["level"], error: RaftError): void {
     this.#data.control.postMessage({ kind: "log", level, error: errorData(error, error.code) } satisfies LogLine);
   }
@@ -541,6 +560,7 @@ function api(supervision: Supervision) {
     archived: (limits: CallLimits, onlyIfBehind: boolean, isReadOnly: boolean = data.settings.isReadOnly ?? false) =>
       abortable(limits, async (it) => supervision.archiving.archived(it, onlyIfBehind, isReadOnly)),
     archiveStatus: () => supervision.archiving.archiver.status,
+    condition: (timeoutMs: number) => supervision.condition(timeoutMs),
     start: () => supervision.start(),
     stop: () => supervision.stop(),
     startPeer: (id: PeerId) => supervision.startPeer(id),

@@ -5,6 +5,7 @@ import { lenientOptions, strictOptions } from "../../base/option-names.ts";
 import { type ArchivedOptions, parseArchivedOptions } from "../../client/archived.ts";
 import { WAIT_NAMES, type WaitOptions } from "../../client/call-options.ts";
 import type { PurgeOptions, PurgeResult } from "../../client/purge.ts";
+import { type Logger, logText } from "../../monitoring/logger.ts";
 import type { Metric } from "../../monitoring/metrics.ts";
 import { MAX_TIMER_MS } from "../../timers.ts";
 import { checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES } from "../common/limits.ts";
@@ -17,10 +18,12 @@ import {
   RunningConsumer,
   sendConsume,
 } from "../events/consumer.ts";
+import { type ConsumerInfo, readConsumers } from "../events/consumer-info.ts";
 import { gated } from "../executor/archive-gate.ts";
 import type { ObjectCallOptions } from "../executor/call-queue.ts";
 import { ask } from "../executor/store-reads.ts";
 import { callBuiltin } from "../executor/stubs.ts";
+import type { Health, HealthOptions } from "../health/report.ts";
 import { checkQueue, noTasks, planTask, TASK_NAMES, type TaskOptions } from "../methods/plan-task.ts";
 import type { InputOf, QueueName, ResultOf } from "../methods/queue-types.ts";
 import type { HandleTarget } from "../serving/forwarder.ts";
@@ -35,6 +38,7 @@ import { declareRate, RunningWorker, type TaskWorker } from "../tasks/worker.ts"
 import { readTimers, type TimerAddress, type TimerInfo } from "../timers/timer-info.ts";
 import { NO_CLASSES } from "../values/classes.ts";
 import { type BulkOptions, runBulkAction } from "./bulk-actions.ts";
+import { HealthCheck } from "./health.ts";
 import { warnOfArguments, warnOfOptions } from "./ignored-arguments.ts";
 import { objectMetrics } from "./metrics.ts";
 import { purgeObjects } from "./purge.ts";
@@ -51,6 +55,8 @@ import {
 } from "./work-scans.ts";
 
 const LEASE_MS = 5_000;
+const LEVELS: readonly (keyof Logger)[] = ["debug", "info", "warn", "error"];
+const CONSUMERS = strictOptions("consumers: ", WAIT_NAMES);
 const CONSUME = lenientOptions<ConsumeOptions>("consume: ", { leaseMs: true, from: true });
 const ENQUEUE = strictOptions<TaskOptions & ObjectCallOptions>("enqueue: ", {
   ...TASK_NAMES,
@@ -65,11 +71,13 @@ const ENQUEUE = strictOptions<TaskOptions & ObjectCallOptions>("enqueue: ", {
  */
 export class ObjectHandle<Event = unknown> implements AsyncDisposable {
   readonly #served: HandleTarget;
+  readonly #health: HealthCheck;
   #stopped: Promise<void> | undefined;
 
   /** @internal Use `open` or `replicate`. */
   constructor(served: HandleTarget) {
     this.#served = served;
+    this.#health = new HealthCheck(served);
   }
 
   /**
@@ -342,6 +350,36 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
   metrics(...ignored: unknown[]): Promise<readonly Metric[]> {
     warnOfArguments(this.#served, "metrics", ignored, "it returns all metrics of the objects, so filter by `name`");
     return objectMetrics(this.#served);
+  }
+
+  /**
+   * Checks whether calls succeed, and what needs attention: the peers, their disks, the archive, failed and overdue work,
+   * paused queues, consumers and migrations. It writes nothing, and its cost does not grow with the objects or their work.
+   * It resolves within about `timeoutMs`, also if the app is failing or has stopped.
+   * @throws RaftError `ERR_INVALID_OPTION`
+   */
+  health(options: HealthOptions = {}): Promise<Health> {
+    return this.#health.run(options);
+  }
+
+  /**
+   * The consumers of all processes, in the order of their names.
+   * @throws RaftError `ERR_INVALID_OPTION`, and as `Session.query` does.
+   */
+  async consumers(options: Pick<ObjectCallOptions, "timeoutMs" | "signal"> = {}): Promise<ConsumerInfo[]> {
+    CONSUMERS.check(options);
+    const { session } = this.#served;
+    return gated(session, options, () => readConsumers(session, options));
+  }
+
+  /**
+   * Writes a line to the option `logger`, if there is one. A tool that is given only the app records its actions with this.
+   * @throws RaftError `ERR_INVALID_OPTION` for an unknown level.
+   */
+  log(level: keyof Logger, message: string, fields: object = {}): void {
+    if (!LEVELS.includes(level)) throw invalidOption("level", `one of ${LEVELS.join(", ")}`, level);
+    const { logger } = this.#served;
+    if (logger !== undefined) logText(logger, level, message, fields);
   }
 
   /**

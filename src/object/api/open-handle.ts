@@ -1,4 +1,5 @@
 import { RaftError } from "../../base/errors.ts";
+import { type ClassInfo, classInfoOf } from "../classes/class-info.ts";
 import type { ClassesByName, EventOf } from "../classes/types.ts";
 import { type AddressedEvent, EVENTS, type ObjectEventsOptions, readEvents } from "../events/read-events.ts";
 import { latestPosition, Subscriptions } from "../events/subscriptions.ts";
@@ -36,6 +37,11 @@ export class AllObjects<Event = unknown> extends ObjectHandle<Event> {
       yield* readEvents<Read>(session, descriptions, { after: await start, signal });
     })();
   }
+
+  /** The classes that this process has opened, in the order in which they were given. */
+  classes(): ClassInfo[] {
+    return Array.from(this.#served.descriptions, ([name, description]) => classInfoOf(name, description));
+  }
 }
 
 /** Replicated objects by class and id; see `open`. It has a property for each class. */
@@ -67,6 +73,10 @@ const YIELDING: readonly string[] = [
   "pauseQueue",
   "resumeQueue",
   "skipEvent",
+  "health",
+  "consumers",
+  "classes",
+  "log",
   "metrics",
   "allMetrics",
   "archived",

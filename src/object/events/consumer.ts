@@ -77,6 +77,8 @@ export async function sendConsume(session: Pick<Session, "propose">, action: Con
 export class RunningConsumer<Event> implements EventConsumer {
   /** Resolves when it has stopped, or its consumer was removed. */
   readonly ended: Promise<void>;
+  /** How often the handler has failed on the event that is being delivered. */
+  failures = 0;
   readonly #host: ConsumerHost;
   readonly #handler: EventHandler<Event>;
   readonly #leaseMs: number;
@@ -194,6 +196,7 @@ export class RunningConsumer<Event> implements EventConsumer {
       for (let at = 0; at < page.events.length; at++) if (!(await this.#handle(page, at, delivery.signal))) break;
     } finally {
       clearInterval(renewals);
+      this.failures = 0;
     }
     await this.#renewal;
     if (!this.#stopping.signal.aborted && this.#seen?.holder === this.#id) await this.#renew();
@@ -202,7 +205,7 @@ export class RunningConsumer<Event> implements EventConsumer {
   /** Calls the handler until it succeeds, or the event is erased. @returns false if the delivery has ended first. */
   async #handle(page: EventPage, at: number, signal: AbortSignal): Promise<boolean> {
     const { session, descriptions } = this.#host;
-    for (let failures = 0; ; failures++) {
+    for (this.failures = 0; ; ) {
       const isSkipped = await isErased(session, page, at, signal);
       if (performance.now() > this.#leasedUntil) await this.#renew();
       if (signal.aborted || this.#stopping.signal.aborted || this.#seen === null) return false;
@@ -213,7 +216,7 @@ export class RunningConsumer<Event> implements EventConsumer {
         return await this.#await(attempt, handled, signal);
       } catch (cause) {
         if (signal.aborted) return false;
-        const waitMs = backoff(RETRY_MS, failures);
+        const waitMs = backoff(RETRY_MS, this.failures++);
         const problem = messageOf(cause);
         this.#warn("ERR_MACHINE_THREW", "failed on", attempt, `, and retries in ${waitMs} ms: ${problem}`, { cause });
         await sleep(NODE_CLOCK, waitMs, signal);

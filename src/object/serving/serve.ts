@@ -7,6 +7,7 @@ import type { BaseEngine } from "../../client/base-engine.ts";
 import type { Engine } from "../../client/engine.ts";
 import type { PurgeStep } from "../../client/purge.ts";
 import type { Session } from "../../client/session.ts";
+import type { ClusterCondition } from "../../monitoring/cluster-condition.ts";
 import { type Logger, logText, logWarning, warningsTo } from "../../monitoring/logger.ts";
 import type { Metric } from "../../monitoring/metrics.ts";
 import type { ParsedOptions } from "../../options/supervisor-options.ts";
@@ -62,6 +63,8 @@ export interface Backend {
   readonly archived?: ((request: ArchiveRequest) => Promise<void>) | undefined;
   /** Those of the cluster. Undefined in memory, and in an earlier flotilla that serves after a hot reload. */
   readonly metrics?: () => Promise<readonly Metric[]>;
+  /** For `health`. Undefined where `metrics` is. */
+  readonly condition?: (timeoutMs: number) => Promise<ClusterCondition>;
   /** Undefined in an earlier flotilla that serves after a hot reload. */
   readonly purgeStep?: PurgeStep;
   /** See `Session.dropResults`. Undefined then too. */
@@ -76,6 +79,7 @@ export type Handlers = Map<HandlerKey, { stop(): Promise<void> }>;
 /** Objects that serve calls. */
 export interface Served extends Target, FeatureHost {
   readonly backend: Backend;
+  readonly logger: Logger | undefined;
   /** The event consumers and task workers that run in this process. */
   readonly handlers: Handlers;
   /** Undefined without `eventRetentionMs`. */
@@ -98,6 +102,7 @@ export function backendOf(
     Pick<BaseEngine, "closed"> & {
       readonly requestArchived?: Backend["archived"];
       readonly purgeStep: PurgeStep;
+      condition(timeoutMs: number): Promise<ClusterCondition>;
       readonly supervisor?: Engine | undefined;
     },
   isAlone?: () => boolean,
@@ -110,6 +115,7 @@ export function backendOf(
     archived: engine.requestArchived?.bind(engine),
     // The supervisor of a shared cluster may stop, and leave the directory to the next owner.
     metrics: () => engine.supervisor?.metrics().catch(() => engine.metrics()) ?? engine.metrics(),
+    condition: (timeoutMs) => engine.condition(timeoutMs),
     purgeStep: engine.purgeStep,
     dropResults: (signal) => engine.session().dropResults(signal),
     stop: () => engine.stop(),
@@ -174,6 +180,7 @@ export async function serve(
     maxCommandBytes,
     idempotencyMs,
     backend,
+    logger,
     warn,
     warnOnce,
     isReadOnly,

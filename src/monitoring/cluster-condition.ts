@@ -1,0 +1,27 @@
+import type { PeerId } from "../raft/message.ts";
+import type { Incidents } from "./incidents.ts";
+
+/** The space on the disk of one peer. Peers with the same `device` share `freeBytes`. */
+export interface DiskSpace {
+  readonly directory: string;
+  readonly device: number;
+  readonly freeBytes: number;
+  readonly storeBytes: number;
+}
+
+export interface ArchiveCondition {
+  readonly lagMs: number;
+  /** The option of that name. A lag of this length is normal. */
+  readonly everyMs: number;
+  /** Why the latest attempt to use the archive has failed; undefined if it has succeeded. */
+  readonly failure: string | undefined;
+}
+
+/** What a process knows of its cluster, as the input of a health check. Only a supervisor has the optional parts. */
+export interface ClusterCondition extends Incidents {
+  readonly peers?: readonly { readonly id: PeerId; readonly state: string; readonly isLearner: boolean }[];
+  readonly disks?: readonly DiskSpace[];
+  readonly archive?: ArchiveCondition | undefined;
+  /** A sentence for each part that this process cannot see. */
+  readonly unseen: readonly string[];
+}
