@@ -12,15 +12,6 @@ class Product {
   sell(): void {
     this.sold++;
   }
-
-  view() {
-    return { cents: this.cents, sold: this.sold };
-  }
-
-  /** Keeps a price that has changed again since the damage. */
-  takeBackPrice(wrong: number, right: number): void {
-    if (this.cents === wrong) this.cents = right;
-  }
 }
 
 await using app = await open({ Product }, { directory: "./shop", archive: "./shop-archive" });
@@ -43,15 +34,15 @@ let next: string | undefined;
 do {
   const page = await good.Product.list({ after: next });
   for (const id of page.ids) {
-    const [right, wrong] = await Promise.all([good.Product.get(id).view(), bad.Product.get(id).view()]);
-    if (right.cents === wrong.cents || !(await app.Product.exists(id))) continue;
-    await app.Product.get(id).takeBackPrice(wrong.cents, right.cents);
+    const [right, wrong, live] = await Promise.all([good, bad, app].map((one) => one.Product.fields(id)));
+    if (!right || !wrong || live?.cents !== wrong.cents) continue; // deleted, or changed again
+    await app.Product.patch(id, [{ path: ["cents"], before: wrong.cents, after: right.cents }]);
   }
   next = page.next;
 } while (next !== undefined);
 
-console.log(await app.Product.get("bolt").view()); // { cents: 250, sold: 1 }
-console.log(await app.Product.get("nut").view()); // { cents: 300, sold: 0 }
+console.log(await app.Product.fields("bolt")); // { cents: 250, sold: 1 }
+console.log(await app.Product.fields("nut")); // { cents: 300, sold: 0 }
 console.log(await app.Product.exists("pin")); // false
 
 /** A time that no call shares. */

@@ -72,7 +72,7 @@ test("docs/guides/testing.md begins with a suite that runs here, and shows its s
 
 test("the archive's recipe is a part of examples/take-back.ts, which another test runs", async () => {
   const blocks = codeBlocks(await read("docs/guides/archive.md"));
-  expect(blocks).toHaveLength(2);
+  expect(blocks).toHaveLength(1);
   for (const block of blocks) expect(await read("examples/take-back.ts")).toContain(block);
 });
 
@@ -84,7 +84,7 @@ test("the recipes for migrations are parts of examples/rename-field.ts, which an
 
 test("the recipes for history are parts of examples/history, which other tests run", async () => {
   const blocks = codeBlocks(await read("docs/guides/history.md"));
-  const files = ["bad-deploy", "product", "take-back", "bad-deploy", "mirror"];
+  const files = ["bad-deploy", "bad-deploy", "mirror"];
   expect(blocks).toHaveLength(files.length);
   for (const [at, block] of blocks.entries()) expect(await read(`examples/history/${files[at]}.ts`)).toContain(block);
 });

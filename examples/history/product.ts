@@ -1,6 +1,3 @@
-import type { FieldChange } from "flotilla";
-import { revert } from "./revert.ts";
-
 export class Product {
   static history = true;
   static reads = ["view"] as const;
@@ -25,11 +22,5 @@ export class Product {
 
   view() {
     return { name: this.name, cents: this.cents, stock: this.stock };
-  }
-
-  takeBack(changes: readonly FieldChange[]): void {
-    // A call to a product that has just been deleted runs on a new instance, and must not store that.
-    if (this.name === "") throw new Error("the product does not exist");
-    revert(this, changes); // throws unless each path still has its `after`, and sets it to its `before`
   }
 }

@@ -1,4 +1,4 @@
-import type { ClassObjects, FieldChange, HistoryEntry } from "flotilla";
+import { type ClassObjects, type FieldChange, type HistoryEntry, invertChanges } from "flotilla";
 import type { Product } from "./product.ts";
 
 type Path = FieldChange["path"];
@@ -23,10 +23,9 @@ export async function* takeBack(
     const undo = async ({ kind, position, changes }: HistoryEntry) => {
       if (kind !== "changed") throw new Error(`the call has ${kind} the object`);
       if (isReplaced) throw new Error("the object was deleted later");
-      if (changes.some(({ isOmitted }) => isOmitted)) throw new Error("a value is omitted");
       const conflict = changes.find(({ path }) => kept.some((later) => overlap(path, later)));
       if (conflict) throw new Error(`${conflict.path.join(".")} was changed later`);
-      await products.get(id, { by: MARK + position }).takeBack(changes);
+      await products.patch(id, invertChanges(changes), { by: MARK + position });
     };
 
     for await (const entry of products.history(id, { from, reverse: true, changedOnly: true })) {

@@ -18,7 +18,7 @@ export interface HistoryEntry {
   readonly kind: "created" | "changed" | "deleted" | "erased";
   /** The option `by` of the call. Absent if it had none, and for timers, callbacks and migrations. */
   readonly by?: string;
-  /** The outermost call. Besides the class's methods, `method` may be "delete", "erase" or "migrate". */
+  /** The outermost call. Besides the class's methods, `method` may be "patch", "delete", "erase" or "migrate". */
   readonly call: { readonly class: string; readonly id: string; readonly method: string };
   /** It has every field in a deletion and, unless `changedOnly` is set, in an object's first entry. An erasure has none. */
   readonly changes: readonly FieldChange[];

@@ -97,9 +97,9 @@ describe.each([
 
   test("leaves what changes, or is deleted or erased, between reading the history and the call", async () => {
     for (const [interfere, reason, cents] of [
-      ["setPrice", "cents has another value", 7],
-      ["delete", "the product does not exist", undefined],
-      ["erase", "the product does not exist", undefined],
+      ["setPrice", "has another value", 7],
+      ["delete", "does not exist", undefined],
+      ["erase", "does not exist", undefined],
     ] as const) {
       const shop = await openShop();
       await using app = shop.app;
@@ -109,7 +109,7 @@ describe.each([
         if (++checks === 2) void (interfere === "setPrice" ? shop.good.setPrice(7) : app.Product[interfere]("a"));
         return true;
       });
-      expect(left).toEqual([`a: ${reason}`]);
+      expect(left).toEqual([expect.stringContaining(reason)]);
       expect((await app.Product.exists("a")) ? (await shop.good.view()).cents : undefined).toBe(cents);
     }
   });
@@ -128,7 +128,7 @@ test("the take-back reports creations, deletions and omitted values", async () =
   expect(await run(app.Product)).toEqual([
     "created: the call has created the object",
     "deleted: the call has deleted the object",
-    "omitted: a value is omitted",
+    expect.stringMatching(/^omitted: .* has omitted a value/),
     "replaced: the object was deleted later",
   ]);
   expect(await all(app.Product.changes())).toEqual(entries);
