@@ -7,6 +7,7 @@ import { parseOptions } from "../options/supervisor-options.ts";
 import { isArchive, needsArchive } from "./archives.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { isDirectory, isFile } from "./is-directory.ts";
+import { writeCsv } from "./objects/csv.ts";
 import { HISTORY_OPTIONS, parseHistoryView, showHistory } from "./objects/history.ts";
 import { jsonOf, printable } from "./objects/printable.ts";
 import { QUERY_OPTIONS, type QueryValues, showQuery } from "./objects/query.ts";
@@ -16,10 +17,11 @@ import { exportTo, importFrom } from "./objects/transfer.ts";
 import { parsePeers } from "./restore.ts";
 import { parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
-const HELP = `flotilla objects <directory>: shows the classes, indexes, timers, queues and consumers of open() or replicate()
+const HELP = `flotilla objects <directory>: shows the classes, indexes, timers, queues, failures and consumers of open() or replicate()
 flotilla objects <directory> <class>: lists the ids of a class; "" shows the object of replicate()
 flotilla objects <directory> <class> <id>: shows the fields and timers of an object
 flotilla objects <directory> <class> --index <name>: shows a page of an index
+flotilla objects <directory> <class> --csv: writes a row for each object, and a column for each field
 flotilla objects <directory> <class> [<id>] --history: shows who has changed what, and when
 
 It needs none of the app's code. The cluster may be running: its stores are only read.
@@ -35,6 +37,7 @@ Options:
   --directory <path>
                    another directory of the cluster; may be repeated. Needed if they have moved since it last ran
   --json           prints one JSON document
+  --csv            prints CSV; takes --select, and --index with its options. A text that looks like a formula gets a leading '
   --export <file>  writes all data as JSON Lines; "-" is stdout
   --overwrite      with --export: replaces an existing file once the export is complete
   --import <file>  creates a new cluster from an export; "-" is stdin. The directory must be empty or not exist yet
@@ -46,7 +49,7 @@ Options with --index. A value is JSON, a date such as 2026-01-31T12:00Z, a bigin
   --from <value>, --to <value>, --prefix <text>
                    bound the field after those; --to is exclusive
   --reverse        begins with the highest key
-  --limit <n>      the most objects (default: 100)
+  --limit <n>      the most objects (default: 100, and with --csv all)
   --after <cursor> continues after a page
   --select <field> shows only this field; may be repeated
   --count          prints only the number of objects
@@ -75,6 +78,7 @@ export async function objects(args: string[]): Promise<number> {
     directory: { type: "string", multiple: true },
     at: { type: "string" },
     json: { type: "boolean" },
+    csv: { type: "boolean" },
     export: { type: "string" },
     overwrite: { type: "boolean" },
     import: { type: "string" },
@@ -112,6 +116,7 @@ export async function objects(args: string[]): Promise<number> {
   try {
     if (values.import !== undefined) await importFrom(directory, values.import, peers, signal);
     else if (values.export !== undefined) await exportTo(source, values.export, values.overwrite === true, signal);
+    else if (values.csv) await writeCsv(source, address[0] as string, values, signal);
     else await show(source, view, signal);
     return 0;
   } catch (error) {
@@ -135,6 +140,11 @@ function checkUsage(values: Readonly<Record<string, unknown>>, [className, id, .
   }
   if (others.length > 0) refuse(`expected a directory, a class and an id, got also ${others.map(jsonOf).join(", ")}`);
   if (["json", "export", "import"].filter(has).length > 1) refuse("give only one of --json, --export and --import");
+  if (has("csv")) {
+    const other = ["json", "export", "import", "history", "count"].find(has);
+    if (other !== undefined) refuse(`give only one of --csv and --${other}`);
+    if (!className || id !== undefined) refuse("--csv needs a class of open(), and takes no id");
+  }
   if (has("overwrite") && !has("export")) refuse("--overwrite needs --export");
   if (has("directory") && has("import"))
     refuse(
@@ -147,6 +157,7 @@ function checkUsage(values: Readonly<Record<string, unknown>>, [className, id, .
     const views = RANGE_OPTIONS.includes(option)
       ? ["index", "history"]
       : [option in QUERY_OPTIONS ? "index" : "history"];
+    if (option === "select") views.push("csv");
     if (!views.some(has)) refuse(`--${option} needs --${views.join(" or --")}`);
   }
   if (has("history") && !className) refuse("--history needs a class of open()");

@@ -10,3 +10,11 @@ export function printable(text: string): string {
 export function jsonOf(value: unknown): string {
   return printable(JSON.stringify(value));
 }
+
+/** A text of several lines, such as a stack. Those after the first are indented, so that none passes for the command's own. */
+export function indented(text: string, spaces: number): string {
+  return text
+    .split(/\r?\n/)
+    .map(printable)
+    .join(`\n${" ".repeat(spaces)}`);
+}

@@ -1,9 +1,12 @@
+import { isObject } from "../../base/is-object.ts";
 import type { IndexValue, PageOptions } from "../../object/classes/index-types.ts";
+import { MAX_PAGE } from "../../object/common/limits.ts";
 import { STAND_INS } from "../../object/data/stand-ins.ts";
 import type { StoredObjects } from "../../object/data/stored-objects.ts";
 import { type AskIndex, countAll, findPage } from "../../object/indexes/queries.ts";
-import { parseWhole } from "../../object/state/whole.ts";
+import { parseWhole, type Whole } from "../../object/state/whole.ts";
 import { Decoder } from "../../object/values/decoder.ts";
+import { isTagged, type Json, type Tagged } from "../../object/values/format.ts";
 import { jsonOf, printable } from "./printable.ts";
 
 /** The options of `flotilla objects` that define a query. */
@@ -26,6 +29,14 @@ export interface QueryValues
     Partial<Record<"where" | "select", string[] | undefined>>,
     Partial<Record<"reverse" | "count" | "json", boolean | undefined>> {}
 
+/** An object with its encoded fields. */
+export interface Item extends Pick<Whole, "fields" | "shared"> {
+  readonly id: string;
+}
+
+/** The hint for a query that finds nothing. */
+export const NO_MATCH = `no objects. To give 5 or a date as a string, quote it: '"5"'\n`;
+
 const ISO_DATE = /^\d{4}-\d\d-\d\d(T[\d:.]+(Z|[+-]\d\d:\d\d))?$/;
 
 /** One page of an index, or the number of its entries. @throws RaftError as `find` does. */
@@ -34,9 +45,40 @@ export async function* showQuery(
   className: string,
   values: QueryValues,
 ): AsyncGenerator<string> {
-  const { index = "", where = [], from, to, prefix, reverse, limit, after, select } = values;
+  const { index = "", select } = values;
   const ask: AskIndex = (query) => stored.ask(query);
-  const options: PageOptions = {
+  const options = optionsOf(values);
+  if (values.count) return yield `${await countAll(ask, className, index, options)}\n`;
+  const page = await findPage(ask, className, index, options);
+  const items = page.items.map(([id, text]) => itemOf(id, text, select));
+  for (const name of select ?? []) {
+    if (items.length === 0 || items.some(({ fields }) => Object.hasOwn(fields, name))) continue;
+    process.stderr.write(
+      `no object of this page has the field ${printable(name)}. --select takes whole fields, not paths\n`,
+    );
+  }
+  if (values.json) return yield `${jsonOf({ items, next: page.next })}\n`;
+  for (const item of items) yield `${printable(item.id)}\t${jsonOf(withReadableDates(item))}\n`;
+  if (page.next !== undefined) process.stderr.write(`for the next page add: --after ${page.next}\n`);
+  if (items.length === 0) process.stderr.write(NO_MATCH);
+}
+
+/** The objects of all pages of a query, up to its limit. @throws RaftError as `find` does. */
+export async function* allItems(stored: StoredObjects, className: string, values: QueryValues): AsyncGenerator<Item> {
+  const { index = "", select } = values;
+  const options = optionsOf(values);
+  let { after, limit: left = Number.POSITIVE_INFINITY } = options;
+  do {
+    const limit = Math.min(left, MAX_PAGE);
+    const page = await findPage((query) => stored.ask(query), className, index, { ...options, after, limit });
+    for (const [id, text] of page.items) yield itemOf(id, text, select);
+    left -= page.items.length;
+    after = page.next;
+  } while (after !== undefined && left > 0);
+}
+
+function optionsOf({ where = [], from, to, prefix, reverse, limit, after, select }: QueryValues): PageOptions {
+  return {
     prefix,
     reverse,
     after,
@@ -46,23 +88,28 @@ export async function* showQuery(
     to: to === undefined ? undefined : parseValue(to),
     limit: limit === undefined ? undefined : Number(limit),
   };
-  if (values.count) return yield `${await countAll(ask, className, index, options)}\n`;
-  const page = await findPage(ask, className, index, options);
-  const items = page.items.map(([id, text]) => {
-    const { fields, shared } = parseWhole(text);
-    const selected = Object.entries(fields).filter(([name]) => select?.includes(name) !== false);
-    return { id, fields: Object.fromEntries(selected), shared };
-  });
-  for (const name of select ?? []) {
-    if (items.length === 0 || items.some(({ fields }) => Object.hasOwn(fields, name))) continue;
-    process.stderr.write(
-      `no object of this page has the field ${printable(name)}. --select takes whole fields, not paths\n`,
-    );
-  }
-  if (values.json) return yield `${jsonOf({ items, next: page.next })}\n`;
-  for (const { id, fields } of items) yield `${printable(id)}\t${jsonOf(fields)}\n`;
-  if (page.next !== undefined) process.stderr.write(`for the next page add: --after ${page.next}\n`);
-  if (items.length === 0) process.stderr.write(`no objects. To give 5 or a date as a string, quote it: '"5"'\n`);
+}
+
+function itemOf(id: string, text: string, select: readonly string[] | undefined): Item {
+  const { fields, shared } = parseWhole(text);
+  const selected = Object.entries(fields).filter(([name]) => select?.includes(name) !== false);
+  return { id, fields: Object.fromEntries(selected), shared };
+}
+
+/** The fields as they are stored, except that dates are in ISO 8601. */
+function withReadableDates({ fields, shared = [] }: Item): Json {
+  const within = (parts: object): Json =>
+    Array.isArray(parts)
+      ? parts.map(convert)
+      : Object.fromEntries(Object.entries(parts).map(([key, part]) => [key, convert(part)]));
+  const convert = (json: Json): Json => {
+    if (!isObject(json)) return json;
+    if (!isTagged(json)) return within(json);
+    const target = json.$ === "ref" ? (shared[(json.of as number) - 1] as Tagged | undefined) : json;
+    if (target?.$ === "Date") return target.of === null ? "Invalid Date" : new Date(target.of as number).toISOString();
+    return isObject(json.of) ? { ...json, of: within(json.of) } : json;
+  };
+  return within(fields);
 }
 
 /** A date, a bigint such as `5n`, JSON, or else the text itself. */

@@ -11,7 +11,8 @@ import { type Backlog, HISTORY_STATUS, needsVerification } from "../../object/st
 import { Decoder } from "../../object/values/decoder.ts";
 import type { Json } from "../../object/values/format.ts";
 import { wallNow } from "../../timers.ts";
-import { jsonOf, printable } from "./printable.ts";
+import { showFailures } from "./failures.ts";
+import { indented, jsonOf, printable } from "./printable.ts";
 
 // Each view yields its output in pieces, as text or as one JSON document.
 
@@ -21,11 +22,11 @@ export interface Hint {
 }
 
 const NAMES_PER_PAGE = 2_048;
-/** How many failed timers the overview lists. */
+/** How many failed timers the overview lists as JSON. */
 const MAX_FAILED = 20;
 const IN_FULL = { depth: null, maxArrayLength: null, maxStringLength: null, breakLength: 100 };
 
-/** The classes, indexes, histories, timers, queues, overdue work and consumers. */
+/** The classes, indexes, histories, timers, queues, failed and overdue work and consumers. */
 export async function* showOverview(stored: StoredObjects, isJson: boolean): AsyncGenerator<string> {
   // Work that falls due while the command reads is not overdue in the state that it shows.
   const overdue = await overdueWork(stored, stored.time ?? wallNow());
@@ -50,7 +51,12 @@ export async function* showOverview(stored: StoredObjects, isJson: boolean): Asy
     return { class: of, name, fields, unique, ...(each && { each }), ...status };
   });
   const backlog = await stored.ask<Backlog>({ ask: "backlog" });
-  const queues = backlog.queues.map(({ object, pending, failed }) => ({ queue: queueIn(object), pending, failed }));
+  const queues = backlog.queues.map(({ object, pending, failed, isPaused }) => ({
+    queue: queueIn(object),
+    pending,
+    failed,
+    isPaused,
+  }));
   const rates: { queue: string; max: number; perMs: number }[] = [];
   for await (const { queue, max, perMs } of rateLines(stored)) rates.push({ queue, max, perMs });
   const history = await historiesOf(stored);
@@ -77,11 +83,12 @@ export async function* showOverview(stored: StoredObjects, isJson: boolean): Asy
     const rows = history.map((one) => [one.class, one.isRecorded ? "yes" : "no", one.keepMs ?? "unlimited"]);
     yield `\n${table(["class with history", "recording", "keepMs"], rows)}`;
   }
-  if (failed.length > 0) yield `\nfailed timers${failed.length === MAX_FAILED ? ` (the first ${MAX_FAILED})` : ""}:\n`;
-  for (const { class: name, id, key, error } of failed) {
-    yield `  ${printable(name)} ${jsonOf(id)}, timer ${jsonOf(key)}: ${printable(error ?? "")}\n`;
+  for (const one of classes) yield* showFailures(stored, one.class, one.failedTimers);
+  if (queues.length > 0) {
+    const rows = queues.map((one) => [one.isPaused ? `${one.queue} (paused)` : one.queue, one.pending, one.failed]);
+    yield `\n${table(["queue", "pending tasks", "failed tasks"], rows)}`;
   }
-  if (queues.length > 0) yield `\n${table(["queue", "pending tasks", "failed tasks"], queues.map(Object.values))}`;
+  for (const one of backlog.queues) yield* showFailures(stored, one.object, one.failed);
   if (rates.length > 0) yield `\n${table(["queue with a rate", "max", "perMs"], rates.map(Object.values))}`;
   if (overdue.length > 0) yield `\noverdue:\n${overdue.map(overdueInText).join("")}`;
   yield `\nlast event: ${lastEvent}\n`;
@@ -103,6 +110,12 @@ async function historyAdvice(stored: StoredObjects, className: string, id?: stri
   return done ? undefined : "; it has a history, which --history shows";
 }
 
+/** The error for a class without objects, which cannot be told from a misspelt one. */
+export async function noObjects(stored: StoredObjects, className: string): Promise<Error> {
+  const advice = (await historyAdvice(stored, className)) ?? "; leave it out to see the classes";
+  return new Error(`there is no object of the class ${jsonOf(className)}${advice}`);
+}
+
 /** The ids of a class. @throws Error if it has no objects. */
 export async function* showIds(stored: StoredObjects, className: string, isJson: boolean): AsyncGenerator<string> {
   let isFirst = true;
@@ -111,10 +124,7 @@ export async function* showIds(stored: StoredObjects, className: string, isJson:
     yield isJson ? (isFirst ? "[" : ",") + ids.map(jsonOf).join() : `${ids.map(printable).join("\n")}\n`;
     isFirst = false;
   }
-  if (isFirst) {
-    const advice = (await historyAdvice(stored, className)) ?? "; leave it out to see the classes";
-    throw new Error(`there is no object of the class ${jsonOf(className)}${advice}`);
-  }
+  if (isFirst) throw await noObjects(stored, className);
   if (isJson) yield "]\n";
 }
 
@@ -154,13 +164,14 @@ function overdueInText(overdue: Overdue): string {
 }
 
 function timerInText(timer: TimerLine): string {
-  const { key, method, arguments: values, shared, due, everyMs, cron, timeZone, failures, error } = timer;
+  const { key, method, arguments: values, shared, due, everyMs, cron, timeZone, failures, failedAt, error } = timer;
   const facts = [due === null ? "failed for good" : `due ${inspect(new Date(due))}`];
   if (everyMs !== undefined) facts.push(`every ${everyMs} ms`);
   if (cron !== undefined) facts.push(`cron ${jsonOf(cron)} in ${printable(timeZone ?? "UTC")}`);
   if (failures) facts.push(`failed attempts: ${failures}`);
+  if (failedAt !== undefined) facts.push(`last failed ${inspect(new Date(failedAt))}`);
   const call = `${printable(method)}(${(values as Json[]).map(inText).join(", ")})`;
-  const cause = error === undefined ? "" : `  last error: ${printable(error)}\n`;
+  const cause = error === undefined ? "" : `  last error: ${indented(error, 4)}\n`;
   return `\ntimer ${jsonOf(key)}: ${call}, ${facts.join(", ")}\n${sharedInText(shared)}${cause}`;
 }
 

@@ -11,12 +11,11 @@ import type { StoredObjects } from "../../object/data/stored-objects.ts";
 import { renameSynced } from "../../storage/files/durable-files.ts";
 import { wallNow } from "../../timers.ts";
 import { inTemporaryFolder } from "../temporary-folder.ts";
+import { inChunks } from "./chunks.ts";
 import { jsonOf } from "./printable.ts";
 import type { Source } from "./source.ts";
 
 const PROGRESS_MS = 2_000;
-/** About how many characters are written at a time. */
-const WRITE_LENGTH = 64 << 10;
 
 /** Writes an export to stdout, or to a file that is renamed into place once it is complete. */
 export async function exportTo(source: Source, file: string, overwrite: boolean, signal: AbortSignal) {
@@ -47,7 +46,7 @@ function writeExport(source: Source, open: () => WriteStream, signal: AbortSigna
     const progress = new Progress("exported");
     const output = open();
     const closed = new Promise<void>((resolve) => output.once("close", resolve));
-    await pipeline(textOf(stored, progress), output, { signal }).finally(() => closed);
+    await pipeline(inChunks(textOf(stored, progress)), output, { signal }).finally(() => closed);
     return progress;
   };
   return source(write, true);
@@ -79,15 +78,10 @@ function checkTarget(file: string, overwrite: boolean): string {
 }
 
 async function* textOf(stored: StoredObjects, progress: Progress): AsyncGenerator<string> {
-  let text = "";
   for await (const line of exportLines(stored)) {
-    text += `${jsonOf(line)}\n`;
     progress.add(line);
-    if (text.length < WRITE_LENGTH) continue;
-    yield text;
-    text = "";
+    yield `${jsonOf(line)}\n`;
   }
-  yield text;
 }
 
 /** Counts lines, and reports on stderr, since stdout may carry the export. */

@@ -17,7 +17,7 @@ class Money {
 
 class Patient {
   static history = true;
-  static reads = ["patch"];
+  static reads = ["patch"] as const;
   static indexes = { byPhone: { fields: ["phone"], unique: true } } as const;
   static classes = { Money, URL: { class: URL, encode: String, decode: (text: string) => new URL(text) } };
   phone: string | null = null;

@@ -1,0 +1,73 @@
+import { isObject } from "../../base/is-object.ts";
+import { ENCODED, isTagged, type Json, type Tagged } from "../../object/values/format.ts";
+
+// Turns stored values into the cells of RFC 4180.
+
+/** What a spreadsheet would evaluate. Some trim the text first, or accept the full-width signs. */
+const FORMULA = /^([\t\r\n]|[\s\p{Cc}]*[=+\-@＝＋－＠])/u;
+/** Semicolons and tabs separate cells in some locales. The quotes of an empty text tell it from no value. */
+const NEEDS_QUOTES = /[",;\t\r\n]|^\s|\s$|^$/;
+const DECIMAL = /^-?\d+(\.\d+)?(e[+-]?\d+)?$/i;
+/** A shared value is written out in each place, which can take exponential time. */
+const MAX_REFERENCES = 1_000_000;
+
+/** A number as text, since it may be a bigint or not finite. */
+class Numeral {
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
+
+  toJSON(): string {
+    return this.text;
+  }
+}
+
+/** The cell of a text. An apostrophe keeps a spreadsheet from evaluating it. */
+export function textCell(text: string): string {
+  const inert = FORMULA.test(text) ? `'${text}` : text;
+  return NEEDS_QUOTES.test(inert) ? `"${inert.replaceAll('"', '""')}"` : inert;
+}
+
+/** The cell of a field. @throws RangeError if its shared values are too many or too deep to write out. */
+export function valueCell(json: Json, shared: readonly Json[] = []): string {
+  const value = isObject(json) ? plainOf(json, shared) : json;
+  if (value instanceof Numeral) return value.text;
+  if (isObject(value)) return textCell(JSON.stringify(value));
+  return typeof value === "string" ? textCell(value) : String(value ?? "");
+}
+
+/** A value without the tags of values/format.ts, which other programs do not know. */
+function plainOf(root: Json, shared: readonly Json[]): unknown {
+  const ancestors = new Set([0]);
+  let references = 0;
+  const follow = (id: number): unknown => {
+    if (ancestors.has(id)) return id === 0 ? "<this>" : "<cycle>";
+    if (++references > MAX_REFERENCES) throw new RangeError("too many references");
+    ancestors.add(id);
+    const value = plain(shared[id - 1]);
+    ancestors.delete(id);
+    return value;
+  };
+  const plain = (json: Json): unknown => {
+    if (!isObject(json)) return json;
+    const { $: kind, of, class: name }: Tagged = isTagged(json) ? json : { $: "Object", of: json };
+    if (kind === "ref") return follow(of as number);
+    if (kind === "number" || kind === "bigint") return new Numeral(of as string);
+    if (kind === "Date") return of === null ? null : new Date(of as number).toISOString();
+    if (!isObject(of)) return of ?? null;
+    if (name?.endsWith(ENCODED)) return plainOfEncoded(Reflect.get(of, "encoded"));
+    const isRecord = !Array.isArray(of) || (kind === "Map" && of.every(([key]) => typeof key === "string"));
+    if (!isRecord) return of.map(plain);
+    const entries: [string, Json][] = Array.isArray(of) ? of : Object.entries(of);
+    return Object.fromEntries(entries.map(([key, inner]) => [key, plain(inner)]));
+  };
+  return plain(root);
+}
+
+/** What the `encode` of a class has returned. A decimal class returns a string, which must stay a number if it is negative. */
+function plainOfEncoded(text: string): unknown {
+  const [json, ...shared]: Json[] = JSON.parse(text);
+  return typeof json === "string" && DECIMAL.test(json) ? new Numeral(json) : plainOf(json, shared);
+}
