@@ -46,7 +46,9 @@ function interfaceOf(folder) {
 /** A file's imports from folders that have an interface. The package's entry points, directly in `src`, need none. */
 function foreignImportsOf(file) {
   if (!file.includes("/")) return [];
-  return imports.get(file).filter((target) => ![folderOf(file), ...COMMON].includes(folderOf(target)));
+  return imports
+    .get(file)
+    .filter((target) => target.includes("/") && ![folderOf(file), ...COMMON].includes(folderOf(target)));
 }
 
 function undeclaredIn(file) {

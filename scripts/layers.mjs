@@ -70,4 +70,6 @@ export const LAYERS = {
 
   "kv.ts": ["kv/*"],
   "index.ts": [...RUNTIME, ACTORS, "kv/map", OBJECT],
+  // Only the public API, so that a script can do whatever the dashboard does.
+  dashboard: ["index.ts"],
 };

@@ -27,7 +27,7 @@ async function temporaryFolder(): Promise<string> {
 async function serve(example: string, args: readonly string[] = [], nodeFlags: readonly string[] = []) {
   const child = spawn(process.execPath, [...nodeFlags, pathOf(example), ...args], {
     cwd: await temporaryFolder(),
-    env: { ...process.env, PORT: "0" },
+    env: { ...process.env, PORT: "0", OPS_PASSWORD: "secret" },
     stdio: ["ignore", "pipe", "inherit"],
   });
   onTestFinished(() => {
@@ -155,6 +155,10 @@ test("the tutorial's server answers its requests, and ends after SIGTERM", async
     await expect.poll(() => get(`/orders/${id}`), { timeout: 60_000 }).toEqual({ status, cents });
   }
   expect(await get("/customers/ada/orders")).toMatchObject({ items: [{ id: "2" }, { id: "1" }] });
+  const signIn = (login: string) => fetch(`${url}/ops`, { headers: { Authorization: `Basic ${btoa(login)}` } });
+  const refused = await signIn("admin:wrong");
+  expect([refused.status, refused.headers.get("WWW-Authenticate")]).toEqual([401, 'Basic realm="orders"']);
+  expect(await (await signIn("admin:secret")).text()).toContain("byCustomer");
   child.kill("SIGTERM");
   expect(await exited).toBe(0);
 });

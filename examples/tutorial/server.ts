@@ -1,8 +1,10 @@
+import { createHash, timingSafeEqual } from "node:crypto";
 import Fastify from "fastify";
 import { open, PermanentError, RaftError } from "flotilla";
+import { dashboard } from "flotilla/dashboard";
 import { type Charge, Order } from "./order.ts";
 
-const { DATA = "./data", PORT = "3000", ARCHIVE } = process.env;
+const { DATA = "./data", PORT = "3000", ARCHIVE, OPS_PASSWORD } = process.env;
 const server = Fastify({ logger: true });
 const archive = ARCHIVE ? ({ url: ARCHIVE, wait: "work" } as const) : undefined;
 const options = { directory: DATA, archive, attach: true, repair: true, logger: server.log };
@@ -37,6 +39,17 @@ const STATUS: Record<string, number> = {
 server.setErrorHandler((error, _request, reply) => {
   if (error instanceof RaftError) reply.code(STATUS[error.code] ?? 503);
   reply.send(error);
+});
+
+// The dashboard admits only the user that you pass. Replace this password with your own sign-in.
+const ops = dashboard(app, { basePath: "/ops" });
+const hash = (text = "") => createHash("sha256").update(text).digest();
+const admin = hash(`Basic ${Buffer.from(`admin:${OPS_PASSWORD}`).toString("base64")}`);
+server.addContentTypeParser("application/x-www-form-urlencoded", (_request, _body, done) => done(null));
+server.all("/ops*", (request, reply) => {
+  const isAdmin = OPS_PASSWORD && timingSafeEqual(hash(request.headers.authorization), admin);
+  reply.header("WWW-Authenticate", 'Basic realm="orders"');
+  return ops.handle(request, reply, isAdmin ? { name: "admin", canWrite: true } : undefined);
 });
 
 await server.listen({ port: Number(PORT), host: "127.0.0.1" });

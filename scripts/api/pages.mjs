@@ -69,6 +69,7 @@ export const PAGES = [
   entryPoint("flotilla/kv", "`KvClient`, a client of the key-value map", "KvClient"),
   entryPoint("flotilla/hosts", "`Host`, for several hosts that share an etcd cluster", "Host moveToEtcd moveFromEtcd"),
   entryPoint("flotilla/etcd", "`startEtcd`, a cluster that serves etcd's API", "startEtcd serveEtcd Etcd"),
+  entryPoint("flotilla/dashboard", "`dashboard`, the pages for operating an app", "dashboard"),
   entryPoint("flotilla/page", "`openPage`, the live page of a cluster", "openPage"),
   entryPoint("flotilla/raft", "`Raft`, the algorithm without threads, storage or network", "Raft"),
   entryPoint(

@@ -1,10 +1,8 @@
-import { randomBytes } from "node:crypto";
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
-import type { AddressInfo } from "node:net";
+import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { Supervisor } from "../actors/supervisor.ts";
 import { RaftError } from "../base/errors.ts";
 import { invalidOption } from "../base/invalid-option.ts";
-import { admitted } from "./admission.ts";
+import { admitted, closeServer, listenLocally, newToken } from "../base/secret-url.ts";
 import { Controls } from "./controls.ts";
 import { type PageDocument, pageHtml, withPolicy } from "./document.ts";
 import { codeOf } from "./fault-code.ts";
@@ -47,15 +45,16 @@ export async function openPage(supervisor: Supervisor, options: PageOptions = {}
   const document = withPolicy(await pageHtml());
   const controls = new Controls(supervisor, { ...options });
   const feed = new LiveFeed(supervisor, controls.setup);
-  const token = randomBytes(16).toString("base64url");
+  const token = newToken();
   const server = createServer((request, response) => {
     serve({ controls, document, feed, token }, request, response).catch((error: unknown) => {
       const isMistake = error instanceof RaftError;
       respond(response, isMistake ? 400 : 500, { error: error instanceof Error ? error.message : String(error) });
     });
   });
+  let url: string;
   try {
-    await listen(server, options.port ?? 0);
+    url = await listenLocally(server, options.port ?? 0, token);
     await controls.slowDown();
   } catch (error) {
     server.close();
@@ -64,17 +63,13 @@ export async function openPage(supervisor: Supervisor, options: PageOptions = {}
   }
   let closed: Promise<void> | undefined;
   const close = () => {
-    closed ??= new Promise((resolve) => {
-      feed.end();
-      server.close(() => resolve());
-      server.closeAllConnections();
-    });
+    if (closed === undefined) feed.end();
+    closed ??= closeServer(server);
     return closed;
   };
   feed.ended.then(close);
-  const { port: chosen } = server.address() as AddressInfo;
   return {
-    url: `http://127.0.0.1:${chosen}/${token}/`,
+    url,
     opened: feed.watched,
     destroyed: controls.destroyed,
     lock: () => controls.lock(),
@@ -146,14 +141,4 @@ async function textOf(request: IncomingMessage): Promise<string> {
     chunks.push(chunk);
   }
   return Buffer.concat(chunks).toString();
-}
-
-function listen(server: Server, port: number): Promise<void> {
-  return new Promise((resolve, reject) => {
-    server.once("error", reject);
-    server.listen({ host: "127.0.0.1", port }, () => {
-      server.off("error", reject);
-      resolve();
-    });
-  });
 }

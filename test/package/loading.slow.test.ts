@@ -58,9 +58,20 @@ function expectLean(loaded: Loaded, maxFiles: number, unwanted: readonly string[
   expect(loaded.packages.filter((name) => LARGE_PACKAGES.includes(name)).sort()).toEqual(needed);
 }
 
-const LARGE_PACKAGES = ["@aws-sdk", "acorn", "bcryptjs", "comlink", "croner", "piscina", "tsx", "valibot", "yaml"];
+const LARGE_PACKAGES = [
+  "@aws-sdk",
+  "acorn",
+  "bcryptjs",
+  "comlink",
+  "croner",
+  "hono",
+  "piscina",
+  "tsx",
+  "valibot",
+  "yaml",
+];
 const FOR_OBJECTS = ["acorn", "croner"];
-const TOOLS = ["cli/", "page/", "testing/"];
+const TOOLS = ["cli/", "dashboard/", "page/", "testing/"];
 const NOT_IN_THREADS = [...TOOLS, "etcd/", "hosts/", "client/client"];
 const PEER = "actors/peer/peer";
 const SUPERVISOR = "actors/supervision/supervisor-thread";
@@ -83,6 +94,12 @@ test.each([
     expectLean(thread, maxFiles, unwanted, packages);
     expect(thread.packages).toHaveLength(packages.length);
   }
+});
+
+test("the dashboard loads Hono, and no other tool", async () => {
+  const { threads } = await run(`import "flotilla/dashboard";`);
+  expect(threads).toHaveLength(1);
+  for (const thread of threads) expectLean(thread, 70, ["cli/", "page/", "testing/"], [...FOR_OBJECTS, "hono"]);
 });
 
 test("a simulated cluster starts no thread, and loads no objects", async () => {

@@ -145,13 +145,25 @@ describe("the package", { timeout: LONG_MS }, () => {
   test("can be imported by every name that it exports", async () => {
     const { exports } = JSON.parse(await readFile(join(ROOT, "package.json"), "utf8"));
     const names = Object.keys(exports).filter((name) => name !== "./package.json");
-    expect(names).toEqual([".", "./raft", "./storage", "./kv", "./etcd", "./hosts", "./page", "./testing"]);
+    expect(names).toEqual([
+      ".",
+      "./raft",
+      "./storage",
+      "./kv",
+      "./etcd",
+      "./hosts",
+      "./page",
+      "./testing",
+      "./dashboard",
+    ]);
     const imports = names.map(
       (name) => `import * as m${names.indexOf(name)} from ${JSON.stringify(name.replace(".", "flotilla"))};`,
     );
     const prints = names.map((_, at) => `console.log(Object.keys(m${at}).join(" "));`);
     await writeFile(join(project, "imports.js"), [...imports, ...prints].join("\n"));
-    const [main, raft, storage, kv, etcd, hosts, page, testing] = (await node("imports.js")).trim().split("\n");
+    const [main, raft, storage, kv, etcd, hosts, page, testing, dashboard] = (await node("imports.js"))
+      .trim()
+      .split("\n");
     expect(main?.split(" ")).toEqual([
       "DecodeError",
       "KeyValueMap",
@@ -171,11 +183,13 @@ describe("the package", { timeout: LONG_MS }, () => {
       "eraseObject",
       "find",
       "idOf",
+      "invertChanges",
       "objectOf",
       "open",
       "replicate",
       "restore",
       "schedule",
+      "toPrometheus",
       "unschedule",
     ]);
     expect(raft).toContain("Raft");
@@ -184,6 +198,7 @@ describe("the package", { timeout: LONG_MS }, () => {
     expect(testing).toContain("spawnCluster");
     expect(etcd).toContain("startEtcd");
     expect(page).toBe("openPage");
+    expect(dashboard).toBe("dashboard");
     expect(hosts).toContain("Host");
   });
 

@@ -1,5 +1,27 @@
-import { createHash, timingSafeEqual } from "node:crypto";
-import type { IncomingMessage } from "node:http";
+import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
+import { once } from "node:events";
+import type { IncomingMessage, Server } from "node:http";
+import type { AddressInfo } from "node:net";
+
+// A server that only this machine can reach, at a URL whose path begins with a secret token.
+
+export function newToken(): string {
+  return randomBytes(16).toString("base64url");
+}
+
+/** Listens at 127.0.0.1. @returns the secret URL. @throws Node's error if the port cannot be bound. */
+export async function listenLocally(server: Server, port: number, token: string): Promise<string> {
+  await once(server.listen({ host: "127.0.0.1", port }), "listening");
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}/${token}/`;
+}
+
+/** Closes the port and all connections. */
+export function closeServer(server: Server): Promise<void> {
+  return new Promise((resolve) => {
+    server.close(() => resolve());
+    server.closeAllConnections();
+  });
+}
 
 /**
  * The host names under which a local browser reaches the page. Through a tunnel, the port may differ from the server's.

@@ -1,0 +1,52 @@
+import { invalidOption } from "../../base/invalid-option.ts";
+import type {
+  AllObjects,
+  ClassInfo,
+  ClassObjects,
+  IndexPage,
+  ObjectCallOptions,
+  ObjectHandle,
+  PageOptions,
+} from "../../index.ts";
+import { HttpError } from "../http/errors.ts";
+import { required } from "../http/params.ts";
+
+export type Fields = Record<string, unknown>;
+
+/** The objects of a class that is known only by its name. */
+export interface AnyObjects
+  extends Pick<ClassObjects<new () => Fields>, "list" | "history" | "erase" | "patch" | "exists"> {
+  get(id: string, options: ObjectCallOptions): Record<string, (...args: unknown[]) => Promise<unknown>>;
+  fields(id: string, options: ObjectCallOptions): Promise<Fields | undefined>;
+  find(index: string, options: PageOptions): Promise<IndexPage<Fields>>;
+}
+
+/** The app's public API. That of `replicate` has no classes. */
+export type App = AllObjects & { objects(className: string): AnyObjects };
+
+/** Limits a read that is ordered with calls, and would otherwise wait for as long as a method runs. */
+export const READ = { timeoutMs: 5_000 } as const;
+
+/** Takes the methods from the prototype, since a class may have the name of one and hide it. */
+export function appOf(handle: ObjectHandle): App {
+  const methods = Object.getPrototypeOf(handle ?? {});
+  if (typeof methods?.health !== "function")
+    throw invalidOption("dashboard: app", "the awaited result of open() or replicate()", handle?.constructor?.name);
+  const defaults = { classes: () => [], objects: (name: string) => Reflect.get(handle, name) };
+  return new Proxy(defaults, {
+    get: (own, name) => methods[name]?.bind(handle) ?? Reflect.get(own, name),
+  }) as unknown as App;
+}
+
+export function classOf(app: App, name: string): ClassInfo {
+  const info = app.classes().find((one) => one.name === name);
+  if (info === undefined) throw new HttpError(404, `This process has no class ${JSON.stringify(name)}.`);
+  return info;
+}
+
+/** The object that the parameters `class` and `id` name. It need not exist. */
+export function objectIn({ app, params }: { readonly app: App; readonly params: URLSearchParams }) {
+  const info = classOf(app, required(params, "class"));
+  const id = required(params, "id");
+  return { info, id, objects: app.objects(info.name), address: { class: info.name, id }, title: `${info.name} ${id}` };
+}

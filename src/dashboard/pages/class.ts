@@ -1,0 +1,97 @@
+import type { IndexInfo } from "../../index.ts";
+import type { Context } from "../context.ts";
+import { classOf } from "../data/app.ts";
+import { rangeIn } from "../data/index-search.ts";
+import { HttpError } from "../http/errors.ts";
+import { pick } from "../http/params.ts";
+import { buttons, type Content, input, link, loadCard, note, searchForm, table, tabs } from "../view/elements.ts";
+import { heading, page } from "../view/layout.ts";
+import { showValue } from "../view/value.ts";
+
+const PAGE_SIZE = 50;
+
+/** The objects of a class, by id or by an index. */
+export async function classPage(context: Context): Promise<Response> {
+  const { app, params } = context;
+  const names = app.classes().map(({ name }) => name);
+  const { name, indexes } = classOf(app, params.get("class") ?? names[0] ?? "");
+  const index = indexes.find((one) => one.name === params.get("index"));
+  if (index === undefined && params.has("index"))
+    throw new HttpError(404, `${name} has no index "${params.get("index")}".`);
+  return page(
+    context,
+    { title: name, section: "Objects" },
+    heading(
+      name,
+      names.length > 1 &&
+        tabs(
+          context,
+          names.map((one) => [one, ["objects", { class: one }], one === name]),
+        ),
+    ),
+    indexes.length > 0 &&
+      tabs(
+        context,
+        [undefined, ...indexes].map((one) => [
+          one?.name ?? "By id",
+          ["objects", { class: name, index: one?.name }],
+          one === index,
+        ]),
+      ),
+    index
+      ? indexForm(context, name, index)
+      : searchForm(context, ["object", { class: name }], input("Id", "id", ""), "Open"),
+    await loadCard("Objects", index ? findByIndex(context, name, index) : listIds(context, name)),
+  );
+}
+
+function indexForm(context: Context, name: string, index: IndexInfo): Content {
+  const field = (label: string, param: string) => input(label, param, context.params.get(param));
+  const fields = [
+    index.fields.map((path, at) => field(path, `key${at}`)),
+    field("From", "from"),
+    field("Before", "to"),
+  ];
+  return [
+    searchForm(context, ["objects", { class: name, index: index.name }], fields, "Find"),
+    note(
+      "Fill in fields from the left. The range applies to the first empty one. Write dates as 2026-12-24 10:15, in UTC.",
+    ),
+  ];
+}
+
+/** Loads no object, since each may have 64 MiB. */
+async function listIds(context: Context, name: string): Promise<Content> {
+  const { ids, next } = await context.app
+    .objects(name)
+    .list({ ...pick(context.params, ["prefix", "after"]), limit: 2 * PAGE_SIZE });
+  if (ids.length === 0) return note("No objects.");
+  return [
+    buttons(ids.map((id) => link(context, ["object", { class: name, id }], id, "button chip"))),
+    nextLink(context, next),
+  ];
+}
+
+async function findByIndex(context: Context, name: string, index: IndexInfo): Promise<Content> {
+  const objects = context.app.objects(name);
+  const range = await rangeIn(context.params, objects, index);
+  const select = [...new Set(index.fields.map((path) => path.replace(/\..*/s, "")))];
+  const { items, next } = await objects.find(index.name, {
+    ...range,
+    ...pick(context.params, ["after"]),
+    select,
+    limit: PAGE_SIZE,
+  });
+  const rows = items.map(({ id, fields }) => [
+    link(context, ["object", { class: name, id }], id),
+    ...select.map((field) => showValue(fields[field], 100)),
+  ]);
+  return [
+    rows.length === 0 ? note("No objects match.") : table(["Id", ...select], rows, "wide"),
+    nextLink(context, next),
+  ];
+}
+
+function nextLink(context: Context, after: string | undefined): Content {
+  return after && note(link(context, ["objects", { ...Object.fromEntries(context.params), after }], "Next objects"));
+}

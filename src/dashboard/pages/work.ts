@@ -1,0 +1,72 @@
+import { html } from "hono/html";
+import type { Context } from "../context.ts";
+import { countWork, scanWork, type Tally } from "../data/scans.ts";
+import { type Selection, selectionIn, type WorkKind } from "../data/work.ts";
+import { actionLink, badge, buttons, type Content, card, input, link, searchForm, tabs } from "../view/elements.ts";
+import { heading, page } from "../view/layout.ts";
+import { cut, formatCount } from "../view/text.ts";
+import { continueCount, formatTally, workList } from "../view/work.ts";
+
+const PAGE_SIZE = 25;
+const STATES = { Failed: "failed", Waiting: "waiting", Running: "running", All: undefined };
+
+export async function workPage(context: Context, kind: WorkKind): Promise<Response> {
+  const { app, params } = context;
+  const selection = selectionIn(params);
+  const [found, tally] = await Promise.all([
+    scanWork(app, kind, selection, PAGE_SIZE, params.get("after") ?? undefined),
+    countWork(app, kind, selection, params.get("counted")),
+  ]);
+  // The API refuses a bulk action without a filter.
+  const hasBulk = Object.keys(selection).length > 0 && (tally.total > 0 || tally.next !== undefined);
+  return page(
+    context,
+    { title: kind.title, section: kind.title },
+    heading(kind.title, hasBulk && bulkActions(context, kind, selection, " all…")),
+    tabs(
+      context,
+      Object.entries(STATES).map(([label, state]) => [
+        label,
+        [kind.page, { ...selection, state }],
+        state === selection.state,
+      ]),
+    ),
+    filters(context, kind, selection),
+    continueCount(context, kind.page, tally),
+    card("Most frequent errors", errorGroups(context, kind, selection, tally)),
+    card(`Found ${formatTally(tally, kind.noun)}`, workList(context, kind, selection, found)),
+  );
+}
+
+function bulkActions(context: Context, kind: WorkKind, selection: Selection, suffix: string): Content {
+  return buttons(
+    selection.state !== "running" && actionLink(context, [`retry-${kind.page}`, selection], `Retry${suffix}`),
+    actionLink(context, [`cancel-${kind.page}`, selection], `Cancel${suffix}`, "danger"),
+  );
+}
+
+/** A form that adds conditions, and a link that removes each. */
+function filters(context: Context, kind: WorkKind, selection: Selection): Content {
+  const { state: _state, ...conditions } = selection;
+  const chips = Object.entries(conditions).map(([name, value]) => {
+    const rest = { ...selection, [name]: undefined, ...(name === "class" && { id: undefined }) };
+    return link(context, [kind.page, rest], `${name}: ${cut(value, 80)} ×`, "button chip");
+  });
+  const fields = [
+    kind.noun === "task" ? input("Queue", "queue", "") : input("Class", "class", ""),
+    input("Error contains", "error", ""),
+    input("Failed since (UTC)", "from", "", "YYYY-MM-DD hh:mm"),
+    input("Failed before (UTC)", "to", "", "YYYY-MM-DD hh:mm"),
+  ];
+  return [searchForm(context, [kind.page, selection], fields, "Filter"), chips.length > 0 && buttons(chips)];
+}
+
+function errorGroups(context: Context, kind: WorkKind, selection: Selection, { errors, next }: Tally): Content {
+  const groups = errors.map(([error, count]) => {
+    const group = { ...selection, error };
+    const size = badge(`${formatCount(count)}${next === undefined ? "" : "+"}`, "failed");
+    const label = link(context, [kind.page, group], html`<code>${error}</code>`);
+    return html`<article><header><div>${size} ${label}</div>${bulkActions(context, kind, group, " these…")}</header></article>`;
+  });
+  return groups.length > 0 && groups;
+}

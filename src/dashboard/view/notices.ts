@@ -1,0 +1,26 @@
+import { html } from "hono/html";
+import type { Context } from "../context.ts";
+import type { Content } from "./elements.ts";
+import { plural } from "./text.ts";
+
+/** What each action reports after its redirect. The URL has only its name and a number, so a link cannot add a text. */
+const NOTICES = new Map<string | null, (count: number) => string>([
+  ["retry-tasks", (count) => `Retried ${plural(count, "task")}.`],
+  ["cancel-tasks", (count) => `Cancelled ${plural(count, "task")}.`],
+  ["retry-timers", (count) => `Retried ${plural(count, "timer")}.`],
+  ["cancel-timers", (count) => `Cancelled ${plural(count, "timer")}.`],
+  ["pause", () => "Paused the queue."],
+  ["resume", () => "Resumed the queue."],
+  ["skip", () => "Skipped the event."],
+  ["edit", () => "Saved the change."],
+  ["take-back", () => "Took the entry back."],
+  [
+    "erase",
+    (count) => `Erased the object, and cancelled ${plural(count, "task")}. The files keep its data until a purge.`,
+  ],
+]);
+
+export function noticeIn({ params }: Context): Content {
+  const text = NOTICES.get(params.get("done"))?.(Number(params.get("count")));
+  return text && html`<p class="notice ok" role="status">${text}</p>`;
+}

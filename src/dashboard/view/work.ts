@@ -1,0 +1,75 @@
+import { html } from "hono/html";
+import type { Context } from "../context.ts";
+import { encodeTally, type FoundWork, type Tally } from "../data/scans.ts";
+import { type Selection, selectionOf, type WorkItem, type WorkKind } from "../data/work.ts";
+import { actionLink, badge, buttons, type Content, link, note, postForm, table } from "./elements.ts";
+import { cut, formatCount, formatDuration, plural } from "./text.ts";
+import { showTime, showValue } from "./value.ts";
+
+export function workList(
+  context: Context,
+  kind: WorkKind,
+  selection: Selection,
+  { items, next, isPartial }: FoundWork,
+): Content {
+  const more = (label: string) => link(context, [kind.page, { ...selection, after: next }], label);
+  return [
+    items.map((item) => workItem(context, item, controls(context, kind, item, selection))),
+    next === undefined
+      ? items.length === 0 && note(`No ${context.params.has("after") ? "more " : ""}${kind.page}.`)
+      : note(isPartial ? ["The scan has not finished. ", more("Continue")] : more(`Next ${kind.page}`)),
+  ];
+}
+
+function controls(context: Context, kind: WorkKind, item: WorkItem, list: Selection): Content {
+  const selection = { class: list.class, id: list.id, ...selectionOf(item), back: list.id && "object" };
+  // A task that is not due may be a reminder for next week, so running it is confirmed first.
+  return buttons(
+    item.state === "failed" && postForm(context, [`retry-${kind.page}`, selection], html`<button>Retry</button>`),
+    item.state === "waiting" && actionLink(context, [`retry-${kind.page}`, selection], "Run now…"),
+    actionLink(context, [`cancel-${kind.page}`, selection], "Cancel…"),
+  );
+}
+
+export function workItem(context: Context, item: WorkItem, actions?: Content): Content {
+  const { state, key, origin, due, failures, failedAt, error, stack, cause } = item;
+  const own =
+    "queue" in item
+      ? { Input: showValue(item.input), Group: item.group }
+      : {
+          Arguments: item.args.length > 0 && showValue(item.args),
+          Repeats:
+            item.every === undefined
+              ? item.cron && `${item.cron} ${item.timeZone ?? ""}`
+              : `every ${formatDuration(item.every)}`,
+        };
+  const facts: Record<string, Content> = {
+    ...own,
+    "Not decoded": item.decodeError && cut(item.decodeError, 1_000),
+    Due: state === "waiting" && due && showTime(due),
+    Attempts: failures > 0 && [`${formatCount(failures)} failed`, failedAt && [", the last at ", showTime(failedAt)]],
+    Error: error && [
+      html`<code class="error">${cut(error, 1_000)}</code>`,
+      stack && html`<details><summary>Stack</summary><pre>${cut(stack, 8_000)}</pre></details>`,
+    ],
+    Cause: cause !== undefined && showValue(cause),
+  };
+  const name = "queue" in item ? item.queue : `${item.method}()`;
+  const object = origin?.id && link(context, ["object", { ...origin }], `${origin.class} ${origin.id}`);
+  const rows = Object.entries(facts).filter(([, fact]) => fact);
+  return html`<article><header><div>${badge(state)} <b>${name}</b> ${object} <small>${key}</small></div>${actions}</header>${table([], rows, "pairs")}</article>\n`;
+}
+
+export function formatTally({ total, next }: Tally, noun: string): string {
+  return `${next === undefined ? "" : "at least "}${plural(total, noun)}`;
+}
+
+/** Offers to continue a count on the current page, if it has not finished. */
+export function continueCount(context: Context, page: string, tally: Tally): Content {
+  if (tally.next === undefined) return false;
+  const query = { ...Object.fromEntries(context.params), done: undefined, counted: encodeTally(tally) };
+  return note([
+    "The count has not finished, so there may be more. ",
+    link(context, [page, query], "Continue counting"),
+  ]);
+}

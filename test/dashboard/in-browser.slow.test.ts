@@ -1,0 +1,54 @@
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import type { Dashboard } from "../../src/dashboard/index.ts";
+import { Browser, CHROMIUM, type Tab } from "../page/browser.ts";
+import { express, inExpress, inFastify, inNode } from "./servers.ts";
+import { openClinic } from "./visitor.ts";
+
+/** Polls, since a navigation would end a wait within the page. */
+function shows(tab: Tab, text: string): Promise<void> {
+  const read = () => tab.evaluate('document.readyState === "complete" ? document.body.innerText : ""');
+  return expect.poll(read, { timeout: 60_000 }).toContain(text);
+}
+
+describe.skipIf(CHROMIUM === undefined)("in Chromium", () => {
+  let browser: Browser;
+  beforeAll(async () => {
+    browser = await Browser.start();
+  });
+  afterAll(() => browser[Symbol.asyncDispose]());
+
+  test.each<[string, (ops: Dashboard) => Promise<string>]>([
+    ["node:http", async (ops) => `${await inNode(ops)}/ops/`],
+    ["Express", async (ops) => `${await inExpress(ops, express.urlencoded())}/ops/`],
+    ["Fastify", async (ops) => `${await inFastify(ops)}/ops/`],
+    ["listen", async (ops) => (await ops.listen({ canWrite: true })).url],
+  ])("a record is repaired on a phone, through %s", async (_name, mount) => {
+    const { app, ops } = await openClinic();
+    const [id, name] = [" ../\n%", `\n<b>${"Grace".repeat(40)}</b>\n`];
+    await app.Patient.get(id).set({ name });
+    const tab = await browser.open(`${await mount(ops)}objects`, { width: 375 });
+    await tab.click(".chip");
+    await shows(tab, "<b>Grace");
+    await tab.click('[href$="field=name"]');
+    await shows(tab, "New value");
+    await tab.evaluate('document.querySelector("textarea").value += "Hopper"');
+    await tab.click(".primary");
+    await shows(tab, "What will change");
+    await tab.click(".primary");
+    await shows(tab, "Saved the change");
+    expect(await app.Patient.fields(id)).toMatchObject({ name: `${name}Hopper` });
+    expect(await tab.evaluate("document.documentElement.scrollWidth")).toBe(375);
+    expect(tab.problems).toEqual([]);
+  });
+
+  test("the overview refreshes itself, and says when it cannot", async () => {
+    const { app, ops } = await openClinic();
+    const server = await ops.listen();
+    const tab = await browser.open(server.url);
+    await app.pauseQueue("sms");
+    await shows(tab, "1 problem needs attention");
+    expect(tab.problems).toEqual([]);
+    await server.close();
+    await tab.until('document.querySelector(".stale")');
+  });
+});
