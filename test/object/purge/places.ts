@@ -47,6 +47,10 @@ export class Box {
     return enqueue(queue, text, { onSuccess: callback, onFailure: callback, ...options });
   }
 
+  post(queue: string): void {
+    enqueue(queue, null, { group: "group" });
+  }
+
   receive(_outcome: unknown, _text: string): void {
     this.value = "received";
   }
@@ -224,6 +228,11 @@ export const PLACES: Readonly<Record<string, Place>> = {
     await app.work(id, handler, { leaseMs: HOUR_MS, timeoutMs: HOUR_MS, stopMs: 0 });
     await expect.poll(() => attempts, PATIENT).toBe(2);
     return () => app.cancelTask(id, key);
+  },
+  "the origin of a running task, and the filter that cancels it": async ({ app, id, text, propose }) => {
+    await app.Box.get(text).post(id);
+    await propose([EXCHANGE, id, Date.now(), "lease", HOUR_MS, [], 1]);
+    return async () => expect(await app.cancelTasks({ origin: { class: "Box", id: text }, state: "running" })).toBe(1);
   },
   "a task in a group whose lease has expired": async ({ app, id, text, propose }) => {
     const key = await app.enqueue(id, text, { group: text });
