@@ -11,7 +11,7 @@ import { Patient } from "./fixtures/clinic.ts";
 const [folder] = process.argv.slice(2);
 const PAGES = [
   "",
-  "tasks?state=failed",
+  "tasks?state=failed&queue=sms",
   "object?class=Patient&id=5",
   "objects?index=byVisits",
   "edit?class=Patient&id=5&field=phone",
@@ -36,7 +36,7 @@ while (!(await app.queues()).some(({ failed }) => failed === patients.length)) a
 
 const { url } = await dashboard(app).listen({ name: "ada", canWrite: true });
 await using browser = await Browser.start();
-const tab = await browser.open(url, { width: 1_100, height: 800, isDark: true });
+const tab = await browser.open(url, { width: 1_100, height: 755, isDark: true });
 await writeFile("docs/guides/dashboard.webp", await tab.screenshot("webp"));
 if (folder !== undefined) {
   for (const path of PAGES) {

@@ -59,6 +59,16 @@ test.each(["..", "%", " a\nb "])("the queue %j is paused and resumed", async (na
   expect(await app.queues()).toMatchObject([{ name, isPaused: false }]);
 });
 
+test("a queue's page pauses it while it is empty, and says what a retry would start", async () => {
+  const { app, go } = await openClinic();
+  await (await (await go("tasks?queue=sms")).click("Pause…")).submit("Pause");
+  await app.enqueue("sms", 1, { in: 86_400_000 });
+  const page = await go("tasks?queue=sms");
+  expect(page.text).toContain("1 pending task paused");
+  expect((await page.click("Retry all…")).text).toContain("0 failed, 1 waiting");
+  expect((await (await page.click("Cancel…")).submit("Cancel 1 task")).path).toContain("/tasks?queue=sms&done");
+});
+
 test("a timer that has thrown is retried from its object's page", async () => {
   const { app, go } = await openClinic();
   await app.Patient.get("6").plan(1);
@@ -86,10 +96,15 @@ test("a scan that runs out of time says so, and continues where it was", async (
   const step = async (after?: string) => ({ next: after === undefined ? await sleep(450, "more") : undefined });
   const counts = { waiting: 0, running: 0, failed: 3, errors: [{ error: "down", count: 3 }] };
   const send = withMethods(app, {
+    queues: async () => ["mail", "sms"].map((name) => ({ name, pending: 1, failed: 7, isPaused: false, overdueMs: 0 })),
     scanTasks: async (_filter, options) => ({ items: [], ...(await step(options?.after)) }),
     countTasks: async (_filter, options) => ({ ...counts, ...(await step(options?.after)) }),
   });
-  const page = await visit(send, "/tasks?state=failed");
+  const [page, ofQueue] = await Promise.all([
+    visit(send, "/tasks?error=down"),
+    visit(send, "/retry-tasks?state=failed&queue=sms"),
+  ]);
+  expect(ofQueue.text).toContain("Retry 7 tasks?");
   expect(page.text).toMatch(/3\+ down.*at least 3 tasks.*The scan has not finished/s);
   const [counted, scanned] = await Promise.all([page.click("Continue counting"), page.click("Continue")]);
   expect(counted.text).toMatch(/6 down.*Found 6 tasks/s);

@@ -1,14 +1,16 @@
 import { html } from "hono/html";
 import { countWork, scanWork } from "../data/scans.ts";
 import { filterOf, selectionIn, type WorkKind } from "../data/work.ts";
-import { pick } from "../http/params.ts";
 import { card, note, table } from "../view/elements.ts";
-import { cut, plural } from "../view/text.ts";
+import { cut, formatCount, plural } from "../view/text.ts";
 import { continueCount, formatTally, workItem } from "../view/work.ts";
 import type { Action } from "./action.ts";
 
 const VERBS = {
-  retry: { label: "Retry", effect: "What has failed gets a new series of attempts, and what is waiting runs now." },
+  retry: {
+    label: "Retry",
+    effect: "What has failed gets a new series of attempts, and what is waiting runs now, even if it is not due.",
+  },
   cancel: {
     label: "Cancel",
     effect: "Cancelled work is removed, and will not be attempted again. This cannot be undone.",
@@ -22,10 +24,11 @@ export function workAction(kind: WorkKind, verb: keyof typeof VERBS): Action {
   return {
     name,
     isLong: true,
-    back: ({ params }) =>
-      params.get("back") === "object"
-        ? ["object", pick(params, ["class", "id"])]
-        : [kind.page, pick(params, ["state", "queue", "class"])],
+    // The parameter `list` is the filter of the list in which a single item was chosen.
+    back({ params }) {
+      const list = selectionIn(new URLSearchParams(params.get("list") ?? params));
+      return [list.id === undefined ? kind.page : "object", list];
+    },
 
     async preview(context) {
       const { app, params } = context;
@@ -44,10 +47,16 @@ export function workAction(kind: WorkKind, verb: keyof typeof VERBS): Action {
         key === "error" ? "error contains" : key,
         cut(value, 600),
       ]);
-      const confirm = `${label} ${formatTally(tally, kind.noun)}`;
+      // A retry leaves running tasks alone.
+      const total = tally.total - (verb === "retry" ? tally.running : 0);
+      const confirm = `${label} ${formatTally({ ...tally, total }, kind.noun)}`;
+      const states = (["failed", "waiting", "running"] as const).map(
+        (state) => `${formatCount(tally[state])} ${state}`,
+      );
       const content = [
         html`<p>${effect}</p>`,
-        continueCount(context, name, tally),
+        selection.state === undefined && html`<p>Counted: ${states.join(", ")}.</p>`,
+        !tally.isExact && continueCount(context, name, tally),
         selection.key === undefined && card("All that match this when you confirm", table([], conditions, "pairs")),
         items.map((item) => card(tally.total === 1 ? `The ${kind.noun}` : "For example", workItem(context, item))),
       ];

@@ -35,11 +35,21 @@ export async function scanWork(
 }
 
 /** What has been counted so far. It is complete if `next` is undefined. */
-export interface Tally {
-  readonly total: number;
+interface Counted {
+  readonly waiting: number;
+  readonly running: number;
+  readonly failed: number;
   readonly errors: readonly (readonly [error: string, count: number])[];
   readonly next: string | undefined;
 }
+
+export interface Tally extends Counted {
+  readonly total: number;
+  /** Otherwise `total` is a lower bound. */
+  readonly isExact: boolean;
+}
+
+const NOTHING: Counted = { waiting: 0, running: 0, failed: 0, errors: [], next: undefined };
 
 /** @param resumed the result of {@link encodeTally}, to continue that count. */
 export async function countWork(
@@ -49,16 +59,32 @@ export async function countWork(
   resumed: string | null,
 ): Promise<Tally> {
   const deadline = performance.now() + BUDGET_MS;
-  const start = resumed === null ? { total: 0, errors: [], next: undefined } : decodeTally(resumed);
+  const start = resumed === null ? NOTHING : decodeTally(resumed);
   const errors = new Map(start.errors);
-  let { total, next } = start;
+  let { waiting, running, failed, next } = start;
   do {
     const step = await app[kind.count](filterOf(selection), { after: next });
-    total += step.waiting + step.running + step.failed;
+    waiting += step.waiting;
+    running += step.running;
+    failed += step.failed;
     for (const { error, count } of step.errors) errors.set(error, (errors.get(error) ?? 0) + count);
     next = step.next;
   } while (next !== undefined && performance.now() < deadline);
-  return { total, errors: [...errors].sort(([, one], [, other]) => other - one).slice(0, MAX_GROUPS), next };
+  const frequent = [...errors].sort(([, one], [, other]) => other - one).slice(0, MAX_GROUPS);
+  const seen = waiting + running + failed;
+  const exact = next === undefined ? seen : await storedTotal(app, kind, selection);
+  return { waiting, running, failed, errors: frequent, next, total: exact ?? seen, isExact: exact !== undefined };
+}
+
+/** Each queue counts its failed tasks, so the most common selection needs no scan for its total. */
+async function storedTotal(
+  app: App,
+  kind: WorkKind,
+  { state, queue, ...rest }: Selection,
+): Promise<number | undefined> {
+  if (kind.noun !== "task" || state !== "failed" || Object.keys(rest).length > 0) return undefined;
+  const queues = (await app.queues()).filter(({ name }) => queue === undefined || name === queue);
+  return queues.reduce((total, { failed }) => total + failed, 0);
 }
 
 /** A link carries the tally, so that any process can continue it. */
@@ -66,11 +92,17 @@ export function encodeTally(tally: Tally): string {
   return deflateRawSync(JSON.stringify(tally)).toString("base64url");
 }
 
-function decodeTally(text: string): Tally {
+function decodeTally(text: string): Counted {
   try {
     const json = inflateRawSync(Buffer.from(text, "base64url"), { maxOutputLength: 1 << 16 });
-    const { total, errors, next }: Tally = JSON.parse(json.toString());
-    return { total: Number(total), errors: errors.map(([error, count]) => [String(error), Number(count)]), next };
+    const { waiting, running, failed, errors, next }: Counted = JSON.parse(json.toString());
+    return {
+      waiting: Number(waiting),
+      running: Number(running),
+      failed: Number(failed),
+      errors: errors.map(([error, count]) => [String(error), Number(count)]),
+      next,
+    };
   } catch {
     throw new HttpError(400, "This link to a count is incomplete. Begin the count again.");
   }

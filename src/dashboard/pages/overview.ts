@@ -7,6 +7,7 @@ import { actionLink, badge, buttons, type Content, card, link, loadCard, note, t
 import { page } from "../view/layout.ts";
 import { cut, formatCount, formatDuration, plural } from "../view/text.ts";
 import { showDate } from "../view/value.ts";
+import { pauseLink } from "../view/work.ts";
 
 const MAX_ROWS = 50;
 const TITLES = { ok: "Healthy", warning: "Needs attention", failing: "Failing" };
@@ -73,11 +74,11 @@ async function queueTable(context: Context): Promise<Content> {
     [
       link(context, ["tasks", { queue }], queue),
       isPaused && [" ", badge("paused")],
-      overdueMs >= 1_000 && html` <small>${formatDuration(overdueMs)} behind</small>`,
+      overdueMs >= 10_000 && html` <small>${formatDuration(overdueMs)} behind</small>`,
     ],
     formatCount(pending),
     failed === 0 ? "0" : link(context, ["tasks", { queue, state: "failed" }], badge(formatCount(failed), "failed")),
-    buttons(actionLink(context, [isPaused ? "resume" : "pause", { queue }], isPaused ? "Resume…" : "Pause…")),
+    buttons(pauseLink(context, queue, isPaused)),
   ];
   const headings = ["Queue", "Pending", "Failed", ""];
   return paged(context, "queues", queues, (some) => table(headings, some.map(rowOf))) || note("No queue has tasks.");

@@ -4,8 +4,8 @@ import { countWork, scanWork, type Tally } from "../data/scans.ts";
 import { type Selection, selectionIn, type WorkKind } from "../data/work.ts";
 import { actionLink, badge, buttons, type Content, card, input, link, searchForm, tabs } from "../view/elements.ts";
 import { heading, page } from "../view/layout.ts";
-import { cut, formatCount } from "../view/text.ts";
-import { continueCount, formatTally, workList } from "../view/work.ts";
+import { cut, formatCount, plural } from "../view/text.ts";
+import { continueCount, formatTally, pauseLink, workList } from "../view/work.ts";
 
 const PAGE_SIZE = 25;
 const STATES = { Failed: "failed", Waiting: "waiting", Running: "running", All: undefined };
@@ -13,9 +13,10 @@ const STATES = { Failed: "failed", Waiting: "waiting", Running: "running", All: 
 export async function workPage(context: Context, kind: WorkKind): Promise<Response> {
   const { app, params } = context;
   const selection = selectionIn(params);
-  const [found, tally] = await Promise.all([
+  const [found, tally, queue] = await Promise.all([
     scanWork(app, kind, selection, PAGE_SIZE, params.get("after") ?? undefined),
     countWork(app, kind, selection, params.get("counted")),
+    selection.queue && queueState(context, selection.queue),
   ]);
   // The API refuses a bulk action without a filter.
   const hasBulk = Object.keys(selection).length > 0 && (tally.total > 0 || tally.next !== undefined);
@@ -32,10 +33,17 @@ export async function workPage(context: Context, kind: WorkKind): Promise<Respon
       ]),
     ),
     filters(context, kind, selection),
+    card("Queue", queue),
     continueCount(context, kind.page, tally),
     card("Most frequent errors", errorGroups(context, kind, selection, tally)),
     card(`Found ${formatTally(tally, kind.noun)}`, workList(context, kind, selection, found)),
   );
+}
+
+/** A queue can be paused here even while it is empty, and so is not on the overview. */
+async function queueState(context: Context, queue: string): Promise<Content> {
+  const { isPaused = false, pending = 0 } = (await context.app.queues()).find(({ name }) => name === queue) ?? {};
+  return html`<header><span><b>${queue}</b> has ${plural(pending, "pending task")} ${isPaused && badge("paused")}</span>${pauseLink(context, queue, isPaused)}</header>`;
 }
 
 function bulkActions(context: Context, kind: WorkKind, selection: Selection, suffix: string): Content {
@@ -50,7 +58,7 @@ function filters(context: Context, kind: WorkKind, selection: Selection): Conten
   const { state: _state, ...conditions } = selection;
   const chips = Object.entries(conditions).map(([name, value]) => {
     const rest = { ...selection, [name]: undefined, ...(name === "class" && { id: undefined }) };
-    return link(context, [kind.page, rest], `${name}: ${cut(value, 80)} ×`, "button chip");
+    return link(context, [kind.page, rest], `${name}: “${cut(value, 80)}” ×`, "button chip");
   });
   const fields = [
     kind.noun === "task" ? input("Queue", "queue", "") : input("Class", "class", ""),

@@ -24,6 +24,7 @@ p { margin: 10px 0; }
 small, .note, th, label, summary { color: var(--muted); font-size: 13.5px; }
 code, pre, textarea { font: var(--mono); white-space: pre-wrap; }
 pre { margin: 6px 0; padding: 10px; border-radius: 6px; background: var(--page); }
+time, small { display: inline-block; }
 summary { cursor: pointer; }
 del, ins { text-decoration: none; }
 del { opacity: .75; }
@@ -37,7 +38,7 @@ header, nav, .buttons, .search { display: flex; flex-wrap: wrap; align-items: ce
 header { justify-content: space-between; }
 body > header { margin-bottom: 24px; padding: 14px 0; border-bottom: 1px solid var(--line); }
 body > header nav { flex: 1; }
-main > header, main > nav, main > .search, main > .buttons, main > form > * { margin: 14px 0; }
+main > header, main > nav, main > .search, main > .buttons, main > form:not(.search) > * { margin: 14px 0; }
 .brand { margin-right: 18px; color: var(--ink); font-size: 18px; font-weight: 700; }
 nav { gap: 2px; }
 nav a { padding: 6px 12px; border-radius: 7px; color: var(--muted); }
@@ -85,7 +86,8 @@ label > * { width: 100%; margin-top: 3px; }
 input, select { font: inherit; }
 select { width: auto; }
 .search { align-items: end; }
-.search label { flex: 1 1 130px; }
+.search label { flex: 1 1 160px; }
+::placeholder { font-size: 13.5px; }
 
 @media (max-width: 640px) {
   body { padding: 0 12px 40px; }
@@ -95,7 +97,15 @@ select { width: auto; }
   .card > * { padding: 12px; }
   th, td { padding: 9px 4px 9px 12px; }
   td:last-child { padding-right: 12px; }
-  .pairs td:first-child { width: 96px; }
+  article { display: flex; flex-direction: column; gap: 8px; }
+  article > header { display: contents; }
+  article header > :first-child { flex: none; }
+  article header > :nth-child(2) { order: 1; align-self: start; }
+  .pairs tr { display: grid; grid-template-columns: 1fr auto; padding: 8px 12px; }
+  article .pairs tr { padding: 3px 0; }
+  .table.pairs td { grid-column: 1; width: auto; padding: 0; }
+  .table.pairs td:first-child { font-size: 13px; }
+  .table.pairs td:nth-child(3) { grid-area: 1 / 2 / 3; padding-left: 8px; }
   button, .button { padding: 9px 12px; }
   input, select, textarea { font-size: 16px; }
 }

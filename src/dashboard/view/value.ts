@@ -52,7 +52,7 @@ export function showDate(date: Date): Content {
 export function showTime(date: Date): Content {
   const ms = date.getTime() - wallNow();
   const distance = ms > 0 ? `in ${formatDuration(ms)}` : `${formatDuration(-ms)} ago`;
-  return [showDate(new Date(Math.floor(date.getTime() / 1_000) * 1_000)), html` <small>${distance}</small>`];
+  return [showDate(new Date(Math.floor(date.getTime() / 1_000) * 1_000)), html` <small>(${distance})</small>`];
 }
 
 export function formatPath(keys: readonly unknown[]): string {

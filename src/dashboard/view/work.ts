@@ -2,6 +2,7 @@ import { html } from "hono/html";
 import type { Context } from "../context.ts";
 import { encodeTally, type FoundWork, type Tally } from "../data/scans.ts";
 import { type Selection, selectionOf, type WorkItem, type WorkKind } from "../data/work.ts";
+import { queryOf } from "../http/params.ts";
 import { actionLink, badge, buttons, type Content, link, note, postForm, table } from "./elements.ts";
 import { cut, formatCount, formatDuration, plural } from "./text.ts";
 import { showTime, showValue } from "./value.ts";
@@ -12,17 +13,18 @@ export function workList(
   selection: Selection,
   { items, next, isPartial }: FoundWork,
 ): Content {
+  const hint = selection.state === "failed" ? " Those that have attempts left are under Waiting." : "";
   const more = (label: string) => link(context, [kind.page, { ...selection, after: next }], label);
   return [
     items.map((item) => workItem(context, item, controls(context, kind, item, selection))),
     next === undefined
-      ? items.length === 0 && note(`No ${context.params.has("after") ? "more " : ""}${kind.page}.`)
+      ? items.length === 0 && note(`No ${context.params.has("after") ? "more " : ""}${kind.page}.${hint}`)
       : note(isPartial ? ["The scan has not finished. ", more("Continue")] : more(`Next ${kind.page}`)),
   ];
 }
 
 function controls(context: Context, kind: WorkKind, item: WorkItem, list: Selection): Content {
-  const selection = { class: list.class, id: list.id, ...selectionOf(item), back: list.id && "object" };
+  const selection = { ...selectionOf(item), list: `?${queryOf(list)}` };
   // A task that is not due may be a reminder for next week, so running it is confirmed first.
   return buttons(
     item.state === "failed" && postForm(context, [`retry-${kind.page}`, selection], html`<button>Retry</button>`),
@@ -60,8 +62,13 @@ export function workItem(context: Context, item: WorkItem, actions?: Content): C
   return html`<article><header><div>${badge(state)} <b>${name}</b> ${object} <small>${key}</small></div>${actions}</header>${table([], rows, "pairs")}</article>\n`;
 }
 
-export function formatTally({ total, next }: Tally, noun: string): string {
-  return `${next === undefined ? "" : "at least "}${plural(total, noun)}`;
+export function pauseLink(context: Context, queue: string, isPaused: boolean): Content {
+  return actionLink(context, [isPaused ? "resume" : "pause", { queue }], isPaused ? "Resume…" : "Pause…");
+}
+
+export function formatTally({ total, isExact }: Tally, noun: string): string {
+  if (isExact) return plural(total, noun);
+  return total === 0 ? `an unknown number of ${noun}s` : `at least ${plural(total, noun)}`;
 }
 
 /** Offers to continue a count on the current page, if it has not finished. */
@@ -69,7 +76,7 @@ export function continueCount(context: Context, page: string, tally: Tally): Con
   if (tally.next === undefined) return false;
   const query = { ...Object.fromEntries(context.params), done: undefined, counted: encodeTally(tally) };
   return note([
-    "The count has not finished, so there may be more. ",
+    `The count ${tally.isExact ? "by error " : ""}has not finished. `,
     link(context, [page, query], "Continue counting"),
   ]);
 }
