@@ -1,8 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { deferred } from "../../src/base/deferred.ts";
 import type { Dashboard } from "../../src/dashboard/index.ts";
 import { Browser, CHROMIUM, type Tab } from "../page/browser.ts";
 import { express, inExpress, inFastify, inNode } from "./servers.ts";
-import { openClinic } from "./visitor.ts";
+import { openClinic, withMethods } from "./visitor.ts";
 
 /** Polls, since a navigation would end a wait within the page. */
 function shows(tab: Tab, text: string): Promise<void> {
@@ -38,6 +39,19 @@ describe.skipIf(CHROMIUM === undefined)("in Chromium", () => {
     await shows(tab, "Saved the change");
     expect(await app.Patient.fields(id)).toMatchObject({ name: `${name}Hopper` });
     expect(await tab.evaluate("document.documentElement.scrollWidth")).toBe(375);
+    expect(tab.problems).toEqual([]);
+  });
+
+  test("the page of a long action leads on when it ends", async () => {
+    const { app } = await openClinic();
+    await app.Patient.get("5").notify();
+    const end = deferred<number>();
+    const { url } = await withMethods(app, { retryTasks: () => end.promise }).listen({ canWrite: true });
+    const tab = await browser.open(`${url}retry-tasks?queue=sms`);
+    await tab.click(".primary");
+    await shows(tab, "In progress");
+    end.resolve(1);
+    await shows(tab, "Retried 1 task");
     expect(tab.problems).toEqual([]);
   });
 

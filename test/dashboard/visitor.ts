@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { onTestFinished } from "vitest";
 import { type Dashboard, type DashboardUser, dashboard } from "../../src/dashboard/index.ts";
+import type { ObjectHandle } from "../../src/index.ts";
 import { openInMemory } from "../../src/testing/index.ts";
 import { Patient } from "./fixtures/clinic.ts";
 
@@ -72,6 +73,11 @@ function fieldsOf(form: string, values: Record<string, string>): URLSearchParams
 
 export function senderOf(ops: Dashboard, user: DashboardUser = ADA): Send {
   return (path, init) => ops.fetch(new Request(`http://localhost${path}`, init), user);
+}
+
+/** A dashboard of the app, with some of its methods replaced. */
+export function withMethods(app: ObjectHandle, methods: Partial<ObjectHandle>): Dashboard {
+  return dashboard(Object.setPrototypeOf(app, Object.setPrototypeOf(methods, Object.getPrototypeOf(app))));
 }
 
 /** An app in memory with the patient 5, and its dashboard. `other` leads to one that shares only the app, like another process's. */

@@ -1,15 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { deferred } from "../../src/base/deferred.ts";
-import { dashboard } from "../../src/dashboard/index.ts";
-import { type ObjectHandle, PermanentError } from "../../src/index.ts";
-import { openClinic, senderOf, visit } from "./visitor.ts";
-
-/** A dashboard of the app, with some of its methods replaced. */
-function withMethods(app: ObjectHandle, methods: Partial<ObjectHandle>) {
-  Object.setPrototypeOf(app, Object.setPrototypeOf(methods, Object.getPrototypeOf(app)));
-  return senderOf(dashboard(app));
-}
+import { PermanentError } from "../../src/index.ts";
+import { openClinic, senderOf, visit, withMethods } from "./visitor.ts";
 
 test("failures are grouped, and a group is retried once although it fails again", async () => {
   const { app, go, other, logged } = await openClinic();
@@ -95,11 +88,12 @@ test("a scan that runs out of time says so, and continues where it was", async (
   const { app } = await openClinic();
   const step = async (after?: string) => ({ next: after === undefined ? await sleep(450, "more") : undefined });
   const counts = { waiting: 0, running: 0, failed: 3, errors: [{ error: "down", count: 3 }] };
-  const send = withMethods(app, {
+  const ops = withMethods(app, {
     queues: async () => ["mail", "sms"].map((name) => ({ name, pending: 1, failed: 7, isPaused: false, overdueMs: 0 })),
     scanTasks: async (_filter, options) => ({ items: [], ...(await step(options?.after)) }),
     countTasks: async (_filter, options) => ({ ...counts, ...(await step(options?.after)) }),
   });
+  const send = senderOf(ops);
   const [page, ofQueue] = await Promise.all([
     visit(send, "/tasks?error=down"),
     visit(send, "/retry-tasks?state=failed&queue=sms"),
@@ -114,12 +108,13 @@ test("a scan that runs out of time says so, and continues where it was", async (
 test("a long action outlasts its request, and shows its progress", async () => {
   const { app, go } = await openClinic();
   const end = deferred<undefined>();
-  const send = withMethods(app, {
+  const ops = withMethods(app, {
     purge(options) {
       options?.onProgress?.({ step: "replace", message: "replacing peer 2 of 3" });
       return end.promise;
     },
   });
+  const send = senderOf(ops);
   const progress = await (await visit(send, "/purge", undefined, false)).submit("Purge");
   for (const { text } of [progress, await visit(send, "/")]) expect(text).toContain("replacing peer 2 of 3");
   expect((await go(progress.path.slice(1))).text).toContain("another process");
