@@ -2,14 +2,16 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
+import { pathToFileURL } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { startEtcd } from "../../../src/etcd/index.ts";
 import { backup, type Objects, open, replicate, restore } from "../../../src/index.ts";
 import { exportLines } from "../../../src/object/data/export.ts";
 import { importLines } from "../../../src/object/data/import.ts";
 import { readObjects } from "../../../src/object/data/stored-objects.ts";
+import { compiled } from "../../built/compiled.ts";
 import { all } from "../many/classes.ts";
-import { ONCE, PATIENT, Patient, QUIET, unavailable } from "./classes.ts";
+import { ONCE, PATIENT, Patient, QUIET, unavailable } from "./common.ts";
 
 type App = Objects<{ Patient: typeof Patient }>;
 
@@ -45,7 +47,9 @@ async function repairOutage(server: App, operator: App): Promise<void> {
 test("an attached app repairs an outage", async () => {
   const options = { ...QUIET, directory: newFolder(), peers: 1, attach: true } as const;
   await using server = await open({ Patient }, options);
-  await using operator = await open({ Patient }, options);
+  // Classes that are given directly would replace those of the server, as in a hot reload.
+  const module = pathToFileURL(compiled("test/object/work/fixtures/patient.ts"));
+  await using operator = await open<{ Patient: typeof Patient }>(module, { ...options, runTimers: false });
   await repairOutage(server, operator);
 });
 

@@ -7,7 +7,7 @@ import { readSlot } from "../../../src/object/store/timers.ts";
 import { openInMemory } from "../../../src/testing/index.ts";
 import { all } from "../many/classes.ts";
 import { MemoryCluster, poseAsFormat7 } from "../memory-cluster.ts";
-import { HOUR_MS, numbers, ONCE, PATIENT, Patient, QUIET, unavailable } from "./classes.ts";
+import { HOUR_MS, numbers, ONCE, PATIENT, Patient, QUIET, unavailable } from "./common.ts";
 
 const SMS = { queue: "sms" };
 const start = () => openInMemory({ Patient }, { ...QUIET, now: new Date("2026-12-24T10:00Z") });
@@ -53,9 +53,9 @@ describe("lists", () => {
     await app.Patient.get("5").plan({ in: 0, ...ONCE });
     await app.clock.idle();
     expect(await all(app.listTimers())).toMatchObject([
-      { error: "Error: no phone", stack: expect.stringContaining("classes.ts") },
+      { error: "Error: no phone", stack: expect.stringContaining("patient.ts") },
     ]);
-    expect(await app.cancelTimers({ error: "classes.ts" })).toBe(0);
+    expect(await app.cancelTimers({ error: "patient.ts" })).toBe(0);
   });
 
   test("an input that cannot be decoded is listed with its stored data", async () => {
