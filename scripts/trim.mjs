@@ -10,6 +10,16 @@ const paths = readdirSync(dist, { recursive: true }).map((name) => resolve(dist,
 const modules = paths.filter((path) => path.endsWith(".js"));
 const declarations = paths.filter((path) => path.endsWith(".d.ts"));
 
+/** Indents with tabs, as the bundles do, which saves over 100 kB. The text of template literals stays as it is. */
+function withTabs(code) {
+  const texts = [];
+  const onToken = (token) => token.type.label.toLowerCase().endsWith("template") && texts.push(token);
+  parse(code, { ecmaVersion: "latest", sourceType: "module", onToken });
+  return code.replace(/^(?: {4})+/gm, (spaces, at) =>
+    texts.some(({ start, end }) => start <= at && at < end) ? spaces : "\t".repeat(spaces.length / 4),
+  );
+}
+
 /** The compiler's `removeComments` would also remove the doc comments of declarations, and the hints for bundlers. */
 function withoutComments(code) {
   const comments = [];
@@ -34,7 +44,7 @@ function importsOf(file, extension) {
   return [...specifiers].map(([, path]) => resolve(dirname(file), path + extension));
 }
 
-for (const file of modules) writeFileSync(file, withoutComments(readFileSync(file, "utf8")));
+for (const file of modules) writeFileSync(file, withTabs(withoutComments(readFileSync(file, "utf8"))));
 
 const imported = new Set(modules.flatMap((file) => importsOf(file, ".js")));
 for (const file of modules) {
