@@ -11,8 +11,9 @@ import { ADA } from "./visitor.ts";
 
 // Each function mounts a dashboard as the guide does, until the end of the test, and returns the server's origin.
 
+const require = createRequire(import.meta.url);
 /** It has no types of its own. */
-export const express = createRequire(import.meta.url)("express");
+export const express = require("express");
 
 async function serve(listener: RequestListener): Promise<string> {
   const server = createServer(listener).listen(0, "127.0.0.1");
