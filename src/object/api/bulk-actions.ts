@@ -12,7 +12,8 @@ import { receiptKeyOf } from "../runner/idempotency.ts";
 import type { Served } from "../serving/serve.ts";
 import type { TaskAction } from "../store/protocol.ts";
 import type { BulkAnswer, BulkItem, BulkStep, Selected, Selection, WorkFilter } from "../store/work-protocol.ts";
-import { parseBulkFilter, type WorkConditions, type WorkKind } from "./work-filters.ts";
+import { warnOfMisspeltClass, warnOfMisspeltQueue } from "./misspelt-names.ts";
+import { parseBulkFilter, type TaskFilter, type TimerFilter, type WorkKind } from "./work-filters.ts";
 import { type Limits, requireWorkFormat } from "./work-scans.ts";
 
 /** The options of a bulk action. `timeoutMs` applies to each step. After an error or an abort, the earlier steps stay. */
@@ -48,7 +49,7 @@ export async function runBulkAction(
   served: Served,
   action: TaskAction,
   kind: WorkKind,
-  conditions: WorkConditions,
+  conditions: TaskFilter & TimerFilter,
   options: BulkOptions,
 ): Promise<number> {
   const method = `${action}${kind === "task" ? "Tasks" : "Timers"}`;
@@ -76,6 +77,11 @@ export async function runBulkAction(
     const items = popStep(remaining);
     progress = await take(items, progress.count, remaining.length === 0);
     onProgress(progress.count);
+  }
+  if (progress.count === 0) {
+    const { queue, class: className, origin } = conditions;
+    for (const name of [className, origin?.class]) if (name !== undefined) warnOfMisspeltClass(served, method, name);
+    if (queue !== undefined) await warnOfMisspeltQueue(served, method, queue, limits);
   }
   return progress.count;
 }

@@ -9,6 +9,7 @@ import { callBuiltin } from "../executor/stubs.ts";
 import { checkQueue } from "../methods/plan-task.ts";
 import type { Served } from "../serving/serve.ts";
 import { oldOwner } from "../store/format-errors.ts";
+import { warnOfMisspeltQueue } from "./misspelt-names.ts";
 import type { Limits } from "./work-scans.ts";
 
 /** A queue that has tasks or is paused. */
@@ -49,4 +50,6 @@ export async function changePause(
   const isKnown = await callBuiltin<true | undefined>(served, action, checkQueue(queue, "queue"), options);
   // After a hot reload, the executor may be that of an earlier flotilla, which ignores the operation.
   if (!isKnown) throw oldOwner("pauses of queues");
+  const { idempotencyKey, by, ...limits } = options;
+  await warnOfMisspeltQueue(served, `${action}Queue`, queue, limits);
 }
