@@ -33,6 +33,8 @@ export interface Preview {
   /** The label of the button; undefined if there is nothing to do. */
   readonly confirm: string | undefined;
   readonly isDestructive?: boolean;
+  /** Further parameters for `run`. */
+  readonly query?: Query;
 }
 
 export interface Execution {

@@ -32,16 +32,24 @@ export const call: Action = {
     const effect = info.reads.includes(method)
       ? "The method only reads."
       : "The method runs once, with all its effects. This cannot be undone.";
+    const exists = await objects.exists(id, READ);
     const content = [
-      html`<p>${effect} ${!(await objects.exists(id, READ)) && "The object does not exist, so the call may create it."}</p>`,
+      html`<p>${effect} ${!exists && "The object does not exist, so the call may create it."}</p>`,
       card("Arguments", rows.length > 0 && table([], rows, "pairs")),
     ];
-    return { title: `Call ${method}() of ${title}?`, content, confirm: "Call" };
+    return {
+      title: `Call ${method}() of ${title}?`,
+      content,
+      confirm: "Call",
+      query: { existed: exists ? 1 : undefined },
+    };
   },
 
   async run(context, { input, idempotencyKey }) {
     const { objects, id, title } = objectIn(context);
     const method = methodIn(context);
+    if (context.params.has("existed") && !(await objects.exists(id, READ)))
+      throw new HttpError(409, `${title} no longer exists. To create it again, review the call once more.`);
     const object = objects.get(id, { by: context.by, idempotencyKey });
     const result = await object[method]?.(...argumentsIn(input)).catch((error: unknown) => {
       throw codeOf(error) ? error : new HttpError(422, `${method}() threw, and changed nothing: ${messageOf(error)}`);

@@ -49,11 +49,11 @@ async function formPage(context: Context, action: Action, input: URLSearchParams
 }
 
 async function previewPage(context: Context, action: Action, input: URLSearchParams): Promise<Response> {
-  const { title, content, confirm, isDestructive } = await action.preview(context, input);
+  const { title, content, confirm, isDestructive, query } = await action.preview(context, input);
   const back = link(context, action.back(context), "Back", "button");
   const form = postForm(
     context,
-    [action.name, { ...Object.fromEntries(context.params), counted: undefined }],
+    [action.name, { ...Object.fromEntries(context.params), ...query, counted: undefined }],
     [
       carried(Object.fromEntries(input)),
       buttons(html`<button class="primary ${isDestructive && "danger"}">${confirm}</button>`, back),

@@ -6,6 +6,7 @@ import { expected, parseBigInt, parseDate, parseJson, parseNumber } from "./valu
 // An index never converts types, and a form has only text. So the index is asked which meaning of a text it holds.
 
 const EARLIEST = new Date(-8.64e15);
+const DAY_MS = 86_400_000;
 const PARSERS: readonly ((text: string) => unknown)[] = [
   (text) => text,
   (text) => text.trim(),
@@ -39,6 +40,17 @@ function rangeOfType(key: IndexValue): RangeOptions {
   return { from: false, to: Number.NEGATIVE_INFINITY };
 }
 
+/** The ranges that a date without a time may mean: of Dates, and of milliseconds. */
+function rangesOfDay(text: string): RangeOptions[] {
+  const from = meaningsOf(text).find((key) => key instanceof Date);
+  if (from === undefined || !/^\d+-\d+-\d+$/.test(text.trim())) return [];
+  const end = from.getTime() + DAY_MS;
+  return [
+    { from, to: new Date(end) },
+    { from: from.getTime(), to: end },
+  ];
+}
+
 /** The query that the parameters `key0`, `key1` and so on, `from` and `to` describe. */
 export async function rangeIn(params: URLSearchParams, objects: AnyObjects, index: IndexInfo): Promise<RangeOptions> {
   const where: IndexValue[] = [];
@@ -48,11 +60,15 @@ export async function rangeIn(params: URLSearchParams, objects: AnyObjects, inde
     for (const key of meaningsOf(text)) if (await hasAny(rangeOf(key))) return key;
     return undefined;
   };
+  const conditions = [...index.fields.map((_, at) => `key${at}`), "from", "to"];
   for (const [at, field] of index.fields.entries()) {
     const text = params.get(`key${at}`);
     if (text === null) continue;
     if (where.length < at)
       throw new HttpError(400, `To search by ${field}, fill in ${index.fields[where.length]} too.`);
+    // Only the last condition can be a range.
+    if (conditions.findLast((name) => params.has(name)) === `key${at}`)
+      for (const day of rangesOfDay(text)) if (await hasAny(day)) return { where, ...day };
     const key = await choose(text, (meaning) => ({ where: [...where, meaning] }));
     where.push(key === undefined ? text : key);
   }

@@ -51,10 +51,15 @@ export function parseNumber(text: string): number {
   const trimmed = text.trim();
   if (!/^([+-]?((\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?|Infinity)|NaN)$/.test(trimmed))
     throw expected("a number such as 12.5", text);
-  const number = Number(trimmed);
-  if (/^[+-]?\d+$/.test(trimmed) && !Number.isSafeInteger(number) && String(number) !== trimmed)
-    throw expected("a number that needs no rounding (or choose BigInt)", text);
-  return number;
+  if (isTooLarge(trimmed)) throw expected("a number that needs no rounding (or choose BigInt)", text);
+  return Number(trimmed);
+}
+
+/** Whether a literal would become another integer, or overflow. */
+function isTooLarge(literal: string): boolean {
+  const number = Number(literal);
+  if (/^[+-]?\d+$/.test(literal)) return !Number.isSafeInteger(number) && String(number) !== literal;
+  return /\d/.test(literal) && !Number.isFinite(number);
 }
 
 export function parseBigInt(text: string): bigint {
@@ -76,11 +81,20 @@ export function parseDate(text: string): Date {
 }
 
 export function parseJson(text: string): unknown {
+  let value: unknown;
   try {
-    return JSON.parse(text);
+    value = JSON.parse(text);
   } catch (error) {
-    throw new HttpError(400, `This is not JSON: ${messageOf(error)}. A text needs double quotes.`);
+    throw new HttpError(400, `This is not JSON: ${messageOf(error)}. A text needs straight double quotes, as in "A7".`);
   }
+  // Node.js 20 does not give a reviver the source of a number.
+  const rounded = text
+    .replace(/\\./g, "")
+    .replace(/"[^"]*"/g, "")
+    .match(/-?\d[\d.eE+-]*/g)
+    ?.find(isTooLarge);
+  if (rounded !== undefined) throw expected("a number that needs no rounding", rounded);
+  return value;
 }
 
 export function parseList(text: string): unknown[] {

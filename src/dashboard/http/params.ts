@@ -15,8 +15,12 @@ export function queryOf(query: Query): string {
   return params.toString();
 }
 
+/** Escapes only the syntax of a query. Escaping all would triple the size of non-ASCII text. */
 export function encodeCarried(query: Query): string {
-  return Buffer.from(queryOf(query)).toString("base64url");
+  const pairs = Object.entries(query).map((pair) =>
+    pair.map((part = "") => String(part).replace(/[%&+=]/g, encodeURIComponent)).join("="),
+  );
+  return Buffer.from(pairs.join("&")).toString("base64url");
 }
 
 /** Parses a query or a form. A field that is filled in overrides a carried one, and an empty field is absent. */

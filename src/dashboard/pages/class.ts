@@ -40,7 +40,7 @@ export async function classPage(context: Context): Promise<Response> {
       ),
     index
       ? indexForm(context, name, index)
-      : searchForm(context, ["object", { class: name }], input("Id", "id", ""), "Open"),
+      : searchForm(context, ["object", { class: name, typed: 1 }], input("Id", "id", ""), "Open"),
     await loadCard("Objects", index ? findByIndex(context, name, index) : listIds(context, name)),
   );
 }

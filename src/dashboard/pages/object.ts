@@ -31,6 +31,9 @@ const MAX_ENTRIES = 20;
 export async function objectPage(context: Context): Promise<Response> {
   if (!context.params.has("id")) return redirect(context, ["objects", Object.fromEntries(context.params)]);
   const { info, objects, id, address, title } = objectIn(context);
+  // A pasted id often has spaces around it. That of a link is exact.
+  if (context.params.has("typed") && id !== id.trim() && !(await objects.exists(id, READ)))
+    return redirect(context, ["object", { ...address, id: id.trim() }]);
   const work = async (kind: WorkKind) =>
     workList(context, kind, address, await scanWork(context.app, kind, address, MAX_WORK));
   const [{ status, content }, ...cards] = await Promise.all([

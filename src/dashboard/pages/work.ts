@@ -12,7 +12,7 @@ const STATES = { Failed: "failed", Waiting: "waiting", Running: "running", All: 
 
 export async function workPage(context: Context, kind: WorkKind): Promise<Response> {
   const { app, params } = context;
-  const selection = selectionIn(params);
+  const selection = params.has("typed") ? await typedSelection(context) : selectionIn(params);
   const [found, tally, queue] = await Promise.all([
     scanWork(app, kind, selection, PAGE_SIZE, params.get("after") ?? undefined),
     countWork(app, kind, selection, params.get("counted")),
@@ -38,6 +38,18 @@ export async function workPage(context: Context, kind: WorkKind): Promise<Respon
     card("Most frequent errors", errorGroups(context, kind, selection, tally)),
     card(`Found ${formatTally(tally, kind.noun)}`, workList(context, kind, selection, found)),
   );
+}
+
+/** Drops the spaces around a name, unless a queue or class has them. */
+async function typedSelection({ app, params }: Context): Promise<Selection> {
+  const selection = { ...selectionIn(params) };
+  for (const field of ["queue", "class"] as const) {
+    const text = selection[field];
+    if (text === undefined || text === text.trim()) continue;
+    const known = field === "queue" ? await app.queues() : app.classes();
+    if (!known.some(({ name }) => name === text)) selection[field] = text.trim() || text;
+  }
+  return selection;
 }
 
 /** A queue can be paused here even while it is empty, and so is not on the overview. */
@@ -66,7 +78,10 @@ function filters(context: Context, kind: WorkKind, selection: Selection): Conten
     input("Failed since (UTC)", "from", "", "YYYY-MM-DD hh:mm"),
     input("Failed before (UTC)", "to", "", "YYYY-MM-DD hh:mm"),
   ];
-  return [searchForm(context, [kind.page, selection], fields, "Filter"), chips.length > 0 && buttons(chips)];
+  return [
+    searchForm(context, [kind.page, { ...selection, typed: 1 }], fields, "Filter"),
+    chips.length > 0 && buttons(chips),
+  ];
 }
 
 function errorGroups(context: Context, kind: WorkKind, selection: Selection, { errors, next }: Tally): Content {
