@@ -65,4 +65,13 @@ describe.skipIf(CHROMIUM === undefined)("in Chromium", () => {
     await server.close();
     await tab.until('document.querySelector(".stale")');
   });
+
+  test("a class's name stays whole beside many indexes on a phone", async () => {
+    const { app } = await openClinic();
+    const classes = app.classes().map((info) => ({ ...info, indexes: Array(4).fill(info.indexes).flat() }));
+    const methods: Partial<typeof app> = { classes: () => classes };
+    const { url } = await withMethods(app, methods).listen();
+    const tab = await browser.open(url, { width: 375 });
+    expect(await tab.evaluate(`document.querySelector('td a[href$="Patient"]').getClientRects().length`)).toBe(1);
+  });
 });

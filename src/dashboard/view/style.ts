@@ -70,6 +70,7 @@ article p { margin: 4px 0 0; }
 table { width: 100%; border-collapse: collapse; font-variant-numeric: tabular-nums; }
 th, td { padding: 9px 16px; text-align: left; vertical-align: baseline; }
 th { font-weight: 400; white-space: nowrap; }
+th:first-child { min-width: 120px; }
 td > .buttons { flex-wrap: nowrap; justify-content: end; }
 .pairs td:first-child { width: 150px; color: var(--muted); }
 article .pairs td { padding: 2px 12px 2px 0; font-size: 14px; }
