@@ -4,7 +4,7 @@ import { MAX_COUNTED_TIMERS } from "../store/timers.ts";
 import { counted, durationOf } from "./quantities.ts";
 import { type HealthProblem, warning } from "./report.ts";
 
-const FAILED_ADVICE = "They stay until you act. Look at their errors, fix the cause, and then retry or cancel them.";
+const FAILED_ADVICE = "Failed work stays until you act. Look at its error, fix the cause, and then retry or cancel it.";
 
 /** The problems of tasks and timers. @param now milliseconds since 1970. */
 export function* workProblems(backlog: Backlog, now: number, overdueMs: number): Generator<HealthProblem> {
