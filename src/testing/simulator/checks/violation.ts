@@ -1,4 +1,4 @@
-/** The names of the simulator's checks. docs/guides/simulating.md describes what is checked. */
+/** The names of the simulator's checks. docs/reference/simulator.md describes what is checked. */
 export type CheckName =
   | "election safety"
   | "one vote a term"
