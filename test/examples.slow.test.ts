@@ -24,10 +24,15 @@ async function temporaryFolder(): Promise<string> {
 }
 
 /** Starts an example that runs until it is ended. Resolves with the first line that has a URL. */
-async function serve(example: string, args: readonly string[] = [], nodeFlags: readonly string[] = []) {
+async function serve(
+  example: string,
+  args: readonly string[] = [],
+  nodeFlags: readonly string[] = [],
+  env: NodeJS.ProcessEnv = {},
+) {
   const child = spawn(process.execPath, [...nodeFlags, pathOf(example), ...args], {
     cwd: await temporaryFolder(),
-    env: { ...process.env, PORT: "0", OPS_PASSWORD: "secret" },
+    env: { ...process.env, PORT: "0", OPS_PASSWORD: "secret", ...env },
     stdio: ["ignore", "pipe", "inherit"],
   });
   onTestFinished(() => {
@@ -176,6 +181,35 @@ test("the tutorial's server answers a duplicate key with 409", async () => {
   const duplicate = await place("2");
   expect(duplicate.status).toBe(409);
   expect(await duplicate.json()).toMatchObject({ code: "ERR_DUPLICATE_KEY" });
+});
+
+test("going-live.ts guards its dashboard, ends after SIGTERM, and continues from its archive", async () => {
+  const folder = await temporaryFolder();
+  const ARCHIVE = join(folder, "archive");
+  const start = async (directory: string) => {
+    const served = await serve("going-live.ts", [], [], { ARCHIVE, DATA: join(folder, directory) });
+    const url = served.line.match(/http:[^"]+/)?.[0];
+    const add = async () => (await fetch(`${url}/carts/ada/bolt`, { method: "POST" })).json();
+    return { ...served, add, health: `${url}/ops/health.json` };
+  };
+  const first = await start("first");
+  expect(await first.add()).toBe(1);
+  const signIn = (login: string) => fetch(first.health, { headers: { Authorization: `Basic ${btoa(login)}` } });
+  expect((await fetch(first.health)).status).toBe(401);
+  expect((await signIn("admin:wrong")).status).toBe(401);
+  // A busy machine or a small disk causes a warning.
+  expect(await (await signIn("admin:secret")).json()).toMatchObject({
+    status: expect.stringMatching(/^(ok|warning)$/),
+  });
+  first.child.kill("SIGTERM");
+  expect(await first.exited).toBe(0);
+
+  const restore = [compiled("src/cli/main.ts"), "restore", ARCHIVE, join(folder, "second"), "--take-over"];
+  await promisify(execFile)(process.execPath, restore);
+  const second = await start("second");
+  expect(await second.add()).toBe(2);
+  second.child.kill("SIGINT");
+  expect(await second.exited).toBe(0);
 });
 
 test("the example opentelemetry.ts exports every metric that there is", async () => {

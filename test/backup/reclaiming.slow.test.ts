@@ -38,7 +38,6 @@ test.each([
     const writing = (async () => {
       while (!isDone) await app.Note.get("busy", PATIENT).write(String(++written));
     })();
-    // As in docs/guides/operations.md.
     const { supervisor } = app;
     for (const peer of supervisor.peers.values()) await peer.snapshot();
     for (const id of supervisor.configuration.voters) await supervisor.replacePeer(id);

@@ -260,7 +260,8 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
 
   /**
    * Settles this process's pending calls and leaves the cluster. If it is the owner, an attached process takes over.
-   * With `archive`, it first waits up to 5 seconds for the remaining commands to be sent. Further calls return the same promise.
+   * With `archive`, it first waits for the remaining commands to be sent: up to 4 seconds in the owner, and up to 5 in
+   * an attached process. Further calls return the same promise.
    * @throws RaftError as `Supervisor.stop` does.
    */
   stop(): Promise<void> {

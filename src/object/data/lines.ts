@@ -7,7 +7,7 @@ import type { Task, Timer } from "../store/protocol.ts";
 import type { Handout } from "../store/rates.ts";
 import type { Json } from "../values/format.ts";
 
-// The lines of an export. docs/guides/object-data.md describes them to users. This is a stored format: add, never change.
+// The lines of an export. docs/reference/export-format.md describes them to users. This is a stored format: add, never change.
 
 /**
  * Format 9 lacks pauses, `originId`, `failedAt` and `stack`,
