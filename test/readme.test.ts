@@ -7,13 +7,12 @@ function read(path: string): Promise<string> {
   return readFile(new URL(path, ROOT), "utf8");
 }
 
-/** The README and all pages of the manual. */
-const PAGES = [
-  "README.md",
-  ...(await readdir(new URL("docs/", ROOT), { recursive: true }))
-    .filter((name) => name.endsWith(".md"))
-    .map((name) => `docs/${name}`),
-];
+async function pagesIn(folder: string): Promise<string[]> {
+  const names = await readdir(new URL(folder, ROOT), { recursive: true });
+  return names.filter((name) => name.endsWith(".md")).map((name) => `${folder}/${name}`);
+}
+
+const PAGES = ["README.md", "CHANGELOG.md", ...(await pagesIn("docs")), ...(await pagesIn("examples"))];
 
 /** The paths of the project's code, each with a leading slash. A page may name a module by the end of its path. */
 const MODULES = (
@@ -71,19 +70,19 @@ test("docs/guides/testing.md begins with a suite that runs here, and shows its s
 });
 
 test("the archive's recipe is a part of examples/take-back.ts, which another test runs", async () => {
-  const blocks = codeBlocks(await read("docs/guides/archive.md"));
+  const blocks = codeBlocks(await read("examples/take-back.md"));
   expect(blocks).toHaveLength(1);
   for (const block of blocks) expect(await read("examples/take-back.ts")).toContain(block);
 });
 
 test("the recipes for migrations are parts of examples/rename-field.ts, which another test runs", async () => {
-  const blocks = codeBlocks(await read("docs/guides/migrations.md"));
+  const blocks = codeBlocks(await read("docs/reference/migrations.md"));
   expect(blocks).toHaveLength(4);
   for (const block of blocks) expect(await read("examples/rename-field.ts")).toContain(block);
 });
 
 test("the recipes for history are parts of examples/history, which other tests run", async () => {
-  const blocks = codeBlocks(await read("docs/guides/history.md"));
+  const blocks = codeBlocks(await read("examples/history/README.md"));
   const files = ["bad-deploy", "bad-deploy", "mirror"];
   expect(blocks).toHaveLength(files.length);
   for (const [at, block] of blocks.entries()) expect(await read(`examples/history/${files[at]}.ts`)).toContain(block);
@@ -107,6 +106,7 @@ test("the table of errors has every code, and no other", async () => {
 
 test.each([
   ["guides/etcd.md", ["etcd.ts"]],
+  ["guides/going-live.md", ["going-live.ts"]],
   ["guides/lab.md", ["lab-rejoin.ts"]],
   ["guides/page.md", ["live-page.ts"]],
   ["guides/simulating.md", ["simulate.ts"]],
@@ -171,8 +171,8 @@ test("all metrics that the pages name exist", async () => {
   }
 });
 
-test("docs/reference/benchmarks.md names every benchmark, and no other", async () => {
-  const named = [...(await read("docs/reference/benchmarks.md")).matchAll(/^\| `(\w+)` +\|/gm)].map(([, name]) => name);
+test("docs/guides/benchmarking.md names every benchmark, and no other", async () => {
+  const named = [...(await read("docs/guides/benchmarking.md")).matchAll(/^\| `(\w+)` +\|/gm)].map(([, name]) => name);
   const { BENCHES } = await import("../src/cli/bench/benches.ts");
   expect(named).toEqual(BENCHES.map(({ name }) => name));
 });
