@@ -11,12 +11,12 @@ import { gateway, metricsGateway } from "./gateway/gateway.ts";
 import { limitsOf } from "./limits.ts";
 import { Alarms } from "./member/alarms.ts";
 import { AutoCompaction } from "./member/auto-compaction.ts";
+import { Compactor } from "./member/compactor.ts";
 import { Endpoints } from "./member/endpoints.ts";
 import { Front } from "./member/front.ts";
 import { Lessor } from "./member/lessor.ts";
 import { Member } from "./member/member.ts";
 import { MemberCalls } from "./member/member-calls.ts";
-import { Purger } from "./member/purger.ts";
 import type { ServeOptions } from "./options.ts";
 import { grpcMethods } from "./services/grpc-methods.ts";
 import { compactTo } from "./services/kv.ts";
@@ -64,13 +64,13 @@ export class Etcd {
     const budget = new Budget(limits);
     const tokens = new Tokens();
     const alarms = new Alarms();
-    const purger = new Purger();
+    const compactor = new Compactor();
     this.#endpoints = new Endpoints(supervisor, {
       address: this.#address,
       metricsAddresses: metricsAddresses(options.metricsUrls ?? [], tls !== undefined),
       advertise: options.advertise,
       createFront: (peer) => {
-        const member = new Member(supervisor, peer, limits, alarms, purger);
+        const member = new Member(supervisor, peer, limits, alarms, compactor);
         member.term = this.#term;
         const services = servicesOf(member, shared);
         const methods = grpcMethods(member, tokens, services);

@@ -1,7 +1,7 @@
 import type { StateWriter } from "./state-machine.ts";
 
 /** The keys of the methods behind the functions of this module. */
-export const ERASE: unique symbol = Symbol.for("flotilla.erase");
+export const BLIND_DELETE: unique symbol = Symbol.for("flotilla.erase");
 export const INSERT: unique symbol = Symbol.for("flotilla.insert");
 export const PUT_TEXT: unique symbol = Symbol.for("flotilla.putText");
 export const DEFER: unique symbol = Symbol.for("flotilla.defer");
@@ -11,19 +11,19 @@ export const DEFER: unique symbol = Symbol.for("flotilla.defer");
  * machines only, since nothing checks their preconditions.
  */
 export interface BuiltInWriter extends StateWriter {
-  [ERASE](key: string): void;
+  [BLIND_DELETE](key: string): void;
   [INSERT](key: string, value: unknown): void;
   [PUT_TEXT](key: string, text: string): void;
   [DEFER](write: (state: StateWriter) => void): void;
 }
 
-/** A blind delete. `delete` reads the store to report whether the key existed. */
-export function erase(state: StateWriter, key: string): void {
-  (state as BuiltInWriter)[ERASE](key);
+/** Deletes a key without a read. `delete` reads the store to report whether the key existed. */
+export function blindDelete(state: StateWriter, key: string): void {
+  (state as BuiltInWriter)[BLIND_DELETE](key);
 }
 
 /**
- * Like `put`, for a key that is known to be absent. If it is erased before the next write-back, the store never sees
+ * Like `put`, for a key that is known to be absent. If it is deleted before the next write-back, the store never sees
  * it.
  */
 export function insert(state: StateWriter, key: string, value: unknown): void {

@@ -1,7 +1,7 @@
 import { inspect } from "node:util";
 import { SortedKeys } from "../base/sorted-keys.ts";
 import { mergeChanges, type PagedTable, readRange } from "../base/sorted-records.ts";
-import { type BuiltInWriter, DEFER, ERASE, INSERT, PUT_TEXT } from "./built-in-writer.ts";
+import { BLIND_DELETE, type BuiltInWriter, DEFER, INSERT, PUT_TEXT } from "./built-in-writer.ts";
 import { decodeWithin, encode } from "./codec.ts";
 import type { StateRange, StateReader, StateWriter } from "./state-machine.ts";
 import { isWellFormed } from "./well-formed.ts";
@@ -132,7 +132,7 @@ export class Overlay {
       if (exists) this.#set(key, undefined);
       return exists;
     },
-    [ERASE]: (key) => {
+    [BLIND_DELETE]: (key) => {
       this.#check(key);
       this.#set(key, this.#inserted.has(key) ? null : undefined);
     },

@@ -5,9 +5,9 @@ import { limitsOf } from "../../src/etcd/limits.ts";
 import type { EtcdCommand } from "../../src/etcd/machine.ts";
 import { Alarms } from "../../src/etcd/member/alarms.ts";
 import { AutoCompaction } from "../../src/etcd/member/auto-compaction.ts";
+import { Compactor } from "../../src/etcd/member/compactor.ts";
 import { withIdleTimeout } from "../../src/etcd/member/idle-timeout.ts";
 import { Member } from "../../src/etcd/member/member.ts";
-import { Purger } from "../../src/etcd/member/purger.ts";
 import { decode, encode } from "../../src/etcd/proto/protobuf.ts";
 import { compactTo } from "../../src/etcd/services/kv.ts";
 import { Client, whole } from "../../src/etcd/transport/call.ts";
@@ -18,7 +18,7 @@ const ALL = { key: "\0", range_end: "\0" };
 
 async function startMember(): Promise<Member> {
   const supervisor = await startCluster({ peers: 1, machine: etcdMachine, durability: "process" });
-  return new Member(supervisor, await supervisor.leader(), limitsOf(), new Alarms(), new Purger());
+  return new Member(supervisor, await supervisor.leader(), limitsOf(), new Alarms(), new Compactor());
 }
 
 function connect(host: string): EtcdClient {
@@ -55,16 +55,16 @@ describe("a compaction", () => {
   it("does not purge under a reader that begins at a lagging member", async () => {
     const supervisor = await startCluster({ peers: 3, machine: etcdMachine, durability: "process" });
     const leading = await supervisor.leader();
-    const purger = new Purger();
+    const compactor = new Compactor();
     const [leader, lagging] = [leading, supervisor.peer(leading.id === "p1" ? "p2" : "p1")].map(
-      (peer) => new Member(supervisor, peer, limitsOf(), new Alarms(), purger),
+      (peer) => new Member(supervisor, peer, limitsOf(), new Alarms(), compactor),
     ) as [Member, Member];
     const status = (member: Member) => member.query("Status", new Uint8Array(), null);
     for (let round = 0; round < 3; round++) await leader.propose("Put", encode("PutRequest", { key: "k" }), null);
     await status(lagging);
     await supervisor.faults.isolate(lagging.peer.id);
     await leader.propose("Compact", encode("CompactionRequest", { revision: 4 }), null);
-    const purged = purger.purge(leader, 4);
+    const purged = compactor.purge(leader, 4);
     const { current, compacted, release } = await lagging.holdHistory(new AbortController().signal);
     expect(compacted).toBe(-1);
     await supervisor.faults.heal();

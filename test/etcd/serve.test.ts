@@ -4,8 +4,8 @@ import { Supervisor } from "../../src/actors/supervisor.ts";
 import { etcdMachine, serveEtcd, startEtcd } from "../../src/etcd/index.ts";
 import { limitsOf } from "../../src/etcd/limits.ts";
 import { Alarms } from "../../src/etcd/member/alarms.ts";
+import { Compactor } from "../../src/etcd/member/compactor.ts";
 import { Member } from "../../src/etcd/member/member.ts";
-import { Purger } from "../../src/etcd/member/purger.ts";
 import { encode } from "../../src/etcd/proto/protobuf.ts";
 import { startCluster } from "../actors/fixtures/cluster.ts";
 import { EtcdClient } from "./client.ts";
@@ -30,7 +30,7 @@ test("a write that watchers wait for makes their member ask the leader what is c
   const session = supervisor.session();
   vi.spyOn(supervisor, "session").mockReturnValue(session);
   const query = vi.spyOn(session, "query");
-  const member = new Member(supervisor, await supervisor.leader(), limitsOf(undefined), new Alarms(), new Purger());
+  const member = new Member(supervisor, await supervisor.leader(), limitsOf(undefined), new Alarms(), new Compactor());
   const put = () => member.propose("Put", encode("PutRequest", { key: "a" }), null);
   await put();
   expect(query).not.toHaveBeenCalled();

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
 import { WriteBackSchedule } from "../../src/actors/peer/write-back-schedule.ts";
-import { defer, erase, putText } from "../../src/machine/built-in-writer.ts";
+import { blindDelete, defer, putText } from "../../src/machine/built-in-writer.ts";
 import { encode } from "../../src/machine/codec.ts";
 import { Overlay, type StateTable } from "../../src/machine/overlay.ts";
 
@@ -186,7 +186,7 @@ describe("an overlay", () => {
     const overlay = new Overlay(table);
     const eraseKey = (isKept: boolean) =>
       overlay.change(
-        (state) => erase(state, "k"),
+        (state) => blindDelete(state, "k"),
         () => isKept,
       );
     eraseKey(false);

@@ -748,7 +748,7 @@ const OBJECTS: readonly Mutant[] = [
     "changes.splice(0, changes.length, ...commit.changes);",
   ]),
   mutant("object/store/object-rows.ts", "objects: removed rows stay in the store", [
-    "if (text.startsWith(REMOVED)) erase(state, prefix + key); else state",
+    "if (text.startsWith(REMOVED)) blindDelete(state, prefix + key); else state",
     "if (!text.startsWith(REMOVED)) state",
   ]),
   mutant("object/store/commit-leases.ts", "objects: a commit lease ends only by the log's time", [

@@ -18,10 +18,10 @@ import { Pause } from "../transport/pause.ts";
 import { ChangeReader } from "../watch/change-reader.ts";
 import { Feed } from "../watch/feed.ts";
 import type { Alarms } from "./alarms.ts";
+import type { Compactor } from "./compactor.ts";
 import type { Hold, Holds, Objection } from "./holds.ts";
 import { type UntimedOptions, withIdleTimeout } from "./idle-timeout.ts";
 import { fillGaps } from "./pages.ts";
-import type { Purger } from "./purger.ts";
 import { type BatchOptions, RequestBatcher } from "./request-batcher.ts";
 
 /**
@@ -58,7 +58,7 @@ export class Member {
   readonly idOf: (peer: PeerId) => bigint;
   readonly limits: Limits;
   readonly alarms: Alarms;
-  readonly purger: Purger;
+  readonly compactor: Compactor;
   readonly holds: Holds;
   readonly feed: Feed;
   /** On while the peer is paused. Everything at its port waits for the pause to end. */
@@ -81,13 +81,13 @@ export class Member {
   /** When the last write completed while there were watchers. */
   #wroteAt = Number.NEGATIVE_INFINITY;
 
-  constructor(supervisor: Supervisor, peer: Peer, limits: Limits, alarms: Alarms, purger: Purger) {
+  constructor(supervisor: Supervisor, peer: Peer, limits: Limits, alarms: Alarms, compactor: Compactor) {
     this.#supervisor = supervisor;
     this.peer = peer;
     this.limits = limits;
     this.alarms = alarms;
-    this.purger = purger;
-    this.holds = purger.holds;
+    this.compactor = compactor;
+    this.holds = compactor.holds;
     this.idOf = (id) => idOf(`${supervisor.cluster} ${id}`);
     this.ID = this.idOf(peer.id);
     this.#ids = encode("ResponseHeader", { cluster_id: idOf(supervisor.cluster), member_id: this.ID });
@@ -96,7 +96,7 @@ export class Member {
     this.#batcher = new RequestBatcher(this.#session);
     this.feed = new Feed(new ChangeReader(this.#session, peer.id));
     this.holds.objections.add(this.#objection);
-    purger.barriers.add(this.#barrier);
+    compactor.barriers.add(this.#barrier);
   }
 
   /** Whether the peer is a learner in the committed configuration. */
@@ -107,7 +107,7 @@ export class Member {
   /** To be called when the member's port has closed: purges no longer wait for it. */
   close(): void {
     this.holds.objections.delete(this.#objection);
-    this.purger.barriers.delete(this.#barrier);
+    this.compactor.barriers.delete(this.#barrier);
   }
 
   /** Whether the peer is the leader, or knows one. */

@@ -39,7 +39,7 @@ export function kvService(member: Member) {
       await authorize(member, user, "root");
       const { revision, physical } = decode("CompactionRequest", request);
       const response = await member.propose("Compact", request, user);
-      const purged = member.purger.purge(member, revision);
+      const purged = member.compactor.purge(member, revision);
       if (physical) await purged;
       else purged.catch(() => {});
       return response;
@@ -60,10 +60,10 @@ function txn(member: Member, request: Uint8Array, user: string, client: Client):
 /** Compacts the history up to a revision, as a client would, and purges it. @throws EtcdError */
 export async function compactTo(member: Member, revision: number): Promise<void> {
   await member.propose("Compact", encode("CompactionRequest", { revision }), null);
-  await member.purger.purge(member, revision);
+  await member.compactor.purge(member, revision);
 }
 
 /** Removes what was compacted. */
 export async function purge(member: Member): Promise<void> {
-  await member.purger.purge(member, (await member.revisions()).compacted);
+  await member.compactor.purge(member, (await member.revisions()).compacted);
 }

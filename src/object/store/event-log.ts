@@ -1,5 +1,5 @@
 import { invariant } from "../../base/errors.ts";
-import { erase } from "../../machine/built-in-writer.ts";
+import { blindDelete } from "../../machine/built-in-writer.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { consumersIn } from "./consumers.ts";
 import { EVENTS, eventKey, TIMED_SINCE } from "./keys.ts";
@@ -50,7 +50,7 @@ export function appendEvents(state: StateWriter, events: readonly StoredEvent[],
   const droppable = Math.min(first + events.length + EXTRA_DROPS, lastHandled(state, last));
   while (first <= droppable && (last - first >= MAX_EVENTS || (length > MAX_LENGTH && first <= before))) {
     length -= eventAt(state, first)[1].length;
-    erase(state, eventKey(first++));
+    blindDelete(state, eventKey(first++));
   }
   saveKept(state, [first, last, length]);
 }
@@ -63,7 +63,7 @@ export function dropEvents(state: StateWriter, time: number, limit: number): voi
     const event = eventAt(state, first);
     if (timeOf(state, event) > time) break;
     length -= event[1].length;
-    erase(state, eventKey(first));
+    blindDelete(state, eventKey(first));
   }
   saveKept(state, [first, last, length]);
 }

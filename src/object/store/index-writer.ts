@@ -1,4 +1,4 @@
-import { erase } from "../../machine/built-in-writer.ts";
+import { blindDelete } from "../../machine/built-in-writer.ts";
 import type { StateWriter } from "../../machine/state-machine.ts";
 import { entryOf, type Placement } from "../classes/index-key.ts";
 import { DUPLICATE, entryPrefix, INVALID, problemPrefix } from "./keys.ts";
@@ -49,7 +49,7 @@ class BlindWriter implements IndexWriter {
     if (problem !== undefined) this.#removeProblem(INVALID + id);
     else if (mayBeShared && this.#state.get(entry) !== id) this.#removeProblem(DUPLICATE + key + id);
     else {
-      erase(this.#state, entry);
+      blindDelete(this.#state, entry);
       const heir = mayBeShared ? firstDuplicate(this.#state, this.#problems, key) : undefined;
       if (heir === undefined) return;
       this.#removeProblem(DUPLICATE + key + heir);
@@ -67,7 +67,7 @@ class BlindWriter implements IndexWriter {
   }
 
   #removeProblem(key: string): void {
-    erase(this.#state, this.#problems + key);
+    blindDelete(this.#state, this.#problems + key);
     this.#count--;
   }
 }
@@ -124,7 +124,7 @@ export class RepairingWriter implements IndexWriter {
 
   /** Removes an entry that exists, or passes it on to a duplicate. */
   removeEntry(entry: string): void {
-    erase(this.#state, this.#entries + entry);
+    blindDelete(this.#state, this.#entries + entry);
     this.changes++;
     const heir = this.#index.unique ? firstDuplicate(this.#state, this.#problems, entry) : undefined;
     if (heir !== undefined) this.add(heir, { key: entry, isExclusive: true });

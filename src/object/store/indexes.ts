@@ -1,5 +1,5 @@
 import { invariant } from "../../base/errors.ts";
-import { erase } from "../../machine/built-in-writer.ts";
+import { blindDelete } from "../../machine/built-in-writer.ts";
 import { beginStep } from "../../machine/command-clock.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import type { IndexDefinition } from "../classes/index-definition.ts";
@@ -178,7 +178,7 @@ function sweep(state: StateWriter, { id }: StoredIndex): boolean {
   let count = 0;
   for (const [key] of state.entries({ prefix: indexPrefix(id) })) {
     if (count++ === STEP) return false;
-    erase(state, key);
+    blindDelete(state, key);
   }
   return true;
 }

@@ -1,4 +1,4 @@
-import { erase, putText } from "../../machine/built-in-writer.ts";
+import { blindDelete, putText } from "../../machine/built-in-writer.ts";
 import { beginStep } from "../../machine/command-clock.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { isWellFormed } from "../../machine/well-formed.ts";
@@ -24,7 +24,7 @@ export function writeRows(state: StateWriter, object: string, rows: Lines): void
   let count = 0;
   forEachLine(rows, (key, text) => {
     if (++count % ROWS_PER_STEP === 0) beginStep();
-    if (text.startsWith(REMOVED)) erase(state, prefix + key);
+    if (text.startsWith(REMOVED)) blindDelete(state, prefix + key);
     else state.put(prefix + key, text);
   });
 }
@@ -54,7 +54,7 @@ export function deleteRows(state: StateWriter, object: string): void {
   let count = 0;
   for (const [key] of state.entries({ prefix })) {
     if (++count % ROWS_PER_STEP === 0) beginStep();
-    erase(state, key);
+    blindDelete(state, key);
   }
 }
 

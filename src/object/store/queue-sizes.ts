@@ -1,4 +1,4 @@
-import { erase } from "../../machine/built-in-writer.ts";
+import { blindDelete } from "../../machine/built-in-writer.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { JOINED_QUEUES, QUEUE_PREFIX } from "./keys.ts";
 import { isPaused } from "./pauses.ts";
@@ -13,7 +13,7 @@ export function addToSizes(state: StateWriter, object: string, [morePending, mor
   const key = QUEUE_PREFIX + object;
   const [pending, failed] = (state.get(key) as QueueSizes | undefined) ?? [0, 0];
   const sizes: QueueSizes = [pending + morePending, failed + moreFailed];
-  if (sizes[0] === 0 && sizes[1] === 0 && !isPaused(state, object)) erase(state, key);
+  if (sizes[0] === 0 && sizes[1] === 0 && !isPaused(state, object)) blindDelete(state, key);
   else state.put(key, sizes);
 }
 
@@ -32,5 +32,5 @@ export function splitQueueSizes(state: StateWriter): void {
   const joined = state.get(JOINED_QUEUES) as (readonly [object: string, ...QueueSizes])[] | undefined;
   if (joined === undefined) return;
   for (const [object, ...sizes] of joined) if (sizes.some((size) => size !== 0)) addToSizes(state, object, sizes);
-  erase(state, JOINED_QUEUES);
+  blindDelete(state, JOINED_QUEUES);
 }

@@ -1,5 +1,5 @@
 import { invariant } from "../../base/errors.ts";
-import { erase, insert } from "../../machine/built-in-writer.ts";
+import { blindDelete, insert } from "../../machine/built-in-writer.ts";
 import { beginStep } from "../../machine/command-clock.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import type { Rate } from "../schedules/rate.ts";
@@ -33,7 +33,7 @@ export function declareRate(state: StateWriter, object: string, rate: Rate | nul
     state.put(RATE_PREFIX + object, { first: 0, end: 0, used: 0, ...before, max: rate.max, perMs: rate.perMs });
   else if (before !== undefined) {
     forgetUntil(state, object, before, Number.POSITIVE_INFINITY);
-    erase(state, RATE_PREFIX + object);
+    blindDelete(state, RATE_PREFIX + object);
   }
 }
 
@@ -76,7 +76,7 @@ function forgetUntil(state: StateWriter, object: string, rate: StoredRate, time:
     invariant(handout !== undefined, () => `the rate of ${object} lacks its handout ${first}`);
     const [at, attempts] = handout;
     if (at > time) break;
-    erase(state, handoutKey(object, first));
+    blindDelete(state, handoutKey(object, first));
     used -= attempts;
   }
   return { ...rate, first, used };

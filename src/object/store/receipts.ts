@@ -1,4 +1,4 @@
-import { erase } from "../../machine/built-in-writer.ts";
+import { blindDelete } from "../../machine/built-in-writer.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { EXPIRY_PREFIX, integerAt, RECEIPT_PREFIX, sortable } from "./keys.ts";
 import type { Receipt, Version } from "./protocol.ts";
@@ -8,7 +8,7 @@ const PAGE_LENGTH = 1 << 20;
 
 export function putReceipt(state: StateWriter, key: string, receipt: Receipt): void {
   const before = state.get(RECEIPT_PREFIX + key) as Receipt | undefined;
-  if (before !== undefined) erase(state, expiryKey(key, before));
+  if (before !== undefined) blindDelete(state, expiryKey(key, before));
   state.put(RECEIPT_PREFIX + key, receipt);
   state.put(expiryKey(key, receipt), key);
 }
@@ -27,10 +27,10 @@ export function putReceipts(state: StateWriter, receipts: ReadonlyMap<string, Re
 export function purgeReceipts(state: StateWriter, now: number, limit: number): void {
   let count = 0;
   for (const [expiry, keys] of state.entries({ prefix: EXPIRY_PREFIX, to: EXPIRY_PREFIX + sortable(now) })) {
-    erase(state, expiry);
+    blindDelete(state, expiry);
     for (const key of [keys].flat() as string[]) {
       const [expires = now] = (state.get(RECEIPT_PREFIX + key) as Receipt | undefined) ?? [];
-      if (expires < now) erase(state, RECEIPT_PREFIX + key);
+      if (expires < now) blindDelete(state, RECEIPT_PREFIX + key);
       count++;
     }
     if (count >= limit) return;

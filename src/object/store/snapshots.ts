@@ -2,10 +2,10 @@ import { fitted } from "../../base/memory-limit.ts";
 import { SortedKeys } from "../../base/sorted-keys.ts";
 import { mergeChanges } from "../../base/sorted-records.ts";
 import {
+  BLIND_DELETE,
   type BuiltInWriter,
+  blindDelete,
   DEFER,
-  ERASE,
-  erase,
   INSERT,
   insert,
   PUT_TEXT,
@@ -134,7 +134,7 @@ function observed(state: StateWriter, beforeWrite: (key: string) => void): State
     entries: (range) => state.entries(range),
     put: (key, value) => state.put(reported(key), value),
     delete: (key) => state.delete(reported(key)),
-    [ERASE]: (key) => erase(state, reported(key)),
+    [BLIND_DELETE]: (key) => blindDelete(state, reported(key)),
     [INSERT]: (key, value) => insert(state, reported(key), value),
     [PUT_TEXT]: (key, text) => putText(state, reported(key), text),
     [DEFER]: (write) => write(writer),

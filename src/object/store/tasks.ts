@@ -1,5 +1,5 @@
 import { detailsOf } from "../../base/thrown.ts";
-import { erase, insert } from "../../machine/built-in-writer.ts";
+import { blindDelete, insert } from "../../machine/built-in-writer.ts";
 import { beginStep } from "../../machine/command-clock.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { classIn, queueObject } from "../common/object-names.ts";
@@ -277,7 +277,7 @@ export class Tasks {
   }
 
   #remove(object: string, key: string, task: Task): void {
-    for (const [target] of callbacksOf(task)) erase(this.#state, callbackKey(target, key));
+    for (const [target] of callbacksOf(task)) blindDelete(this.#state, callbackKey(target, key));
     this.#set(object, key, null);
     if (task.due === null) this.#count(object).failed--;
     else this.#leave(object, task);
@@ -290,7 +290,7 @@ export class Tasks {
     const prefix = waitingPrefix(object, group);
     const [next] = this.#state.entries({ prefix, from: prefix + (this.#floors.get(prefix) ?? "") });
     if (next === undefined) {
-      erase(this.#state, groupKey(object, group));
+      blindDelete(this.#state, groupKey(object, group));
       this.#floors.delete(prefix);
     } else {
       setGroupFloor(this.#floors, prefix, next[0].slice(prefix.length));

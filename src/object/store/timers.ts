@@ -1,4 +1,4 @@
-import { erase, insert } from "../../machine/built-in-writer.ts";
+import { blindDelete, insert } from "../../machine/built-in-writer.ts";
 import { beginStep } from "../../machine/command-clock.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { classIn, QUEUE_MARK, SINGLETON } from "../common/object-names.ts";
@@ -103,12 +103,12 @@ export class Timers {
   replace({ object, name, storeKey, stored: before }: TimerSlot, timer: Timer | null, keptNumber?: number): void {
     const state = this.#state;
     if (before !== undefined) {
-      erase(state, indexKey(object, name, before));
+      blindDelete(state, indexKey(object, name, before));
       const held = this.#heldKey(object, before);
-      if (held !== undefined) erase(state, held);
+      if (held !== undefined) blindDelete(state, held);
     }
     if (timer === null) {
-      if (before !== undefined) erase(state, storeKey);
+      if (before !== undefined) blindDelete(state, storeKey);
       return;
     }
     this.#latest = (this.#latest ?? (state.get(TIMERS) as number | undefined) ?? 0) + 1;
@@ -152,7 +152,7 @@ export class Timers {
 export function cancelCallbacks(state: StateWriter, object: string): void {
   for (const [key] of state.entries({ prefix: callbackKey(object, "") })) {
     beginStep();
-    erase(state, key);
+    blindDelete(state, key);
   }
 }
 

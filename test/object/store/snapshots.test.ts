@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { defer, erase, insert, putText } from "../../../src/machine/built-in-writer.ts";
+import { blindDelete, defer, insert, putText } from "../../../src/machine/built-in-writer.ts";
 import { Overlay } from "../../../src/machine/overlay.ts";
 import type { StateWriter } from "../../../src/machine/state-machine.ts";
 import { VERSION } from "../../../src/object/store/keys.ts";
@@ -28,7 +28,7 @@ const WRITES = {
   putText: (state, key, value) => putText(state, key, value),
   insert: (state, key, value) => state.get(key) === undefined && insert(state, key, value),
   delete: (state, key) => state.delete(key),
-  erase: (state, key) => erase(state, key),
+  erase: (state, key) => blindDelete(state, key),
 } satisfies Record<string, (state: StateWriter, key: string, value: string) => unknown>;
 
 const keys = fc.constantFrom("", "a", "aa", "ab", "a\uffff", "b", "b\0", "\ud83d\ude00");
@@ -82,6 +82,6 @@ test("a snapshot is dropped when it is no longer read, replaced, or too large", 
   snapshots.hold("reader", reader);
   apply(() => {}, "next");
   expect([isHeld("at 120000"), isHeld("large")]).toEqual([false, true]);
-  apply((state) => erase(state, "large"), "last");
+  apply((state) => blindDelete(state, "large"), "last");
   expect(isHeld("large")).toBe(false);
 });

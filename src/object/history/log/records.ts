@@ -1,4 +1,4 @@
-import { erase } from "../../../machine/built-in-writer.ts";
+import { blindDelete } from "../../../machine/built-in-writer.ts";
 import type { StateReader, StateWriter } from "../../../machine/state-machine.ts";
 import { nameOf } from "../../common/object-names.ts";
 import {
@@ -43,9 +43,9 @@ export function withEntry(log: ClassLog, position: number, at: number): ClassLog
 
 export function removeEntry(state: StateWriter, className: string, id: string, position: number): void {
   const object = nameOf(className, id);
-  erase(state, historyKey(className, position));
-  erase(state, objectHistoryKey(object, position));
-  if (state.get(latestEntryKey(object)) === position) erase(state, latestEntryKey(object));
+  blindDelete(state, historyKey(className, position));
+  blindDelete(state, objectHistoryKey(object, position));
+  if (state.get(latestEntryKey(object)) === position) blindDelete(state, latestEntryKey(object));
 }
 
 /** About how many characters an entry has. */

@@ -1,4 +1,4 @@
-import { erase } from "../../../machine/built-in-writer.ts";
+import { blindDelete } from "../../../machine/built-in-writer.ts";
 import { beginStep } from "../../../machine/command-clock.ts";
 import type { StateReader, StateWriter } from "../../../machine/state-machine.ts";
 import { classIn, idIn } from "../../common/object-names.ts";
@@ -86,9 +86,9 @@ function removeErased(state: StateWriter, ledger: Ledger): Ledger {
       if (rows++ === STEP_ROWS) return { ...ledger, finished };
       removeEntry(state, classIn(object), idIn(object), integerAt(key, prefix.length));
     }
-    erase(state, erasureKey(++finished));
+    blindDelete(state, erasureKey(++finished));
     // A later erasure of the same object has replaced the tombstone, and still needs it.
-    if (latest === finished) erase(state, tombstoneKey(object));
+    if (latest === finished) blindDelete(state, tombstoneKey(object));
   }
   return { ...ledger, finished };
 }

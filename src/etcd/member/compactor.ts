@@ -20,10 +20,10 @@ interface Waiter {
 }
 
 /**
- * Removes compacted versions from the stores, in steps interleaved with other requests. Each cluster has one purger, so
+ * Removes compacted versions from the stores, in steps interleaved with other requests. Each cluster has one compactor, so
  * one purge runs at a time.
  */
-export class Purger {
+export class Compactor {
   readonly holds = new Holds();
   /** For each member, a function that resolves once it has applied all that is committed, or rejects after `timeoutMs`. */
   readonly barriers = new Set<(timeoutMs: number) => Promise<unknown>>();
