@@ -344,6 +344,8 @@ export class Archiver {
     if (waiters.length > 0 || isBehind) await sequence.check();
     const verified = waiters.length > 0 && isBehind ? sequence.verifyBase() : undefined;
     await this.#sendUpTo(target).finally(() => verified);
+    // `verifyBase` runs beside the uploads to save a round trip, so it may disconnect after they have ended. The waiters
+    // must then wait until the archive has been read again, and has what it lacked. Otherwise this makes no request.
     await this.#sendUpTo(target);
     log.hold(sequence.head?.lastIndex ?? 0);
     this.#caughtUpAt = began;
