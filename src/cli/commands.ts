@@ -1,8 +1,18 @@
 import { VERSION } from "../version.ts";
 import { printAnswer, UsageError } from "./usage.ts";
 
+/** The uses of flotilla, with their headings in the help. */
+const USES = {
+  app: "Embed it in an app",
+  test: "Test a cluster",
+  bench: "Run the benchmarks",
+  lab: "Write your own Raft",
+  etcd: "Use it with etcd",
+} as const;
+
 /** A subcommand of `flotilla`. */
 interface Command {
+  readonly use: keyof typeof USES;
   readonly summary: string;
   /** @returns the exit code. @throws UsageError for a mistake in the arguments. */
   readonly run: (args: string[]) => Promise<number>;
@@ -10,64 +20,78 @@ interface Command {
 
 // Commands are loaded lazily, so that `--help` is fast.
 const COMMANDS: Readonly<Record<string, Command>> = {
-  demo: {
-    summary: "runs five durable peers under load and faults, and checks all guarantees",
-    run: async (args) => (await import("./demo.ts")).demo(args),
-  },
-  lab: {
-    summary: "runs the tests of MIT's 6.5840 Raft lab, and prints their figures beside MIT's",
-    run: async (args) => (await import("./lab.ts")).lab(args),
-  },
-  etcd: {
-    summary: "serves etcd's v3 API on this machine, with etcd's own flags",
-    run: async (args) => (await import("./etcd.ts")).etcd(args),
-  },
-  simulate: {
-    summary: "simulates clusters with faults in virtual time, and checks every property of Raft",
-    run: async (args) => (await import("./simulate.ts")).simulateSeeds(args),
-  },
-  bench: {
-    summary: "measures flotilla on this machine, and compares it with the machine's limits and other programs",
-    run: async (args) => (await import("./bench.ts")).bench(args),
-  },
-  inspect: {
-    summary: "shows what is in the stores of a cluster, in a backup or in an archive, and whether it is sound",
-    run: async (args) => (await import("./inspect.ts")).inspect(args),
-  },
   objects: {
+    use: "app",
     summary: "shows the objects and timers of a cluster, a backup or an archive; exports and imports them",
     run: async (args) => (await import("./objects.ts")).objects(args),
   },
-  check: {
-    summary: "checks whether a history of clients' calls is linearizable",
-    run: async (args) => (await import("./check.ts")).check(args),
+  inspect: {
+    use: "app",
+    summary: "shows what is in the stores of a cluster, in a backup or in an archive, and whether it is sound",
+    run: async (args) => (await import("./inspect.ts")).inspect(args),
   },
   backup: {
+    use: "app",
     summary: "copies a running or stopped cluster, or the data of hosts in etcd, to one file",
     run: async (args) => (await import("./backup.ts")).backup(args),
   },
   restore: {
+    use: "app",
     summary: "creates a new cluster from a backup, an archive or a snapshot of etcd",
     run: async (args) => (await import("./restore.ts")).restore(args),
   },
-  move: {
-    summary: "moves a stopped cluster to an etcd cluster, where several hosts can share it, or back",
-    run: async (args) => (await import("./move.ts")).move(args),
-  },
   rebuild: {
+    use: "app",
     summary: "creates new stores for peers that have lost theirs; the cluster must be stopped",
     run: async (args) => (await import("./rebuild.ts")).rebuild(args),
   },
+  demo: {
+    use: "test",
+    summary: "runs five durable peers under load and faults, and checks all guarantees",
+    run: async (args) => (await import("./demo.ts")).demo(args),
+  },
+  simulate: {
+    use: "test",
+    summary: "simulates clusters with faults in virtual time, and checks every property of Raft",
+    run: async (args) => (await import("./simulate.ts")).simulateSeeds(args),
+  },
+  check: {
+    use: "test",
+    summary: "checks whether a history of clients' calls is linearizable",
+    run: async (args) => (await import("./check.ts")).check(args),
+  },
+  bench: {
+    use: "bench",
+    summary: "measures flotilla on this machine, and compares it with the machine's limits and other programs",
+    run: async (args) => (await import("./bench.ts")).bench(args),
+  },
+  lab: {
+    use: "lab",
+    summary: "runs the tests of MIT's 6.5840 Raft lab, and prints their figures beside MIT's",
+    run: async (args) => (await import("./lab.ts")).lab(args),
+  },
+  etcd: {
+    use: "etcd",
+    summary: "serves etcd's v3 API on this machine, with etcd's own flags",
+    run: async (args) => (await import("./etcd.ts")).etcd(args),
+  },
+  move: {
+    use: "etcd",
+    summary: "moves a stopped cluster to an etcd cluster, where several hosts can share it, or back",
+    run: async (args) => (await import("./move.ts")).move(args),
+  },
 };
+
+const SECTIONS = Object.entries(USES).map(([use, heading]) => {
+  const commands = Object.entries(COMMANDS).filter(([, command]) => command.use === use);
+  return [`${heading}:`, ...commands.map(([name, { summary }]) => `  ${name.padEnd(10)} ${summary}`)].join("\n");
+});
 
 const HELP = `flotilla: a Raft runtime made of actors
 
 Usage: flotilla <command> [options]
 
-Commands:
-${Object.entries(COMMANDS)
-  .map(([name, { summary }]) => `  ${name.padEnd(10)} ${summary}`)
-  .join("\n")}
+${SECTIONS.join("\n\n")}
 
 Options:
   --help     this text; after a command, the options of that command

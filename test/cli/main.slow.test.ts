@@ -44,10 +44,18 @@ function flotilla(...args: string[]): Promise<Ended> {
 }
 
 describe("flotilla", { timeout: LONG_MS }, () => {
-  test("--help names every command", async () => {
+  test("--help names every command under its use", async () => {
     const { code, out, err } = await flotilla("--help");
     expect({ code, err }).toEqual({ code: 0, err: "" });
-    expect(out).toContain("demo");
+    const sections = out.split("\n\n").map((section) => section.match(/^.+:$|(?<=^ {2})\w+/gm)?.join(" "));
+    expect(sections.filter(Boolean)).toEqual([
+      "Embed it in an app: objects inspect backup restore rebuild",
+      "Test a cluster: demo simulate check",
+      "Run the benchmarks: bench",
+      "Write your own Raft: lab",
+      "Use it with etcd: etcd move",
+      "Options:",
+    ]);
   });
 
   test("--version prints the package's version", async () => {
