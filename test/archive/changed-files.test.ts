@@ -156,3 +156,19 @@ test("a directory does not continue an archive whose last entry it has replaced 
   expect(second.conflict?.message).toContain(`has another entry ${tip.index} than this directory`);
   expect(await world.restore()).toBe(tip);
 });
+
+test("a writer notices that another segment has the number of its last one", async () => {
+  const { world, run, files } = await begin();
+  const name = await archive(world, run);
+  const segment = await filesOf(world).segment(Number(name.slice("log/".length)));
+  if (segment instanceof Error) throw segment;
+  const { number: _number, checksum: _checksum, batches, ...header } = segment;
+  // The base is still there and the next number is free, so only the checksum differs.
+  files.delete(name);
+  const payload = batches.map(({ bytes }) => bytes);
+  await filesOf(world).create(name, { ...header, writer: "another run" }, payload);
+  // The oracle has not seen that write, and would object to the conflict.
+  vi.spyOn(world.oracle, "lastSender", "get").mockReturnValue(undefined);
+  expect(await world.finish("archived()", world.archived(run))).toBe(false);
+  expect(run.conflict).toMatchObject({ code: "ERR_ARCHIVE_MISMATCH" });
+});

@@ -259,10 +259,8 @@ export class SimulatedPeer {
     const { world } = this.#environment;
     let onReply: ((reply: ChannelReply) => void) | undefined;
     const client = world.attach(process, (replies, at) => {
-      // The applied commands belong to the machine, which may change them.
-      const copies = replies.map((reply) => (reply.kind === "applied" ? structuredClone(reply) : reply));
       this.tell(() => {
-        for (const reply of copies) onReply?.(reply);
+        for (const reply of replies) onReply?.(reply);
       }, at);
     });
     const port: Port = {

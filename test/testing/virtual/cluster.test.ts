@@ -334,3 +334,22 @@ test("spawnCluster explains what to do with a class", async () => {
     await expect(spawnCluster({ machine } as never)).rejects.toThrow(/new URL.*simulateCluster/);
   }
 });
+
+test("an applied event has the command as it was proposed, although the machine changes it", async () => {
+  class Consuming extends Stateless {
+    apply({ items, bytes }: { items: number[]; bytes: Uint8Array }) {
+      bytes.fill(0);
+      return items.pop();
+    }
+  }
+  const command = () => ({ items: [1, 2], bytes: Uint8Array.of(3) });
+  await using cluster = await simulateCluster({ machine: Consuming, seed: 1, peers: 1 });
+  const events = cluster.events();
+  await cluster.propose(command());
+  let entry: unknown;
+  for await (const event of events) {
+    if (event.type === "applied") entry = event.entries.find(({ kind }) => kind === "command");
+    if (entry !== undefined) break;
+  }
+  expect(entry).toMatchObject({ command: command() });
+});
