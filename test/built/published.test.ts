@@ -16,7 +16,7 @@ test("the tests of kills, attach and the archive are chosen, and so is this one"
     "actors/attach/careless.slow",
     "object/many/open.slow",
     "archive/clusters.slow",
-    "cli/archive.slow",
+    "cli/archive",
     "built/published",
   ];
   expect(chosen).toEqual(expect.arrayContaining(expected.map((name) => join("test", `${name}.test.ts`))));

@@ -75,3 +75,28 @@ test("a subscriber gets the events of committed calls, in order", async () => {
   expect([first.value?.event, second.value?.event]).toEqual([{ amount: 1 }, { amount: 2 }]);
   await events.return?.();
 });
+
+test("a patch changes a field and its index", async () => {
+  await app.Order.get("mistyped").register("wrong@");
+  await app.Order.patch("mistyped", [{ path: ["email"], before: "wrong@", after: "right@" }]);
+  expect((await app.Order.find("byEmail", { where: ["right@"] })).items).toMatchObject([{ id: "mistyped" }]);
+});
+
+test("a repeated call with an idempotency key runs once", async () => {
+  for (let call = 0; call < 2; call++) await app.Account.get("keyed", { idempotencyKey: "deposit" }).add(3);
+  expect(await app.Account.get("keyed").total()).toBe(3);
+});
+
+test("the failed tasks of a queue are retried together", async () => {
+  const [attempted, sent] = [new Set<string>(), new Set<string>()];
+  const worker = await app.work("mail", (to: string) => {
+    if (attempted.has(to)) return void sent.add(to);
+    attempted.add(to);
+    throw new Error("the mail server is down");
+  });
+  for (const to of ["a", "b"]) await app.enqueue("mail", to, { retry: { attempts: 1 } });
+  let retried = 0;
+  await expect.poll(async () => (retried += await app.retryTasks({ queue: "mail" }))).toBe(2);
+  await expect.poll(() => sent).toEqual(new Set(["a", "b"]));
+  await worker.stop();
+});
