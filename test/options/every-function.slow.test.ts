@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { dashboard } from "../../src/dashboard/index.ts";
 import { serveEtcd, startEtcd } from "../../src/etcd/index.ts";
 import { Host, moveFromEtcd, moveToEtcd } from "../../src/hosts/index.ts";
 import { backup, enqueue, find, KeyValueMap, open, replicate, restore, Supervisor, schedule } from "../../src/index.ts";
@@ -21,6 +22,8 @@ const NOT_OPTIONS = [
   // Data. The ranges are also read while a command is applied, whose result must never change.
   /^(KeyValueMap|MemoryRecord)\.|^(StateReader|MemoryDisk|MachineTable|FrozenTable)\.\w+\(range\)/,
   /\((info|timer|source|configuration|stored|message|completion|model)\)/,
+  // The app's own objects, which may have any other properties.
+  /^Dashboard\.\w+\((request|user)\)/,
 ];
 
 /** Options whose values are objects of another kind. */
@@ -124,6 +127,33 @@ beforeAll(async () => {
       "ClassObjects.lastPosition(options)": (options) => app.Account.lastPosition(options),
       "ObjectHandle.enqueue(options)": (options) => app.enqueue("mail", 1, options),
       "ObjectHandle.work(options)": (options) => app.work("mail", () => {}, options),
+      "ObjectHandle.listTasks(filter)": (options) => app.listTasks(options).next(),
+      "ObjectHandle.scanTasks(filter)": (options) => app.scanTasks(options),
+      "ObjectHandle.scanTasks(options)": (options) => app.scanTasks({ state: "failed" }, options),
+      "ObjectHandle.countTasks(filter)": (options) => app.countTasks(options),
+      "ObjectHandle.countTasks(options)": (options) => app.countTasks({ state: "failed" }, options),
+      "ObjectHandle.retryTasks(filter)": (options) => app.retryTasks(options),
+      "ObjectHandle.retryTasks(options)": (options) => app.retryTasks({ state: "failed" }, options),
+      "ObjectHandle.cancelTasks(filter)": (options) => app.cancelTasks(options),
+      "ObjectHandle.cancelTasks(options)": (options) => app.cancelTasks({ state: "failed" }, options),
+      "ObjectHandle.listTimers(filter)": (options) => app.listTimers(options).next(),
+      "ObjectHandle.scanTimers(filter)": (options) => app.scanTimers(options),
+      "ObjectHandle.scanTimers(options)": (options) => app.scanTimers({ state: "failed" }, options),
+      "ObjectHandle.countTimers(filter)": (options) => app.countTimers(options),
+      "ObjectHandle.countTimers(options)": (options) => app.countTimers({ state: "failed" }, options),
+      "ObjectHandle.retryTimers(filter)": (options) => app.retryTimers(options),
+      "ObjectHandle.retryTimers(options)": (options) => app.retryTimers({ state: "failed" }, options),
+      "ObjectHandle.cancelTimers(filter)": (options) => app.cancelTimers(options),
+      "ObjectHandle.cancelTimers(options)": (options) => app.cancelTimers({ state: "failed" }, options),
+      "ObjectHandle.queues(options)": (options) => app.queues(options),
+      "ObjectHandle.health(options)": (options) => app.health(options),
+      "ObjectHandle.consumers(options)": (options) => app.consumers(options),
+      "ObjectHandle.pauseQueue(options)": (options) => app.pauseQueue("mail", options),
+      "ObjectHandle.resumeQueue(options)": (options) => app.resumeQueue("mail", options),
+      "ClassObjects.fields(options)": (options) => app.Account.fields("a", options),
+      "ClassObjects.patch(options)": (options) => app.Account.patch("a", [], options),
+      "dashboard(options)": (options) => dashboard(app, options),
+      "Dashboard.listen(options)": (options) => dashboard(app).listen(options),
       "enqueue(options)": (options) => app.Account.get("a").enqueue(options),
       "schedule(when)": (options) => app.Account.get("a").schedule(Object.assign({ in: 1 }, options)),
       "startEtcd(options)": (options) => startEtcd(options),
