@@ -1,6 +1,7 @@
 import { types } from "node:util";
 import { eachAfter } from "../base/each-after.ts";
 import { RaftError } from "../base/errors.ts";
+import type { Warn } from "../base/option-names.ts";
 import { headlineOf, isInstance } from "../base/thrown.ts";
 import { type Applied, answerQuery, applyCommand, applyEncoded, prepareQuery } from "../machine/apply.ts";
 import { decode, decodeWithin } from "../machine/codec.ts";
@@ -56,6 +57,8 @@ export class Replica {
   /** The state that is being built from the leader's snapshot. Undefined if there is none, or if building it failed. */
   #incoming: IncomingState | undefined;
   readonly #calls: Pick<MachineCalls, "enter" | "leave">;
+  /** Receives warnings about the state machine. */
+  readonly warn: Warn;
   #sessions = new Sessions();
   #lastApplied = 0;
   #lastTime = 0;
@@ -67,9 +70,18 @@ export class Replica {
   /** Whether the current entry was passed to the state machine. */
   #wasExecuted = false;
 
-  /** @param id the peer's name, for errors. */
-  constructor(id: PeerId, machine: StateMachine | DurableState, calls: Pick<MachineCalls, "enter" | "leave">) {
+  /**
+   * @param id the peer's name, for errors.
+   * @param warn see `DriverOptions.onWarning`.
+   */
+  constructor(
+    id: PeerId,
+    machine: StateMachine | DurableState,
+    calls: Pick<MachineCalls, "enter" | "leave">,
+    warn: Warn = () => {},
+  ) {
     this.#id = id;
+    this.warn = warn;
     this.#machine = machine;
     this.#durable = machine instanceof DurableState ? machine : undefined;
     this.#encoded = acceptsEncoded(machine) ? machine : undefined;

@@ -2,6 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { Outcome } from "../../base/deferred.ts";
 import type { ErrorData } from "../../base/error-data.ts";
 import type { RaftError } from "../../base/errors.ts";
+import type { Warn } from "../../base/option-names.ts";
 import type { ChannelReply, ChannelRequest, Consistency } from "../../client/protocol.ts";
 import type { Applied } from "../../machine/apply.ts";
 import { encodeResults } from "../../machine/codec.ts";
@@ -102,6 +103,11 @@ export interface DriverOptions {
   readonly onSnapshot: (info: SnapshotInfo, installed: boolean) => void;
   /** Called when the state machine's `snapshot` failed. The previous snapshot stays, and the log keeps growing. */
   readonly onSnapshotFailed: (error: RaftError) => void;
+  /**
+   * Receives warnings for the app. The app gets each message once for each start of the cluster, so a message should not
+   * name the peer. Default: they are dropped.
+   */
+  readonly onWarning?: Warn | undefined;
 }
 
 /** A write-back of the durable state that has begun. */
@@ -176,7 +182,7 @@ export class Driver {
       links: options.links,
     });
     const held = isDurable(machine) ? new DurableState(machine, store.machine) : machine;
-    this.#replica = new Replica(raft.id, held, calls);
+    this.#replica = new Replica(raft.id, held, calls, options.onWarning);
     this.hasher = new StateHasher({ freeze: () => this.#replica.freeze(), calls, now: this.#now });
     this.#replica.onNoop = (data, index) => this.hasher.onNoop(data, index);
     const reader = {

@@ -153,6 +153,7 @@ export class RunningPeer {
       onSnapshot: ({ index, bytes }, installed) => this.#report({ kind: "snapshot", index, bytes, installed }),
       onSnapshotFailed: (error) =>
         this.#report({ kind: "snapshot-failed", error: errorData(error, "ERR_MACHINE_THREW") }),
+      onWarning: (warning) => this.#report({ kind: "warning", warning: errorData(warning, warning.code) }),
       publish: () => this.#publish(),
       trace,
       createRaft: record?.createRaft,

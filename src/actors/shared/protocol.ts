@@ -93,6 +93,8 @@ export type PeerEvent =
   /** The peer has a new snapshot. */
   | { readonly kind: "snapshot"; readonly index: number; readonly bytes: number; readonly installed: boolean }
   | { readonly kind: "snapshot-failed"; readonly error: ErrorData }
+  /** See `DriverOptions.onWarning`. */
+  | { readonly kind: "warning"; readonly warning: ErrorData }
   /** Answers the oldest unanswered `snapshot`: with the last entry that the snapshot covers, or with its failure. */
   | { readonly kind: "snapshot-answer"; readonly answer: number | ErrorData }
   /** How long the fastest of its latest writes took; see timed-store.ts. */

@@ -75,6 +75,8 @@ export interface PeerLifecycleOptions {
   readonly onDisk?: (writeMs: number) => void;
   /** Called when its election timeout has changed. */
   readonly onBackoff?: (maxTimeoutMs: number) => void;
+  /** Called with each warning of its thread. */
+  readonly onWarning?: (warning: RaftError) => void;
   readonly emit: (event: EventData) => void;
   /** Called with the peer's answers to `ask`. */
   readonly onDigest?: (token: string, report: DigestReport) => void;
@@ -471,6 +473,9 @@ export class PeerLifecycle {
       }
       case "snapshot-failed":
         emit({ type: "snapshot-failed", peer: id, error: event.error });
+        break;
+      case "warning":
+        this.#options.onWarning?.(fromErrorData(event.warning));
         break;
       case "election-timeout":
         thread.electionTimeoutMs = event.maxMs;

@@ -6,6 +6,7 @@ import type { Writers } from "../../archive/writers.ts";
 import { NODE_CLOCK } from "../../base/clock.ts";
 import { type ErrorData, errorData } from "../../base/error-data.ts";
 import { RaftError } from "../../base/errors.ts";
+import { warnOnce } from "../../base/warn-once.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import type { PurgeState } from "../../client/purge.ts";
 import { adoptDirectories } from "../../directory/adopt-directories.ts";
@@ -89,6 +90,7 @@ class Supervision {
   readonly #verification: Verification | undefined;
   readonly #stops: PeerStops;
   readonly #backoffWarning: BackoffWarning;
+  readonly #warnOnce = warnOnce((warning) => this.#log("warn", warning));
   /** The feed of the relay, if processes may attach. */
   #relay: MessagePort | undefined;
   /** Undefined without the option `archive`, and until it is open. */
@@ -225,6 +227,7 @@ class Supervision {
       emit: (event) => void (this.#peers.has(id) && this.#emit(event)),
       onDisk: (writeMs) => this.#slowDisks.take(id, writeMs),
       onBackoff: (maxTimeoutMs) => this.#backoffWarning.take(maxTimeoutMs),
+      onWarning: this.#warnOnce,
       onDigest: (token, report) => this.scrubber.take(id, token, report),
     });
     this.#peers.set(id, peer);

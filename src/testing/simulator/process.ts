@@ -54,6 +54,7 @@ export interface ProcessOptions {
   readonly createRaft: RaftFactory | undefined;
   /** Default: it traces nothing, and a failed snapshot or restore is a violation. */
   readonly reports?: Reports | undefined;
+  readonly onWarning?: DriverOptions["onWarning"];
   readonly ambush?: RareCrashes | undefined;
   /** Called before each command is applied. */
   readonly onApply?: () => void;
@@ -151,6 +152,7 @@ export class Process implements Subject {
         reports?.onSnapshot(info, installed);
       },
       onSnapshotFailed: reports?.onSnapshotFailed ?? ((error) => options.checker.broken(this, error)),
+      onWarning: options.onWarning,
       trace: reports?.trace ?? false,
       createRaft,
     });

@@ -14,6 +14,7 @@ import { type CrashPoint, Killed } from "./crash-points.ts";
 import type { Draw } from "./draw.ts";
 import type { EventQueue } from "./event-queue.ts";
 import type { FlippedTable } from "./faults.ts";
+import { warningsAbout } from "./machine-warnings.ts";
 import type { Plan } from "./plan.ts";
 import { type ArmedCrash, Process, type Reports } from "./process.ts";
 import type { RareCrashes } from "./rare-crashes.ts";
@@ -178,6 +179,7 @@ export class SimPeer {
           preVotes: new PreVotes(),
           createRaft,
           reports: this.#options.reports,
+          onWarning: warningsAbout(createMachine),
           ambush,
           onApply: () => {
             this.#elapsed += this.applyMs;
