@@ -5,7 +5,7 @@ import { numberThat, optionsObject, parseStrictly } from "../options/parse-stric
 import { path } from "../options/schema.ts";
 import type { PeerId } from "../raft/message.ts";
 
-/** The cancellation and the timeout of a membership change or a leadership transfer. */
+/** The cancellation and the timeout of a membership change, a leadership transfer or `Supervisor.snapshot`. */
 export interface ChangeOptions {
   /** Rejects the call with `ERR_ABORTED` when it is aborted. */
   readonly signal?: AbortSignal | undefined;

@@ -163,7 +163,7 @@ export class OwnPeers implements Backend, PeerBackend {
     };
   }
 
-  /** Makes a change or a transfer. When it settles, `peers` and `configuration` show its effects. */
+  /** Makes a change, a transfer or a snapshot. When it settles, `peers` and `configuration` show its effects. */
   async change<Result>(
     options: ChangeOptions,
     call: (thread: Control<SupervisorApi>, limits: CallLimits) => Promise<Result>,

@@ -86,7 +86,8 @@ export class Peer {
 
   /**
    * Makes the peer take a snapshot of all that it has applied, and compact its log. If nothing was applied since the
-   * last snapshot, that one is kept.
+   * last snapshot, that one is kept. A follower may not have applied the latest commands yet; `Supervisor.snapshot` waits
+   * for those.
    * @returns the index of the last entry that the snapshot covers, once the snapshot is on disk and `status` shows it.
    * @throws RaftError `ERR_PEER_DOWN`, or `ERR_MACHINE_THREW` if the state machine threw.
    */

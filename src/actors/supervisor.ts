@@ -316,6 +316,23 @@ export class Supervisor extends BaseEngine implements Engine {
   }
 
   /**
+   * Makes every peer, learners too, take a snapshot with all commands that were acknowledged before the call, to any process
+   * and in any earlier run. A command whose outcome was unknown is in the snapshots too, or is never applied. So unless more is
+   * proposed, the next start replays no command, and may run a changed state machine.
+   *
+   * Commands continue meanwhile. It waits for a peer that is starting, lagging, paused or cut off.
+   * @returns the index of the last entry that all the snapshots cover, once they are on disk.
+   * @throws RaftError, after which the call may be repeated. The first three name the peer.
+   * - `ERR_PEER_DOWN` if a peer is stopped or given up, or exits during its snapshot,
+   * - `ERR_MACHINE_THREW` if the state machine's `snapshot` throws,
+   * - `ERR_TIMEOUT` after `timeoutMs`, or after 30 seconds without progress,
+   * - `ERR_INVALID_OPTION`, `ERR_ABORTED` or `ERR_STOPPED`.
+   */
+  snapshot(options: ChangeOptions = {}): Promise<number> {
+    return this.#backend.change(options, (thread, limits) => thread.call("snapshotCluster", limits));
+  }
+
+  /**
    * Resolves when the directory's files hold nothing that had left the state before the call, which also gives its disk space
    * back. It replaces each peer, learners too, with one that has a new id, and deletes the folders of former peers. With
    * `archive` it then uploads a base, so that retention removes the rest after {@link PurgeResult.archivedUntil}.

@@ -27,7 +27,10 @@ export type TestCluster<Machine extends AnyStateMachine | MachineClass = AnyStat
 export interface TestClusterOf<Machine extends AnyStateMachine>
   extends LabHelpers,
     AsyncDisposable,
-    Pick<Supervisor, "cluster" | "peers" | "peer" | "leader" | "faults" | "counters" | "events" | "metrics"> {
+    Pick<
+      Supervisor,
+      "cluster" | "peers" | "peer" | "leader" | "faults" | "counters" | "events" | "metrics" | "snapshot"
+    > {
   /** See `Supervisor.propose`. */
   propose<Result = ResultOf<Machine>>(command: CommandOf<Machine>, options?: ProposeOptions): Promise<Proposed<Result>>;
   /** See `Supervisor.query`. */

@@ -8,15 +8,12 @@ import type { Configuration } from "../../raft/entry.ts";
 import type { MembershipChange } from "../../raft/membership.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { describe, Leadership, type LeadershipOptions, unknownPeer } from "./leadership.ts";
-import { type Limits, Operation } from "./operation.ts";
+import { type Limits, Operation, stallMsOf } from "./operation.ts";
 import type { PeerLifecycle } from "./peer-lifecycle.ts";
 import { type NewPeer, Successions, type SuccessionsOptions } from "./successions.ts";
 
 export type { NewPeer };
 
-/** A step fails after this long without progress, or after `STALL_ELECTIONS` election timeouts if that is longer. */
-const STALL_MS = 30_000;
-const STALL_ELECTIONS = 20;
 /** How long a failed change delays its rejection, so that it is undone by then. Without a leader that takes longer. */
 const UNDO_MS = 3_000;
 /** How long a removed peer has to open its store, before its folder is kept as a damaged one. */
@@ -45,7 +42,7 @@ export interface MembershipOptions
   readonly deleteFolder: (id: PeerId) => Promise<void>;
   /** Stops a peer, removes it from `peers` and retires it. Idempotent. @returns the path of the kept folder. */
   readonly retire: (id: PeerId, keepFolder: boolean) => Promise<string | undefined>;
-  /** A number that changes while a peer receives or restores data. */
+  /** A number that changes while a peer receives, restores or writes data. */
   readonly progressOf: (id: PeerId) => number;
   /** Called when `configuration` has changed. */
   readonly onConfiguration: () => void;
@@ -242,6 +239,16 @@ export class Membership {
     });
   }
 
+  /** Runs a procedure that changes no member, and so waits for no other. */
+  runUnqueued<Result>(
+    name: string,
+    limits: Limits,
+    procedure: (operation: Operation) => Promise<Result>,
+  ): Promise<Result> {
+    const operation = this.#begin(name, limits, this.#stallMs);
+    return procedure(operation).finally(() => this.#finish(operation));
+  }
+
   /** Ends all procedures, and refuses further ones. Resolves when none of them is still running. */
   async stop(): Promise<void> {
     const message = "the supervisor was stopped";
@@ -251,7 +258,7 @@ export class Membership {
   }
 
   get #stallMs(): number {
-    return Math.max(STALL_MS, STALL_ELECTIONS * this.#options.settings.electionMs[1]);
+    return stallMsOf(this.#options.settings.electionMs);
   }
 
   /** Runs a procedure when the earlier ones of its queue are over. */

@@ -1,6 +1,10 @@
+import { type Clock, NODE_CLOCK, sleep } from "../../base/clock.ts";
 import { RaftError } from "../../base/errors.ts";
-import { clearTimeout, delay, MAX_TIMER_MS, performance, setTimeout } from "../../timers.ts";
+import { MAX_TIMER_MS } from "../../timers.ts";
 
+/** A step fails after this long without progress, or after `STALL_ELECTIONS` election timeouts if that is longer. */
+const STALL_MS = 30_000;
+const STALL_ELECTIONS = 20;
 /** The pause between two attempts grows by a millisecond each time, up to this. */
 const MAX_PAUSE_MS = 20;
 /**
@@ -19,10 +23,16 @@ export interface Limits {
 /** What an attempt is waiting for, as the end of "waiting for …". Undefined if it has succeeded. */
 export type Obstacle = string | undefined;
 
+/** How long an operation usually waits without progress, in a cluster with these election timeouts. */
+export function stallMsOf(electionMs: readonly [min: number, max: number]): number {
+  return Math.max(STALL_MS, STALL_ELECTIONS * electionMs[1]);
+}
+
 /** One run of a procedure in the supervisor's thread. It can be cancelled at any wait. */
 export class Operation {
   readonly #name: string;
   readonly #stallMs: number;
+  readonly #clock: Clock;
   readonly #onEnd = new Set<(error: RaftError) => void>();
   readonly #release: () => void;
   #error: RaftError | undefined;
@@ -32,15 +42,21 @@ export class Operation {
    * @param name what is being done, such as "adding p4".
    * @param stallMs how long {@link until} waits without progress.
    */
-  constructor(name: string, { signal, timeoutMs = Number.POSITIVE_INFINITY }: Limits, stallMs: number) {
+  constructor(
+    name: string,
+    { signal, timeoutMs = Number.POSITIVE_INFINITY }: Limits,
+    stallMs: number,
+    clock = NODE_CLOCK,
+  ) {
     this.#name = name;
     this.#stallMs = stallMs;
+    this.#clock = clock;
     const abort = () => this.end(new RaftError("ERR_ABORTED", `${name} was aborted`, { outcome: "unknown" }));
     const expire = () => this.end(this.#late(`did not finish within ${timeoutMs} ms`));
-    const timer = timeoutMs <= MAX_TIMER_MS ? setTimeout(expire, timeoutMs) : undefined;
+    const cancelTimer = timeoutMs <= MAX_TIMER_MS ? clock.after(timeoutMs, expire) : undefined;
     signal?.addEventListener("abort", abort);
     this.#release = () => {
-      clearTimeout(timer);
+      cancelTimer?.();
       signal?.removeEventListener("abort", abort);
     };
     if (signal?.aborted) abort();
@@ -87,14 +103,14 @@ export class Operation {
     let stalledMs = 0;
     for (let round = 1; ; round++) {
       this.check();
-      const began = performance.now();
+      const began = this.#clock.now();
       const awaited = await this.wait(Promise.resolve(attempt()));
       if (awaited === undefined) return;
       this.#awaited = awaited;
       if (stalledMs > this.#stallMs) throw this.#late(`made no progress for ${this.#stallMs} ms`);
-      await this.wait(delay(Math.min(round, MAX_PAUSE_MS)));
+      await this.wait(sleep(this.#clock, Math.min(round, MAX_PAUSE_MS)));
       const now = progress();
-      stalledMs = now === seen ? stalledMs + Math.min(performance.now() - began, MAX_COUNTED_MS) : 0;
+      stalledMs = now === seen ? stalledMs + Math.min(this.#clock.now() - began, MAX_COUNTED_MS) : 0;
       seen = now;
     }
   }

@@ -17,6 +17,7 @@ import type { PeerDirectory } from "../../directory/stored-cluster.ts";
 import { removeAbandoned } from "../../directory/temporary-folders.ts";
 import type { ClusterCondition } from "../../monitoring/cluster-condition.ts";
 import type { EventData } from "../../monitoring/cluster-event.ts";
+import { membersOf } from "../../raft/configurations.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { Fence } from "../../storage/lock/fence.ts";
 import { type ControlApi, serve } from "../../threads/control.ts";
@@ -34,6 +35,7 @@ import { firstRoster, type Slot } from "../transport/roster.ts";
 import { TYPE_CODES } from "../transport/wire.ts";
 import type { Archiving } from "./archiving.ts";
 import { BackoffWarning } from "./backoff-warning.ts";
+import { SNAPSHOTTING, type SnapshottedCluster, snapshotCluster } from "./cluster-snapshot.ts";
 import { claimsOf } from "./directory-claims.ts";
 import { FirstElection } from "./first-election.ts";
 import { FirstStart } from "./first-start.ts";
@@ -325,8 +327,11 @@ class Supervision {
     const chunks = [...this.#peers.keys()].map((to) =>
       links.arrived(links.link(id, to), TYPE_CODES.InstallSnapshotReply),
     );
-    const calls = new MachineCalls(this.#data.shared.calls, slot.position).count;
-    return chunks.reduce((sum, count) => sum + count, calls + this.#statusTable.status(id).lastIndex);
+    const { current, count } = new MachineCalls(this.#data.shared.calls, slot.position);
+    // A peer that is cut off may answer local queries forever.
+    const calls = current.call === "none" || current.call === "query" ? 0 : count;
+    const { lastIndex, lastApplied } = this.#statusTable.status(id);
+    return chunks.reduce((sum, arrived) => sum + arrived, calls + lastIndex + lastApplied);
   }
 
   /** Starts all peers. Resolves when a majority of the voters is up, and rejects when that has become impossible. */
@@ -428,6 +433,19 @@ class Supervision {
       archiving: this.#archiving,
       lastArchive: this.#writers?.lastUrl,
     });
+  }
+
+  /** See `Supervisor.snapshot`. */
+  snapshot(limits: Limits): Promise<number> {
+    const { membership } = this;
+    const cluster: SnapshottedCluster = {
+      members: () => membersOf(membership.configuration).filter((id) => this.#peers.has(id)),
+      statusTable: this.#statusTable,
+      leadership: membership.leadership,
+      snapshot: (id) => this.peer(id).snapshot(),
+      progressOf: (id) => this.#progressOf(id),
+    };
+    return membership.runUnqueued(SNAPSHOTTING, limits, (operation) => snapshotCluster(operation, cluster));
   }
 
   peer(id: PeerId): PeerLifecycle {
@@ -558,6 +576,7 @@ function api(supervision: Supervision) {
     replace: (id: PeerId, peer: NewPeer, limits: CallLimits) =>
       limited(limits, (it) => membership.replace(id, peer, it)),
     resize: (voters: number, limits: CallLimits) => limited(limits, (it) => membership.resize(voters, it)),
+    snapshotCluster: (limits: CallLimits) => limited(limits, (it) => supervision.snapshot(it)),
     purgeStep: (state: PurgeState, limits: CallLimits) => limited(limits, (it) => supervision.purger.step(state, it)),
     /** The relay says whether an attached process is read-only. */
     archived: (limits: CallLimits, onlyIfBehind: boolean, isReadOnly: boolean = data.settings.isReadOnly ?? false) =>

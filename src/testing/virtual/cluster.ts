@@ -1,4 +1,5 @@
 import type { Faults } from "../../actors/fault-control.ts";
+import type { ChangeOptions } from "../../actors/membership-options.ts";
 import { Peer } from "../../actors/peer-handle.ts";
 import { collectMetrics } from "../../actors/peer-metrics.ts";
 import type { Counters } from "../../actors/transport/network.ts";
@@ -110,6 +111,10 @@ class VirtualCluster extends BaseEngine {
     const wait = ({ resolve, reject }: Outcome<PeerId>) =>
       client.proposer.waitForLeader(options.signal).then(resolve, reject);
     return this.peer(await this.#looks.take("leader", () => awaited.hold(wait)));
+  }
+
+  snapshot(options: ChangeOptions = {}): Promise<number> {
+    return this.#backend.snapshotCluster(options);
   }
 
   counters(): Promise<Counters> {

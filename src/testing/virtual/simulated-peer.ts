@@ -56,6 +56,8 @@ export class SimulatedPeer {
   #up = deferred();
   #cancelSpawn = () => {};
   #isWatched = false;
+  /** Whether the peer has been started, and will be restarted if it has no process. */
+  #isWanted = false;
   /** The calls of `snapshot` that the current process has not answered. */
   readonly #snapshots = new Set<Outcome<number>>();
 
@@ -82,7 +84,7 @@ export class SimulatedPeer {
   }
 
   get isStarting(): boolean {
-    return this.#state.kind === "running" && this.#state.phase !== "up";
+    return this.#isWanted && this.#environment.statusTable.status(this.#peer.id).state === "down";
   }
 
   get electionTimeoutMs(): number | undefined {
@@ -91,6 +93,7 @@ export class SimulatedPeer {
 
   start(): Promise<void> {
     if (this.#state.kind !== "running") {
+      this.#isWanted = true;
       this.#restarter.renew();
       this.#spawn();
     }
@@ -102,6 +105,7 @@ export class SimulatedPeer {
   }
 
   async stop(): Promise<void> {
+    this.#isWanted = false;
     this.#restarter.cancel();
     if (this.isUp) this.#environment.inWorld(() => this.#peer.process?.driver.writeBack());
     this.#terminate("stop");
@@ -165,7 +169,7 @@ export class SimulatedPeer {
 
   /** The process has ended, or could not start. @param thrown undefined if that was requested. */
   onExit(thrown?: RaftError): void {
-    const { network, emit } = this.#environment;
+    const { network, emit, settings } = this.#environment;
     const { id: peer, starts } = this.#peer;
     const error = thrown && asReceived(thrown);
     // Each start opens the store, but a thread reports its incarnation only once it has loaded the state machine.
@@ -174,6 +178,7 @@ export class SimulatedPeer {
     const state = transition(this.#state, { kind: "exit", peer, code: 1, error, blame: (reason) => reason });
     this.#state = state;
     this.#peer.isPaused = false;
+    if (settings.restart === false) this.#isWanted = false;
     network.down(peer, incarnation);
     this.#setStatus("down");
     if (state.kind === "crashed" || state.kind === "failed") {

@@ -1,8 +1,11 @@
 import type { Faults } from "../../actors/fault-control.ts";
+import { type ChangeOptions, parseChangeOptions } from "../../actors/membership-options.ts";
 import { statusReport } from "../../actors/peer/status-report.ts";
 import type { PeerAction, PeerBackend } from "../../actors/peer-handle.ts";
 import { createStatusTable, type PeerStatus, StatusTable } from "../../actors/shared/status-table.ts";
+import { SNAPSHOTTING, type SnapshottedCluster, snapshotCluster } from "../../actors/supervision/cluster-snapshot.ts";
 import { Leadership } from "../../actors/supervision/leadership.ts";
+import { Operation, stallMsOf } from "../../actors/supervision/operation.ts";
 import { changeReach, WAKING_EVENTS } from "../../actors/supervision/peer-events.ts";
 import { PeerStops } from "../../actors/supervision/peer-stops.ts";
 import { ClientNetwork } from "../../actors/transport/client-network.ts";
@@ -14,6 +17,7 @@ import { errorData } from "../../base/error-data.ts";
 import { RaftError } from "../../base/errors.ts";
 import { unlessThrown } from "../../base/thrown.ts";
 import type { Call } from "../../client/call.ts";
+import { aborted } from "../../client/call-errors.ts";
 import type { Proposed, ProposeOptions, QueryOptions } from "../../client/call-options.ts";
 import { type Backend, Client, findPeer } from "../../client/client.ts";
 import { seedCommands, setCommandSeed } from "../../machine/command-clock.ts";
@@ -60,6 +64,7 @@ export class SimulatedPeers implements Backend, PeerBackend {
   readonly #draw: Draw;
   readonly #onViolation: (violation: unknown) => void;
   readonly #statusTable: StatusTable;
+  readonly #leadership: Leadership;
   readonly #stops: PeerStops;
   #isHalted = false;
 
@@ -118,7 +123,7 @@ export class SimulatedPeers implements Backend, PeerBackend {
       inWorld,
     };
     this.#peers = world.peers.map((peer) => ({ id: peer.id, peer: new SimulatedPeer(peer, environment) }));
-    const leadership = new Leadership({
+    this.#leadership = new Leadership({
       peers: new Map(this.#peers.map(({ id, peer }) => [id, peer])),
       statusTable,
       settings,
@@ -126,7 +131,7 @@ export class SimulatedPeers implements Backend, PeerBackend {
       emit,
       clock: time.background,
     });
-    this.#stops = new PeerStops(leadership, (id) => this.#peer(id));
+    this.#stops = new PeerStops(this.#leadership, (id) => this.#peer(id));
   }
 
   faults(): Faults {
@@ -164,6 +169,31 @@ export class SimulatedPeers implements Backend, PeerBackend {
   counters(): Counters {
     this.#checkRunning();
     return this.#links.counters();
+  }
+
+  /** See `Supervisor.snapshot`. */
+  async snapshotCluster(options: ChangeOptions): Promise<number> {
+    const limits = parseChangeOptions(options);
+    if (this.client.isStopped) throw new RaftError("ERR_STOPPED", "the supervisor was stopped");
+    if (limits.signal?.aborted) throw aborted(limits.signal);
+    const { peers, electionMs } = this.#settings;
+    const cluster: SnapshottedCluster = {
+      members: () => peers,
+      statusTable: this.#statusTable,
+      leadership: this.#leadership,
+      snapshot: (id) => this.#peer(id).snapshot(),
+      progressOf: (id) => this.status(id).lastIndex + this.status(id).lastApplied,
+    };
+    const operation = new Operation(SNAPSHOTTING, limits, stallMsOf(electionMs), this.time.clock);
+    try {
+      return await this.awaited.hold<number>(({ resolve, reject }) => {
+        this.#endQuiescence();
+        snapshotCluster(operation, cluster).then(resolve, reject);
+      });
+    } finally {
+      // The wait also ends when the world halts, and the procedure must not outlive it.
+      operation.end(new RaftError("ERR_STOPPED", "the cluster was stopped"));
+    }
   }
 
   /** The checks at the end of a run, for the peers that have applied the whole log. */

@@ -79,6 +79,27 @@ export const CLUSTER: Cases<TestCluster> = {
     expect(valuesOf("flotilla_peer_last_applied")).toContainEqual({ labels: { peer: leader.id }, value: index });
     expect(valuesOf("flotilla_network_requests_total")).toHaveLength(3);
   },
+  async snapshot({ cluster, follower }) {
+    const named = { message: expect.stringContaining(follower.id) };
+    await cluster.disconnect(follower.id);
+    const { index } = await cluster.propose("covered");
+    await rejects(cluster.snapshot({ timeoutMs: 500 }), "ERR_TIMEOUT", named);
+    const aborting = new AbortController();
+    const aborted = cluster.snapshot({ signal: aborting.signal });
+    aborting.abort();
+    await rejects(aborted, "ERR_ABORTED");
+    const [covered] = await Promise.all([cluster.snapshot(), cluster.connect(follower.id)]);
+    expect(covered).toBeGreaterThanOrEqual(index);
+    for (const peer of cluster.peers) {
+      expect(await peer.status()).toMatchObject({ snapshotIndex: covered, lastIndex: covered });
+    }
+    await cluster.propose("no snapshot");
+    const threw = { message: expect.stringMatching(/failed at p\d/), cause: { message: "cannot write" } };
+    await rejects(cluster.snapshot(), "ERR_MACHINE_THREW", threw);
+    await follower.stop();
+    await rejects(cluster.snapshot(), "ERR_PEER_DOWN", named);
+    await rejects(cluster.snapshot({ timeoutMs: -1 }), "ERR_INVALID_OPTION");
+  },
   async connected({ cluster }) {
     await cluster.disconnect("p2");
     expect(cluster.connected).toEqual(new Set(["p1", "p3"]));
@@ -173,7 +194,7 @@ export const CLUSTER: Cases<TestCluster> = {
     ]);
     expect([await events.next(), await events.next()]).toMatchObject([{ value: { type: "down" } }, { done: true }]);
     expect(await peer.status()).toMatchObject({ state: "down", role: "follower", lastApplied });
-    const calls = [cluster.propose(1), cluster.query(1), cluster.leader(), cluster.one(1, 1)];
+    const calls = [cluster.propose(1), cluster.query(1), cluster.leader(), cluster.one(1, 1), cluster.snapshot()];
     await Promise.all(calls.map((call) => rejects(call, "ERR_STOPPED", { outcome: "not-applied" })));
     const controls = [peer.start(), peer.snapshot(), cluster.faults.heal(), cluster.counters(), cluster.metrics()];
     await Promise.all(controls.map((call) => rejects(call, "ERR_STOPPED", { outcome: "unknown" })));
