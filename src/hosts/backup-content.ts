@@ -1,15 +1,9 @@
 import { RaftError } from "../base/errors.ts";
-import { type Batch, parseBatches, stampBatch } from "../raft/entry.ts";
-import {
-  type BackupEncoder,
-  type BackupHeader,
-  type BackupState,
-  INITIAL_STATE,
-} from "../storage/backup/backup-format.ts";
+import { type BackupEncoder, type BackupHeader, INITIAL_STATE } from "../storage/backup/backup-format.ts";
 import { wallNow } from "../timers.ts";
 import { VERSION } from "../version.ts";
-import { asText, decodeBatch, decodeJson, type Guard, type Layout, type Manifest } from "./layout.ts";
-import { type KeyValue, type Outline, type PrefixReader, readChunks, readLog } from "./stored-log.ts";
+import { asText, decodeJson, type Guard, type Layout, type Manifest } from "./layout.ts";
+import { type Outline, type PrefixReader, readChunks, readLog, stampLog } from "./stored-log.ts";
 
 /** The peers of a cluster that is created from the data in etcd. */
 const PEERS = ["p1", "p2", "p3"];
@@ -31,7 +25,7 @@ export async function contentOf(place: PrefixReader, outline: Outline): Promise<
   const manifest = outline.manifest && decodeJson<Manifest>(layout.manifest, outline.manifest.value);
   const { index, term, time, version, bytes } = manifest ?? INITIAL_STATE;
   const state = { index, term, time, version, bytes };
-  const batches = stampLog(await readLog(place, outline, manifest?.generation ?? 0), state, layout);
+  const batches = stampLog((await readLog(place, outline, manifest)).batches, state, layout);
   const lastIndex = batches.at(-1)?.lastIndex ?? index;
   const header: BackupHeader = {
     flotilla: VERSION,
@@ -39,6 +33,7 @@ export async function contentOf(place: PrefixReader, outline: Outline): Promise<
     cluster: guard.cluster,
     former: guard.past,
     peers: PEERS,
+    machineKinds: guard.kinds,
     currentTerm: batches.at(-1)?.term ?? term,
     // Without any entries, the new cluster starts like any other: with its configuration.
     ...(lastIndex === 0 ? { state: null, lastIndex: 1 } : { state, lastIndex }),
@@ -55,26 +50,6 @@ export async function contentOf(place: PrefixReader, outline: Outline): Promise<
       for (const batch of batches) for (const blocks of encoder.content("log", batch.bytes)) yield* blocks;
     },
   };
-}
-
-/**
- * Stamps the entries after a snapshot with the indexes, times and terms that the hosts gave them. A term that would
- * decrease is raised, since Raft forbids that: a generation may be lower than the terms that were moved to etcd.
- */
-function stampLog(log: readonly KeyValue[], state: BackupState, layout: Layout): Batch[] {
-  const batches: Batch[] = [];
-  let { index, term, time } = state;
-  for (const { key, value } of log) {
-    const stored = decodeBatch(key, value);
-    for (const batch of parseBatches(stored.entries)) {
-      term = Math.max(term, batch.term || layout.generationOf(key));
-      time = Math.max(time, stored.time, batch.time);
-      const stamped = stampBatch(batch.bytes, { firstIndex: index + 1, term, time });
-      batches.push(stamped);
-      index = stamped.lastIndex;
-    }
-  }
-  return batches;
 }
 
 function guardOf({ guard: found }: Outline, layout: Layout): Guard {

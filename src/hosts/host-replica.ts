@@ -5,11 +5,11 @@ import type { ChannelReply, ChannelRequest } from "../client/protocol.ts";
 import { blockedBy, type PurgeAnswer, type PurgeState } from "../client/purge.ts";
 import { encodeResults } from "../machine/codec.ts";
 import type { FormerCluster } from "../machine/command-clock.ts";
+import { type Kinds, overlap } from "../machine/kind-rules.ts";
 import { OBJECT_VERSIONS } from "../machine/offers.ts";
 import type { AppliedEntry } from "../monitoring/trace.ts";
 import { EntryReader, parseBatches, stampBatch } from "../raft/entry.ts";
 import type { PeerId } from "../raft/message.ts";
-import type { SnapshotInfo } from "../raft/snapshot-info.ts";
 import { Answerer } from "../replica/answerer.ts";
 import { Queries, type QueryBatch } from "../replica/queries.ts";
 import { describeApplied, type Replica } from "../replica/replica.ts";
@@ -18,8 +18,9 @@ import { type Etcd, is, isRefusal, REQUEST_TIMEOUT_MS, RetryingClient, refusalOf
 import { GenerationStarts } from "./generation-starts.ts";
 import { HeadReads } from "./head-reads.ts";
 import { HostLease } from "./host-lease.ts";
-import { join, lost, type StartPoint } from "./join.ts";
+import { join, lost } from "./join.ts";
 import { type Code, decodeBatch, decodeJson, type Guard, isSameCode, type Layout, type Manifest } from "./layout.ts";
+import { loadSnapshot, rehearse } from "./load-state.ts";
 import { LogReader, restored } from "./log-reader.ts";
 import { LogSizes } from "./log-sizes.ts";
 import { LogTime } from "./log-time.ts";
@@ -30,7 +31,7 @@ import { compactionRefused } from "./reclaim.ts";
 import { ResultDigest } from "./result-digest.ts";
 import { SnapshotSchedule } from "./snapshot-schedule.ts";
 import { SnapshotWriter } from "./snapshot-writer.ts";
-import { type KeyValue, Replaced, readChunks } from "./stored-log.ts";
+import { type KeyValue, Replaced, type StartPoint } from "./stored-log.ts";
 
 /** The id of the only client, the app's thread. */
 const APP = 1;
@@ -51,7 +52,10 @@ export interface HostReplicaOptions {
   readonly layout: Layout;
   readonly clock: Clock;
   readonly replica: Replica;
+  /** Creates a replica with another instance of the state machine; see `Takeover`. */
+  readonly spareReplica: (cluster: string, past?: readonly FormerCluster[]) => Promise<Replica>;
   readonly code: Code;
+  readonly kinds: Kinds;
   /** Writes back the changes of a durable state machine. */
   readonly writeBack: () => void;
   readonly compacts: boolean;
@@ -62,7 +66,7 @@ export interface HostReplicaOptions {
   /** Whether to report applied entries to the app. */
   readonly trace: boolean;
   readonly reply: (replies: readonly ChannelReply[]) => void;
-  /** The replica cannot continue. */
+  /** The replica was up, and cannot continue. */
   readonly onFailed: (error: unknown) => void;
   /** Called with the id of the replicated state machine, before any command is applied. */
   readonly onCluster: (cluster: string, past?: readonly FormerCluster[]) => void;
@@ -113,8 +117,8 @@ export class HostReplica {
   readonly #schedule: SnapshotSchedule;
   #guard: Guard | undefined;
   #generation = 0;
-  /** The last generation in which a host or a snapshot had other batches. A snapshot of a later one settles that. */
-  #disputed = -1;
+  /** A snapshot of a later generation than this is needed: hosts had other batches, or one with newer code has asked. */
+  #wantedAfter = -1;
   /** See {@link Report}. */
   #joined = 0;
   #knowsTime = false;
@@ -200,6 +204,7 @@ export class HostReplica {
     this.#snapshots = new SnapshotWriter({
       ...shared,
       replica,
+      batches: () => this.#reader.batches,
       compacts: options.compacts,
       confirm: async () => {
         await this.#presence.requestReports().catch(() => {});
@@ -221,31 +226,20 @@ export class HostReplica {
    * @throws RaftError if the prefix holds something else, or the state of newer code; EtcdError.
    */
   async begin(): Promise<void> {
-    const { id, layout, host, code, clock, cluster } = this.#options;
-    for (let isMember = false; ; isMember = true) {
-      const start = await join({ requests: this.#requests, layout, clock, host, code, cluster });
-      if (!isMember) {
-        this.#joined = start.outline.revision;
-        await this.#membership.begin();
-        // Only now, because a new state machine needs an empty prefix.
-        this.#presence.publish();
-      }
-      try {
-        await this.#load(start);
-        break;
-      } catch (error) {
-        if (error instanceof Replaced) continue;
-        // Remove this host's key, so that the previous code can be restarted immediately.
-        await this.#membership.end();
-        throw error;
-      }
+    try {
+      await this.#join();
+      await this.#exchangeReports();
+    } catch (error) {
+      this.#stop(error);
+      // Remove this host's key, so that the previous code can be restarted immediately.
+      await this.#membership.end();
+      throw error;
     }
-    await this.#exchangeReports();
     this.#isUp = true;
     this.#requests.outlastsDenial = true;
     this.#quota.update();
     this.#replies.addClient(APP);
-    this.#replies.add(APP, { kind: "leader", term: 1, leader: id });
+    this.#replies.add(APP, { kind: "leader", term: 1, leader: this.#options.id });
     this.#scheduleReplies();
   }
 
@@ -322,7 +316,7 @@ export class HostReplica {
       await this.#handingOver;
       const isOutdated = this.#sizes.log > 0 || this.#reader.head < head;
       // Finish a snapshot that is already in progress, since all hosts benefit.
-      const isNeeded = this.#snapshots.isWriting || this.#isDisputed || (isLast && isOutdated);
+      const isNeeded = this.#snapshots.isWriting || this.#isSnapshotWanted || (isLast && isOutdated);
       if (!isNeeded || this.#over.signal.aborted) return;
       if (!this.#snapshots.isWriting && this.#reader.head >= head) {
         // Without a lease, which a full etcd does not grant, the lock cannot be taken.
@@ -356,8 +350,30 @@ export class HostReplica {
   #fail(error: unknown): void {
     if (this.#over.signal.aborted) return;
     this.#stop(error);
+    // `begin` rejects with the error.
+    if (!this.#isUp) return;
     this.#membership.abandon();
     this.#options.onFailed(error);
+  }
+
+  async #join(): Promise<void> {
+    const place = { ...this.#options, requests: this.#requests };
+    const withSpare = async (start: StartPoint, withLog: boolean) =>
+      rehearse(place, start, withLog, await place.spareReplica(start.guard.cluster, start.guard.past));
+    for (let isMember = false; ; isMember = true) {
+      const start = await join({ ...place, rehearse: withSpare });
+      if (!isMember) {
+        this.#joined = start.outline.revision;
+        await this.#membership.begin();
+        // Only now, because a new state machine needs an empty prefix.
+        this.#presence.publish();
+      }
+      try {
+        return await this.#load(start);
+      } catch (error) {
+        if (!(error instanceof Replaced)) throw error;
+      }
+    }
   }
 
   async #load({ outline, guard, generation: current, manifest }: StartPoint): Promise<void> {
@@ -368,17 +384,11 @@ export class HostReplica {
     const { layout, clock, replica, onSnapshot, onCluster } = this.#options;
     onCluster(guard.cluster, guard.past);
     if (manifest !== undefined) {
-      const { generation, ...described } = manifest;
-      const info: SnapshotInfo = { ...described, configuration: { voters: [] } };
-      const chunks: Uint8Array[] = [];
-      for await (const data of readChunks({ requests: this.#requests, layout }, outline, manifest)) {
-        replica.prepare({ number: chunks.push(data) - 1, data, of: info });
-      }
-      replica.restore(info, chunks);
+      await loadSnapshot({ requests: this.#requests, layout }, outline, manifest, replica);
       this.#starts.add(manifest);
-      this.#time.seen(info.time, clock.now(), clock.wall());
+      this.#time.seen(manifest.time, clock.now(), clock.wall());
       this.#sizes.setSnapshot(manifest);
-      onSnapshot({ index: info.index, bytes: info.bytes, installed: true });
+      onSnapshot({ index: manifest.index, bytes: manifest.bytes, installed: true });
     }
     this.#writer.guarded(current);
     await this.#reader.begin(outline);
@@ -423,12 +433,16 @@ export class HostReplica {
   /** Writes a snapshot, which makes all hosts compare the start of its generation. Those that lack entries reload. */
   #dispute(warning: string): void {
     this.#warn(warning);
-    this.#disputed = this.#generation;
+    this.#wantSnapshot();
+  }
+
+  #wantSnapshot(): void {
+    this.#wantedAfter = this.#generation;
     if (this.#isUp) this.#schedule.writeAfter(0);
   }
 
-  get #isDisputed(): boolean {
-    return this.#sizes.generation <= this.#disputed && !this.#guard?.isClosing;
+  get #isSnapshotWanted(): boolean {
+    return this.#sizes.generation <= this.#wantedAfter && !this.#guard?.isClosing;
   }
 
   /** @throws RaftError `ERR_MACHINE_MODULE` if the results differ from those of a host that joined earlier. */
@@ -456,7 +470,7 @@ export class HostReplica {
     if (!this.#isUp) return;
     this.#headReads.poll();
     void this.#reader.poll();
-    if (this.#isDisputed) this.#schedule.writeAfter(0);
+    if (this.#isSnapshotWanted) this.#schedule.writeAfter(0);
     if (this.#membership.lease === undefined) this.#quota.alarmed();
   }
 
@@ -477,6 +491,7 @@ export class HostReplica {
     this.#starts.add({ generation: kv.mod_revision, index: this.#options.replica.lastApplied });
     this.#snapshots.guarded(kv.mod_revision, guard.by === this.#options.host && !guard.isClosing);
     this.#writer.guarded(guard.isClosing ? undefined : kv.mod_revision);
+    if (guard.wantsSnapshot) this.#wantSnapshot();
     if (guard.isClosing) {
       this.#refuse(this.#writer.takeWaiting(), replaced());
       this.#handingOver = this.#handOver(kv.mod_revision).catch((error) => this.#fail(error));
@@ -484,9 +499,9 @@ export class HostReplica {
   }
 
   /** @throws RaftError if this host must not apply the batches under this guard. */
-  #checkGuard({ cluster, code }: Guard): void {
+  #checkGuard({ cluster, code, kinds = this.#options.kinds }: Guard): void {
     if (cluster !== this.cluster) throw lost();
-    if (!isSameCode(code, this.#options.code)) throw replaced();
+    if (!isSameCode(code, this.#options.code) || !overlap(kinds, this.#options.kinds)) throw replaced();
   }
 
   /** Writes the final snapshot that a host with newer code is waiting for, unless another host does. */

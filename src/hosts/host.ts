@@ -42,8 +42,8 @@ export class Host extends BaseEngine implements Engine {
    * Joins the hosts that share the state machine at `etcd.prefix`, or creates it. Resolves when the replica has applied
    * the log.
    * @throws RaftError `ERR_INVALID_OPTION`, also if the prefix holds something else; `ERR_MACHINE_MODULE` if the state
-   * machine cannot be loaded or is older than the log's; `ERR_TIMEOUT` if no member of etcd responds. Nothing is left
-   * running after a failure.
+   * machine cannot be loaded, is older than the log's, or is of another kind; `ERR_MACHINE_THREW` if it cannot load the
+   * state; `ERR_TIMEOUT` if no member of etcd responds. Nothing is left running after a failure.
    */
   static start(options: HostOptions): Promise<Host> {
     return Host.tryStart(options, () => false);

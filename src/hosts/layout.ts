@@ -1,6 +1,7 @@
 import { getFloat64, getUint32, setFloat64, setUint32 } from "../base/bytes.ts";
 import { RaftError } from "../base/errors.ts";
 import type { FormerCluster } from "../machine/command-clock.ts";
+import type { Kinds } from "../machine/kind-rules.ts";
 
 /*
  * The keys of a replicated state machine in etcd, all under the prefix chosen by the app:
@@ -146,6 +147,8 @@ export interface Guard {
   readonly past?: readonly FormerCluster[];
   /** Null after a move from a directory, until the first host sets it. */
   readonly code: Code | null;
+  /** The kinds of the state machine that the prefix belongs to. Missing if an earlier version has written its data. */
+  readonly kinds?: Kinds | undefined;
   /** The previous hashes of `code`. A host with one of these is out of date. */
   readonly former: readonly string[];
   /** Whether a move into this prefix is still in progress. */
@@ -155,6 +158,8 @@ export interface Guard {
    * meanwhile.
    */
   readonly isClosing: boolean;
+  /** Whether a host with newer code asks for a snapshot, to prove that it can load the state. The log stays open. */
+  readonly wantsSnapshot?: true | undefined;
   /** The host that wrote this value. */
   readonly by: string;
 }
@@ -169,6 +174,8 @@ export interface Manifest {
   readonly version: number;
   readonly chunks: number;
   readonly bytes: number;
+  /** How many batches were ever written before the generation. Missing in the snapshots of earlier versions. */
+  readonly batches?: number;
 }
 
 export function encodeJson(value: Omit<Guard, "format"> | Omit<Manifest, "format">): Uint8Array {

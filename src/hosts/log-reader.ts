@@ -37,6 +37,10 @@ const SKIPPED =
   "a watch of etcd has skipped changes, so this host reads them again. etcd before 3.4.31 and 3.5.13 does that to slow " +
   "clients: upgrade it, and check any proxy in front of it";
 
+const UNCOUNTED =
+  "this host cannot check that no batch of the log in etcd is missing: an earlier version of flotilla wrote the " +
+  "snapshot, and etcd has compacted its history since. The next snapshot of this version makes the check possible";
+
 export interface LogReaderOptions extends PrefixClient {
   readonly clock: Clock;
   /** Receives the guards, manifests and batches in order. Must be synchronous. */
@@ -97,6 +101,11 @@ export class LogReader {
     return this.#position.head.revision;
   }
 
+  /** How many batches were ever written, up to the last one that was read. */
+  get batches(): number {
+    return this.#position.head.version;
+  }
+
   /**
    * This host has appended a batch, and `previous` was the value of `head` before it. If that names the last batch
    * read, the new one is delivered without waiting for the watch. No guard can lie between the two, or the put would
@@ -120,7 +129,8 @@ export class LogReader {
    */
   async begin(outline: Outline): Promise<void> {
     invariant(this.revision === 0, () => `a reader begins although it has read up to revision ${this.revision}`);
-    const batches = await readLog(this.#options, outline, this.#manifestOf(outline)?.generation ?? 0);
+    const { batches, isCounted } = await readLog(this.#options, outline, this.#manifestOf(outline));
+    if (!isCounted) this.#options.warn(UNCOUNTED);
     const [head, guard, manifest] = [seenOf(outline.head), seenOf(outline.guard), seenOf(outline.manifest)];
     const start = batches.length === 0 ? head : { ...seenOf(undefined), version: head.version - batches.length };
     this.#position = { head: start, guard, manifest };

@@ -46,6 +46,7 @@ export class Mover {
     const guard: Omit<Guard, "format"> = {
       cluster: this.#cluster,
       code: null,
+      kinds: header.machineKinds,
       former: [],
       isClosing: false,
       by: "move",
@@ -63,7 +64,7 @@ export class Mover {
     await this.#check();
     const generation = this.#guard;
     // The initial state is not stored.
-    const manifest = header.state?.index ? { ...header.state, generation, chunks: this.#chunks } : null;
+    const manifest = header.state?.index ? { ...header.state, generation, chunks: this.#chunks, batches: 0 } : null;
     await this.#change([
       ...(manifest === null ? [] : [{ request_put: { key: layout.manifest, value: encodeJson(manifest) } }]),
       { request_put: { key: layout.guard, value: encodeJson(guard) } },

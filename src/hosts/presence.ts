@@ -29,6 +29,8 @@ interface Published extends Report {
   readonly isAsking: boolean;
   /** The revision of the last such request that the host has seen. */
   readonly answers: number;
+  /** Whether the host heeds `Guard.wantsSnapshot`. Missing in the reports of earlier versions. */
+  readonly snapshotsOnRequest?: true;
 }
 
 export interface PresenceOptions extends PrefixClient {
@@ -124,10 +126,20 @@ export class Presence {
     const lease = this.#options.lease();
     if (lease === undefined) return 0;
     const value = Buffer.from(
-      JSON.stringify({ ...report(), isAsking, answers: this.#lastRequest } satisfies Published),
+      JSON.stringify({
+        ...report(),
+        isAsking,
+        answers: this.#lastRequest,
+        snapshotsOnRequest: true,
+      } satisfies Published),
     );
     return (await requests.etcd.call("Put", { key: this.#key, value, lease })).header?.revision ?? 0;
   }
+}
+
+/** Whether the host with this key writes a snapshot when a guard asks for one. */
+export function snapshotsOnRequest({ value }: KeyValue): boolean {
+  return parse(value)?.snapshotsOnRequest === true;
 }
 
 function parse(value: Uint8Array): Published | undefined {

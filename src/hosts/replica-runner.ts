@@ -51,6 +51,8 @@ export class ReplicaRunner {
   readonly #restarter: Restarter;
   /** Settles each unanswered step of a purge. */
   readonly #purgeSteps = new Numbered<(outcome: PurgeAnswer | ErrorData) => void>();
+  /** The warnings of all threads so far. A restarted one would repeat them. */
+  readonly #warned = new Set<string>();
   #thread: SupervisedThread<ReplicaEvent, PurgeRequest> | undefined;
   /** How far the latest thread has got with its start. */
   #phase: "loading" | "needs-preloads" | "up" = "loading";
@@ -167,7 +169,8 @@ export class ReplicaRunner {
         this.#purgeSteps.take(event.id)?.(event.outcome);
         break;
       case "warning":
-        warn(event.message);
+        if (!this.#warned.has(event.message)) warn(event.message);
+        this.#warned.add(event.message);
         break;
       default:
         event satisfies never;
@@ -186,6 +189,11 @@ export class ReplicaRunner {
     }
     if (this.#phase === "needs-preloads") {
       this.#preloads.need(known);
+      this.#launch();
+      return;
+    }
+    // A snapshot has replaced the log during the start. Reloading is a part of that start.
+    if (!isUp && known?.code === "ERR_COMPACTED") {
       this.#launch();
       return;
     }

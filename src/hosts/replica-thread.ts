@@ -5,9 +5,11 @@ import { errorData } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
 import { monotonicNow } from "../base/monotonic.ts";
 import type { ChannelRequest } from "../client/protocol.ts";
-import { seedCommands, watchProgress } from "../machine/command-clock.ts";
+import { type FormerCluster, seedCommands, watchProgress } from "../machine/command-clock.ts";
+import { loadedKinds } from "../machine/kinds.ts";
 import { CODE, isDurable, mayLoadOnRetry } from "../machine/load.ts";
 import { announceRestore } from "../machine/restores.ts";
+import type { AnyStateMachine } from "../machine/state-machine.ts";
 import { EMPTY_SAVE } from "../raft/effects.ts";
 import { DurableState } from "../replica/durable-state.ts";
 import { loadMachine } from "../replica/load-machine.ts";
@@ -47,11 +49,7 @@ async function main(
     throw error;
   });
   calls.leave();
-  // Even a durable state machine keeps its state in memory here, since etcd provides the durability.
-  const identity = { cluster: "", peer: name, store: "" };
-  const store = MemoryStore.open({ disk: new MemoryDisk(), identity, configuration: { voters: [name] }, born: false });
-  const replica = new Replica(name, isDurable(machine) ? new DurableState(machine, store.machine) : machine, calls);
-  replica.start({ applied: undefined, snapshot: undefined }, () => []);
+  const { replica, store } = replicaOf(name, machine, calls, ({ message }) => emit({ kind: "warning", message }));
   const members = await Members.connect(settings.etcd);
   const etcd = new Failover(members, CLOCK, Math.random());
   members.onStall = (error) => emit({ kind: "stall", error: error && errorData(error, error.code) });
@@ -65,6 +63,14 @@ async function main(
     layout: new Layout(settings.etcd.prefix),
     clock: CLOCK,
     replica,
+    async spareReplica(id, former) {
+      calls.enter("load", 0);
+      const spare = await loadMachine(settings.machine, leftOut);
+      calls.leave();
+      introduce(spare, id, former);
+      return replicaOf(name, spare, calls).replica;
+    },
+    kinds: loadedKinds(settings.machine.module),
     code: { version: replica.version, hash: (machine as { readonly [CODE]?: string })[CODE] ?? "" },
     writeBack() {
       const change = replica.change();
@@ -76,10 +82,7 @@ async function main(
     quotaBytes: settings.etcd.quotaBytes,
     minLogBytes: MIN_LOG_BYTES,
     trace: settings.trace,
-    onCluster(id, former) {
-      seedCommands(id, former);
-      announceRestore(machine, id, former);
-    },
+    onCluster: (id, former) => introduce(machine, id, former),
     reply: (replies) => channel.postMessage(replies),
     onFull: (error) => emit({ kind: "full", error: error && errorData(error, "ERR_STORAGE_FULL") }),
     onProgress: () => emit({ kind: "progress" }),
@@ -100,6 +103,26 @@ async function main(
   await host.begin();
   channel.on("message", (request: ChannelRequest) => host.request(request));
   emit({ kind: "up", cluster: host.cluster });
+}
+
+/** Even a durable state machine keeps its state in memory here, since etcd provides the durability. */
+function replicaOf(name: string, machine: AnyStateMachine, calls: MachineCalls, warn?: (warning: RaftError) => void) {
+  const identity = { cluster: "", peer: name, store: "" };
+  const store = MemoryStore.open({ disk: new MemoryDisk(), identity, configuration: { voters: [name] }, born: false });
+  const replica = new Replica(
+    name,
+    isDurable(machine) ? new DurableState(machine, store.machine) : machine,
+    calls,
+    warn,
+  );
+  replica.start({ applied: undefined, snapshot: undefined }, () => []);
+  return { replica, store };
+}
+
+/** Tells a state machine, and the random numbers of its commands, which cluster they belong to. */
+function introduce(machine: AnyStateMachine, cluster: string, former?: readonly FormerCluster[]): void {
+  seedCommands(cluster, former);
+  announceRestore(machine, cluster, former);
 }
 
 /** Waits for etcd's first response, even a refusal. @throws RaftError `ERR_TIMEOUT` if none arrives in time. */

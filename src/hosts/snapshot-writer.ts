@@ -17,6 +17,8 @@ export interface SnapshotWriterOptions extends PrefixClient {
   readonly host: string;
   /** The host's current lease. */
   readonly lease: () => bigint | undefined;
+  /** How many batches the replica's state includes. */
+  readonly batches: () => number;
   /** Whether etcd's history may be compacted, since nobody else needs it. */
   readonly compacts: boolean;
   /** Resolves when the other hosts have checked this host's results. Rejects if the snapshot must not be published. */
@@ -31,6 +33,7 @@ export interface SnapshotWriterOptions extends PrefixClient {
 /** The state at the start of a generation. */
 interface Frozen {
   readonly generation: number;
+  readonly batches: number;
   readonly snapshotter: Snapshotter;
 }
 
@@ -89,10 +92,10 @@ export class SnapshotWriter {
 
   /** Freezes the current state, which is the state at the start of `generation`. */
   #freeze(generation: number): Frozen {
-    const { replica } = this.#options;
+    const { replica, batches } = this.#options;
     const { lastApplied: index, lastTime: time, version } = replica;
     const head = { index, term: generation, time, version, configuration: { voters: [] } };
-    return { generation, snapshotter: new Snapshotter(replica, head, CHUNK_BYTES) };
+    return { generation, batches: batches(), snapshotter: new Snapshotter(replica, head, CHUNK_BYTES) };
   }
 
   /** Writes a snapshot of a closed log, which cannot change. @returns false if another host holds the lock. */
@@ -108,7 +111,7 @@ export class SnapshotWriter {
   async #beginGeneration(guard: Guard, generation: number): Promise<boolean> {
     const { layout, host } = this.#options;
     const { succeeded, header, responses } = await this.#change(
-      [{ request_put: { key: layout.guard, value: encodeJson({ ...guard, by: host }) } }],
+      [{ request_put: { key: layout.guard, value: encodeJson({ ...guard, wantsSnapshot: undefined, by: host }) } }],
       [{ target: "MOD", result: "EQUAL", key: layout.guard, mod_revision: generation }],
       [{ request_range: { key: layout.guard } }],
     );
@@ -120,7 +123,7 @@ export class SnapshotWriter {
     return decodeJson<Guard>(current.key, current.value).by === host;
   }
 
-  async #writeFrozen({ generation, snapshotter }: Frozen, before: number): Promise<boolean> {
+  async #writeFrozen({ generation, batches, snapshotter }: Frozen, before: number): Promise<boolean> {
     const { layout, clock, compacts, confirm, onProgress, warn } = this.#options;
     // The lock was rewritten together with the guard, even if the response was lost.
     this.#lockPut = Math.max(this.#lockPut, generation);
@@ -134,7 +137,7 @@ export class SnapshotWriter {
         return true;
       },
       completeSnapshot({ index, term, time, version, chunks, bytes }: Omit<Manifest, "format" | "generation">): void {
-        manifest = { generation, index, term, time, version, chunks, bytes };
+        manifest = { generation, index, term, time, version, chunks, bytes, batches };
       },
     };
     while (manifest === undefined) {

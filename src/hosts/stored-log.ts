@@ -1,7 +1,8 @@
 import { RaftError } from "../base/errors.ts";
 import type { Fields, Message } from "../etcd/proto/messages.ts";
+import { type Batch, parseBatches, stampBatch } from "../raft/entry.ts";
 import { is, type RetryingClient } from "./etcd.ts";
-import type { Layout, Manifest } from "./layout.ts";
+import { decodeBatch, type Guard, type Layout, type Manifest } from "./layout.ts";
 
 /*
  * Reads a snapshot and a log from the current keys. Their values never change, so this does not depend on etcd's
@@ -48,6 +49,16 @@ export interface Outline {
   readonly head: KeyValue | undefined;
 }
 
+/** Where a host starts reading. */
+export interface StartPoint {
+  readonly outline: Outline;
+  readonly guard: Guard;
+  /** The revision of the guard. */
+  readonly generation: number;
+  /** Undefined if no snapshot has been written yet. */
+  readonly manifest: Manifest | undefined;
+}
+
 /** A newer snapshot has replaced what was being read. */
 export class Replaced extends Error {}
 
@@ -82,19 +93,24 @@ export async function* readChunks(
 
 /**
  * Reads all batches after the outline's snapshot, and checks them against the head.
- * @param generation the generation of that snapshot, or 0.
+ * @returns the batches, and whether they could be counted. If not, only the last one is known not to be missing.
  * @throws Replaced; RaftError `ERR_STORAGE_LOST`; EtcdError
  */
-export async function readLog(place: PrefixReader, outline: Outline, generation: number): Promise<KeyValue[]> {
+export async function readLog(
+  place: PrefixReader,
+  outline: Outline,
+  manifest: Manifest | undefined,
+): Promise<{ readonly batches: KeyValue[]; readonly isCounted: boolean }> {
   const { head } = outline;
-  const before = await countBatches(place, generation);
+  const generation = manifest?.generation ?? 0;
+  const before = manifest?.batches ?? (await countBatches(place, generation));
   const batches = await readBatches(place, outline, generation);
   const last = head && head.mod_revision > generation ? Buffer.from(head.value).toString("latin1") : undefined;
   // In a prefix that was copied key by key, the head has a lower version, and may name the former prefix.
   const isComplete = before === undefined || before + batches.length >= (head?.version ?? 0);
   const found = batches.at(-1)?.key.slice(place.layout.prefix.length);
   const endsAtHead = found === undefined ? last === undefined : last?.endsWith(found);
-  if (isComplete && endsAtHead) return batches;
+  if (isComplete && endsAtHead) return { batches, isCounted: before !== undefined || last === undefined };
   throw await missing(place, outline, "a part of the log");
 }
 
@@ -121,20 +137,54 @@ export async function readBatches(
   generation: number,
   after = 0,
 ): Promise<KeyValue[]> {
+  const batches: KeyValue[] = [];
+  for await (const page of readPages(place, outline, generation, after)) for (const kv of page) batches.push(kv);
+  return batches.sort((one, other) => one.mod_revision - other.mod_revision);
+}
+
+/** Like {@link readBatches}, but lazily, and in the order of the keys. */
+export async function* readPages(
+  place: PrefixReader,
+  outline: Outline,
+  generation: number,
+  after = 0,
+): AsyncGenerator<readonly KeyValue[]> {
   const { requests, layout } = place;
   const between = { min_mod_revision: after + 1, max_mod_revision: outline.revision };
   const keys = (await listBatches(place, generation))
     .filter(({ mod_revision }) => mod_revision > after && mod_revision <= outline.revision)
     .map(({ key }) => key);
   await checkManifest(place, outline);
-  const batches: KeyValue[] = [];
   for (const page of pagesOf(keys, layout)) {
     const range = { key: page[0], range_end: `${page.at(-1)}\0`, ...between };
     const { kvs } = await requests.call("Range", range, true);
     if (kvs.length < page.length) throw await missing(place, outline, "a part of the log");
-    for (const kv of kvs) batches.push(kv);
+    yield kvs;
   }
-  return batches.sort((one, other) => one.mod_revision - other.mod_revision);
+}
+
+/**
+ * Stamps the entries after a snapshot with the indexes, times and terms that the hosts gave them. A term that would
+ * decrease is raised, since Raft forbids that: a generation may be lower than the terms that were moved to etcd.
+ */
+export function stampLog(
+  log: readonly KeyValue[],
+  state: Pick<Manifest, "index" | "term" | "time">,
+  layout: Layout,
+): Batch[] {
+  const batches: Batch[] = [];
+  let { index, term, time } = state;
+  for (const { key, value } of log) {
+    const stored = decodeBatch(key, value);
+    for (const batch of parseBatches(stored.entries)) {
+      term = Math.max(term, batch.term || layout.generationOf(key));
+      time = Math.max(time, stored.time, batch.time);
+      const stamped = stampBatch(batch.bytes, { firstIndex: index + 1, term, time });
+      batches.push(stamped);
+      index = stamped.lastIndex;
+    }
+  }
+  return batches;
 }
 
 async function listBatches({ requests, layout }: PrefixReader, generation: number): Promise<KeyValue[]> {

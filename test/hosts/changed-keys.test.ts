@@ -18,6 +18,7 @@ import { VirtualTime } from "./virtual-time.ts";
 
 const layout = new Layout(PREFIX);
 const GUARD = { cluster: "another", code: { version: 0, hash: "" }, former: [], isClosing: false, by: "h0" };
+const MAP = { kinds: ["map"], rehearse: async () => {} } as const;
 const lost = (text: string) => ({ code: "ERR_STORAGE_LOST", message: expect.stringContaining(text) });
 
 let time: VirtualTime;
@@ -144,7 +145,8 @@ describe("a host", () => {
     expect({ lastIndex, attempts }).toEqual({ lastIndex: 1, attempts: 2 });
   });
 
-  const rejoin = () => settled(join({ ...place, clock: time.clock(), host: "h1", code: GUARD.code, cluster: "mine" }));
+  const rejoin = () =>
+    settled(join({ ...place, ...MAP, clock: time.clock(), host: "h1", code: GUARD.code, cluster: "mine" }));
 
   it("that reloads does not begin a new log where its own was deleted", async () => {
     await expect(rejoin()).rejects.toMatchObject(lost("no longer in etcd"));
@@ -163,7 +165,7 @@ describe("a deploy to a log with commands", () => {
   /** A minute passes in three polls. */
   const fastClock = () => ({ ...time.clock(), now: () => 100 * time.now });
   const joinWith = (code: typeof NEWER) =>
-    settled(join({ ...place, clock: fastClock(), host: "h1", code, cluster: undefined }));
+    settled(join({ ...place, ...MAP, clock: fastClock(), host: "h1", code, cluster: undefined }));
 
   beforeEach(() => {
     put(layout.guard, encodeJson(GUARD));

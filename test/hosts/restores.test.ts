@@ -281,6 +281,7 @@ describe("a writer of a snapshot", () => {
       ...place,
       clock: time.clock(),
       replica: new Replica("h", machine, { enter() {}, leave() {} }),
+      batches: () => 0,
       host: "h",
       lease: () => LEASE,
       compacts: false,

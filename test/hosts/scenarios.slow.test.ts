@@ -136,10 +136,12 @@ describe("a host", () => {
     const newer = new SimHost("newer", etcd, time, { code: { version: 10, hash: "" } });
     const guard = () => Buffer.from(etcd.read({ key: `${PREFIX}log/guard` }).kvs[0]?.value ?? []).toString();
     const isClosing = () => guard().includes('"isClosing":true');
+    await time.until(() => etcd.read({ key: `${PREFIX}log/manifest` }).count > 0, 10_000, "the first snapshot");
+    await append(old, "b");
     await time.until(isClosing, 10_000, "the closed log");
     await settled(old.stop(), 20_000);
     await time.until(() => newer.isUp || newer.failure !== undefined, 30_000, "the newer host");
-    expect(await text(newer)).toEqual({ result: "a" });
+    expect(await text(newer)).toEqual({ result: "ab" });
   });
 
   it("with another class of the same version takes over, and the former class does not come back", async () => {

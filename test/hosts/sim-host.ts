@@ -3,6 +3,7 @@ import { HostReplica } from "../../src/hosts/host-replica.ts";
 import { type Code, Layout } from "../../src/hosts/layout.ts";
 import { KeyValueMap } from "../../src/kv/map/key-value.ts";
 import { decodeResults, encodeRange } from "../../src/machine/codec.ts";
+import type { Kinds } from "../../src/machine/kind-rules.ts";
 import type { StateMachine } from "../../src/machine/state-machine.ts";
 import { EntryKind, packRanges } from "../../src/raft/entry.ts";
 import { packQueries } from "../../src/replica/queries.ts";
@@ -14,6 +15,9 @@ export const PREFIX = "stock/";
 
 export interface SimHostOptions {
   readonly machine?: StateMachine;
+  /** Creates the instance that a takeover rehearses with. Default: a key-value map. */
+  readonly spare?: () => StateMachine;
+  readonly kinds?: Kinds;
   readonly compacts?: boolean;
   readonly code?: Code;
   readonly aheadMs?: number;
@@ -52,6 +56,8 @@ export class SimHost {
     time: VirtualTime,
     {
       machine = new KeyValueMap(),
+      spare = () => new KeyValueMap(),
+      kinds = ["map"],
       compacts = true,
       code,
       aheadMs,
@@ -71,6 +77,8 @@ export class SimHost {
       layout: new Layout(PREFIX),
       clock: time.clock(aheadMs),
       replica: new Replica(name, this.machine, calls),
+      spareReplica: async () => new Replica(name, spare(), calls),
+      kinds,
       code: code ?? { version: machine.version ?? 0, hash: "" },
       writeBack: () => {},
       compacts,

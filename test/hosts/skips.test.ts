@@ -177,7 +177,9 @@ describe("among hosts whose batches differ", () => {
     await snapshot(other);
     for (const letter of "bc") await append(other, letter);
     await time.pass(100);
-    // Once the snapshot's revision is compacted, only the other hosts know of this batch.
+    // Once the revision of an earlier version's snapshot is compacted, only the other hosts know of this batch.
+    const { batches, ...uncounted } = manifest();
+    etcd.change("Put", { key: layout.manifest, value: encodeJson(uncounted) });
     deleteBatch(0);
     compact();
     const later = await start("later");

@@ -52,7 +52,8 @@ export async function upgradePrefix(upgrading: Upgrading<HostOptions>, refusal: 
     const status = await statusOf(options.etcd);
     // A prefix that was moved from a directory does not record its code, so the store encounters the calls itself.
     // If the code is not old, this store has taken over meanwhile.
-    const format = errorTagOf(error) === "needs-replay" ? 1 : earlierFormatOf(status.code);
+    const tag = errorTagOf(error);
+    const format = tag === "needs-replay" ? 1 : tag === "needs-import" ? undefined : earlierFormatOf(status.code);
     if (attempt === MAX_ATTEMPTS) throw format === undefined ? error : noSnapshot(error);
     imports ||= format === 1 || status.hasOldSnapshot;
     if (format !== undefined) await replay(upgrading, status, format);

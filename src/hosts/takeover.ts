@@ -1,0 +1,151 @@
+import { type Clock, sleep } from "../base/clock.ts";
+import { tagged } from "../base/error-data.ts";
+import { RaftError } from "../base/errors.ts";
+import type { Fields } from "../etcd/proto/messages.ts";
+import type { Kinds } from "../machine/kind-rules.ts";
+import { type Code, encodeJson, type Guard } from "./layout.ts";
+import { snapshotsOnRequest } from "./presence.ts";
+import { type KeyValue, type PrefixClient, Replaced, readOutline, type StartPoint } from "./stored-log.ts";
+
+/** How long hosts running the old code may take for each chunk of a snapshot, in milliseconds. */
+const CHUNK_MS = 60_000;
+const POLL_MS = 200;
+
+export interface TakeoverOptions extends PrefixClient {
+  readonly clock: Clock;
+  readonly host: string;
+  /** The code of this host, and its kinds. */
+  readonly code: Code;
+  readonly kinds: Kinds;
+  /** Loads the snapshot, and the log if asked to, into a replica that is then discarded. Rejects if that fails. */
+  readonly rehearse: (start: StartPoint, withLog: boolean) => Promise<void>;
+}
+
+/**
+ * Makes this host's code that of the log, which stops the hosts of the old code.
+ *
+ * 1. It asks them for a snapshot, and rehearses a start from it, while they keep serving.
+ * 2. It closes the log, and waits for their final snapshot, since it may not be able to apply their commands.
+ * 3. It rehearses a start from that too, and only then puts its code into the guard.
+ *
+ * Invariant: the guard names only code that has loaded the state. After a failure the log is open, and the old code's.
+ */
+export class Takeover {
+  readonly #options: TakeoverOptions;
+  /** The generation in which this host has asked for a snapshot. */
+  #askedIn: number | undefined;
+  /** The generation of the last snapshot that was rehearsed; 0 for the initial state. */
+  #rehearsed: number | undefined;
+  /** The number of chunks in etcd, and when that last changed. */
+  #progress = { chunks: -1, at: 0 };
+
+  constructor(options: TakeoverOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Takes the next step. The caller then reads the prefix again.
+   * @param hosts the keys of the hosts that are up.
+   * @param kinds what the guard is to record.
+   * @throws RaftError `ERR_MACHINE_MODULE` if this code is older than the log's, or no host with the log's code writes
+   * the final snapshot; what the rehearsal throws; Replaced; EtcdError
+   */
+  async step(start: StartPoint, hosts: readonly KeyValue[], kinds: Kinds | undefined): Promise<void> {
+    const { code } = this.#options;
+    const { outline, guard, manifest } = start;
+    if (guard.code === null) {
+      // The log was moved here from a directory, so no host can replace it with a snapshot.
+      await this.#options.rehearse(start, true);
+      return claim(this.#options, start, { code, kinds });
+    }
+    const isLogEmpty = (outline.head?.mod_revision ?? 0) <= (manifest?.generation ?? 0);
+    // A deploy that ended without writing a command or a snapshot can be rolled back.
+    const isUnused = isLogEmpty && hosts.length === 0;
+    refuseOlder(isUnused ? (manifest?.version ?? 0) : guard.code.version, guard.former, code);
+    if (isLogEmpty) {
+      await this.#rehearse(start);
+      const former = guard.code.hash === "" ? guard.former : [...guard.former, guard.code.hash];
+      return claim(this.#options, start, { code, kinds, former, isClosing: false });
+    }
+    const isStalled = await this.#isStalled();
+    if (hosts.length === 0 || (isStalled && this.#rehearsed !== undefined)) return this.#giveUp(start);
+    if (this.#rehearsed === undefined) {
+      // Hosts of earlier versions write a snapshot only for a closed log, so their last one must do.
+      const mayAsk = !isStalled && !guard.isClosing && hosts.some(snapshotsOnRequest);
+      if (mayAsk && this.#askedIn === undefined) {
+        if (await replaceGuard(this.#options, start, { wantsSnapshot: true })) this.#askedIn = start.generation;
+      } else if (!mayAsk || (manifest?.generation ?? 0) > (this.#askedIn ?? 0)) return this.#rehearse(start);
+    } else if (!guard.isClosing) await replaceGuard(this.#options, start, { isClosing: true });
+    await sleep(this.#options.clock, POLL_MS);
+  }
+
+  async #rehearse(start: StartPoint): Promise<void> {
+    const generation = start.manifest?.generation ?? 0;
+    if (this.#rehearsed === generation) return;
+    try {
+      await this.#options.rehearse(start, false);
+    } catch (error) {
+      if (!(error instanceof Replaced)) await this.#reopen(start);
+      throw error;
+    }
+    this.#rehearsed = generation;
+    this.#progress = { chunks: -1, at: 0 };
+  }
+
+  /** Whether the old hosts have written no chunk for too long. */
+  async #isStalled(): Promise<boolean> {
+    const { requests, layout, clock } = this.#options;
+    const { count: chunks } = await requests.call("Range", { ...layout.chunks(0), count_only: true });
+    if (chunks !== this.#progress.chunks) this.#progress = { chunks, at: clock.now() };
+    return clock.now() - this.#progress.at > CHUNK_MS;
+  }
+
+  /** Returns only if the last host has written the snapshot and stopped since the prefix was read. */
+  async #giveUp(start: StartPoint): Promise<void> {
+    if ((await readOutline(this.#options)).manifest?.mod_revision !== start.outline.manifest?.mod_revision) return;
+    await this.#reopen(start);
+    const message =
+      "the log in etcd has commands from another version of the state machine, and no host with that version is up. " +
+      "Start the app once more with the previous version, and stop it with stop(); then start it with this one";
+    throw tagged(new RaftError("ERR_MACHINE_MODULE", message), "no-former-host");
+  }
+
+  async #reopen(start: StartPoint): Promise<void> {
+    if (start.guard.isClosing) await replaceGuard(this.#options, start, { isClosing: false });
+  }
+}
+
+function refuseOlder(version: number, former: readonly string[], code: Code): void {
+  const wasReplaced = code.hash !== "" && former.includes(code.hash);
+  if (code.version >= version && !wasReplaced) return;
+  throw new RaftError(
+    "ERR_MACHINE_MODULE",
+    `a newer version of the state machine has taken over in etcd: it has version ${version}, but this is version ` +
+      `${code.version}. To go back to this code, raise its version`,
+  );
+}
+
+type GuardWriter = PrefixClient & Pick<TakeoverOptions, "host">;
+
+/** Changes the guard, unless another host already has. @returns whether it is known to have changed it. */
+export async function replaceGuard(
+  { requests, layout, host }: GuardWriter,
+  { guard, generation }: StartPoint,
+  changes: Partial<Guard>,
+  conditions: readonly Fields<"Compare">[] = [],
+): Promise<boolean> {
+  const value = encodeJson({ ...guard, wantsSnapshot: undefined, ...changes, by: host });
+  const { succeeded } = await requests.call("Txn", {
+    compare: [{ target: "MOD", result: "EQUAL", key: layout.guard, mod_revision: generation }, ...conditions],
+    success: [{ request_put: { key: layout.guard, value } }],
+  });
+  return succeeded;
+}
+
+/** Like {@link replaceGuard}, and only if no batch was written since the prefix was read. */
+export async function claim(writer: GuardWriter, start: StartPoint, changes: Partial<Guard>): Promise<void> {
+  const mod_revision = start.outline.head?.mod_revision ?? 0;
+  await replaceGuard(writer, start, changes, [
+    { target: "MOD", result: "EQUAL", key: writer.layout.head, mod_revision },
+  ]);
+}
