@@ -153,13 +153,18 @@ export class KvClient {
 
   /**
    * Applies several commands atomically. Each command sees the changes of those before it.
-   * @throws RaftError `ERR_MACHINE_THREW` if one of the commands fails, in which case nothing was changed.
+   *
+   * Only `checks` make the whole transaction conditional. A `set` or `cas` whose own condition fails says so in its
+   * result, and the other commands are applied.
+   * @throws RaftError `ERR_MACHINE_THREW` if one of the commands throws, in which case nothing was changed;
+   * `ERR_INVALID_COMMAND` for a `version` on another command than `set`, or `expected` on another than `cas`;
+   * `ERR_INVALID_OPTION` for a misspelt field.
    */
   txn(commands: readonly KeyValueWrite[], options: KvTransaction = {}): Promise<TransactionResult> {
     return this.#propose(TXN, options, () => {
       const { checks = [] } = options;
-      checkWrites(commands);
-      checkChecks(checks);
+      checkWrites(commands, this.#session.warn);
+      checkChecks(checks, this.#session.warn);
       return { op: "txn", commands, checks };
     });
   }
