@@ -63,6 +63,7 @@ describe("the example", () => {
     ["own-machine.ts", /^5\n$/],
     ["crash-and-partition.ts", / pass 1\n.* fail 0\n/],
     ["many-objects.ts", /^ada has 70 left\n$/],
+    ["raft-by-hand.ts", /^(?=.*a applies)(?=.*b applies)(?=.*c applies)([abc] applies hello\n){3}$/s],
     ["check-history.ts", /^120 calls: ok\n$/],
     ["recording.ts", /^every step of every peer was as Raft demands\n$/],
     [

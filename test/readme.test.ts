@@ -69,6 +69,11 @@ test("docs/guides/testing.md begins with a suite that runs here, and shows its s
   expect(machine).toBe(await asUser("fixtures/locks.ts"));
 });
 
+test("the API page of flotilla/raft begins with examples/raft-by-hand.ts, which another test runs", async () => {
+  const [first] = codeBlocks(await read("docs/reference/api/flotilla.raft.md"));
+  expect(first).toBe(await read("examples/raft-by-hand.ts"));
+});
+
 test("the archive's recipe is a part of examples/take-back.ts, which another test runs", async () => {
   const blocks = codeBlocks(await read("examples/take-back.md"));
   expect(blocks).toHaveLength(1);

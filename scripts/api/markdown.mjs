@@ -29,6 +29,7 @@ function pageText(page, pages, context) {
   const text = paragraphs(
     `# ${page.title}`,
     `${page.about}. Import from \`${page.from}\`. [All pages](README.md).`,
+    page.example && [page.example.about, `\`\`\`ts\n${page.example.code}\`\`\``],
     page.items.length > 1 && `On this page: ${linksTo(page.items, context)}.`,
     page.items.map((item, at) => {
       const hasHeading = item.name !== (at === 0 ? page.title : page.items[at - 1].name);

@@ -1,5 +1,6 @@
 // The pages of the API reference, the most used first. A page begins with the exports that it lists. Any other export
 // follows on the first page of its entry point that refers to it, or else on the entry point's own page.
+import { readFileSync } from "node:fs";
 
 /** The page of an entry point. */
 function entryPoint(from, about, ...names) {
@@ -11,6 +12,12 @@ function entryPoint(from, about, ...names) {
 function page(from, about, ...names) {
   const exports = names.join(" ").split(" ");
   return { file: `${exports[0]}.md`, title: exports[0], from, about, exports };
+}
+
+/** A program in `examples` that a page shows before its exports, with the sentence that introduces it. */
+function example(name, about) {
+  const code = readFileSync(new URL(`../../examples/${name}`, import.meta.url), "utf8");
+  return { about, code: code.replaceAll("\r\n", "\n") };
 }
 
 export const PAGES = [
@@ -71,7 +78,13 @@ export const PAGES = [
   entryPoint("flotilla/etcd", "`startEtcd`, a cluster that serves etcd's API", "startEtcd serveEtcd Etcd"),
   entryPoint("flotilla/dashboard", "`dashboard`, the pages for operating an app", "dashboard"),
   entryPoint("flotilla/page", "`openPage`, the live page of a cluster", "openPage"),
-  entryPoint("flotilla/raft", "`Raft`, the algorithm without threads, storage or network", "Raft"),
+  {
+    ...entryPoint("flotilla/raft", "`Raft`, the algorithm without threads, storage or network", "Raft"),
+    example: example(
+      "raft-by-hand.ts",
+      "This program drives three instances by hand, with a counter as the clock and an array as the network.",
+    ),
+  },
   entryPoint(
     "flotilla/storage",
     "The stores of a peer, and tests for a store of your own",
