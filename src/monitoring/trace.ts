@@ -36,7 +36,7 @@ export type TracedMessage =
 
 /** A step of a peer's algorithm: an input, or something that it did. */
 export type TraceStep = {
-  /** The time in milliseconds, on a monotonic clock that all threads of the process share. */
+  /** The time in milliseconds, on a monotonic clock that all threads of the process share, or on a simulated cluster's. */
   readonly at: number;
 } & UntimedStep;
 

@@ -1,10 +1,10 @@
-import type { Faults } from "../actors/fault-control.ts";
-import { type Clock, NODE_CLOCK } from "../base/clock.ts";
+import type { Peer } from "../actors/peer-handle.ts";
+import type { Clock } from "../base/clock.ts";
 
-/** The clocks of the simulated clusters. The key is `faults`, which also identifies a cluster in a copy of its members. */
-export const virtualClocks = new WeakMap<Faults, Clock>();
+/** The clock of each simulated peer. A peer also identifies its cluster in a copy of the cluster's members. */
+export const virtualClocks = new WeakMap<Peer, Clock>();
 
-/** The clock by which a cluster runs. */
-export function clockOf({ faults }: { readonly faults: Faults }): Clock {
-  return virtualClocks.get(faults) ?? NODE_CLOCK;
+/** The clock of a simulated cluster; undefined for a cluster that runs in real time. */
+export function virtualClockOf({ peers: [peer] }: { readonly peers: readonly Peer[] }): Clock | undefined {
+  return peer && virtualClocks.get(peer);
 }

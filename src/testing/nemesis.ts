@@ -1,13 +1,13 @@
 import type { Supervisor } from "../actors/supervisor.ts";
 import type { LinkRule } from "../actors/transport/faults.ts";
-import { sleep } from "../base/clock.ts";
+import { NODE_CLOCK, sleep } from "../base/clock.ts";
 import { RaftError } from "../base/errors.ts";
 import { lenientOptions } from "../base/option-names.ts";
 import { processWarning } from "../base/process-warning.ts";
 import { type Random, seededRandom } from "../base/random.ts";
 import type { PeerId } from "../raft/message.ts";
 import { majority } from "../raft/quorum.ts";
-import { clockOf } from "./cluster-clocks.ts";
+import { virtualClockOf } from "./cluster-clocks.ts";
 
 const DRAW = lenientOptions<NemesisOptions>(
   "drawNemesis: ",
@@ -123,7 +123,7 @@ export async function runNemesis(
 ): Promise<void> {
   RUN.check(options, processWarning);
   const { signal, onFault } = options;
-  const clock = clockOf(supervisor);
+  const clock = virtualClockOf(supervisor) ?? NODE_CLOCK;
   const from = clock.now();
   try {
     for (const { atMs, fault } of steps) {

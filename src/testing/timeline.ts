@@ -4,6 +4,7 @@ import type { ClusterEvent } from "../monitoring/cluster-event.ts";
 import type { TraceStep } from "../monitoring/trace.ts";
 import type { PeerId } from "../raft/message.ts";
 import { clearInterval, setInterval } from "../timers.ts";
+import { virtualClockOf } from "./cluster-clocks.ts";
 
 /**
  * How long a line is held back. Peers report their steps once per loop iteration, so earlier steps may arrive later.
@@ -25,8 +26,8 @@ interface Line {
  * cluster stops. The timeline shows roles, terms, votes, appended, committed and applied entries, snapshots, crashes,
  * starts, and which peers each peer can reach. It omits messages, which are in the `trace` events.
  *
- * The first lines show the current state of the peers. Times are in seconds since this call; a step is listed at the
- * time when the peer performed it.
+ * The first lines show the current state of the peers. Times are in seconds since this call, which are virtual for
+ * a simulated cluster. A step is listed at the time when the peer performed it.
  *
  * @param cluster a cluster that was started with the option `trace: true`.
  * @param write called with each line, without a line break.
@@ -35,17 +36,18 @@ export async function timeline(
   cluster: Pick<Supervisor, "peers" | "events">,
   write: (line: string) => void,
 ): Promise<void> {
-  const begin = monotonicNow();
+  const now = virtualClockOf(cluster)?.now ?? monotonicNow;
+  const begin = now();
   const ids = cluster.peers.map(({ id }) => id);
   let waiting: Line[] = [];
 
-  const add = (peer: PeerId, text: string, at = monotonicNow()) => waiting.push({ at, peer, text });
+  const add = (peer: PeerId, text: string, at = now()) => waiting.push({ at, peer, text });
   const writeUntil = (until: number) => {
     // The sort is stable, so the events of one peer stay in order.
     const due = waiting.filter(({ at }) => at <= until).sort((one, other) => one.at - other.at);
     waiting = waiting.filter(({ at }) => at > until);
     for (const { at, peer, text } of due) {
-      const time = (Math.max(0, at - begin) / 1_000).toFixed(3).padEnd(TIME_WIDTH);
+      const time = `${(Math.max(0, at - begin) / 1_000).toFixed(3)} `.padEnd(TIME_WIDTH);
       write(time + " ".repeat(Math.max(0, ids.indexOf(peer)) * COLUMN_WIDTH) + text);
     }
   };
@@ -55,7 +57,7 @@ export async function timeline(
   for (const { id, role, currentTerm } of await Promise.all(cluster.peers.map((peer) => peer.status()))) {
     add(id, `${role}, term ${currentTerm}`, begin);
   }
-  const writing = setInterval(() => writeUntil(monotonicNow() - HOLD_MS), WRITE_EVERY_MS);
+  const writing = setInterval(() => writeUntil(now() - HOLD_MS), WRITE_EVERY_MS).unref();
   try {
     for await (const event of events) {
       if (event.type === "trace") {

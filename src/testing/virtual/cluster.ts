@@ -65,9 +65,9 @@ class VirtualCluster extends BaseEngine {
     this.seed = seed;
     this.cluster = backend.id;
     this.faults = backend.faults();
-    virtualClocks.set(this.faults, time.clock);
     this.#looks = new Looks(time.clock);
     this.peers = settings.peers.map((id) => this.#handleOf(id));
+    for (const peer of this.peers) virtualClocks.set(peer, time.clock);
     const runs = new ClockRuns(time, seed, () => awaited.check());
     this.clock = {
       run: (code) =>

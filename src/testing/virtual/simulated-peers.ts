@@ -269,7 +269,8 @@ export class SimulatedPeers implements Backend, PeerBackend {
     this.awaited.onChange();
   }
 
-  onTrace(peer: PeerId, incarnation: number, steps: readonly TraceStep[]): void {
+  onTrace(peer: PeerId, incarnation: number, reported: readonly TraceStep[]): void {
+    const steps = reported.map((step) => ({ ...step, at: this.time.fromQueueTime(step.at) }));
     const event = { type: "trace", peer, incarnation, steps } as const;
     if (this.#settings.trace === true) this.client.publish(event);
     else this.client.feed.pushToWatchers(event);

@@ -77,7 +77,12 @@ export class VirtualTime {
 
   /** Milliseconds since the start, including those that were skipped. */
   get now(): number {
-    return this.#options.queue.now + this.#skipped;
+    return this.fromQueueTime(this.#options.queue.now);
+  }
+
+  /** Converts a recent time of the queue, which the peers' monotonic clocks show, to that of {@link now}. */
+  fromQueueTime(at: number): number {
+    return at + this.#skipped;
   }
 
   /** Must be called whenever something new is awaited, or has ended for a reason outside the simulation. */

@@ -10,7 +10,7 @@ test("the body that runs on a simulated cluster also runs on threads", async () 
   await exercise(cluster);
 });
 
-test("a simulated cluster that is never stopped lets the process end, even with a watch", async () => {
+test("a simulated cluster that is never stopped lets the process end, even with a watch and a timeline", async () => {
   const program = compiled("test/testing/fixtures/forgotten-cluster.ts");
   expect(await promisify(execFile)(process.execPath, [program])).toEqual({ stdout: "1\n", stderr: "" });
 });
