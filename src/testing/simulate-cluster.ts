@@ -3,7 +3,7 @@ import { installGlobals } from "./globals/install.ts";
 import type { SimulatedCluster, SimulatedClusterOptions } from "./simulated-cluster.ts";
 import type { MachineClass, MachineOf } from "./test-cluster.ts";
 
-// As early as possible, since the modules that a test loads next may keep `Math.random` or a timer function in a constant.
+// As early as possible, since the modules that a test loads next may extend `Date`, or keep a clock or timer in a constant.
 installGlobals();
 
 /**

@@ -38,12 +38,13 @@ export interface ClusterClock {
    * Runs a function in the cluster's time, and settles as it does. Within it and all that it starts, timers (also those of
    * `node:timers/promises` and `AbortSignal.timeout`), `Date`, `performance.now`, `process.hrtime` and `History` use this
    * clock, also under fake timers. `Math.random`, `randomUUID`, `getRandomValues`, `randomBytes` and `randomInt` follow from
-   * the seed. A function that a module has put in a constant before `flotilla/testing` was imported stays real, and so do
-   * a constant for the class `Date` and the current time in `Intl`.
+   * the seed. A copy of one of these, or a subclass of `Date`, stays real if it was made before `flotilla/testing` was
+   * imported. So does the current time in `Intl`.
    *
    * Time moves while a timer is set, even an unreferenced one, and does not wait for files or sockets. A long span between
    * timers is skipped as in `advance`. When the function has settled, its timers are cancelled, and code that it has left
-   * running gets the time of the caller of `run`. Runs may overlap and nest.
+   * running gets the time of the caller of `run`. A later `refresh()` sets such a timer again, in the time of its caller.
+   * Runs may overlap and nest.
    * @throws whatever the function or the callback of one of its timers throws; RaftError `ERR_INVALID_OPTION`. If the cluster
    * has ended before the call or before a timer fires, RaftError `ERR_STOPPED`, or the LabError with which it has failed.
    */

@@ -3,7 +3,7 @@ import perfHooks from "node:perf_hooks";
 import { commandTime } from "../../machine/command-clock.ts";
 import { commandRandom, fillFromCommand, uuidOf } from "../../machine/replace-clocks.ts";
 import { BEGIN_MS } from "../simulator/sim-clock.ts";
-import { currentHost, type Host, hosts } from "./host.ts";
+import { currentHost, type Host, hosts, trackHosts } from "./host.ts";
 import { intercept, replace } from "./replace.ts";
 
 /** What code reads from clocks and sources of randomness. Whatever is missing or returns undefined is real. */
@@ -44,7 +44,7 @@ let readings = HOST_READINGS;
 /** Runs code without a host, and with the given readings until it returns. */
 export function withReadings<Result>(given: Readings, code: () => Result): Result {
   replaceReadings();
-  const release = holdVirtualTime();
+  const release = trackHosts();
   const outer = readings;
   readings = given;
   try {
@@ -69,8 +69,9 @@ function drawUuid(): string | undefined {
   return readings.fill?.(bytes) ? uuidOf(bytes) : undefined;
 }
 
-/** Replaces the functions that {@link Readings} stand for, except the class `Date`; see {@link holdVirtualTime}. */
+/** Replaces the functions that {@link Readings} stand for. */
 export function replaceReadings(): void {
+  replaceDate();
   replace(Date, () => readings.wall(), { now: itself });
   // A test environment may have a `performance` of its own.
   for (const owner of [perfHooks.performance, performance]) replace(owner, () => readings.now?.(), { now: itself });
@@ -83,27 +84,16 @@ export function replaceReadings(): void {
   });
 }
 
-let holds = 0;
-/** Each undoes one replacement of `Date`. There are several if fake timers came or went during a hold. */
-const undos: (() => void)[] = [];
+/** The replacement of each class `Date`. Fake timers have their own class, and may put back the original. */
+const virtualDates = new WeakMap<DateConstructor, DateConstructor>();
 
 /**
- * Replaces the class `Date` until all holds are released. Other code could notice it if this or the tracking of hosts stayed:
- * libraries keep tables by constructor, and an `AsyncLocalStorage` slows every promise.
- * @returns the function that releases the hold. Call it once.
+ * The replacement is permanent, since a subclass or a copy of the constructor keeps the class that was global when it was
+ * made. A date's `constructor` stays the global class, with which libraries compare it.
  */
-export function holdVirtualTime(): () => void {
-  holds++;
-  replaceDate();
-  return () => {
-    if (--holds > 0) return;
-    for (const undo of undos.splice(0).reverse()) undo();
-    hosts.disable();
-  };
-}
-
 function replaceDate(): void {
   const Real = Date;
+  globalThis.Date = virtualDates.get(Real) ?? Real;
   intercept(globalThis, "Date", {
     apply() {
       const time = readings.wall();
@@ -114,13 +104,6 @@ function replaceDate(): void {
       return Reflect.construct(Real, time === undefined ? args : [time], Class);
     },
   });
-  const Virtual = Date;
-  if (Virtual === Real) return;
-  if (Real.prototype.constructor === Real) Real.prototype.constructor = Virtual;
-  undos.push(() => {
-    // Fake timers that have replaced it will put it back.
-    if (Date !== Virtual) return;
-    globalThis.Date = Real;
-    if (Real.prototype.constructor === Virtual) Real.prototype.constructor = Real;
-  });
+  virtualDates.set(Real, Date);
+  if (Real.prototype.constructor === Real) Real.prototype.constructor = Date;
 }

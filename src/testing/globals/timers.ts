@@ -1,7 +1,8 @@
 import timers, * as timerImports from "node:timers";
 import promises, * as promiseImports from "node:timers/promises";
 import { format } from "node:util";
-import { MAX_TIMER_MS } from "../../timers.ts";
+import { NODE_CLOCK } from "../../base/clock.ts";
+import { clearTimeout, MAX_TIMER_MS, setTimeout } from "../../timers.ts";
 import { currentHost, type Host } from "./host.ts";
 import { type AnyFunction, intercept, replace } from "./replace.ts";
 
@@ -13,27 +14,45 @@ const numbered = new Map<number, Timer>();
 /** Far above the numbers of real timers. */
 let lastNumber = 2 ** 48;
 
-/** Node's `Timeout` and `Immediate`. A reference means nothing, since the test decides when the run ends. */
+/** The host of a timer that is set again: its own or, once that has ended, the caller's. Undefined for real time. */
+function nextHost(own: Host | undefined): Host | undefined {
+  return own === undefined || own.hasEnded ? currentHost() : own;
+}
+
+/** Node's `Timeout` and `Immediate`. In virtual time a reference means nothing, since the test decides when the run ends. */
 class Timer {
-  readonly #set: () => () => void;
+  readonly #ms: number;
+  readonly #fire: () => void;
+  #host: Host | undefined;
+  /** Undefined once the timer is cleared. */
   #cancel: (() => void) | undefined;
+  /** Takes the place of the virtual timer after a refresh outside any host. */
+  #real: NodeJS.Timeout | undefined;
   #hasRef = true;
   #number: number | undefined;
 
   constructor(host: Host, ms: number, repeats: boolean, task: unknown, args: unknown[]) {
     if (typeof task !== "function") throw new TypeError(`A timer needs a function, but got ${format("%O", task)}`);
-    this.#set = () =>
-      host.after(ms, () => {
-        if (repeats) this.refresh();
-        task.apply(this, args);
-      });
-    this.#cancel = this.#set();
+    this.#ms = ms;
+    this.#fire = () => {
+      if (repeats) this.refresh();
+      task.apply(this, args);
+    };
+    this.#set(host);
   }
 
   refresh(): this {
-    this.#cancel?.();
-    this.#cancel &&= this.#set();
+    if (this.#cancel === undefined) return this;
+    this.#cancel();
+    this.#set(nextHost(this.#host));
     return this;
+  }
+
+  #set(host: Host | undefined): void {
+    this.#host = host;
+    this.#real = host ? undefined : setTimeout(this.#fire, this.#ms);
+    this.#cancel = host ? host.after(this.#ms, this.#fire) : () => clearTimeout(this.#real);
+    if (!this.#hasRef) this.#real?.unref();
   }
 
   close(): this {
@@ -45,11 +64,13 @@ class Timer {
 
   ref(): this {
     this.#hasRef = true;
+    this.#real?.ref();
     return this;
   }
 
   unref(): this {
     this.#hasRef = false;
+    this.#real?.unref();
     return this;
   }
 
@@ -85,20 +106,30 @@ interface Abortable {
   readonly signal?: AbortSignal;
 }
 
-function wait(host: Host, ms: number, value: unknown, { signal }: Abortable = {}): Promise<unknown> {
+function wait(clock: Pick<Host, "after">, ms: number, value: unknown, { signal }: Abortable = {}): Promise<unknown> {
   return new Promise((resolve, reject) => {
     const abort = () => {
       cancel();
       const error = new Error("The operation was aborted", { cause: signal?.reason });
       reject(Object.assign(error, { name: "AbortError", code: "ABORT_ERR" }));
     };
-    const cancel = host.after(ms, () => {
+    const cancel = clock.after(ms, () => {
       signal?.removeEventListener("abort", abort);
       resolve(value);
     });
     if (signal?.aborted) abort();
     else signal?.addEventListener("abort", abort, { once: true });
   });
+}
+
+/** The `setInterval` of `node:timers/promises`. If its host ends between two ticks, it begins again in the caller's time. */
+async function* ticks(first: Host, ms: number, value: unknown, options?: Abortable): AsyncGenerator<unknown> {
+  for (let host = nextHost(first); ; host = nextHost(host)) {
+    const clock = host ?? NODE_CLOCK;
+    for (let due = clock.now() + ms; nextHost(host) === host; due += ms) {
+      yield await wait(clock, Math.max(0, due - clock.now()), value, options);
+    }
+  }
 }
 
 function isCalledByNode(callee: AnyFunction): boolean {
@@ -131,11 +162,7 @@ export function replaceTimers(): void {
   replace(promises, currentHost, {
     setTimeout: (host, ms, value, options) => wait(host, delayOf(ms), value, options),
     setImmediate: (host, value, options) => wait(host, IMMEDIATE_MS, value, options),
-    async *setInterval(host, ms, value, options) {
-      for (let due = host.now() + delayOf(ms); ; due += delayOf(ms)) {
-        yield await wait(host, Math.max(0, due - host.now()), value, options);
-      }
-    },
+    setInterval: (host, ms, value, options) => ticks(host, delayOf(ms), value, options),
   });
   replace(promises.scheduler, currentHost, {
     wait: (host, ms, options) => wait(host, delayOf(ms), undefined, options),

@@ -1,9 +1,8 @@
 import { AsyncResource } from "node:async_hooks";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { hashSeed, seededRandom } from "../../base/random.ts";
-import { currentHost, hosts } from "../globals/host.ts";
+import { currentHost, hosts, trackHosts } from "../globals/host.ts";
 import { installGlobals } from "../globals/install.ts";
-import { holdVirtualTime } from "../globals/readings.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
 /** The resolution of `performance.now`. With a power of two, a sleep of 100 ms measures exactly 100. */
@@ -35,7 +34,7 @@ export class ClockRuns {
     if (typeof code !== "function") throw invalidOption("code", "a function, such as async () => { ... }", code);
     this.#check();
     installGlobals();
-    const release = holdVirtualTime();
+    const release = trackHosts();
     const timers = new Set<() => void>();
     let fail: (error: unknown) => void;
     const host = {

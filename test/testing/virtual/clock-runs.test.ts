@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { scheduler, setTimeout as sleep } from "node:timers/promises";
-import { promisify, types } from "node:util";
+import { setInterval as every, scheduler, setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
 import { runInNewContext } from "node:vm";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { History, simulateCluster } from "../../../src/testing/index.ts";
@@ -22,7 +22,7 @@ function isReal(): boolean {
   return before <= now && now <= after;
 }
 
-function diceWith(roll: () => number) {
+function diceWith(roll: () => unknown) {
   return class {
     apply = () => roll();
     query() {}
@@ -196,8 +196,94 @@ test("advance includes the timers that are due at its end", async () => {
   }
 });
 
-test("outside a run, Date is the real class, which libraries use as a key", async () => {
+describe("a subclass or copy of a clock", () => {
+  /** Makes them now, and returns a function that reads the wall clock through each. */
+  function copyClocks(): () => number[] {
+    class Stamp extends Date {}
+    class Later extends Stamp {}
+    const [Copy, { now }] = [Date, Date];
+    const Constructor = new Date().constructor as DateConstructor;
+    return () => [...[Stamp, Later, Copy, Constructor].map((Class) => new Class().getTime()), Stamp.now(), now()];
+  }
+  const fromImport = copyClocks();
+  const monotonic = performance.now.bind(performance);
+
+  test("has virtual time within a run and real time outside, whenever it was made", async () => {
+    await using cluster = await simulateCluster();
+    const { run, now } = cluster.clock;
+    const fromEarlierRun = await run(copyClocks);
+    await run(() => {
+      expect(new Set([fromImport, fromEarlierRun, copyClocks()].flatMap((read) => read()))).toEqual(new Set([now()]));
+      expect(monotonic()).toBe(performance.now());
+    });
+    const [before, times, after] = [wallNow(), [...fromImport(), ...fromEarlierRun()], wallNow()];
+    expect(times.filter((time) => time < before || time > after)).toEqual([]);
+  });
+
+  test("has the command's time within apply", async () => {
+    await using cluster = await simulateCluster({
+      machine: diceWith(() => [...fromImport(), monotonic(), Date.now()]),
+    });
+    const { result } = await cluster.propose(null);
+    expect(new Set(result as number[]).size).toBe(1);
+  });
+
+  test("leaves one class Date, which libraries use as a key, also if fake timers put back the original", async () => {
+    const Key = Date;
+    await using cluster = await simulateCluster();
+    vi.setSystemTime(0);
+    vi.useRealTimers();
+    const keys = () => new Set([Key, Date, new Date().constructor]).size;
+    expect([await cluster.clock.run(keys), keys()]).toEqual([1, 1]);
+  });
+});
+
+describe.each([
+  ["timeout", (task: () => void) => setTimeout(task, 10), 1],
+  ["interval", (task: () => void) => setInterval(task, 10), 3],
+])("an earlier run's %s", (_, set, timesPerRun) => {
+  test.each([0, 15])("is set again by refresh until it is cleared, if that run took %i ms", async (ms) => {
+    await using cluster = await simulateCluster();
+    await using other = await simulateCluster();
+    const task = vi.fn();
+    const timer = await cluster.clock.run(() => sleep(ms, set(task)));
+    const firings = async ({ clock }: typeof cluster, use: () => unknown) => {
+      task.mockClear();
+      await clock.run(() => sleep(35, use()));
+      return task.mock.calls.length;
+    };
+    expect(await firings(cluster, () => timer.unref().ref())).toBe(0);
+    expect(await firings(cluster, () => timer.refresh())).toBe(timesPerRun);
+    expect(await firings(other, () => timer.unref().refresh())).toBe(timesPerRun);
+    expect(await firings(cluster, () => clearTimeout(Number(timer.refresh())))).toBe(0);
+    expect(await firings(cluster, () => timer.refresh())).toBe(0);
+  });
+
+  test("is real after a refresh outside any run, and keeps the process alive only with a reference", async () => {
+    await using cluster = await simulateCluster();
+    const task = vi.fn();
+    const timer = await cluster.clock.run(() => set(task).unref());
+    const referenced = () => process.getActiveResourcesInfo().filter((kind) => kind === "Timeout").length;
+    const others = referenced();
+    const after = (use: () => unknown) => [use(), referenced() - others][1];
+    expect([() => timer.refresh(), () => timer.ref(), () => timer.unref()].map(after)).toEqual([0, 1, 0]);
+    await expect.poll(() => task.mock.calls.length).toBeGreaterThanOrEqual(timesPerRun);
+    const before = referenced();
+    clearTimeout(timer.refresh().ref());
+    expect(referenced()).toBe(before);
+  });
+});
+
+test("an iterator of ticks from an earlier run continues in the time of its caller", async () => {
   await using cluster = await simulateCluster();
-  await Promise.all([1, 2].map((ms) => cluster.clock.run(() => sleep(ms))));
-  expect([types.isProxy(Date), types.isProxy(new Date().constructor)]).toEqual([false, false]);
+  const { run, now } = cluster.clock;
+  const ticks = await run(() => every(10));
+  const timeOfTick = async () => {
+    const before = now();
+    await ticks.next();
+    return now() - before;
+  };
+  expect([await run(timeOfTick), await run(timeOfTick), await timeOfTick(), await run(timeOfTick)]).toEqual([
+    10, 10, 0, 10,
+  ]);
 });
