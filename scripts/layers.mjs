@@ -51,7 +51,7 @@ export const LAYERS = {
 
   "actors/transport": ["raft"],
   "actors/shared": [...CORE, "monitoring", "threads", "options", "actors/transport"],
-  "actors/recording": ["raft", "monitoring"],
+  "actors/recording": ["raft", "machine", "monitoring"],
   "actors/peer": [...RUNTIME, "actors/transport", "actors/shared", "actors/recording"],
   "actors/supervision": [...RUNTIME, "actors/transport", "actors/shared"],
   actors: [...RUNTIME, ACTORS],

@@ -9,12 +9,13 @@ import type { Directories } from "../directory/stored-cluster.ts";
 import { checkHome, ownModule } from "../home.ts";
 import { kindOfModule } from "../machine/kinds.ts";
 import type { DurableStateMachine, StateMachine } from "../machine/state-machine.ts";
+import { VersionScanner } from "../machine/versions.ts";
 import { logText } from "../monitoring/logger.ts";
 import type { ParsedOptions } from "../options/supervisor-options.ts";
 import type { PeerId } from "../raft/message.ts";
 import type { Replay } from "../replica/replay.ts";
 import type { BackupHeader } from "../storage/backup/backup-format.ts";
-import type { OpenBackup } from "../storage/backup/read-backup.ts";
+import type { BackupPart, OpenBackup } from "../storage/backup/read-backup.ts";
 import { type RestoredStore, restoreStore } from "../storage/backup/restore-store.ts";
 import { checkFlushes } from "../storage/files/sync.ts";
 
@@ -53,8 +54,10 @@ export function restoreForStart(
   const { directory, directories, durability, logger, machine, stuckMs } = options;
   const kind = kindOfModule(machine.module);
   let replay: Replay | undefined;
+  let scanner = new VersionScanner();
   const createStore = async (backup: OpenBackup, target: RestoredStore) => {
-    if (kind !== "objects") return restoreStore(backup, target);
+    scanner = new VersionScanner();
+    if (kind !== "objects") return restoreStore(kind === "own" ? scanning(backup, scanner) : backup, target);
     replay = await replayObjects(target);
     await replay.run(backup);
   };
@@ -65,13 +68,30 @@ export function restoreForStart(
       await tryObjects?.(replay.fork());
     } else if (kind === "own") {
       const { probeMachine } = await import("../replica/probe-machine.ts");
-      await probeMachine({ machine, stateVersion: state?.index ? state.version : undefined }, stuckMs);
+      const stored = { name: archive.url, state: state?.index ? state : undefined, runs: scanner.runs };
+      await probeMachine({ machine, stateVersion: stored.state?.version, stored }, stuckMs);
     }
   };
   // A restored cluster must have the peers that `openCluster` expects.
   const start = { peers: directories ? peers : options.peers, kind, createStore, check, onTakeover };
   const log = (message: string) => logger && logText(logger, "info", message);
   return prepareStart(archive, directories ?? (directory as string), start, log);
+}
+
+/** The same backup, whose log the scanner sees as it is read. */
+function scanning(backup: OpenBackup, scanner: VersionScanner): OpenBackup {
+  async function* parts(): AsyncGenerator<BackupPart> {
+    for await (const part of backup.parts) {
+      if (part.kind === "log") for (const batch of part.batches) scanner.add(batch);
+      yield part;
+    }
+  }
+  return {
+    get header() {
+      return backup.header;
+    },
+    parts: parts(),
+  };
 }
 
 /** The object store is loaded by its URL, as in a peer. */

@@ -20,7 +20,7 @@ import type { BackupHeader } from "../storage/backup/backup-format.ts";
  *     16     gzip of: u32 length of the header, the header as JSON, the payload
  */
 export const FORMAT = 1;
-export const LATEST_MANIFEST_FORMAT = 2;
+export const LATEST_MANIFEST_FORMAT = 3;
 const MAGIC = Buffer.from("flotarch");
 const [CHECKSUM_AT, FORMAT_AT, CONTENT_AT] = [8, 12, 16];
 
@@ -45,9 +45,10 @@ export interface BaseName {
 /**
  * Format 2 has the content of format 1. It stops the versions before format 12 of objects, which would replay the log after a
  * base of their own format, and skip the commands that they do not know. Segments keep format 1, since a writer of such a
- * version must read them to learn that it was replaced.
+ * version must read them to learn that it was replaced. Format 3 likewise stops those that pass no `context.version`.
  */
-export function manifestFormatOf({ machineKinds }: BackupHeader): number {
+export function manifestFormatOf({ machineKinds, needsVersions }: BackupHeader): number {
+  if (needsVersions) return 3;
   return machineKinds?.includes("objects") ? 2 : FORMAT;
 }
 

@@ -42,6 +42,11 @@ export function setCommandSeed(seed: number): void {
   if (seeds[0]?.seed !== seed || seeds.length > 1) seeds = [{ seed, lastIndex: Number.POSITIVE_INFINITY }];
 }
 
+/** What a migration to this version sees if it runs at a start: the time of loading, and numbers that no command draws. */
+export function migrationEntry(version: number): Entry {
+  return { index: -1 - version, time: LOADING.time };
+}
+
 /** Marks the start of this entry's command. */
 export function beginCommand(at: Entry): void {
   entry = at;
@@ -64,6 +69,11 @@ export function watchSteps(listener: () => void): void {
 export function beginStep(): void {
   readings = 0;
   onStep();
+}
+
+/** Restarts the limit on clock reads, for a call that may read the clock once for each record. */
+export function resetReadings(): void {
+  readings = 0;
 }
 
 /** See {@link watchProgress}. */

@@ -9,6 +9,14 @@ export interface ApplyContext {
    * the same value while the command is applied.
    */
   readonly time: number;
+  /**
+   * The `version` of the state machine under which the command was accepted. It is lower than the running code's if a
+   * peer replays the command after a deploy; see {@link StateMachine.appliesSince}.
+   *
+   * A peer always passes a number. The type lets a test leave it out of a context of its own.
+   */
+  // biome-ignore lint/suspicious/noExplicitAny: no other type is both optional to write and never undefined to read.
+  readonly version?: any;
 }
 
 /**
@@ -23,8 +31,18 @@ export interface ApplyContext {
  * The class is the default export of its module. Each peer calls `new Class(options)` once.
  */
 export interface StateMachine<Command = unknown, Result = unknown, Query = unknown, Answer = unknown> {
-  /** The version of the snapshot format. Default 0. A peer refuses snapshots of a higher version. */
+  /**
+   * The version of the machine, a whole number. Default 0. Raise it when `apply` or the format of snapshots changes. The
+   * log records it for each command, and a peer refuses snapshots of a higher version.
+   */
   readonly version?: number;
+  /**
+   * The oldest version whose commands this code still applies as they were meant, by looking at `context.version`. A start
+   * that would replay older commands, or newer ones than `version`, is refused with `ERR_MACHINE_MODULE`. So is a value
+   * that is not a whole number from 0 to `version`. Default: all commands are replayed, with a warning if they have
+   * another version.
+   */
+  readonly appliesSince?: number;
   /**
    * Applies a command and returns its result. It must be synchronous: a promise is reported as an error.
    *
@@ -150,10 +168,12 @@ export interface DurableStateMachine<Command = unknown, Result = unknown, Query 
   /** Marks the machine as durable. */
   readonly durable: true;
   /**
-   * The version of the state's format. Default 0. A state of a higher version is refused; for a lower one see
-   * `migrate`.
+   * The version of the machine, a whole number. Default 0. Raise it when `apply` or the format of the state changes. The
+   * log records it for each command. A state of a higher version is refused; for a lower one see `migrate`.
    */
   readonly version?: number;
+  /** See {@link StateMachine.appliesSince}. It also decides when `migrate` runs. */
+  readonly appliesSince?: number;
   /**
    * Applies a command and returns its result. It must be synchronous. If it throws, the error is the command's result,
    * and everything that it wrote is undone. A returned promise is reported as an error, and its writes are undone too.
@@ -162,14 +182,20 @@ export interface DurableStateMachine<Command = unknown, Result = unknown, Query 
   /** Answers a query from the state. It must be synchronous. */
   query(query: Query, state: StateReader): Answer;
   /**
-   * Migrates a state from the lower version `from` to this version. The peer calls it before any other method, with the
-   * state from its store or from a leader's snapshot. Without this method, a state of a lower version is refused. All
-   * its writes stay in memory until it returns.
+   * Migrates the state from version `from` to the higher version `to`. It must be synchronous and deterministic. All its
+   * writes stay in memory until it returns. If it throws, the start fails, and the previous version can be started again.
+   *
+   * With `appliesSince`, it runs at the log entry where the version changes, with that entry's time and random numbers.
+   * Earlier commands see the old state, and queries wait for the new one. A peer that replays several deploys calls it for
+   * each, so `to` may be lower than `version`. Without this method, a state from `appliesSince` on is used as it is.
+   *
+   * Without `appliesSince`, it runs before any other method, and `Date` shows the start of the year 2000. The peers then
+   * agree only if `Supervisor.snapshot` was called before the stop. Without this method, an older state is refused.
    */
-  migrate?(from: number, state: StateWriter): void;
+  migrate?(from: number, state: StateWriter, to: number): void;
   /**
-   * Notifies the machine that its state is now the one after log entry `index`. The peer calls it on startup, and when
-   * a leader's snapshot has replaced the state. Create the machine's in-memory data here, such as a cache.
+   * Notifies the machine that its state is now the one after log entry `index`. The peer calls it on startup, when a
+   * leader's snapshot has replaced the state, and after a migration at a log entry. Create the machine's in-memory data here, such as a cache.
    */
   opened?(state: StateReader, index: number): void;
 }

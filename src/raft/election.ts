@@ -182,8 +182,10 @@ function becomeLeader(state: State, now: number): void {
   state.round = 0;
   state.roundTimes = [];
   trackMembers(state, now);
-  const at = { firstIndex: state.log.lastIndex + 1, term: currentTerm(state), time: state.log.lastTime };
-  state.log.append(stampBatch(packEntries(EntryKind.noop, [new Uint8Array()]), at));
+  const { data = "", time = 0 } = state.options.noop ?? {};
+  const { lastIndex, lastTime } = state.log;
+  const at = { firstIndex: lastIndex + 1, term: currentTerm(state), time: Math.max(lastTime, time) };
+  state.log.append(stampBatch(packEntries(EntryKind.noop, [new TextEncoder().encode(data)]), at));
   heartbeat(state, now);
 }
 

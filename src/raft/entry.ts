@@ -320,6 +320,20 @@ export function parseConfiguration(data: Uint8Array): Configuration {
   return JSON.parse(new TextDecoder().decode(data)) as Configuration;
 }
 
+/**
+ * Reads the batches of the entries `from..to` lazily. The first may begin before `from`, and the last end after `to`.
+ * @param read returns at least one batch, beginning with the one that contains the entry.
+ */
+export function* readLog(read: (from: number) => readonly Batch[], from: number, to: number): Generator<Batch> {
+  for (let next = from; next <= to; ) {
+    for (const batch of read(next)) {
+      if (next > to) return;
+      yield batch;
+      next = batch.lastIndex + 1;
+    }
+  }
+}
+
 /** Copies batches into one new buffer. The inverse of {@link parseBatches}. */
 export function joinBatches(batches: readonly Batch[]): Uint8Array<ArrayBuffer> {
   const bytes = new Uint8Array(batches.reduce((sum, batch) => sum + batch.bytes.byteLength, 0));

@@ -12,6 +12,11 @@ export interface SnapshotInfo {
   /** The version of the state machine that wrote the snapshot. */
   readonly version: number;
   /**
+   * The version in force after that entry: the next commands were accepted under it, unless the log changes it. Undefined
+   * for a built-in state machine, and if it was not recorded.
+   */
+  readonly commandVersion?: number | undefined;
+  /**
    * The number of chunks. 0 if none are stored, because the on-disk state of a durable state machine includes this entry
    * (dissertation 5.2). Such a snapshot is streamed: its chunks are made while it is sent, and an empty one ends them.
    */

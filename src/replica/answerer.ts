@@ -18,7 +18,8 @@ const MAX_MS_PER_REPLY = 1;
 const MIN_LENT_BYTES = 64 << 10;
 
 export interface AnswererOptions {
-  readonly replica: Pick<Replica, "lastApplied" | "answer" | "doStep"> & { readonly borrowsBytes?: boolean };
+  readonly replica: Pick<Replica, "lastApplied" | "answer" | "doStep"> &
+    Partial<Pick<Replica, "borrowsBytes" | "isMigrated">>;
   readonly queries: Queries;
   readonly replies: Replies;
   readonly now: () => number;
@@ -34,9 +35,10 @@ export class Answerer {
     this.#options = options;
   }
 
-  /** Whether there are answerable queries, or preparatory work to do. */
+  /** Whether there are answerable queries, or preparatory work to do. All queries wait for a migration. */
   get isBusy(): boolean {
     const { queries, replica } = this.#options;
+    if (replica.isMigrated === false) return false;
     return queries.firstReady(replica.lastApplied) !== undefined || queries.work !== undefined;
   }
 

@@ -3,12 +3,14 @@ import { RaftError } from "../base/errors.ts";
 import { SortedKeys } from "../base/sorted-keys.ts";
 import { mergeChanges } from "../base/sorted-records.ts";
 import { decodeWithin, pack, packTransient } from "../machine/codec.ts";
+import { type Entry, migrationEntry, resetReadings, runAt } from "../machine/command-clock.ts";
 import { MARK, recordsUnder, SESSION, STATE, stateRecords } from "../machine/durable-content.ts";
 import { BORROWS_BYTES, IMPORT_SNAPSHOT, type SnapshotImport, type StateRecord } from "../machine/offers.ts";
 import { AFTER_ALL_KEYS, Overlay } from "../machine/overlay.ts";
 import { joinRows, RowFinder, type RowPlace } from "../machine/rows.ts";
 import type { SessionChange, Sessions } from "../machine/sessions.ts";
-import type { ApplyContext, DurableStateMachine, StateReader } from "../machine/state-machine.ts";
+import type { ApplyContext, DurableStateMachine, StateReader, StateWriter } from "../machine/state-machine.ts";
+import { type Declaration, declarationOf } from "../machine/versions.ts";
 import type { AppliedState, GradualTable, MachineChange } from "../storage/store.ts";
 import { corrupt } from "../storage/tables/codec.ts";
 import type { FrozenTable, KeyedRecord, KeyRange } from "../storage/tables/records.ts";
@@ -30,6 +32,7 @@ export interface StateRestoration {
  * It may have caught the error, and would then differ from the other replicas.
  */
 export class DurableState {
+  readonly declaration: Declaration;
   readonly #machine: DurableStateMachine;
   readonly #table: GradualTable;
   readonly #overlay: Overlay;
@@ -39,6 +42,7 @@ export class DurableState {
 
   /** @param table the state machine's table in the peer's store. */
   constructor(machine: DurableStateMachine, table: GradualTable) {
+    this.declaration = declarationOf(machine);
     this.#machine = machine;
     this.#table = table;
     this.#overlay = new Overlay(
@@ -193,28 +197,59 @@ export class DurableState {
   /**
    * Migrates the state to the state machine's version, and calls the state machine's `opened`.
    * @param onProgress called for each record that they read.
+   * @param migratesInLog whether the migration is left to the entry at which the version changes.
    * @returns whether there are changes to write back.
    * @throws RaftError `ERR_MACHINE_MODULE` if the state machine cannot migrate a state of that version; what it
    * throws; the store's error, even if the state machine has caught it.
    */
-  open({ index, version }: Pick<AppliedState, "index" | "version">, onProgress = () => {}): boolean {
-    const machine = this.#machine;
-    const isOlder = index > 0 && version < this.version;
-    let isOpening = true;
-    const reader = reporting(this.#overlay.reader, () => isOpening && onProgress());
-    if (isOlder && machine.migrate === undefined) {
+  open(
+    { index, version }: Pick<AppliedState, "index" | "version">,
+    onProgress = () => {},
+    migratesInLog = false,
+  ): boolean {
+    const { canMigrate, appliesSince = 0 } = this.declaration;
+    if (index > 0 && !canMigrate && version < (migratesInLog ? appliesSince : this.version)) {
       const message = `the state has version ${version}, but the state machine has version ${this.version} and no migrate method`;
       throw new RaftError("ERR_MACHINE_MODULE", message);
     }
+    const isMigrated = index > 0 && version < this.version && !migratesInLog;
+    if (isMigrated) this.migrate(version, this.version, undefined, onProgress);
+    this.announce(index, onProgress);
+    return isMigrated;
+  }
+
+  /**
+   * Calls the state machine's `migrate`. @throws as `open` does.
+   * @param at the entry whose time and seed it sees. Undefined if the replicas migrate at different entries.
+   */
+  migrate(from: number, to: number, at: Entry | undefined, onProgress: () => void): void {
+    const onRead = () => {
+      resetReadings();
+      onProgress();
+    };
+    this.#read(() => this.#overlay.settle());
+    this.#withReader(onRead, (reader) => {
+      const migrate = (state: StateWriter) => this.#machine.migrate?.(from, { ...state, ...reader }, to);
+      runAt(at ?? migrationEntry(to), () => this.#overlay.change(migrate, isSettled));
+    });
+  }
+
+  /** Calls the state machine's `opened`. @throws as `open` does. */
+  announce(index: number, onProgress: () => void): void {
+    this.#withReader(onProgress, (reader) => {
+      this.#machine.opened?.(reader, index);
+    });
+  }
+
+  #withReader(onRead: () => void, call: (reader: StateReader) => void): void {
+    let isCalling = true;
     try {
-      if (isOlder) this.#overlay.change((state) => machine.migrate?.(version, { ...state, ...reader }), isSettled);
-      machine.opened?.(reader, index);
+      call(reporting(this.#overlay.reader, () => isCalling && onRead()));
     } finally {
+      // The state machine may keep the reader.
+      isCalling = false;
       this.throwIfReadFailed();
     }
-    // The state machine may keep the reader.
-    isOpening = false;
-    return isOlder;
   }
 }
 

@@ -8,7 +8,7 @@ import { SupervisedThread } from "../threads/supervised-thread.ts";
 import type { TaskData } from "../threads/task.ts";
 import type { Probe, ProbeResult } from "./probe-task.ts";
 
-type Question = Pick<Probe, "machine" | "stateVersion">;
+type Question = Pick<Probe, "machine" | "stateVersion" | "stored">;
 
 /**
  * Loads and constructs a state machine in a thread, as a peer would, and compares its version with that of a state.

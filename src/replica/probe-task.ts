@@ -2,8 +2,10 @@ import { type ErrorData, errorData } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
 import { isDurable, type MachineSpec, mayLoadOnRetry } from "../machine/load.ts";
 import type { AnyStateMachine } from "../machine/state-machine.ts";
+import { declarationOf } from "../machine/versions.ts";
 import { MachineCalls } from "../threads/machine-calls.ts";
 import { loadMachine } from "./load-machine.ts";
+import { checkVersions, type StoredVersions } from "./version-check.ts";
 
 // Runs in the thread of `probeMachine`; see probe-machine.ts.
 
@@ -11,6 +13,8 @@ export interface Probe {
   readonly machine: MachineSpec;
   /** The version of the state machine that wrote the state; undefined if there is no state. */
   readonly stateVersion: number | undefined;
+  /** The versions in the state and the log that the machine would start from. */
+  readonly stored?: StoredVersions | undefined;
   /** See `importFactory`. */
   readonly leftOut: readonly string[];
   /** The memory of the thread's `MachineCalls`. */
@@ -21,11 +25,13 @@ export type ProbeResult =
   | { readonly kind: "loaded" }
   | { readonly kind: "refused"; readonly error: ErrorData; readonly mayLoadOnRetry: boolean };
 
-export default async function probe({ machine, stateVersion, leftOut, calls }: Probe): Promise<ProbeResult> {
+export default async function probe({ machine, stateVersion, stored, leftOut, calls }: Probe): Promise<ProbeResult> {
   new MachineCalls(calls, 0).enter("load", 0);
   try {
     const loaded = await loadMachine(machine, leftOut);
-    if (stateVersion !== undefined) checkVersion(loaded, stateVersion);
+    const declaration = declarationOf(loaded);
+    if (stored !== undefined) checkVersions(declaration, [stored]);
+    if (stateVersion !== undefined && declaration.appliesSince === undefined) checkVersion(loaded, stateVersion);
     return { kind: "loaded" };
   } catch (error) {
     const data = errorData(error, "ERR_MACHINE_MODULE");

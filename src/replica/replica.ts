@@ -3,9 +3,9 @@ import { eachAfter } from "../base/each-after.ts";
 import { RaftError } from "../base/errors.ts";
 import type { Warn } from "../base/option-names.ts";
 import { headlineOf, isInstance } from "../base/thrown.ts";
-import { type Applied, answerQuery, applyCommand, applyEncoded, prepareQuery } from "../machine/apply.ts";
+import { type Applied, answerQuery, applyCommand, applyEncoded, CannotApply, prepareQuery } from "../machine/apply.ts";
 import { decode, decodeWithin } from "../machine/codec.ts";
-import { watchSteps } from "../machine/command-clock.ts";
+import { type Entry, watchSteps } from "../machine/command-clock.ts";
 import {
   acceptsEncoded,
   type EncodedMachine,
@@ -18,6 +18,7 @@ import {
 import { ACKNOWLEDGEMENTS, SESSION_HEADER_BYTES, Sessions } from "../machine/sessions.ts";
 import { joinContent, splitContent } from "../machine/snapshot-content.ts";
 import type { ApplyContext, StateMachine } from "../machine/state-machine.ts";
+import { type Declaration, declarationOf } from "../machine/versions.ts";
 import type { AppliedEntry } from "../monitoring/trace.ts";
 import type { SnapshotChunk } from "../raft/effects.ts";
 import { type ByteRange, EntryKind, type EntryReader } from "../raft/entry.ts";
@@ -28,6 +29,8 @@ import type { MachineCalls } from "../threads/machine-calls.ts";
 import type { FrozenState } from "./durable-state.ts";
 import { DurableState } from "./durable-state.ts";
 import { IncomingState } from "./incoming-state.ts";
+import { refuseCommands } from "./version-check.ts";
+import { type LogAhead, VersionTracker } from "./version-tracker.ts";
 
 /** The result of an entry that is not for the state machine. */
 const NOTHING: Applied = { result: undefined, threw: undefined };
@@ -44,6 +47,7 @@ export interface Preparation {
 export class Replica {
   /** Called for each no-op, when all entries before it are applied. */
   onNoop: (data: ByteRange, index: number) => void = () => {};
+  readonly declaration: Declaration;
   readonly #id: PeerId;
   readonly #machine: StateMachine | DurableState;
   /** The state machine, if it is durable. */
@@ -64,7 +68,16 @@ export class Replica {
   #lastTime = 0;
   #restoredAt = 0;
   #steps = 0;
-  #lastWrittenBack = { index: 0, time: 0 };
+  #lastWrittenBack: AppliedState = { index: 0, time: 0, version: 0 };
+  /** Undefined if the log records no versions. All commands then have the state machine's own. */
+  readonly #versions: VersionTracker | undefined;
+  /**
+   * The version of the state's format. It is the state machine's own, except for a durable one that declares
+   * `appliesSince`: its state follows the log, and has no version before the first mark.
+   */
+  #stateVersion: number | undefined;
+  /** The version of the last command that was checked against the state machine and its state. */
+  #admitted: number | undefined;
   /** Whether a durable state machine has dirty changes. */
   #hasChanged = false;
   /** Whether the current entry was passed to the state machine. */
@@ -73,13 +86,19 @@ export class Replica {
   /**
    * @param id the peer's name, for errors.
    * @param warn see `DriverOptions.onWarning`.
+   * @param log given if the log records the state machine's versions.
+   * @throws RaftError as `declarationOf` does.
    */
   constructor(
     id: PeerId,
     machine: StateMachine | DurableState,
     calls: Pick<MachineCalls, "enter" | "leave">,
     warn: Warn = () => {},
+    log?: LogAhead,
   ) {
+    this.declaration = machine instanceof DurableState ? machine.declaration : declarationOf(machine);
+    this.#versions = log && new VersionTracker(log);
+    this.#stateVersion = machine.version ?? 0;
     this.#id = id;
     this.warn = warn;
     this.#machine = machine;
@@ -109,8 +128,34 @@ export class Replica {
   }
 
   /** The last entry that the on-disk state of a durable state machine includes, and its timestamp. */
-  get lastWrittenBack(): Pick<AppliedState, "index" | "time"> {
+  get lastWrittenBack(): AppliedState {
     return this.#lastWrittenBack;
+  }
+
+  /** Describes the present state, for a snapshot or a write-back. */
+  get applied(): AppliedState {
+    const state = { index: this.#lastApplied, time: this.#lastTime, version: this.#stateVersion ?? this.version };
+    const commandVersion = this.#versions?.inForce;
+    return commandVersion === undefined ? state : { ...state, commandVersion };
+  }
+
+  get tracksVersions(): boolean {
+    return this.#versions !== undefined;
+  }
+
+  /** False until the log has reached the entry at which the state gets the state machine's version. */
+  get isMigrated(): boolean {
+    return !this.declaration.canMigrate || this.#stateVersion === this.version;
+  }
+
+  /** Whether the state changes its version where the log does, and not at the start. */
+  get #migratesInLog(): boolean {
+    return this.#versions !== undefined && this.isDurable && this.declaration.appliesSince !== undefined;
+  }
+
+  /** A state without a version is empty. Storing it would give it one. */
+  get #isDirty(): boolean {
+    return this.#hasChanged && this.#stateVersion !== undefined;
   }
 
   /** This thread's progress: the number of entries applied, plus the steps within them; see `beginStep`. */
@@ -130,7 +175,7 @@ export class Replica {
 
   /** The approximate size of a durable state machine's dirty changes, in bytes. Undefined if there are none. */
   get dirtyBytes(): number | undefined {
-    return this.#hasChanged ? this.#durable?.dirtyBytes : undefined;
+    return this.#isDirty ? this.#durable?.dirtyBytes : undefined;
   }
 
   /**
@@ -169,7 +214,7 @@ export class Replica {
     while (entries.index < last && entries.next()) {
       const { index } = entries;
       this.#wasExecuted = false;
-      const applied = this.#applyEntry(entries, { index, term, time });
+      const applied = this.#applyEntry(entries, index, term, time);
       results.push(applied);
       this.#lastApplied = index;
       this.#steps++;
@@ -232,14 +277,13 @@ export class Replica {
 
   /** The dirty changes of a durable state machine and its sessions. Call `writtenBack` when they are durable. */
   change(): MachineChange | undefined {
-    if (this.#durable === undefined || !this.#hasChanged) return undefined;
-    const applied = { index: this.#lastApplied, time: this.#lastTime, version: this.version };
-    return this.#durable.change(applied, this.#sessions.takeChanges());
+    if (this.#durable === undefined || !this.#isDirty) return undefined;
+    return this.#durable.change(this.applied, this.#sessions.takeChanges());
   }
 
   writtenBack(): void {
     this.#hasChanged = false;
-    this.#lastWrittenBack = { index: this.#lastApplied, time: this.#lastTime };
+    this.#lastWrittenBack = this.applied;
     this.#durable?.writtenBack();
   }
 
@@ -289,10 +333,9 @@ export class Replica {
 
   #begin(info: SnapshotInfo | undefined): IncomingState | undefined {
     if (info === undefined || info.version > this.version) return undefined;
-    const { index, time, version } = info;
-    this.#calls.enter("restore", index);
+    this.#calls.enter("restore", info.index);
     try {
-      const state = this.#durable?.beginReplacement({ index, time, version }) ?? this.#gradual?.beginRestore();
+      const state = this.#durable?.beginReplacement(appliedOf(info)) ?? this.#gradual?.beginRestore();
       return state && new IncomingState(info, state);
     } catch {
       return undefined;
@@ -313,7 +356,7 @@ export class Replica {
    * cannot be restored.
    */
   restore(info: SnapshotInfo, chunks: Iterable<Uint8Array>): void {
-    const { index, time, version } = info;
+    const { index, version } = info;
     this.#checkVersion("the snapshot", version);
     const machine = this.#machine;
     const incoming = this.#incoming;
@@ -330,7 +373,7 @@ export class Replica {
         const content = splitContent(eachAfter(enter, chunks));
         const sessions = Sessions.restore(content.sessions);
         if (machine instanceof DurableState) {
-          machine.restore(content.machine, sessions, { index, time, version });
+          machine.restore(content.machine, sessions, appliedOf(info));
         } else {
           machine.restore(content.machine);
         }
@@ -338,25 +381,30 @@ export class Replica {
       },
       incoming?.info.index === index ? info.chunks : 0,
     );
-    this.#restoredAt = index;
-    this.#lastApplied = index;
-    this.#lastTime = time;
-    if (machine instanceof DurableState) this.#open(machine, { index, time, version });
+    if (machine instanceof DurableState) this.#open(machine, appliedOf(info));
+    else this.#continueFrom(info);
   }
 
   /** Starts a durable state machine from its state in the store. */
   #open(machine: DurableState, applied: AppliedState): void {
-    const { index, time, version } = applied;
+    const { index, version } = applied;
     this.#checkVersion("the state", version);
-    this.#lastWrittenBack = { index, time };
+    if (this.#migratesInLog) this.#stateVersion = index > 0 ? version : undefined;
+    this.#lastWrittenBack = { ...applied, version: this.#stateVersion ?? version };
     this.#attempt(`start from the state at entry ${index}`, index, (enter) => {
       this.#sessions = Sessions.restore(eachAfter(enter, machine.sessions()));
       this.#sessions.trackChanges("all");
-      this.#hasChanged = machine.open(applied, enter);
+      this.#hasChanged = machine.open(applied, enter, this.#migratesInLog);
     });
+    this.#continueFrom(applied);
+  }
+
+  #continueFrom({ index, time, commandVersion }: AppliedState): void {
     this.#restoredAt = index;
     this.#lastApplied = index;
     this.#lastTime = time;
+    this.#admitted = undefined;
+    this.#versions?.reset(commandVersion);
   }
 
   #checkVersion(what: string, version: number): void {
@@ -389,18 +437,54 @@ export class Replica {
     }
   }
 
-  #applyEntry(entries: EntryReader, at: ApplyContext): Applied {
+  #applyEntry(entries: EntryReader, index: number, term: number, time: number): Applied {
     switch (entries.kind) {
       case EntryKind.command:
-        return this.#execute(entries.bytes, entries.start, entries.end, at);
+        return this.#execute(entries.bytes, entries.start, entries.end, this.#contextAt(index, term, time));
       case EntryKind.sessionCommand:
-        return this.#sessions.apply(entries, at, this.#execute);
+        return this.#sessions.apply(entries, this.#contextAt(index, term, time), this.#execute);
       case EntryKind.noop:
-        this.onNoop(entries, at.index);
+        this.#applyNoop(entries, { index, time });
+        this.onNoop(entries, index);
         return NOTHING;
       default:
         return NOTHING;
     }
+  }
+
+  #contextAt(index: number, term: number, time: number): ApplyContext {
+    return { index, term, time, version: this.#versions?.versionAt(index) ?? this.declaration.version };
+  }
+
+  /** Migrates the state at the entry where the version rises, so that every replica migrates the same state. */
+  #applyNoop(data: ByteRange, at: Entry): void {
+    const version = this.#versions?.applyNoop(data, at.index);
+    if (version === undefined || !this.#migratesInLog || version > this.version) return;
+    const from = this.#stateVersion;
+    const isRaised = from === undefined || (from < version && this.declaration.canMigrate);
+    if (isRaised && !this.#versions?.isRolledBack(version, at.index)) this.#raiseState(version, at);
+  }
+
+  /** Checks that the state machine may apply commands of this version. @throws CannotApply */
+  #admit({ version }: ApplyContext): void {
+    const refusal = refuseCommands(this.declaration, version, { name: this.#id }, this.#stateVersion);
+    if (refusal !== undefined && this.tracksVersions) throw new CannotApply(refusal);
+    // Without `migrate`, the state keeps its version up to the first command, so that the deploy can be rolled back.
+    if (this.#migratesInLog && (this.#stateVersion ?? -1) < version) this.#raiseState(version, undefined);
+    this.#admitted = version;
+  }
+
+  /** @param at see `DurableState.migrate`. */
+  #raiseState(to: number, at: Entry | undefined): void {
+    const [from, durable, index] = [this.#stateVersion, this.#durable, at?.index ?? this.#lastApplied];
+    if (from !== undefined && durable !== undefined && this.declaration.canMigrate) {
+      this.#attempt(`migrate its state from version ${from} to ${to}`, index, (enter) => {
+        durable.migrate(from, to, at, enter);
+        durable.announce(index, enter);
+      });
+    }
+    this.#stateVersion = to;
+    this.#admitted = undefined;
   }
 
   /**
@@ -414,6 +498,7 @@ export class Replica {
 
   /** Passes a command to the state machine. An arrow function, because the sessions take it as a callback. */
   readonly #execute = (bytes: Uint8Array, start: number, end: number, at: ApplyContext): Applied => {
+    if (at.version !== this.#admitted) this.#admit(at);
     this.#wasExecuted = true;
     if (this.#encoded !== undefined) {
       this.#calls.enter("apply", at.index);
@@ -428,6 +513,11 @@ export class Replica {
     this.#durable?.throwIfReadFailed();
     return applied;
   };
+}
+
+/** The part of a snapshot's description that a store keeps with a durable state. */
+function appliedOf({ index, time, version, commandVersion }: SnapshotInfo): AppliedState {
+  return commandVersion === undefined ? { index, time, version } : { index, time, version, commandVersion };
 }
 
 /** Describes the entry at the cursor, for `applied` events. */

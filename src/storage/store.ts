@@ -37,6 +37,8 @@ export interface AppliedState {
   readonly time: number;
   /** The version of the state machine that wrote the state. */
   readonly version: number;
+  /** See `SnapshotInfo.commandVersion`. */
+  readonly commandVersion?: number | undefined;
 }
 
 /** The changes that applied entries made to the state of a durable state machine. */

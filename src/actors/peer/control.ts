@@ -11,8 +11,8 @@ export type PeerOrder = Exclude<PeerControl, { kind: "enable-network" | "floor" 
  * messages arrive through the event loop.
  */
 export class Control {
-  readonly #started = deferred();
-  /** Resolves when the peer may send to other peers. */
+  readonly #started = deferred<number | undefined>();
+  /** Resolves when the peer may send to other peers, with the `previous` of that message. */
   readonly started = this.#started.promise;
   floor: LogEnd | undefined;
   lastRoster: (PeerControl & { kind: "roster" }) | undefined;
@@ -25,7 +25,7 @@ export class Control {
 
   handle(message: PeerControl): void {
     if (message.kind === "roster") this.lastRoster = message;
-    if (message.kind === "enable-network") this.#started.resolve();
+    if (message.kind === "enable-network") this.#started.resolve(message.previous);
     else if (message.kind === "floor") this.floor = message.floor;
     else this.onOrder?.(message);
   }

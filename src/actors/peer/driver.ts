@@ -8,10 +8,11 @@ import type { Applied } from "../../machine/apply.ts";
 import { encodeResults } from "../../machine/codec.ts";
 import { isDurable } from "../../machine/load.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
+import { formatVersionMark } from "../../machine/versions.ts";
 import type { AppliedEntry, TraceStep } from "../../monitoring/trace.ts";
 import type { TraceLevel } from "../../options/settings.ts";
 import { type Effects, EMPTY_SAVE, type Save } from "../../raft/effects.ts";
-import { BATCH_HEADER_BYTES, type Batch, ENTRY_HEADER_BYTES } from "../../raft/entry.ts";
+import { BATCH_HEADER_BYTES, type Batch, ENTRY_HEADER_BYTES, readLog } from "../../raft/entry.ts";
 import { compareLogs, type LogEnd } from "../../raft/log-end.ts";
 import type { MembershipChange, Refusal } from "../../raft/membership.ts";
 import type { PeerId } from "../../raft/message.ts";
@@ -55,6 +56,9 @@ const ANSWER_MS_WHILE_COMMITTING = 1;
 /** How many commands of each portion are reported to a watcher. Nobody can read more, and each must be decoded. */
 const WATCHED_COMMANDS = 3;
 
+/** About how much of the log is read at once in a search for a version mark. */
+const LOOK_AHEAD_BYTES = 256 << 10;
+
 type LeaderReport = Extract<ChannelReply, { kind: "leader" }>;
 type Proposal = ChannelRequest & { kind: "propose" };
 
@@ -63,6 +67,11 @@ export interface DriverOptions {
   readonly raft: RaftOptions;
   readonly store: PeerStore;
   readonly machine: AnyStateMachine;
+  /**
+   * Makes the log record the state machine's versions, with this one for unrecorded commands; see machine/versions.ts.
+   * Default: nothing is recorded, and all commands have the machine's own version.
+   */
+  readonly previousVersion?: number | undefined;
   /** `now` is for timers, and `wall` for the timestamps of entries. */
   readonly clock: Pick<Clock, "now" | "wall">;
   /** Carries messages to the other peers. */
@@ -168,6 +177,8 @@ export class Driver {
   #published: (Pick<Raft, "role" | "commitIndex"> & { readonly lastApplied: number }) | undefined;
   /** Raft's steps that are not yet reported to clients. Empty unless `trace` is true or a watcher is attached. */
   #steps: TraceStep[] = [];
+  /** Whether the committed log has been seen to reach a term of this start; see `#awaitsLogAhead`. */
+  #knowsLogAhead: boolean;
 
   constructor(options: DriverOptions) {
     this.#options = options;
@@ -182,7 +193,11 @@ export class Driver {
       links: options.links,
     });
     const held = isDurable(machine) ? new DurableState(machine, store.machine) : machine;
-    this.#replica = new Replica(raft.id, held, calls, options.onWarning);
+    const { previousVersion: previous } = options;
+    const ahead =
+      previous === undefined ? undefined : { assumed: previous, from: (index: number) => this.#committedFrom(index) };
+    this.#replica = new Replica(raft.id, held, calls, options.onWarning, ahead);
+    this.#knowsLogAhead = ahead === undefined;
     this.hasher = new StateHasher({ freeze: () => this.#replica.freeze(), calls, now: this.#now });
     this.#replica.onNoop = (data, index) => this.hasher.onNoop(data, index);
     const reader = {
@@ -193,7 +208,12 @@ export class Driver {
     const onStep = trace === true ? (step: TraceStep) => this.#steps.push(step) : undefined;
     this.#unused = new UnusedBuffers(options.release ?? (() => {}));
     const evicting = { ...raft, onEvicted: (batch: Batch) => this.#unused.evicted(batch) };
-    this.#raft = createRaft(evicting, asMigrated(store.state, this.#replica.version), reader, clock, onStep);
+    const { declaration } = this.#replica;
+    const mark = ahead && {
+      noop: { data: formatVersionMark({ version: declaration.version, previous: ahead.assumed }), time: clock.wall() },
+    };
+    const stored = asMigrated(store.state, declaration.appliesSince === undefined ? this.#replica.version : undefined);
+    this.#raft = createRaft({ ...evicting, ...mark }, stored, reader, clock, onStep);
     this.#outgoing = new OutgoingState(this.#raft, store.machine, options.chunkBytes);
     const serving = { replica: this.#replica, replies: this.#replies, now: this.#now };
     const onApplied: AppliedListener["notify"] = (...applied) => this.#traceApplied(...applied);
@@ -252,6 +272,11 @@ export class Driver {
 
   get lastApplied(): number {
     return this.#replica.lastApplied;
+  }
+
+  /** See `Replica.isMigrated`. */
+  get isMigrated(): boolean {
+    return this.#replica.isMigrated;
   }
 
   /** Whether there is work left that needs no further message. */
@@ -539,9 +564,26 @@ export class Driver {
     return this.#writeBacks.isFull(this.#replica.dirtyBytes ?? 0);
   }
 
-  /** Whether applying is suspended until the next write-back. A leader keeps applying, since its clients are waiting. */
+  /** Whether applying is suspended. For a write-back a leader keeps applying, since its clients are waiting. */
   get #isHeldBack(): boolean {
-    return this.#prepared !== undefined || (this.#mustWriteBack && this.#raft.role !== "leader");
+    const awaitsWriteBack = this.#prepared !== undefined || (this.#mustWriteBack && this.#raft.role !== "leader");
+    return awaitsWriteBack || this.#awaitsLogAhead();
+  }
+
+  /**
+   * The meaning of an entry from before this start can depend on later marks; see `VersionTracker`. All of those are
+   * committed once an entry of the current leader is.
+   */
+  #awaitsLogAhead(): boolean {
+    const { leader, log, commitIndex, currentTerm } = this.#raft;
+    if (commitIndex <= this.#replica.lastApplied) return false;
+    this.#knowsLogAhead ||= leader !== undefined && log.termAt(commitIndex) === currentTerm;
+    return !this.#knowsLogAhead;
+  }
+
+  #committedFrom(index: number): Iterable<Batch> {
+    const { log, commitIndex } = this.#raft;
+    return readLog((from) => log.batchesFrom(from, LOOK_AHEAD_BYTES), index, commitIndex);
   }
 
   get #isBelowFloor(): boolean {

@@ -18,12 +18,13 @@ interface Pinned {
 }
 
 /**
- * What Raft must assume of a store. The on-disk state is migrated before it is sent, so a snapshot that stands for it has
- * the version of the running state machine.
+ * What Raft must assume of a store. A snapshot that stands for the on-disk state has the version in which that is sent.
+ * @param migratedTo the version that the state gets at the start. Undefined if it keeps its own.
  */
-export function asMigrated(stored: StoredState, version: number): StoredState {
-  const { snapshot } = stored;
-  return snapshot !== undefined && isStreamed(snapshot) ? { ...stored, snapshot: { ...snapshot, version } } : stored;
+export function asMigrated(stored: StoredState, migratedTo: number | undefined): StoredState {
+  const { snapshot, applied } = stored;
+  if (snapshot === undefined || !isStreamed(snapshot)) return stored;
+  return { ...stored, snapshot: { ...snapshot, version: migratedTo ?? applied?.version ?? snapshot.version } };
 }
 
 /**

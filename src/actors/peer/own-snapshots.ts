@@ -6,6 +6,7 @@ import type { Raft } from "../../raft/raft.ts";
 import type { LogHold } from "../../raft/snapshot-tail.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { type ChunkSink, type Head, Snapshotter } from "../../replica/snapshotter.ts";
+import type { AppliedState } from "../../storage/store.ts";
 import type { MachineCalls } from "../../threads/machine-calls.ts";
 import type { OutgoingState } from "./outgoing-state.ts";
 
@@ -124,14 +125,14 @@ export class OwnSnapshots {
     this.#lastAttempt = replica.lastApplied;
     this.#attempt(() => {
       if (!replica.isDurable) {
-        this.#snapshotter = new Snapshotter(replica, this.#headAt(replica.lastApplied, replica.lastTime), chunkBytes);
+        this.#snapshotter = new Snapshotter(replica, this.#headAt(replica.applied), chunkBytes);
         return;
       }
       if (isWanted || this.#wasRequested || !isRecent) writeBack();
-      const { index, time } = replica.lastWrittenBack;
+      const { index } = replica.lastWrittenBack;
       outgoing.end();
       if (index > (raft.snapshot?.index ?? 0)) {
-        this.#sink.completeSnapshot({ ...this.#headAt(index, time), chunks: 0, bytes: 0 }, now);
+        this.#sink.completeSnapshot({ ...this.#headAt(replica.lastWrittenBack), chunks: 0, bytes: 0 }, now);
       }
       if (isWanted) outgoing.pin(index, now);
     });
@@ -157,7 +158,7 @@ export class OwnSnapshots {
     const hasCopy = replica.isDurable && storedBytes > 0 && snapshotEvery > 0;
     const isLogUnneeded = () => replica.isDurable && raft.replicatedIndex >= replica.lastWrittenBack.index;
     const isDue =
-      ((raft.needsSnapshot || hasCopy) && index > last) ||
+      ((raft.needsSnapshot || hasCopy || this.#hasOutdatedBase) && index > last) ||
       (snapshotEvery > 0 &&
         (index >= nextSnapshot(last, snapshotEvery, position, members.length) ||
           steps >= snapshotEvery * stagger ||
@@ -176,17 +177,30 @@ export class OwnSnapshots {
     return !(mayWait && isAwaited);
   }
 
+  /**
+   * Whether a new peer would replay commands of earlier versions that the on-disk state already includes. It begins with
+   * the snapshot, or else with the first entry, and the state machine may have dropped their rules.
+   */
+  get #hasOutdatedBase(): boolean {
+    const { raft, replica } = this.#options;
+    const { index, commandVersion } = replica.lastWrittenBack;
+    if (!replica.isDurable || !replica.tracksVersions || (raft.configuration.learners?.length ?? 0) === 0) return false;
+    const isAtCode = commandVersion === replica.declaration.version && commandVersion === raft.snapshot?.commandVersion;
+    return index > (raft.snapshot?.index ?? 0) && !isAtCode;
+  }
+
   /** The index of the latest snapshot or attempt. */
   get #last(): number {
     return Math.max(this.#options.raft.snapshot?.index ?? 0, this.#lastAttempt);
   }
 
   /** Describes a snapshot of the state after an applied entry. */
-  #headAt(index: number, time: number): Head {
-    const { raft, replica } = this.#options;
+  #headAt(state: AppliedState): Head {
+    const { raft } = this.#options;
+    const { index } = state;
     const term = raft.log.termAt(index);
     invariant(term !== undefined, () => `entry ${index} was applied after the snapshot, but is not in the log`);
-    return { index, term, time, configuration: raft.configuration, version: replica.version };
+    return { ...state, term, configuration: raft.configuration };
   }
 
   /** Works briefly on the snapshot in progress. */

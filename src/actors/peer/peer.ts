@@ -15,12 +15,13 @@ import { Fence } from "../../storage/lock/fence.ts";
 import type { StoredState } from "../../storage/store.ts";
 import { endWhenFailed } from "../../threads/end-when-failed.ts";
 import { MachineCalls } from "../../threads/machine-calls.ts";
-import type { PeerData, PeerEvent } from "../shared/protocol.ts";
+import type { PeerData, PeerEvent, VersionReport } from "../shared/protocol.ts";
 import { WatermarkCell } from "../shared/watermark-cell.ts";
 import { Control } from "./control.ts";
 import { fencedStore } from "./fenced-store.ts";
 import { admitKinds } from "./kind-check.ts";
 import { type Recording, RunningPeer } from "./running-peer.ts";
+import { reportVersions } from "./stored-versions.ts";
 import { timedStore } from "./timed-store.ts";
 import { watermarkedStore } from "./watermarked-store.ts";
 
@@ -40,19 +41,28 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   const position = data.roster.find((slot) => slot.id === id)?.position ?? 0;
   const calls = new MachineCalls(shared.calls, position);
   let machine: AnyStateMachine;
+  let versions: VersionReport | undefined;
   let record: Recording | undefined;
   try {
     machine = await load(data, calls, report);
     pass();
-    admitKinds(opened, loadedKinds(settings.machine.module), path);
+    const kinds = loadedKinds(settings.machine.module);
+    admitKinds(opened, kinds, path);
+    if (kinds.includes("own")) versions = reportVersions(machine, store);
     record = await beginRecord(data, store.state.incarnation);
   } catch (error) {
     await store.close();
     throw error;
   }
-  report({ kind: "opened", incarnation: store.state.incarnation, end: endOfVoter(id, store.state) });
-  await control.started;
-  new RunningPeer({ data, supervisor, control, store, pass, machine, calls, position, record }).start();
+  report({ kind: "opened", incarnation: store.state.incarnation, end: endOfVoter(id, store.state), versions });
+  const previous = await control.started;
+  const peer = new RunningPeer({ data, supervisor, control, store, pass, machine, calls, position, record, previous });
+  // Only now, since a start that was refused, or could not load the state, must change nothing.
+  if (versions?.machine.appliesSince !== undefined) {
+    pass();
+    opened.requireVersions();
+  }
+  peer.start();
 }
 
 /** Opens the store, and releases the gate with which this thread was started. */

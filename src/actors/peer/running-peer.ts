@@ -65,6 +65,8 @@ interface OpenedPeer {
   /** The peer's position in the shared memory. */
   readonly position: number;
   readonly record: Recording | undefined;
+  /** See `DriverOptions.previousVersion`. */
+  readonly previous: number | undefined;
 }
 
 /** Connects a driver to the other threads, and runs it in a loop until the supervisor stops it. */
@@ -83,6 +85,7 @@ export class RunningPeer {
   #reported: { readonly latest: Configuration; readonly committed: Configuration } | undefined;
   #reportedTimeoutMs: number;
   #expectsQueries = false;
+  #isUp = false;
   #isStopped = false;
 
   constructor(opened: OpenedPeer) {
@@ -118,12 +121,19 @@ export class RunningPeer {
     this.#driver.addClient(APP);
     this.#watch();
     this.#reportingFailure(() => this.#driver.iterate());
-    this.#report({ kind: "up" });
+    this.#reportUp();
     this.#run();
   }
 
+  /** The start of a cluster includes the migration of its state, and so fails if that does. */
+  #reportUp(): void {
+    if (this.#isUp || (this.#opened.data.coldStart && !this.#driver.isMigrated)) return;
+    this.#isUp = true;
+    this.#report({ kind: "up" });
+  }
+
   #createDriver(): Driver {
-    const { data, control, store, pass, machine, calls, record } = this.#opened;
+    const { data, control, store, pass, machine, calls, record, previous } = this.#opened;
     const { id, settings, coldStart } = data;
     const { snapshotEvery, maxPendingBytes, cacheBytes, seed, trace, archive } = settings;
     const { incarnation } = store.state;
@@ -133,6 +143,7 @@ export class RunningPeer {
       raft: { ...DEFAULT_LIMITS, ...timingOf(settings), id, incarnation, coldStart, cacheBytes, random },
       store,
       machine,
+      previousVersion: previous,
       clock: { now: monotonicNow, wall: wallNow },
       links: this.#links,
       // The threads of a process share a clock. Without a reachable majority the lease is not used, so that queries are
@@ -181,6 +192,7 @@ export class RunningPeer {
       const isEmpty = this.#inbox.drain();
       if (this.#isStopped) return;
       driver.iterate();
+      this.#reportUp();
       this.#reportElectionTimeout();
       const now = monotonicNow();
       const isUncalled = calls.count === called;

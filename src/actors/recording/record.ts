@@ -1,4 +1,5 @@
 import { crc32 } from "node:zlib";
+import { markIn } from "../../machine/versions.ts";
 import type { Effects, Outgoing, Save } from "../../raft/effects.ts";
 import {
   type Batch,
@@ -257,6 +258,8 @@ export class Digests {
 
 function digestEntries(batch: Batch): Uint8Array {
   const digests = new Uint8Array((batch.lastIndex - batch.firstIndex + 1) * 4);
+  // The reference knows a leader's no-op by its digest of 0, whatever data it has.
+  if (markIn(batch) !== undefined) return digests;
   const view = new DataView(digests.buffer);
   forEachEntry(batch, batch.firstIndex, (index, kind, data) => {
     view.setUint32((index - batch.firstIndex) * 4, crc32(data, kind), true);

@@ -1,13 +1,14 @@
 import type { MessagePort } from "node:worker_threads";
 import type { ErrorData } from "../../base/error-data.ts";
 import type { FormerCluster } from "../../machine/command-clock.ts";
+import type { Declaration, VersionRun } from "../../machine/versions.ts";
 import type { ClusterConfiguration, EventData } from "../../monitoring/cluster-event.ts";
 import type { Settings } from "../../options/settings.ts";
 import type { Configuration } from "../../raft/entry.ts";
 import type { LogEnd } from "../../raft/log-end.ts";
 import type { MembershipChange, Refusal } from "../../raft/membership.ts";
 import type { PeerId } from "../../raft/message.ts";
-import type { StoreIdentity } from "../../storage/store.ts";
+import type { AppliedState, StoreIdentity } from "../../storage/store.ts";
 import type { Watermark } from "../../storage/watermark.ts";
 import type { ThreadReport } from "../../threads/supervised-thread.ts";
 import type { LinkMemory } from "../transport/link-memory.ts";
@@ -86,7 +87,13 @@ export type PeerEvent =
    * The store is open. The peer sends nothing to other peers until it receives the control message `enable-network`. `end` is
    * that of its log, if the log makes it a voter.
    */
-  | { readonly kind: "opened"; readonly incarnation: number; readonly end: LogEnd | undefined }
+  | {
+      readonly kind: "opened";
+      readonly incarnation: number;
+      readonly end: LogEnd | undefined;
+      /** Undefined for a built-in state machine. */
+      readonly versions?: VersionReport | undefined;
+    }
   | { readonly kind: "up" }
   /** The state machine could not be loaded, and may need tsx's loader or the app's preloads. `failed` has the error. */
   | { readonly kind: "needs-preloads" }
@@ -109,6 +116,13 @@ export type PeerEvent =
   /** Answers the oldest unanswered `read-log`. Undefined if the peer does not have that entry, or not as committed. */
   | { readonly kind: "log-page"; readonly page: PackedPage | undefined }
   | ThreadReport;
+
+/** What a peer has found out about the versions of a user's state machine; see `StoredVersions`. */
+export interface VersionReport {
+  readonly machine: Declaration;
+  readonly state: Omit<AppliedState, "time"> | undefined;
+  readonly runs: readonly VersionRun[];
+}
 
 /** A `LogPage` whose batches are in one buffer. */
 export interface PackedPage {
@@ -136,7 +150,8 @@ export type AdminAnswer = Refusal | undefined;
 
 /** A message from the supervisor's thread to a peer's. */
 export type PeerControl =
-  | { readonly kind: "enable-network" }
+  /** `previous` is the version of unrecorded commands, for a user's state machine; see machine/versions.ts. */
+  | { readonly kind: "enable-network"; readonly previous?: number | undefined }
   /** The peer campaigns only while its log has reached `floor`; see first-election.ts. Sent before `enable-network`, and later. */
   | { readonly kind: "floor"; readonly floor: LogEnd | undefined }
   /** Answered by `snapshot-answer`. */

@@ -36,6 +36,7 @@ import type { KnownWatermarks } from "./known-watermarks.ts";
 import { INITIAL, isFatal, type LifecycleInput, type LifecycleState, transition } from "./lifecycle-state.ts";
 import { PeerThread, type PeerThreadOptions, wedged } from "./peer-thread.ts";
 import { VerifyOnce } from "./verify-once.ts";
+import type { VersionAdmission } from "./version-admission.ts";
 
 /** How long a peer may take to close its store before its thread is killed. */
 const STOP_TIMEOUT_MS = 5_000;
@@ -57,6 +58,7 @@ export interface PeerLifecycleOptions {
   readonly claims: DirectoryClaims;
   readonly watermarks: Pick<KnownWatermarks, "load" | "of" | "raise">;
   readonly firstElection: Pick<FirstElection, "opened" | "ready" | "floorOf">;
+  readonly versions: Pick<VersionAdmission, "opened" | "admit">;
   /** The `workerData` for a new thread, without the fields that differ from thread to thread. */
   readonly data: () => Omit<PeerThreadOptions["data"], "gate" | "coldStart" | "watermark">;
   readonly preloads: Preloads;
@@ -446,6 +448,7 @@ export class PeerLifecycle {
         thread.incarnation = event.incarnation;
         // The log may still be truncated.
         this.#options.watermarks.raise(thread.store, { ...thread.cell.watermark, lastIndex: 0 });
+        this.#options.versions.opened(id, event.versions, event.end !== undefined);
         this.#options.firstElection.opened(id, event.end);
         this.#join(thread);
         break;
@@ -503,21 +506,23 @@ export class PeerLifecycle {
 
   /** Records that the store exists, and lets the thread send once the first election may begin. */
   #join(thread: PeerThread): void {
-    const { id, network, claims, preloads, firstElection } = this.#options;
-    const enableNetwork = () => {
+    const { id, network, claims, preloads, firstElection, versions } = this.#options;
+    const enableNetwork = (previous: number | undefined) => {
       if (this.#thread !== thread || !this.#hasSlot) return;
       network.up(id, thread.incarnation);
       this.#hasJoined = true;
       preloads.haveWorked();
       this.sendFloor();
-      thread.send({ kind: "enable-network" });
+      thread.send({ kind: "enable-network", previous });
     };
     const fail = (error: unknown) => {
       thread.error =
         error instanceof RaftError ? error : new RaftError("ERR_STORAGE_FAILED", String(error), { cause: error });
       thread.terminate().catch(() => {});
     };
-    Promise.all([claims.markInitialized(), firstElection.ready]).then(enableNetwork, fail);
+    Promise.all([claims.markInitialized(), firstElection.ready])
+      .then(() => versions.admit())
+      .then(enableNetwork, fail);
   }
 
   #onWedged(): void {

@@ -6,7 +6,7 @@ import type { ScrubFinding } from "../../monitoring/scrub-report.ts";
 import type { ScrubSettings } from "../../options/settings.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { markDiverged } from "../../storage/files/divergence.ts";
-import { clearTimeout, delay, setTimeout } from "../../timers.ts";
+import { clearTimeout, delay, performance, setTimeout } from "../../timers.ts";
 import type { DigestReport } from "../shared/digests.ts";
 import { Comparison } from "./comparison.ts";
 import { findDamage } from "./find-damage.ts";
@@ -17,12 +17,16 @@ import { type Judged, judge, skipped } from "./verdict.ts";
 const FIRST_PASS_MS = 60_000;
 /** The delays before the attempts of `checkSoon`. The first leaves the CPU to the calls that have waited for the start. */
 const CHECK_SOON_MS: Backoff = [1_000, FIRST_PASS_MS];
+const STARTING_POLL_MS = 20;
 
 /** The cluster as a {@link Scrubber} sees it. The members may change between any two calls. */
 export interface ScrubberOptions {
   /** If false, there are passes only on request. */
   readonly settings: ScrubSettings | false;
-  readonly peers: () => ReadonlyMap<PeerId, Pick<PeerLifecycle, "path" | "isUp" | "start" | "fail" | "ask">>;
+  readonly peers: () => ReadonlyMap<
+    PeerId,
+    Pick<PeerLifecycle, "path" | "isUp" | "isStarting" | "start" | "fail" | "ask">
+  >;
   readonly voters: () => readonly PeerId[];
   /** Stops a peer, unless the quorum depends on it; see `Leadership.endIfSpare`. @returns whether it did. */
   readonly stopIfSpare: (id: PeerId) => Promise<boolean>;
@@ -85,6 +89,20 @@ export class Scrubber {
     untilChecked().catch(() => {});
   }
 
+  /** Compares the replicas' states once in the background, as a pass does, when no peer is starting any more. */
+  compareSoon(): void {
+    const { signal } = this.#abort;
+    const compare = async () => {
+      const isStarting = () => [...this.#options.peers().values()].some((peer) => peer.isStarting);
+      for (const until = performance.now() + FIRST_PASS_MS; isStarting() && performance.now() < until; ) {
+        await delay(STARTING_POLL_MS, undefined, { signal });
+      }
+      await this.#enqueue(() => this.#checkStates());
+    };
+    // The findings are reported as events.
+    compare().catch(() => {});
+  }
+
   /** Handles a peer's report about its digest. */
   take(peer: PeerId, token: string, report: DigestReport): void {
     this.#comparison?.take(peer, token, report);
@@ -113,12 +131,20 @@ export class Scrubber {
 
   async #pass(): Promise<ScrubData> {
     const findings: ScrubData["findings"][number][] = [];
-    const report = (check: ScrubFinding["check"], finding: Finding) => findings.push(this.#report(check, finding));
-    for (const id of [...this.#options.peers().keys()]) report("store", await this.#checkStore(id));
-    const { index, judged } = await this.#compare();
-    for (const one of judged) report("state", { ...one, isStopped: await this.#stopIfDiverged(one) });
+    for (const id of [...this.#options.peers().keys()])
+      findings.push(this.#report("store", await this.#checkStore(id)));
+    const { index, findings: ofStates } = await this.#checkStates();
+    findings.push(...ofStates);
     const isSound = findings.every(({ outcome }) => outcome === "sound" || outcome === "skipped");
     return { isSound, index, findings };
+  }
+
+  async #checkStates(): Promise<Omit<ScrubData, "isSound">> {
+    const { index, judged } = await this.#compare();
+    const findings: ScrubData["findings"][number][] = [];
+    for (const one of judged)
+      findings.push(this.#report("state", { ...one, isStopped: await this.#stopIfDiverged(one) }));
+    return { index, findings };
   }
 
   /**

@@ -52,6 +52,7 @@ import { Scrubber } from "./scrubber.ts";
 import { SlotAllocator } from "./slot-allocator.ts";
 import { SlowDisks } from "./slow-disks.ts";
 import { reportsDamage, Verification } from "./verification.ts";
+import { VersionAdmission } from "./version-admission.ts";
 
 // The supervisor runs on a dedicated thread, so that an app that blocks its own thread for seconds does not cause an
 // election.
@@ -93,6 +94,7 @@ class Supervision {
   readonly #stops: PeerStops;
   readonly #backoffWarning: BackoffWarning;
   readonly #warnOnce = warnOnce((warning) => this.#log("warn", warning));
+  readonly #versions = new VersionAdmission(this.#warnOnce);
   /** The feed of the relay, if processes may attach. */
   #relay: MessagePort | undefined;
   /** Undefined without the option `archive`, and until it is open. */
@@ -200,6 +202,7 @@ class Supervision {
       claims: claimsOf(this.#directories, id),
       watermarks: this.#watermarks,
       firstElection: this.#firstElection,
+      versions: this.#versions,
       data: () => ({
         id,
         roster: this.#slots.roster,
@@ -344,6 +347,7 @@ class Supervision {
     if (this.#stopped !== undefined) return;
     this.#hasStarted = true;
     this.scrubber.start();
+    if (this.#versions.hasMigratedAtStart) this.scrubber.compareSoon();
     this.membership.onStarted();
     this.#repairer?.start();
     this.#cleanupTimer = setTimeout(() => this.#cleanUp(), CLEANUP_AFTER_MS);

@@ -5,5 +5,10 @@ import { type Batch, EntryKind, isConfiguration, packEntries, stampBatch } from 
  * its own peers, which the old cluster's configurations would override.
  */
 export function withoutMembers(batch: Batch): Batch {
-  return isConfiguration(batch.bytes) ? stampBatch(packEntries(EntryKind.noop, [new Uint8Array()]), batch) : batch;
+  return isConfiguration(batch.bytes) ? stampBatch(fillerNoop(), batch) : batch;
+}
+
+/** Packs a no-op that stands in for another entry. It has data, since an empty one has a meaning; see machine/versions.ts. */
+export function fillerNoop(): Uint8Array {
+  return packEntries(EntryKind.noop, [Buffer.from("filler")]);
 }

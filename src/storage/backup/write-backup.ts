@@ -5,13 +5,13 @@ import { corrupt } from "../tables/codec.ts";
 import { findMeta, readMeta, type SnapshotPointer } from "../tables/layout.ts";
 import { batchAt, describeLog, type LogBounds, readBatches, termAt } from "../tables/log-records.ts";
 import { viewOf } from "../tables/machine-records.ts";
-import { openLog } from "../tables/opening.ts";
+import { openLog, VERSIONED_FORMAT } from "../tables/opening.ts";
 import type { ReadableRecords } from "../tables/records.ts";
 import { chunkAt } from "../tables/snapshot-records.ts";
 import { BackupEncoder, type BackupHeader, INITIAL_STATE } from "./backup-format.ts";
 
 /** The fields of a backup's header that the caller must supply, since the store does not have them. */
-export type BackupOrigin = Omit<BackupHeader, "state" | "lastIndex" | "machineKinds">;
+export type BackupOrigin = Omit<BackupHeader, "state" | "lastIndex" | "machineKinds" | "needsVersions">;
 
 /** About how many bytes of the log are read at a time. */
 const LOG_BYTES = 256 << 10;
@@ -29,13 +29,16 @@ export function* backupOf(records: ReadableRecords, origin: BackupOrigin): Gener
   const { log } = openLog(records, pointer?.info);
   const { lastIndex } = log;
   const { currentTerm } = readMeta(records, "hardState");
-  const { state, content } = isStreamed(pointer?.info)
-    ? yield* onDiskState(records, log)
-    : storedState(records, log, pointer);
+  const applied = readMeta(records, "machine")?.applied;
+  // A restore must not replay older commands than a start would: the state machine may have dropped their rules.
+  const isAhead = applied?.commandVersion !== undefined && applied.index > (pointer?.info.index ?? 0);
+  const { state, content } =
+    isAhead || isStreamed(pointer?.info) ? yield* onDiskState(records, log) : storedState(records, log, pointer);
   const encoder = new BackupEncoder();
   yield encoder.begin({
     ...origin,
     machineKinds: findMeta(records, "machineKinds"),
+    needsVersions: readMeta(records, "format") >= VERSIONED_FORMAT || undefined,
     currentTerm: Math.max(currentTerm, origin.currentTerm),
     state,
     lastIndex,
@@ -56,8 +59,8 @@ interface Base {
 
 function storedState(records: ReadableRecords, log: LogBounds, pointer: SnapshotPointer | null): Base {
   if (pointer === null) return { state: stateBefore(batchAt(records, log, 1)), content: [] };
-  const { index, term, time, version, bytes } = pointer.info;
-  return { state: { index, term, time, version, bytes }, content: chunksOf(records, pointer) };
+  const { index, term, time, version, commandVersion, bytes } = pointer.info;
+  return { state: { index, term, time, version, commandVersion, bytes }, content: chunksOf(records, pointer) };
 }
 
 function* chunksOf(records: ReadableRecords, pointer: SnapshotPointer): Generator<Uint8Array> {
@@ -75,8 +78,8 @@ function* onDiskState(records: ReadableRecords, log: LogBounds): Generator<reado
     bytes += piece.byteLength;
     yield [];
   }
-  const { index, time, version } = machine.applied;
-  return { state: { index, term, time, version, bytes }, content: inBlocks(contentOf(onDisk)) };
+  const { index, time, version, commandVersion } = machine.applied;
+  return { state: { index, term, time, version, commandVersion, bytes }, content: inBlocks(contentOf(onDisk)) };
 }
 
 /** Splits the state into blocks of equal size, since each becomes a chunk of the restored snapshot. */

@@ -17,8 +17,10 @@ const FIRST_FORMAT = 1;
 export const STATE_FORMAT = 2;
 /** That state may have buffered changes; see buffer/change-buffer.ts. */
 export const BUFFER_FORMAT = 3;
+/** The state machine declares `appliesSince`. An earlier release would apply its commands without their versions. */
+export const VERSIONED_FORMAT = 4;
 /** The latest version of the layout of all tables. A store with a later version is refused. */
-export const FORMAT = 3;
+export const FORMAT = 4;
 
 /** The result of opening a store. */
 export interface OpenedRecords {

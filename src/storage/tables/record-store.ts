@@ -28,7 +28,7 @@ import {
   sideOf,
   viewOf,
 } from "./machine-records.ts";
-import { type OpenedRecords, STATE_FORMAT } from "./opening.ts";
+import { type OpenedRecords, STATE_FORMAT, VERSIONED_FORMAT } from "./opening.ts";
 import type { FrozenTable, KeyedRecord, KeyRange, Records, RecordWrite } from "./records.ts";
 import { chunkAt, describeLack, describeSnapshot, lacksState, planChunk, planSnapshot } from "./snapshot-records.ts";
 import { type Bounds, planSweep, SWEPT_TABLES, type SweptTable, tablesWithUnused } from "./sweeping.ts";
@@ -140,6 +140,13 @@ export class RecordStore implements PeerStore {
   /** @internal @throws RaftError as `save` does. */
   saveMachineKinds(kinds: readonly StateMachineKind[]): void {
     this.#write(() => this.#records.commit([metaWrite("machineKinds", kinds)]));
+  }
+
+  /** @internal Makes the releases that pass no `context.version` refuse this store. @throws RaftError as `save` does. */
+  requireVersions(): void {
+    if (this.#format >= VERSIONED_FORMAT) return;
+    this.#write(() => this.#records.commit([metaWrite("format", VERSIONED_FORMAT)]));
+    this.#format = VERSIONED_FORMAT;
   }
 
   close(): Promise<void> {

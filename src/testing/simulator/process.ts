@@ -116,6 +116,7 @@ export class Process implements Subject {
       },
       store,
       machine: plan.ownBytes ? withSnapshotPrefix(machine, share) : machine,
+      previousVersion: machine.appliesSince,
       clock,
       links: { send: (bundles) => this.#send(bundles.map(packetOf)) },
       // A thread frees this memory. Here it is overwritten, to expose code that still reads from it.

@@ -4,6 +4,7 @@ import { createGates } from "../../../src/actors/shared/gates.ts";
 import { createStatusTable, StatusTable } from "../../../src/actors/shared/status-table.ts";
 import { FirstElection } from "../../../src/actors/supervision/first-election.ts";
 import { PeerLifecycle, type PeerLifecycleOptions } from "../../../src/actors/supervision/peer-lifecycle.ts";
+import { VersionAdmission } from "../../../src/actors/supervision/version-admission.ts";
 import type { Network } from "../../../src/actors/transport/network.ts";
 import { firstRoster } from "../../../src/actors/transport/roster.ts";
 import type { EventData } from "../../../src/monitoring/cluster-event.ts";
@@ -61,6 +62,7 @@ function lifecycle(emit: (event: EventData) => void, restart: PeerLifecycleOptio
     },
     network: { down(_peer, _incarnation) {} } as Network,
     watermarks: { load: async () => {}, of: () => undefined, raise() {} },
+    versions: new VersionAdmission(() => {}),
     firstElection: new FirstElection(["p1"], () => {}),
     preloads: new Preloads([]),
     data: () => ({ settings: { machine: {} } }) as ReturnType<PeerLifecycleOptions["data"]>,

@@ -13,7 +13,7 @@ beforeEach(() => void vi.resetAllMocks());
 function checkSoon() {
   const delays: (() => void)[] = [];
   vi.mocked(delay).mockImplementation(() => new Promise((resolve) => delays.push(() => resolve(undefined as never))));
-  const peer = { path: "p1", isUp: true, start: async () => {}, fail: () => {}, ask: () => {} };
+  const peer = { path: "p1", isUp: true, isStarting: false, start: async () => {}, fail: () => {}, ask: () => {} };
   const peers = new Map([["p1", peer]]);
   const outcomes: string[] = [];
   const scrubber = new Scrubber({

@@ -166,12 +166,14 @@ function isDiskError(settled: Settled<unknown>): boolean {
 export class WatchedInMemory extends Watched implements StateMachine {
   readonly #inner: StateMachine;
   readonly #encoded: EncodedMachine | undefined;
+  readonly appliesSince?: number;
   readonly beginRestore?: () => Restoration;
   readonly prepareQuery?: (query: unknown) => Iterator<unknown> | undefined;
 
   constructor(inner: StateMachine, who: string, observer: Observer, options: WatchOptions) {
     super(who, observer, options);
     this.#inner = inner;
+    if (inner.appliesSince !== undefined) this.appliesSince = inner.appliesSince;
     this.#encoded = !options.decodes && acceptsEncoded(inner) ? inner : undefined;
     if (restoresGradually(inner)) this.beginRestore = () => inner.beginRestore();
     if (preparesQueries(inner)) {
@@ -229,6 +231,7 @@ export class WatchedInMemory extends Watched implements StateMachine {
 
 export class WatchedDurable extends Watched implements DurableStateMachine {
   readonly durable = true;
+  readonly appliesSince?: number;
   readonly #inner: DurableStateMachine;
   /** The state that the machine was opened with. */
   #state: StateReader | undefined;
@@ -236,6 +239,7 @@ export class WatchedDurable extends Watched implements DurableStateMachine {
   constructor(inner: DurableStateMachine, who: string, observer: Observer, options: WatchOptions) {
     super(who, observer, options);
     this.#inner = inner;
+    if (inner.appliesSince !== undefined) this.appliesSince = inner.appliesSince;
   }
 
   get version(): number {

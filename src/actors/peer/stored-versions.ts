@@ -1,0 +1,21 @@
+import type { AnyStateMachine } from "../../machine/state-machine.ts";
+import { declarationOf, VersionScanner } from "../../machine/versions.ts";
+import { readLog } from "../../raft/entry.ts";
+import type { Store } from "../../storage/store.ts";
+import type { VersionReport } from "../shared/protocol.ts";
+
+/** About how many bytes of the log are read at a time. */
+const LOG_BYTES = 1 << 20;
+
+/**
+ * Describes the versions of a user's state machine and of its store. It reads the whole log.
+ * @throws RaftError as `declarationOf` and `Store.read` do.
+ */
+export function reportVersions(machine: AnyStateMachine, store: Pick<Store, "state" | "read">): VersionReport {
+  const { snapshot, applied, firstIndex, lastIndex } = store.state;
+  const scanner = new VersionScanner();
+  for (const batch of readLog((from) => store.read(from, LOG_BYTES), firstIndex, lastIndex)) scanner.add(batch);
+  const start = applied !== undefined && applied.index >= (snapshot?.index ?? 0) ? applied : snapshot;
+  const state = start && { index: start.index, version: start.version, commandVersion: start.commandVersion };
+  return { machine: declarationOf(machine), state, runs: scanner.runs };
+}

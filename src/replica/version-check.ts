@@ -1,0 +1,142 @@
+import { RaftError } from "../base/errors.ts";
+import type { Declaration, VersionRun } from "../machine/versions.ts";
+import type { AppliedState } from "../storage/store.ts";
+
+// Decides, before a start changes anything, whether the state machine may apply what is stored.
+
+/** The versions in one store. */
+export interface StoredVersions {
+  /** Names the store in errors. */
+  readonly name: string;
+  /** The snapshot or on-disk state from which its replica starts. Undefined for the initial state. */
+  readonly state: Omit<AppliedState, "time"> | undefined;
+  /** Its whole log, which may begin before that state; see `VersionScanner`. */
+  readonly runs: readonly VersionRun[];
+  /** Whether a leader would send it the entries that it lacks. An empty learner gets a snapshot instead. Default false. */
+  readonly catchesUp?: boolean;
+}
+
+export interface Admission {
+  /** The version of unrecorded commands: the `previous` of this start's marks. */
+  readonly previous: number;
+  readonly warning: RaftError | undefined;
+}
+
+/** Commands of one version that a replica would apply. */
+interface Replayed {
+  readonly version: number;
+  readonly store: StoredVersions;
+  /** Whether this start fixes their version. */
+  readonly isAssumed: boolean;
+}
+
+/**
+ * Checks the stores of one cluster. A state machine without `appliesSince` is never refused.
+ * @throws RaftError `ERR_MACHINE_MODULE`, which says how to go on.
+ */
+export function checkVersions(machine: Declaration, stores: readonly StoredVersions[]): Admission {
+  const { version, appliesSince } = machine;
+  const recorded = stores.flatMap((store) => lastRecorded(store) ?? []);
+  const previous = recorded.length > 0 ? Math.max(...recorded) : (appliesSince ?? version);
+  const replayed = stores.flatMap((store) => replayedFrom(store, stores, previous));
+  if (appliesSince === undefined) return { previous, warning: warnOfOthers(version, replayed) };
+  for (const store of stores) checkState(machine, store);
+  for (const commands of replayed.toSorted((one, other) => other.version - one.version)) {
+    const refusal = refuseCommands(machine, commands.version, commands.store, commands.store.state?.version);
+    if (refusal !== undefined) throw new RaftError("ERR_MACHINE_MODULE", `${refusal}. Nothing was changed`);
+  }
+  const isGuess = recorded.length === 0 && replayed.some(({ isAssumed }) => isAssumed);
+  return { previous, warning: isGuess ? guessed(previous) : undefined };
+}
+
+/**
+ * Why a state machine must not apply commands of this version, and how to go on. Undefined if it may.
+ * @param stateVersion the version of the state that they would be applied to.
+ */
+export function refuseCommands(
+  { version, appliesSince, isDurable, canMigrate }: Declaration,
+  commands: number,
+  { name }: Pick<StoredVersions, "name">,
+  stateVersion: number | undefined,
+): string | undefined {
+  if (appliesSince === undefined) return undefined;
+  const problem = `${name} has commands of version ${commands} of the state machine to replay`;
+  const snapshot = "call `await supervisor.snapshot()` before you stop it";
+  if (commands > version) return `${problem}, but this is version ${version}. Run version ${commands} or a later one`;
+  if (commands < appliesSince) {
+    return (
+      `${problem}, but version ${version} has appliesSince = ${appliesSince}. Start the previous release, or another that ` +
+      `applies version ${commands}, ${snapshot}, and then start this one. Or keep the old rules, and set appliesSince = ${commands}`
+    );
+  }
+  if (!isDurable || !canMigrate || commands >= (stateVersion ?? commands)) return undefined;
+  return (
+    `${problem}, but its state was already migrated to version ${stateVersion}. Start version ${stateVersion} without ` +
+    `appliesSince, and ${snapshot}. If only one peer is in this state, move its folder away and replace that peer`
+  );
+}
+
+function checkState(
+  { version, appliesSince = 0, isDurable, canMigrate }: Declaration,
+  { name, state }: StoredVersions,
+) {
+  if (state === undefined) return;
+  const problem = `the state of ${name} was written by version ${state.version} of the state machine, this is ${version}`;
+  const refusal = (advice: string) => new RaftError("ERR_MACHINE_MODULE", `${problem}: ${advice}. Nothing was changed`);
+  if (state.version > version) throw refusal("run the state machine and the release that wrote it, or a later one");
+  if (isDurable && !canMigrate && state.version < appliesSince) throw refusal("add a migrate method");
+}
+
+/** The version of the last code that is known to have run on a store. */
+function lastRecorded({ state, runs }: StoredVersions): number | undefined {
+  const marks = runs.flatMap(({ index, mark }) =>
+    typeof mark === "object" && index > (state?.index ?? 0) ? mark : [],
+  );
+  return marks.at(-1)?.version ?? state?.commandVersion ?? state?.version;
+}
+
+/** The commands in a store's log that its own replica, or one that lags, has yet to apply. */
+function replayedFrom(store: StoredVersions, stores: readonly StoredVersions[], previous: number): Replayed[] {
+  const appliedBy = ({ state }: StoredVersions) => state?.index ?? 0;
+  return store.runs.flatMap((run, at) => {
+    const reader = [store, ...stores.filter(({ catchesUp }) => catchesUp)].find(
+      (one) => appliedBy(one) < run.lastCommand,
+    );
+    if (reader === undefined) return [];
+    if (typeof run.mark === "object") return { version: run.mark.version, store: reader, isAssumed: false };
+    // The mark of the first run was compacted. The state has its version, unless a later run had begun by then.
+    const recorder = [store, reader].find(
+      (one) => appliedBy(one) < (store.runs[at + 1]?.index ?? Number.POSITIVE_INFINITY),
+    );
+    const known = appliedBy(recorder ?? store) >= run.index ? recorder?.state?.commandVersion : undefined;
+    const version = known ?? nextMark(stores, run.lastCommand);
+    return { version: version ?? previous, store: reader, isAssumed: version === undefined };
+  });
+}
+
+/** The `previous` of the first mark after an entry, in any log. */
+function nextMark(stores: readonly StoredVersions[], after: number): number | undefined {
+  const marks = stores.flatMap(({ runs }) =>
+    runs.flatMap(({ index, mark }) => (typeof mark === "object" && index > after ? { index, ...mark } : [])),
+  );
+  return marks.sort((one, other) => one.index - other.index)[0]?.previous;
+}
+
+function warnOfOthers(version: number, replayed: readonly Replayed[]): RaftError | undefined {
+  const others = [...new Set(replayed.map((commands) => commands.version))].filter((other) => other !== version);
+  if (others.length === 0) return undefined;
+  return new RaftError(
+    "ERR_MACHINE_MODULE",
+    `commands that were accepted under version ${others.sort((a, b) => a - b).join(" and ")} of the state machine are ` +
+      `replayed by version ${version}. If apply has changed, the state changes, and the peers may come to differ. Declare ` +
+      "appliesSince and follow context.version, or call `await supervisor.snapshot()` before you stop for a deploy",
+  );
+}
+
+function guessed(version: number): RaftError {
+  return new RaftError(
+    "ERR_MACHINE_MODULE",
+    "the log has commands from a release of flotilla that did not record the state machine's version, and there is no " +
+      `snapshot that shows it. From now on they count as version ${version}, which is the machine's appliesSince`,
+  );
+}

@@ -1,0 +1,172 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, test } from "vitest";
+import { inspectArchive } from "../../src/archive/inspect-archive.ts";
+import { restore } from "../../src/index.ts";
+import { inspectStore } from "../../src/storage/index.ts";
+import { simulateCluster } from "../../src/testing/index.ts";
+import { PATIENT, raftError, temporaryFolder } from "../actors/fixtures/cluster.ts";
+import { balanceOf, deploy, kill, pay, type Release, walletOf } from "./fixtures/releases.ts";
+
+const ONE = { peers: 1 } as const;
+
+/** A directory in which a release has accepted these payments, and was killed. */
+async function killedAfter(release: Release, payments: number[], options = {}): Promise<string> {
+  const directory = temporaryFolder();
+  const supervisor = await deploy(directory, release, options);
+  await pay(supervisor, ...payments);
+  await kill(supervisor);
+  return directory;
+}
+
+describe("without appliesSince", () => {
+  test("a start warns once that it replays another version, and not after snapshot()", async () => {
+    const directory = await killedAfter({ version: 1 }, [100]);
+    const second = await deploy(directory, { version: 2 });
+    expect(await balanceOf(second)).toMatchObject({ total: 98, versions: [1] });
+    expect(second.warnings).toEqual([expect.stringMatching(/under version 1 .* replayed by version 2/)]);
+    await second.snapshot(PATIENT);
+    await second.stop();
+    expect((await deploy(directory, { version: 3 })).warnings).toEqual([]);
+  });
+
+  test.each([
+    ["sound", ["sound", "sound", "sound"]],
+    ["nondeterministic", expect.not.arrayContaining(["sound"])],
+  ] as const)("the peers compare their states after a %s migration", async (migration, outcomes) => {
+    const directory = temporaryFolder();
+    const first = await deploy(directory, { durable: true, version: 1 });
+    await pay(first, 100);
+    await first.snapshot(PATIENT);
+    await first.stop();
+    const findings: string[] = [];
+    const note = (fields: unknown) => {
+      const { type, check, outcome } = (Object(fields).event ?? fields) as Record<string, string>;
+      if (type === "scrub" && check === "state") findings.push(String(outcome));
+    };
+    const logger = { debug: note, info: note, warn: note, error: note };
+    await deploy(directory, { durable: true, version: 2, migration }, { logger, scrub: false });
+    await expect.poll(() => findings).toHaveLength(3);
+    expect(findings).toEqual(outcomes);
+  });
+});
+
+describe("with appliesSince", () => {
+  test("a rollback is refused once the new version has a command, and not before", async () => {
+    const [old, next] = [1, 2].map((version) => ({ version, appliesSince: 1 })) as [Release, Release];
+    const directory = await killedAfter(old, [100], ONE);
+    const idle = await deploy(directory, next, ONE);
+    await balanceOf(idle);
+    await idle.stop();
+    await (await deploy(directory, old, ONE)).stop();
+    const used = await deploy(directory, next, ONE);
+    await pay(used, 100);
+    await used.stop();
+    const { message } = await raftError(deploy(directory, old, ONE));
+    expect(message).toMatch(/commands of version 2 .* this is version 1\. Run version 2/);
+  });
+
+  test("a failed migration fails the start, and the old version and a repaired one go on", async () => {
+    const old = { durable: true, version: 1 };
+    const directory = await killedAfter(old, [100]);
+    const failure = await raftError(deploy(directory, { ...old, version: 2, appliesSince: 1, migration: "failing" }));
+    expect(failure.message).toMatch(/migrate its state from version 1 to 2: .*a bug in the migration/);
+    const back = await deploy(directory, old);
+    await pay(back, 100);
+    await kill(back);
+    // The repaired release replays the mark of the failed deploy, and must not migrate there.
+    const repaired = await deploy(directory, { ...old, version: 2, appliesSince: 1 });
+    expect(await balanceOf(repaired)).toMatchObject({ total: 198, versions: [1, 1], migrations: [{ from: 1, to: 2 }] });
+  });
+
+  test("a durable machine without migrate changes its rules, and can be rolled back until it has a command", async () => {
+    const old = { durable: true, version: 1, migration: "missing" } as const;
+    const next = { ...old, version: 2, appliesSince: 1 };
+    const directory = await killedAfter(old, [100], ONE);
+    for (const release of [next, old, next]) {
+      const supervisor = await deploy(directory, release, ONE);
+      expect((await balanceOf(supervisor)).total).toBe(99);
+      await supervisor.stop();
+    }
+  });
+
+  test("one peer that lags refuses the start, even if the commands are only in the others' logs", async () => {
+    const directory = temporaryFolder();
+    const first = await deploy(directory, { version: 1 });
+    await balanceOf(first);
+    const [lagging, ...others] = first.peers;
+    await lagging?.stop();
+    await pay(first, 100);
+    await first.query(null);
+    for (const peer of others) {
+      await peer.query(null, { ...PATIENT, consistency: "linearizable" });
+      await peer.snapshot();
+    }
+    await first.stop();
+    const { message } = await raftError(deploy(directory, { version: 2, appliesSince: 2 }));
+    expect(message).toMatch(/p1 has commands of version 1/);
+  });
+
+  test("a new peer and a backup need no rules that a start does not need", async () => {
+    const directory = temporaryFolder();
+    const first = await deploy(directory, { durable: true, version: 1 }, ONE);
+    await pay(first, 100);
+    // The state is written back, but there is no snapshot.
+    await first.stop();
+    const next = { durable: true, version: 2, appliesSince: 2 };
+    const second = await deploy(directory, next, ONE);
+    const [file, copy] = [join(temporaryFolder(), "backup"), join(temporaryFolder(), "copy")];
+    await second.backup(file);
+    await second.addPeer({}, PATIENT);
+    const balance = await balanceOf(second);
+    expect(balance.total).toBe(99);
+    await restore(file, copy);
+    expect(await balanceOf(await deploy(copy, next, ONE))).toEqual(balance);
+  });
+
+  test("an archive keeps the versions, and a release that cannot replay it does not take it over", async () => {
+    const url = temporaryFolder();
+    const writer = await deploy(temporaryFolder(), { version: 1 }, { ...ONE, archive: { url } });
+    await pay(writer, 100);
+    await writer.archived(PATIENT);
+    const restoring = { ...ONE, archive: { url, restore: true } };
+    const refusal = await raftError(deploy(temporaryFolder(), { version: 2, appliesSince: 2 }, restoring));
+    expect(refusal.message).toMatch(/commands of version 1/);
+    await pay(writer, 100);
+    await writer.archived(PATIENT);
+    await writer.stop();
+    const successor = await deploy(temporaryFolder(), { version: 2, appliesSince: 1 }, restoring);
+    expect(await balanceOf(successor)).toMatchObject({ total: 198, versions: [1, 1] });
+    await successor.archived(PATIENT);
+    expect((await inspectArchive(url)).format).toBe(3);
+  });
+
+  test.each([
+    [undefined, 1, 1],
+    [1, 4, 2],
+  ])("with the value %s, the store has format %d and its backup format %d", async (appliesSince, store, backup) => {
+    const [directory, file] = [temporaryFolder(), join(temporaryFolder(), "backup")];
+    const supervisor = await deploy(directory, { version: 1, appliesSince }, ONE);
+    await supervisor.backup(file);
+    await supervisor.stop();
+    expect((await inspectStore(join(directory, "p1"))).format).toBe(store);
+    expect(readFileSync(file).readUInt32LE(8)).toBe(backup);
+  });
+
+  test.each([3, -1, 1.5, "1"])("the value %j is refused", async (appliesSince) => {
+    const { message } = await raftError(deploy(temporaryFolder(), { version: 2, appliesSince } as Release, ONE));
+    expect(message).toMatch(/appliesSince of the state machine must be a whole number from 0 to its version, which is 2/);
+  });
+
+  test.each([false, true])("a simulated cluster passes the version (durable: %s)", async (durable) => {
+    const machine = walletOf({ durable, version: 2, appliesSince: 1 });
+    await using cluster = await simulateCluster({ machine, snapshotEvery: 3 });
+    const session = cluster.session();
+    for (const peer of [...cluster.peers, ...cluster.peers]) {
+      await session.propose(100, PATIENT);
+      await peer.crash();
+      await peer.start();
+    }
+    expect(await cluster.query(null, PATIENT)).toEqual({ total: 6 * 98, versions: Array(6).fill(2), migrations: [] });
+  });
+});

@@ -1,0 +1,22 @@
+import { expect, test } from "vitest";
+import { raftError, temporaryFolder } from "../actors/fixtures/cluster.ts";
+import { balanceOf, deploy, kill, pay } from "./fixtures/releases.ts";
+
+test("a command keeps its meaning through a kill, a refused release and a migration", async () => {
+  const directory = temporaryFolder();
+  const first = await deploy(directory, { durable: true, version: 1 });
+  await pay(first, 100, 100);
+  await kill(first);
+
+  const refusal = await raftError(deploy(directory, { durable: true, version: 2, appliesSince: 2 }));
+  expect(refusal.code).toBe("ERR_MACHINE_MODULE");
+  expect(refusal.message).toMatch(/commands of version 1 .* appliesSince = 2.*supervisor\.snapshot\(\)/);
+
+  const deployedAt = Date.now();
+  const second = await deploy(directory, { durable: true, version: 2, appliesSince: 1 });
+  await pay(second, 100);
+  const balance = await balanceOf(second);
+  expect(balance).toMatchObject({ total: 99 + 99 + 98, versions: [1, 1, 2], migrations: [{ from: 1, to: 2 }] });
+  expect(balance.migrations[0]?.time).toBeGreaterThanOrEqual(deployedAt);
+  expect(second.warnings).toEqual([]);
+});
