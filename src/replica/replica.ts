@@ -134,7 +134,8 @@ export class Replica {
 
   /** Describes the present state, for a snapshot or a write-back. */
   get applied(): AppliedState {
-    const state = { index: this.#lastApplied, time: this.#lastTime, version: this.#stateVersion ?? this.version };
+    const version = this.#migratesInLog ? (this.#stateVersion ?? this.version) : this.version;
+    const state = { index: this.#lastApplied, time: this.#lastTime, version };
     const commandVersion = this.#versions?.inForce;
     return commandVersion === undefined ? state : { ...state, commandVersion };
   }
@@ -145,7 +146,7 @@ export class Replica {
 
   /** False until the log has reached the entry at which the state gets the state machine's version. */
   get isMigrated(): boolean {
-    return !this.declaration.canMigrate || this.#stateVersion === this.version;
+    return !this.#migratesInLog || !this.declaration.canMigrate || this.#stateVersion === this.version;
   }
 
   /** Whether the state changes its version where the log does, and not at the start. */

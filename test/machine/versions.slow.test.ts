@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { inspectArchive } from "../../src/archive/inspect-archive.ts";
 import { restore } from "../../src/index.ts";
-import { inspectStore } from "../../src/storage/index.ts";
+import { inspectStore } from "../../src/storage/inspection/inspect-store.ts";
 import { simulateCluster } from "../../src/testing/index.ts";
 import { PATIENT, raftError, temporaryFolder } from "../actors/fixtures/cluster.ts";
 import { balanceOf, deploy, kill, pay, type Release, walletOf } from "./fixtures/releases.ts";
@@ -40,8 +40,8 @@ describe("without appliesSince", () => {
     await first.snapshot(PATIENT);
     await first.stop();
     const findings: string[] = [];
-    const note = (fields: unknown) => {
-      const { type, check, outcome } = (Object(fields).event ?? fields) as Record<string, string>;
+    const note = (_message: unknown, fields: unknown) => {
+      const { type, check, outcome } = fields as Record<string, string>;
       if (type === "scrub" && check === "state") findings.push(String(outcome));
     };
     const logger = { debug: note, info: note, warn: note, error: note };
@@ -155,7 +155,9 @@ describe("with appliesSince", () => {
 
   test.each([3, -1, 1.5, "1"])("the value %j is refused", async (appliesSince) => {
     const { message } = await raftError(deploy(temporaryFolder(), { version: 2, appliesSince } as Release, ONE));
-    expect(message).toMatch(/appliesSince of the state machine must be a whole number from 0 to its version, which is 2/);
+    expect(message).toMatch(
+      /appliesSince of the state machine must be a whole number from 0 to its version, which is 2/,
+    );
   });
 
   test.each([false, true])("a simulated cluster passes the version (durable: %s)", async (durable) => {
