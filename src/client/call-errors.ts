@@ -1,6 +1,7 @@
 import { RaftError, type RaftErrorCode, type RaftErrorInfo } from "../base/errors.ts";
 import { withoutStack } from "../base/without-stack.ts";
 import type { Thrown } from "../machine/apply.ts";
+import { decode } from "../machine/codec.ts";
 import type { PeerId } from "../raft/message.ts";
 import type { Call, CallOptions } from "./call.ts";
 import type { StallCause } from "./stall-cause.ts";
@@ -96,6 +97,7 @@ export function machineThrew(kind: CallOptions["kind"], threw: Thrown): RaftErro
   const cause = withoutStack(() => new Error(threw.message));
   cause.name = threw.name;
   if (threw.stack !== undefined) cause.stack = threw.stack;
+  if (threw.fields !== undefined) Object.assign(cause, decode(threw.fields));
   const outcome = kind === "propose" ? "applied" : "not-applied";
   return callError("ERR_MACHINE_THREW", `the state machine threw ${threw.name}: ${threw.message}`, {
     outcome,

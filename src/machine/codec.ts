@@ -2,7 +2,7 @@ import { types } from "node:util";
 import { Packr, RESET_BUFFER_MODE } from "msgpackr/pack";
 import { RaftError } from "../base/errors.ts";
 import { type ByteRange, ENTRY_HEADER_BYTES, wholeOf } from "../raft/entry.ts";
-import { type Applied, stackOf, type Thrown } from "./apply.ts";
+import { type Applied, stackOf, type Thrown } from "./applied.ts";
 import { Decoder } from "./decoder.ts";
 import { Encoder } from "./encoder.ts";
 import { isWellFormed } from "./well-formed.ts";
@@ -234,21 +234,25 @@ export function decodeWithin(bytes: Uint8Array, start: number, end: number, isBo
   }
 }
 
-/** An error among encoded results. `at` is the position of its result. */
+/** An error among encoded results. `at` is the position of its result. Earlier versions ignore `fields`. */
 type PackedThrow = readonly [
   at: number,
   name: string,
   message: string,
   stack: string | undefined,
   refusal?: Thrown["refusal"],
+  fields?: Uint8Array,
 ];
 
 /**
  * Encodes the outcomes of commands or queries, in order. The bytes have a dedicated buffer, which can be transferred to
  * another thread. Never throws: a result that cannot be encoded is replaced by an error that says so.
  */
-export function encodeResults(results: readonly Applied[]): Uint8Array<ArrayBuffer> {
-  return encodePlainResults(results) ?? encodeAnyResults(results);
+export function encodeResults(
+  results: readonly Applied[],
+  what: "result" | "answer" = "result",
+): Uint8Array<ArrayBuffer> {
+  return encodePlainResults(results) ?? encodeAnyResults(results, what);
 }
 
 /**
@@ -264,16 +268,17 @@ function encodePlainResults(results: readonly Applied[]): Uint8Array<ArrayBuffer
   return bytes && new Uint8Array(bytes);
 }
 
-function encodeAnyResults(results: readonly Applied[]): Uint8Array<ArrayBuffer> {
+function encodeAnyResults(results: readonly Applied[], what: "result" | "answer"): Uint8Array<ArrayBuffer> {
   const values: unknown[] = [];
   const throws: PackedThrow[] = [];
   results.forEach((applied, at) => {
-    const { result, threw } = applied.threw === undefined ? toEncodable(applied.result) : applied;
+    const { result, threw } = applied.threw === undefined ? toEncodable(applied.result, what) : applied;
     values.push(threw === undefined ? result : undefined);
     if (threw === undefined) return;
-    const { name, message, refusal } = threw;
+    const { name, message, refusal, fields } = threw;
     const stack = stackOf(threw);
-    throws.push(refusal === undefined ? [at, name, message, stack] : [at, name, message, stack, refusal]);
+    if (fields !== undefined) throws.push([at, name, message, stack, refusal, fields]);
+    else throws.push(refusal === undefined ? [at, name, message, stack] : [at, name, message, stack, refusal]);
   });
   return new Uint8Array(packResults(values, throws));
 }
@@ -290,11 +295,11 @@ function packResults(values: readonly unknown[], throws: readonly PackedThrow[])
 }
 
 /** Returns a result as msgpackr can encode it, or an error that says why the result cannot be encoded. */
-function toEncodable(result: unknown): Applied {
+function toEncodable(result: unknown, what: "result" | "answer"): Applied {
   try {
     return { result: inspectValue(result).hasForeign ? toThisRealm(result) : result, threw: undefined };
   } catch (error) {
-    const message = `it was applied, but ${describe("result", error)}`;
+    const message = `${what === "result" ? "it was applied, but " : ""}${describe(what, error)}`;
     return { result: undefined, threw: { name: "TypeError", message } };
   }
 }
@@ -306,8 +311,14 @@ export function decodeResults(bytes: Uint8Array, isBorrowed = false): Applied[] 
     | { values: unknown[]; throws: PackedThrow[] };
   if (Array.isArray(packed)) return packed.map((result) => ({ result, threw: undefined }));
   const results = packed.values.map((result): Applied => ({ result, threw: undefined }));
-  for (const [at, name, message, stack, refusal] of packed.throws) {
-    const threw = { name, message, ...(stack === undefined ? {} : { stack }), ...(refusal && { refusal }) };
+  for (const [at, name, message, stack, refusal, fields] of packed.throws) {
+    const threw = {
+      name,
+      message,
+      ...(stack === undefined ? {} : { stack }),
+      ...(refusal && { refusal }),
+      ...(fields && { fields }),
+    };
     results[at] = { result: undefined, threw };
   }
   return results;

@@ -1,8 +1,9 @@
 import { RaftError } from "../base/errors.ts";
 import { describeThrown, isError, isInstance, messageOf } from "../base/thrown.ts";
 import { construct, whileLoading } from "./command-clock.ts";
+import { missingMethods } from "./contract/declarations.ts";
 import { replaceClocks } from "./replace-clocks.ts";
-import type { AnyStateMachine, DurableStateMachine, StateMachine, StateMachineClass } from "./state-machine.ts";
+import type { AnyStateMachine, DurableStateMachine, StateMachineClass } from "./state-machine.ts";
 import { findTsx, registerTsx } from "./tsx.ts";
 import { mayNeedTsx, threadLoader, tsxFor } from "./typescript.ts";
 
@@ -25,9 +26,6 @@ export const LOAD = Symbol("load");
  * version decides whether two hosts run the same code.
  */
 export const CODE = Symbol("code");
-
-const METHODS = ["apply", "query", "snapshot", "restore"] as const satisfies readonly (keyof StateMachine)[];
-const DURABLE_METHODS = ["apply", "query"] as const satisfies readonly (keyof DurableStateMachine)[];
 
 /**
  * Imports a state machine's module into this thread.
@@ -65,10 +63,8 @@ export async function factoryOf(
     } catch (cause) {
       throw failed(`the state machine of ${source} cannot be constructed: ${messageOf(cause)}`, cause);
     }
-    const missing = isDurable(machine)
-      ? DURABLE_METHODS.filter((method) => typeof machine[method] !== "function")
-      : METHODS.filter((method) => typeof machine[method] !== "function");
-    if (missing.length > 0) throw failed(`the state machine of ${source} has no method ${missing.join(", ")}`);
+    const missing = missingMethods(machine);
+    if (missing !== undefined) throw failed(`the state machine of ${source} ${missing}`);
     return machine;
   };
 }

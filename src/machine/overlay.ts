@@ -24,6 +24,8 @@ const MAX_PAGE = 512;
 /** The store's table beneath an overlay: encoded values under string keys, ordered by the keys' UTF-16 units. */
 export interface StateTable extends PagedTable {
   get(key: string): Uint8Array | undefined;
+  /** Called with each range that the state machine passes. */
+  onRange?(range: StateRange): void;
   /** Called with the error for a value that cannot be decoded, before the reader gets it. */
   onUndecodable?(key: string, error: unknown): void;
 }
@@ -115,7 +117,10 @@ export class Overlay {
   /** Reads the state with its changes. */
   readonly reader: StateReader = {
     get: (key) => this.#get(key),
-    entries: (range) => this.#entries(range),
+    entries: (range) => {
+      if (range !== undefined) this.#table.onRange?.(range);
+      return this.#entries(range);
+    },
   };
 
   /** Reads the state, and changes it while a command is running. */

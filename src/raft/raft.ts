@@ -70,18 +70,18 @@ export class Raft {
   #saving: { hardState: HardState | undefined; lastIndex: number } | undefined;
 
   /** @throws InvariantError if the stored log and snapshot are inconsistent. */
-  constructor(options: RaftOptions, stored: Stored, { read, readChunk }: StoreReader, now: number) {
+  constructor(options: RaftOptions, stored: Stored, reader: StoreReader, now: number) {
     // A warning would be a side effect, so an unknown name that is no misspelling passes silently.
     RAFT_OPTIONS.check(options);
     const { snapshot } = stored;
-    const log = new Log(stored, read, options.cacheBytes, options.onEvicted);
+    const log = new Log(stored, (from, maxBytes) => reader.read(from, maxBytes), options.cacheBytes, options.onEvicted);
     invariant(
       snapshot === undefined ? log.firstIndex === 1 : log.termAt(snapshot.index) === snapshot.term,
       () =>
         `a log of ${log.firstIndex}..${log.lastIndex} does not fit ` +
         (snapshot === undefined ? "no snapshot" : `a snapshot of ${snapshot.index} of term ${snapshot.term}`),
     );
-    this.#state = initialState(options, stored, log, readChunk, now);
+    this.#state = initialState(options, stored, log, (index, chunk) => reader.readChunk(index, chunk), now);
     const { voters } = this.configuration;
     if (options.coldStart) campaignSoon(this.#state, voters, now);
     // A sole voter has no leader to wait for, and campaigns immediately.

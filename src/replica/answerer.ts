@@ -94,7 +94,12 @@ export class Answerer {
       if (now() >= until) break;
     }
     if (answers.length === 0) return;
-    const reply = { kind: "answers", firstId, answers: encodeResults(answers), index: replica.lastApplied } as const;
+    const reply = {
+      kind: "answers",
+      firstId,
+      answers: encodeResults(answers, "answer"),
+      index: replica.lastApplied,
+    } as const;
     replies.add(
       client,
       replica.borrowsBytes && reply.answers.length >= MIN_LENT_BYTES ? { ...reply, isLent: true } : reply,

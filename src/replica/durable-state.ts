@@ -1,9 +1,14 @@
 import { eachAfter } from "../base/each-after.ts";
 import { RaftError } from "../base/errors.ts";
+import type { Warn } from "../base/option-names.ts";
 import { SortedKeys } from "../base/sorted-keys.ts";
 import { mergeChanges } from "../base/sorted-records.ts";
+import { warnOnce } from "../base/warn-once.ts";
 import { decodeWithin, pack, packTransient } from "../machine/codec.ts";
 import { type Entry, migrationEntry, resetReadings, runAt } from "../machine/command-clock.ts";
+import { checkDeclarations, checkRange, contractWarning } from "../machine/contract/declarations.ts";
+import { isThenable, refusePromise } from "../machine/contract/promises.ts";
+import { KindCheck } from "../machine/contract/snapshots.ts";
 import { MARK, recordsUnder, SESSION, STATE, stateRecords } from "../machine/durable-content.ts";
 import { BORROWS_BYTES, IMPORT_SNAPSHOT, type SnapshotImport, type StateRecord } from "../machine/offers.ts";
 import { AFTER_ALL_KEYS, Overlay } from "../machine/overlay.ts";
@@ -33,22 +38,26 @@ export interface StateRestoration {
  */
 export class DurableState {
   readonly declaration: Declaration;
+  readonly version: number;
   readonly #machine: DurableStateMachine;
   readonly #table: GradualTable;
   readonly #overlay: Overlay;
   #frozen: FrozenTable | undefined;
   /** The first error that the store threw while the state machine ran. */
   #failure: unknown;
+  #warn: Warn = () => {};
 
   /** @param table the state machine's table in the peer's store. */
   constructor(machine: DurableStateMachine, table: GradualTable) {
     this.declaration = declarationOf(machine);
     this.#machine = machine;
+    this.version = machine.version ?? 0;
     this.#table = table;
     this.#overlay = new Overlay(
       {
         get: (key) => this.#read(() => table.get(STATE + key)),
         page: (range) => this.#read(() => pageOfState(table, range)),
+        onRange: (range) => checkRange(range, this.#warn),
         onUndecodable: (key, error) => {
           if (isStackOverflow((error as Error).cause ?? error)) return;
           this.#failure ??= corrupt(`the record ${JSON.stringify(key)} of the state cannot be decoded`, error);
@@ -58,8 +67,10 @@ export class DurableState {
     );
   }
 
-  get version(): number {
-    return this.#machine.version ?? 0;
+  /** Sets the receiver of warnings about the state machine, and checks its members. */
+  warnTo(warn: Warn): void {
+    this.#warn = warnOnce(warn);
+    checkDeclarations(this.#machine, warn);
   }
 
   /** See {@link BORROWS_BYTES}. */
@@ -179,9 +190,14 @@ export class DurableState {
     const replacement = this.#table.beginReplacement();
     const finder = new RowFinder();
     const records = new RecordReader(this.#machine);
+    const kind = IMPORT_SNAPSHOT in this.#machine ? undefined : new KindCheck(true);
     return {
-      add: (chunk) => replacement.add(records.read(finder.add(chunk))),
+      add: (chunk) => {
+        kind?.add(chunk);
+        replacement.add(records.read(finder.add(chunk)));
+      },
       finish: (sessions) => {
+        kind?.end();
         finder.end();
         replacement.add(records.end());
         sessions.trackChanges("nothing");
@@ -230,14 +246,15 @@ export class DurableState {
     this.#read(() => this.#overlay.settle());
     this.#withReader(onRead, (reader) => {
       const migrate = (state: StateWriter) => this.#machine.migrate?.(from, { ...state, ...reader }, to);
-      runAt(at ?? migrationEntry(to), () => this.#overlay.change(migrate, isSettled));
+      const result = runAt(at ?? migrationEntry(to), () => this.#overlay.change(migrate, isSettled));
+      refusePromise(result, "migrate");
     });
   }
 
   /** Calls the state machine's `opened`. @throws as `open` does. */
   announce(index: number, onProgress: () => void): void {
     this.#withReader(onProgress, (reader) => {
-      this.#machine.opened?.(reader, index);
+      if (isThenable(this.#machine.opened?.(reader, index))) this.#warn(contractWarning(UNAWAITED));
     });
   }
 
@@ -252,6 +269,8 @@ export class DurableState {
     }
   }
 }
+
+const UNAWAITED = "opened returned a promise, for which commands and queries do not wait; make it synchronous";
 
 /** A reader that calls `onRead` for each record. */
 function reporting(reader: StateReader, onRead: () => void): StateReader {
@@ -271,7 +290,7 @@ function isStackOverflow(error: unknown): boolean {
 
 /** Whether a result is not a promise, whose value could differ between peers. */
 function isSettled(result: unknown): boolean {
-  return typeof (result as { then?: unknown } | null | undefined)?.then !== "function";
+  return !isThenable(result);
 }
 
 /** Reads a page of the state, with the keys as the state machine sees them. */

@@ -1,11 +1,20 @@
-import { types } from "node:util";
 import { eachAfter } from "../base/each-after.ts";
 import { RaftError } from "../base/errors.ts";
 import type { Warn } from "../base/option-names.ts";
 import { headlineOf, isInstance } from "../base/thrown.ts";
-import { type Applied, answerQuery, applyCommand, applyEncoded, CannotApply, prepareQuery } from "../machine/apply.ts";
+import {
+  type Applied,
+  answerQuery,
+  applyCommand,
+  applyEncoded,
+  CannotApply,
+  prepareQuery,
+  stepPreparation,
+} from "../machine/apply.ts";
 import { decode, decodeWithin } from "../machine/codec.ts";
 import { type Entry, watchSteps } from "../machine/command-clock.ts";
+import { checkDeclarations } from "../machine/contract/declarations.ts";
+import { beginRestoration, NO_SWITCH, restoreSnapshot, takeSnapshot } from "../machine/contract/snapshots.ts";
 import {
   acceptsEncoded,
   type EncodedMachine,
@@ -48,6 +57,8 @@ export class Replica {
   /** Called for each no-op, when all entries before it are applied. */
   onNoop: (data: ByteRange, index: number) => void = () => {};
   readonly declaration: Declaration;
+  /** The version of the state machine. It is read once, since a machine may count its changes in a field of that name. */
+  readonly version: number;
   readonly #id: PeerId;
   readonly #machine: StateMachine | DurableState;
   /** The state machine, if it is durable. */
@@ -102,11 +113,14 @@ export class Replica {
     this.#id = id;
     this.warn = warn;
     this.#machine = machine;
+    this.version = machine.version ?? 0;
     this.#durable = machine instanceof DurableState ? machine : undefined;
     this.#encoded = acceptsEncoded(machine) ? machine : undefined;
     this.#gradual = restoresGradually(machine) ? machine : undefined;
     this.#preparing = preparesQueries(machine) ? machine : undefined;
     this.#calls = calls;
+    if (machine instanceof DurableState) machine.warnTo(warn);
+    else checkDeclarations(machine, warn);
   }
 
   get isDurable(): boolean {
@@ -169,11 +183,6 @@ export class Replica {
     return this.#lastTime;
   }
 
-  /** The version of the state machine. */
-  get version(): number {
-    return this.#machine.version ?? 0;
-  }
-
   /** The approximate size of a durable state machine's dirty changes, in bytes. Undefined if there are none. */
   get dirtyBytes(): number | undefined {
     return this.#isDirty ? this.#durable?.dirtyBytes : undefined;
@@ -191,7 +200,7 @@ export class Replica {
     } else if (snapshot !== undefined) {
       if (isStreamed(snapshot)) {
         this.#checkVersion("the snapshot", snapshot.version);
-        const message = `the store of ${this.#id} holds the state of a durable state machine, but this one is not durable; start the cluster with the state machine that wrote it`;
+        const message = `the store of ${this.#id} holds the state of a durable state machine, but this one is not durable; ${NO_SWITCH}`;
         throw new RaftError("ERR_MACHINE_MODULE", message);
       }
       this.restore(snapshot, chunks());
@@ -252,13 +261,9 @@ export class Replica {
   /** Runs one step of a query's preparation. @returns whether it was the last step. */
   doStep(work: Iterator<unknown>): boolean {
     this.#calls.enter("query", this.#lastApplied);
-    try {
-      return work.next().done === true;
-    } catch {
-      return true;
-    } finally {
-      this.#calls.leave();
-    }
+    const isLast = stepPreparation(work);
+    this.#calls.leave();
+    return isLast;
   }
 
   /** See `DurableState.throwIfReadFailed`. Call it before replies are sent. */
@@ -291,8 +296,7 @@ export class Replica {
   /** A frozen view of the state, to be read later. All changes must have been written back before. */
   snapshot(): Iterable<Uint8Array> {
     const sessions = this.#sessions.freeze();
-    const view = this.#machine.snapshot();
-    return joinContent(sessions, types.isUint8Array(view) ? [view] : view);
+    return joinContent(sessions, this.#durable?.snapshot() ?? takeSnapshot(this.#machine));
   }
 
   /**
@@ -301,8 +305,7 @@ export class Replica {
    */
   freeze(): FrozenState {
     if (this.#durable !== undefined) return this.#durable.freeze();
-    const view = this.#machine.snapshot();
-    return { pieces: types.isUint8Array(view) ? [view] : view, release: () => {} };
+    return { pieces: takeSnapshot(this.#machine), release: () => {} };
   }
 
   /** Releases the view that `snapshot` last returned, which will not be read further. */
@@ -336,7 +339,8 @@ export class Replica {
     if (info === undefined || info.version > this.version) return undefined;
     this.#calls.enter("restore", info.index);
     try {
-      const state = this.#durable?.beginReplacement(appliedOf(info)) ?? this.#gradual?.beginRestore();
+      const state =
+        this.#durable?.beginReplacement(appliedOf(info)) ?? (this.#gradual && beginRestoration(this.#gradual));
       return state && new IncomingState(info, state);
     } catch {
       return undefined;
@@ -376,7 +380,7 @@ export class Replica {
         if (machine instanceof DurableState) {
           machine.restore(content.machine, sessions, appliedOf(info));
         } else {
-          machine.restore(content.machine);
+          restoreSnapshot(machine, content.machine);
         }
         this.#sessions = sessions;
       },

@@ -1,7 +1,5 @@
-import { types } from "node:util";
 import { RaftError } from "../base/errors.ts";
 import { isInstance, messageOf } from "../base/thrown.ts";
-import type { StateMachine } from "../machine/state-machine.ts";
 import type { SnapshotInfo } from "../raft/snapshot-info.ts";
 
 /**
@@ -60,15 +58,14 @@ export class Snapshotter {
   /**
    * Freezes the present state.
    * @param chunkBytes the size of a chunk. Default 128 KiB.
-   * @throws RaftError `ERR_MACHINE_THREW` if the state machine throws, or returns something other than bytes.
+   * @throws RaftError `ERR_MACHINE_THREW` if the state machine throws.
    */
-  constructor(machine: Pick<StateMachine, "snapshot">, head: Head, chunkBytes = CHUNK_BYTES) {
+  constructor(replica: { snapshot(): Iterable<Uint8Array> }, head: Head, chunkBytes = CHUNK_BYTES) {
     this.#head = head;
     this.#chunkBytes = chunkBytes;
     this.#chunk = new Uint8Array(Math.min(chunkBytes, FIRST_BYTES));
     try {
-      const view = machine.snapshot();
-      this.#pieces = types.isUint8Array(view) ? [view][Symbol.iterator]() : view[Symbol.iterator]();
+      this.#pieces = replica.snapshot()[Symbol.iterator]();
     } catch (cause) {
       throw failed(head.index, cause);
     }
@@ -155,9 +152,7 @@ export class Snapshotter {
   #pull(): Uint8Array | undefined {
     try {
       const next = this.#pieces.next();
-      if (next.done) return undefined;
-      if (!types.isUint8Array(next.value)) throw new TypeError(`snapshot() yielded ${typeof next.value}, not bytes`);
-      return next.value;
+      return next.done ? undefined : next.value;
     } catch (cause) {
       throw failed(this.#head.index, cause);
     }

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { answerQuery, applyCommand, applyEncoded } from "../../src/machine/apply.ts";
+import { pack } from "../../src/machine/codec.ts";
 import { acceptsEncoded } from "../../src/machine/offers.ts";
 import type { ApplyContext, StateMachine } from "../../src/machine/state-machine.ts";
 
@@ -30,7 +31,11 @@ class Refusal extends Error {
 
 test.each<[string, unknown, unknown]>([
   ["a refusal", new Refusal("no funds"), { name: "Refusal", message: "no funds" }],
-  ["no error at all", { code: 5 }, { name: "Error", message: "{ code: 5 }" }],
+  [
+    "no error at all",
+    { code: 5 },
+    { name: "Error", message: "{ code: 5 }", fields: new Uint8Array(pack({ code: 5 })) },
+  ],
   ["undefined", undefined, { name: "Error", message: "undefined" }],
   ["a symbol", Symbol("s"), { name: "Error", message: "Symbol(s)" }],
   [

@@ -1,13 +1,12 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import type { StateMachine } from "../../src/machine/state-machine.ts";
 import type { SnapshotInfo } from "../../src/raft/snapshot-info.ts";
 import { Snapshotter } from "../../src/replica/snapshotter.ts";
 
 const HEAD = { index: 7, term: 2, time: 1, configuration: { voters: ["a"] }, version: 0 };
 
-function machineOf(pieces: Iterable<Uint8Array>): StateMachine {
-  return { apply: () => 0, query: () => 0, snapshot: () => pieces, restore: () => {} };
+function machineOf(pieces: Iterable<Uint8Array>) {
+  return { snapshot: () => pieces };
 }
 
 /** Copies the staged chunks, as a save does, and has a clock of its own. */

@@ -18,11 +18,6 @@ it("chunks that are staged in one step do not overwrite each other", () => {
   expect(stageAll(() => [Buffer.from("aaaabbbbcc")])).toEqual(["aaaa", "bbbb", "cc"]);
 });
 
-it("a snapshot fails if the state machine yields something other than bytes", () => {
-  const numbers = Uint16Array.of(1_000, 2_000) as unknown as Uint8Array;
-  expect(() => stageAll(() => [numbers])).toThrow("snapshot() yielded object, not bytes");
-});
-
 it("damage that a snapshot finds in the store is not blamed on the state machine", () => {
   function* snapshot(): Generator<Uint8Array> {
     yield Buffer.from("a");

@@ -13,7 +13,7 @@ export class RecordingEnvironment {
   /** Undefined between two calls. */
   #asked: Asked | undefined;
 
-  constructor({ random }: Pick<RaftOptions, "random">, { read, readChunk }: StoreReader, digests: Digests) {
+  constructor({ random }: Pick<RaftOptions, "random">, reader: StoreReader, digests: Digests) {
     this.random = () => {
       const number = random();
       this.#asked?.drawn.push(number);
@@ -21,12 +21,12 @@ export class RecordingEnvironment {
     };
     this.reader = {
       read: (from, maxBytes) => {
-        const batches = read(from, maxBytes);
+        const batches = reader.read(from, maxBytes);
         this.#asked?.read.push(batches.map(({ bytes }) => bytes.slice()));
         return batches;
       },
       readChunk: (index, chunk) => {
-        const data = readChunk(index, chunk);
+        const data = reader.readChunk(index, chunk);
         this.#asked?.chunks.push(data && digests.of(data));
         return data;
       },

@@ -151,7 +151,8 @@ export class SimPeer {
       this.image.checkFound(store.state);
       at("after opening");
       const wall = () => this.clock.wallAt(queue.now + this.#elapsed);
-      const machine = checker.watch(createMachine(), `${this.id} (incarnation ${store.state.incarnation})`, wall);
+      const inner = createMachine();
+      const machine = checker.watch(inner, `${this.id} (incarnation ${store.state.incarnation})`, wall);
       const simulated = new SimStore(store, {
         at,
         touch: () => {
@@ -179,7 +180,7 @@ export class SimPeer {
           preVotes: new PreVotes(),
           createRaft,
           reports: this.#options.reports,
-          onWarning: warningsAbout(createMachine),
+          onWarning: warningsAbout(createMachine, inner),
           ambush,
           onApply: () => {
             this.#elapsed += this.applyMs;

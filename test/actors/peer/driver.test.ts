@@ -536,8 +536,7 @@ describe("snapshots", () => {
 
   it("of a newer version of the state machine are refused", () => {
     const disk = new MemoryDisk();
-    const peer = setUp(["a"], disk, 0);
-    Object.assign(peer.machine, { version: 2 });
+    const peer = onePeer(Object.assign(new Recorder(), { version: 2 }), ["a"], disk, 0);
     peer.driver.iterate();
     peer.driver.request(CLIENT, propose(1, "x"));
     peer.driver.iterate();

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { LabError, simulate, simulateCluster, spawnCluster, type TestCluster } from "../../../src/testing/index.ts";
-import { type BUGS, STYLES } from "./machines.ts";
+import { type BUGS, type REFUSED, STYLES } from "./machines.ts";
 
 const module = new URL("./machines.ts", import.meta.url);
 
@@ -8,9 +8,14 @@ const NONDETERMINISM = "The cause is nondeterminism";
 const SNAPSHOT = "The cause is the snapshot";
 const QUERY = "The cause is an earlier query";
 const ALIAS = "The cause is a result that is part of the state";
+const ENCODED = "The cause is applyEncoded";
+// A run finds these at its end, unless a follower has installed a snapshot before.
+const MERGE = /does not replace (the whole state|all of it)/;
+const DISAGREEMENT = /beginRestore\(\) disagrees with restore\(\)|The cause is the snapshot/;
+const EARLY = /changes the state before finish\(\)|The cause is the snapshot/;
 
 /** `simulate` and `simulateCluster` find every bug, and name this cause. `spawnCluster` sees only commands' results. */
-const CATALOGUE: Record<keyof typeof BUGS, readonly [cause: string, onThreads: "finds" | "misses"]> = {
+const CATALOGUE: Record<keyof typeof BUGS, readonly [cause: string | RegExp, onThreads?: "finds" | "misses"]> = {
   "a result from process.hrtime": [NONDETERMINISM, "finds"],
   "an error message from node:crypto": [NONDETERMINISM, "finds"],
   "a counter in a module variable": [NONDETERMINISM, "finds"],
@@ -23,13 +28,28 @@ const CATALOGUE: Record<keyof typeof BUGS, readonly [cause: string, onThreads: "
   "a cache that is never cleared, in a query that reads the clock": [QUERY, "misses"],
   "a query that deletes what has expired": [QUERY, "misses"],
   "a snapshot that is a generator over the live state": [SNAPSHOT, "misses"],
+  "a snapshot that yields live bytes after a header": [SNAPSHOT],
+  "a restore that adds to the state": [MERGE],
+  "a beginRestore that drops a field": [DISAGREEMENT],
+  "a beginRestore that clears the state at once": [EARLY],
+  "an applyEncoded that applies a command and returns undefined": [ENCODED],
+  "an applyEncoded with another result": [ENCODED],
+  "a prepareQuery that changes an answer": ["The cause is prepareQuery"],
   "a query that writes": [QUERY, "finds"],
   "a result that is part of the state": [ALIAS, "misses"],
   "durable: a stored value from node:crypto": [NONDETERMINISM, "misses"],
   "durable: a result from a field": [SNAPSHOT, "finds"],
+  "durable: an opened that does not rebuild a field": [SNAPSHOT],
   "durable: a cache that is never cleared": [QUERY, "misses"],
 };
 const bugs = Object.entries(CATALOGUE).map(([variant, [cause, onThreads]]) => ({ variant, cause, onThreads }));
+const REFUSALS: Record<keyof typeof REFUSED, string> = {
+  "an async snapshot": "snapshot of the state machine returned a promise",
+  "a snapshot that is a string": "use Buffer.from(text)",
+  "a restore that awaits": "restore of the state machine returned a promise",
+  "a restore that reads its chunks twice": "can be read only once",
+  "a Restoration that awaits": "Restoration.add of the state machine returned a promise",
+};
 const styles = Object.keys(STYLES);
 
 const machineOf = (variant: string) => ({ module, options: { variant } });
@@ -67,7 +87,11 @@ async function exercised(starting: Promise<TestCluster>): Promise<string | undef
 
 describe("simulate", { timeout: 120_000 }, () => {
   it.each(bugs)("finds $variant", async ({ variant, cause }) => {
-    expect(await simulated(variant, 100)).toContain(cause);
+    expect(await simulated(variant, 100)).toMatch(cause);
+  });
+
+  it.each(Object.entries(REFUSALS))("reports %s", async (variant, refusal) => {
+    expect(await simulated(variant, 100)).toContain(refusal);
   });
 
   it.each(styles)("passes %s", async (variant) => {
@@ -79,7 +103,7 @@ describe("simulateCluster", () => {
   const run = (variant: string) => exercised(simulateCluster({ peers: 2, machine: machineOf(variant), seed: 1 }));
 
   it.each(bugs)("finds $variant", async ({ variant, cause }) => {
-    expect(await run(variant)).toContain(cause);
+    expect(await run(variant)).toMatch(cause);
   });
 
   it.each(styles)("passes %s", async (variant) => {
@@ -90,7 +114,8 @@ describe("simulateCluster", () => {
 describe("spawnCluster", { timeout: 60_000 }, () => {
   const run = (variant: string) => exercised(spawnCluster({ peers: 2, machine: machineOf(variant) }));
 
-  it.each(bugs.map(({ onThreads, variant }) => [onThreads, variant]))("%s %s", async (onThreads, variant) => {
+  const tried = bugs.filter(({ onThreads }) => onThreads !== undefined);
+  it.each(tried.map(({ onThreads, variant }) => [onThreads, variant]))("%s %s", async (onThreads, variant = "") => {
     expect(await run(variant)).toEqual(onThreads === "finds" ? expect.stringMatching(/returned|threw/) : undefined);
   });
 

@@ -1,10 +1,12 @@
 import { randomInt } from "node:crypto";
 import { deserialize, serialize } from "node:v8";
 import { brotliCompressSync, brotliDecompressSync, gunzipSync, gzipSync } from "node:zlib";
+import { decodeWithin } from "../../../src/machine/codec.ts";
 import type {
   AnyStateMachine,
   ApplyContext,
   DurableStateMachine,
+  Restoration,
   StateMachine,
   StateReader,
   StateWriter,
@@ -78,6 +80,35 @@ class DurableTally implements DurableStateMachine<string, unknown, string, unkno
 
   query(name: string, state: StateReader): unknown {
     return state.get(name) ?? 0;
+  }
+}
+
+/** Restores a leader's snapshot while it arrives. */
+class Gradual extends Tally {
+  beginRestore(): Restoration {
+    const chunks: Uint8Array[] = [];
+    return { add: (chunk) => void chunks.push(chunk), finish: () => this.restore(chunks) };
+  }
+}
+
+/** Its state is one array of bytes, which holds a count for each name. */
+class Bytes implements StateMachine<string, unknown, string, unknown> {
+  bytes = new Uint8Array(128);
+
+  apply(name: string): unknown {
+    return ++(this.bytes[name.charCodeAt(0)] as number);
+  }
+
+  query(name: string): unknown {
+    return this.bytes[name.charCodeAt(0)];
+  }
+
+  snapshot(): Uint8Array | Iterable<Uint8Array> {
+    return this.bytes;
+  }
+
+  restore(chunks: Iterable<Uint8Array>): void {
+    this.bytes = new Uint8Array(Buffer.concat([...chunks]));
   }
 }
 
@@ -165,6 +196,52 @@ export const BUGS = {
       yield Buffer.from(`${JSON.stringify([...this.counts])}]`);
     }
   },
+  "a snapshot that yields live bytes after a header": class extends Bytes {
+    override *snapshot() {
+      yield this.bytes.subarray(0, 1);
+      yield this.bytes.subarray(1);
+    }
+  },
+  "a restore that adds to the state": class extends Tally {
+    override restore(chunks: Iterable<Uint8Array>) {
+      const [total, counts] = this.read(Buffer.concat([...chunks]));
+      this.total = total;
+      for (const [name, count] of counts) this.counts.set(name, (this.counts.get(name) ?? 0) + count);
+    }
+  },
+  "a beginRestore that drops a field": class extends Gradual {
+    override beginRestore(): Restoration {
+      const { add, finish } = super.beginRestore();
+      return {
+        add,
+        finish: () => {
+          finish();
+          this.counts.delete("a");
+        },
+      };
+    }
+  },
+  "a beginRestore that clears the state at once": class extends Gradual {
+    override beginRestore() {
+      this.counts.clear();
+      return super.beginRestore();
+    }
+  },
+  "an applyEncoded that applies a command and returns undefined": class extends Tally {
+    applyEncoded(bytes: Uint8Array, start: number, end: number) {
+      this.apply(decodeWithin(bytes, start, end) as string);
+    }
+  },
+  "an applyEncoded with another result": class extends Tally {
+    applyEncoded(bytes: Uint8Array, start: number, end: number) {
+      return [this.apply(decodeWithin(bytes, start, end) as string)];
+    }
+  },
+  "a prepareQuery that changes an answer": class extends Tally {
+    *prepareQuery(name: string) {
+      yield this.counts.delete(name);
+    }
+  },
   "a query that writes": class extends Tally {
     override query(name: string) {
       this.total++;
@@ -188,6 +265,15 @@ export const BUGS = {
     commands = 0;
     override apply(name: string, context: ApplyContext, state: StateWriter) {
       return [super.apply(name, context, state), ++this.commands];
+    }
+  },
+  "durable: an opened that does not rebuild a field": class extends DurableTally {
+    total = 0;
+    opened(state: StateReader) {
+      this.total = [...state.entries()].length;
+    }
+    override apply(name: string, context: ApplyContext, state: StateWriter) {
+      return [super.apply(name, context, state), ++this.total];
     }
   },
   "durable: a cache that is never cleared": class extends DurableTally {
@@ -282,10 +368,59 @@ export const STYLES = {
       yield Buffer.from(JSON.stringify([...saved, Date.now(), Math.random()]));
     }
   },
+  "a snapshot that is the live bytes": Bytes,
+  "a snapshot that is an array of live bytes": class extends Bytes {
+    override snapshot() {
+      return [this.bytes.subarray(0, 1), this.bytes.subarray(1)];
+    }
+  },
+  "one buffer for all chunks": class extends Tally {
+    override *write(saved: Saved) {
+      const buffer = new Uint8Array(1);
+      for (const byte of Buffer.from(JSON.stringify(saved))) yield buffer.fill(byte);
+    }
+  },
+  "a beginRestore": Gradual,
+  "an async restore without await": class extends Tally {
+    override async restore(chunks: Iterable<Uint8Array>) {
+      super.restore(chunks);
+    }
+  },
+  "an async generator as prepareQuery": class extends Tally {
+    async *prepareQuery() {
+      yield;
+    }
+  },
   durable: DurableTally,
 };
 
-export type Variant = keyof typeof BUGS | keyof typeof STYLES;
+/** A peer refuses these when it calls the method. */
+export const REFUSED = {
+  "an async snapshot": class extends Tally {
+    override write = (async () => new Uint8Array()) as never;
+  },
+  "a snapshot that is a string": class extends Tally {
+    override write = JSON.stringify as never;
+  },
+  "a restore that awaits": class extends Tally {
+    override async restore(chunks: Iterable<Uint8Array>) {
+      super.restore(await Promise.resolve([...chunks]));
+    }
+  },
+  "a restore that reads its chunks twice": class extends Tally {
+    override restore(chunks: Iterable<Uint8Array>) {
+      if ([...chunks].length > 0) super.restore(chunks);
+    }
+  },
+  "a Restoration that awaits": class extends Gradual {
+    override beginRestore(): Restoration {
+      const { add, finish } = super.beginRestore();
+      return { add: async (chunk) => add(await Promise.resolve(chunk)), finish };
+    }
+  },
+};
+
+export type Variant = keyof typeof BUGS | keyof typeof STYLES | keyof typeof REFUSED;
 
 function shuffled<Item>(items: readonly Item[]): Item[] {
   const left = [...items];
@@ -294,7 +429,7 @@ function shuffled<Item>(items: readonly Item[]): Item[] {
 
 /** The variant that the option names. */
 export default function Machine({ variant }: { readonly variant: Variant }): AnyStateMachine {
-  return new { ...BUGS, ...STYLES }[variant]() as AnyStateMachine;
+  return new { ...BUGS, ...STYLES, ...REFUSED }[variant]() as AnyStateMachine;
 }
 
 const drawName = (random: () => number) => "abcde".charAt(Math.floor(random() * 5));

@@ -10,6 +10,11 @@ const NONDETERMINISM =
 const QUERIES =
   "The cause is an earlier query: a replay differs too if it answers the same queries on the way. A query changes the " +
   "state, or fills a cache that apply does not clear.";
+const ENCODED =
+  "The cause is applyEncoded: a replay that calls it differs from one that calls only apply. Both must have the same " +
+  "result and effect. It must copy the bytes that it keeps, and change nothing if it returns undefined.";
+const PREPARATION =
+  "The cause is prepareQuery: a replay that calls it differs from one that calls only query. It must not change any answer.";
 
 /** A machine that differs from the full replay. */
 export interface Suspect {
@@ -42,14 +47,18 @@ export function findCause<Seen>(suspect: Suspect, experiment: Experiment<Seen>):
     const replay = newReplay();
     if ((!replay.repeatsTo(index) && hasEqualResults) || differ(expected, observe(replay))) return NONDETERMINISM;
   }
-  for (const asked of [suspect.asked, experiment.asked]) {
-    const replay = newReplay();
+  const differs = (replay: Replay | undefined, asked: readonly AskedQuery[]) => {
+    if (replay === undefined) return false;
     for (const one of inLogOrder(asked)) if (one.index <= index) replay.advanceTo(one.index).answer(one);
-    if (differ(expected, observe(replay.advanceTo(index)))) return QUERIES;
-  }
+    return differ(expected, observe(replay.advanceTo(index)));
+  };
+  const histories = [suspect.asked, experiment.asked];
+  if (differs(newReplay().using("applyEncoded"), [])) return ENCODED;
+  if (histories.some((asked) => differs(newReplay(), asked))) return QUERIES;
+  if (histories.some((asked) => differs(newReplay().using("prepareQuery"), asked))) return PREPARATION;
   const { who, began, isDurable } = suspect;
   if (began === 0) {
-    return `The cause is probably rare nondeterminism: ${who} used no snapshot, and further replays agree. If the machine has applyEncoded, that may differ from apply.`;
+    return `The cause is probably rare nondeterminism: ${who} used no snapshot, and further replays agree.`;
   }
   const advice = isDurable
     ? "A durable machine's snapshot is its stored state: it must rebuild its fields from that in opened()."

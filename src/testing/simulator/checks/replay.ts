@@ -1,4 +1,4 @@
-import { applyCommand } from "../../../machine/apply.ts";
+import { applyCommand, prepareQuery, stepPreparation } from "../../../machine/apply.ts";
 import { decode } from "../../../machine/codec.ts";
 import {
   beginCommand,
@@ -10,6 +10,7 @@ import {
   watchSteps,
 } from "../../../machine/command-clock.ts";
 import { isDurable } from "../../../machine/load.ts";
+import { acceptsEncoded, preparesQueries } from "../../../machine/offers.ts";
 import type { AnyStateMachine, ApplyContext, StateMachine, StateReader } from "../../../machine/state-machine.ts";
 import { DurableState } from "../../../replica/durable-state.ts";
 import { Replica } from "../../../replica/replica.ts";
@@ -48,6 +49,9 @@ interface Answered {
   readonly usesClockOrRandom: boolean;
 }
 
+/** The optional methods that a replica calls, and a replay only on request. */
+export type OptionalMethod = "applyEncoded" | "prepareQuery";
+
 /** Starts a replica without a store, at the beginning of the log. */
 export function startWithoutStore(name: string, inner: AnyStateMachine) {
   const machine = isDurable(inner) ? new DurableState(inner, NO_TABLE) : inner;
@@ -69,6 +73,7 @@ export class Replay {
   #state: StateReader | undefined;
   /** How many commands of the log were applied. */
   #count = 0;
+  #using: OptionalMethod | undefined;
 
   constructor(machine: AnyStateMachine, log: readonly LoggedCommand[]) {
     this.#log = log;
@@ -80,9 +85,16 @@ export class Replay {
     return this.#log[this.#count - 1]?.context.index ?? 0;
   }
 
+  /** Calls this method from now on, as a replica does. @returns undefined if the machine does not offer it. */
+  using(method: OptionalMethod): this | undefined {
+    this.#using = method;
+    return (method === "applyEncoded" ? acceptsEncoded : preparesQueries)(this.#machine) ? this : undefined;
+  }
+
   /** Applies the commands up to this entry. */
   advanceTo(index: number): this {
-    for (const { command, context } of this.#take(index)) applyCommand(this.#machine, decode(command), context);
+    for (const logged of this.#take(index))
+      applyCommand({ apply: () => this.#execute(logged) }, undefined, logged.context);
     return this;
   }
 
@@ -95,9 +107,9 @@ export class Replay {
     return repeats;
   }
 
-  apply({ command, context }: LoggedCommand): Outcome {
-    beginCommand(context);
-    const outcome = outcomeOf(() => this.#machine.apply(decode(command), context));
+  apply(logged: LoggedCommand): Outcome {
+    beginCommand(logged.context);
+    const outcome = outcomeOf(() => this.#execute(logged));
     endCommand();
     return outcome;
   }
@@ -105,6 +117,7 @@ export class Replay {
   /** Answers a query with the time and the random numbers that the replica saw. */
   answer(asked: AskedQuery): Answered {
     this.asked.push(asked);
+    runAt(asked.at, () => this.#prepare(asked));
     return runAt(asked.at, () => {
       const outcome = outcomeOf(() => this.#machine.query(decode(asked.query)));
       return { outcome, usesClockOrRandom: hasReadClockOrRandom() };
@@ -127,6 +140,25 @@ export class Replay {
   image(): StateImage {
     const machine = this.#machine;
     return machine instanceof DurableState ? [...(this.#state?.entries() ?? [])] : snapshotOf(machine);
+  }
+
+  #execute({ command, context }: LoggedCommand): unknown {
+    const machine = this.#machine;
+    if (this.#using === "applyEncoded" && acceptsEncoded(machine)) {
+      // A peer frees the bytes afterwards.
+      const bytes = new Uint8Array(command);
+      const result = machine.applyEncoded(bytes, 0, bytes.length, context);
+      bytes.fill(0xee);
+      if (result !== undefined) return result;
+    }
+    return machine.apply(decode(command), context);
+  }
+
+  #prepare({ query }: AskedQuery): void {
+    const machine = this.#machine;
+    const isWanted = this.#using === "prepareQuery" && preparesQueries(machine);
+    const steps = isWanted ? prepareQuery(machine, decode(query)) : undefined;
+    while (steps !== undefined && !stepPreparation(steps));
   }
 
   *#take(index: number): Iterable<LoggedCommand> {

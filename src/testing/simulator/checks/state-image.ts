@@ -3,6 +3,7 @@ import { types } from "node:util";
 import { crc32 } from "node:zlib";
 import { packTransient } from "../../../machine/codec.ts";
 import { construct } from "../../../machine/command-clock.ts";
+import { restoreSnapshot, takeSnapshot } from "../../../machine/contract/snapshots.ts";
 import type { StateMachine } from "../../../machine/state-machine.ts";
 import { compareOutcomes, type Mismatch } from "../../difference.ts";
 import { alignedTo, decodeSnapshot, decompress, withoutOrder } from "./snapshot-formats.ts";
@@ -20,7 +21,7 @@ export interface Tolerance {
 
 /**
  * Takes a snapshot, with a fixed clock in case it records the time.
- * @param meanwhile called after the first chunk, which a peer too reads before it applies another command.
+ * @param meanwhile called before the chunks are read.
  */
 export function snapshotOf(machine: StateMachine, meanwhile?: () => void): Uint8Array {
   return Buffer.concat(chunksOf(machine, meanwhile));
@@ -28,21 +29,9 @@ export function snapshotOf(machine: StateMachine, meanwhile?: () => void): Uint8
 
 /** Like `snapshotOf`, but keeps the chunks apart. */
 export function chunksOf(machine: StateMachine, meanwhile?: () => void): Uint8Array[] {
-  const view = construct(() => machine.snapshot());
-  const pieces = construct(() => (types.isUint8Array(view) ? [view] : view)[Symbol.iterator]());
-  const chunks: Buffer[] = [];
-  const read = () => {
-    const { done, value } = pieces.next();
-    // A machine may reuse the buffer of a chunk for the next.
-    if (!done) chunks.push(Buffer.from(value));
-    return !done;
-  };
-  const hasChunk = construct(read);
+  const chunks = construct(() => takeSnapshot(machine));
   meanwhile?.();
-  construct(() => {
-    for (let hasMore = hasChunk; hasMore; ) hasMore = read();
-  });
-  return chunks;
+  return construct(() => [...chunks]);
 }
 
 export function checksumOf(image: StateImage): number {
@@ -94,7 +83,7 @@ function isPermutation(one: Uint8Array, other: Uint8Array): boolean {
 /** The snapshot of a machine that was restored from `snapshot`; that one itself if the machine refuses it. */
 function restoredSnapshot(snapshot: Uint8Array, machine: StateMachine): Uint8Array {
   try {
-    construct(() => machine.restore([new Uint8Array(snapshot)]));
+    construct(() => restoreSnapshot(machine, [new Uint8Array(snapshot)]));
     return snapshotOf(machine);
   } catch {
     return snapshot;

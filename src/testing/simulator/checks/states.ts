@@ -6,11 +6,11 @@ import type { AnyStateMachine, StateMachine } from "../../../machine/state-machi
 import { compareOutcomes } from "../../difference.ts";
 import type { Model } from "../../linearizability/model.ts";
 import { type Experiment, findCause, type Suspect } from "./cause.ts";
-import { checkChunkBoundaries } from "./chunk-boundaries.ts";
 import { checkModel } from "./model.ts";
 import { decodeOutcome, describeInput, explainMismatch, mismatchOf, type Outcome } from "./outcome.ts";
 import { QueryAnswers } from "./query-answers.ts";
 import { type AskedQuery, type LoggedCommand, Replay } from "./replay.ts";
+import { checkRestores } from "./restores.ts";
 import { checksumOf, compareImages, type StateImage } from "./state-image.ts";
 import { expectThat, Violation } from "./violation.ts";
 import { type Observer, type Watched, WatchedDurable, WatchedInMemory, type WatchOptions } from "./watched.ts";
@@ -197,14 +197,20 @@ export class States implements Observer {
     throw new Violation("equal state", explainMismatch(headline, names, mismatch, LIVE_VIEW));
   }
 
-  /** Restores the snapshots of the log's middle and end from other chunks. The last state alone may be empty. */
+  /** Restores the snapshots of the log's middle and end in several ways. The last state alone may be empty. */
   #checkRestores(lastIndex: number): void {
-    const { reference, exactSnapshots, createMachine } = this.#machines;
+    const { reference, exactSnapshots } = this.#machines;
     if (reference !== undefined || exactSnapshots) return;
+    const createMachine = () => this.#machines.createMachine() as StateMachine;
     const replay = this.#newReplay();
     for (const index of [this.#log[this.#log.length >> 1]?.previous || lastIndex, lastIndex]) {
-      const chunks = unlessThrown(() => replay.chunksAt(index));
-      if (chunks !== undefined) checkChunkBoundaries(chunks, index, () => createMachine() as StateMachine);
+      const written = unlessThrown(() => replay.chunksAt(index));
+      const createLagging = () => {
+        const machine = createMachine();
+        new Replay(machine, this.#log).advanceTo(this.#log[this.#log.length >> 2]?.context.index ?? 0);
+        return machine;
+      };
+      if (written !== undefined) checkRestores({ written, index, createMachine, createLagging });
     }
   }
 

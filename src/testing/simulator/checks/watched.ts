@@ -1,7 +1,8 @@
-import { types } from "node:util";
 import { RaftError } from "../../../base/errors.ts";
+import { prepareQuery } from "../../../machine/apply.ts";
 import { decodeWithin, encode, pack } from "../../../machine/codec.ts";
 import { beginCommand, type Entry, endCommand, runAt } from "../../../machine/command-clock.ts";
+import { beginRestoration, restoreSnapshot, takeSnapshot } from "../../../machine/contract/snapshots.ts";
 import { acceptsEncoded, type EncodedMachine, preparesQueries, restoresGradually } from "../../../machine/offers.ts";
 import { isReplicaLocal } from "../../../machine/replica-local.ts";
 import type {
@@ -175,10 +176,10 @@ export class WatchedInMemory extends Watched implements StateMachine {
     this.#inner = inner;
     if (inner.appliesSince !== undefined) this.appliesSince = inner.appliesSince;
     this.#encoded = !options.decodes && acceptsEncoded(inner) ? inner : undefined;
-    if (restoresGradually(inner)) this.beginRestore = () => inner.beginRestore();
+    if (restoresGradually(inner)) this.beginRestore = () => beginRestoration(inner);
     if (preparesQueries(inner)) {
       this.prepareQuery = (query) => {
-        const steps = this.inVirtualTime(() => inner.prepareQuery(query));
+        const steps = this.inVirtualTime(() => prepareQuery(inner, query));
         return steps && this.#timed(steps);
       };
     }
@@ -203,11 +204,8 @@ export class WatchedInMemory extends Watched implements StateMachine {
     return this.watchQuery(query, () => this.#inner.query(query));
   }
 
-  snapshot(): Uint8Array | Iterable<Uint8Array> {
-    const view = this.inVirtualTime(() => this.#inner.snapshot());
-    // The peer explains what is wrong with a value that is not iterable.
-    if (types.isUint8Array(view) || !(Symbol.iterator in Object(view))) return view;
-    return this.#timed(this.inVirtualTime(() => view[Symbol.iterator]()));
+  snapshot(): Iterable<Uint8Array> {
+    return this.#timed(this.inVirtualTime(() => takeSnapshot(this.#inner)[Symbol.iterator]()));
   }
 
   /** Takes each step of an iterator in virtual time. */
@@ -221,7 +219,7 @@ export class WatchedInMemory extends Watched implements StateMachine {
   }
 
   restore(chunks: Iterable<Uint8Array>): void {
-    this.inVirtualTime(() => this.#inner.restore(chunks));
+    this.inVirtualTime(() => restoreSnapshot(this.#inner, chunks));
   }
 
   image(): StateImage {
@@ -246,10 +244,10 @@ export class WatchedDurable extends Watched implements DurableStateMachine {
     return this.#inner.version ?? 0;
   }
 
-  opened(state: StateReader, index: number): void {
+  opened(state: StateReader, index: number): unknown {
     this.#state = state;
     if (index > 0) this.beginsAt(index);
-    this.inVirtualTime(() => this.#inner.opened?.(state, index));
+    return this.inVirtualTime(() => this.#inner.opened?.(state, index));
   }
 
   apply(command: unknown, context: ApplyContext, state: StateWriter): unknown {

@@ -1,0 +1,126 @@
+import { inspect } from "node:util";
+import { RaftError } from "../../base/errors.ts";
+import { intendedName, similarName } from "../../base/misspelling.ts";
+import type { Warn } from "../../base/option-names.ts";
+import { unlessThrown } from "../../base/thrown.ts";
+
+// Checks the members of a state machine's class. A missing method is refused. Everything else gets a warning, since a
+// class may have any further members.
+
+const IN_MEMORY = {
+  name: "in memory",
+  required: ["apply", "query", "snapshot", "restore"],
+  optional: ["applyEncoded", "prepareQuery", "beginRestore"],
+};
+const DURABLE = { name: "durable", required: ["apply", "query"], optional: ["migrate", "opened"] };
+const METHODS = [...IN_MEMORY.required, ...IN_MEMORY.optional, ...DURABLE.optional];
+/** The optional properties, each with the type of its value. */
+const PROPERTIES = { version: "number", appliesSince: "number", durable: "boolean" };
+const RANGE = ["prefix", "from", "to", "reverse"];
+const EXPECTED_RANGE = `expected an object with ${RANGE.join(", ")}`;
+
+type Members = Readonly<Record<string, unknown>>;
+
+/** Says which required methods a machine lacks, and the likely reason. Undefined if it has all. */
+export function missingMethods(machine: object): string | undefined {
+  const missing = kindOf(machine).required.filter((method) => typeof (machine as Members)[method] !== "function");
+  if (missing.length === 0) return undefined;
+  const suspects = missing.includes("snapshot") ? [...missing, "durable"] : missing;
+  const reasons = suspects.flatMap((member) => problemOf(machine, member) ?? []);
+  return [`has no method ${missing.join(", ")}`, ...reasons].join("; ");
+}
+
+/** Warns of each member that was probably meant to have an effect, and has none. */
+export function checkDeclarations(machine: object, warn: Warn): void {
+  const kind = kindOf(machine);
+  const problems = [...Object.keys(PROPERTIES), ...kind.optional].map((member) => problemOf(machine, member));
+  for (const method of METHODS) {
+    if (kind.required.includes(method) || kind.optional.includes(method)) continue;
+    if (typeof memberOf(machine, method) !== "function" || isHelper(machine, method)) continue;
+    problems.push(`${method} is never called, since the machine is ${kind.name}`);
+  }
+  for (const problem of problems) if (problem !== undefined) warn(contractWarning(problem));
+}
+
+/** Warns of the parts of a `StateRange` that are ignored. To refuse them would change the results of logged commands. */
+export function checkRange(range: unknown, warn: Warn): void {
+  if (typeof range !== "object") {
+    warn(contractWarning(`entries was given a ${typeof range} as its range, and so reads all keys; ${EXPECTED_RANGE}`));
+    return;
+  }
+  for (const name in range) {
+    if (RANGE.includes(name) || (range as Members)[name] === undefined) continue;
+    const intended = intendedName(name, RANGE);
+    const advice = intended === undefined ? EXPECTED_RANGE : `did you mean ${intended}?`;
+    warn(contractWarning(`entries ignores the property ${name} of its range; ${advice}`));
+  }
+}
+
+export function contractWarning(problem: string): RaftError {
+  return new RaftError("ERR_MACHINE_MODULE", `the state machine has a mistake: ${problem}`);
+}
+
+function kindOf(machine: object): typeof DURABLE {
+  return memberOf(machine, "durable") === true ? DURABLE : IN_MEMORY;
+}
+
+/** What is wrong with the declaration of a known member: it is static, has a wrong value, or is misspelt. */
+function problemOf(machine: object, member: string): string | undefined {
+  const value = memberOf(machine, member);
+  const ofClass = memberOf(memberOf(machine, "constructor"), member);
+  const isMethod = METHODS.includes(member);
+  // Every class inherits the function `apply`. A method may also call a static one of the same name.
+  const isStatic = ofClass !== undefined && ofClass !== Function.prototype.apply;
+  if (isStatic && (isMethod ? value === undefined : value !== ofClass)) {
+    return `static ${member} has no effect; remove the word static`;
+  }
+  if (value === undefined) {
+    const typed = namesOf(machine).find((name) => isMisspelling(machine, name, member));
+    return typed && `${typed} has no effect; did you mean ${member}?`;
+  }
+  if (member === "version" && !(Number.isSafeInteger(value) && Number(value) >= 0)) {
+    return `version is ${inspect(value, { depth: 0 })}, so versions may not compare as intended; expected a whole number`;
+  }
+  if (member === "durable" && value && value !== true) {
+    return `durable is ${inspect(value, { depth: 0 })}, so the machine is in memory; expected true`;
+  }
+  return undefined;
+}
+
+function isMisspelling(machine: object, name: string, member: string): boolean {
+  if (METHODS.includes(name) || name in PROPERTIES) return false;
+  if (intendedName(name, [member]) === undefined) {
+    // Ordinary words resemble `version`, and a command may name any method if the class calls `this[name]`.
+    const isSimilar = member !== "version" && similarName(name, [member]) !== undefined;
+    if (!isSimilar || sourceOf(machine).includes("this[")) return false;
+  }
+  return typeof memberOf(machine, name) === ((PROPERTIES as Members)[member] ?? "function") && !isHelper(machine, name);
+}
+
+/** Whether the machine's own code uses a member. An assignment, as in a constructor, only declares it. */
+function isHelper(machine: object, name: string): boolean {
+  return sourceOf(machine)
+    .split(`.${name}`)
+    .slice(1)
+    .some((after) => !/^([\w$]|\s*=[^=])/.test(after));
+}
+
+/** The machine and its prototypes, without `Object.prototype`. */
+function* ownersOf(machine: object): Generator<object> {
+  for (let owner = machine; owner !== null && owner !== Object.prototype; owner = Object.getPrototypeOf(owner))
+    yield owner;
+}
+
+function namesOf(machine: object): string[] {
+  return [...ownersOf(machine)].flatMap((owner) => Object.getOwnPropertyNames(owner));
+}
+
+/** The code of the machine's classes and methods. */
+function sourceOf(machine: object): string {
+  const values = [...ownersOf(machine)].flatMap((owner) => Object.values(Object.getOwnPropertyDescriptors(owner)));
+  return values.map(({ value }) => (typeof value === "function" ? Function.prototype.toString.call(value) : "")).join();
+}
+
+function memberOf(owner: unknown, name: string): unknown {
+  return unlessThrown(() => (owner as Members)[name]);
+}
