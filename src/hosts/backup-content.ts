@@ -1,8 +1,12 @@
 import { RaftError } from "../base/errors.ts";
+import { OBJECT_VERSIONS } from "../machine/offers.ts";
+import { markIn } from "../machine/versions.ts";
+import type { Batch } from "../raft/entry.ts";
 import { type BackupEncoder, type BackupHeader, INITIAL_STATE } from "../storage/backup/backup-format.ts";
 import { wallNow } from "../timers.ts";
 import { VERSION } from "../version.ts";
 import { asText, decodeJson, type Guard, type Layout, type Manifest } from "./layout.ts";
+import { unrecordedVersion } from "./log-versions.ts";
 import { type Outline, type PrefixReader, readChunks, readLog, stampLog } from "./stored-log.ts";
 
 /** The peers of a cluster that is created from the data in etcd. */
@@ -24,8 +28,8 @@ export async function contentOf(place: PrefixReader, outline: Outline): Promise<
   const guard = guardOf(outline, layout);
   const manifest = outline.manifest && decodeJson<Manifest>(layout.manifest, outline.manifest.value);
   const { index, term, time, version, bytes } = manifest ?? INITIAL_STATE;
-  const state = { index, term, time, version, bytes };
-  const batches = stampLog((await readLog(place, outline, manifest)).batches, state, layout);
+  const batches = stampLog((await readLog(place, outline, manifest)).batches, { index, term, time }, layout);
+  const state = { index, term, time, version, commandVersion: commandVersionOf(guard, manifest, batches), bytes };
   const lastIndex = batches.at(-1)?.lastIndex ?? index;
   const header: BackupHeader = {
     flotilla: VERSION,
@@ -34,6 +38,7 @@ export async function contentOf(place: PrefixReader, outline: Outline): Promise<
     former: guard.past,
     peers: PEERS,
     machineKinds: guard.kinds,
+    needsVersions: guard.needsVersions,
     currentTerm: batches.at(-1)?.term ?? term,
     // Without any entries, the new cluster starts like any other: with its configuration.
     ...(lastIndex === 0 ? { state: null, lastIndex: 1 } : { state, lastIndex }),
@@ -50,6 +55,14 @@ export async function contentOf(place: PrefixReader, outline: Outline): Promise<
       for (const batch of batches) for (const blocks of encoder.content("log", batch.bytes)) yield* blocks;
     },
   };
+}
+
+/** The version in force after the snapshot. A backup has no guard, so it must say what only the guard knows. */
+function commandVersionOf(guard: Guard, manifest: Manifest | undefined, log: readonly Batch[]): number | undefined {
+  if (manifest === undefined || manifest.commandVersion !== undefined) return manifest?.commandVersion;
+  const mayBeOwn = guard.kinds?.includes("own") ?? manifest.version < OBJECT_VERSIONS;
+  const hasMark = log.some((batch) => typeof markIn(batch) === "object");
+  return mayBeOwn && !hasMark ? unrecordedVersion(guard, manifest.generation) : undefined;
 }
 
 function guardOf({ guard: found }: Outline, layout: Layout): Guard {

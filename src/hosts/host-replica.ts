@@ -5,43 +5,45 @@ import type { ChannelReply, ChannelRequest } from "../client/protocol.ts";
 import { blockedBy, type PurgeAnswer, type PurgeState } from "../client/purge.ts";
 import { encodeResults } from "../machine/codec.ts";
 import type { FormerCluster } from "../machine/command-clock.ts";
-import { type Kinds, overlap } from "../machine/kind-rules.ts";
+import { overlap } from "../machine/kind-rules.ts";
 import { OBJECT_VERSIONS } from "../machine/offers.ts";
 import type { AppliedEntry } from "../monitoring/trace.ts";
 import { EntryReader, parseBatches, stampBatch } from "../raft/entry.ts";
 import type { PeerId } from "../raft/message.ts";
 import { Answerer } from "../replica/answerer.ts";
 import { Queries, type QueryBatch } from "../replica/queries.ts";
-import { describeApplied, type Replica } from "../replica/replica.ts";
+import { describeApplied } from "../replica/replica.ts";
 import { Replies } from "../replica/replies.ts";
+import { INITIAL_STATE } from "../storage/backup/backup-format.ts";
 import { type Etcd, is, isRefusal, REQUEST_TIMEOUT_MS, RetryingClient, refusalOf } from "./etcd.ts";
 import { GenerationStarts } from "./generation-starts.ts";
 import { HeadReads } from "./head-reads.ts";
 import { HostLease } from "./host-lease.ts";
 import { join, lost } from "./join.ts";
-import { type Code, decodeBatch, decodeJson, type Guard, isSameCode, type Layout, type Manifest } from "./layout.ts";
+import { decodeBatch, decodeJson, type Guard, isSameCode, type Layout, type Manifest } from "./layout.ts";
 import { loadSnapshot, rehearse } from "./load-state.ts";
 import { LogReader, restored } from "./log-reader.ts";
 import { LogSizes } from "./log-sizes.ts";
 import { LogTime } from "./log-time.ts";
 import { type Commands, LogWriter } from "./log-writer.ts";
+import type { MachineReplica } from "./machine-replica.ts";
 import { Presence, type Report } from "./presence.ts";
 import { Quota } from "./quota.ts";
 import { compactionRefused } from "./reclaim.ts";
 import { ResultDigest } from "./result-digest.ts";
 import { SnapshotSchedule } from "./snapshot-schedule.ts";
 import { SnapshotWriter } from "./snapshot-writer.ts";
-import { type KeyValue, Replaced, type StartPoint } from "./stored-log.ts";
+import { type KeyValue, Replaced, type StartPoint, stampCopies } from "./stored-log.ts";
 
 /** The id of the only client, the app's thread. */
 const APP = 1;
 /** How often a host checks whether another one has written the final snapshot, in milliseconds. */
 const HAND_OVER_POLL_MS = 200;
-/** The same interval while the host is stopping. */
-const STOP_POLL_MS = 20;
+/** The interval of checks that delay a start or a stop. */
+const SHORT_POLL_MS = 20;
 
 /** The environment of a host's replica: a thread and a real etcd, or a simulator. */
-export interface HostReplicaOptions {
+export interface HostReplicaOptions extends MachineReplica {
   /** The name of the replica in the app. */
   readonly id: PeerId;
   /** The name of this host in etcd, unique to this thread. */
@@ -51,13 +53,8 @@ export interface HostReplicaOptions {
   readonly etcd: Etcd;
   readonly layout: Layout;
   readonly clock: Clock;
-  readonly replica: Replica;
   /** Creates a replica with another instance of the state machine; see `Takeover`. */
-  readonly spareReplica: (cluster: string, past?: readonly FormerCluster[]) => Promise<Replica>;
-  readonly code: Code;
-  readonly kinds: Kinds;
-  /** Writes back the changes of a durable state machine. */
-  readonly writeBack: () => void;
+  readonly spareReplica: (cluster: string, past?: readonly FormerCluster[]) => Promise<MachineReplica>;
   readonly compacts: boolean;
   /** See `EtcdSettings`. */
   readonly quotaBytes: number;
@@ -84,7 +81,7 @@ export interface HostReplicaOptions {
   readonly onWarning: (message: string) => void;
 }
 
-/** Commands of the app that arrived in one message. */
+/** Commands of the app that arrived in one message. With a count of 0, a version mark of this host. */
 interface Proposal extends Commands {
   readonly firstId: number;
   readonly count: number;
@@ -144,6 +141,7 @@ export class HostReplica {
       ...shared,
       etcd,
       stamp: () => this.#time.stamp(clock.now(), clock.wall()),
+      markFor: ([first]) => (first?.count === 0 ? undefined : options.versions?.missingMark()),
       onPut: (batch, previous) => this.#reader.put(batch, previous),
       onFound: (key, revision) => this.#reader.expect(key, revision),
       onNoSpace: () => this.#quota.alarmed(),
@@ -205,6 +203,7 @@ export class HostReplica {
       ...shared,
       replica,
       batches: () => this.#reader.batches,
+      needsVersions: () => this.#guard?.needsVersions === true,
       compacts: options.compacts,
       confirm: async () => {
         await this.#presence.requestReports().catch(() => {});
@@ -229,6 +228,7 @@ export class HostReplica {
     try {
       await this.#join();
       await this.#exchangeReports();
+      await this.#migrate();
     } catch (error) {
       this.#stop(error);
       // Remove this host's key, so that the previous code can be restarted immediately.
@@ -324,7 +324,7 @@ export class HostReplica {
         if (!canWrite || (await this.#writeSnapshot())) return;
       }
       // The manifest is in flight, or the lock is held by another host, possibly a killed one.
-      await sleep(clock, STOP_POLL_MS);
+      await sleep(clock, SHORT_POLL_MS);
     }
   }
 
@@ -357,7 +357,8 @@ export class HostReplica {
   }
 
   async #join(): Promise<void> {
-    const place = { ...this.#options, requests: this.#requests };
+    const { versions, replica } = this.#options;
+    const place = { ...this.#options, requests: this.#requests, declaration: versions && replica.declaration };
     const withSpare = async (start: StartPoint, withLog: boolean) =>
       rehearse(place, start, withLog, await place.spareReplica(start.guard.cluster, start.guard.past));
     for (let isMember = false; ; isMember = true) {
@@ -381,7 +382,7 @@ export class HostReplica {
     if ((manifest?.generation ?? 0) < this.#sizes.generation) throw restored();
     this.#guard = guard;
     this.#generation = current;
-    const { layout, clock, replica, onSnapshot, onCluster } = this.#options;
+    const { layout, clock, replica, versions, writeBack, onSnapshot, onCluster } = this.#options;
     onCluster(guard.cluster, guard.past);
     if (manifest !== undefined) {
       await loadSnapshot({ requests: this.#requests, layout }, outline, manifest, replica);
@@ -391,7 +392,29 @@ export class HostReplica {
       onSnapshot({ index: manifest.index, bytes: manifest.bytes, installed: true });
     }
     this.#writer.guarded(current);
-    await this.#reader.begin(outline);
+    await this.#reader.begin(outline, (batches) => {
+      const warning = versions?.begin(guard, manifest, stampCopies(batches, manifest ?? INITIAL_STATE, layout));
+      if (warning !== undefined) this.#warn(warning.message);
+    });
+    versions?.caughtUp();
+    // A snapshot reads only what is written back, and `restore` may have migrated the state.
+    writeBack();
+  }
+
+  /** If the state is migrated at a version mark, writes that now, since queries wait for it. */
+  async #migrate(): Promise<void> {
+    const { versions, replica, clock } = this.#options;
+    if (versions === undefined || replica.isMigrated) return;
+    this.#writer.add({
+      packed: versions.mark(),
+      firstId: 0,
+      count: 0,
+      notifyAppended: false,
+    });
+    while (!replica.isMigrated) {
+      await sleep(clock, SHORT_POLL_MS);
+      this.#over.signal.throwIfAborted();
+    }
   }
 
   /**
@@ -519,6 +542,7 @@ export class HostReplica {
   #onManifest(kv: KeyValue): void {
     const manifest = decodeJson<Manifest>(kv.key, kv.value);
     this.#sizes.setSnapshot(manifest);
+    if (this.#guard !== undefined) this.#options.versions?.snapshotted(this.#guard, manifest);
     if (this.#starts.isAheadOf(manifest, "the snapshot in etcd")) {
       this.#dispute(
         "another host has written a snapshot that lacks commands, so this host writes a new one. " +
@@ -554,7 +578,7 @@ export class HostReplica {
   }
 
   #apply(packed: Uint8Array, term: number, proposal: Proposal | undefined): void {
-    const { replica, trace } = this.#options;
+    const { replica, versions, trace } = this.#options;
     const index = replica.lastApplied + 1;
     const batch = stampBatch(packed, { firstIndex: index, term, time: this.#time.last });
     const applied: AppliedEntry[] = [];
@@ -567,13 +591,19 @@ export class HostReplica {
     });
     for (const [at, result] of results.entries()) if (wereExecuted[at]) this.#digests.add(result);
     if (trace) this.#replies.addForAll({ kind: "applied", incarnation: 1, entries: applied });
-    if (proposal === undefined) return;
+    versions?.seen(batch);
+    if (proposal === undefined || proposal.count === 0) return;
     const { firstId, count, notifyAppended } = proposal;
     if (notifyAppended) this.#replies.add(APP, { kind: "appended", firstId, count, index, term });
     this.#replies.add(APP, { kind: "results", firstId, count, index, term, results: encodeResults(results) });
   }
 
   #refuse(proposals: readonly Pick<Proposal, "firstId" | "count">[], error: RaftError): void {
+    // Before it is up, a host proposes only the mark that its start waits for.
+    if (!this.#isUp) {
+      if (proposals.length > 0) this.#fail(error);
+      return;
+    }
     for (const { firstId, count } of proposals) {
       this.#replies.add(APP, { kind: "refused", firstId, count, error: errorData(error, error.code) });
     }

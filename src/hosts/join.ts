@@ -5,7 +5,7 @@ import { is } from "./etcd.ts";
 import { asText, decodeJson, encodeJson, type Guard, isSameCode, type Manifest } from "./layout.ts";
 import { admitKinds } from "./prefix-kinds.ts";
 import { Replaced, readOutline, type StartPoint } from "./stored-log.ts";
-import { claim, replaceGuard, Takeover, type TakeoverOptions } from "./takeover.ts";
+import { claim, needsVersionsOf, replaceGuard, Takeover, type TakeoverOptions } from "./takeover.ts";
 
 interface JoinOptions extends TakeoverOptions {
   /** The id of the replicated state machine, if this host was up before. */
@@ -19,6 +19,7 @@ interface JoinOptions extends TakeoverOptions {
  */
 export async function join(options: JoinOptions): Promise<StartPoint> {
   const { requests, layout, code } = options;
+  const needsVersions = needsVersionsOf(options.declaration);
   const takeover = new Takeover(options);
   for (;;) {
     const start = await findOrCreate(options);
@@ -29,8 +30,12 @@ export async function join(options: JoinOptions): Promise<StartPoint> {
       if (!isSameCode(guard.code, code)) await takeover.step(start, hosts, kinds);
       // A host with newer code is waiting for the final snapshot, or has died. Reopen the log for this host.
       else if (guard.isClosing) await replaceGuard(options, start, { isClosing: false });
-      else if (kinds === undefined || overlap(kinds, guard.kinds ?? [])) return start;
-      else await claim(options, start, { kinds });
+      else if (kinds !== undefined && !overlap(kinds, guard.kinds ?? [])) await claim(options, start, { kinds });
+      else if (needsVersions && !guard.needsVersions) {
+        // Hosts of earlier releases stop at this guard.
+        await options.rehearse(start, true);
+        await replaceGuard(options, start, { needsVersions });
+      } else return start;
     } catch (error) {
       if (!(error instanceof Replaced)) throw error;
     }
@@ -70,8 +75,16 @@ export function lost(): RaftError {
   );
 }
 
-async function create({ requests, layout, host, code, kinds }: JoinOptions): Promise<void> {
-  const guard = { cluster: randomUUID(), code, kinds, former: [], isClosing: false, by: host };
+async function create({ requests, layout, host, code, kinds, declaration }: JoinOptions): Promise<void> {
+  const guard = {
+    cluster: randomUUID(),
+    code,
+    kinds,
+    needsVersions: needsVersionsOf(declaration),
+    former: [],
+    isClosing: false,
+    by: host,
+  };
   const { succeeded, responses } = await requests.call("Txn", {
     compare: [{ target: "CREATE", result: "EQUAL", ...layout.everything, create_revision: 0 }],
     success: [{ request_put: { key: layout.guard, value: encodeJson(guard) } }],

@@ -19,6 +19,8 @@ import type { Kinds } from "../machine/kind-rules.ts";
 
 /** The format of the guard, the manifest and the batches. */
 const FORMAT = 1;
+/** The format of a guard with `needsVersions`, which the releases that pass no `context.version` refuse. */
+const VERSIONED_FORMAT = 2;
 
 /** The keys from `key` up to but not including `range_end`. */
 type KeyRange = { readonly key: string; readonly range_end: string };
@@ -132,15 +134,17 @@ export interface Code {
   readonly version: number;
   /** A hash of the class of a replicated object; "" for other state machines. */
   readonly hash: string;
+  /** Set if its `migrate` runs at a version mark, and not at the start. The two reach different states. */
+  readonly migratesInLog?: true | undefined;
 }
 
 export function isSameCode(one: Code | null, other: Code): boolean {
-  return one?.version === other.version && one.hash === other.hash;
+  return one?.version === other.version && one.hash === other.hash && one.migratesInLog === other.migratesInLog;
 }
 
 /** The value of the guard. */
 export interface Guard {
-  readonly format: typeof FORMAT;
+  readonly format: typeof FORMAT | typeof VERSIONED_FORMAT;
   /** The id of the replicated state machine, chosen at random when the log was created. */
   readonly cluster: string;
   /** The clusters that it was moved from; see `seedCommands`. */
@@ -149,6 +153,10 @@ export interface Guard {
   readonly code: Code | null;
   /** The kinds of the state machine that the prefix belongs to. Missing if an earlier version has written its data. */
   readonly kinds?: Kinds | undefined;
+  /** Set for good once a state machine has declared `appliesSince`. */
+  readonly needsVersions?: true | undefined;
+  /** The version of the unrecorded commands after the snapshot of a generation, if `code` has taken them over. */
+  readonly unrecorded?: { readonly generation: number; readonly version: number } | undefined;
   /** The previous hashes of `code`. A host with one of these is out of date. */
   readonly former: readonly string[];
   /** Whether a move into this prefix is still in progress. */
@@ -172,6 +180,8 @@ export interface Manifest {
   readonly term: number;
   readonly time: number;
   readonly version: number;
+  /** See log-versions.ts for when it is missing. */
+  readonly commandVersion?: number | undefined;
   readonly chunks: number;
   readonly bytes: number;
   /** How many batches were ever written before the generation. Missing in the snapshots of earlier versions. */
@@ -179,7 +189,9 @@ export interface Manifest {
 }
 
 export function encodeJson(value: Omit<Guard, "format"> | Omit<Manifest, "format">): Uint8Array {
-  return Buffer.from(JSON.stringify({ format: FORMAT, ...value }));
+  const format = "needsVersions" in value && value.needsVersions ? VERSIONED_FORMAT : FORMAT;
+  // A value that was decoded has a format of its own.
+  return Buffer.from(JSON.stringify(Object.assign({ format }, value, { format })));
 }
 
 /** @throws RaftError `ERR_STORAGE_LOST` if this version of flotilla cannot read the value. */
@@ -191,7 +203,7 @@ export function decodeJson<Value extends Guard | Manifest>(key: string, value: U
   } catch {
     found = null;
   }
-  if (found?.format === FORMAT) return found as Value;
+  if (found?.format === FORMAT || found?.format === VERSIONED_FORMAT) return found as Value;
   throw unreadable(key, `has a value that this version of flotilla cannot read: ${text.slice(0, 100)}`);
 }
 

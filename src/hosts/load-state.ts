@@ -1,8 +1,9 @@
-import { EntryReader } from "../raft/entry.ts";
+import { type Batch, EntryReader, stampBatch } from "../raft/entry.ts";
 import type { SnapshotInfo } from "../raft/snapshot-info.ts";
 import type { Replica } from "../replica/replica.ts";
 import { INITIAL_STATE } from "../storage/backup/backup-format.ts";
 import type { Manifest } from "./layout.ts";
+import type { MachineReplica } from "./machine-replica.ts";
 import { type Outline, type PrefixReader, readChunks, readLog, type StartPoint, stampLog } from "./stored-log.ts";
 
 /** Loads the outline's snapshot into a replica. @throws as `readChunks` and `Replica.restore` do. */
@@ -21,17 +22,34 @@ export async function loadSnapshot(
   replica.restore(info, chunks);
 }
 
-/** Does to a spare replica what a start would do. @throws what that start would throw. */
+/**
+ * Does to a spare replica what a start would do, including the migration at a version mark.
+ * @param withLog whether to apply the log after the snapshot too.
+ * @throws what that start would throw.
+ */
 export async function rehearse(
   place: PrefixReader,
-  { outline, manifest }: StartPoint,
+  start: StartPoint,
   withLog: boolean,
-  replica: Replica,
+  { replica, versions }: MachineReplica,
 ): Promise<void> {
+  const { outline, guard, manifest } = start;
+  const log = withLog ? await readStampedLog(place, start) : [];
+  versions?.begin(guard, manifest, log);
   if (manifest !== undefined) await loadSnapshot(place, outline, manifest, replica);
-  if (!withLog) return;
-  const { batches } = await readLog(place, outline, manifest);
-  for (const batch of stampLog(batches, manifest ?? INITIAL_STATE, place.layout)) {
-    replica.apply(new EntryReader(batch, batch.firstIndex), batch.lastIndex);
-  }
+  const apply = (batch: Batch) => replica.apply(new EntryReader(batch, batch.firstIndex), batch.lastIndex);
+  for (const batch of log) apply(batch);
+  if (versions === undefined || replica.isMigrated) return;
+  apply(
+    stampBatch(versions.mark(), {
+      firstIndex: replica.lastApplied + 1,
+      term: start.generation,
+      time: replica.lastTime,
+    }),
+  );
+}
+
+/** Reads the entries after the snapshot. @throws as `readLog` does. */
+export async function readStampedLog(place: PrefixReader, { outline, manifest }: StartPoint): Promise<Batch[]> {
+  return stampLog((await readLog(place, outline, manifest)).batches, manifest ?? INITIAL_STATE, place.layout);
 }

@@ -125,11 +125,13 @@ export class LogReader {
 
   /**
    * Reads the batches after the outline's snapshot, and then follows the log.
+   * @param onRead receives those batches before any is delivered. May throw.
    * @throws Replaced, before anything was delivered.
    */
-  async begin(outline: Outline): Promise<void> {
+  async begin(outline: Outline, onRead?: (batches: readonly KeyValue[]) => void): Promise<void> {
     invariant(this.revision === 0, () => `a reader begins although it has read up to revision ${this.revision}`);
     const { batches, isCounted } = await readLog(this.#options, outline, this.#manifestOf(outline));
+    onRead?.(batches);
     if (!isCounted) this.#options.warn(UNCOUNTED);
     const [head, guard, manifest] = [seenOf(outline.head), seenOf(outline.guard), seenOf(outline.manifest)];
     const start = batches.length === 0 ? head : { ...seenOf(undefined), version: head.version - batches.length };

@@ -22,6 +22,8 @@ export interface Commands {
 interface Put<Given> {
   readonly key: string;
   readonly commands: readonly Given[];
+  /** Whether a version mark precedes them. */
+  readonly hasMark: boolean;
 }
 
 export interface LogWriterOptions<Given> {
@@ -32,6 +34,8 @@ export interface LogWriterOptions<Given> {
   readonly host: string;
   /** The time for the next batch. */
   readonly stamp: () => number;
+  /** The version mark that must precede these commands, packed; undefined if they need none. */
+  readonly markFor: (commands: readonly Given[]) => Uint8Array | undefined;
   /** A batch was put into the log. `previous` is what the key `head` was before; undefined for the first batch. */
   readonly onPut: (batch: KeyValue, previous: KeyValue | undefined) => void;
   /** The log has a put that this host needs to see: a new guard, or its batch from an attempt without a response. */
@@ -78,13 +82,13 @@ export class LogWriter<Given extends Commands> {
     this.#next();
   }
 
-  /** A batch was seen in the log. @returns its commands if this host wrote it. */
-  seen(key: string): readonly Given[] | undefined {
+  /** A batch was seen in the log. @returns its commands if this host wrote it, with undefined for a mark. */
+  seen(key: string): readonly (Given | undefined)[] | undefined {
     const put = this.#unseen.get(key);
     if (put === undefined) return undefined;
     this.#unseen.delete(key);
     this.#end(put);
-    return put.commands;
+    return put.hasMark ? [undefined, ...put.commands] : put.commands;
   }
 
   /**
@@ -128,12 +132,15 @@ export class LogWriter<Given extends Commands> {
       return at > 0 && bytes > MAX_PUT_BYTES;
     });
     const commands = this.#waiting.splice(0, end < 0 ? this.#waiting.length : end);
-    const { layout, host, stamp } = this.#options;
-    const value = encodeBatch(
-      stamp(),
-      commands.map(({ packed }) => packed),
-    );
-    const put = { key: layout.batch(generation, host, ++this.#number, value.length), commands };
+    const { layout, host, stamp, markFor } = this.#options;
+    const mark = markFor(commands);
+    const parts = commands.map(({ packed }) => packed);
+    const value = encodeBatch(stamp(), mark === undefined ? parts : [mark, ...parts]);
+    const put = {
+      key: layout.batch(generation, host, ++this.#number, value.length),
+      commands,
+      hasMark: mark !== undefined,
+    };
     this.#inFlight = put;
     this.#unseen.set(put.key, put);
     void this.#write(put, generation, value);

@@ -4,9 +4,9 @@ import { formerOf } from "../backup/make-cluster.ts";
 import { RaftError } from "../base/errors.ts";
 import { withAdvice } from "../directory/advice.ts";
 import type { Fields } from "../etcd/proto/messages.ts";
-import { type Batch, EntryKind, packEntries, sliceBatch, stampBatch } from "../raft/entry.ts";
+import { type Batch, sliceBatch, stampBatch } from "../raft/entry.ts";
 import type { OpenBackup } from "../storage/backup/read-backup.ts";
-import { withoutMembers } from "../storage/backup/without-members.ts";
+import { fillerNoop, withoutMembers } from "../storage/backup/without-members.ts";
 import { occupied } from "./join.ts";
 import { decodeJson, encodeBatch, encodeJson, type Guard } from "./layout.ts";
 import type { PrefixClient } from "./stored-log.ts";
@@ -47,6 +47,7 @@ export class Mover {
       cluster: this.#cluster,
       code: null,
       kinds: header.machineKinds,
+      needsVersions: header.needsVersions,
       former: [],
       isClosing: false,
       by: "move",
@@ -54,7 +55,7 @@ export class Mover {
     };
     await this.#begin(guard);
     // Without a snapshot the backup begins at entry 2. Entry 1 was the peers' configuration.
-    if (header.state === null) await this.#addBatch(stampBatch(packEntries(EntryKind.noop, [new Uint8Array()]), FIRST));
+    if (header.state === null) await this.#addBatch(stampBatch(fillerNoop(), FIRST));
     for await (const part of parts) {
       if (part.kind === "state") await this.#add(layout.chunk(this.#guard, this.#chunks++), part.data);
       else

@@ -7,14 +7,10 @@ import { monotonicNow } from "../base/monotonic.ts";
 import type { ChannelRequest } from "../client/protocol.ts";
 import { type FormerCluster, seedCommands, watchProgress } from "../machine/command-clock.ts";
 import { loadedKinds } from "../machine/kinds.ts";
-import { CODE, isDurable, mayLoadOnRetry } from "../machine/load.ts";
+import { mayLoadOnRetry } from "../machine/load.ts";
 import { announceRestore } from "../machine/restores.ts";
 import type { AnyStateMachine } from "../machine/state-machine.ts";
-import { EMPTY_SAVE } from "../raft/effects.ts";
-import { DurableState } from "../replica/durable-state.ts";
 import { loadMachine } from "../replica/load-machine.ts";
-import { Replica } from "../replica/replica.ts";
-import { MemoryDisk, MemoryStore } from "../storage/memory.ts";
 import { endWhenFailed } from "../threads/end-when-failed.ts";
 import { MachineCalls } from "../threads/machine-calls.ts";
 import { delay, setImmediate } from "../timers.ts";
@@ -22,6 +18,7 @@ import { type Etcd, isRefusal, refusalOf, timeoutOf } from "./etcd.ts";
 import { Failover } from "./failover.ts";
 import { HostReplica } from "./host-replica.ts";
 import { Layout } from "./layout.ts";
+import { replicaOf } from "./machine-replica.ts";
 import { Members } from "./members.ts";
 import type { EtcdSettings, HostData, PurgeRequest, ReplicaEvent } from "./settings.ts";
 
@@ -49,7 +46,8 @@ async function main(
     throw error;
   });
   calls.leave();
-  const { replica, store } = replicaOf(name, machine, calls, ({ message }) => emit({ kind: "warning", message }));
+  const kinds = loadedKinds(settings.machine.module);
+  const held = replicaOf(name, machine, kinds, calls, ({ message }) => emit({ kind: "warning", message }));
   const members = await Members.connect(settings.etcd);
   const etcd = new Failover(members, CLOCK, Math.random());
   members.onStall = (error) => emit({ kind: "stall", error: error && errorData(error, error.code) });
@@ -62,21 +60,13 @@ async function main(
     etcd,
     layout: new Layout(settings.etcd.prefix),
     clock: CLOCK,
-    replica,
+    ...held,
     async spareReplica(id, former) {
       calls.enter("load", 0);
       const spare = await loadMachine(settings.machine, leftOut);
       calls.leave();
       introduce(spare, id, former);
-      return replicaOf(name, spare, calls).replica;
-    },
-    kinds: loadedKinds(settings.machine.module),
-    code: { version: replica.version, hash: (machine as { readonly [CODE]?: string })[CODE] ?? "" },
-    writeBack() {
-      const change = replica.change();
-      if (change === undefined) return;
-      store.save(EMPTY_SAVE, change);
-      replica.writtenBack();
+      return replicaOf(name, spare, kinds, calls);
     },
     compacts: settings.etcd.compact,
     quotaBytes: settings.etcd.quotaBytes,
@@ -103,20 +93,6 @@ async function main(
   await host.begin();
   channel.on("message", (request: ChannelRequest) => host.request(request));
   emit({ kind: "up", cluster: host.cluster });
-}
-
-/** Even a durable state machine keeps its state in memory here, since etcd provides the durability. */
-function replicaOf(name: string, machine: AnyStateMachine, calls: MachineCalls, warn?: (warning: RaftError) => void) {
-  const identity = { cluster: "", peer: name, store: "" };
-  const store = MemoryStore.open({ disk: new MemoryDisk(), identity, configuration: { voters: [name] }, born: false });
-  const replica = new Replica(
-    name,
-    isDurable(machine) ? new DurableState(machine, store.machine) : machine,
-    calls,
-    warn,
-  );
-  replica.start({ applied: undefined, snapshot: undefined }, () => []);
-  return { replica, store };
 }
 
 /** Tells a state machine, and the random numbers of its commands, which cluster they belong to. */

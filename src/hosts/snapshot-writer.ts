@@ -1,6 +1,7 @@
 import { type Clock, sleep } from "../base/clock.ts";
 import { invariant } from "../base/errors.ts";
 import type { Fields } from "../etcd/proto/messages.ts";
+import type { SnapshotInfo } from "../raft/snapshot-info.ts";
 import type { Replica } from "../replica/replica.ts";
 import { Snapshotter } from "../replica/snapshotter.ts";
 import { is, isRefusal } from "./etcd.ts";
@@ -19,6 +20,8 @@ export interface SnapshotWriterOptions extends PrefixClient {
   readonly lease: () => bigint | undefined;
   /** How many batches the replica's state includes. */
   readonly batches: () => number;
+  /** See `Guard.needsVersions`. */
+  readonly needsVersions: () => boolean;
   /** Whether etcd's history may be compacted, since nobody else needs it. */
   readonly compacts: boolean;
   /** Resolves when the other hosts have checked this host's results. Rejects if the snapshot must not be published. */
@@ -92,9 +95,10 @@ export class SnapshotWriter {
 
   /** Freezes the current state, which is the state at the start of `generation`. */
   #freeze(generation: number): Frozen {
-    const { replica, batches } = this.#options;
-    const { lastApplied: index, lastTime: time, version } = replica;
-    const head = { index, term: generation, time, version, configuration: { voters: [] } };
+    const { replica, batches, needsVersions } = this.#options;
+    const { commandVersion, ...state } = replica.applied;
+    const recorded = needsVersions() ? commandVersion : undefined;
+    const head = { ...state, commandVersion: recorded, term: generation, configuration: { voters: [] } };
     return { generation, batches: batches(), snapshotter: new Snapshotter(replica, head, CHUNK_BYTES) };
   }
 
@@ -136,8 +140,8 @@ export class SnapshotWriter {
         chunk = { number, data: data.slice() };
         return true;
       },
-      completeSnapshot({ index, term, time, version, chunks, bytes }: Omit<Manifest, "format" | "generation">): void {
-        manifest = { generation, index, term, time, version, chunks, bytes, batches };
+      completeSnapshot({ configuration, ...described }: SnapshotInfo): void {
+        manifest = { generation, ...described, batches };
       },
     };
     while (manifest === undefined) {

@@ -166,6 +166,7 @@ export async function* readPages(
 /**
  * Stamps the entries after a snapshot with the indexes, times and terms that the hosts gave them. A term that would
  * decrease is raised, since Raft forbids that: a generation may be lower than the terms that were moved to etcd.
+ * The values are changed in place.
  */
 export function stampLog(
   log: readonly KeyValue[],
@@ -186,6 +187,14 @@ export function stampLog(
   }
   return batches;
 }
+
+/** Like {@link stampLog}, for batches that are still to be applied. */
+export const stampCopies: typeof stampLog = (log, state, layout) =>
+  stampLog(
+    log.map((kv) => ({ ...kv, value: new Uint8Array(kv.value) })),
+    state,
+    layout,
+  );
 
 async function listBatches({ requests, layout }: PrefixReader, generation: number): Promise<KeyValue[]> {
   const all: KeyValue[] = [];

@@ -3,7 +3,10 @@ import { tagged } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
 import type { Fields } from "../etcd/proto/messages.ts";
 import type { Kinds } from "../machine/kind-rules.ts";
+import type { Declaration } from "../machine/versions.ts";
 import { type Code, encodeJson, type Guard } from "./layout.ts";
+import { readStampedLog } from "./load-state.ts";
+import { checkLog } from "./log-versions.ts";
 import { snapshotsOnRequest } from "./presence.ts";
 import { type KeyValue, type PrefixClient, Replaced, readOutline, type StartPoint } from "./stored-log.ts";
 
@@ -17,6 +20,8 @@ export interface TakeoverOptions extends PrefixClient {
   /** The code of this host, and its kinds. */
   readonly code: Code;
   readonly kinds: Kinds;
+  /** Undefined for a built-in state machine, whose log has no versions. */
+  readonly declaration?: Declaration | undefined;
   /** Loads the snapshot, and the log if asked to, into a replica that is then discarded. Rejects if that fails. */
   readonly rehearse: (start: StartPoint, withLog: boolean) => Promise<void>;
 }
@@ -27,6 +32,8 @@ export interface TakeoverOptions extends PrefixClient {
  * 1. It asks them for a snapshot, and rehearses a start from it, while they keep serving.
  * 2. It closes the log, and waits for their final snapshot, since it may not be able to apply their commands.
  * 3. It rehearses a start from that too, and only then puts its code into the guard.
+ *
+ * If the old hosts are gone, it takes their log over only if it may apply the commands.
  *
  * Invariant: the guard names only code that has loaded the state. After a failure the log is open, and the old code's.
  */
@@ -48,25 +55,23 @@ export class Takeover {
    * @param hosts the keys of the hosts that are up.
    * @param kinds what the guard is to record.
    * @throws RaftError `ERR_MACHINE_MODULE` if this code is older than the log's, or no host with the log's code writes
-   * the final snapshot; what the rehearsal throws; Replaced; EtcdError
+   * the final snapshot; what `checkLog` and the rehearsal throw; Replaced; EtcdError
    */
   async step(start: StartPoint, hosts: readonly KeyValue[], kinds: Kinds | undefined): Promise<void> {
-    const { code } = this.#options;
+    const { code, declaration } = this.#options;
     const { outline, guard, manifest } = start;
-    if (guard.code === null) {
-      // The log was moved here from a directory, so no host can replace it with a snapshot.
-      await this.#options.rehearse(start, true);
-      return claim(this.#options, start, { code, kinds });
-    }
+    // The log was moved here from a directory, so no host can replace it with a snapshot.
+    if (guard.code === null) return this.#takeWithLog(start, kinds);
     const isLogEmpty = (outline.head?.mod_revision ?? 0) <= (manifest?.generation ?? 0);
+    const mayReplay = declaration !== undefined && code.hash === "" && hosts.length === 0;
     // A deploy that ended without writing a command or a snapshot can be rolled back.
-    const isUnused = isLogEmpty && hosts.length === 0;
-    refuseOlder(isUnused ? (manifest?.version ?? 0) : guard.code.version, guard.former, code);
+    const mayBeUnused = hosts.length === 0 && (isLogEmpty || mayReplay);
+    refuseOlder(mayBeUnused ? (manifest?.version ?? 0) : guard.code.version, guard.former, code);
     if (isLogEmpty) {
       await this.#rehearse(start);
-      const former = guard.code.hash === "" ? guard.former : [...guard.former, guard.code.hash];
-      return claim(this.#options, start, { code, kinds, former, isClosing: false });
+      return this.#claim(start, { kinds, unrecorded: undefined });
     }
+    if (mayReplay) return this.#takeWithLog(start, kinds);
     const isStalled = await this.#isStalled();
     if (hosts.length === 0 || (isStalled && this.#rehearsed !== undefined)) return this.#giveUp(start);
     if (this.#rehearsed === undefined) {
@@ -77,6 +82,30 @@ export class Takeover {
       } else if (!mayAsk || (manifest?.generation ?? 0) > (this.#askedIn ?? 0)) return this.#rehearse(start);
     } else if (!guard.isClosing) await replaceGuard(this.#options, start, { isClosing: true });
     await sleep(this.#options.clock, POLL_MS);
+  }
+
+  /** Takes over a log that no host will replace with a snapshot. */
+  async #takeWithLog(start: StartPoint, kinds: Kinds | undefined): Promise<void> {
+    const { code, declaration, rehearse } = this.#options;
+    const { guard, manifest } = start;
+    if (guard.isClosing) return this.#reopen(start);
+    const admission = declaration && checkLog(declaration, guard, manifest, await readStampedLog(this.#options, start));
+    const hasOtherCommands = declaration?.appliesSince === undefined && admission?.warning !== undefined;
+    if (hasOtherCommands && guard.code !== null) {
+      refuseOlder(guard.code.version, guard.former, code);
+      return this.#giveUp(start);
+    }
+    await rehearse(start, true);
+    const unrecorded = admission && { generation: manifest?.generation ?? 0, version: admission.previous };
+    return this.#claim(start, { kinds, unrecorded });
+  }
+
+  #claim(start: StartPoint, changes: Partial<Guard>): Promise<void> {
+    const { code, declaration } = this.#options;
+    const { guard } = start;
+    const former = guard.code?.hash ? [...guard.former, guard.code.hash] : guard.former;
+    const needsVersions = guard.needsVersions ?? needsVersionsOf(declaration);
+    return claim(this.#options, start, { ...changes, code, former, needsVersions, isClosing: false });
   }
 
   async #rehearse(start: StartPoint): Promise<void> {
@@ -123,6 +152,11 @@ function refuseOlder(version: number, former: readonly string[], code: Code): vo
     `a newer version of the state machine has taken over in etcd: it has version ${version}, but this is version ` +
       `${code.version}. To go back to this code, raise its version`,
   );
+}
+
+/** See `Guard.needsVersions`. */
+export function needsVersionsOf(declaration: Declaration | undefined): true | undefined {
+  return declaration?.appliesSince === undefined ? undefined : true;
 }
 
 type GuardWriter = PrefixClient & Pick<TakeoverOptions, "host">;

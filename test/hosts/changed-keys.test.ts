@@ -76,7 +76,7 @@ describe("a host", () => {
   it.each([
     ["no JSON", "hello"],
     ["no object", "null"],
-    ["a later format", JSON.stringify({ ...GUARD, format: 2 })],
+    ["a later format", JSON.stringify({ ...GUARD, format: 3 })],
   ])("does not start on a guard with %s", async (_, value) => {
     put(layout.guard, value);
     expect((await start("h1")).failure).toMatchObject(lost(`cannot read: ${value.slice(0, 5)}`));

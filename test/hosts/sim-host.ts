@@ -1,23 +1,25 @@
 import type { ChannelReply } from "../../src/client/protocol.ts";
 import { HostReplica } from "../../src/hosts/host-replica.ts";
 import { type Code, Layout } from "../../src/hosts/layout.ts";
+import { replicaOf } from "../../src/hosts/machine-replica.ts";
 import { KeyValueMap } from "../../src/kv/map/key-value.ts";
 import { decodeResults, encodeRange } from "../../src/machine/codec.ts";
 import type { Kinds } from "../../src/machine/kind-rules.ts";
-import type { StateMachine } from "../../src/machine/state-machine.ts";
+import type { AnyStateMachine } from "../../src/machine/state-machine.ts";
 import { EntryKind, packRanges } from "../../src/raft/entry.ts";
 import { packQueries } from "../../src/replica/queries.ts";
-import { Replica } from "../../src/replica/replica.ts";
 import type { ModelEtcd } from "./model-etcd.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
 export const PREFIX = "stock/";
 
 export interface SimHostOptions {
-  readonly machine?: StateMachine;
+  readonly machine?: AnyStateMachine;
   /** Creates the instance that a takeover rehearses with. Default: a key-value map. */
-  readonly spare?: () => StateMachine;
+  readonly spare?: () => AnyStateMachine;
   readonly kinds?: Kinds;
+  /** False for a host that records no versions, like those of earlier releases. */
+  readonly writesMarks?: boolean;
   readonly compacts?: boolean;
   readonly code?: Code;
   readonly aheadMs?: number;
@@ -32,7 +34,7 @@ export type Outcome = { readonly result: unknown } | { readonly refused: string 
 /** A host with a key-value map, and its app. */
 export class SimHost {
   readonly replica: HostReplica;
-  readonly machine: StateMachine;
+  readonly machine: AnyStateMachine;
   /** Whether the host has read the log up to its start. */
   isUp = false;
   failure: unknown;
@@ -58,6 +60,7 @@ export class SimHost {
       machine = new KeyValueMap(),
       spare = () => new KeyValueMap(),
       kinds = ["map"],
+      writesMarks = true,
       compacts = true,
       code,
       aheadMs,
@@ -76,11 +79,10 @@ export class SimHost {
       etcd: this.#etcd,
       layout: new Layout(PREFIX),
       clock: time.clock(aheadMs),
-      replica: new Replica(name, this.machine, calls),
-      spareReplica: async () => new Replica(name, spare(), calls),
+      ...replicaOf(name, machine, writesMarks ? kinds : [], calls),
       kinds,
-      code: code ?? { version: machine.version ?? 0, hash: "" },
-      writeBack: () => {},
+      ...(code && { code }),
+      spareReplica: async () => replicaOf(name, spare(), kinds, calls),
       compacts,
       quotaBytes,
       minLogBytes,

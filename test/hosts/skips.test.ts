@@ -4,6 +4,7 @@ import { seededRandom } from "../../src/base/random.ts";
 import { RetryingClient } from "../../src/hosts/etcd.ts";
 import { decodeJson, encodeJson, Layout, type Manifest } from "../../src/hosts/layout.ts";
 import { copyPrefix } from "../../src/hosts/live-backup.ts";
+import type { StateMachine } from "../../src/machine/state-machine.ts";
 import { ModelEtcd } from "./model-etcd.ts";
 import { PREFIX, SimHost } from "./sim-host.ts";
 import { VirtualTime } from "./virtual-time.ts";
@@ -145,7 +146,7 @@ describe("a host whose watch skips", () => {
     await append(await start("newer", 1), "b");
     await time.pass(500);
     expect(host.failure).toMatchObject({ code: "ERR_MACHINE_MODULE" });
-    expect(host.machine.query?.({ op: "get", key: "text" })).toBe("a");
+    expect((host.machine as StateMachine).query({ op: "get", key: "text" })).toBe("a");
   });
 });
 
