@@ -7,9 +7,9 @@ export type { EventDiagnostic, ProposeDiagnostic } from "./actors/diagnostics.ts
 export type { Faults } from "./actors/fault-control.ts";
 export type { LinkStatus } from "./actors/link-status.ts";
 export type { AddPeerOptions, ChangeOptions, NewPeerOptions } from "./actors/membership-options.ts";
-export { Peer } from "./actors/peer-handle.ts";
+export { Peer, type PeerOf } from "./actors/peer-handle.ts";
 export type { PeerFields, PeerState, PeerStatus } from "./actors/shared/status-table.ts";
-export { type SessionOf, SharedCluster, Supervisor, type SupervisorOf } from "./actors/supervisor.ts";
+export { SharedCluster, type SharedClusterOf, Supervisor, type SupervisorOf } from "./actors/supervisor.ts";
 export type { LinkRule } from "./actors/transport/faults.ts";
 export type { LabrpcProfile } from "./actors/transport/labrpc.ts";
 export type { LinkFault } from "./actors/transport/link-memory.ts";
@@ -27,6 +27,7 @@ export type { Consistency } from "./client/protocol.ts";
 export type { PurgeOptions, PurgeProgress, PurgeResult } from "./client/purge.ts";
 export { Session } from "./client/session.ts";
 export type { SessionOptions } from "./client/session-options.ts";
+export type { SessionOf, TypedCalls } from "./client/typed-calls.ts";
 export { durableKeyValueMap } from "./kv/map/durable-key-value.ts";
 export { KeyValueMap, type KeyValueMapOptions } from "./kv/map/key-value.ts";
 export type {

@@ -1,4 +1,5 @@
 import type { Proposed, ProposeOptions, QueryOptions } from "../client/call-options.ts";
+import type { TypedCalls } from "../client/typed-calls.ts";
 import type { PeerId } from "../raft/message.ts";
 import type { PeerStatus } from "./shared/status-table.ts";
 
@@ -94,6 +95,12 @@ export class Peer {
   snapshot(): Promise<number> {
     return this.#backend.snapshot(this.id);
   }
+}
+
+/** A peer whose commands, queries and results are typed by a state machine. */
+export interface PeerOf<Machine> extends Peer {
+  propose: TypedCalls<Machine>["propose"];
+  query: TypedCalls<Machine>["query"];
 }
 
 /** The procedures of the supervisor's thread that control a peer's thread. */

@@ -15,17 +15,16 @@ import {
   waitArchived,
 } from "../client/archived.ts";
 import { BaseEngine } from "../client/base-engine.ts";
-import type { Proposed, ProposeOptions, QueryOptions, WaitOptions } from "../client/call-options.ts";
+import type { Proposed, ProposeOptions } from "../client/call-options.ts";
 import { findPeer } from "../client/client.ts";
 import type { Engine } from "../client/engine.ts";
 import { Purge, type PurgeOptions, type PurgeResult, type PurgeStep } from "../client/purge.ts";
-import type { Session } from "../client/session.ts";
-import type { SessionOptions } from "../client/session-options.ts";
+import type { TypedCalls } from "../client/typed-calls.ts";
 import type { DirectoryOptions } from "../directory/locked-cluster.ts";
 import { type OpenedCluster, openCluster } from "../directory/open-cluster.ts";
 import { checkHome } from "../home.ts";
+import type { InstanceOf, OptionsOf } from "../machine/class-types.ts";
 import { kindOfModule } from "../machine/kinds.ts";
-import type { AnswerOf, AnyStateMachine, CommandOf, QueryOf, ResultOf } from "../machine/state-machine.ts";
 import type { ClusterCondition } from "../monitoring/cluster-condition.ts";
 import { type ClusterConfiguration, scrubReportOf } from "../monitoring/cluster-event.ts";
 import type { PeerDebugState } from "../monitoring/debug-state.ts";
@@ -51,7 +50,7 @@ import {
   parseNewPeer,
 } from "./membership-options.ts";
 import { OwnPeers } from "./own-peers.ts";
-import type { Peer } from "./peer-handle.ts";
+import type { Peer, PeerOf } from "./peer-handle.ts";
 import { collectMetrics } from "./peer-metrics.ts";
 import { awaitRestoredLog } from "./restored-start.ts";
 import type { Counters } from "./transport/network.ts";
@@ -99,18 +98,21 @@ export class Supervisor extends BaseEngine implements Engine {
    * has. Resolves once the owner has started, however long that takes.
    * @throws RaftError as without `attach`. `ERR_DIRECTORY_IN_USE` means that the owner was started without `attach` or
    * has another protocol version; `ERR_INVALID_OPTION` also that it runs another state machine.
+   * @typeParam Class as without `attach`.
    */
-  static start(options: SupervisorOptions & { readonly attach: true }): Promise<SharedCluster>;
+  static start<Class = unknown>(
+    options: SupervisorOptions<OptionsOf<Class>> & { readonly attach: true },
+  ): Promise<SharedClusterFor<Class>>;
   /**
    * Starts a new cluster, or resumes the one in `directory`. Resolves once a majority of the voters is up and, in a
    * restored directory, has applied the restored log. If it rejects, nothing is left running.
    * @throws RaftError `ERR_INVALID_OPTION`, `ERR_DIRECTORY_IN_USE`, `ERR_MACHINE_MODULE`, `ERR_BUNDLED`, or the error
    * that keeps a majority from starting. With `archive` also `ERR_ARCHIVE_MISMATCH` if another directory has written it
    * last, and `ERR_ARCHIVE_FAILED` if the directory is empty and the archive is unreachable.
-   * @typeParam Class the state machine's class. `Supervisor.start<typeof Counter>(...)` gives `propose` and `query` its
-   * types.
+   * @typeParam Class the state machine's class. `Supervisor.start<typeof Counter>(...)` types the commands, queries and
+   * results, also those of sessions and peers, and the constructor's options in `machine`.
    */
-  static start<Class = unknown>(options?: SupervisorOptions): Promise<SupervisorFor<Class>>;
+  static start<Class = unknown>(options?: SupervisorOptions<OptionsOf<Class>>): Promise<SupervisorFor<Class>>;
   static async start(options: SupervisorOptions = {}): Promise<Supervisor | SharedCluster> {
     return notingTakeover<Supervisor | SharedCluster>((onTakeover) => {
       const startOwner = (own: SupervisorOptions) => Supervisor.startPrepared(own, undefined, { onTakeover });
@@ -483,24 +485,30 @@ export class SharedCluster extends SharedEngine<Supervisor> {
 }
 
 /** A supervisor whose commands, queries and results are typed by a state machine. */
-export interface SupervisorOf<Machine extends AnyStateMachine> extends Supervisor {
-  propose<Result = ResultOf<Machine>>(command: CommandOf<Machine>, options?: ProposeOptions): Promise<Proposed<Result>>;
-  query<Answer = AnswerOf<Machine>>(query: QueryOf<Machine>, options?: QueryOptions): Promise<Answer>;
-  session(options?: SessionOptions): SessionOf<Machine>;
+export interface SupervisorOf<Machine> extends Supervisor {
+  propose: TypedCalls<Machine>["propose"];
+  query: TypedCalls<Machine>["query"];
+  session: TypedCalls<Machine>["session"];
+  readonly peers: readonly PeerOf<Machine>[];
+  peer(id: PeerId): PeerOf<Machine>;
+  leader(options?: { readonly signal?: AbortSignal }): Promise<PeerOf<Machine>>;
+  transferLeadership(to?: PeerId, options?: ChangeOptions): Promise<PeerOf<Machine>>;
+  addPeer(peer?: AddPeerOptions, options?: ChangeOptions): Promise<PeerOf<Machine>>;
+  replacePeer(id: PeerId, peer?: NewPeerOptions, options?: ChangeOptions): Promise<PeerOf<Machine>>;
 }
 
-/** A session whose commands, queries and results are typed by a state machine. */
-export interface SessionOf<Machine extends AnyStateMachine> extends Session {
-  propose<Result = ResultOf<Machine>>(
-    command: CommandOf<Machine>,
-    options?: Omit<WaitOptions, "client">,
-  ): Promise<Proposed<Result>>;
-  query<Answer = AnswerOf<Machine>>(query: QueryOf<Machine>, options?: Omit<QueryOptions, "client">): Promise<Answer>;
+/** A shared cluster whose commands, queries and results are typed by a state machine. */
+export interface SharedClusterOf<Machine> extends SharedCluster {
+  propose: TypedCalls<Machine>["propose"];
+  query: TypedCalls<Machine>["query"];
+  session: TypedCalls<Machine>["session"];
+  readonly supervisor: SupervisorOf<Machine> | undefined;
 }
 
 /** The result of `Supervisor.start<Class>`. Without a class, calls accept and return any value. */
-export type SupervisorFor<Class> = Class extends new (
-  options: never,
-) => infer Machine
-  ? SupervisorOf<Machine & AnyStateMachine>
-  : Supervisor;
+export type SupervisorFor<Class> = [InstanceOf<Class>] extends [never] ? Supervisor : SupervisorOf<InstanceOf<Class>>;
+
+/** The same with the option `attach`. */
+export type SharedClusterFor<Class> = [InstanceOf<Class>] extends [never]
+  ? SharedCluster
+  : SharedClusterOf<InstanceOf<Class>>;

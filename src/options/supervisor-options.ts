@@ -2,6 +2,7 @@ import { invalidOption } from "../base/invalid-option.ts";
 import { fitted } from "../base/memory-limit.ts";
 import { overlap } from "../base/nested-paths.ts";
 import { platform } from "../base/platform.ts";
+import type { AnyOptions } from "../machine/class-types.ts";
 import type { Logger } from "../monitoring/logger.ts";
 import type { Durability } from "../storage/store.ts";
 import { parseStrictly } from "./parse-strictly.ts";
@@ -9,11 +10,11 @@ import { DEFAULT_SCRUB, optionsSchema } from "./schema.ts";
 import type { Settings, Trace, Verify } from "./settings.ts";
 
 /** A state machine whose constructor takes options; see {@link SupervisorOptions.machine}. */
-export interface MachineOptions {
+export interface MachineOptions<Options = AnyOptions> {
   /** The module whose default export is the class of the state machine: a `file:` or `data:` URL, or a path. */
   readonly module: URL | string;
   /** The constructor's argument. Each peer's thread gets a copy, as by `structuredClone`. Default undefined. */
-  readonly options?: unknown;
+  readonly options?: Options | undefined;
 }
 
 /** When a crashed peer is restarted, modelled on OTP supervisors. */
@@ -91,8 +92,11 @@ export interface ArchiveOptions {
   readonly maxLogBytes?: number | undefined;
 }
 
-/** The options of `Supervisor.start`. All are optional. An unknown or invalid one causes `ERR_INVALID_OPTION`. */
-export interface SupervisorOptions {
+/**
+ * The options of `Supervisor.start`. All are optional. An unknown or invalid one causes `ERR_INVALID_OPTION`.
+ * @typeParam Options the argument of the state machine's constructor. Default: any value.
+ */
+export interface SupervisorOptions<Options = AnyOptions> {
   /**
    * The number of peers, from 1 to 64, or their names. Numbered peers are named p1, p2, and so on.
    *
@@ -137,7 +141,7 @@ export interface SupervisorOptions {
    * or as a path. A relative path is resolved against the working directory. It is a module rather than a class because
    * each peer's thread loads it separately. Default: the key-value map.
    */
-  readonly machine?: URL | string | MachineOptions | undefined;
+  readonly machine?: URL | string | MachineOptions<Options> | undefined;
   /**
    * What an acknowledged command survives.
    * - "disk": a power failure, because peers flush to disk before they acknowledge.

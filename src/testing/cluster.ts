@@ -1,24 +1,24 @@
 import { Supervisor, type SupervisorOf } from "../actors/supervisor.ts";
 import { invalidOption } from "../base/invalid-option.ts";
+import type { AnyOptions, InstanceOf, OptionsOf } from "../machine/class-types.ts";
 import type { Trace } from "../options/settings.ts";
 import type { SupervisorOptions } from "../options/supervisor-options.ts";
 import { clusterEnding } from "./cluster-ending.ts";
 import { checkCompareResults, traceFor } from "./compare-results-option.ts";
 import { type LabHelpers, labHelpers } from "./lab-helpers.ts";
-import type { MachineClass, TestClusterOf } from "./test-cluster.ts";
+import type { TestClusterOf } from "./test-cluster.ts";
 import { ClusterWatch } from "./watch.ts";
 
 /** A supervisor with the helpers of MIT's 6.5840 lab, which inject faults and check the cluster's behaviour. */
 export type Cluster = Supervisor & LabHelpers;
 
 /** The result of `spawnCluster<Class>`. Without a class, calls accept and return any value. */
-export type ClusterFor<Class> =
-  Class extends MachineClass<infer Machine>
-    ? SupervisorOf<Machine> & Omit<LabHelpers, "one" | "begin"> & Pick<TestClusterOf<Machine>, "one" | "begin">
-    : Cluster;
+export type ClusterFor<Class> = [InstanceOf<Class>] extends [never]
+  ? Cluster
+  : SupervisorOf<InstanceOf<Class>> & Pick<TestClusterOf<InstanceOf<Class>>, keyof LabHelpers>;
 
 /** The options of `Supervisor.start`, except `directory`: the cluster uses a temporary one. */
-export interface ClusterOptions extends Omit<SupervisorOptions, "directory" | "trace"> {
+export interface ClusterOptions<Options = AnyOptions> extends Omit<SupervisorOptions<Options>, "directory" | "trace"> {
   /** What the peers trace. It cannot be false, because the helpers track what the peers apply. Default: "applied". */
   readonly trace?: Exclude<Trace, false> | undefined;
   /**
@@ -33,10 +33,11 @@ export interface ClusterOptions extends Omit<SupervisorOptions, "directory" | "t
  * it, unless the option `restart` is set. Heartbeats continue while the cluster is idle, unless `quiesce` is true.
  * `stop()` deletes the cluster's directory.
  *
- * @typeParam Class the class of the state machine, as in `spawnCluster<typeof Locks>`, which types the calls.
+ * @typeParam Class the class of the state machine, as in `spawnCluster<typeof Locks>`, which types the calls and
+ * the constructor's options.
  * @throws RaftError as `Supervisor.start` does, or if a peer fails to start.
  */
-export function spawnCluster<Class = unknown>(options?: ClusterOptions): Promise<ClusterFor<Class>>;
+export function spawnCluster<Class = unknown>(options?: ClusterOptions<OptionsOf<Class>>): Promise<ClusterFor<Class>>;
 export async function spawnCluster(options: ClusterOptions = {}): Promise<Cluster> {
   const { compareResults = true, trace: wanted = "applied", quiesce = false, ...rest } = options;
   checkCompareResults(compareResults, rest);

@@ -1,3 +1,4 @@
+import type { OptionsOf } from "../machine/class-types.ts";
 import type { AnyStateMachine } from "../machine/state-machine.ts";
 import { installGlobals } from "./globals/install.ts";
 import type { SimulatedCluster, SimulatedClusterOptions } from "./simulated-cluster.ts";
@@ -14,12 +15,14 @@ installGlobals();
  * deadline that can never succeed rejects after a few seconds of real time, as if it had timed out.
  *
  * @typeParam Machine inferred if `machine` is a class. With a module, write `simulateCluster<typeof Locks>`.
+ * @typeParam Options the argument of its constructor, which follows from the class.
  * @throws RaftError `ERR_INVALID_OPTION`, also for an invalid `FLOTILLA_SEED`; `ERR_MACHINE_MODULE` if the state machine
  * cannot be loaded or constructed.
  */
-export async function simulateCluster<Machine extends AnyStateMachine | MachineClass = AnyStateMachine>(
-  options: SimulatedClusterOptions<Machine> = {},
-): Promise<SimulatedCluster<MachineOf<Machine>>> {
+export async function simulateCluster<
+  Machine extends AnyStateMachine | MachineClass = AnyStateMachine,
+  Options = OptionsOf<Machine>,
+>(options: SimulatedClusterOptions<Machine, Options> = {}): Promise<SimulatedCluster<MachineOf<Machine>>> {
   const { startCluster } = await import("./virtual/cluster.ts");
   return (await startCluster(options as SimulatedClusterOptions)) as SimulatedCluster<MachineOf<Machine>>;
 }

@@ -1,3 +1,4 @@
+import type { Known, OptionsOf } from "../machine/class-types.ts";
 import type { AnyStateMachine } from "../machine/state-machine.ts";
 import type { ClusterOptions } from "./cluster.ts";
 import type { MachineClass, MachineOf, TestClusterOf } from "./test-cluster.ts";
@@ -5,17 +6,25 @@ import type { MachineClass, MachineOf, TestClusterOf } from "./test-cluster.ts";
 /**
  * The options of `spawnCluster`, so that one object can serve both. Those that need threads or files are refused:
  * `archive`, `attach`, `record`, `repair`, `scrub`, `stuckMs`, `verify`, and `durability: "disk"`.
+ * @typeParam Options the argument of the state machine's constructor, which is inferred if `module` is a class.
  */
-export interface SimulatedClusterOptions<Machine extends AnyStateMachine | MachineClass = AnyStateMachine>
-  extends Omit<ClusterOptions, "machine" | "seed"> {
+export interface SimulatedClusterOptions<
+  Machine extends AnyStateMachine | MachineClass = AnyStateMachine,
+  Options = OptionsOf<Machine>,
+> extends Omit<ClusterOptions, "machine" | "seed"> {
   /**
    * The state machine: its class, or its module as for `spawnCluster`. `{ module, options }` takes either, and gives each
    * instance a copy of the options. Default: the key-value map.
    */
   readonly machine?:
     | MachineClass<MachineOf<Machine>>
-    | { readonly module: MachineClass<MachineOf<Machine>>; readonly options?: unknown }
-    | ClusterOptions["machine"];
+    | {
+        readonly module: MachineClass<MachineOf<Machine>, Options> | URL | string;
+        readonly options?: NoInfer<Options | Known<Options>> | undefined;
+      }
+    | URL
+    | string
+    | undefined;
   /**
    * An integer that determines the whole run, if the test awaits nothing but the cluster. Default: the environment
    * variable `FLOTILLA_SEED`, or else random.

@@ -1,12 +1,13 @@
-import type { SessionOf, Supervisor } from "../actors/supervisor.ts";
-import type { Proposed, ProposeOptions, QueryOptions } from "../client/call-options.ts";
-import type { SessionOptions } from "../client/session-options.ts";
-import type { AnswerOf, AnyStateMachine, CommandOf, QueryOf, ResultOf } from "../machine/state-machine.ts";
+import type { PeerOf } from "../actors/peer-handle.ts";
+import type { SupervisorOf } from "../actors/supervisor.ts";
+import type { AnyStateMachine, CommandOf } from "../machine/state-machine.ts";
 import type { PeerId } from "../raft/message.ts";
 import type { Began, LabHelpers } from "./lab-helpers.ts";
 
 /** The class of a state machine, in memory or durable. */
-export type MachineClass<Machine extends AnyStateMachine = AnyStateMachine> = new (options: never) => Machine;
+export type MachineClass<Machine extends AnyStateMachine = AnyStateMachine, Options = never> = new (
+  options: Options,
+) => Machine;
 
 /** The state machine that a type argument names, which is either its class or the machine itself. */
 export type MachineOf<Machine extends AnyStateMachine | MachineClass> =
@@ -24,19 +25,26 @@ export type TestCluster<Machine extends AnyStateMachine | MachineClass = AnyStat
   : TestClusterOf<Extract<Machine, AnyStateMachine>>;
 
 /** The members of a {@link TestCluster}, typed by a state machine. */
-export interface TestClusterOf<Machine extends AnyStateMachine>
+export interface TestClusterOf<Machine>
   extends LabHelpers,
     AsyncDisposable,
     Pick<
-      Supervisor,
-      "cluster" | "peers" | "peer" | "leader" | "faults" | "counters" | "events" | "metrics" | "snapshot"
+      SupervisorOf<Machine>,
+      | "propose"
+      | "query"
+      | "session"
+      | "cluster"
+      | "peers"
+      | "peer"
+      | "leader"
+      | "faults"
+      | "counters"
+      | "events"
+      | "metrics"
+      | "snapshot"
     > {
-  /** See `Supervisor.propose`. */
-  propose<Result = ResultOf<Machine>>(command: CommandOf<Machine>, options?: ProposeOptions): Promise<Proposed<Result>>;
-  /** See `Supervisor.query`. */
-  query<Answer = AnswerOf<Machine>>(query: QueryOf<Machine>, options?: QueryOptions): Promise<Answer>;
-  /** See `Supervisor.session`. */
-  session(options?: SessionOptions): SessionOf<Machine>;
+  /** See {@link LabHelpers.checkOneLeader}. */
+  checkOneLeader(): Promise<PeerOf<Machine>>;
   /** See {@link LabHelpers.one}. */
   one(command: CommandOf<Machine>, expectedPeers: number, options?: { readonly retry?: boolean }): Promise<number>;
   /** See {@link LabHelpers.begin}. */

@@ -18,7 +18,7 @@ const NOT_OPTIONS = [
   // Constructors that are private or internal.
   /^(Session|SharedCluster|Supervisor|ObjectHandle|Replicated|ReplicatedShared|LmdbStore|MemoryStore|Etcd|Host)\(/,
   // Interfaces, whose classes are tested or are the user's.
-  /^(Engine|SupervisorOf|SessionOf|ClusterFor|TestCluster|SimulatedCluster|StoreFixture|RecordSink|Model)\./,
+  /^(Engine|SupervisorOf|SharedClusterOf|HostOf|PeerOf|SessionOf|TypedCalls|ClusterFor|TestCluster|SimulatedCluster|StoreFixture|RecordSink|Model)\./,
   // Data. The ranges are also read while a command is applied, whose result must never change.
   /^(KeyValueMap|MemoryRecord)\.|^(StateReader|MemoryDisk|MachineTable|FrozenTable)\.\w+\(range\)/,
   /\((info|timer|source|configuration|stored|message|completion|model)\)/,

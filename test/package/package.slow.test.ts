@@ -136,6 +136,12 @@ describe("the package", { timeout: LONG_MS }, () => {
     expect(shipped.sort()).toEqual(reached.sort());
   });
 
+  test("types the calls and the options by a state machine's class", async () => {
+    await cp(join(ROOT, "test/package/types"), join(project, "types"), { recursive: true });
+    const files = await readdir(join(project, "types"));
+    expect(await compile(files.map((name) => join("types", name)))).toBe("");
+  });
+
   test("runs its examples where they are installed", async () => {
     const examples = "node_modules/flotilla/examples";
     expect(await node("--import", "tsx", `${examples}/counter.ts`)).toContain("the total is 6\n");
