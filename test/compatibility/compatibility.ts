@@ -88,7 +88,8 @@ export class Compatibility {
   }
 
   #boundOf(type: Type): Type {
-    if ((type.flags & DEPENDENT) === 0) return type;
+    const cases = type.isUnionType() ? type.getTypes() : [type];
+    if (cases.every(({ flags }) => (flags & DEPENDENT) === 0)) return type;
     return this.#checker.getBaseConstraintOfType(type) ?? this.#checker.getUnknownType();
   }
 
