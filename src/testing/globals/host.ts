@@ -24,16 +24,3 @@ export function currentHost(): Host | undefined {
   while (host?.hasEnded) host = host.outer;
   return host;
 }
-
-let trackers = 0;
-
-/**
- * Keeps {@link hosts} enabled. The last release disables it, since an `AsyncLocalStorage` slows every promise.
- * @returns the function that releases it. Call it once.
- */
-export function trackHosts(): () => void {
-  trackers++;
-  return () => {
-    if (--trackers === 0) hosts.disable();
-  };
-}

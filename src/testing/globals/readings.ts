@@ -3,7 +3,7 @@ import perfHooks from "node:perf_hooks";
 import { commandTime } from "../../machine/command-clock.ts";
 import { commandRandom, fillFromCommand, uuidOf } from "../../machine/replace-clocks.ts";
 import { BEGIN_MS } from "../simulator/sim-clock.ts";
-import { currentHost, type Host, hosts, trackHosts } from "./host.ts";
+import { currentHost, type Host, hosts } from "./host.ts";
 import { intercept, replace } from "./replace.ts";
 
 /** What code reads from clocks and sources of randomness. Whatever is missing or returns undefined is real. */
@@ -44,7 +44,7 @@ let readings = HOST_READINGS;
 /** Runs code without a host, and with the given readings until it returns. */
 export function withReadings<Result>(given: Readings, code: () => Result): Result {
   replaceReadings();
-  const release = trackHosts();
+  const release = holdVirtualTime();
   const outer = readings;
   readings = given;
   try {
@@ -69,9 +69,8 @@ function drawUuid(): string | undefined {
   return readings.fill?.(bytes) ? uuidOf(bytes) : undefined;
 }
 
-/** Replaces the functions that {@link Readings} stand for. */
+/** Replaces the functions that {@link Readings} stand for, except the class `Date`; see {@link holdVirtualTime}. */
 export function replaceReadings(): void {
-  replaceDate();
   replace(Date, () => readings.wall(), { now: itself });
   // A test environment may have a `performance` of its own.
   for (const owner of [perfHooks.performance, performance]) replace(owner, () => readings.now?.(), { now: itself });
@@ -84,13 +83,38 @@ export function replaceReadings(): void {
   });
 }
 
-/** The replacement of each class `Date`. Fake timers have their own class, and may put back the original. */
-const virtualDates = new WeakMap<DateConstructor, DateConstructor>();
+let holds = 0;
+/** Each undoes one replacement of `Date`. There are several if fake timers came or went during a hold. */
+const undos: (() => void)[] = [];
 
 /**
- * The replacement is permanent, since a subclass or a copy of the constructor keeps the class that was global when it was
- * made. A date's `constructor` stays the global class, with which libraries compare it.
+ * Replaces the class `Date` until all holds are released. Other code could notice it if this or the tracking of hosts stayed:
+ * libraries keep tables by constructor, and an `AsyncLocalStorage` slows every promise.
+ * @returns the function that releases the hold. Call it once.
  */
+export function holdVirtualTime(): () => void {
+  holds++;
+  replaceDate();
+  return () => {
+    if (--holds > 0) return;
+    for (const undo of undos.splice(0).reverse()) undo();
+    hosts.disable();
+  };
+}
+
+/** Loads a module while `Date` is replaced, so that its subclasses and copies of `Date` can show virtual time later. */
+export async function withVirtualDate<Loaded>(load: () => Promise<Loaded>): Promise<Loaded> {
+  const release = holdVirtualTime();
+  try {
+    return await load();
+  } finally {
+    release();
+  }
+}
+
+/** The replacement of each class `Date`. It is reused, since a copy from an earlier hold is compared with it. */
+const virtualDates = new WeakMap<DateConstructor, DateConstructor>();
+
 function replaceDate(): void {
   const Real = Date;
   globalThis.Date = virtualDates.get(Real) ?? Real;
@@ -104,6 +128,14 @@ function replaceDate(): void {
       return Reflect.construct(Real, time === undefined ? args : [time], Class);
     },
   });
-  virtualDates.set(Real, Date);
-  if (Real.prototype.constructor === Real) Real.prototype.constructor = Date;
+  const Virtual = Date;
+  if (Virtual === Real) return;
+  virtualDates.set(Real, Virtual);
+  if (Real.prototype.constructor === Real) Real.prototype.constructor = Virtual;
+  undos.push(() => {
+    // Fake timers that have replaced it will put it back.
+    if (Date !== Virtual) return;
+    globalThis.Date = Real;
+    if (Real.prototype.constructor === Virtual) Real.prototype.constructor = Real;
+  });
 }

@@ -1,8 +1,9 @@
 import type { AsyncLocalStorage } from "node:async_hooks";
 import { syncBuiltinESMExports } from "node:module";
 import { format } from "node:util";
-import { type Host as AnyHost, hosts as allHosts, trackHosts } from "../globals/host.ts";
+import { type Host as AnyHost, hosts as allHosts } from "../globals/host.ts";
 import { installGlobals } from "../globals/install.ts";
+import { holdVirtualTime } from "../globals/readings.ts";
 import { replace } from "../globals/replace.ts";
 import { interceptRealWork, type RealWork } from "./real-work.ts";
 
@@ -30,7 +31,7 @@ export function installVirtualGlobals(): void {
   if (isInstalled) return;
   isInstalled = true;
   installGlobals();
-  trackHosts();
+  holdVirtualTime();
   replace(process, gradedHost, {
     exit() {
       throw new Error("process.exit() would end the tester too");

@@ -1,8 +1,9 @@
 import { AsyncResource } from "node:async_hooks";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { hashSeed, seededRandom } from "../../base/random.ts";
-import { currentHost, hosts, trackHosts } from "../globals/host.ts";
+import { currentHost, hosts } from "../globals/host.ts";
 import { installGlobals } from "../globals/install.ts";
+import { holdVirtualTime } from "../globals/readings.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
 /** The resolution of `performance.now`. With a power of two, a sleep of 100 ms measures exactly 100. */
@@ -34,7 +35,7 @@ export class ClockRuns {
     if (typeof code !== "function") throw invalidOption("code", "a function, such as async () => { ... }", code);
     this.#check();
     installGlobals();
-    const release = trackHosts();
+    const release = holdVirtualTime();
     const timers = new Set<() => void>();
     let fail: (error: unknown) => void;
     const host = {

@@ -1,3 +1,4 @@
+import { withVirtualDate } from "../globals/readings.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { isObject } from "../../base/is-object.ts";
 import { KeyValueMap } from "../../kv/map/key-value.ts";
@@ -59,7 +60,7 @@ export async function settingsOf(given: SimulatedClusterOptions): Promise<Cluste
     isCustom: module !== undefined,
   };
   if (module === undefined) return { ...settings, createMachine: () => new KeyValueMap() };
-  const Machine = isClass ? (spec.module as StateMachineClass) : await importDefaultClass(module, []);
+  const Machine = isClass ? (spec.module as StateMachineClass) : await importDefaultClass(module, [], withVirtualDate);
   const name = isClass ? `the class ${Machine.name || "without a name"}` : module;
   return { ...settings, createMachine: await factoryOf(Machine, name, argument, [], structuredClone) };
 }

@@ -5,7 +5,7 @@ import { readFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { setInterval as every, scheduler, setTimeout as sleep } from "node:timers/promises";
-import { promisify } from "node:util";
+import { promisify, types } from "node:util";
 import { runInNewContext } from "node:vm";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { History, simulateCluster } from "../../../src/testing/index.ts";
@@ -205,37 +205,39 @@ describe("a subclass or copy of a clock", () => {
     const Constructor = new Date().constructor as DateConstructor;
     return () => [...[Stamp, Later, Copy, Constructor].map((Class) => new Class().getTime()), Stamp.now(), now()];
   }
-  const fromImport = copyClocks();
   const monotonic = performance.now.bind(performance);
 
-  test("has virtual time within a run and real time outside, whenever it was made", async () => {
+  test("from any run has virtual time within a run, and real time outside", async () => {
     await using cluster = await simulateCluster();
     const { run, now } = cluster.clock;
     const fromEarlierRun = await run(copyClocks);
     await run(() => {
-      expect(new Set([fromImport, fromEarlierRun, copyClocks()].flatMap((read) => read()))).toEqual(new Set([now()]));
+      expect(new Set([fromEarlierRun, copyClocks()].flatMap((read) => read()))).toEqual(new Set([now()]));
       expect(monotonic()).toBe(performance.now());
     });
-    const [before, times, after] = [wallNow(), [...fromImport(), ...fromEarlierRun()], wallNow()];
+    const [before, times, after] = [wallNow(), fromEarlierRun(), wallNow()];
     expect(times.filter((time) => time < before || time > after)).toEqual([]);
   });
 
-  test("has the command's time within apply", async () => {
-    await using cluster = await simulateCluster({
-      machine: diceWith(() => [...fromImport(), monotonic(), Date.now()]),
-    });
+  test("from a state machine's module has the command's time within apply", async () => {
+    const source = `const read = (${copyClocks})();
+      export default class {
+        apply = (_, { time }) => [time, ...read()];
+        query() {}
+        snapshot = () => new Uint8Array();
+        restore() {}
+      }`;
+    await using cluster = await simulateCluster({ machine: `data:text/javascript,${encodeURIComponent(source)}` });
     const { result } = await cluster.propose(null);
     expect(new Set(result as number[]).size).toBe(1);
+    expect(types.isProxy(Date)).toBe(false);
   });
+});
 
-  test("leaves one class Date, which libraries use as a key, also if fake timers put back the original", async () => {
-    const Key = Date;
-    await using cluster = await simulateCluster();
-    vi.setSystemTime(0);
-    vi.useRealTimers();
-    const keys = () => new Set([Key, Date, new Date().constructor]).size;
-    expect([await cluster.clock.run(keys), keys()]).toEqual([1, 1]);
-  });
+test("outside a run, Date is the real class, which libraries use as a key", async () => {
+  await using cluster = await simulateCluster();
+  await Promise.all([1, 2].map((ms) => cluster.clock.run(() => sleep(ms))));
+  expect([types.isProxy(Date), types.isProxy(new Date().constructor)]).toEqual([false, false]);
 });
 
 describe.each([
