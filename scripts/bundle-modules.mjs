@@ -72,7 +72,10 @@ const storeSide = [...peer, ...objectStore, ...etcdMachine, ...reader, ...replic
  * of its modules, so a bundle imports only earlier ones.
  */
 const BUNDLES = {
-  base: [...loadedBy("base/runtime"), ...shared(raft, supervisor, cluster, reader, objectStore, runner, etcdMachine)],
+  base: [
+    ...loadedBy("base/runtime", "base/is-object"),
+    ...shared(raft, supervisor, cluster, reader, objectStore, runner, etcdMachine),
+  ],
   raft,
   common: shared(storeSide, supervisor),
   // The supervisor's thread encodes no command, and starts about 5 ms sooner without these 110 kB.

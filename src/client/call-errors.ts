@@ -1,9 +1,7 @@
 import { RaftError, type RaftErrorCode, type RaftErrorInfo } from "../base/errors.ts";
 import { withoutStack } from "../base/without-stack.ts";
-import type { Thrown } from "../machine/apply.ts";
-import { decode } from "../machine/codec.ts";
 import type { PeerId } from "../raft/message.ts";
-import type { Call, CallOptions } from "./call.ts";
+import type { Call } from "./call.ts";
 import type { StallCause } from "./stall-cause.ts";
 
 /** Creates the error of a call, without a stack: thousands of calls may fail at once. */
@@ -86,23 +84,6 @@ export function verdict(isIndeterminate: boolean, cause: RaftError): RaftError {
 function unknownOutcome(cause: RaftError, suffix: string): RaftError {
   const message = `${cause.message}; the command was sent and may or may not be applied${suffix}`;
   return callError("ERR_UNKNOWN_OUTCOME", message, { outcome: "unknown", cause });
-}
-
-/** The error of a call for which the state machine threw. A command counts as applied then. */
-export function machineThrew(kind: CallOptions["kind"], threw: Thrown): RaftError {
-  if (threw.refusal !== undefined) {
-    const { code, outcome } = threw.refusal;
-    return callError(code, threw.message, { outcome });
-  }
-  const cause = withoutStack(() => new Error(threw.message));
-  cause.name = threw.name;
-  if (threw.stack !== undefined) cause.stack = threw.stack;
-  if (threw.fields !== undefined) Object.assign(cause, decode(threw.fields));
-  const outcome = kind === "propose" ? "applied" : "not-applied";
-  return callError("ERR_MACHINE_THREW", `the state machine threw ${threw.name}: ${threw.message}`, {
-    outcome,
-    cause,
-  });
 }
 
 /**

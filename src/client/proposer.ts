@@ -9,19 +9,11 @@ import { wholeOf } from "../raft/entry.ts";
 import type { PeerId } from "../raft/message.ts";
 import { Alarm } from "./alarm.ts";
 import type { Call, CallOptions } from "./call.ts";
-import {
-  abandoned,
-  aborted,
-  callError,
-  machineThrew,
-  peerEnded,
-  suspected,
-  timedOut,
-  withUnknownOutcome,
-} from "./call-errors.ts";
+import { abandoned, aborted, callError, peerEnded, suspected, timedOut, withUnknownOutcome } from "./call-errors.ts";
 import { invalidTimeout } from "./call-options.ts";
 import { Channel, type ChannelOwner, type PeerReport, type Port } from "./channel.ts";
 import { type Leader, Leaders } from "./leaders.ts";
+import { machineThrew } from "./machine-threw.ts";
 import { PendingCalls } from "./pending-calls.ts";
 import { Sleepers } from "./sleepers.ts";
 import type { StallCause } from "./stall-cause.ts";

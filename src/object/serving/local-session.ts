@@ -1,8 +1,8 @@
 import { forgetAbort, whenAborted } from "../../base/abort.ts";
 import { deferred } from "../../base/deferred.ts";
 import { RaftError } from "../../base/errors.ts";
-import { machineThrew } from "../../client/call-errors.ts";
 import { invalidFreshness, invalidTimeout, type Proposed, type QueryOptions } from "../../client/call-options.ts";
+import { machineThrew } from "../../client/machine-threw.ts";
 import { type Applied, answerQuery, applyCommand } from "../../machine/apply.ts";
 import { decode, decodeResults, encode, encodeResults } from "../../machine/codec.ts";
 import type { StateMachine } from "../../machine/state-machine.ts";

@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { machineThrew } from "../../../src/client/call-errors.ts";
+import { machineThrew } from "../../../src/client/machine-threw.ts";
 import type { Thrown } from "../../../src/machine/apply.ts";
 import { packOpenSession, packSessionCommand, Sessions } from "../../../src/machine/sessions.ts";
 import { StoreClient } from "../../../src/object/executor/store-client.ts";
