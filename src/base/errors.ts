@@ -121,7 +121,8 @@ export interface KeyProblem {
  *
  * The error of a call that fails after it was sent, or that exceeds `maxPendingBytes`, has no stack trace: capturing
  * one would take longer than the rest of the call. The exception is `ERR_MACHINE_THREW`, whose stack shows the async
- * functions that await the call. Its `cause` has the stack within the state machine.
+ * functions that await the call. Its `cause` has the stack within the state machine, and the plain fields of what that
+ * threw, such as `code`.
  */
 export class RaftError extends Error {
   override readonly name = "RaftError";

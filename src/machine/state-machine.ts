@@ -46,8 +46,8 @@ export interface StateMachine<Command = unknown, Result = unknown, Query = unkno
   /**
    * Applies a command and returns its result. It must be synchronous: a promise is reported as an error.
    *
-   * An error that it throws is the command's result too, on every peer. Changes made before the throw stay, so check
-   * everything before the first change.
+   * An error that it throws is the command's result too, on every peer. The caller finds its `code` and its other plain
+   * fields in `cause`. Changes made before the throw stay, so check everything before the first change.
    *
    * The peer encodes the result later, when it may have applied further commands. So return a copy of any part of the
    * state that they could change. A result may hold the same values as a command.
@@ -77,14 +77,20 @@ export interface StateMachine<Command = unknown, Result = unknown, Query = unkno
    */
   prepareQuery?(query: Query): Iterator<unknown> | undefined;
   /**
-   * Returns the whole state as bytes, or as an iterable of chunks. The peer reads the chunks later, while it applies
-   * further commands, so the iterable must be a frozen view of the state.
+   * Returns the whole state as bytes, or as an iterable of chunks. It must be synchronous.
+   *
+   * The peer copies bytes, and an array of them, at once, so they may be the live state. Of a generator it reads the first
+   * chunk at once, and the others while it applies further commands. So a generator must read from a frozen view of the
+   * state. It may reuse one buffer for its chunks.
    */
   snapshot(): Uint8Array | Iterable<Uint8Array>;
   /**
    * Replaces the whole state with that of a snapshot. The bytes are those of `snapshot`, but may be split into
    * different chunks. Build the new state first and assign it at the end, so that a throw changes nothing. The machine
    * may keep the chunks.
+   *
+   * It must have finished when it returns: a pending promise is an error.
+   * @param chunks can be read once. A second pass throws.
    */
   restore(chunks: Iterable<Uint8Array>): void;
   /**
@@ -103,11 +109,11 @@ export interface StateMachine<Command = unknown, Result = unknown, Query = unkno
  * throw for that snapshot too.
  */
 export interface Restoration {
-  /** Adds the next chunk of the snapshot, which the machine may keep. It must be synchronous. */
+  /** Adds the next chunk of the snapshot, which the machine may keep. A pending promise is an error. */
   add(chunk: Uint8Array): void;
   /**
    * Replaces the machine's state with the new one. The peer calls this after the last chunk. A throw must change
-   * nothing.
+   * nothing. A pending promise is an error.
    */
   finish(): void;
 }
@@ -122,7 +128,7 @@ export interface StateReader {
   /**
    * Iterates over keys and values in order. If a command writes while it iterates, it sees the writes to the keys that
    * it has not reached yet.
-   * @param range the keys to read. Default: all. Unknown properties are ignored, so a misspelt one widens the range.
+   * @param range the keys to read. Default: all. Unknown properties are ignored, with a warning.
    */
   entries(range?: StateRange): Iterable<readonly [key: string, value: unknown]>;
 }
@@ -196,6 +202,7 @@ export interface DurableStateMachine<Command = unknown, Result = unknown, Query 
   /**
    * Notifies the machine that its state is now the one after log entry `index`. The peer calls it on startup, when a
    * leader's snapshot has replaced the state, and after a migration at a log entry. Create the machine's in-memory data here, such as a cache.
+   * The peer does not wait for a promise, and warns of one.
    */
   opened?(state: StateReader, index: number): void;
 }

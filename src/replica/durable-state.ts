@@ -6,7 +6,7 @@ import { mergeChanges } from "../base/sorted-records.ts";
 import { warnOnce } from "../base/warn-once.ts";
 import { decodeWithin, pack, packTransient } from "../machine/codec.ts";
 import { type Entry, migrationEntry, resetReadings, runAt } from "../machine/command-clock.ts";
-import { checkDeclarations, checkRange, contractWarning } from "../machine/contract/declarations.ts";
+import { checkDeclarations, checkRange, contractWarning, storedVersionOf } from "../machine/contract/declarations.ts";
 import { isThenable, refusePromise } from "../machine/contract/promises.ts";
 import { KindCheck } from "../machine/contract/snapshots.ts";
 import { MARK, recordsUnder, SESSION, STATE, stateRecords } from "../machine/durable-content.ts";
@@ -51,7 +51,7 @@ export class DurableState {
   constructor(machine: DurableStateMachine, table: GradualTable) {
     this.declaration = declarationOf(machine);
     this.#machine = machine;
-    this.version = machine.version ?? 0;
+    this.version = storedVersionOf(machine);
     this.#table = table;
     this.#overlay = new Overlay(
       {

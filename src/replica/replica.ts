@@ -13,7 +13,7 @@ import {
 } from "../machine/apply.ts";
 import { decode, decodeWithin } from "../machine/codec.ts";
 import { type Entry, watchSteps } from "../machine/command-clock.ts";
-import { checkDeclarations } from "../machine/contract/declarations.ts";
+import { checkDeclarations, storedVersionOf } from "../machine/contract/declarations.ts";
 import { beginRestoration, NO_SWITCH, restoreSnapshot, takeSnapshot } from "../machine/contract/snapshots.ts";
 import {
   acceptsEncoded,
@@ -109,11 +109,11 @@ export class Replica {
   ) {
     this.declaration = machine instanceof DurableState ? machine.declaration : declarationOf(machine);
     this.#versions = log && new VersionTracker(log);
-    this.#stateVersion = machine.version ?? 0;
+    this.version = storedVersionOf(machine);
+    this.#stateVersion = this.version;
     this.#id = id;
     this.warn = warn;
     this.#machine = machine;
-    this.version = machine.version ?? 0;
     this.#durable = machine instanceof DurableState ? machine : undefined;
     this.#encoded = acceptsEncoded(machine) ? machine : undefined;
     this.#gradual = restoresGradually(machine) ? machine : undefined;

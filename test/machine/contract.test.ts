@@ -1,7 +1,7 @@
 // @ts-nocheck: these machines break their interface on purpose.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { describe, expect, it } from "vitest";
-import { machineThrew } from "../../src/client/call-errors.ts";
+import { machineThrew } from "../../src/client/machine-threw.ts";
 import EtcdMachine from "../../src/etcd/machine.ts";
 import DurableKeyValueMap from "../../src/kv/map/durable-key-value.ts";
 import { KeyValueMap } from "../../src/kv/map/key-value.ts";
@@ -331,6 +331,16 @@ describe("the members of a class", () => {
     ["snapshot() {} static restore() {}", "has no method restore; static restore has no effect"],
   ])("explain a missing method: %s", async (members, message) => {
     expect(await factoryOf(classOf(Object, `apply() {} query() {} ${members}`), "m", undefined, [])).toThrow(message);
+  });
+
+  it.each([
+    [Number.NaN, 0],
+    [() => 3, 0],
+    [2n, 2],
+    [1.5, 1.5],
+    ["1.2.0", "1.2.0"],
+  ])("store the version %s as %s", (version, stored) => {
+    for (const kind of [PLAIN, DURABLE]) expect(replicaOf({ ...kind, version }).replica.applied.version).toBe(stored);
   });
 
   it("may count in a field named version", () => {

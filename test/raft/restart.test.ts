@@ -1,9 +1,26 @@
 import { describe, expect, it } from "vitest";
+import { DEFAULT_LIMITS } from "../../src/raft/options.ts";
+import { Raft } from "../../src/raft/raft.ts";
+import { MemoryDisk, MemoryStore } from "../../src/storage/memory.ts";
 import { Disk } from "./disk.ts";
 import { batch, texts } from "./entries.ts";
 import { appendEntries, elect, Peer } from "./harness.ts";
 
 const THREE = ["a", "b", "c"];
+
+it("reads through a store's own methods, which need their object", () => {
+  const identity = { cluster: "c", peer: "a", store: "s" };
+  const store = MemoryStore.open({ disk: new MemoryDisk(), identity, configuration: { voters: THREE }, born: false });
+  const timing = {
+    heartbeatMs: 20,
+    electionMs: [100, 200],
+    commitNewsMs: 5,
+    snapshotTail: 0,
+    snapshotTailMax: 0,
+  } as const;
+  const raft = new Raft({ id: "a", random: () => 0, ...timing, ...DEFAULT_LIMITS }, store.state, store, 0);
+  expect(raft.log.read(1, 1)).toHaveLength(1);
+});
 
 describe("Figure 2 state that survives a crash", () => {
   it("a peer starts as a follower that knows no leader, with the configuration committed", () => {

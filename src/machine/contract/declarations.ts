@@ -42,6 +42,12 @@ export function checkDeclarations(machine: object, warn: Warn): void {
   for (const problem of problems) if (problem !== undefined) warn(contractWarning(problem));
 }
 
+/** The version that stores record. A value that they cannot hold is converted, or counts as 0. Strings work as they are. */
+export function storedVersionOf({ version = 0 }: { readonly version?: number }): number {
+  if (!["number", "bigint", "function"].includes(typeof version)) return version ?? 0;
+  return Number.isFinite(Number(version)) ? Number(version) : 0;
+}
+
 /** Warns of the parts of a `StateRange` that are ignored. To refuse them would change the results of logged commands. */
 export function checkRange(range: unknown, warn: Warn): void {
   if (typeof range !== "object") {

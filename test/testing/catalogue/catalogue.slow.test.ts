@@ -14,7 +14,7 @@ const MERGE = /does not replace (the whole state|all of it)/;
 const DISAGREEMENT = /beginRestore\(\) disagrees with restore\(\)|The cause is the snapshot/;
 const EARLY = /changes the state before finish\(\)|The cause is the snapshot/;
 
-/** `simulate` and `simulateCluster` find every bug, and name this cause. `spawnCluster` sees only commands' results. */
+/** `simulate` and `simulateCluster` find these bugs, and name this cause. `spawnCluster` sees only commands' results. */
 const CATALOGUE: Record<keyof typeof BUGS, readonly [cause: string | RegExp, onThreads?: "finds" | "misses"]> = {
   "a result from process.hrtime": [NONDETERMINISM, "finds"],
   "an error message from node:crypto": [NONDETERMINISM, "finds"],
@@ -34,6 +34,7 @@ const CATALOGUE: Record<keyof typeof BUGS, readonly [cause: string | RegExp, onT
   "a beginRestore that clears the state at once": [EARLY],
   "an applyEncoded that applies a command and returns undefined": [ENCODED],
   "an applyEncoded with another result": [ENCODED],
+  "an applyEncoded that keeps the log's bytes": [ENCODED],
   "a prepareQuery that changes an answer": ["The cause is prepareQuery"],
   "a query that writes": [QUERY, "finds"],
   "a result that is part of the state": [ALIAS, "misses"],
@@ -102,7 +103,9 @@ describe("simulate", { timeout: 120_000 }, () => {
 describe("simulateCluster", () => {
   const run = (variant: string) => exercised(simulateCluster({ peers: 2, machine: machineOf(variant), seed: 1 }));
 
-  it.each(bugs)("finds $variant", async ({ variant, cause }) => {
+  // Its peers free none of their log's bytes in so short a run.
+  const visible = bugs.filter(({ variant }) => !variant.includes("keeps the log's bytes"));
+  it.each(visible)("finds $variant", async ({ variant, cause }) => {
     expect(await run(variant)).toMatch(cause);
   });
 

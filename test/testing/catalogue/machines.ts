@@ -1,7 +1,7 @@
 import { randomInt } from "node:crypto";
 import { deserialize, serialize } from "node:v8";
 import { brotliCompressSync, brotliDecompressSync, gunzipSync, gzipSync } from "node:zlib";
-import { decodeWithin } from "../../../src/machine/codec.ts";
+import { decodeWithin, pack } from "../../../src/machine/codec.ts";
 import type {
   AnyStateMachine,
   ApplyContext,
@@ -235,6 +235,24 @@ export const BUGS = {
   "an applyEncoded with another result": class extends Tally {
     applyEncoded(bytes: Uint8Array, start: number, end: number) {
       return [this.apply(decodeWithin(bytes, start, end) as string)];
+    }
+  },
+  "an applyEncoded that keeps the log's bytes": class extends Tally {
+    last: Uint8Array = new Uint8Array();
+    override apply(name: string) {
+      return this.#swap(pack(name));
+    }
+    applyEncoded(bytes: Uint8Array, start: number, end: number) {
+      return this.#swap(bytes.subarray(start, end));
+    }
+    override snapshot = () => this.last;
+    override restore(chunks: Iterable<Uint8Array>) {
+      this.last = Buffer.concat([...chunks]);
+    }
+    #swap(command: Uint8Array) {
+      const before = [...this.last];
+      this.last = command;
+      return before;
     }
   },
   "a prepareQuery that changes an answer": class extends Tally {
