@@ -3,12 +3,12 @@
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { parse } from "acorn";
+import { trimDeclarations } from "./trim-declarations.mjs";
 
 const [dist = "dist"] = process.argv.slice(2);
 const { exports } = JSON.parse(readFileSync(new URL("../package.json", import.meta.url), "utf8"));
 const paths = readdirSync(dist, { recursive: true }).map((name) => resolve(dist, name));
 const modules = paths.filter((path) => path.endsWith(".js"));
-const declarations = paths.filter((path) => path.endsWith(".d.ts"));
 
 /** Indents with tabs, as the bundles do, which saves over 100 kB. The text of template literals stays as it is. */
 function withTabs(code) {
@@ -38,24 +38,20 @@ function withoutComments(code) {
   return kept + code.slice(from);
 }
 
-/** The files of the package that a file imports, with the given extension. */
-function importsOf(file, extension) {
+/** The files of the package that a file imports. */
+function importsOf(file) {
   const specifiers = readFileSync(file, "utf8").matchAll(/\b(?:from |import |import\()["'](\.[^"']*)\.[jt]s["']/g);
-  return [...specifiers].map(([, path]) => resolve(dirname(file), path + extension));
+  return [...specifiers].map(([, path]) => resolve(dirname(file), `${path}.js`));
 }
 
 for (const file of modules) writeFileSync(file, withTabs(withoutComments(readFileSync(file, "utf8"))));
 
-const imported = new Set(modules.flatMap((file) => importsOf(file, ".js")));
+const imported = new Set(modules.flatMap(importsOf));
 for (const file of modules) {
   if (!imported.has(file) && readFileSync(file, "utf8").trim() === "export {};") rmSync(file);
 }
 
-// The tests' build has no declarations.
-const entryPoints = declarations.length === 0 ? [] : Object.values(exports);
-const reached = new Set(entryPoints.flatMap(({ types }) => (types ? resolve(dist, "..", types) : [])));
-// The iteration includes what is added during it. An example in a doc comment may import a file that does not exist.
-for (const file of reached) {
-  for (const next of importsOf(file, ".d.ts")) if (declarations.includes(next)) reached.add(next);
-}
-for (const file of declarations) if (!reached.has(file)) rmSync(file);
+trimDeclarations(
+  dist,
+  Object.values(exports).flatMap(({ types }) => (types ? resolve(dist, "..", types) : [])),
+);
