@@ -7,7 +7,9 @@ import type { Engine } from "../client/engine.ts";
 import type { PurgeStep } from "../client/purge.ts";
 import { Restarts } from "../client/restarts.ts";
 import type { StallCause } from "../client/stall-cause.ts";
+import type { TypedCalls } from "../client/typed-calls.ts";
 import { checkHome } from "../home.ts";
+import type { InstanceOf, OptionsOf } from "../machine/class-types.ts";
 import type { ClusterCondition } from "../monitoring/cluster-condition.ts";
 import { type EventData, eventOf } from "../monitoring/cluster-event.ts";
 import { logText, logWarning } from "../monitoring/logger.ts";
@@ -44,7 +46,9 @@ export class Host extends BaseEngine implements Engine {
    * @throws RaftError `ERR_INVALID_OPTION`, also if the prefix holds something else; `ERR_MACHINE_MODULE` if the state
    * machine cannot be loaded, is older than the log's, or is of another kind; `ERR_MACHINE_THREW` if it cannot load the
    * state; `ERR_TIMEOUT` if no member of etcd responds. Nothing is left running after a failure.
+   * @typeParam Class the state machine's class, as for `Supervisor.start`.
    */
+  static start<Class = unknown>(options: HostOptions<OptionsOf<Class>>): Promise<HostFor<Class>>;
   static start(options: HostOptions): Promise<Host> {
     return Host.tryStart(options, () => false);
   }
@@ -144,3 +148,13 @@ export class Host extends BaseEngine implements Engine {
     this.#client.stop(reason).catch(() => {});
   }
 }
+
+/** A host whose commands, queries and results are typed by a state machine. */
+export interface HostOf<Machine> extends Host {
+  propose: TypedCalls<Machine>["propose"];
+  query: TypedCalls<Machine>["query"];
+  session: TypedCalls<Machine>["session"];
+}
+
+/** The result of `Host.start<Class>`. Without a class, calls accept and return any value. */
+export type HostFor<Class> = [InstanceOf<Class>] extends [never] ? Host : HostOf<InstanceOf<Class>>;

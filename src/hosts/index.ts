@@ -2,7 +2,7 @@
 
 import { checkRuntime } from "../base/runtime.ts";
 
-export { Host } from "./host.ts";
+export { Host, type HostOf } from "./host.ts";
 export { type MoveFromEtcdOptions, type MoveResult, moveFromEtcd, moveToEtcd } from "./move.ts";
 export type { EtcdOptions, HostOptions } from "./options.ts";
 export type { EtcdCredentials } from "./settings.ts";

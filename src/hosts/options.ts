@@ -2,6 +2,7 @@ import { hostname } from "node:os";
 import * as v from "valibot";
 import { RaftError } from "../base/errors.ts";
 import { invalidOption } from "../base/invalid-option.ts";
+import type { AnyOptions } from "../machine/class-types.ts";
 import { numberThat, optionsObject, parseStrictly } from "../options/parse-strictly.ts";
 import { optionsSchema } from "../options/schema.ts";
 import { pendingBytesOf, type SupervisorOptions } from "../options/supervisor-options.ts";
@@ -35,9 +36,9 @@ export interface EtcdOptions {
 }
 
 /** The options of {@link Host.start}. */
-export interface HostOptions
+export interface HostOptions<Options = AnyOptions>
   extends Pick<
-    SupervisorOptions,
+    SupervisorOptions<Options>,
     "machine" | "restart" | "maxCommandBytes" | "maxPendingBytes" | "stuckMs" | "logger"
   > {
   readonly etcd: EtcdOptions;
