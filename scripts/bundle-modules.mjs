@@ -79,7 +79,7 @@ const BUNDLES = {
   raft,
   common: shared(storeSide, supervisor),
   // The supervisor's thread encodes no command, and starts about 5 ms sooner without these 110 kB.
-  codec: shared(storeSide, cluster),
+  codec: [...shared(storeSide, cluster), ...loadedBy("machine/versions")],
   storage: [...loadedBy("storage/lmdb"), ...shared(reader, peer, main, hosts, etcd)],
   machine: shared(peer, main, objectStore, runner, etcdMachine, replica),
   tracing: shared(peer, testing, recording),
