@@ -150,7 +150,7 @@ function refuseOlder(version: number, former: readonly string[], code: Code): vo
   throw new RaftError(
     "ERR_MACHINE_MODULE",
     `a newer version of the state machine has taken over in etcd: it has version ${version}, but this is version ` +
-      `${code.version}. To go back to this code, raise its version`,
+      `${code.version}. To go back to this code, raise its version, and make it read or migrate the state of version ${version}`,
   );
 }
 

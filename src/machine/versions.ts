@@ -1,6 +1,7 @@
 import { inspect } from "node:util";
 import { RaftError } from "../base/errors.ts";
 import { type Batch, type ByteRange, EntryKind, EntryReader } from "../raft/entry.ts";
+import { contractWarning, problemOf } from "./contract/declarations.ts";
 import { SESSION_HEADER_BYTES } from "./sessions.ts";
 import type { AnyStateMachine } from "./state-machine.ts";
 
@@ -30,7 +31,7 @@ export interface Declaration {
   readonly canMigrate: boolean;
 }
 
-/** @throws RaftError `ERR_MACHINE_MODULE` if `appliesSince` is not a whole number from 0 to the machine's version. */
+/** @throws RaftError `ERR_MACHINE_MODULE` if `appliesSince` is invalid, or comes with a static or misspelt `migrate`. */
 export function declarationOf(machine: AnyStateMachine): Declaration {
   // Any other value of `version` only gets a warning.
   const version = Number.isFinite(Number(machine.version)) ? Number(machine.version) : 0;
@@ -41,6 +42,9 @@ export function declarationOf(machine: AnyStateMachine): Declaration {
     throw new RaftError("ERR_MACHINE_MODULE", message);
   }
   const isDurable = "durable" in machine && machine.durable === true;
+  // With `appliesSince`, a state may keep its format, so a `migrate` that is never called would be skipped for good.
+  const problem = isDurable && appliesSince !== undefined ? problemOf(machine, "migrate") : undefined;
+  if (problem !== undefined) throw contractWarning(problem);
   return { version, appliesSince, isDurable, canMigrate: isDurable && typeof machine.migrate === "function" };
 }
 

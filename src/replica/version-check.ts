@@ -41,11 +41,14 @@ export function checkVersions(machine: Declaration, stores: readonly StoredVersi
   const replayed = stores.flatMap((store) => replayedFrom(store, stores, previous));
   if (appliesSince === undefined) return { previous, warning: warnOfOthers(version, replayed) };
   for (const store of stores) checkState(machine, store);
-  for (const commands of replayed.toSorted((one, other) => other.version - one.version)) {
+  // The advice must name the newest version that is too new, or else the oldest.
+  const rank = (commands: Replayed) => (commands.version > version ? -commands.version : commands.version);
+  for (const commands of replayed.toSorted((one, other) => rank(one) - rank(other))) {
     const refusal = refuseCommands(machine, commands.version, commands.store, commands.store.state?.version);
     if (refusal !== undefined) throw new RaftError("ERR_MACHINE_MODULE", `${refusal}. Nothing was changed`);
   }
-  const isGuess = recorded.length === 0 && replayed.some(({ isAssumed }) => isAssumed);
+  const hasEvidence = stores.some(({ state }) => state !== undefined && state.commandVersion === undefined);
+  const isGuess = !hasEvidence && replayed.some(({ isAssumed }) => isAssumed);
   return { previous, warning: isGuess ? guessed(previous) : undefined };
 }
 
@@ -84,7 +87,8 @@ function checkState(
   const problem = `the state of ${name} was written by version ${state.version} of the state machine, this is ${version}`;
   const refusal = (advice: string) => new RaftError("ERR_MACHINE_MODULE", `${problem}: ${advice}. Nothing was changed`);
   if (state.version > version) throw refusal("run the state machine and the release that wrote it, or a later one");
-  if (isDurable && !canMigrate && state.version < appliesSince) throw refusal("add a migrate method");
+  if (isDurable && !canMigrate && state.version < appliesSince)
+    throw refusal("add a migrate method, which may be empty if the format is unchanged");
 }
 
 /** The version of the last code that is known to have run on a store. */
@@ -137,6 +141,6 @@ function guessed(version: number): RaftError {
   return new RaftError(
     "ERR_MACHINE_MODULE",
     "the log has commands from a release of flotilla that did not record the state machine's version, and there is no " +
-      `snapshot that shows it. From now on they count as version ${version}, which is the machine's appliesSince`,
+      `snapshot that shows it. From now on they count as version ${version}`,
   );
 }

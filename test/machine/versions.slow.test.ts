@@ -66,11 +66,26 @@ describe("with appliesSince", () => {
     expect(message).toMatch(/commands of version 2 .* this is version 1\. Run version 2/);
   });
 
+  test("a refusal names the oldest version, so that its advice works", async () => {
+    const directory = await killedAfter({ version: 1 }, [100], ONE);
+    const second = await deploy(directory, { version: 2, appliesSince: 1 }, ONE);
+    await pay(second, 100);
+    await second.stop();
+    const { message } = await raftError(deploy(directory, { version: 3, appliesSince: 3 }, ONE));
+    expect(message).toMatch(/set appliesSince = 1/);
+  });
+
+  test("a misspelt migrate is refused, since the state would skip it for good", async () => {
+    const release = { durable: true, version: 2, appliesSince: 1, migration: "misspelt" } as const;
+    expect((await raftError(deploy(temporaryFolder(), release, ONE))).message).toMatch(/did you mean migrate/);
+  });
+
   test("a failed migration fails the start, and the old version and a repaired one go on", async () => {
     const old = { durable: true, version: 1 };
     const directory = await killedAfter(old, [100]);
     const failure = await raftError(deploy(directory, { ...old, version: 2, appliesSince: 1, migration: "failing" }));
     expect(failure.message).toMatch(/migrate its state from version 1 to 2: .*a bug in the migration/);
+    expect((await inspectStore(join(directory, "p1"))).format).toBeLessThan(4);
     const back = await deploy(directory, old);
     await pay(back, 100);
     await kill(back);

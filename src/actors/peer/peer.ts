@@ -56,13 +56,25 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   }
   report({ kind: "opened", incarnation: store.state.incarnation, end: endOfVoter(id, store.state), versions });
   const previous = await control.started;
-  const peer = new RunningPeer({ data, supervisor, control, store, pass, machine, calls, position, record, previous });
-  // Only now, since a start that was refused, or could not load the state, must change nothing.
-  if (versions?.machine.appliesSince !== undefined) {
+  // A start that was refused, or could not load or migrate the state, must leave the store to the previous release.
+  const beforeUp = () => {
+    if (versions?.machine.appliesSince === undefined) return;
     pass();
     opened.requireVersions();
-  }
-  peer.start();
+  };
+  new RunningPeer({
+    data,
+    supervisor,
+    control,
+    store,
+    pass,
+    machine,
+    calls,
+    position,
+    record,
+    previous,
+    beforeUp,
+  }).start();
 }
 
 /** Opens the store, and releases the gate with which this thread was started. */

@@ -67,6 +67,8 @@ interface OpenedPeer {
   readonly record: Recording | undefined;
   /** See `DriverOptions.previousVersion`. */
   readonly previous: number | undefined;
+  /** Called once, when the state is loaded and migrated. */
+  readonly beforeUp: () => void;
 }
 
 /** Connects a driver to the other threads, and runs it in a loop until the supervisor stops it. */
@@ -121,7 +123,7 @@ export class RunningPeer {
     this.#driver.addClient(APP);
     this.#watch();
     this.#reportingFailure(() => this.#driver.iterate());
-    this.#reportUp();
+    this.#reportingFailure(() => this.#reportUp());
     this.#run();
   }
 
@@ -129,6 +131,7 @@ export class RunningPeer {
   #reportUp(): void {
     if (this.#isUp || (this.#opened.data.coldStart && !this.#driver.isMigrated)) return;
     this.#isUp = true;
+    this.#opened.beforeUp();
     this.#report({ kind: "up" });
   }
 

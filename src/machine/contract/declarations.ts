@@ -71,7 +71,7 @@ function kindOf(machine: object): typeof DURABLE {
 }
 
 /** What is wrong with the declaration of a known member: it is static, has a wrong value, or is misspelt. */
-function problemOf(machine: object, member: string): string | undefined {
+export function problemOf(machine: object, member: string): string | undefined {
   const value = memberOf(machine, member);
   const ofClass = memberOf(memberOf(machine, "constructor"), member);
   const isMethod = METHODS.includes(member);
