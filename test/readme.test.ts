@@ -115,7 +115,7 @@ test.each([
   ["guides/lab.md", ["lab-rejoin.ts"]],
   ["guides/page.md", ["live-page.ts"]],
   ["guides/simulating.md", ["simulate.ts"]],
-  ["guides/state-machines.md", ["counter-machine.ts", "ledger-machine.ts"]],
+  ["guides/state-machines.md", ["counter-machine.ts", "ledger-machine.ts", "wallet-machine.ts"]],
   ["guides/tutorial.md", ["tutorial/order.ts", "tutorial/order.test.ts", "tutorial/server.ts"]],
   ["guides/objects.md", ["many-objects.ts"]],
   ["guides/tasks.md", ["tasks.ts"]],
