@@ -12,9 +12,9 @@ test("the tests of kills, attach and the archive are chosen, and so is this one"
   const chosen = testsOfPublished(fileURLToPath(ROOT));
   const expected = [
     "storage/kill.slow",
-    "actors/lost-directory.slow",
+    "directory/lost-directory.slow",
     "actors/attach/careless.slow",
-    "object/many/open.slow",
+    "object/open.slow",
     "archive/clusters.slow",
     "cli/archive",
     "built/published",

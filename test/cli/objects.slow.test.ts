@@ -10,7 +10,7 @@ import { importLines } from "../../src/object/data/import.ts";
 import { startPatient, temporaryFolder } from "../actors/fixtures/cluster.ts";
 import { emptyDirectories } from "../actors/fixtures/directories.ts";
 import { command } from "../built/command.ts";
-import classes, { Account, all } from "../object/many/classes.ts";
+import classes, { Account, all } from "../object/fixtures/classes.ts";
 
 const until = (check: () => unknown) => vi.waitFor(check, { timeout: 60_000, interval: 10 });
 const start = (...args: string[]) => spawn(process.execPath, [command(), "objects", ...args]);

@@ -7,7 +7,7 @@ import { readObjects, type StoredObjects } from "../../src/object/data/stored-ob
 import { ROW_PREFIX } from "../../src/object/store/keys.ts";
 import { temporaryFolder } from "../actors/fixtures/cluster.ts";
 import { unpackAside } from "../compatibility/open-states.ts";
-import { all } from "../object/many/classes.ts";
+import { all } from "../object/fixtures/classes.ts";
 import { exportOf, importOf } from "../object/transfer.ts";
 
 const { signal } = new AbortController();

@@ -5,7 +5,7 @@ import { startEtcd } from "../../src/etcd/index.ts";
 import * as flotilla from "../../src/index.ts";
 import { importLines } from "../../src/object/data/import.ts";
 import { LAYOUT_FORMAT, STORE_FORMAT } from "../../src/object/store/protocol.ts";
-import { all } from "../object/many/classes.ts";
+import { all } from "../object/fixtures/classes.ts";
 import { type Mill, millOf, YEARLY } from "./mill.ts";
 import {
   type CustomerId,

@@ -4,7 +4,7 @@ import { describe, expect, test, vi } from "vitest";
 import { startEtcd } from "../../src/etcd/index.ts";
 import * as flotilla from "../../src/index.ts";
 import { importLines } from "../../src/object/data/import.ts";
-import { all } from "../object/many/classes.ts";
+import { all } from "../object/fixtures/classes.ts";
 import { BEYOND_GAP, unpackAside } from "./open-states.ts";
 import { FAR, KEY, NOTES, partsIn, type Shop, shopOf } from "./shop.ts";
 import { OBJECT_PREFIXES } from "./states.ts";

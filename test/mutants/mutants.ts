@@ -997,7 +997,7 @@ const TASKS: readonly Mutant[] = [
  * - A second RequestVote of the same candidate that gets no vote. That only costs a term.
  *
  * Also left out: a worker that takes the refusal of an old report for the loss of a new lease. It needs an order of events
- * that is too rare, and test/object/many/task-leases.test.ts plays it.
+ * that is too rare, and test/object/tasks/task-leases.test.ts plays it.
  */
 
 /** The bugs that test/mutants/run.ts plants, one at a time. */

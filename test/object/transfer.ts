@@ -5,7 +5,7 @@ import { exportLines } from "../../src/object/data/export.ts";
 import { importLines } from "../../src/object/data/import.ts";
 import { readObjects, type StoredObjects } from "../../src/object/data/stored-objects.ts";
 import { temporaryFolder } from "../actors/fixtures/cluster.ts";
-import { all } from "./many/classes.ts";
+import { all } from "./fixtures/classes.ts";
 import type { MemoryCluster } from "./memory-cluster.ts";
 
 const { signal } = new AbortController();

@@ -2,7 +2,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { idOf, open, replicate, schedule } from "../../../src/index.ts";
 import type { Replicable } from "../../../src/object/classes/types.ts";
 import { openInMemory } from "../../../src/testing/memory/open-in-memory.ts";
-import { all } from "../many/classes.ts";
+import { all } from "../fixtures/classes.ts";
 
 function recorder() {
   const warnings: string[] = [];

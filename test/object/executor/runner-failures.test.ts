@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { RaftError } from "../../../src/index.ts";
 import { InstanceRunner } from "../../../src/object/runner/instance-runner.ts";
 import { RunnerLost } from "../../../src/object/runner/runner.ts";
-import { Account } from "../many/classes.ts";
+import { Account } from "../fixtures/classes.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 
 // The runner fails as one in another thread does, at a chosen request.

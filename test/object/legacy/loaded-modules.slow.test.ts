@@ -7,7 +7,7 @@ import { storeMachine } from "../../../src/object/store/engine-options.ts";
 import { RELEASE, STORE_FORMAT } from "../../../src/object/store/protocol.ts";
 import { PATIENT, temporaryFolder } from "../../actors/fixtures/cluster.ts";
 import { emptyDirectories } from "../../actors/fixtures/directories.ts";
-import { Account } from "../many/classes.ts";
+import { Account } from "../fixtures/classes.ts";
 
 /** The modules in a folder of `src/object` that this thread has loaded. V8 reports them when the debugger is enabled. */
 function loadedIn(folder: string): string[] {

@@ -6,7 +6,7 @@ import { storeMachine } from "../../../src/object/store/engine-options.ts";
 import { RELEASE, STORE_FORMAT } from "../../../src/object/store/protocol.ts";
 import { PATIENT, temporaryFolder } from "../../actors/fixtures/cluster.ts";
 import { emptyDirectories } from "../../actors/fixtures/directories.ts";
-import { Account } from "../many/classes.ts";
+import { Account } from "../fixtures/classes.ts";
 
 vi.mock("../../../src/object/legacy/upgrade-directory.ts", () => {
   throw new Error("the code for format 1 was loaded");

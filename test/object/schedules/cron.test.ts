@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { PermanentError, type ScheduleOptions, schedule } from "../../../src/index.ts";
 import { checkLine } from "../../../src/object/data/check-line.ts";
 import { openInMemory } from "../../../src/testing/memory/open-in-memory.ts";
-import { Alarm, all } from "../many/classes.ts";
+import { Alarm, all } from "../fixtures/classes.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 
 const [HOUR, DAY] = [3_600_000, 86_400_000];

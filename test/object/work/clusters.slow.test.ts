@@ -10,7 +10,7 @@ import { exportLines } from "../../../src/object/data/export.ts";
 import { importLines } from "../../../src/object/data/import.ts";
 import { readObjects } from "../../../src/object/data/stored-objects.ts";
 import { compiled } from "../../built/compiled.ts";
-import { all } from "../many/classes.ts";
+import { all } from "../fixtures/classes.ts";
 import { ONCE, PATIENT, Patient, QUIET, unavailable } from "./common.ts";
 
 type App = Objects<{ Patient: typeof Patient }>;

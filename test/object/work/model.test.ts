@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { TaskFilter, TimerFilter } from "../../../src/index.ts";
 import { openInMemory } from "../../../src/testing/index.ts";
-import { all } from "../many/classes.ts";
+import { all } from "../fixtures/classes.ts";
 import { HOUR_MS, ONCE, Patient, QUIET } from "./common.ts";
 
 // Compares filters, bulk actions and pauses with a list. Every attempt fails, so `failedAt` shows which items have run.

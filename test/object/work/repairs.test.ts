@@ -5,7 +5,7 @@ import { OPENED } from "../../../src/object/store/keys.ts";
 import { ABSENT, COMMIT, EXCHANGE, TASK, TIMER, UPGRADE_STEP } from "../../../src/object/store/protocol.ts";
 import { readSlot } from "../../../src/object/store/timers.ts";
 import { openInMemory } from "../../../src/testing/index.ts";
-import { all } from "../many/classes.ts";
+import { all } from "../fixtures/classes.ts";
 import { MemoryCluster, poseAsFormat7 } from "../memory-cluster.ts";
 import { HOUR_MS, numbers, ONCE, PATIENT, Patient, QUIET, unavailable } from "./common.ts";
 
