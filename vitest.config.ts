@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { defineConfig, type Plugin } from "vitest/config";
-import { BUILDS } from "./test/built/build.ts";
+import { hashOf } from "./test/built/inputs.ts";
 import { sharingTests } from "./test/built/isolation.ts";
 import { testsOfPublished } from "./test/built/published.ts";
 import { chooseSeed } from "./test/built/seed.ts";
@@ -35,6 +35,12 @@ const REPLACED = [
 const replacements: Plugin = {
   name: "replacements",
   enforce: "pre",
+  // A cached module has its imports resolved. Vitest's key has its text and the names of its project's plugins, but
+  // neither their code nor the compiler's options.
+  configureVitest({ experimental_defineCacheKeyGenerator: addToCacheKey }) {
+    const settings = hashOf(ROOT, ["vitest.config.ts", "tsconfig.json", "test/built/tsconfig.json"]);
+    addToCacheKey(() => settings);
+  },
   resolveId(specifier, importer) {
     if (importer?.endsWith("/test/built/fast-check.ts")) return undefined;
     // The examples import the package by its name, and a fresh clone has no dist/.
@@ -59,7 +65,8 @@ const common = {
   hookTimeout: 120_000,
   teardownTimeout: 10_000,
   expect: { poll: { timeout: 60_000 } },
-  provide: { seed: chooseSeed(), built: BUILDS.cached, published: BUILDS.published },
+  provide: { seed: chooseSeed() },
+  experimental: { fsModuleCache: true },
 } as const;
 
 /** The test files that do not run in this mode. `npm test` uses the mode `quick`. */
@@ -101,7 +108,6 @@ export default defineConfig(({ mode }) => ({
           name: "published",
           include: ON_PUBLISHED,
           exclude: [...FROM_SOURCE, ...leftOut(mode)],
-          provide: { ...common.provide, built: BUILDS.published },
         },
       },
       {

@@ -36,7 +36,7 @@ test("a chosen test's peers run the published bundles, with the installed packag
   await using supervisor = await Supervisor.start({ machine, directory, peers: 1, attach: true });
   const { result } = await supervisor.propose("where");
   expect(result).toEqual({
-    stack: expect.stringMatching(/-published\/src\/[\w-]+\.bundled\.js:\d/),
+    stack: expect.stringMatching(/\/published\/src\/[\w-]+\.bundled\.js:\d/),
     lmdb: expect.not.stringContaining(".test-build"),
   });
 });

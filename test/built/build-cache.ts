@@ -1,0 +1,69 @@
+import { randomUUID } from "node:crypto";
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+
+// Each build has a folder named `<hash>-<pid of its maker>-<random>`, so overlapping runs never write to the same one.
+// A run adds `run-<pid>` to a folder and then looks for `complete`. A removal deletes `complete` and then looks for
+// runs. One of them thus sees the other, and no build is removed while it is in use.
+
+const COMPLETE = "complete";
+
+/**
+ * Finds or makes the build of the current inputs, and removes the builds of other inputs that no process uses.
+ * @param hashInputs is called again after a build, which is reused only if its inputs did not change meanwhile.
+ * @returns the build's folder in `cache`, which stays at least until this process ends.
+ */
+export async function cachedBuild(
+  cache: string,
+  hashInputs: () => string,
+  build: (folder: string) => Promise<void>,
+): Promise<string> {
+  const hash = hashInputs();
+  const names = namesIn(cache);
+  const isCurrent = (name: string) => name.startsWith(`${hash}-`);
+  for (const name of names) if (!isCurrent(name)) retire(cache, name);
+  const found = names.find((name) => isCurrent(name) && claim(join(cache, name)));
+  if (found !== undefined) return join(cache, found);
+
+  const folder = join(cache, `${hash}-${process.pid}-${randomUUID().slice(0, 8)}`);
+  mkdirSync(folder, { recursive: true });
+  await build(folder);
+  if (hashInputs() === hash) writeFileSync(join(folder, COMPLETE), "");
+  return folder;
+}
+
+/** Marks a build as used by this process. @returns whether it is complete. */
+function claim(folder: string): boolean {
+  unlessMissing(() => writeFileSync(join(folder, `run-${process.pid}`), ""));
+  return existsSync(join(folder, COMPLETE));
+}
+
+/** Prevents new uses of a build, and removes it unless it is in use. */
+function retire(cache: string, name: string): void {
+  const folder = join(cache, name);
+  rmSync(join(folder, COMPLETE), { force: true });
+  const users = [name, ...namesIn(folder).filter((file) => file.startsWith("run-"))];
+  if (users.some((user) => isRunning(Number(user.split("-")[1])))) return;
+  rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
+}
+
+function isRunning(pid: number): boolean {
+  try {
+    return process.kill(pid, 0);
+  } catch {
+    return false;
+  }
+}
+
+function namesIn(folder: string): string[] {
+  return unlessMissing(() => readdirSync(folder)) ?? [];
+}
+
+function unlessMissing<Result>(action: () => Result): Result | undefined {
+  try {
+    return action();
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+    throw error;
+  }
+}
