@@ -20,8 +20,7 @@ const OBJECT = "object/*";
 const BELOW_OBJECT = [...RUNTIME, ACTORS, "hosts"];
 /** The layers of `object`, lowest first. Each may import those before it. */
 const OBJECT_LAYERS = [
-  ...["common", "values", "schedules", "state", "classes", "store", "history/log", "history/recording"],
-  ...["methods", "runner", "executor"],
+  ...["common", "values", "schedules", "state", "classes", "store", "methods", "runner", "executor"],
   ...["indexes", "timers", "tasks", "events", "history", "health"],
   ...["format", "data", "legacy", "serving", "api"],
 ].map((folder) => `object/${folder}`);
@@ -60,8 +59,6 @@ export const LAYERS = {
   etcd: [...RUNTIME, ACTORS],
   hosts: [...RUNTIME, "etcd"],
   ...Object.fromEntries(OBJECT_LAYERS.map((part, at) => [part, [...BELOW_OBJECT, ...OBJECT_LAYERS.slice(0, at)]])),
-  // The log of the history is a part of the store, in the folder of its feature. So each imports the other.
-  "object/store": [...BELOW_OBJECT, ...OBJECT_LAYERS.slice(0, OBJECT_LAYERS.indexOf("object/history/recording"))],
   object: [...BELOW_OBJECT, OBJECT],
   page: ["raft", "monitoring", "options", ACTORS],
   "page/browser": ["monitoring", "actors/shared", "page"],

@@ -3,7 +3,7 @@ import { storedEntries } from "../../object/data/history-lines.ts";
 import { STAND_INS } from "../../object/data/stand-ins.ts";
 import type { StoredObjects } from "../../object/data/stored-objects.ts";
 import { decodeEntry, type FieldChange, type HistoryEntry } from "../../object/history/entry.ts";
-import { continuedAfter, type HistoryQuery, type StoredEntry } from "../../object/history/log/format.ts";
+import { continuedAfter, type HistoryQuery, type StoredEntry } from "../../object/store/history/format.ts";
 import { serialize } from "../../object/values/copy.ts";
 import type { Json } from "../../object/values/format.ts";
 import { UsageError } from "../usage.ts";

@@ -6,7 +6,7 @@ import type { TimerLine } from "../../object/data/lines.ts";
 import { type Overdue, overdueWork } from "../../object/data/overdue.ts";
 import { STAND_INS } from "../../object/data/stand-ins.ts";
 import type { StoredObjects } from "../../object/data/stored-objects.ts";
-import type { HistoryStatus } from "../../object/history/log/format.ts";
+import type { HistoryStatus } from "../../object/store/history/format.ts";
 import { type Backlog, HISTORY_STATUS, needsVerification } from "../../object/store/protocol.ts";
 import { Decoder } from "../../object/values/decoder.ts";
 import type { Json } from "../../object/values/format.ts";

@@ -27,7 +27,6 @@ import type { ObjectCallOptions, ObjectReadOptions } from "../executor/call-queu
 import { ask } from "../executor/store-reads.ts";
 import { callBuiltin, callerOf, stubMaker } from "../executor/stubs.ts";
 import type { HistoryEntry } from "../history/entry.ts";
-import { DROP_HISTORY, type DropHistory } from "../history/log/format.ts";
 import { CHANGES, type ChangesOptions, HISTORY, type HistoryOptions, readHistory } from "../history/read-history.ts";
 import { requireHistory } from "../history/settings.ts";
 import { removeHidden } from "../history/sweeper.ts";
@@ -38,6 +37,7 @@ import { askIndex, removeIndex, waitForIndex } from "../indexes/upkeep.ts";
 import { editsOf, type PatchChange } from "../methods/patch/changes.ts";
 import { fieldsOf, PAGE_NAMES, RANGE_NAMES } from "../methods/plan-query.ts";
 import type { Served } from "../serving/serve.ts";
+import { DROP_HISTORY, type DropHistory } from "../store/history/format.ts";
 import { HEAD, type Head, type Query } from "../store/protocol.ts";
 import { readTimers, type TimerInfo } from "../timers/timer-info.ts";
 import { warnOfOptions } from "./ignored-arguments.ts";

@@ -2,7 +2,7 @@ import type { StateRecord } from "../../machine/offers.ts";
 import { QUEUE_MARK, queueIn, SINGLETON } from "../common/object-names.ts";
 import { identityAt } from "../events/identity.ts";
 import { FIRST_OBJECT } from "../format/data-kind.ts";
-import type { HistoryStatus } from "../history/log/format.ts";
+import type { HistoryStatus } from "../store/history/format.ts";
 import {
   callbackKey,
   handoutPrefix,

@@ -10,7 +10,7 @@ import {
   OMITTED,
   type StoredChange,
   type StoredEntry,
-} from "../history/log/format.ts";
+} from "../store/history/format.ts";
 import { latestEntryKey, OBJECT_HISTORY_PREFIX } from "../store/keys.ts";
 import type { ChangeLine, EntryLine, HistoryLine, ObjectLine } from "./lines.ts";
 import { addressOf } from "./object-line.ts";

@@ -9,8 +9,8 @@ import {
   type StoredChange,
   type StoredEntry,
   type StoredValue,
-} from "../history/log/format.ts";
-import { EMPTY_LEDGER, emptyLog, withEntry } from "../history/log/records.ts";
+} from "../store/history/format.ts";
+import { EMPTY_LEDGER, emptyLog, withEntry } from "../store/history/records.ts";
 import { CLASS_LOG_PREFIX, historyKey, LEDGER, latestEntryKey, objectHistoryKey } from "../store/keys.ts";
 import { numberOf } from "../store/positions.ts";
 import type { Json } from "../values/format.ts";

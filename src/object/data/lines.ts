@@ -1,7 +1,7 @@
 import type { IndexDefinition } from "../classes/index-definition.ts";
-import type { ClassLog, EntryKind } from "../history/log/format.ts";
 import type { Rate } from "../schedules/rate.ts";
 import type { Declaration } from "../state/rows.ts";
+import type { ClassLog, EntryKind } from "../store/history/format.ts";
 import type { Gap } from "../store/positions.ts";
 import type { Task, Timer } from "../store/protocol.ts";
 import type { Handout } from "../store/rates.ts";

@@ -5,7 +5,7 @@ import { OBJECT_VERSIONS } from "../../machine/offers.ts";
 import { SESSION_HEADER_BYTES } from "../../machine/sessions.ts";
 import { type Batch, EntryKind, EntryReader } from "../../raft/entry.ts";
 import type { BackupPart, OpenBackup } from "../../storage/backup/read-backup.ts";
-import { SWEEP_HISTORY } from "../history/log/format.ts";
+import { SWEEP_HISTORY } from "../store/history/format.ts";
 import { BULK_STEP, COMMIT, STORE_FORMAT, UPGRADE_STEP } from "../store/protocol.ts";
 
 /*

@@ -1,8 +1,14 @@
 import { classIn, idIn } from "../common/object-names.ts";
+import {
+  type EntryBody,
+  OMITTED,
+  type StoredChange,
+  type StoredEntry,
+  type StoredValue,
+} from "../store/history/format.ts";
 import type { Classes } from "../values/classes.ts";
 import { decodeCopy } from "../values/copy.ts";
 import { DecodeError } from "../values/decode-error.ts";
-import { type EntryBody, OMITTED, type StoredChange, type StoredEntry, type StoredValue } from "./log/format.ts";
 
 /** What one call has done to one object. */
 export interface HistoryEntry {

@@ -11,9 +11,9 @@ import { NEW_HISTORY } from "../executor/commit-feed.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { isOutdated, readErasable } from "../executor/store-reads.ts";
 import { CHECK_OPTIONS, watchOf } from "../executor/store-watch.ts";
+import { continuedAfter, type HistoryPage, type HistoryQuery } from "../store/history/format.ts";
 import { numberOf } from "../store/positions.ts";
 import { decodeEntry, type HistoryEntry } from "./entry.ts";
-import { continuedAfter, type HistoryPage, type HistoryQuery } from "./log/format.ts";
 import { RestoreGuard } from "./restore-guard.ts";
 import { requireHistory } from "./settings.ts";
 

@@ -1,6 +1,6 @@
 import { RaftError } from "../../base/errors.ts";
 import type { WatchedSession } from "../executor/store-watch.ts";
-import { continuedAfter, type HistoryPage, type HistoryQuery, type StoredEntry } from "./log/format.ts";
+import { continuedAfter, type HistoryPage, type HistoryQuery, type StoredEntry } from "../store/history/format.ts";
 
 type Restarts = NonNullable<WatchedSession["restarts"]>;
 

@@ -4,8 +4,8 @@ import { OPEN_MS } from "../executor/executor.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { ask } from "../executor/store-reads.ts";
 import { oldOwner } from "../store/format-errors.ts";
+import { type HistoryStatus, SET_HISTORY, type SetHistory } from "../store/history/format.ts";
 import { HEAD, type Head, HISTORY_FORMAT, HISTORY_STATUS } from "../store/protocol.ts";
-import { type HistoryStatus, SET_HISTORY, type SetHistory } from "./log/format.ts";
 
 /**
  * Stores what the classes declare in `static history`, where it differs. A class without the declaration keeps its setting.

@@ -4,8 +4,8 @@ import { sweepPauseMs } from "../events/retention.ts";
 import { type CommitFeed, ERASURES, NEW_HISTORY } from "../executor/commit-feed.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { ask } from "../executor/store-reads.ts";
+import { type HistoryStatus, SWEEP_HISTORY, type SweepHistory } from "../store/history/format.ts";
 import { HEAD, type Head, HISTORY_STATUS } from "../store/protocol.ts";
-import { type HistoryStatus, SWEEP_HISTORY, type SweepHistory } from "./log/format.ts";
 
 /** How long a sweep waits for further erasures. It scans all retained events once, however many erasures it serves. */
 const BATCH_MS = 100;

@@ -61,7 +61,7 @@ class Content {
 
 /**
  * An object in a runner's cache, or a record that it is absent. Rows are only buffered, and the instance is built
- * or patched when a call needs it.
+ * or updated when a call needs it.
  */
 export class CachedObject {
   readonly name: string;
@@ -218,7 +218,7 @@ export class CachedObject {
       if ((key === WHOLE_KEY) !== state instanceof SmallState) state.isSound = false;
     });
     try {
-      if (state.isSound) state.patch(changes);
+      if (state.isSound) state.applyRows(changes);
     } catch {
       // Loading it again reports the error.
     }
@@ -354,7 +354,7 @@ export class CachedObject {
     });
     if (!isLarge) return SmallState.load(instance, this.#rules, whole);
     const state = new LargeState(instance, this.#rules);
-    state.patch(rows);
+    state.applyRows(rows);
     return state;
   }
 

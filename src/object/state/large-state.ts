@@ -8,8 +8,8 @@ import { Field, type Root } from "./fields.ts";
 import { Graph, KEY_LENGTH, lengthOf } from "./graph.ts";
 import { type Lines, lineOf, REMOVED } from "./lines.ts";
 import { Pages } from "./pages.ts";
-import { Patch, removalOf } from "./patch.ts";
 import { fixedInstance } from "./properties.ts";
+import { RowApplier, removalOf } from "./row-applier.ts";
 import { type Declaration, type Encoding, NEXT_KEY, Node, type Row, type RowSource } from "./rows.ts";
 import {
   checkGrowth,
@@ -39,7 +39,7 @@ const BYTES_PER_CHARACTER = 4;
 
 /**
  * The state of a large object: many rows, and an instance whose accessors and collections report which of them a call
- * uses. A call pays only for those. To undo it, the instance is patched row by row, and rebuilt only if that is
+ * uses. A call pays only for those. To undo it, the instance is restored row by row, and rebuilt only if that is
  * impossible, as for a value that was frozen.
  *
  * Lists are emptied, not replaced. A new list would live until the next call to this object, which among many objects
@@ -65,7 +65,7 @@ export class LargeState implements State {
   #isExposed = false;
   isSound = true;
 
-  /** @param instance loses its properties; the fields come from `patch` and from transactions. */
+  /** @param instance loses its properties; the fields come from `applyRows` and from transactions. */
   constructor(instance: object, rules: Rules) {
     this.#rules = rules;
     this.#graph = new Graph(instance);
@@ -268,10 +268,11 @@ export class LargeState implements State {
     this.#move(this.#sealed, side);
   }
 
-  patch(rows: RowSource): void {
+  applyRows(rows: RowSource): void {
     // It stays false if this throws.
     this.isSound = false;
-    this.isSound = new Patch(this.#graph, this.#rules.classes, false).apply(this.#pages.read(rows)) || this.#rebuild();
+    this.isSound =
+      new RowApplier(this.#graph, this.#rules.classes, false).apply(this.#pages.read(rows)) || this.#rebuild();
   }
 
   close(): void {
@@ -292,7 +293,7 @@ export class LargeState implements State {
     if (holdsObjects) graph.stamps.notifyLenders(graph.touchedObjects());
     const isTableLocked = accessed.some(({ value }) => !Object.isExtensible(value));
     if (this.#isExposed || isTableLocked) restoreOrSpoil(this, () => this.#rebuild());
-    else restoreOrSpoil(this, () => new Patch(graph, this.#rules.classes, true).undo(touched) || this.#rebuild());
+    else restoreOrSpoil(this, () => new RowApplier(graph, this.#rules.classes, true).undo(touched) || this.#rebuild());
     this.#isExposed = false;
     this.#untouch();
   }
@@ -305,7 +306,7 @@ export class LargeState implements State {
     };
     restoreOrSpoil(
       this,
-      () => new Patch(this.#graph, this.#rules.classes, side === "before").apply(rows) || this.#rebuild(),
+      () => new RowApplier(this.#graph, this.#rules.classes, side === "before").apply(rows) || this.#rebuild(),
     );
   }
 
@@ -325,7 +326,7 @@ export class LargeState implements State {
     const rows: RowSource = (visit) => {
       for (const [key, text] of texts) visit(key, text);
     };
-    return this.#root.install([]) && new Patch(this.#graph, this.#rules.classes, false).apply(rows);
+    return this.#root.install([]) && new RowApplier(this.#graph, this.#rules.classes, false).apply(rows);
   }
 
   /** The encodings of the rows that the running call has touched and that still exist. No row is modified yet. */

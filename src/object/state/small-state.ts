@@ -217,7 +217,7 @@ export class SmallState implements State {
     this.restore();
   }
 
-  patch(rows: RowSource): void {
+  applyRows(rows: RowSource): void {
     rows((_key, text) => this.#take(text));
   }
 

@@ -80,7 +80,7 @@ export interface State {
   show(side: "before" | "after"): void;
 
   /** Applies committed rows of its own kind. Each key must occur only once. @throws Error if one cannot be decoded. */
-  patch(rows: RowSource): void;
+  applyRows(rows: RowSource): void;
   /** Stops tracking values, which a module-level variable may still hold. */
   close(): void;
 }

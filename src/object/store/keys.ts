@@ -37,7 +37,7 @@
  *     y/<class>                  the `LayoutsText` of a class. Format 10 has none
  *     layouts                    true, once any class has one
  *     opened                     the latest format that has taken an `UpgradeStep`. Format 11 has none
- *     ledger                     the `Ledger` of the objects' history; see history/log/format.ts. Format 11 has none
+ *     ledger                     the `Ledger` of the objects' history; see store/history/format.ts. Format 11 has none
  *     j/<class>                  the `ClassLog` of a class
  *     a/<class>/<position>       a `StoredEntry` of its history
  *     b/<object>\0<position>     the same entries by object: 0

@@ -1,12 +1,12 @@
 import type { ErrorDetails } from "../../base/thrown.ts";
 import type { IndexDefinition } from "../classes/index-definition.ts";
 import type { EncodedFilter } from "../classes/index-key.ts";
-import type { DropHistory, EntryKind, HistoryQuery, Ledger, SetHistory, SweepHistory } from "../history/log/format.ts";
 import type { Rate } from "../schedules/rate.ts";
 import type { RetryPolicy } from "../schedules/retry.ts";
 import type { Lines } from "../state/lines.ts";
 import type { Declaration } from "../state/rows.ts";
 import type { ExactSum } from "./exact-sum.ts";
+import type { DropHistory, EntryKind, HistoryQuery, Ledger, SetHistory, SweepHistory } from "./history/format.ts";
 import type { Gap } from "./positions.ts";
 import type { BulkAnswer, BulkStep, WorkScan } from "./work-protocol.ts";
 
@@ -243,7 +243,7 @@ export type Effect =
   | readonly [op: 11, object: string, key: string, action: TaskAction]
   /** Makes the commit a conflict if a unique index has this entry before it. */
   | readonly [op: 12, entry: string]
-  /** Adds an entry to the object's history; see history/log/append.ts. `body` is an `EntryBody` as JSON. */
+  /** Adds an entry to the object's history; see store/history/append.ts. `body` is an `EntryBody` as JSON. */
   | readonly [op: 13, object: string, kind: EntryKind, body: string]
   /** Pauses or resumes a queue; see pauses.ts. */
   | readonly [op: 14, object: string, isPaused: boolean]

@@ -7,7 +7,7 @@ import { decodeJson, type Manifest } from "../../../src/hosts/layout.ts";
 import { at } from "../../../src/hosts/move.ts";
 import { type HistoryEntry, open, restore, type Supervisor } from "../../../src/index.ts";
 import { OBJECT_VERSIONS } from "../../../src/machine/offers.ts";
-import type { HistoryStatus } from "../../../src/object/history/log/format.ts";
+import type { HistoryStatus } from "../../../src/object/store/history/format.ts";
 import { HISTORY_STATUS, STORE_FORMAT } from "../../../src/object/store/protocol.ts";
 import { PATIENT, temporaryFolder } from "../../actors/fixtures/cluster.ts";
 import { compiled } from "../../built/compiled.ts";

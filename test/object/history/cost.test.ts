@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { emit } from "../../../src/index.ts";
-import { SWEEP_HISTORY } from "../../../src/object/history/log/format.ts";
-import { historyStatus } from "../../../src/object/history/log/sweep.ts";
+import { SWEEP_HISTORY } from "../../../src/object/store/history/format.ts";
+import { historyStatus } from "../../../src/object/store/history/sweep.ts";
 import { StoredObject } from "../../../src/object/store/stored-object.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 

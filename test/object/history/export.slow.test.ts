@@ -4,7 +4,7 @@ import { checkLine } from "../../../src/object/data/check-line.ts";
 import { exportLines } from "../../../src/object/data/export.ts";
 import { LineRecords } from "../../../src/object/data/line-records.ts";
 import type { HeaderLine } from "../../../src/object/data/lines.ts";
-import { SWEEP_HISTORY } from "../../../src/object/history/log/format.ts";
+import { SWEEP_HISTORY } from "../../../src/object/store/history/format.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 import { exportOf, importOf, storedIn } from "../transfer.ts";
 import { all, changesOf, take } from "./entries.ts";

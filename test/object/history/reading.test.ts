@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from "vitest";
 import { seededRandom } from "../../../src/base/random.ts";
-import { readHistoryPage } from "../../../src/object/history/log/pages.ts";
-import { historyStatus } from "../../../src/object/history/log/sweep.ts";
+import { readHistoryPage } from "../../../src/object/store/history/pages.ts";
+import { historyStatus } from "../../../src/object/store/history/sweep.ts";
 import { BEGIN } from "../../../src/object/store/protocol.ts";
 import { openInMemory } from "../../../src/testing/index.ts";
 import { MemoryCluster } from "../memory-cluster.ts";

@@ -6,7 +6,7 @@ import { MemoryCluster } from "../memory-cluster.ts";
 type Any = any;
 type Step = (self: Any) => unknown;
 
-/** The padding of an object that is rebuilt by an undo, and of one that is patched. */
+/** The padding of an object that is rebuilt by an undo, and of one that is restored row by row. */
 const SIZES = [
   ["small", ""],
   ["large", "x".repeat(20_000)],

@@ -36,9 +36,9 @@ export function removalOf({ row, refs }: Encoding): string {
 
 /**
  * Updates an instance to match a set of rows. This one operation builds an instance, applies other executors'
- * writes, and undoes calls. Each `Patch` is used once.
+ * writes, and undoes calls. Each `RowApplier` is used once.
  */
-export class Patch {
+export class RowApplier {
   readonly #graph: Graph;
   readonly #classes: Classes;
   readonly #decoder: Decoder;

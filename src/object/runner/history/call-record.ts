@@ -1,11 +1,11 @@
 import { LargeState } from "../../state/large-state.ts";
 import { WHOLE_KEY } from "../../state/lines.ts";
 import type { State } from "../../state/state.ts";
+import { changesBetween } from "../../store/history/changes.ts";
+import type { EntryKind } from "../../store/history/format.ts";
 import { type Effect, ENTRY } from "../../store/protocol.ts";
 import { storedFormOf } from "../../store/stored-form.ts";
 import type { StoredObject } from "../../store/stored-object.ts";
-import { changesBetween } from "../log/changes.ts";
-import type { EntryKind } from "../log/format.ts";
 import { affectedRows } from "./affected-rows.ts";
 
 /** What is recorded of an object in a runner's cache. */

@@ -1,6 +1,6 @@
 import type { StateWriter } from "../../../machine/state-machine.ts";
 import type { HistorySetting } from "../../classes/history-setting.ts";
-import { LEDGER } from "../../store/keys.ts";
+import { LEDGER } from "../keys.ts";
 import type { Ledger } from "./format.ts";
 import { ledgerIn, logOf, saveLog } from "./records.ts";
 

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import { deleteObject, enqueue, objectOf, schedule } from "../../../src/index.ts";
-import { openInMemory } from "../../../src/testing/index.ts";
-import { MemoryCluster } from "../memory-cluster.ts";
-import { all, changesOf, contents } from "./entries.ts";
+import { deleteObject, enqueue, objectOf, schedule } from "../../../../src/index.ts";
+import { openInMemory } from "../../../../src/testing/index.ts";
+import { all, changesOf, contents } from "../../history/entries.ts";
+import { MemoryCluster } from "../../memory-cluster.ts";
 
 class Money {
   cents = 0;

@@ -1,10 +1,10 @@
 import { isObject } from "../../../base/is-object.ts";
 import { joinValues } from "../../state/join-rows.ts";
 import { INSTANCE_ID } from "../../state/rows.ts";
-import type { StoredObject } from "../../store/stored-object.ts";
 import { exactText } from "../../values/canonical.ts";
 import type { Json } from "../../values/format.ts";
 import { isRecord, mapReferences } from "../../values/references.ts";
+import type { StoredObject } from "../stored-object.ts";
 import { OMITTED } from "./format.ts";
 
 // Copies of stored values, made without the user's code. Replicas make baselines with this code, so its results must never change.

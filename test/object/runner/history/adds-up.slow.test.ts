@@ -1,15 +1,15 @@
 import { deepStrictEqual, notDeepStrictEqual } from "node:assert";
 import { expect, test } from "vitest";
-import { isObject } from "../../../src/base/is-object.ts";
-import { seededRandom } from "../../../src/base/random.ts";
-import { deleteObject, eraseObject, type HistoryEntry, objectOf } from "../../../src/index.ts";
-import { readClass } from "../../../src/object/classes/class-definition.ts";
-import { fieldsOf } from "../../../src/object/methods/plan-query.ts";
-import { StoredObject } from "../../../src/object/store/stored-object.ts";
-import { seeds } from "../../built/seed.ts";
-import { MemoryCluster } from "../memory-cluster.ts";
-import { randomClass } from "../random-class.ts";
-import { all } from "./entries.ts";
+import { isObject } from "../../../../src/base/is-object.ts";
+import { seededRandom } from "../../../../src/base/random.ts";
+import { deleteObject, eraseObject, type HistoryEntry, objectOf } from "../../../../src/index.ts";
+import { readClass } from "../../../../src/object/classes/class-definition.ts";
+import { fieldsOf } from "../../../../src/object/methods/plan-query.ts";
+import { StoredObject } from "../../../../src/object/store/stored-object.ts";
+import { seeds } from "../../../built/seed.ts";
+import { all } from "../../history/entries.ts";
+import { MemoryCluster } from "../../memory-cluster.ts";
+import { randomClass } from "../../random-class.ts";
 
 const IDS = ["a", "b", "c"];
 const ROUNDS = 25;

@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
-import { deferred } from "../../../src/base/deferred.ts";
-import { emit, eraseObject, objectOf, schedule } from "../../../src/index.ts";
-import { SWEEP_HISTORY } from "../../../src/object/history/log/format.ts";
-import { keptIn } from "../../../src/object/store/event-log.ts";
-import { ABSENT } from "../../../src/object/store/protocol.ts";
-import { MemoryCluster, poseAsFormat7 } from "../memory-cluster.ts";
-import { all, contents, take } from "./entries.ts";
+import { deferred } from "../../../../src/base/deferred.ts";
+import { emit, eraseObject, objectOf, schedule } from "../../../../src/index.ts";
+import { keptIn } from "../../../../src/object/store/event-log.ts";
+import { SWEEP_HISTORY } from "../../../../src/object/store/history/format.ts";
+import { ABSENT } from "../../../../src/object/store/protocol.ts";
+import { all, contents, take } from "../../history/entries.ts";
+import { MemoryCluster, poseAsFormat7 } from "../../memory-cluster.ts";
 
 class Plain {
   static indexes = { byStreet: ["street"] };

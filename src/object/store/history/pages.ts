@@ -1,6 +1,6 @@
 import type { StateReader } from "../../../machine/state-machine.ts";
 import { nameOf } from "../../common/object-names.ts";
-import { historyKey, historyPrefix, integerAt, objectHistoryPrefix, sortable } from "../../store/keys.ts";
+import { historyKey, historyPrefix, integerAt, objectHistoryPrefix, sortable } from "../keys.ts";
 import type { HistoryPage, HistoryQuery, StoredEntry } from "./format.ts";
 import { ledgerIn, lengthOf, logOf, tombstonesIn } from "./records.ts";
 

@@ -1,6 +1,6 @@
 import { NODE_PREFIX, parseEntryKey } from "../../state/rows.ts";
 import type { State, TouchedRows } from "../../state/state.ts";
-import type { Affected } from "../log/changes.ts";
+import type { Affected } from "../../store/history/changes.ts";
 
 /** It also matches the properties of a plain object that resemble a reference, which only costs a comparison. */
 const REFERENCE = /\{"\$":"ref","of":(\d+)\}/g;

@@ -2,15 +2,8 @@ import { blindDelete } from "../../../machine/built-in-writer.ts";
 import { beginStep } from "../../../machine/command-clock.ts";
 import type { StateReader, StateWriter } from "../../../machine/state-machine.ts";
 import { classIn, idIn } from "../../common/object-names.ts";
-import { eraseEvents, keptIn } from "../../store/event-log.ts";
-import {
-  erasureKey,
-  integerAt,
-  LEDGER,
-  objectHistoryKey,
-  objectHistoryPrefix,
-  tombstoneKey,
-} from "../../store/keys.ts";
+import { eraseEvents, keptIn } from "../event-log.ts";
+import { erasureKey, integerAt, LEDGER, objectHistoryKey, objectHistoryPrefix, tombstoneKey } from "../keys.ts";
 import type { ClassLog, HistoryStatus, Ledger, StoredEntry, Tombstone } from "./format.ts";
 import { entriesIn } from "./pages.ts";
 import { ledgerIn, lengthOf, logsIn, removeEntry, saveLog, tombstonesIn } from "./records.ts";

@@ -1,6 +1,6 @@
-import type { StoredObject } from "../../store/stored-object.ts";
 import { isPrimitive, type Json } from "../../values/format.ts";
 import { isRecord } from "../../values/references.ts";
+import type { StoredObject } from "../stored-object.ts";
 import { areEqual, type Copy, copyOf, MAX_TABLE_LENGTH, valueText } from "./copies.ts";
 
 /** The rows of a large object that may differ between two of its states, directly or in a node that they refer to. */

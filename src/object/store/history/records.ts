@@ -1,14 +1,7 @@
 import { blindDelete } from "../../../machine/built-in-writer.ts";
 import type { StateReader, StateWriter } from "../../../machine/state-machine.ts";
 import { nameOf } from "../../common/object-names.ts";
-import {
-  CLASS_LOG_PREFIX,
-  historyKey,
-  LEDGER,
-  latestEntryKey,
-  objectHistoryKey,
-  tombstoneKey,
-} from "../../store/keys.ts";
+import { CLASS_LOG_PREFIX, historyKey, LEDGER, latestEntryKey, objectHistoryKey, tombstoneKey } from "../keys.ts";
 import type { ClassLog, Ledger, StoredEntry, Tombstone } from "./format.ts";
 
 /** That of a store which has never had an entry or a setting. */
