@@ -47,7 +47,17 @@ export async function openFlotilla(path: string, directory: string, options = {}
       app.Order.get(id, { idempotencyKey }).place(number, customer, lines, false),
     add: (id, line, idempotencyKey) => app.Order.get(id, { idempotencyKey }).add(line),
     view: (id) => app.Order.get(id).view(),
-    list: (customer) => app.Order.find("byCustomer", { where: [customer], reverse: true, limit: 20 }),
+    list: async (customer) =>
+      (await app.Order.find("byCustomer", { where: [customer], reverse: true, limit: 20 })).items,
+    async effects(id, count) {
+      const events: unknown[] = [];
+      for await (const { event } of app.Order.events(id, { after: 0, signal: AbortSignal.timeout(30_000) })) {
+        if (events.push(event) === count) break;
+      }
+      const origin = { class: "Order", id };
+      const [timers, tasks] = await Promise.all([app.countTimers({ origin }), app.countTasks({ origin })]);
+      return { events, timers: timers.waiting, tasks: tasks.waiting + tasks.running + tasks.failed };
+    },
     archived: () => app.archived({ timeoutMs: DAY_MS }),
     upToDate: () => upToDate(app.supervisor),
     stop: () => app.stop(),

@@ -60,6 +60,11 @@ export function openSqlite(module: string, directory: string): Service {
       }),
     view: async (id) => parsed(select.get(id)),
     list: async (customer) => page.all(customer).map(parsed),
+    async effects(id) {
+      const rowsOf = (table: string) => db.prepare(`select * from ${table} where id = ? order by rowid`).all(id);
+      const events = rowsOf("events").map((row) => JSON.parse((row as { event: string }).event));
+      return { events, timers: rowsOf("timers").length, tasks: rowsOf("tasks").length };
+    },
     stop: () => lastCharge.then(() => db.close()),
   };
 }

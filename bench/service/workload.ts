@@ -39,13 +39,15 @@ export function workloadOf(service: () => Service, orders: number, textBytes = 0
     anyId,
     request,
     fill: () => forEachIndex(orders, textBytes === 0 ? 1_000 : 100, () => create("fill")),
-    async measure(kinds: Kinds, { outstanding, warmUpSeconds, seconds }: ClosedLoop) {
+    /** @param serverCpuSeconds the CPU time that the service has used outside this process so far. */
+    async measure(kinds: Kinds, { outstanding, warmUpSeconds, seconds }: ClosedLoop, serverCpuSeconds = () => 0) {
       // Bursts need no timers, which SQLite's reads would starve.
       await runBurst(() => request(kinds), { outstanding, seconds: warmUpSeconds });
-      const before = process.cpuUsage();
+      const [before, serverBefore] = [process.cpuUsage(), serverCpuSeconds()];
       const { calls, rate } = await runBurst(() => request(kinds), { outstanding, seconds });
       const { user, system } = process.cpuUsage(before);
-      return { "requests/s": rate, "CPU µs a request": (user + system) / calls };
+      const server = (serverCpuSeconds() - serverBefore) * 1e6;
+      return { "requests/s": rate, "CPU µs a request": (user + system + server) / calls };
     },
   };
 }
