@@ -11,6 +11,8 @@ import { LOADS } from "./service/service.ts";
 import type { ServiceSubject, Setup } from "./service/service-process.ts";
 import { forkSubject } from "./subject.ts";
 
+const require = createRequire(import.meta.url);
+
 await runScript({
   name: "service",
   summary: "a service for orders beside SQLite and PostgreSQL, each run in a fresh process; needs Linux and a build",
@@ -31,7 +33,7 @@ await runScript({
     await compile(folder, ["service/service-process.ts"]);
     const postgres = findPostgres();
     if (postgres === undefined) context.skip("PostgreSQL is not installed; on Debian: apt-get install postgresql");
-    const pg = createRequire(import.meta.url).resolve("pg");
+    const pg = require.resolve("pg");
     const paths = Object.entries({
       flotilla: BUILD,
       ...(before && { before: join(before, "dist/index.js") }),

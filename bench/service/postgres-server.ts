@@ -1,4 +1,4 @@
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, readdirSync, realpathSync } from "node:fs";
 import { chmod, chown, mkdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { RunContext } from "../../src/cli/bench/harness/bench.ts";
@@ -37,7 +37,7 @@ const SETTINGS = [
 /** The folder of the server's programs: that in the PATH, or else Debian's newest. Undefined if there is none. */
 export function findPostgres(): string | undefined {
   const inPath = findProgram("postgres");
-  if (inPath !== undefined) return dirname(inPath);
+  if (inPath !== undefined) return dirname(realpathSync(inPath));
   return (existsSync(DEBIAN_VERSIONS) ? readdirSync(DEBIAN_VERSIONS) : [])
     .sort((a, b) => Number(b) - Number(a))
     .map((version) => join(DEBIAN_VERSIONS, version, "bin"))
