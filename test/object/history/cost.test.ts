@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
+import { NODE_CLOCK } from "../../../src/base/clock.ts";
 import { emit } from "../../../src/index.ts";
 import { SWEEP_HISTORY } from "../../../src/object/store/history/format.ts";
 import { historyStatus } from "../../../src/object/store/history/sweep.ts";
@@ -32,15 +33,22 @@ test("the entry for one key of a large Map is made without reading the others", 
 });
 
 test("erasures in a row share a scan of the events", async () => {
-  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
-  onTestFinished(() => void vi.useRealTimers());
+  // No timer fires during the erasures, however long they take.
+  const { after } = NODE_CLOCK;
+  let erasing: Promise<void> | undefined;
+  const timers = vi.spyOn(NODE_CLOCK, "after");
+  timers.mockImplementation((ms, task) => after(ms, () => void Promise.resolve(erasing).then(task)));
+  onTestFinished(() => timers.mockRestore());
   const cluster = new MemoryCluster();
   await using app = await cluster.openMany({ Stock });
   const ids = Array.from({ length: 100 }, (_, at) => `${at}`);
   await Promise.all(ids.map((id) => app.Stock.get(id).fill(1)));
   const propose = vi.spyOn(cluster.store, "propose");
-  for (const id of ids) await app.Stock.erase(id);
-  await vi.waitFor(() => expect(historyStatus(cluster.store.state).finished).toBe(ids.length), { timeout: 10_000 });
+  erasing = (async () => {
+    for (const id of ids) await app.Stock.erase(id);
+  })();
+  await erasing;
+  await expect.poll(() => historyStatus(cluster.store.state).finished).toBe(ids.length);
   const sweeps = propose.mock.calls.filter(([command]) => (command as unknown[])[0] === SWEEP_HISTORY);
   expect(sweeps.length).toBeLessThanOrEqual(4);
 });
