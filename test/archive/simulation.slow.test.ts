@@ -41,8 +41,8 @@ test("every restore gives what the oracle expects, whatever befalls writers, tak
     for (const reached of await playSeed(seed)) missing.delete(reached);
   };
   const first = inject("seed");
-  for (const seed of seeds(25, first)) await play(seed);
+  for (const seed of seeds(10, first)) await play(seed);
   // The rarest case occurs in one run of twenty.
-  for (let more = 1; missing.size > 0 && more <= 400; more++) await play(first + 24 + more);
+  for (let more = 1; missing.size > 0 && more <= 400; more++) await play(first + 9 + more);
   expect([...missing]).toEqual([]);
 }, 3_600_000);

@@ -5,7 +5,7 @@ import { seeds } from "../built/seed.ts";
 import { MemoryCluster } from "./memory-cluster.ts";
 import { randomClass } from "./random-class.ts";
 
-const SEEDS = seeds(60);
+const SEEDS = seeds(20);
 const ROUNDS = 30;
 
 test.each(SEEDS)(

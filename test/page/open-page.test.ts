@@ -37,7 +37,7 @@ function ask(url: string, headers: Record<string, string> = {}, method = "GET", 
 }
 
 test("answers on this machine only, to same-origin requests that have the token", async () => {
-  const { page } = await startPage();
+  const { page } = await startPage({ peers: 1 });
   const { origin, host, pathname } = new URL(page.url);
   expect(origin).toMatch(/^http:\/\/127\.0\.0\.1:\d+$/);
   expect(pathname.length).toBeGreaterThan(20);
@@ -191,7 +191,7 @@ test("destroys the disks of a cluster with a directory only with the option dest
 });
 
 test("ends with close(), and when the supervisor stops", async () => {
-  const { page, supervisor } = await startPage();
+  const { page, supervisor } = await startPage({ peers: 1 });
   const other = await openPage(supervisor);
   const streams = [await fetch(`${page.url}live`), await fetch(`${other.url}live`)];
   await page.close();
@@ -206,7 +206,7 @@ test("ends with close(), and when the supervisor stops", async () => {
 });
 
 test("rejects a port that is invalid or in use", async () => {
-  const { page, supervisor } = await startPage();
+  const { page, supervisor } = await startPage({ peers: 1 });
   for (const port of [-1, 1.5, 65_536, Number.NaN]) {
     await expect(openPage(supervisor, { port })).rejects.toMatchObject({ code: "ERR_INVALID_OPTION" });
   }

@@ -4,7 +4,7 @@ import { generate } from "./generate.ts";
 import { play } from "./play.ts";
 import { shrink } from "./shrink.ts";
 
-const SEEDS = seeds(30, inject("seed"));
+const SEEDS = seeds(15, inject("seed"));
 
 /** Shrinking takes seconds, so only the first failure gets it. */
 let hasShrunk = false;

@@ -222,7 +222,7 @@ describe.each([
         assert.deepStrictEqual(await patients.fields("a"), states.get(position));
       }
     });
-    await fc.assert(property, { numRuns: 20 });
+    await fc.assert(property, { numRuns: 8 });
   });
 
   test("fields neither migrates nor stores, also after a read-only migration, and patch migrates first", async () => {

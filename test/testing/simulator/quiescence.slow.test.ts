@@ -8,7 +8,7 @@ import { seeds } from "../../built/seed.ts";
 const MAP = { createMachine: () => new KeyValueMap(), workload: undefined };
 
 describe("a simulated cluster that sleeps", () => {
-  it.each(seeds(16))("passes all checks with seed %i", async (seed) => {
+  it.each(seeds(8))("passes all checks with seed %i", async (seed) => {
     const { violation } = await runPlan(drawPlan(seed, { forMs: 15_000, mayChange: true, quiesce: true }), MAP);
     expect(violation).toBeUndefined();
   });

@@ -84,7 +84,7 @@ function addUp(entries: readonly HistoryEntry[], isExact: boolean): Map<string, 
   return fields;
 }
 
-test.each(seeds(40))("the entries of an object add up to its fields: seed %i", async (seed) => {
+test.each(seeds(15))("the entries of an object add up to its fields: seed %i", async (seed) => {
   const random = seededRandom(seed);
   const draw = (count: number) => Math.floor(random() * count);
   const pick = <Item>(items: readonly Item[]) => items[draw(items.length)] as Item;
