@@ -1,4 +1,4 @@
-import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
+import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { fromErrorData } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
 import { hashSeed, seededRandom } from "../base/random.ts";
@@ -21,8 +21,9 @@ import type { PeerId } from "../raft/message.ts";
 import { createFence, Fence } from "../storage/lock/fence.ts";
 import { appFlags } from "../threads/app-flags.ts";
 import { Control } from "../threads/control.ts";
+import type { Run } from "../threads/idle-threads.ts";
 import { createMachineCalls, MachineCalls } from "../threads/machine-calls.ts";
-import { spawnThread } from "../threads/thread.ts";
+import { startRun } from "../threads/thread.ts";
 import { clearTimeout, setTimeout } from "../timers.ts";
 import { Exchange } from "./attach/exchange.ts";
 import { isProposeTraced, publishEvent, tracePropose } from "./diagnostics-channels.ts";
@@ -62,7 +63,7 @@ export class OwnPeers implements Backend, PeerBackend {
   configuration: ClusterConfiguration;
   readonly #options: ParsedOptions;
   readonly #supervisor: () => object;
-  readonly #worker: Worker;
+  readonly #worker: Run;
   readonly #shared: SharedWords;
   readonly #statusTable: StatusTable;
   readonly #fence: Fence;
@@ -103,7 +104,7 @@ export class OwnPeers implements Backend, PeerBackend {
     });
     // An `exit` follows every `error`.
     let cause: unknown;
-    this.#worker.on("error", (error) => {
+    this.#worker.on("error", (error: unknown) => {
       cause = error;
     });
     this.#worker.once("exit", () => {
@@ -287,7 +288,7 @@ export class OwnPeers implements Backend, PeerBackend {
   async close(): Promise<void> {
     await this.thread.call("stop").catch(() => {});
     // A thread cannot exit while one of its file operations hangs. Its peers have stopped, so it is safe to abandon.
-    const exited = this.#worker.terminate();
+    const exited = this.#worker.release?.() ?? this.#worker.terminate();
     await (this.#options.archive === undefined ? exited : withTimeout(exited, EXIT_MS));
     this.#worker.unref();
     this.thread.close();
@@ -398,7 +399,13 @@ function spawnSupervisor(options: ParsedOptions, directory: OpenedCluster, share
     control,
   };
   const transferList = [control, ...("disks" in handover ? [handover.disks] : [])];
-  return spawnThread("actors/supervision/supervisor-thread", { name: "flotilla supervisor", workerData, transferList });
+  const { reuseThreads } = options;
+  return startRun("actors/supervision/supervisor-thread", {
+    name: "flotilla supervisor",
+    workerData,
+    transferList,
+    reuseThreads,
+  });
 }
 
 function removed(id: PeerId): RaftError {

@@ -140,6 +140,10 @@ export class PeerEnd {
     this.#replies = new ChannelRingWriter(memory, REPLIES_AT);
   }
 
+  close(): void {
+    this.#port.close();
+  }
+
   /** Dequeues the next request. @returns undefined if there is none. */
   receive(): ChannelRequest | undefined {
     const requests = this.#requests;

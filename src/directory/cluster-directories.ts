@@ -26,6 +26,8 @@ export interface ClusterDirectories {
    * @returns the reason, once the cluster must end: it was taken over, or its only directory is gone.
    */
   guard(fence: SharedArrayBuffer): Promise<ErrorData>;
+  /** Stops using the directories in this thread. The thread that has opened them still holds their locks. */
+  handBack(): void;
   /** What is recorded now, and which directories are present. */
   stored(): Promise<StoredCluster>;
   /** Checks that a peer's directory is present right now. Call this before each start of the peer. */

@@ -89,6 +89,12 @@ export class LockedDirectory {
     return async () => void (await lock.takeBack());
   }
 
+  /** Undoes `adopt`: this thread no longer renews the lock, or writes to the directory. */
+  handBack(): void {
+    this.#lock?.handOver();
+    this.#lock = undefined;
+  }
+
   /**
    * Does the first `write` under a lock that the caller has taken, renews and will release.
    * @param found the copy that the caller has read under that lock.

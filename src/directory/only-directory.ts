@@ -49,6 +49,11 @@ export class OnlyDirectory implements ClusterDirectories {
     });
   }
 
+  handBack(): void {
+    this.#onEvent = () => {};
+    this.#directory.handBack();
+  }
+
   async stored(): Promise<StoredCluster> {
     const identity = this.#directory.written;
     return { identity, present: { [identity.cluster]: this.#path } };

@@ -20,6 +20,11 @@ export function noteBuiltIn(kind: Exclude<StateMachineKind, "own">): void {
   createdInThread().add(kind);
 }
 
+/** Forgets the state machines of this thread's earlier runs. */
+export function forgetKinds(): void {
+  createdInThread().clear();
+}
+
 /**
  * The kinds of the only state machine that this thread has loaded. One that extends or wraps a built-in machine has that
  * kind too, so either can open the data of the other.

@@ -201,6 +201,7 @@ export const optionsSchema = optionsObject("", {
     [150, 300],
   ),
   quiesce: v.optional(v.boolean("true or false"), true),
+  reuseThreads: v.optional(v.boolean("true or false")),
   maxClockDrift: v.optional(
     numberThat((input) => input >= 0 && input < 1, "a number from 0 up to but not including 1"),
     0.05,

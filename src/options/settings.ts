@@ -31,6 +31,7 @@ export interface Settings {
   /** See `RaftOptions`. Set unless `electionMs` was given. */
   readonly maxElectionBackoff?: number | undefined;
   readonly quiesce: boolean;
+  readonly reuseThreads?: boolean | undefined;
   readonly maxClockDrift: number;
   readonly restart: RestartSettings | false;
   readonly seed: number;

@@ -170,6 +170,12 @@ export interface SupervisorOptions<Options = AnyOptions> {
    */
   readonly quiesce?: boolean | undefined;
   /**
+   * Whether `stop()` leaves the cluster's threads to the next cluster with this option, which then starts several times
+   * faster. It is meant for tests. Each cluster gets new instances of the state machine, but its module stays loaded.
+   * Idle threads keep no process alive, and end after 5 seconds. Default false.
+   */
+  readonly reuseThreads?: boolean | undefined;
+  /**
    * The maximum drift between two peers' clocks, as a fraction of elapsed time: at least 0 and less than 1. It shortens
    * the lease under which a leader answers queries. All peers read the same machine's clock, so raise it only if you
    * distrust that clock. Default 0.05.

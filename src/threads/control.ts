@@ -1,8 +1,9 @@
-import type { MessagePort, Worker } from "node:worker_threads";
+import type { MessagePort } from "node:worker_threads";
 import { type Endpoint, expose, type Remote, wrap } from "comlink";
 import type { ErrorData } from "../base/error-data.ts";
 import { errorData, fromErrorData } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
+import type { Run } from "./idle-threads.ts";
 
 /** Functions that another thread can call by name. Arguments and results must be plain data. */
 export type ControlApi = Record<string, (...args: never[]) => unknown>;
@@ -30,7 +31,7 @@ export class Control<Api extends ControlApi> {
   #dead: RaftError | undefined;
 
   /** @param worker the other thread, if this one has started it. Otherwise the closing of the port shows its end. */
-  constructor(port: MessagePort, worker?: Worker) {
+  constructor(port: MessagePort, worker?: Pick<Run, "once">) {
     this.#port = port;
     this.#remote = wrap(port as unknown as Endpoint);
     let cause: unknown;
@@ -38,7 +39,7 @@ export class Control<Api extends ControlApi> {
       this.#dead = new RaftError("ERR_STOPPED", "the supervisor's thread has ended", { outcome: "unknown", cause });
       for (const reject of this.#waiting) reject(this.#dead);
     };
-    worker?.once("error", (error) => {
+    worker?.once("error", (error: unknown) => {
       cause = error;
     });
     if (worker === undefined) port.once("close", onEnd);

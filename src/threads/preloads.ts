@@ -3,20 +3,32 @@ import { needsLoader } from "../machine/load.ts";
 import type { LoaderData } from "../machine/typescript.ts";
 import { appFlags } from "./app-flags.ts";
 
+/** What has worked for each module and preloads with `reuseThreads`, so that no new thread must fail to find that out. */
+const learned = new Map<string, { readonly reason: RaftError | undefined; readonly needsLoader: boolean }>();
+
 /**
  * Decides what threads run before they load the user's code. At first that is nothing. If one of them fails to load the
  * code, they use tsx's loader, or the app's preloads, which may have module hooks that the code needs, or both.
  */
 export class Preloads {
   readonly #flags: readonly string[];
+  readonly #key: string | undefined;
   /** The error from loading the state machine without the preloads. Once it is set, threads run them. */
   #reason: RaftError | undefined;
-  #haveWorked = false;
-  #needsLoader = false;
+  #haveWorked: boolean;
+  #needsLoader: boolean;
 
-  /** @param flags see `AppFlags.preloads`. May be empty. */
-  constructor(flags: readonly string[]) {
+  /**
+   * @param flags see `AppFlags.preloads`. May be empty.
+   * @param reusedModule the URL of the user's code, if its threads are reused.
+   */
+  constructor(flags: readonly string[], reusedModule?: string) {
     this.#flags = flags;
+    this.#key = reusedModule && JSON.stringify([reusedModule, flags]);
+    const known = this.#key === undefined ? undefined : learned.get(this.#key);
+    this.#reason = known?.reason;
+    this.#haveWorked = known?.reason !== undefined;
+    this.#needsLoader = known?.needsLoader ?? false;
   }
 
   /** The preloads that a thread started now would skip. */
@@ -44,6 +56,7 @@ export class Preloads {
   /** Records that a thread has loaded the state machine. */
   haveWorked(): void {
     this.#haveWorked = this.#reason !== undefined;
+    if (this.#key !== undefined) learned.set(this.#key, { reason: this.#reason, needsLoader: this.#needsLoader });
   }
 
   /**

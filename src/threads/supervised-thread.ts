@@ -1,13 +1,14 @@
-import type { MessagePort, Worker, WorkerOptions } from "node:worker_threads";
+import type { MessagePort } from "node:worker_threads";
 import { deferred } from "../base/deferred.ts";
 import { type ErrorData, fromErrorData } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
 import { messageOf } from "../base/thrown.ts";
 import { clearTimeout, setTimeout } from "../timers.ts";
 import { isPausedInDebugger } from "./debugger.ts";
+import type { Run } from "./idle-threads.ts";
 import { type CurrentCall, describeCall, type MachineCalls } from "./machine-calls.ts";
 import type { Preloads } from "./preloads.ts";
-import { spawnThread, type ThreadModule } from "./thread.ts";
+import { type RunOptions, startRun, type ThreadModule } from "./thread.ts";
 import { watchCalls } from "./watchdog.ts";
 
 /** The messages from a thread that {@link SupervisedThread} handles itself. */
@@ -37,7 +38,7 @@ interface Wording {
   readonly stuck: (stuckMs: number, call: CurrentCall) => string;
 }
 
-export interface SupervisedThreadOptions<Message> extends Pick<WorkerOptions, "transferList" | "resourceLimits"> {
+export interface SupervisedThreadOptions<Message> extends Omit<RunOptions, "name" | "workerData"> {
   readonly module: ThreadModule;
   /** The name of the thread in errors and debuggers. */
   readonly name: string;
@@ -63,11 +64,12 @@ export class SupervisedThread<Message extends object, Request> {
   /** Why the thread is exiting: what it reported or threw, or why it is being terminated. Undefined if unknown. */
   error: RaftError | undefined;
   readonly exited: Promise<void>;
-  readonly #worker: Worker;
+  readonly #worker: Run;
   readonly #calls: MachineCalls;
   readonly #wording: Wording;
   /** Resolves when the thread has answered `stop`, has exited, or has run out of time to stop. */
   readonly #stopped = deferred();
+  #hasAnsweredStop = false;
   #stopTimer: NodeJS.Timeout | undefined;
   #unwatch = () => {};
 
@@ -83,7 +85,7 @@ export class SupervisedThread<Message extends object, Request> {
     };
     try {
       const workerData = { ...data, ...preloads.loader, leftOut: preloads.leftOut };
-      this.#worker = spawnThread(module, { ...workerOptions, name: `flotilla ${name}`, workerData }, preloads.flags);
+      this.#worker = startRun(module, { ...workerOptions, name: `flotilla ${name}`, workerData }, preloads.flags);
     } catch (cause) {
       throw new RaftError("ERR_STOPPED", `${this.#wording.thread} cannot be started: ${messageOf(cause)}`, { cause });
     }
@@ -91,8 +93,10 @@ export class SupervisedThread<Message extends object, Request> {
     this.#worker.on("message", (message: ThreadReport | { readonly kind?: undefined }) => {
       if (message.kind === "failed") this.error = fromErrorData(message.error);
       else if (message.kind === "progress") this.#stopTimer?.refresh();
-      else if (message.kind === "stopped") this.#stopped.resolve();
-      else onMessage(message as Exclude<Message, ThreadReport>);
+      else if (message.kind === "stopped") {
+        this.#hasAnsweredStop = true;
+        this.#stopped.resolve();
+      } else onMessage(message as Exclude<Message, ThreadReport>);
     });
     // The user's code may throw any value.
     this.#worker.on("error", (cause: unknown) => {
@@ -100,7 +104,7 @@ export class SupervisedThread<Message extends object, Request> {
       this.error ??= new RaftError(code, `${text}: ${messageOf(cause)}`, { cause });
     });
     this.exited = new Promise((resolve) => {
-      this.#worker.on("exit", (code) => {
+      this.#worker.on("exit", (code: number) => {
         const call = calls.current;
         calls.leave();
         this.#unwatch();
@@ -138,9 +142,16 @@ export class SupervisedThread<Message extends object, Request> {
     clearTimeout(this.#stopTimer);
   }
 
-  /** Terminates the thread wherever it is. Resolves when it has exited. */
+  /** Terminates the thread wherever it is, or releases it if it has answered `stop`. Resolves when it has exited. */
   async terminate(): Promise<void> {
+    if (this.#hasAnsweredStop && this.error === undefined) return this.release();
     await this.#worker.terminate();
+    await this.exited;
+  }
+
+  /** Ends a thread that has no work left. With `reuseThreads` it may live on, but this run exits all the same. */
+  async release(): Promise<void> {
+    await (this.#worker.release?.() ?? this.#worker.terminate());
     await this.exited;
   }
 }

@@ -1,7 +1,10 @@
+import { statSync } from "node:fs";
 import { Worker, type WorkerOptions } from "node:worker_threads";
 import { heapLimits } from "../base/memory-limit.ts";
+import { unlessThrown } from "../base/thrown.ts";
 import { ownModule } from "../home.ts";
 import { appFlags, onlyWith } from "./app-flags.ts";
+import { type Run, runInPool } from "./idle-threads.ts";
 import { asModule, loaderForThreads } from "./loader.ts";
 
 /** The modules that run as threads, by their paths below `src`. */
@@ -28,7 +31,39 @@ export function spawnThread(
   const url = ownModule(module);
   const loader = loaderForThreads();
   const program = loader === undefined ? url : asModule(`${loader} await import(${JSON.stringify(url.href)});`);
+  return new Worker(program, withLimits(options, flags));
+}
+
+export interface RunOptions extends Pick<WorkerOptions, "name" | "workerData" | "transferList" | "resourceLimits"> {
+  /** The option `reuseThreads`. The thread's module must call `serveRuns`. */
+  readonly reuseThreads?: boolean | undefined;
+  /** The URL of the state machine or the classes that the thread will import. */
+  readonly imports?: string | undefined;
+}
+
+/** Like {@link spawnThread}, but with `reuseThreads` it takes an idle thread if one was started in the same way. */
+export function startRun(
+  module: ThreadModule,
+  { reuseThreads, imports, ...options }: RunOptions,
+  flags: readonly string[] = appFlags().common,
+): Run {
+  if (!reuseThreads) return spawnThread(module, options, flags);
+  const all = withLimits(options, flags);
+  const { resourceLimits } = all;
+  const workerData = { isReusable: true, flotillaLoader: options.workerData.flotillaLoader };
+  // A thread caches its time zone.
+  const key = [module, flags, resourceLimits, workerData, imports, imports && stampOf(imports), process.env["TZ"]];
+  const spawn = () => spawnThread(module, { name: `flotilla ${module}`, workerData, resourceLimits }, flags);
+  return runInPool(JSON.stringify(key), spawn, all);
+}
+
+function withLimits(options: WorkerOptions, flags: readonly string[]) {
   const own = onlyWith(flags);
-  const resourceLimits = { ...options.resourceLimits, ...heapLimits(), ...own.resourceLimits };
-  return new Worker(program, { ...options, ...own, resourceLimits });
+  return { ...options, ...own, resourceLimits: { ...options.resourceLimits, ...heapLimits(), ...own.resourceLimits } };
+}
+
+/** A text that changes when a module's file does. Undefined if there is no such file. */
+function stampOf(href: string): string | undefined {
+  const stats = unlessThrown(() => statSync(new URL(href)));
+  return stats && `${stats.ino} ${stats.size} ${stats.mtimeMs}`;
 }

@@ -1,17 +1,20 @@
 import { existsSync } from "node:fs";
 import { pathToFileURL } from "node:url";
-import type { Worker, WorkerOptions } from "node:worker_threads";
-import { spawnThread as spawn, type ThreadModule } from "../../src/threads/thread.ts";
+import type { Run } from "../../src/threads/idle-threads.ts";
+import { type RunOptions, startRun as start, type ThreadModule } from "../../src/threads/thread.ts";
 import { compiled } from "./compiled.ts";
 
 const ROOT = new URL("../../", import.meta.url).href;
 
-/** Replaces src/threads/thread.ts in tests. */
-export function spawnThread(module: ThreadModule, options: WorkerOptions, flags?: readonly string[]): Worker {
+// Replaces src/threads/thread.ts in tests.
+
+export { spawnThread } from "../../src/threads/thread.ts";
+
+export function startRun(module: ThreadModule, options: RunOptions, flags?: readonly string[]): Run {
   const data =
     module === "actors/supervision/supervisor-thread" ? withQuiescence(options.workerData) : options.workerData;
   const workerData = module === "object/runner/runner-thread" ? withBuiltClasses(data) : withBuiltMachine(data);
-  return spawn(module, { ...options, workerData }, flags);
+  return start(module, { ...options, workerData }, flags);
 }
 
 /** With FLOTILLA_TEST_QUIESCE=1 every cluster may sleep, also those of `spawnCluster` and the lab. */

@@ -19,7 +19,7 @@ class Thread extends EventEmitter {
 
 let thread: Thread;
 // vitest.config.ts puts this module in the place of src/threads/thread.ts.
-vi.mock("../built/thread.ts", () => ({ spawnThread: () => thread }));
+vi.mock("../built/thread.ts", () => ({ startRun: () => thread }));
 vi.mock("../../src/timers.ts", async (original) => ({
   ...(await original<object>()),
   setTimeout: (act: () => void, ms: number) => setTimeout(act, ms),

@@ -1,10 +1,10 @@
 import { existsSync } from "node:fs";
-import { type MessagePort, parentPort, workerData } from "node:worker_threads";
+import { type MessagePort, parentPort } from "node:worker_threads";
 import { errorData } from "../../base/error-data.ts";
 import { RaftError } from "../../base/errors.ts";
 import { monotonicNow } from "../../base/monotonic.ts";
 import { watchProgress } from "../../machine/command-clock.ts";
-import { loadedKinds } from "../../machine/kinds.ts";
+import { forgetKinds, loadedKinds } from "../../machine/kinds.ts";
 import { mayLoadOnRetry } from "../../machine/load.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
 import type { LogEnd } from "../../raft/log-end.ts";
@@ -15,6 +15,7 @@ import { Fence } from "../../storage/lock/fence.ts";
 import type { StoredState } from "../../storage/store.ts";
 import { endWhenFailed } from "../../threads/end-when-failed.ts";
 import { MachineCalls } from "../../threads/machine-calls.ts";
+import { serveRuns } from "../../threads/runs.ts";
 import type { PeerData, PeerEvent, VersionReport } from "../shared/protocol.ts";
 import { WatermarkCell } from "../shared/watermark-cell.ts";
 import { Control } from "./control.ts";
@@ -27,7 +28,7 @@ import { watermarkedStore } from "./watermarked-store.ts";
 
 // A peer's thread: opens the store, loads the state machine, and then starts a `RunningPeer`.
 
-async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
+async function main(data: PeerData, supervisor: MessagePort): Promise<RunningPeer> {
   const report = (message: PeerEvent) => supervisor.postMessage(message);
   const control = new Control(supervisor);
   const { id, path, settings, shared } = data;
@@ -62,7 +63,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     pass();
     opened.requireVersions();
   };
-  new RunningPeer({
+  const peer = new RunningPeer({
     data,
     supervisor,
     control,
@@ -74,7 +75,9 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     record,
     previous,
     beforeUp,
-  }).start();
+  });
+  peer.start();
+  return peer;
 }
 
 /** Opens the store, and releases the gate with which this thread was started. */
@@ -97,6 +100,7 @@ function openStore(data: PeerData, fence: Fence): Promise<LmdbStore> {
 /** Loads the state machine under the supervisor's watchdog. */
 async function load(data: PeerData, calls: MachineCalls, report: (event: PeerEvent) => void): Promise<AnyStateMachine> {
   watchProgress(() => calls.progress());
+  forgetKinds();
   calls.enter("load", 0);
   try {
     const machine = await loadMachine(data.settings.machine, data.leftOut, data.identity.cluster, data.former);
@@ -129,12 +133,18 @@ async function beginRecord(
   };
 }
 
-if (parentPort !== null) {
-  endWhenFailed();
-  const supervisor = parentPort;
-  main(workerData as PeerData, supervisor).catch((error: unknown) => {
-    supervisor.postMessage({ kind: "failed", error: errorData(error, "ERR_STORAGE_FAILED") } satisfies PeerEvent);
-    // Terminates the thread.
-    throw error;
-  });
-}
+if (parentPort !== null) endWhenFailed();
+serveRuns((data: PeerData, supervisor) => {
+  let peer: RunningPeer | undefined;
+  main(data, supervisor).then(
+    (running) => {
+      peer = running;
+    },
+    (error: unknown) => {
+      supervisor.postMessage({ kind: "failed", error: errorData(error, "ERR_STORAGE_FAILED") } satisfies PeerEvent);
+      // Terminates the thread.
+      throw error;
+    },
+  );
+  return () => peer?.endRun() ?? false;
+});

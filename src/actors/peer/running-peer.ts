@@ -89,6 +89,7 @@ export class RunningPeer {
   #expectsQueries = false;
   #isUp = false;
   #isStopped = false;
+  #hasFailedToStop = false;
 
   constructor(opened: OpenedPeer) {
     this.#opened = opened;
@@ -125,6 +126,13 @@ export class RunningPeer {
     this.#reportingFailure(() => this.#driver.iterate());
     this.#reportingFailure(() => this.#reportUp());
     this.#run();
+  }
+
+  /** See `EndRun`. */
+  endRun(): boolean {
+    this.#opened.data.rpc.close();
+    for (const channel of this.#channels.values()) channel.close();
+    return this.#isStopped && !this.#hasFailedToStop;
   }
 
   /** The start of a cluster includes the migration of its state, and so fails if that does. */
@@ -270,9 +278,12 @@ export class RunningPeer {
       this.#driver.writeBack();
     } catch {
       // The next start replays these changes from the log.
+      this.#hasFailedToStop = true;
     }
-    const reportStopped = () => this.#report({ kind: "stopped" });
-    this.#opened.store.close().then(reportStopped, reportStopped);
+    const closed = this.#opened.store.close().catch(() => {
+      this.#hasFailedToStop = true;
+    });
+    void closed.then(() => this.#report({ kind: "stopped" }));
   }
 
   readonly #report = (event: PeerEvent) => this.#opened.supervisor.postMessage(event);

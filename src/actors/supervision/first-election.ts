@@ -2,7 +2,7 @@ import { deferred } from "../../base/deferred.ts";
 import type { EventData } from "../../monitoring/cluster-event.ts";
 import { compareLogs, type LogEnd } from "../../raft/log-end.ts";
 import type { PeerId } from "../../raft/message.ts";
-import { setTimeout } from "../../timers.ts";
+import { clearTimeout, setTimeout } from "../../timers.ts";
 
 /** After these events, a peer cannot be counted on to campaign soon. */
 const SETBACKS: ReadonlySet<string> = new Set([
@@ -34,6 +34,7 @@ export class FirstElection {
   readonly #peers: readonly PeerId[];
   readonly #onLowered: () => void;
   #isHeadStart = true;
+  #timer: NodeJS.Timeout | undefined;
 
   /**
    * @param onLowered called when a floor may have dropped: the head start is over, or a peer has had one of the
@@ -43,7 +44,9 @@ export class FirstElection {
     this.#peers = peers;
     this.#awaited = new Set(peers);
     this.#onLowered = onLowered;
-    void this.ready.then(() => setTimeout(() => this.#endHeadStart(), HEAD_START_MS).unref());
+    void this.ready.then(() => {
+      this.#timer = setTimeout(() => this.#endHeadStart(), HEAD_START_MS).unref();
+    });
   }
 
   /** Undefined if the peer may campaign with any log. */
@@ -64,6 +67,10 @@ export class FirstElection {
     if (!SETBACKS.has(type)) return;
     if (this.#ends.delete(peer) && this.#awaited.size === 0) this.#onLowered();
     this.#settle(peer);
+  }
+
+  cancel(): void {
+    clearTimeout(this.#timer);
   }
 
   #endHeadStart(): void {

@@ -73,6 +73,8 @@ export class PeerThread extends SupervisedThread<PeerEvent, PeerControl> {
       stuckMs,
       onMessage,
       data: { ...data, ...ends } satisfies Omit<PeerData, "leftOut">,
+      reuseThreads: data.settings.reuseThreads,
+      imports: data.settings.machine.module,
       transferList: [rpc.port2, channel.port2],
       resourceLimits: data.settings.machine.module === ownModule("object/store/object-store").href ? OBJECT_LIMITS : {},
       onExit: (exit) => {

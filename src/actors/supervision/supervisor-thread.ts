@@ -1,5 +1,5 @@
 import { dirname } from "node:path";
-import { type MessagePort, parentPort, workerData } from "node:worker_threads";
+import type { MessagePort } from "node:worker_threads";
 import type { ArchiveSettings } from "../../archive/archived-log.ts";
 import { hasWriters } from "../../archive/has-writers.ts";
 import type { Writers } from "../../archive/writers.ts";
@@ -23,6 +23,7 @@ import { Fence } from "../../storage/lock/fence.ts";
 import { type ControlApi, serve } from "../../threads/control.ts";
 import { MachineCalls } from "../../threads/machine-calls.ts";
 import { Preloads } from "../../threads/preloads.ts";
+import { serveRuns } from "../../threads/runs.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
 import { closeGates, guardExit } from "../shared/gates.ts";
 import type { LogLine, Notification, RelayMessage, SupervisorData } from "../shared/protocol.ts";
@@ -81,6 +82,7 @@ class Supervision {
   readonly #faults: FaultTable;
   readonly #network: Network;
   readonly #gates: Int32Array;
+  readonly #endExitGuard: () => void;
   readonly #firstStart: FirstStart;
   readonly #firstElection: FirstElection;
   readonly #watermarks: KnownWatermarks;
@@ -102,8 +104,10 @@ class Supervision {
   /** The directory's history. Undefined unless it has or has had an archive, and until the start has checked it. */
   #writers: Writers | undefined;
   #isLost = false;
+  #isArchiveLost = false;
   #hasStarted = false;
   #stopped: Promise<void> | undefined;
+  #hasStopped = false;
   #cleanupTimer: NodeJS.Timeout | undefined;
   #cleanup: Promise<void> | undefined;
 
@@ -151,10 +155,10 @@ class Supervision {
     });
     this.#statusTable = new StatusTable(shared.statusTable, roster);
     this.#gates = new Int32Array(shared.gates);
-    guardExit(this.#gates);
+    this.#endExitGuard = guardExit(this.#gates);
     const { verify, durability } = settings;
     const emit = (event: EventData) => this.#emit(event);
-    this.#preloads = new Preloads(data.preloads);
+    this.#preloads = new Preloads(data.preloads, settings.reuseThreads ? settings.machine.module : undefined);
     this.#verification = verify === false ? undefined : new Verification({ verify, durability, emit });
     for (const [at, peer] of data.peers.entries()) this.#manage(peer, roster[at] as Slot, true);
     this.membership = new Membership({
@@ -417,6 +421,7 @@ class Supervision {
 
   /** Stops at once: the app's thread may be blocked, while attached processes make calls. */
   #onTakeover(error: ErrorData): void {
+    this.#isArchiveLost = true;
     this.#publish({ kind: "lost", error });
     // The app's thread calls `stop` too, and gets the error.
     this.stop(false).catch(() => {});
@@ -519,6 +524,18 @@ class Supervision {
     this.#network.close();
     await Promise.all([this.#watermarks.written, this.#writers?.saved]);
     for (const stop of stops) if (stop.status === "rejected") throw stop.reason;
+    this.#hasStopped = true;
+  }
+
+  /** See `EndRun`. After a refused start, a takeover or a failed stop, only the end of the thread ends everything. */
+  endRun(): boolean {
+    if (!this.#hasStarted || !this.#hasStopped || this.#isLost || this.#isArchiveLost) return false;
+    this.#firstElection.cancel();
+    this.#directories.handBack();
+    this.#endExitGuard();
+    this.#relay?.close();
+    this.#data.control.close();
+    return true;
   }
 
   /** Removes other clusters' abandoned folders from the system's temporary directory, once. */
@@ -557,7 +574,7 @@ export interface CallLimits {
 }
 
 /** The functions that the app's thread and the relay can call. */
-function api(supervision: Supervision) {
+function api(supervision: Supervision, { settings }: SupervisorData) {
   const { membership } = supervision;
   const aborts = new Map<number, AbortController>();
   /** A signal cannot be sent to this thread, so the app numbers its calls, and aborts them by number. */
@@ -583,7 +600,7 @@ function api(supervision: Supervision) {
     snapshotCluster: (limits: CallLimits) => limited(limits, (it) => supervision.snapshot(it)),
     purgeStep: (state: PurgeState, limits: CallLimits) => limited(limits, (it) => supervision.purger.step(state, it)),
     /** The relay says whether an attached process is read-only. */
-    archived: (limits: CallLimits, onlyIfBehind: boolean, isReadOnly: boolean = data.settings.isReadOnly ?? false) =>
+    archived: (limits: CallLimits, onlyIfBehind: boolean, isReadOnly: boolean = settings.isReadOnly ?? false) =>
       abortable(limits, async (it) => supervision.archiving.archived(it, onlyIfBehind, isReadOnly)),
     archiveStatus: () => supervision.archiving.archiver.status,
     condition: (timeoutMs: number) => supervision.condition(timeoutMs),
@@ -609,10 +626,12 @@ function api(supervision: Supervision) {
 }
 export type SupervisorApi = ReturnType<typeof api>;
 
-const data = workerData as SupervisorThreadData;
-const supervision = new Supervision(data);
-serve(api(supervision), data.control);
-parentPort?.once("message", (feed: MessagePort) => {
-  supervision.feedRelay(feed);
-  serve(api(supervision), feed);
+serveRuns((data: SupervisorThreadData, app) => {
+  const supervision = new Supervision(data);
+  serve(api(supervision, data), data.control);
+  app.once("message", (feed: MessagePort) => {
+    supervision.feedRelay(feed);
+    serve(api(supervision, data), feed);
+  });
+  return () => supervision.endRun();
 });

@@ -52,6 +52,7 @@ export function connectDiskSet(port: MessagePort): ClusterDirectories {
   const disks = new Control<DiskSetApi>(port);
   return {
     guard: (fence) => disks.call("guard", fence).catch((error: unknown) => errorData(error, "ERR_STOPPED")),
+    handBack: () => disks.close(),
     stored: () => disks.call("stored"),
     claim: (id) => disks.call("claim", id),
     holdEnd: (hold) => disks.call("holdEnd", hold),

@@ -34,7 +34,7 @@ const TICK_MS = 1_000;
  * The `directories` of a running cluster. It holds those that are present, keeps their copies of `cluster.json` up to
  * date (see copies.ts), and reacquires the others when they return. It does no I/O itself.
  */
-export class DiskSet implements ClusterDirectories {
+export class DiskSet implements Omit<ClusterDirectories, "handBack"> {
   readonly #durability: Durability;
   readonly #disks = new Map<string, Disk>();
   /** The paths that the app has given, in the option or for a new peer. The others are known only from their peers. */

@@ -31,7 +31,7 @@ export interface LoadedClasses {
 export async function loadClasses(
   { source, isMany, argument }: Code,
   cacheBytes: number,
-  { stuckMs, logger }: Pick<ParsedOptions, "stuckMs" | "logger">,
+  { stuckMs, logger, reuseThreads }: Pick<ParsedOptions, "stuckMs" | "logger" | "reuseThreads">,
 ): Promise<LoadedClasses> {
   if (typeof source !== "string") {
     const catalog = readCatalog(source, isMany);
@@ -48,6 +48,7 @@ export async function loadClasses(
     argument,
     cacheBytes,
     stuckMs,
+    reuseThreads,
     onLost: (error) => logger && logWarning(logger, error),
   });
   try {

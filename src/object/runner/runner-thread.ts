@@ -1,8 +1,9 @@
-import { type MessagePort, parentPort, receiveMessageOnPort, workerData } from "node:worker_threads";
+import { type MessagePort, receiveMessageOnPort } from "node:worker_threads";
 import { beginCommand, endCommand } from "../../machine/command-clock.ts";
 import { mayLoadOnRetry } from "../../machine/load.ts";
 import { replaceTime } from "../../machine/replace-clocks.ts";
 import { MachineCalls } from "../../threads/machine-calls.ts";
+import { serveRuns } from "../../threads/runs.ts";
 import { performance, wallNow } from "../../timers.ts";
 import { type Catalog, describeClass } from "../classes/catalog.ts";
 import { importCatalog } from "./class-module.ts";
@@ -22,7 +23,8 @@ import { sendThrown } from "./thrown.ts";
 
 // The thread for classes that were passed as a module: loads them, then serves a `ThreadRunner`.
 
-async function main(data: RunnerData, app: MessagePort): Promise<void> {
+/** @returns whether the classes have loaded. */
+async function main(data: RunnerData, app: MessagePort): Promise<boolean> {
   const { module, isMany, argument, cacheBytes, calls: memory, answers, leftOut } = data;
   const calls = new MachineCalls(memory, 0);
   const reply = (message: RunnerReply) => app.postMessage(message);
@@ -33,7 +35,7 @@ async function main(data: RunnerData, app: MessagePort): Promise<void> {
     catalog = await importCatalog(module, isMany, leftOut);
   } catch (error) {
     reply({ failure: sendThrown(error), mayLoadOnRetry: mayLoadOnRetry(error, leftOut) });
-    return;
+    return false;
   } finally {
     calls.leave();
   }
@@ -70,6 +72,7 @@ async function main(data: RunnerData, app: MessagePort): Promise<void> {
       reply({ failure: sendThrown(error), mayLoadOnRetry: false });
     }
   });
+  return true;
 }
 
 function serve(runner: InstanceRunner, catalog: Catalog, request: RunnerRequest, readNow: ReadNow): unknown {
@@ -104,4 +107,13 @@ function sendOutcome(outcome: Outcome): Outcome {
   return hasThrown(outcome) ? { thrown: sendThrown(outcome.thrown) } : outcome;
 }
 
-if (parentPort !== null) await main(workerData as RunnerData, parentPort);
+serveRuns((data: RunnerData, app) => {
+  let hasLoaded = false;
+  void main(data, app).then((result) => {
+    hasLoaded = result;
+  });
+  return () => {
+    data.answers.port.close();
+    return hasLoaded;
+  };
+});

@@ -37,6 +37,7 @@ const STOPPING_STUCK_MS = 10_000;
 export interface ThreadRunnerOptions extends Pick<RunnerData, "module" | "isMany" | "argument" | "cacheBytes"> {
   /** How long the user's code may run at a time; 0 for no limit. */
   readonly stuckMs: number;
+  readonly reuseThreads?: boolean | undefined;
   /** Called when the thread exits unexpectedly. */
   readonly onLost: (error: RaftError) => void;
 }
@@ -51,7 +52,7 @@ interface Pending {
 /** Runs methods in a dedicated thread. If a method hangs or kills the thread, the next method starts a new one. */
 export class ThreadRunner implements Runner {
   readonly #options: ThreadRunnerOptions;
-  readonly #preloads = new Preloads(appFlags().preloads);
+  readonly #preloads: Preloads;
   /** In order, so the thread serves the first. */
   readonly #waiting: Pending[] = [];
   #stuckMs: number;
@@ -65,6 +66,7 @@ export class ThreadRunner implements Runner {
 
   constructor(options: ThreadRunnerOptions) {
     this.#options = options;
+    this.#preloads = new Preloads(appFlags().preloads, options.reuseThreads ? options.module : undefined);
     this.#stuckMs = options.stuckMs;
   }
 
@@ -143,8 +145,9 @@ export class ThreadRunner implements Runner {
 
   async #terminate(): Promise<void> {
     if (this.#thread === undefined) return;
+    const isIdle = this.#thread.error === undefined && this.#waiting.every(({ request: [kind] }) => kind === "keep");
     this.#thread.error ??= stopped();
-    await this.#thread.terminate();
+    await (isIdle ? this.#thread.release() : this.#thread.terminate());
   }
 
   async #request<Result>(request: RunnerRequest): Promise<Result> {
@@ -162,7 +165,7 @@ export class ThreadRunner implements Runner {
   }
 
   #spawn(): void {
-    const { module, isMany, argument, cacheBytes } = this.#options;
+    const { module, isMany, argument, cacheBytes, reuseThreads } = this.#options;
     const memory = createMachineCalls(1);
     const calls = new MachineCalls(memory, 0);
     calls.enter("none", NO_REQUEST);
@@ -185,6 +188,8 @@ export class ThreadRunner implements Runner {
         "leftOut"
       >,
       transferList: [port],
+      reuseThreads,
+      imports: module,
       preloads: this.#preloads,
       wording: {
         thread,

@@ -28,7 +28,7 @@ let noThread: Error | undefined;
 
 // vitest.config.ts puts this module in the place of src/threads/thread.ts.
 vi.mock("../../built/thread.ts", () => ({
-  spawnThread() {
+  startRun() {
     if (noThread !== undefined) throw noThread;
     const worker = new EventEmitter();
     setImmediate(() => worker.emit("message", { kind: "up" }));

@@ -3,3 +3,6 @@ import { spawnCluster } from "../../../src/testing/index.ts";
 import { describeContract } from "./contract.ts";
 
 describe("spawnCluster", () => describeContract((options) => spawnCluster({ ...options, durability: "process" })));
+
+describe("spawnCluster with reuseThreads", () =>
+  describeContract((options) => spawnCluster({ ...options, durability: "process", reuseThreads: true })));
