@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { dashboard } from "../../src/dashboard/index.ts";
 import { openInMemory } from "../../src/testing/index.ts";
 import { Money } from "./fixtures/clinic.ts";
@@ -157,4 +157,20 @@ test("erasing removes an object with its tasks, and offers the purge", async () 
   await app.Patient.get("5").notify();
   await preview.submit("Erase", {}, other);
   expect([await app.Patient.exists("5"), await app.queues()]).toMatchObject([true, [{ pending: 2 }]]);
+});
+
+test("erasing also cancels a task that the object enqueues just before it is erased", async () => {
+  const { app, go } = await openClinic();
+  const cancelTasks = app.cancelTasks.bind(app);
+  // The dashboard takes the app's methods from its prototype.
+  const spy = vi.spyOn(Object.getPrototypeOf(app) as typeof app, "cancelTasks");
+  onTestFinished(() => spy.mockRestore());
+  spy.mockImplementationOnce(async (filter, options) => {
+    const count = await cancelTasks(filter, options);
+    await app.Patient.get("5").notify();
+    return count;
+  });
+  const erased = await (await (await go(`object?${FIVE}`)).click("Erase…")).submit("Erase");
+  expect(erased.text).toContain("cancelled 1 task");
+  expect((await app.queues()).filter(({ pending }) => pending > 0)).toEqual([]);
 });

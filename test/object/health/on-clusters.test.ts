@@ -10,6 +10,13 @@ import { Counter } from "../../monitoring/counter.ts";
 const logger = { debug() {}, info() {}, warn() {}, error() {} };
 const PATIENT = { timeoutMs: 60_000 };
 
+class Note {
+  text = "";
+  write(text: string): void {
+    this.text = text;
+  }
+}
+
 /** Leaves out the problems that the machine which runs the tests may cause. */
 async function codesOf(app: Pick<ObjectHandle, "health">, options = PATIENT) {
   return (await app.health(options)).problems
@@ -70,4 +77,16 @@ test("a host is failing without its etcd", async () => {
   expect(await app.health(PATIENT)).toMatchObject({ status: "ok", unseen: [expect.stringContaining("etcd")] });
   await etcd.stop();
   expect(await codesOf(app, { timeoutMs: 300 })).toEqual(["calls-fail"]);
+});
+
+test("a host is failing while its etcd is full, although reads succeed", async () => {
+  await using etcd = await startEtcd({ peers: 1 });
+  const place = { hosts: etcd.hosts, prefix: "/health/" };
+  await using writer = await open({ Note }, { etcd: place, logger });
+  // This host only reads, and its quota has no room for a log of 8 MiB and its snapshot.
+  await using app = await open({ Note }, { etcd: { ...place, quotaBytes: 16 << 20 }, logger });
+  for (let at = 0; at < 16; at++) await writer.Note.get(`${at}`, PATIENT).write("x".repeat(1 << 19));
+  await expect.poll(() => codesOf(app)).toContain("calls-fail");
+  expect((await app.health(PATIENT)).problems[0]?.advice).toContain("etcd.quotaBytes");
+  expect(await app.Note.exists("0", PATIENT)).toBe(true);
 });

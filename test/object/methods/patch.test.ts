@@ -148,6 +148,16 @@ describe.each([
     expect([fields?.tags, fields?.other === fields?.tags]).toEqual([tags, true]);
   });
 
+  test("a value that equals its `after` stays shared", async () => {
+    const patients = await openClinic();
+    const address = { city: "Bonn" };
+    await patients.get("a").assign({ address, other: address });
+    await patients.patch("a", [PHONE, { path: ["address"], before: address, after: address }]);
+    const fields = await patients.fields("a");
+    expect(fields?.phone).toBe("2");
+    expect(fields?.address).toBe(fields?.other);
+  });
+
   test("a bad change is refused with its cause, without its values, and changes nothing", async () => {
     const patients = await openClinic();
     await patients.get("a").entangle();
