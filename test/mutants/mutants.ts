@@ -83,8 +83,8 @@ const VOTES: readonly Mutant[] = [
     "export function majority(voters: number): number { return Math.floor(voters / 2) + 1;",
   ]),
   mutant("raft/election.ts", "a new leader appends no no-op", [
-    "state.log.append(stampBatch(packEntries(EntryKind.noop, [new Uint8Array()]), at));",
-    "if (at.term < 0) state.log.append(stampBatch(packEntries(EntryKind.noop, [new Uint8Array()]), at));",
+    "state.log.append(stampBatch(packEntries(EntryKind.noop, [new TextEncoder().encode(data)]), at));",
+    "if (at.term < 0) state.log.append(stampBatch(packEntries(EntryKind.noop, [new TextEncoder().encode(data)]), at));",
   ]),
   mutant("raft/raft.ts", "a late notification that the leader's previous incarnation died counts for the leader", [
     "if (state.leader === peer && state.leaderIncarnation === incarnation) {",
@@ -385,8 +385,8 @@ const SNAPSHOTS: readonly Mutant[] = [
 
 const APPLYING: readonly Mutant[] = [
   mutant("replica/replica.ts", "the last entry of a snapshot is applied again", [
-    "this.#lastApplied = index; this.#lastTime = time; if (machine",
-    "this.#lastApplied = index - 1; this.#lastTime = time; if (machine",
+    "this.#lastApplied = index; this.#lastTime = time; this.#admitted",
+    "this.#lastApplied = index - 1; this.#lastTime = time; this.#admitted",
   ]),
   mutant(
     "actors/peer/pending.ts",
