@@ -90,6 +90,7 @@ export default defineConfig(({ mode }) => ({
           include: SHARING,
           exclude: [...FROM_SOURCE, ...ON_PUBLISHED, ...leftOut(mode)],
           isolate: false,
+          provide: { ...common.provide, reuseThreads: true },
         },
       },
       {

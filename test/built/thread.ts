@@ -1,5 +1,6 @@
 import { existsSync } from "node:fs";
 import { pathToFileURL } from "node:url";
+import { beforeAll, inject } from "vitest";
 import type { Run } from "../../src/threads/idle-threads.ts";
 import { type RunOptions, startRun as start, type ThreadModule } from "../../src/threads/thread.ts";
 import { compiled } from "./compiled.ts";
@@ -10,17 +11,41 @@ const ROOT = new URL("../../", import.meta.url).href;
 
 export { spawnThread } from "../../src/threads/thread.ts";
 
+declare module "vitest" {
+  interface ProvidedContext {
+    /** The default of `reuseThreads` for the clusters of this project's tests. */
+    readonly reuseThreads?: boolean;
+  }
+}
+
+let needsNewThreads = false;
+
+/** Makes `reuseThreads` false by default, as it is for users, for the file or suite that calls this. */
+export function useNewThreads(): void {
+  beforeAll(() => {
+    needsNewThreads = true;
+    return () => {
+      needsNewThreads = false;
+    };
+  });
+}
+
 export function startRun(module: ThreadModule, options: RunOptions, flags?: readonly string[]): Run {
-  const data =
-    module === "actors/supervision/supervisor-thread" ? withQuiescence(options.workerData) : options.workerData;
-  const workerData = module === "object/runner/runner-thread" ? withBuiltClasses(data) : withBuiltMachine(data);
-  return start(module, { ...options, workerData }, flags);
+  const { workerData: data, reuseThreads = !needsNewThreads && inject("reuseThreads") } = options;
+  if (module === "object/runner/runner-thread") {
+    return start(module, { ...options, reuseThreads, workerData: withBuiltClasses(data) }, flags);
+  }
+  if (module === "actors/supervision/supervisor-thread") {
+    const workerData = withBuiltMachine({ ...data, settings: { ...withQuiescence(data.settings), reuseThreads } });
+    return start(module, { ...options, reuseThreads, workerData }, flags);
+  }
+  return start(module, { ...options, workerData: withBuiltMachine(data) }, flags);
 }
 
 /** With FLOTILLA_TEST_QUIESCE=1 every cluster may sleep, also those of `spawnCluster` and the lab. */
-function withQuiescence(data: { readonly settings: object }): unknown {
+function withQuiescence(settings: object): object {
   const { FLOTILLA_TEST_QUIESCE: isForced } = process.env;
-  return isForced === "1" ? { ...data, settings: { ...data.settings, quiesce: true } } : data;
+  return isForced === "1" ? { ...settings, quiesce: true } : settings;
 }
 
 /** Replaces a state machine or a replicated class of the tests by its compiled module, so that the threads need not load tsx. */
