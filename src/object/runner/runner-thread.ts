@@ -23,8 +23,7 @@ import { sendThrown } from "./thrown.ts";
 
 // The thread for classes that were passed as a module: loads them, then serves a `ThreadRunner`.
 
-/** @returns whether the classes have loaded. */
-async function main(data: RunnerData, app: MessagePort): Promise<boolean> {
+async function main(data: RunnerData, app: MessagePort): Promise<void> {
   const { module, isMany, argument, cacheBytes, calls: memory, answers, leftOut } = data;
   const calls = new MachineCalls(memory, 0);
   const reply = (message: RunnerReply) => app.postMessage(message);
@@ -35,7 +34,7 @@ async function main(data: RunnerData, app: MessagePort): Promise<boolean> {
     catalog = await importCatalog(module, isMany, leftOut);
   } catch (error) {
     reply({ failure: sendThrown(error), mayLoadOnRetry: mayLoadOnRetry(error, leftOut) });
-    return false;
+    return;
   } finally {
     calls.leave();
   }
@@ -72,7 +71,6 @@ async function main(data: RunnerData, app: MessagePort): Promise<boolean> {
       reply({ failure: sendThrown(error), mayLoadOnRetry: false });
     }
   });
-  return true;
 }
 
 function serve(runner: InstanceRunner, catalog: Catalog, request: RunnerRequest, readNow: ReadNow): unknown {
@@ -108,12 +106,9 @@ function sendOutcome(outcome: Outcome): Outcome {
 }
 
 serveRuns((data: RunnerData, app) => {
-  let hasLoaded = false;
-  void main(data, app).then((result) => {
-    hasLoaded = result;
-  });
+  void main(data, app);
   return () => {
     data.answers.port.close();
-    return hasLoaded;
+    return true;
   };
 });

@@ -140,14 +140,17 @@ export class ThreadRunner implements Runner {
 
   close(): Promise<void> {
     this.#isClosed = true;
-    return this.#terminate();
+    const thread = this.#thread;
+    const isIdle = this.#waiting.every(({ request: [kind] }) => kind === "keep");
+    if (thread === undefined || thread.error !== undefined || !isIdle) return this.#terminate();
+    thread.error = stopped();
+    return thread.release();
   }
 
   async #terminate(): Promise<void> {
     if (this.#thread === undefined) return;
-    const isIdle = this.#thread.error === undefined && this.#waiting.every(({ request: [kind] }) => kind === "keep");
     this.#thread.error ??= stopped();
-    await (isIdle ? this.#thread.release() : this.#thread.terminate());
+    await this.#thread.terminate();
   }
 
   async #request<Result>(request: RunnerRequest): Promise<Result> {
