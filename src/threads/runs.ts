@@ -7,6 +7,11 @@ import { clearTimeout, delay, nextIteration, setTimeout } from "../timers.ts";
 
 /** How long a thread waits for its next run. */
 const IDLE_MS = 5_000;
+/**
+ * How many runs a thread serves. V8 does not count shared memory, so that of earlier runs can wait long for a garbage
+ * collection: a gigabyte after 100 clusters.
+ */
+const MAX_RUNS = 50;
 /** How many milliseconds the handles and requests of a run get to finish closing. */
 const CLOSING_MS = 25;
 
@@ -33,6 +38,7 @@ export function serveRuns<Data>(begin: (data: Data, parent: MessagePort) => EndR
   if (workerData.isReusable !== true) return void begin(workerData, parent);
   const report = (message: RunReport) => parent.postMessage(message);
   const resources = trackResources();
+  let runs = 0;
   let expiry: NodeJS.Timeout | undefined;
   parent.on("message", ({ data, port, env }: RunRequest) => {
     clearTimeout(expiry);
@@ -41,7 +47,7 @@ export function serveRuns<Data>(begin: (data: Data, parent: MessagePort) => EndR
     port.once("close", async () => {
       // An unreferenced port does not count as an active resource.
       parent.unref();
-      const isClean = end() && (await isDrained(resources));
+      const isClean = end() && ++runs < MAX_RUNS && (await isDrained(resources));
       parent.ref();
       report(isClean ? "clean" : "unclean");
       expiry = setTimeout(() => report("expired"), IDLE_MS);
