@@ -1,4 +1,3 @@
-import { withVirtualDate } from "../globals/readings.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { isObject } from "../../base/is-object.ts";
 import { KeyValueMap } from "../../kv/map/key-value.ts";
@@ -7,6 +6,7 @@ import type { AnyStateMachine, StateMachineClass } from "../../machine/state-mac
 import { type ParsedOptions, parseOptions } from "../../options/supervisor-options.ts";
 import { DEFAULT_LIMITS } from "../../raft/options.ts";
 import { checkCompareResults, traceFor } from "../compare-results-option.ts";
+import { withVirtualDate } from "../globals/readings.ts";
 import type { SimulatedClusterOptions } from "../simulated-cluster.ts";
 import type { Plan } from "../simulator/plan.ts";
 
