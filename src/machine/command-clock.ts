@@ -120,12 +120,20 @@ export function construct<Made>(make: () => Made): Made {
   }
 }
 
+let hasDrawn = false;
+
+/** Whether a module has drawn a random number while this thread loaded it. */
+export function hasModuleDrawn(): boolean {
+  return hasDrawn;
+}
+
 /** Loads a module with the clock fixed at the loading time. */
 export async function whileLoading<Loaded>(load: () => Promise<Loaded>): Promise<Loaded> {
   beginCommand(LOADING);
   try {
     return await load();
   } finally {
+    hasDrawn ||= words !== undefined;
     endCommand();
   }
 }

@@ -20,9 +20,15 @@ export function noteBuiltIn(kind: Exclude<StateMachineKind, "own">): void {
   createdInThread().add(kind);
 }
 
-/** Forgets the state machines of this thread's earlier runs. */
-export function forgetKinds(): void {
-  createdInThread().clear();
+/** The built-in machines that were created while this thread loaded its module, which it does only once. */
+let createdByModule: readonly StateMachineKind[] | undefined;
+
+/** Forgets the machines that earlier instances have created. Call it after the module has loaded, before each instance. */
+export function forgetInstanceKinds(): void {
+  const created = createdInThread();
+  createdByModule ??= [...created];
+  created.clear();
+  for (const kind of createdByModule) created.add(kind);
 }
 
 /**

@@ -182,7 +182,7 @@ function becomeLeader(state: State, now: number): void {
   state.round = 0;
   state.roundTimes = [];
   trackMembers(state, now);
-  const { data = "", time = 0 } = state.options.noop ?? {};
+  const { noopData: data = "", noopTime: time = 0 } = state.options;
   const { lastIndex, lastTime } = state.log;
   const at = { firstIndex: lastIndex + 1, term: currentTerm(state), time: Math.max(lastTime, time) };
   state.log.append(stampBatch(packEntries(EntryKind.noop, [new TextEncoder().encode(data)]), at));

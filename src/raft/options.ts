@@ -78,11 +78,10 @@ export interface RaftOptions {
    * Default 0.
    */
   readonly incarnation?: number | undefined;
-  /**
-   * The no-op with which this peer begins each term that it leads. `data` is stored as UTF-8. The entry gets `time`, in
-   * wall-clock milliseconds, unless the previous entry has a later one. Default: no data, and the previous entry's time.
-   */
-  readonly noop?: { readonly data: string; readonly time: number } | undefined;
+  /** The data of the no-op with which this peer begins each term that it leads. It is stored as UTF-8. Default: none. */
+  readonly noopData?: string | undefined;
+  /** The earliest time of that no-op, in wall-clock milliseconds. Default 0: it has the time of the previous entry. */
+  readonly noopTime?: number | undefined;
   readonly random: Random;
   /**
    * Called with each batch that the log evicts from memory, so that its buffer can be reused. Effects that the caller
@@ -119,7 +118,8 @@ export const RAFT_OPTIONS = lenientOptions<RaftOptions>("Raft: ", {
   probeMs: true,
   coldStart: true,
   incarnation: true,
-  noop: true,
+  noopData: true,
+  noopTime: true,
   random: true,
   onEvicted: true,
 });

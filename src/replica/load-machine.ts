@@ -1,5 +1,6 @@
 import { KeyValueMap } from "../kv/map/key-value.ts";
 import { type FormerCluster, seedCommands } from "../machine/command-clock.ts";
+import { forgetInstanceKinds } from "../machine/kinds.ts";
 import { importFactory, isDurable, type MachineSpec } from "../machine/load.ts";
 import { announceRestore } from "../machine/restores.ts";
 import type { AnyStateMachine } from "../machine/state-machine.ts";
@@ -17,7 +18,9 @@ export async function loadMachine(
   former: readonly FormerCluster[] = [],
 ): Promise<AnyStateMachine> {
   seedCommands(cluster, former);
-  const machine = (await loadFactory(spec, leftOut))();
+  const create = await loadFactory(spec, leftOut);
+  forgetInstanceKinds();
+  const machine = create();
   announceRestore(machine, cluster, former);
   return machine;
 }

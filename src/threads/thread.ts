@@ -62,8 +62,8 @@ function withLimits(options: WorkerOptions, flags: readonly string[]) {
   return { ...options, ...own, resourceLimits: { ...options.resourceLimits, ...heapLimits(), ...own.resourceLimits } };
 }
 
-/** A text that changes when a module's file does. Undefined if there is no such file. */
-function stampOf(href: string): string | undefined {
-  const stats = unlessThrown(() => statSync(new URL(href)));
-  return stats && `${stats.ino} ${stats.size} ${stats.mtimeMs}`;
+/** A text that changes when a module's file does, or the TypeScript file that tsx loads in its place. */
+function stampOf(href: string): string {
+  const files = [href, href.replace(/\.([cm]?)js$/, ".$1ts")].map((url) => unlessThrown(() => statSync(new URL(url))));
+  return files.map((stats) => stats && `${stats.ino} ${stats.size} ${stats.ctimeMs}`).join();
 }

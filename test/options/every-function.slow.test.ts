@@ -21,7 +21,7 @@ const NOT_OPTIONS = [
   /^(Engine|SupervisorOf|SharedClusterOf|HostOf|PeerOf|SessionOf|TypedCalls|ClusterFor|TestCluster|SimulatedCluster|StoreFixture|RecordSink|Model)\./,
   // Data. The ranges are also read while a command is applied, whose result must never change.
   /^(KeyValueMap|MemoryRecord)\.|^(StateReader|MemoryDisk|MachineTable|FrozenTable)\.\w+\(range\)/,
-  /\((info|timer|source|configuration|stored|message|completion|model)\)/,
+  /\((info|timer|source|configuration|stored|message|completion|model|context|applied)\)/,
   // The app's own objects, which may have any other properties.
   /^Dashboard\.\w+\((request|user)\)/,
 ];

@@ -92,6 +92,23 @@ it("the built-in machines of an earlier cluster do not count for the kind of a l
   expect(refusal.message).toMatch(/written by another state machine/);
 });
 
+it("a built-in machine that the module creates counts for the kind of every cluster", async () => {
+  const [loadsMap, directory] = [compiled("test/threads/fixtures/loads-map.ts"), temporaryFolder()];
+  const first = await visit({ machine: loadsMap });
+  expect(await visit({ machine: loadsMap, directory })).toBe(first);
+  await start({ machine: undefined, directory });
+});
+
+it("a module that draws a random number gets new threads, so that all peers have the same one", async () => {
+  const methods = "apply() {} snapshot() { return new Uint8Array(); } restore() {}";
+  const text = `const salt = Math.random(); export default class { ${methods} query() { return { threadId: salt }; } }`;
+  const salted = { machine: `data:text/javascript,${encodeURIComponent(text)}` };
+  await visit(salted);
+  const cluster = await start({ ...salted, peers: 2 });
+  await allUp(cluster);
+  expect(new Set(await Promise.all(cluster.peers.map(threadOf))).size).toBe(1);
+});
+
 it("a refused start leaves its directory free", async () => {
   const directory = temporaryFolder();
   await visit({ directory });

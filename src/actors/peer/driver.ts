@@ -210,7 +210,8 @@ export class Driver {
     const evicting = { ...raft, onEvicted: (batch: Batch) => this.#unused.evicted(batch) };
     const { declaration } = this.#replica;
     const mark = ahead && {
-      noop: { data: formatVersionMark({ version: declaration.version, previous: ahead.assumed }), time: clock.wall() },
+      noopData: formatVersionMark({ version: declaration.version, previous: ahead.assumed }),
+      noopTime: clock.wall(),
     };
     const stored = asMigrated(store.state, declaration.appliesSince === undefined ? this.#replica.version : undefined);
     this.#raft = createRaft({ ...evicting, ...mark }, stored, reader, clock, onStep);

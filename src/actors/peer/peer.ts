@@ -3,8 +3,8 @@ import { type MessagePort, parentPort } from "node:worker_threads";
 import { errorData } from "../../base/error-data.ts";
 import { RaftError } from "../../base/errors.ts";
 import { monotonicNow } from "../../base/monotonic.ts";
-import { watchProgress } from "../../machine/command-clock.ts";
-import { forgetKinds, loadedKinds } from "../../machine/kinds.ts";
+import { hasModuleDrawn, watchProgress } from "../../machine/command-clock.ts";
+import { loadedKinds } from "../../machine/kinds.ts";
 import { mayLoadOnRetry } from "../../machine/load.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
 import type { LogEnd } from "../../raft/log-end.ts";
@@ -100,7 +100,6 @@ function openStore(data: PeerData, fence: Fence): Promise<LmdbStore> {
 /** Loads the state machine under the supervisor's watchdog. */
 async function load(data: PeerData, calls: MachineCalls, report: (event: PeerEvent) => void): Promise<AnyStateMachine> {
   watchProgress(() => calls.progress());
-  forgetKinds();
   calls.enter("load", 0);
   try {
     const machine = await loadMachine(data.settings.machine, data.leftOut, data.identity.cluster, data.former);
@@ -146,5 +145,6 @@ serveRuns((data: PeerData, supervisor) => {
       throw error;
     },
   );
-  return () => peer?.endRun() ?? false;
+  // A module's random numbers are seeded by its first cluster, so the next one's new threads would have others.
+  return () => peer?.endRun() === true && !hasModuleDrawn();
 });
