@@ -16,6 +16,7 @@ import type { EntryReport, ReadingDepth, StoreReport } from "../../src/storage/i
 import { keyBytes } from "../../src/storage/lmdb/machine-keys.ts";
 import type { Durability } from "../../src/storage/store.ts";
 import { metaWrite } from "../../src/storage/tables/layout.ts";
+import { FORMAT } from "../../src/storage/tables/opening.ts";
 import { appendSingles, batchAfter, lastBatch, numbered, saveBatches, saveSnapshot } from "./fixtures/batches.ts";
 import { flipBits } from "./fixtures/flip-bits.ts";
 import { OPTIONS } from "./fixtures/options.ts";
@@ -240,10 +241,10 @@ describe("an inspection", () => {
 
   it("does not read the records of a newer format", async () => {
     const path = copied();
-    const { key, value } = metaWrite("format", 4);
+    const { key, value } = metaWrite("format", FORMAT + 1);
     await withTables(path, ({ meta }) => meta.putSync(key, value ?? Buffer.alloc(0)));
     const report = await inspectHere(path);
-    expect(report).toMatchObject({ format: 4, problems: [], remarks: [expect.stringContaining("newer")] });
+    expect(report).toMatchObject({ format: FORMAT + 1, problems: [], remarks: [expect.stringContaining("newer")] });
   });
 
   it("ends when its signal is aborted", async () => {

@@ -6,6 +6,7 @@ import { EMPTY_SAVE } from "../../src/raft/effects.ts";
 import { type Batch, bootstrapBatch, EntryKind, packEntries, stampBatch } from "../../src/raft/entry.ts";
 import { type Gate, LmdbStore, type LmdbStoreOptions, noGate } from "../../src/storage/index.ts";
 import { encodeRecord } from "../../src/storage/tables/codec.ts";
+import { FORMAT } from "../../src/storage/tables/opening.ts";
 import {
   appendSingles,
   batchAfter,
@@ -179,7 +180,7 @@ describe("a store on disk whose files were changed", () => {
 
   it("does not open when a newer version wrote it", async () => {
     await closedStore();
-    await tamper(({ meta }) => meta.putSync("format", encodeRecord("meta", "format", 4)));
+    await tamper(({ meta }) => meta.putSync("format", encodeRecord("meta", "format", FORMAT + 1)));
     await expect(openStore({ born: true })).rejects.toMatchObject({
       code: "ERR_STORAGE_LOST",
       message: expect.stringContaining("newer version"),

@@ -160,7 +160,8 @@ export class KindCheck {
 
   /** Call it after the last chunk. @throws as `add` does. */
   end(): void {
-    if (!this.isDecided) this.#decide(false);
+    if (this.isDecided || !this.#isDurable) return;
+    throw new Error(`it ends after ${this.#matched} bytes, so it is not that of a durable state machine; ${NO_SWITCH}`);
   }
 
   #decide(isDurable: boolean): void {
