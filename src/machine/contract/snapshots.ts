@@ -161,18 +161,18 @@ export class KindCheck {
   /** Call it after the last chunk. @throws as `add` does. */
   end(): void {
     if (this.isDecided || !this.#isDurable) return;
-    throw new Error(`it ends after ${this.#matched} bytes, so it is not that of a durable state machine; ${NO_SWITCH}`);
+    throw new Error(`it ends after ${this.#matched} bytes, so ${NOT_DURABLE}; ${NO_SWITCH}`);
   }
 
   #decide(isDurable: boolean): void {
     this.#matched = undefined;
     if (isDurable === this.#isDurable) return;
-    const problem = isDurable
-      ? "it is that of a durable state machine, but this one is not durable"
-      : "it is not that of a durable state machine, but this one is durable";
+    const problem = isDurable ? "it is that of a durable state machine, but this one is not durable" : NOT_DURABLE;
     throw new Error(`${problem}; ${NO_SWITCH}`);
   }
 }
+
+const NOT_DURABLE = "it is not that of a durable state machine, but this one is durable";
 
 export const NO_SWITCH =
   "a cluster cannot switch between a durable machine and one in memory, so start it with the state machine that wrote it";
