@@ -106,9 +106,19 @@ export default defineConfig(({ mode }) => ({
         plugins: [replacements],
         test: {
           ...common,
-          name: "published",
-          include: ON_PUBLISHED,
+          name: "published, shared",
+          include: ON_PUBLISHED.filter((path) => SHARING.includes(path)),
           exclude: [...FROM_SOURCE, ...leftOut(mode)],
+          isolate: false,
+        },
+      },
+      {
+        plugins: [replacements],
+        test: {
+          ...common,
+          name: "published, isolated",
+          include: ON_PUBLISHED,
+          exclude: [...FROM_SOURCE, ...SHARING, ...leftOut(mode)],
         },
       },
       {

@@ -12,7 +12,7 @@ declare module "vitest" {
   interface ProvidedContext {
     /**
      * The URL of the folder with the compiled source, which tests run in threads and processes. It ends with a slash.
-     * It has a code cache, except in the project `published`.
+     * It has a code cache, except in the projects `published`.
      */
     readonly built: string;
     /** The URL of the build without a code cache, whatever the project. */
@@ -37,7 +37,7 @@ export async function setup({ vitest }: TestProject): Promise<void> {
   const urlOf = (name: string) => `${pathToFileURL(join(folder, name))}/`;
   for (const project of vitest.projects) {
     project.provide("published", urlOf("published"));
-    project.provide("built", urlOf(project.name === "published" ? "published" : "cached"));
+    project.provide("built", urlOf(project.name.startsWith("published") ? "published" : "cached"));
   }
 }
 
