@@ -35,9 +35,7 @@ async function serve(
     env: { ...process.env, PORT: "0", OPS_PASSWORD: "secret", ...env },
     stdio: ["ignore", "pipe", "inherit"],
   });
-  onTestFinished(() => {
-    child.kill("SIGKILL");
-  });
+  onTestFinished(() => void child.kill("SIGKILL"));
   const exited = new Promise<unknown>((resolve) => child.once("exit", (code, signal) => resolve(signal ?? code)));
   const line = await new Promise<string>((resolve) =>
     createInterface(child.stdout).on("line", (text) => text.includes("http://") && resolve(text)),

@@ -1,4 +1,3 @@
-import { spawn } from "node:child_process";
 import {
   cpSync,
   createReadStream,
@@ -22,19 +21,9 @@ import type { Supervisor } from "../../src/actors/supervisor.ts";
 import { findIdentity } from "../../src/directory/identity-file.ts";
 import { KvClient } from "../../src/kv/client.ts";
 import { durableKeyValueMap } from "../../src/kv/map/durable-key-value.ts";
-import { command } from "../built/command.ts";
 import { backups } from "../soak/backups.ts";
 import { until } from "../soak/load.ts";
-import {
-  allUp,
-  applied,
-  PATIENT,
-  Recorder,
-  raftError,
-  startCluster,
-  startPatient,
-  temporaryFolder,
-} from "./fixtures/cluster.ts";
+import { allUp, applied, PATIENT, raftError, startCluster, startPatient, temporaryFolder } from "./fixtures/cluster.ts";
 import { SmallDisk, whyNoSmallDisk } from "./fixtures/small-disk.ts";
 
 const COUNTER = new URL("../../examples/counter-machine.ts", import.meta.url);
@@ -291,30 +280,6 @@ describe("a restore", () => {
     expect(readdirSync(join(folder, "empty"))).toEqual([]);
     expect((await raftError(restore(join(folder, "none"), join(folder, "new")))).message).toContain("ENOENT");
     expect((await raftError(restore(saved, join(folder, "new"), { peers: 0 }))).message).toContain("peers: expected");
-  });
-
-  it("that was killed leaves no cluster, and can be repeated", async () => {
-    const folder = temporaryFolder();
-    const directory = join(folder, "new");
-    const process_ = spawn(process.execPath, [command(), "restore", "-", directory], {
-      stdio: ["pipe", "ignore", "inherit"],
-    });
-    const exited = new Promise((resolve) => process_.once("exit", resolve));
-    process_.stdin.write(readFileSync(saved).subarray(0, -5));
-    await until("it has begun with a store", () => existsSync(join(directory, "p1", "data.mdb")));
-    process_.kill("SIGKILL");
-    await exited;
-    const error = await raftError(startCluster({ directory }));
-    expect(error).toMatchObject({
-      code: "ERR_STORAGE_LOST",
-      message: expect.stringContaining("restore into it again"),
-    });
-    await restore(saved, directory, { peers: ["x"] });
-    expect(readdirSync(directory).sort()).toEqual(["cluster.json", "x"]);
-    const supervisor = await startCluster({ directory, peers: ["x"] });
-    const recorder = new Recorder(supervisor);
-    expect(await supervisor.query({ op: "get", key: "k" })).toBe("0123456789");
-    expect(recorder.all("given-up")).toEqual([]);
   });
 
   it("keeps the stores of a committed restore whose cluster.json was lost later", async () => {

@@ -21,6 +21,8 @@ test("the tests of kills, attach and the archive are chosen, and so is this one"
   ];
   expect(chosen).toEqual(expect.arrayContaining(expected.map((name) => join("test", `${name}.test.ts`))));
   expect(chosen).not.toContain(join("test", "lab/elections.slow.test.ts"));
+  // It kills its processes only to clean up.
+  expect(chosen).not.toContain(join("test", "examples.slow.test.ts"));
 });
 
 test("a chosen test's programs come from a build that has no rewritten module", () => {

@@ -1,7 +1,9 @@
 import { testsReaching } from "./test-files.ts";
 
 const PATH = /kill|attach|archive|power-loss/;
-const CODE = [/\bSIGKILL\b/, /\battach: true\b/, /[{,]\s+archive:|[{,] archive(,| })|"--archive"/];
+/** A kill, other than one that cleans up after a test. */
+const KILL = /^(?!.*\bonTestFinished\().*\bSIGKILL\b/m;
+const CODE = [KILL, /\battach: true\b/, /[{,]\s+archive:|[{,] archive(,| })|"--archive"/];
 
 /**
  * The tests of kills, `attach` and the archive, by their path or by the code that they reach. They depend on how and

@@ -15,9 +15,7 @@ import { EtcdClient } from "../etcd/client.ts";
 function start(args: readonly string[], environment: NodeJS.ProcessEnv = {}): ChildProcess {
   const env = { ...process.env, ...environment };
   const child = spawn(process.execPath, [command(), "etcd", ...args], { stdio: ["ignore", "pipe", "pipe"], env });
-  onTestFinished(() => {
-    child.kill("SIGKILL");
-  });
+  onTestFinished(() => void child.kill("SIGKILL"));
   return child;
 }
 

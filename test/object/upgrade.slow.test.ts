@@ -1,11 +1,7 @@
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
-import { describe, expect, inject, onTestFinished, test } from "vitest";
-import { seededRandom } from "../../src/base/random.ts";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { startEtcd } from "../../src/etcd/index.ts";
 import { Host, moveFromEtcd, moveToEtcd } from "../../src/hosts/index.ts";
 import {
@@ -20,10 +16,11 @@ import { readMarker, writeMarker } from "../../src/object/format/format-marker.t
 import { hashCode } from "../../src/object/legacy/code.ts";
 import { replayMachine } from "../../src/object/legacy/replay.ts";
 import { send } from "../../src/object/legacy/sent.ts";
-import { type Head, STORE_FORMAT } from "../../src/object/store/protocol.ts";
+import { STORE_FORMAT } from "../../src/object/store/protocol.ts";
 import { PATIENT } from "../actors/fixtures/cluster.ts";
 import { checkLedger, expectLedger, unpackAside } from "../compatibility/open-states.ts";
 import { ARGUMENT, LEDGER, type Ledger, OBJECT_PREFIXES, SPINNER, type Spinner } from "../compatibility/states.ts";
+import { expectEqualPeers } from "./legacy/equal-peers.ts";
 
 // Data of format 1 comes from the archives that 1e97b49 has written, or is written here by the old machine.
 
@@ -96,16 +93,6 @@ async function stateOf(module: string, place: Place, upgrade?: UpgradeOptions) {
   await using box = await replicate<typeof Box>(module, { ...place, upgrade });
   await expectEqualPeers(box.supervisor);
   return await box.object.all();
-}
-
-async function expectEqualPeers(supervisor: Supervisor): Promise<void> {
-  const query = { ask: "head", classes: [] };
-  const { answer, index } = await supervisor.session().read<Head>(query, PATIENT);
-  for (const peer of supervisor.peers) {
-    await peer.start();
-    const { version } = await peer.query<Head>(query, { consistency: "local", minIndex: index, ...PATIENT });
-    expect(version).toBe(answer.version);
-  }
 }
 
 function refusal(text: string, code: RaftError["code"] = "ERR_MACHINE_MODULE") {
@@ -278,38 +265,6 @@ describe("an upgrade that is interrupted", () => {
     expect(await stateOf(BOX, place)).toEqual(STATE);
     expect(readMarker(directory, cluster)).toEqual({ cluster, format: STORE_FORMAT });
   });
-
-  test("by SIGKILL at any moment loses nothing", async () => {
-    /** Upgrades in a process that is killed when it is done, or after this time. @returns the time that it had. */
-    const run = async (directory: string, killMs?: number) => {
-      const program = `
-        const { replicate } = await import(${JSON.stringify(new URL("src/index.js", inject("built")))});
-        console.log("begun");
-        await replicate(${JSON.stringify(LEDGER)}, ${JSON.stringify({ directory, argument: ARGUMENT })});
-        process.kill(process.pid, "SIGKILL");`;
-      const file = join(newDirectory(), "app.mjs");
-      writeFileSync(file, program);
-      const child = spawn(process.execPath, [file], { stdio: ["ignore", "pipe", "inherit"] });
-      onTestFinished(() => void child.kill("SIGKILL"));
-      const exited = once(child, "exit");
-      await once(child.stdout, "data");
-      const begun = performance.now();
-      if (killMs !== undefined) void delay(killMs).then(() => child.kill("SIGKILL"));
-      expect((await exited)[1]).toBe("SIGKILL");
-      return performance.now() - begun;
-    };
-    const totalMs = await run(unpackAside(KILLED));
-    const rounds = 4;
-    const random = seededRandom(inject("seed"));
-    for (let round = 0; round < rounds; round++) {
-      const directory = unpackAside(KILLED);
-      await run(directory, ((round + random()) / rounds) * totalMs);
-      await run(directory, (random() * totalMs) / 2);
-      await using ledger = await replicate<typeof Ledger>(LEDGER, { directory, argument: ARGUMENT });
-      await expectLedger(ledger, "killed");
-      await expectEqualPeers(ledger.supervisor);
-    }
-  }, 300_000);
 });
 
 describe("a directory of the present format", () => {
