@@ -21,7 +21,6 @@ import type { Supervisor } from "../../src/actors/supervisor.ts";
 import { findIdentity } from "../../src/directory/identity-file.ts";
 import { KvClient } from "../../src/kv/client.ts";
 import { durableKeyValueMap } from "../../src/kv/map/durable-key-value.ts";
-import { backups } from "../soak/backups.ts";
 import { until } from "../soak/load.ts";
 import { allUp, applied, PATIENT, raftError, startCluster, startPatient, temporaryFolder } from "./fixtures/cluster.ts";
 import { SmallDisk, whyNoSmallDisk } from "./fixtures/small-disk.ts";
@@ -153,11 +152,6 @@ describe("a cluster that was restored from a backup", () => {
 });
 
 describe("a backup", () => {
-  it("has all acknowledged commands, under load, while peers crash, and after the app was killed", async () => {
-    const figures = await backups({ times: 1, seed: 1, dist: false });
-    expect(figures["acknowledged, and there"]).toBeGreaterThan(0);
-  });
-
   it("needs a majority of the stores, and copies the most up-to-date one", async () => {
     const folder = temporaryFolder();
     const directory = join(folder, "cluster");
