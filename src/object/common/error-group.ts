@@ -1,0 +1,56 @@
+// The store applies filters to logged commits, so the results of this file must never change. That is also why it uses no
+// Unicode properties, which depend on the version of Node.js.
+
+/** How many characters of an error count, and how many a group has at most. */
+const READ_LENGTH = 4_000;
+const GROUP_LENGTH = 200;
+
+/** The characters between spaces, quotes and brackets. */
+const CHUNK = /[^ <>"'`(),;[\]{}]+/g;
+const WORD = /[\w-]+/g;
+const IPV6 = /^[0-9a-f]*(?::[0-9a-f]*){2,}\.?$/i;
+/** Placeholders with only punctuation between them, as are left of a time, an IP address or a list. */
+const RUN = /\+?\*(?:[ .:,/+=]*\*)*=*/g;
+
+/**
+ * An error's text with `*` in place of its numbers, ids and addresses, on one line of up to 200 characters. Errors with the
+ * same group usually have the same cause. A group is its own group.
+ */
+export function errorGroupOf(error: string): string {
+  // A placeholder or the cut may have made another word look like an id. No pass lengthens a text that is not empty.
+  const group = normalized(error);
+  return group === error ? group : errorGroupOf(group);
+}
+
+function normalized(error: string): string {
+  const line = error.slice(0, READ_LENGTH).replace(/[\s\0]+/g, " ");
+  const [name = ""] = /^[A-Z]\w{0,60}Error(?=:)/.exec(line) ?? [];
+  const masked = name + line.slice(name.length).replace(CHUNK, mask).replace(RUN, "*");
+  return shortened(masked.trim()) || "*";
+}
+
+function mask(chunk: string): string {
+  const isAddress = chunk.includes("@") || chunk.includes("://") || IPV6.test(chunk);
+  return isAddress ? "*" : chunk.replace(WORD, (word) => (isId(word) ? "*" : word));
+}
+
+/** Whether a word has a digit, or else is hexadecimal or mixes the cases as random letters do. */
+function isId(word: string): boolean {
+  if (/\d/.test(word)) return true;
+  if (word.length < 8) return false;
+  if (/^(?:[a-z]+_)?[a-f-]{8,}$/.test(word)) return true;
+  const letters = word.replace(/^[a-z]+_|[_-]/g, "");
+  const capitals = letters.replace(/[a-z]/g, "").length;
+  return letters.length >= 10 && capitals >= letters.length / 4 && capitals < letters.length;
+}
+
+/** Cuts between chunks if it can, and leaves no half of a surrogate pair. */
+function shortened(text: string): string {
+  const end = text.length <= GROUP_LENGTH ? text.length : text.lastIndexOf(" ", GROUP_LENGTH);
+  const start = end > GROUP_LENGTH / 2 || end === text.length ? text.slice(0, end) : cutChunk(text);
+  return start.replace(/[\ud800-\udfff]/gu, "\ufffd");
+}
+
+function cutChunk(text: string): string {
+  return text.slice(0, GROUP_LENGTH).replace(/[\w:. -]+$/, "");
+}
