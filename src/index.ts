@@ -120,7 +120,14 @@ export { type ReplicateOnHostsOptions, type ReplicateOptions, replicate } from "
 export type { Rate } from "./object/schedules/rate.ts";
 export { PermanentError, RetryLater, type RetryPolicy } from "./object/schedules/retry.ts";
 export type { TaskError } from "./object/store/protocol.ts";
-export type { WorkCount, WorkOrigin, WorkState } from "./object/store/work-protocol.ts";
+export type {
+  ScheduledWork,
+  WaitingState,
+  WorkCount,
+  WorkDetails,
+  WorkOrigin,
+  WorkState,
+} from "./object/store/work-protocol.ts";
 export type { TaskContext, TaskHandler } from "./object/tasks/attempt.ts";
 export type { FailedTask } from "./object/tasks/task-info.ts";
 export type { WorkOptions } from "./object/tasks/work-options.ts";

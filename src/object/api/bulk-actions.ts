@@ -10,7 +10,7 @@ import { ask } from "../executor/store-reads.ts";
 import { callBuiltin } from "../executor/stubs.ts";
 import { receiptKeyOf } from "../runner/idempotency.ts";
 import type { Served } from "../serving/serve.ts";
-import type { TaskAction } from "../store/protocol.ts";
+import { SINCE_FORMAT, type TaskAction, UPGRADE_STEP } from "../store/protocol.ts";
 import type { BulkAnswer, BulkItem, BulkStep, Selected, Selection, WorkFilter } from "../store/work-protocol.ts";
 import { warnOfMisspeltClass, warnOfMisspeltQueue } from "./misspelt-names.ts";
 import { parseBulkFilter, type TaskFilter, type TimerFilter, type WorkKind } from "./work-filters.ts";
@@ -61,18 +61,19 @@ export async function runBulkAction(
   const keyed = key !== undefined && {
     receipt: [receiptKeyOf(QUEUE_MARK, method, key), hashOf(JSON.stringify(filter)), served.idempotencyMs] as const,
   };
+  const numbering = await numberingOf(served, filter, limits);
   const take = async (items: readonly BulkItem[], count: number, isLast: boolean) => {
-    const step: BulkStep = { action, filter, items, isLast, count, ...keyed };
+    const step: BulkStep = { action, filter, items, isLast, count, ...keyed, ...numbering };
     const answer = await callBuiltin<BulkAnswer>(served, "bulk step", QUEUE_MARK, limits, [JSON.stringify(step)]);
     if (answer !== false) return answer;
     const problem = `${method}(): this idempotencyKey was used with another filter`;
     throw new RaftError("ERR_IDEMPOTENCY_CONFLICT", `${problem}; another action needs its own key`);
   };
 
-  await requireWorkFormat(served, "bulk actions", limits);
   // The empty step follows the calls that were made before, and finds or creates the receipt.
   let progress = await take([], 0, false);
-  const remaining = progress.isDone ? [] : (await select(served, filter, limits)).sort(ORDERS[action]).reverse();
+  const remaining = progress.isDone ? [] : await select(served, { filter, ...numbering }, limits);
+  remaining.sort(ORDERS[action]).reverse();
   while (!progress.isDone) {
     const items = popStep(remaining);
     progress = await take(items, progress.count, remaining.length === 0);
@@ -86,10 +87,23 @@ export async function runBulkAction(
   return progress.count;
 }
 
-async function select({ session, backend }: Served, filter: WorkFilter, limits: Limits): Promise<Selected[]> {
+/** How the steps name their items. An earlier owner knows only the numbers of their records. */
+async function numberingOf(served: Served, filter: WorkFilter, limits: Limits): Promise<Pick<BulkStep, "bySince">> {
+  const { format = 0, openedBy = 0 } = await requireWorkFormat(served, "bulk actions", limits, filter);
+  if (format < SINCE_FORMAT) return {};
+  // An earlier flotilla that restores this log must stop before it misreads a step.
+  if (openedBy < SINCE_FORMAT) await served.session.propose([UPGRADE_STEP, SINCE_FORMAT], limits);
+  return { bySince: true };
+}
+
+async function select(
+  { session, backend }: Served,
+  wanted: Pick<BulkStep, "filter" | "bySince">,
+  limits: Limits,
+): Promise<Selected[]> {
   const all: Selected[] = [];
   for (let from = ""; ; ) {
-    const query = { ask: "select work", filter, from, now: backend.clock.wall() } as const;
+    const query = { ask: "select work", ...wanted, from, now: backend.clock.wall() } as const;
     const { selected, next } = await ask<Selection>(session, query, limits);
     all.push(...selected);
     if (next === undefined) return all;

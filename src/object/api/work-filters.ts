@@ -3,10 +3,11 @@ import { isObject } from "../../base/is-object.ts";
 import { strictOptions } from "../../base/option-names.ts";
 import { parseTime } from "../../base/parse-time.ts";
 import { isWellFormed } from "../../machine/well-formed.ts";
+import { errorGroupOf } from "../common/error-group.ts";
 import { CLASS_NAME, checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES } from "../common/limits.ts";
 import { classIn, SINGLETON } from "../common/object-names.ts";
 import { checkQueue } from "../methods/plan-task.ts";
-import type { WorkFilter, WorkState } from "../store/work-protocol.ts";
+import type { WaitingState, WorkFilter, WorkState } from "../store/work-protocol.ts";
 
 /**
  * The conditions that filters of tasks and timers share. An item must meet all that are given. In a list or a count, one
@@ -15,11 +16,16 @@ import type { WorkFilter, WorkState } from "../store/work-protocol.ts";
 export interface WorkConditions {
   /** The key of the task or timer. */
   readonly key?: string | undefined;
-  readonly state?: WorkState | undefined;
+  /** "retrying" and "scheduled" are the two parts of "waiting". */
+  readonly state?: WorkState | WaitingState | undefined;
   /** The timer's object, or the one whose method has enqueued the task. Without `id`, any object of the class. */
   readonly origin?: { readonly class: string; readonly id?: string | undefined } | undefined;
   /** A part of the last error's text, with its code and causes but without its stack. It is case-sensitive. */
   readonly error?: string | undefined;
+  /** The last error is this one, but for its numbers, ids and addresses. Give a whole `error`, or a `group` from a count. */
+  readonly errorGroup?: string | undefined;
+  /** The `asOf` of a count's details. It leaves out the work that was added since then, or has failed in a new way. */
+  readonly asOf?: number | undefined;
   /** The last failure was at or after this time: a date, milliseconds since 1970, or a text with a zone. */
   readonly from?: Date | string | number | undefined;
   /** The last failure was before this time. */
@@ -35,18 +41,29 @@ export interface TaskFilter extends WorkConditions {
 export interface TimerFilter extends WorkConditions {
   /** The name of their objects' class, as in `open`. */
   readonly class?: string | undefined;
+  /** The name of the method that they call. */
+  readonly method?: string | undefined;
 }
 
 export type WorkKind = WorkFilter["kind"];
 
-const SHARED = { key: true, state: true, origin: true, error: true, from: true, to: true };
+const SHARED = {
+  key: true,
+  state: true,
+  origin: true,
+  error: true,
+  errorGroup: true,
+  asOf: true,
+  from: true,
+  to: true,
+};
 const MISTAKEN = { mistaken: { status: "state", id: "origin", since: "from", until: "to" } };
 const NAMES = {
   task: strictOptions<TaskFilter>("filter.", { queue: true, ...SHARED }, MISTAKEN),
-  timer: strictOptions<TimerFilter>("filter.", { class: true, ...SHARED }, MISTAKEN),
+  timer: strictOptions<TimerFilter>("filter.", { class: true, method: true, ...SHARED }, MISTAKEN),
 };
 const ORIGIN = strictOptions<NonNullable<WorkConditions["origin"]>>("filter.origin.", { class: true, id: true });
-const STATES: readonly WorkState[] = ["waiting", "running", "failed"];
+const STATES: readonly WorkFilter["state"][] = ["waiting", "retrying", "scheduled", "running", "failed"];
 /** No stored error is longer. */
 const MAX_ERROR_LENGTH = 32_768;
 
@@ -55,9 +72,15 @@ export function parseFilter(kind: WorkKind, filter: TaskFilter & TimerFilter): W
   if (!isObject(filter) || Array.isArray(filter))
     throw invalidOption("filter", 'an object such as { state: "failed" }', filter);
   NAMES[kind].check(filter);
-  const { queue, class: className, key, state, origin, error } = filter;
+  const { queue, class: className, key, state, origin, error, method, errorGroup, asOf } = filter;
   if (state !== undefined && !STATES.includes(state))
-    throw invalidOption("filter.state", '"waiting", "running" or "failed"', state);
+    throw invalidOption("filter.state", '"waiting", "retrying", "scheduled", "running" or "failed"', state);
+  if (method !== undefined && (typeof method !== "string" || method === ""))
+    throw invalidOption("filter.method", "the name of a method", method);
+  if (errorGroup !== undefined && typeof errorGroup !== "string")
+    throw invalidOption("filter.errorGroup", "the text of an error", errorGroup);
+  if (asOf !== undefined && !(Number.isSafeInteger(asOf) && asOf >= 0))
+    throw invalidOption("filter.asOf", "the `asOf` of a count's details", asOf);
   const [from, to] = (["from", "to"] as const).map((name) =>
     filter[name] === undefined ? undefined : parseTime(`filter.${name}`, filter[name]),
   );
@@ -73,6 +96,9 @@ export function parseFilter(kind: WorkKind, filter: TaskFilter & TimerFilter): W
     ...(error !== undefined && { error: checkError(error) }),
     ...(from !== undefined && { from }),
     ...(to !== undefined && { to }),
+    ...(method !== undefined && { method }),
+    ...(errorGroup !== undefined && { errorGroup: errorGroupOf(errorGroup) }),
+    ...(asOf !== undefined && { asOf }),
   };
 }
 
@@ -83,7 +109,7 @@ export function parseBulkFilter(kind: WorkKind, filter: TaskFilter & TimerFilter
     const [name] = Object.entries(part).find(([, value]) => value === undefined) ?? [];
     if (name !== undefined) throw invalidOption(`${path}.${name}`, "a value (to match any, leave it out)", undefined);
   }
-  if (Object.keys(parsed).every((name) => name === "kind"))
+  if (Object.keys(parsed).every((name) => name === "kind" || name === "asOf"))
     throw invalidOption("filter", 'at least one condition, such as { state: "failed" }', filter);
   return parsed;
 }

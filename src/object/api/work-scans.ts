@@ -7,8 +7,8 @@ import { isRefusal } from "../executor/store-client.ts";
 import { ask } from "../executor/store-reads.ts";
 import type { Served } from "../serving/serve.ts";
 import { oldOwner } from "../store/format-errors.ts";
-import { HEAD, type Head, type Query, type TimerPage, WORK_FORMAT } from "../store/protocol.ts";
-import type { WorkCount } from "../store/work-protocol.ts";
+import { HEAD, type Head, type Query, SINCE_FORMAT, type TimerPage, WORK_FORMAT } from "../store/protocol.ts";
+import { needsSinceFormat, type WorkCount, type WorkFilter, type WorkScan } from "../store/work-protocol.ts";
 import { parseFilter, type WorkConditions, type WorkKind } from "./work-filters.ts";
 import { listedTask, listedTimer } from "./work-items.ts";
 
@@ -16,10 +16,12 @@ import { listedTask, listedTimer } from "./work-items.ts";
 export interface WorkCountOptions extends Pick<WaitOptions, "signal" | "timeoutMs"> {
   /** The `next` of the previous step. Default: the beginning. */
   readonly after?: string | undefined;
+  /** Whether the result has `details`: the groups of errors, and the scheduled work by queue or method. Default false. */
+  readonly details?: boolean | undefined;
 }
 
 /** The options of a step of a scan. */
-export interface WorkScanOptions extends WorkCountOptions {
+export interface WorkScanOptions extends Omit<WorkCountOptions, "details"> {
   /** The most items, from 1 to 1,000. Default 100. */
   readonly limit?: number | undefined;
 }
@@ -33,9 +35,10 @@ export interface WorkPage<Item> {
 
 export type Limits = Pick<WaitOptions, "signal" | "timeoutMs">;
 
+const FILTERS = "filters of tasks and timers";
 const DEFAULT_LIMIT = 100;
 const MAX_CURSOR_BYTES = MAX_NAME_BYTES + MAX_ID_BYTES + MAX_KEY_BYTES + "/\0".length;
-const COUNT = strictOptions<WorkCountOptions>("", { ...WAIT_NAMES, after: true });
+const COUNT = strictOptions<WorkCountOptions>("", { ...WAIT_NAMES, after: true, details: true });
 const SCAN = strictOptions<WorkScanOptions>("", { ...WAIT_NAMES, after: true, limit: true });
 const LISTED = { task: listedTask, timer: listedTimer };
 
@@ -79,23 +82,36 @@ export async function countStep(
   options: WorkCountOptions,
 ): Promise<WorkCount> {
   COUNT.check(options);
-  const { after, ...limits } = options;
+  const { after, details = false, ...limits } = options;
+  if (typeof details !== "boolean") throw invalidOption("details", "true or false", details);
   const step = { filter: parseFilter(kind, filter), from: nameIn(after), now: served.backend.clock.wall() };
-  const count = await read<WorkCount>(served, { ask: "count work", ...step }, limits);
+  const count = await read<WorkCount>(served, { ask: "count work", ...step, details }, limits);
   return { ...count, next: cursorOf(count.next) };
 }
 
-/** @throws RaftError `ERR_MACHINE_MODULE` if the store is older than this feature; the errors of `Session`. */
-export async function requireWorkFormat({ session }: Served, feature: string, limits: Limits): Promise<void> {
-  const { format = 0 } = await ask<Head>(session, HEAD, limits);
+/** @throws RaftError `ERR_MACHINE_MODULE` if the store is older than this feature or filter; the errors of `Session`. */
+export async function requireWorkFormat(
+  { session }: Served,
+  feature: string,
+  limits: Limits,
+  filter?: WorkFilter,
+): Promise<Head> {
+  const head = await ask<Head>(session, HEAD, limits);
+  const { format = 0 } = head;
   if (format < WORK_FORMAT) throw oldOwner(feature);
+  if (format < SINCE_FORMAT && filter !== undefined && needsSinceFormat(filter))
+    throw oldOwner('filters with "retrying", "scheduled", `method`, `errorGroup` or `asOf`');
+  return head;
 }
 
-async function read<Answer>(served: Served, query: Query, limits: Limits): Promise<Answer> {
+async function read<Answer>(served: Served, query: Query & WorkScan, limits: Limits): Promise<Answer> {
+  // A store of format 13 would ignore the conditions that it does not know.
+  if (served.storeFormat() < SINCE_FORMAT && needsSinceFormat(query.filter))
+    await requireWorkFormat(served, FILTERS, limits, query.filter);
   try {
     return await gated(served.session, limits, () => ask<Answer>(served.session, query, limits));
   } catch (error) {
-    if (isRefusal(error)) await requireWorkFormat(served, "filters of tasks and timers", limits);
+    if (isRefusal(error)) await requireWorkFormat(served, FILTERS, limits);
     throw error;
   }
 }

@@ -58,11 +58,8 @@ export async function storedVersion(path: string): Promise<StoredVersion> {
   const { snapshot, applied, problems } = await inspectStore(path, { depth: "ends" });
   let version = Math.max(snapshot?.version ?? 0, applied?.version ?? 0);
   if (problems.length > 0 || version >= OBJECT_VERSIONS + STORE_FORMAT) return { version, problems };
-  const marks = [
-    [HELD_FORMAT, pack([HELD_STEP])],
-    [HISTORY_FORMAT, pack([UPGRADE_STEP, HISTORY_FORMAT])],
-    [STORE_FORMAT, pack([UPGRADE_STEP, STORE_FORMAT])],
-  ] as const;
+  const marks = new Map([[HELD_FORMAT, pack([HELD_STEP])]]);
+  for (let format = HISTORY_FORMAT; format <= STORE_FORMAT; format++) marks.set(format, pack([UPGRADE_STEP, format]));
   const onEntries = (entries: readonly EntryReport[]) => {
     for (const [format, mark] of marks) {
       const isMarked = entries.some((entry) => Buffer.compare(commandIn(entry), mark) === 0);

@@ -1,9 +1,8 @@
 import { beginStep } from "../../machine/command-clock.ts";
 import type { StateWriter } from "../../machine/state-machine.ts";
-import { TIMERS } from "./keys.ts";
 import { putReceipt, readReceipts } from "./receipts.ts";
 import type { Tasks } from "./tasks.ts";
-import { readSlot, type Timers } from "./timers.ts";
+import { latestNumber, readSlot, sinceOf, type Timers } from "./timers.ts";
 import { matches, stateOf } from "./work-filter.ts";
 import type { BulkAnswer, BulkItem, BulkStep } from "./work-protocol.ts";
 
@@ -12,6 +11,8 @@ import type { BulkAnswer, BulkItem, BulkStep } from "./work-protocol.ts";
  *
  * With an idempotency key, a receipt holds its progress. A repetition makes its own selection, in which a retried item may
  * appear again. But that item then has a number above `latest` or, if it has kept its number, one up to `passed`.
+ * An item that is still to be handled must keep its number, so the steps use its `since`. Before format 14 they used the number
+ * of its record, which changes with a lease, or when it becomes the head of its group.
  */
 
 /** `passed` is the number of the last item so far, and `latest` the highest one in the store when the action began. */
@@ -35,11 +36,9 @@ export function takeBulkStep(context: CommitContext, step: BulkStep): BulkAnswer
   const receipt = stored && stored[0] >= now ? stored : undefined;
   if (receipt !== undefined && receipt[1] !== fingerprint) return false;
   const [before, isDone, passed, latest]: Progress =
-    receipt === undefined
-      ? [step.count, false, -1, timers.latest ?? state.get(TIMERS) ?? 0]
-      : JSON.parse(receipt[2])[0];
+    receipt === undefined ? [step.count, false, -1, timers.latest ?? latestNumber(state)] : JSON.parse(receipt[2])[0];
   if (isDone) return { count: before, isDone };
-  // A cancelled item is gone, and a running one gets a new number with each renewal of its lease.
+  // A cancelled item is gone, so it cannot be handled twice.
   const items = step.items.filter(([, , number]) => step.action === "cancel" || (number > passed && number <= latest));
   const count = before + handle(items);
   const progress: Progress = [count, step.isLast, items.at(-1)?.[2] ?? passed, latest];
@@ -48,12 +47,14 @@ export function takeBulkStep(context: CommitContext, step: BulkStep): BulkAnswer
 }
 
 /** @returns whether the action applies to the item. */
-function change({ state, timers, tasks, now }: CommitContext, { action, filter }: BulkStep, item: BulkItem): boolean {
+function change({ state, timers, tasks, now }: CommitContext, step: BulkStep, item: BulkItem): boolean {
   beginStep();
+  const { action, filter, bySince } = step;
   const [object, key, selectedNumber] = item;
   const slot = readSlot(state, object, key);
-  const [number, work] = slot.stored ?? [];
-  if (work === undefined || !matches(filter, [object, key, work], now)) return false;
+  if (slot.stored === undefined) return false;
+  const [[number, work], since] = [slot.stored, sinceOf(slot.stored)];
+  if (!matches(filter, [object, key, work], since, now)) return false;
   if (filter.kind === "task") {
     if (action === "cancel") tasks.cancel(object, key);
     else if (stateOf(work, now) === "running") return false;
@@ -61,7 +62,7 @@ function change({ state, timers, tasks, now }: CommitContext, { action, filter }
     else tasks.makeDue(object, key, now);
   } else if (action === "cancel") timers.replace(slot, null);
   // The timer has run or was replaced meanwhile, and its successor must not run early.
-  else if (number !== selectedNumber) return false;
+  else if ((bySince ? since : number) !== selectedNumber) return false;
   else if (work.due === null) timers.resolveFailed(object, key, now);
   else if (work.due > now) timers.replace(slot, { ...work, due: now });
   return true;

@@ -308,9 +308,9 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
       case "list work":
         return listWork(state, query, query.limit);
       case "count work":
-        return countWork(state, query);
+        return countWork(state, query, query.details);
       case "select work":
-        return selectWork(state, query);
+        return selectWork(state, query, query.bySince);
       case "backlog":
         return readBacklog(state, this.#floors.of(versionOf(state)), query.from);
       case "expiry":

@@ -17,10 +17,11 @@ import type { BulkAnswer, BulkStep, WorkScan } from "./work-protocol.ts";
  * The format of the store. Format 4 has added small objects, 5 indexes, cron and retry policies, 6 tasks, 7 expiry, 8
  * timers that keep their next occurrence, and the codes and causes of errors, 9 commits that require free
  * keys, 10 indexes with `each`, rates, and postponed attempts, 11 the verification of indexes, layouts,
- * `compatibleSince`, and the index of held timers, 12 history and erasure, and 13 filters of work, bulk actions, pauses,
- * the origins of tasks, and the times and stacks of failures.
+ * `compatibleSince`, and the index of held timers, 12 history and erasure, 13 filters of work, bulk actions, pauses,
+ * the origins of tasks, and the times and stacks of failures, and 14 the `since` of work, and the filters that select it exactly.
  */
-export const STORE_FORMAT = 13;
+export const STORE_FORMAT = 14;
+export const SINCE_FORMAT = 14;
 export const WORK_FORMAT = 13;
 export const HISTORY_FORMAT = 12;
 export const VERIFICATION_FORMAT = 11;
@@ -502,8 +503,10 @@ export type Query =
   | { readonly ask: "failed tasks"; readonly from: string }
   /** Answered with a {@link TimerPage}. */
   | ({ readonly ask: "list work"; readonly limit: number } & WorkScan)
-  /** Answered with a `WorkCount`, or with a `Selection`. */
-  | ({ readonly ask: "count work" | "select work" } & WorkScan)
+  /** Answered with a `WorkCount`. A store before format 14 ignores `details`. */
+  | ({ readonly ask: "count work"; readonly details?: boolean } & WorkScan)
+  /** Answered with a `Selection`. For `bySince`, see `BulkStep`. */
+  | ({ readonly ask: "select work"; readonly bySince?: true } & WorkScan)
   /** Answered with a {@link Backlog}. It has a page of the queues or, without `from` or before format 8, all of them. */
   | { readonly ask: "backlog"; readonly from?: string }
   /** Answered with the time from which an {@link Expire} would have an effect, or with null. */

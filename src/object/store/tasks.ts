@@ -7,7 +7,7 @@ import { failingSince, nextAttempt, postponed } from "../schedules/retry.ts";
 import type { Json } from "../values/format.ts";
 import { mapReferences } from "../values/references.ts";
 import { type Floors, lowerFloor, setGroupFloor } from "./due-floors.ts";
-import { callbackKey, GROUP_PREFIX, groupKey, sortable, TIMERS, waitingPrefix } from "./keys.ts";
+import { callbackKey, GROUP_PREFIX, groupKey, sortable, waitingPrefix } from "./keys.ts";
 import { isPaused, setPaused } from "./pauses.ts";
 import type { Callback, Exchange, Exchanged, Report, Task, TaskError, Timer } from "./protocol.ts";
 import { addToSizes } from "./queue-sizes.ts";
@@ -17,6 +17,7 @@ import {
   bytesOf,
   dueNames,
   emptySlot,
+  latestNumber,
   nextDue,
   PAGE_LENGTH,
   PAGE_TIMERS,
@@ -269,8 +270,7 @@ export class Tasks {
     const isBlocked = group !== undefined && this.#state.get(groupKey(object, group)) !== undefined;
     if (group !== undefined && !isBlocked) {
       this.#state.put(groupKey(object, group), 0);
-      const latest = (this.#state.get(TIMERS) as number | undefined) ?? 0;
-      setGroupFloor(this.#floors, waitingPrefix(object, group), sortable(latest));
+      setGroupFloor(this.#floors, waitingPrefix(object, group), sortable(latestNumber(this.#state)));
     }
     this.#set(object, key, isBlocked ? { ...task, isBlocked } : task);
     this.#count(object).pending++;

@@ -19,6 +19,8 @@ import {
 import type { KeyedTimer, Task, Timer, TimerPage } from "./protocol.ts";
 import { splitKey } from "./records.ts";
 import { renewed } from "./renewal.ts";
+import { recordsSince } from "./version.ts";
+import { keepsCondition } from "./work-filter.ts";
 
 // Each timer is stored under its object and key, and has one entry in an index: by due time, or among the failed ones.
 // An executor therefore sets and cancels timers without reading them, and holds only those that are due.
@@ -34,8 +36,20 @@ const AFTER_ALL = "~";
 /** The first class name after those of all queues. */
 export const AFTER_QUEUES = String.fromCharCode(QUEUE_MARK.charCodeAt(0) + 1);
 
-/** What is stored for a timer. */
-export type StoredTimer = readonly [number: number, timer: Timer];
+/**
+ * What is stored for a timer. It gets a new `number` with each change, from a counter of the store. `since` is the number with
+ * which it has entered its condition (see `keepsCondition`), and is absent if that is `number`.
+ */
+export type StoredTimer = readonly [number: number, timer: Timer, since?: number];
+
+export function sinceOf([number, , since = number]: StoredTimer): number {
+  return since;
+}
+
+/** The highest number that a timer has had. */
+export function latestNumber(state: StateReader): number {
+  return (state.get(TIMERS) as number | undefined) ?? 0;
+}
 
 /** The record of a timer, as one command has read it. Changing the timer through it needs no further read. */
 export interface TimerSlot {
@@ -81,6 +95,7 @@ export class Timers {
   #latest: number | undefined;
   /** Whether the build of the index of held timers has begun, once this command has read that. */
   #indexesHeld: boolean | undefined;
+  #recordsSince: boolean | undefined;
 
   constructor(state: StateWriter) {
     this.#state = state;
@@ -111,8 +126,9 @@ export class Timers {
       if (before !== undefined) blindDelete(state, storeKey);
       return;
     }
-    this.#latest = (this.#latest ?? (state.get(TIMERS) as number | undefined) ?? 0) + 1;
-    const stored: StoredTimer = [keptNumber ?? this.#latest, timer];
+    this.#latest = (this.#latest ?? latestNumber(state)) + 1;
+    const number = keptNumber ?? this.#latest;
+    const stored = storedOf(number, timer, this.#keptSince(object, before, timer) ?? number);
     if (before === undefined) insert(state, storeKey, stored);
     else state.put(storeKey, stored);
     insert(state, indexKey(object, name, stored), name);
@@ -125,7 +141,7 @@ export class Timers {
     const slot = readSlot(this.#state, object, key);
     const kept = renewed(slot.stored?.[1], timer);
     if (slot.stored === undefined || kept === undefined) this.replace(slot, timer);
-    else this.#state.put(slot.storeKey, [slot.stored[0], kept] satisfies StoredTimer);
+    else this.#state.put(slot.storeKey, storedOf(slot.stored[0], kept, sinceOf(slot.stored)));
   }
 
   /** If a timer has failed permanently: makes it due again or, with null, cancels it. */
@@ -140,12 +156,22 @@ export class Timers {
     if (this.#latest !== undefined) this.#state.put(TIMERS, this.#latest);
   }
 
+  #keptSince(object: string, before: StoredTimer | undefined, timer: Timer): number | undefined {
+    if (before === undefined || !keepsCondition(object, before[1], timer)) return undefined;
+    this.#recordsSince ??= recordsSince(this.#state);
+    return this.#recordsSince ? sinceOf(before) : undefined;
+  }
+
   #heldKey(object: string, stored: StoredTimer): string | undefined {
     const key = heldKey(object, stored);
     if (key === undefined) return undefined;
     this.#indexesHeld ??= this.#state.get(HELD_INDEX) !== undefined;
     return this.#indexesHeld ? key : undefined;
   }
+}
+
+function storedOf(number: number, timer: Timer, since: number): StoredTimer {
+  return since === number ? [number, timer] : [number, timer, since];
 }
 
 /** Prevents the tasks that name an object from calling it back. */

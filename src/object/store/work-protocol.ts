@@ -7,6 +7,13 @@
  */
 export type WorkState = "waiting" | "running" | "failed";
 
+/**
+ * The two kinds of waiting work, which a filter can tell apart.
+ * - `retrying`: an attempt has failed, and another follows.
+ * - `scheduled`: no attempt has failed. It may be due already, or postponed by a `RetryLater`.
+ */
+export type WaitingState = "retrying" | "scheduled";
+
 /** The object of a timer, or the one whose method has enqueued a task. Both are empty for the object of `replicate`. */
 export interface WorkOrigin {
   /** The name of its class, as in `open`. */
@@ -20,11 +27,20 @@ export interface WorkFilter {
   /** That of a timer's object, or of a queue's pseudo-object. */
   readonly class?: string;
   readonly key?: string;
-  readonly state?: WorkState;
+  readonly state?: WorkState | WaitingState;
   readonly origin?: { readonly class: string; readonly id?: string };
   readonly error?: string;
   readonly from?: number;
   readonly to?: number;
+  readonly method?: string;
+  readonly errorGroup?: string;
+  /** The highest `since`; see `StoredTimer`. */
+  readonly asOf?: number;
+}
+
+/** Whether a store before format 14 would misread it. */
+export function needsSinceFormat({ state, method, errorGroup, asOf }: WorkFilter): boolean {
+  return state === "retrying" || state === "scheduled" || (method ?? errorGroup ?? asOf) !== undefined;
 }
 
 /** A step of a scan. `from` is the `next` of the previous step, or empty. `now` is the reader's wall clock. */
@@ -43,9 +59,34 @@ export interface WorkCount {
   readonly errors: readonly { readonly error: string; readonly count: number }[];
   /** The `after` of the next step, which is safe in a URL; undefined after the last step. */
   readonly next: string | undefined;
+  /** Present with the option `details`, unless an earlier flotilla owns the directory. */
+  readonly details?: WorkDetails;
 }
 
-/** What a bulk action needs to know of a task or timer. `number` is that of its `StoredTimer`. */
+/** What one step of a count has found besides. */
+export interface WorkDetails {
+  /** The present state of all work, as a filter's `asOf`. Give that of the first step to the other steps, and to an action. */
+  readonly asOf: number;
+  /** How many of the waiting items are retrying. The others are scheduled. */
+  readonly retrying: number;
+  /** All groups of the last errors, the largest first. `group` is a filter's `errorGroup`. */
+  readonly errorGroups: readonly { readonly group: string; readonly count: number }[];
+  /** The scheduled items, by queue or by class and method. */
+  readonly scheduled: readonly ScheduledWork[];
+}
+
+/** The scheduled tasks of a queue, or the scheduled timers of a method. */
+export interface ScheduledWork {
+  /** The filter that selects them. */
+  readonly filter: { readonly queue: string } | { readonly class: string; readonly method: string };
+  readonly count: number;
+  /** How many of them are occurrences of timers that repeat. */
+  readonly repeating: number;
+  /** When the last one is due, in milliseconds since 1970. */
+  readonly lastDue: number;
+}
+
+/** What a bulk action needs to know of a task or timer. `number` is as in a {@link BulkItem}. */
 export type Selected = readonly [object: string, key: string, number: number, bytes: number, isBlocked: boolean];
 
 export interface Selection {
@@ -53,7 +94,7 @@ export interface Selection {
   readonly next: string | undefined;
 }
 
-/** `number` is that of its `StoredTimer` when it was selected. */
+/** `number` is that of its `StoredTimer` when it was selected or, in a step with `bySince`, its `since`. */
 export type BulkItem = readonly [object: string, key: string, number: number];
 
 /** Retries or cancels those of the items that still match. */
@@ -66,6 +107,8 @@ export interface BulkStep {
   /** How many items the earlier steps have handled. A receipt takes precedence. */
   readonly count: number;
   readonly receipt?: readonly [key: string, fingerprint: string, retentionMs: number];
+  /** It needs format 14, and so follows the `UpgradeStep` of that format in the log. */
+  readonly bySince?: true;
 }
 
 /** How many items the action has handled so far. False if its receipt is that of another filter. */

@@ -4,7 +4,8 @@ import { nameOf, QUEUE_MARK, SINGLETON } from "../common/object-names.ts";
 import { FAILED_PREFIX, FAILED_TASK_PREFIX, TIMER_PREFIX } from "./keys.ts";
 import type { KeyedTimer, Task, TimerPage } from "./protocol.ts";
 import { splitKey } from "./records.ts";
-import { AFTER_QUEUES, bytesOf, PAGE_LENGTH, readSlot, type StoredTimer } from "./timers.ts";
+import { AFTER_QUEUES, bytesOf, latestNumber, PAGE_LENGTH, readSlot, type StoredTimer, sinceOf } from "./timers.ts";
+import { DetailsCounter } from "./work-details.ts";
 import { errorOf, matches, stateOf } from "./work-filter.ts";
 import type { Selected, Selection, WorkCount, WorkFilter, WorkScan } from "./work-protocol.ts";
 
@@ -20,18 +21,20 @@ const ERROR_LENGTH = 200;
 export function listWork(state: StateReader, step: WorkScan, limit: number): TimerPage {
   const timers: KeyedTimer[] = [];
   let length = 0;
-  const add = (work: KeyedTimer, _number: number, bytes: number) => {
+  const add = (work: KeyedTimer, _stored: StoredTimer, bytes: number) => {
     timers.push(work);
     length += bytes;
   };
   return { timers, next: scan(state, step, add, () => timers.length >= limit || length >= PAGE_LENGTH) };
 }
 
-export function countWork(state: StateReader, step: WorkScan): WorkCount {
+export function countWork(state: StateReader, step: WorkScan, hasDetails = false): WorkCount {
+  const details = hasDetails ? new DetailsCounter() : undefined;
   const counts = { waiting: 0, running: 0, failed: 0 };
   const byError = new Map<string, number>();
   const next = scan(state, step, ([object, , work]) => {
     counts[stateOf(work, step.now)]++;
+    details?.add(object, work, step.now);
     const error = errorOf(object, work);
     if (!error?.trim()) return;
     // A cut through a surrogate pair leaves a replacement character, which is no part of the error.
@@ -39,13 +42,18 @@ export function countWork(state: StateReader, step: WorkScan): WorkCount {
     byError.set(start, (byError.get(start) ?? 0) + 1);
   });
   const errors = Array.from(byError, ([error, count]) => ({ error, count }));
-  return { ...counts, errors: errors.sort((one, other) => other.count - one.count).slice(0, MAX_ERRORS), next };
+  return {
+    ...counts,
+    errors: errors.sort((one, other) => other.count - one.count).slice(0, MAX_ERRORS),
+    next,
+    ...(details && { details: details.result(latestNumber(state)) }),
+  };
 }
 
-export function selectWork(state: StateReader, step: WorkScan): Selection {
+export function selectWork(state: StateReader, step: WorkScan, bySince = false): Selection {
   const selected: Selected[] = [];
-  const next = scan(state, step, ([object, key, work], number, bytes) => {
-    selected.push([object, key, number, bytes, (work as Task).isBlocked === true]);
+  const next = scan(state, step, ([object, key, work], stored, bytes) => {
+    selected.push([object, key, bySince ? sinceOf(stored) : stored[0], bytes, (work as Task).isBlocked === true]);
   });
   return { selected, next };
 }
@@ -54,7 +62,7 @@ export function selectWork(state: StateReader, step: WorkScan): Selection {
 function scan(
   state: StateReader,
   { filter, from, now }: WorkScan,
-  visit: (work: KeyedTimer, number: number, bytes: number) => void,
+  visit: (work: KeyedTimer, stored: StoredTimer, bytes: number) => void,
   isFull = () => false,
 ): string | undefined {
   const failed = filter.kind === "task" ? FAILED_TASK_PREFIX : FAILED_PREFIX;
@@ -64,11 +72,11 @@ function scan(
     for (const [storeKey, value] of state.entries(range)) {
       if (++records > STEP_RECORDS || total >= STEP_BYTES || isFull()) return storeKey.slice(index.length);
       const [object, key] = splitKey(index, storeKey);
-      const [number, timer] = (index === TIMER_PREFIX ? value : readSlot(state, object, key).stored) as StoredTimer;
-      const work: KeyedTimer = [object, key, timer];
+      const stored = (index === TIMER_PREFIX ? value : readSlot(state, object, key).stored) as StoredTimer;
+      const work: KeyedTimer = [object, key, stored[1]];
       const bytes = bytesOf(work);
       total += bytes;
-      if (matches(filter, work, now)) visit(work, number, bytes);
+      if (matches(filter, work, sinceOf(stored), now)) visit(work, stored, bytes);
     }
   }
   return undefined;
