@@ -52,13 +52,14 @@ test.each(["..", "%", " a\nb "])("the queue %j is paused and resumed", async (na
   expect(await app.queues()).toMatchObject([{ name, isPaused: false }]);
 });
 
-test("a queue's page pauses it while it is empty, and says what a retry would start", async () => {
+test("a queue's page pauses it while it is empty, and offers no retry of scheduled work", async () => {
   const { app, go } = await openClinic();
   await (await (await go("tasks?queue=sms")).click("Pause…")).submit("Pause");
   await app.enqueue("sms", 1, { in: 86_400_000 });
   const page = await go("tasks?queue=sms");
   expect(page.text).toContain("1 pending task paused");
-  expect((await page.click("Retry all…")).text).toContain("0 failed, 1 waiting");
+  expect(page.text).not.toContain("Retry ");
+  expect((await go("retry-tasks?queue=sms")).text).toContain("No tasks to retry");
   expect((await (await page.click("Cancel…")).submit("Cancel 1 task")).path).toContain("/tasks?queue=sms&done");
 });
 

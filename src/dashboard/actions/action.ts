@@ -9,6 +9,8 @@ export interface Action {
   readonly name: string;
   /** Whether it may outlast its request. */
   readonly isLong?: true;
+  /** Whether its preview may have `fields`. */
+  readonly asksInPreview?: true;
   /** The page from which it is begun. */
   back(context: Context): Target;
   /** Asks for input before the preview. `input` has the values to correct, if they were refused. */
@@ -32,6 +34,8 @@ export interface Preview {
   readonly content: Content;
   /** The label of the button; undefined if there is nothing to do. */
   readonly confirm: string | undefined;
+  /** What the user fills in to confirm. */
+  readonly fields?: Content;
   readonly isDestructive?: boolean;
   /** Further parameters for `run`. */
   readonly query?: Query;

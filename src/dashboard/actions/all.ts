@@ -4,12 +4,13 @@ import { call } from "./call.ts";
 import { edit } from "./edit.ts";
 import { erase, purge } from "./erase.ts";
 import { pause, resume } from "./pause.ts";
+import { runEarly } from "./run-early.ts";
 import { skip } from "./skip.ts";
 import { takeBack } from "./take-back.ts";
-import { workAction } from "./work.ts";
+import { cancelWork, retryWork } from "./work.ts";
 
 export const ACTIONS: readonly Action[] = [
-  ...[TASKS, TIMERS].flatMap((kind) => [workAction(kind, "retry"), workAction(kind, "cancel")]),
+  ...[TASKS, TIMERS].flatMap((kind) => [retryWork(kind), runEarly(kind), cancelWork(kind)]),
   pause,
   resume,
   skip,

@@ -49,13 +49,14 @@ async function formPage(context: Context, action: Action, input: URLSearchParams
 }
 
 async function previewPage(context: Context, action: Action, input: URLSearchParams): Promise<Response> {
-  const { title, content, confirm, isDestructive, query } = await action.preview(context, input);
+  const { title, content, fields, confirm, isDestructive, query } = await action.preview(context, input);
   const back = link(context, action.back(context), "Back", "button");
   const form = postForm(
     context,
     [action.name, { ...Object.fromEntries(context.params), ...query, counted: undefined }],
     [
       carried(Object.fromEntries(input)),
+      fields,
       buttons(html`<button class="primary ${isDestructive && "danger"}">${confirm}</button>`, back),
     ],
   );
@@ -64,7 +65,7 @@ async function previewPage(context: Context, action: Action, input: URLSearchPar
 
 export async function perform(context: Context, action: Action): Promise<Response> {
   const { params, by, runs } = context;
-  const input = action.form === undefined ? new URLSearchParams() : await context.readForm();
+  const input = action.form || action.asksInPreview ? await context.readForm() : new URLSearchParams();
   // The values are a part of the key, so going back and sending other ones is another action.
   const identity = JSON.stringify([required(params, "once"), action.name, by, [...params], [...input]]);
   const idempotencyKey = createHash("sha256").update(identity).digest("base64url");

@@ -1,71 +1,141 @@
 import { html } from "hono/html";
+import type { Context } from "../context.ts";
 import { countWork, scanWork } from "../data/scans.ts";
-import { filterOf, selectionIn, type WorkKind } from "../data/work.ts";
-import { card, note, table } from "../view/elements.ts";
+import type { Tally } from "../data/tally.ts";
+import { filterOf, type Selection, selectionIn, type WorkKind } from "../data/work.ts";
+import type { Target } from "../http/params.ts";
+import { type Content, card, note, table } from "../view/elements.ts";
 import { cut, formatCount, plural } from "../view/text.ts";
-import { continueCount, formatTally, workItem } from "../view/work.ts";
-import type { Action } from "./action.ts";
+import { conditionsOf, continueCount, formatTally, workItem } from "../view/work.ts";
+import type { Action, Execution, Preview } from "./action.ts";
 
-const VERBS = {
-  retry: {
-    label: "Retry",
-    effect: "What has failed gets a new series of attempts, and what is waiting runs now, even if it is not due.",
-  },
-  cancel: {
-    label: "Cancel",
-    effect: "Cancelled work is removed, and will not be attempted again. This cannot be undone.",
-  },
-};
+// These actions take all that match a filter; a single item is a filter with its key. The preview passes on the `asOf` of its
+// count, so an action takes nothing that was added or has failed since then.
 
-/** Retries or cancels all that match a filter. A single item is a filter with its key. */
-export function workAction(kind: WorkKind, verb: keyof typeof VERBS): Action {
-  const name = `${verb}-${kind.page}`;
-  const { label, effect } = VERBS[verb];
+/** Retries what has failed or is retrying. It never touches scheduled work; see run-early.ts. */
+export function retryWork(kind: WorkKind): Action {
+  const name = `retry-${kind.page}`;
   return {
     name,
     isLong: true,
-    // The parameter `list` is the filter of the list in which a single item was chosen.
-    back({ params }) {
-      const list = selectionIn(new URLSearchParams(params.get("list") ?? params));
-      return [list.id === undefined ? kind.page : "object", list];
-    },
+    back: (context) => listOf(context, kind),
 
     async preview(context) {
-      const { app, params } = context;
-      const selection = selectionIn(params);
-      const [tally, { items }] = await Promise.all([
-        countWork(app, kind, selection, params.get("counted")),
-        scanWork(app, kind, selection, 1),
-      ]);
-      if (tally.total === 0 && tally.next === undefined)
-        return {
-          title: `No ${kind.page} match`,
-          content: note("They have ended, or changed their state."),
-          confirm: undefined,
-        };
-      const conditions = Object.entries(selection).map(([key, value]) => [
-        key === "error" ? "error contains" : key,
-        cut(value, 600),
-      ]);
-      // A retry leaves running tasks alone.
-      const total = tally.total - (verb === "retry" ? tally.running : 0);
-      const confirm = `${label} ${formatTally({ ...tally, total }, kind.noun)}`;
-      const states = (["failed", "waiting", "running"] as const).map(
-        (state) => `${formatCount(tally[state])} ${state}`,
-      );
+      const selection = selectionIn(context.params);
+      const tally = await countWork(context.app, kind, selection, context.params.get("counted"));
+      const total = selection.state === "failed" ? tally.total : tally.failed + tally.retrying;
+      if (total === 0 && tally.next === undefined) return nothingToRetry(kind, tally);
+      const confirm = `Retry ${formatTally({ ...tally, total }, kind.noun)}`;
+      const state = statesToRetry(selection).find((state) => tally[state] > 0);
       const content = [
-        html`<p>${effect}</p>`,
-        selection.state === undefined && html`<p>Counted: ${states.join(", ")}.</p>`,
-        !tally.isExact && continueCount(context, name, tally),
-        selection.key === undefined && card("All that match this when you confirm", table([], conditions, "pairs")),
-        items.map((item) => card(tally.total === 1 ? `The ${kind.noun}` : "For example", workItem(context, item))),
+        html`<p>What has failed gets a new series of attempts, and what is retrying has its next attempt now. Scheduled and running ${kind.page} stay as they are.</p>`,
+        describeCount(context, name, selection, tally),
+        state && (await example(context, kind, { ...selection, state }, total)),
       ];
-      return { title: `${confirm}?`, content, confirm, isDestructive: verb === "cancel" };
+      return { title: `${confirm}?`, content, confirm, query: { asOf: tally.asOf } };
     },
 
-    async run({ app, params }, { idempotencyKey, report }) {
-      const onProgress = (count: number) => report(`${plural(count, kind.noun)} so far.`);
-      return { count: await app[kind[verb]](filterOf(selectionIn(params)), { idempotencyKey, onProgress }) };
+    async run(context, execution) {
+      const selection = selectionIn(context.params);
+      let count = 0;
+      for (const state of statesToRetry(selection)) {
+        const part = { ...execution, idempotencyKey: `${execution.idempotencyKey} ${state}` };
+        count += await runBulk(context, kind, "retry", { ...selection, state }, part, count);
+      }
+      return { count };
     },
   };
+}
+
+/** The retrying work goes first, since failed work is retrying afterwards. */
+function statesToRetry({ state }: Selection): readonly ("retrying" | "failed")[] {
+  if (state === undefined) return ["retrying", "failed"];
+  if (state === "waiting" || state === "retrying") return ["retrying"];
+  return state === "failed" ? [state] : [];
+}
+
+function nothingToRetry(kind: WorkKind, { total }: Tally): Preview {
+  if (total === 0) return noMatch(kind);
+  const content = note(
+    `No attempt of them has failed, or they are running. To run scheduled ${kind.page} early, open Scheduled.`,
+  );
+  return { title: `No ${kind.page} to retry`, content, confirm: undefined };
+}
+
+export function cancelWork(kind: WorkKind): Action {
+  const name = `cancel-${kind.page}`;
+  return {
+    name,
+    isLong: true,
+    back: (context) => listOf(context, kind),
+
+    async preview(context) {
+      const selection = selectionIn(context.params);
+      const tally = await countWork(context.app, kind, selection, context.params.get("counted"));
+      if (tally.total === 0 && tally.next === undefined) return noMatch(kind);
+      const confirm = `Cancel ${formatTally(tally, kind.noun)}`;
+      const more = kind.noun === "task" ? "No callback runs." : "A timer that repeats ends for good.";
+      const content = [
+        html`<p>Cancelled work is removed, and will not be attempted again. ${more} This cannot be undone.</p>`,
+        describeCount(context, name, selection, tally),
+        await example(context, kind, selection, tally.total),
+      ];
+      return { title: `${confirm}?`, content, confirm, isDestructive: true, query: { asOf: tally.asOf } };
+    },
+
+    run: async (context, execution) => ({
+      count: await runBulk(context, kind, "cancel", selectionIn(context.params), execution),
+    }),
+  };
+}
+
+/** The parameter `list` is the filter of the list in which a single item was chosen. */
+export function listOf({ params }: Context, kind: WorkKind): Target {
+  const list = selectionIn(new URLSearchParams(params.get("list") ?? params));
+  return [list.id === undefined ? kind.page : "object", list];
+}
+
+export function noMatch(kind: WorkKind): Preview {
+  return {
+    title: `No ${kind.page} match`,
+    content: note("They have ended, or changed their state."),
+    confirm: undefined,
+  };
+}
+
+/** The states and the conditions of what was counted. */
+export function describeCount(context: Context, page: string, selection: Selection, tally: Tally): Content {
+  const { failed, retrying, waiting, running } = tally;
+  const states = Object.entries({ failed, retrying, scheduled: waiting - retrying, running })
+    .filter(([, count]) => count > 0)
+    .map(([state, count]) => `${formatCount(count)} ${state}`);
+  const conditions = conditionsOf(selection).map(([, label, value]) => [label, cut(value, 600)]);
+  return [
+    (selection.state === undefined || selection.state === "waiting") && html`<p>Counted: ${states.join(", ")}.</p>`,
+    !tally.isExact && continueCount(context, page, tally),
+    selection.key === undefined &&
+      card("All that match this now", [
+        table([], conditions, "pairs"),
+        tally.asOf !== undefined && note("Work that is added or begins to fail after this count is not included."),
+      ]),
+  ];
+}
+
+export async function example(context: Context, kind: WorkKind, selection: Selection, total: number): Promise<Content> {
+  const { items } = await scanWork(context.app, kind, selection, 1);
+  return items.map((item) => card(total === 1 ? `The ${kind.noun}` : "For example", workItem(context, item)));
+}
+
+/** @param before how many items an earlier part of the action has handled. */
+export function runBulk(
+  { app, params }: Context,
+  kind: WorkKind,
+  verb: "retry" | "cancel",
+  selection: Selection,
+  { idempotencyKey, report }: Execution,
+  before = 0,
+): Promise<number> {
+  const filter = filterOf(selection, params.has("asOf") ? Number(params.get("asOf")) : undefined);
+  const onProgress = (count: number) => report(`${plural(before + count, kind.noun)} so far.`);
+  return app[kind[verb]](filter, { idempotencyKey, onProgress });
 }

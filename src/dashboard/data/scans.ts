@@ -1,13 +1,10 @@
-import { deflateRawSync, inflateRawSync } from "node:zlib";
 import { performance } from "../../timers.ts";
-import { HttpError } from "../http/errors.ts";
 import type { App } from "./app.ts";
+import { type Counted, decodeTally, NOTHING, type Tally, withFrequentErrors, withStep } from "./tally.ts";
 import { filterOf, type Selection, type WorkItem, type WorkKind } from "./work.ts";
 
 /** A scan begins no further step after this time. A page runs its scans concurrently, and so answers within a second. */
 const BUDGET_MS = 400;
-/** How many of the most frequent errors a tally keeps. */
-const MAX_GROUPS = 12;
 
 export interface FoundWork {
   readonly items: readonly WorkItem[];
@@ -34,24 +31,7 @@ export async function scanWork(
   return { items, next, isPartial: next !== undefined && items.length < limit };
 }
 
-/** What has been counted so far. It is complete if `next` is undefined. */
-interface Counted {
-  readonly waiting: number;
-  readonly running: number;
-  readonly failed: number;
-  readonly errors: readonly (readonly [error: string, count: number])[];
-  readonly next: string | undefined;
-}
-
-export interface Tally extends Counted {
-  readonly total: number;
-  /** Otherwise `total` is a lower bound. */
-  readonly isExact: boolean;
-}
-
-const NOTHING: Counted = { waiting: 0, running: 0, failed: 0, errors: [], next: undefined };
-
-/** @param resumed the result of {@link encodeTally}, to continue that count. */
+/** @param resumed the result of `encodeTally`, to continue that count. */
 export async function countWork(
   app: App,
   kind: WorkKind,
@@ -59,21 +39,18 @@ export async function countWork(
   resumed: string | null,
 ): Promise<Tally> {
   const deadline = performance.now() + BUDGET_MS;
-  const start = resumed === null ? NOTHING : decodeTally(resumed);
-  const errors = new Map(start.errors);
-  let { waiting, running, failed, next } = start;
+  let counted: Counted = resumed === null ? NOTHING : decodeTally(resumed);
+  const errors = new Map(counted.errors);
   do {
-    const step = await app[kind.count](filterOf(selection), { after: next });
-    waiting += step.waiting;
-    running += step.running;
-    failed += step.failed;
-    for (const { error, count } of step.errors) errors.set(error, (errors.get(error) ?? 0) + count);
-    next = step.next;
-  } while (next !== undefined && performance.now() < deadline);
-  const frequent = [...errors].sort(([, one], [, other]) => other - one).slice(0, MAX_GROUPS);
-  const seen = waiting + running + failed;
-  const exact = next === undefined ? seen : await storedTotal(app, kind, selection);
-  return { waiting, running, failed, errors: frequent, next, total: exact ?? seen, isExact: exact !== undefined };
+    const step = await app[kind.count](filterOf(selection, counted.asOf), { after: counted.next, details: true });
+    // An earlier owner counts only whole texts.
+    const groups = step.details?.errorGroups ?? step.errors.map(({ error, count }) => ({ group: error, count }));
+    for (const { group, count } of groups) errors.set(group, (errors.get(group) ?? 0) + count);
+    counted = withStep(counted, step);
+  } while (counted.next !== undefined && performance.now() < deadline);
+  const seen = counted.waiting + counted.running + counted.failed;
+  const exact = counted.next === undefined ? seen : await storedTotal(app, kind, selection);
+  return { ...withFrequentErrors(counted, errors), total: exact ?? seen, isExact: exact !== undefined };
 }
 
 /** Each queue counts its failed tasks, so the most common selection needs no scan for its total. */
@@ -85,25 +62,4 @@ async function storedTotal(
   if (kind.noun !== "task" || state !== "failed" || Object.keys(rest).length > 0) return undefined;
   const queues = (await app.queues()).filter(({ name }) => queue === undefined || name === queue);
   return queues.reduce((total, { failed }) => total + failed, 0);
-}
-
-/** A link carries the tally, so that any process can continue it. */
-export function encodeTally(tally: Tally): string {
-  return deflateRawSync(JSON.stringify(tally)).toString("base64url");
-}
-
-function decodeTally(text: string): Counted {
-  try {
-    const json = inflateRawSync(Buffer.from(text, "base64url"), { maxOutputLength: 1 << 16 });
-    const { waiting, running, failed, errors, next }: Counted = JSON.parse(json.toString());
-    return {
-      waiting: Number(waiting),
-      running: Number(running),
-      failed: Number(failed),
-      errors: errors.map(([error, count]) => [String(error), Number(count)]),
-      next,
-    };
-  } catch {
-    throw new HttpError(400, "This link to a count is incomplete. Begin the count again.");
-  }
 }

@@ -1,4 +1,4 @@
-import type { ListedTimer, TaskFilter, TaskInfo, WorkState } from "../../index.ts";
+import type { ListedTimer, TaskFilter, TaskInfo, TimerFilter, WaitingState, WorkState } from "../../index.ts";
 import { HttpError } from "../http/errors.ts";
 import { pick } from "../http/params.ts";
 import { parseDate } from "./value-types.ts";
@@ -27,7 +27,7 @@ export const TIMERS = {
   cancel: "cancelTimers",
 } as const;
 
-const NAMES = ["state", "queue", "class", "id", "key", "error", "from", "to"] as const;
+const NAMES = ["state", "queue", "class", "id", "method", "key", "error", "errorGroup", "from", "to"] as const;
 
 /** A filter, as the parameters of a link. */
 export type Selection = { readonly [Name in (typeof NAMES)[number]]?: string };
@@ -36,13 +36,22 @@ export function selectionIn(params: URLSearchParams): Selection {
   return pick(params, NAMES);
 }
 
+export function stateOf({ state, error, failures }: WorkItem): Exclude<WorkState, "waiting"> | WaitingState {
+  if (state !== "waiting") return state;
+  return error !== undefined || failures > 0 ? "retrying" : "scheduled";
+}
+
 /** Selects one item, for as long as it stays in its state. */
 export function selectionOf(item: WorkItem): Selection {
-  const { key, state } = item;
+  const [key, state] = [item.key, stateOf(item)];
   return "queue" in item ? { queue: item.queue, key, state } : { ...item.origin, key, state };
 }
 
-export function filterOf({ class: name, id, state, from, to, ...rest }: Selection): TaskFilter {
+/** @param asOf that of a tally, to select only what it has counted. */
+export function filterOf(
+  { class: name, id, state, from, to, ...rest }: Selection,
+  asOf?: number,
+): TaskFilter & TimerFilter {
   if (id !== undefined && name === undefined) throw new HttpError(400, 'The parameter "id" needs "class".');
   return {
     ...rest,
@@ -50,5 +59,6 @@ export function filterOf({ class: name, id, state, from, to, ...rest }: Selectio
     ...(state && { state: state as WorkState }),
     ...(from && { from: parseDate(from) }),
     ...(to && { to: parseDate(to) }),
+    ...(asOf !== undefined && { asOf }),
   };
 }

@@ -1,14 +1,26 @@
 import { html } from "hono/html";
 import type { Context } from "../context.ts";
-import { countWork, scanWork, type Tally } from "../data/scans.ts";
+import { countWork, scanWork } from "../data/scans.ts";
+import type { Tally } from "../data/tally.ts";
 import { type Selection, selectionIn, type WorkKind } from "../data/work.ts";
-import { actionLink, badge, buttons, type Content, card, input, link, searchForm, tabs } from "../view/elements.ts";
+import {
+  actionLink,
+  badge,
+  buttons,
+  type Content,
+  card,
+  input,
+  link,
+  note,
+  searchForm,
+  tabs,
+} from "../view/elements.ts";
 import { heading, page } from "../view/layout.ts";
 import { cut, formatCount, plural } from "../view/text.ts";
-import { continueCount, formatTally, pauseLink, workList } from "../view/work.ts";
+import { conditionsOf, continueCount, formatTally, pauseLink, scheduledTable, workList } from "../view/work.ts";
 
 const PAGE_SIZE = 25;
-const STATES = { Failed: "failed", Waiting: "waiting", Running: "running", All: undefined };
+const STATES = { Failed: "failed", Retrying: "retrying", Scheduled: "scheduled", Running: "running", All: undefined };
 
 export async function workPage(context: Context, kind: WorkKind): Promise<Response> {
   const { app, params } = context;
@@ -23,19 +35,18 @@ export async function workPage(context: Context, kind: WorkKind): Promise<Respon
   return page(
     context,
     { title: kind.title, section: kind.title },
-    heading(kind.title, hasBulk && bulkActions(context, kind, selection, " all…")),
+    heading(kind.title, hasBulk && bulkActions(context, kind, selection, " all…", mayRetry(selection, tally))),
     tabs(
       context,
-      Object.entries(STATES).map(([label, state]) => [
-        label,
-        [kind.page, { ...selection, state }],
-        state === selection.state,
-      ]),
+      Object.entries({ ...(selection.state === "waiting" && { Waiting: "waiting" }), ...STATES }).map(
+        ([label, state]) => [label, [kind.page, { ...selection, state }], state === selection.state],
+      ),
     ),
     filters(context, kind, selection),
     card("Queue", queue),
     continueCount(context, kind.page, tally),
     card("Most frequent errors", errorGroups(context, kind, selection, tally)),
+    card("Scheduled", scheduledTable(context, kind, selection, tally)),
     card(`Found ${formatTally(tally, kind.noun)}`, workList(context, kind, selection, found)),
   );
 }
@@ -58,9 +69,19 @@ async function queueState(context: Context, queue: string): Promise<Content> {
   return html`<header><span><b>${queue}</b> has ${plural(pending, "pending task")} ${isPaused && badge("paused")}</span>${pauseLink(context, queue, isPaused)}</header>`;
 }
 
-function bulkActions(context: Context, kind: WorkKind, selection: Selection, suffix: string): Content {
+function mayRetry({ state }: Selection, { failed, retrying, next }: Tally): boolean {
+  return failed + retrying > 0 || (next !== undefined && state !== "scheduled" && state !== "running");
+}
+
+function bulkActions(
+  context: Context,
+  kind: WorkKind,
+  selection: Selection,
+  suffix: string,
+  hasRetry: boolean,
+): Content {
   return buttons(
-    selection.state !== "running" && actionLink(context, [`retry-${kind.page}`, selection], `Retry${suffix}`),
+    hasRetry && actionLink(context, [`retry-${kind.page}`, selection], `Retry${suffix}`),
     actionLink(context, [`cancel-${kind.page}`, selection], `Cancel${suffix}`, "danger"),
   );
 }
@@ -68,9 +89,14 @@ function bulkActions(context: Context, kind: WorkKind, selection: Selection, suf
 /** A form that adds conditions, and a link that removes each. */
 function filters(context: Context, kind: WorkKind, selection: Selection): Content {
   const { state: _state, ...conditions } = selection;
-  const chips = Object.entries(conditions).map(([name, value]) => {
+  const chips = conditionsOf(conditions).map(([name, label, value]) => {
     const rest = { ...selection, [name]: undefined, ...(name === "class" && { id: undefined }) };
-    return link(context, [kind.page, rest], `${name}: “${cut(value, 80)}” ×`, "button chip");
+    return link(
+      context,
+      [kind.page, rest],
+      `${name === "errorGroup" ? label : name}: “${cut(value, 80)}” ×`,
+      "button chip",
+    );
   });
   const fields = [
     kind.noun === "task" ? input("Queue", "queue", "") : input("Class", "class", ""),
@@ -84,12 +110,16 @@ function filters(context: Context, kind: WorkKind, selection: Selection): Conten
   ];
 }
 
-function errorGroups(context: Context, kind: WorkKind, selection: Selection, { errors, next }: Tally): Content {
+function errorGroups(context: Context, kind: WorkKind, selection: Selection, tally: Tally): Content {
+  const { errors, otherErrors, next } = tally;
+  // A continued count has forgotten the rare errors of its earlier pages.
+  const isExact = next === undefined && !(context.params.has("counted") && otherErrors > 0);
   const groups = errors.map(([error, count]) => {
-    const group = { ...selection, error };
-    const size = badge(`${formatCount(count)}${next === undefined ? "" : "+"}`, "failed");
+    const group = { ...selection, [tally.asOf === undefined ? "error" : "errorGroup"]: error };
+    const size = badge(`${formatCount(count)}${isExact ? "" : "+"}`, "failed");
     const label = link(context, [kind.page, group], html`<code>${error}</code>`);
-    return html`<article><header><div>${size} ${label}</div>${bulkActions(context, kind, group, " these…")}</header></article>`;
+    return html`<article><header><div>${size} ${label}</div>${bulkActions(context, kind, group, " these…", selection.state !== "running")}</header></article>`;
   });
-  return groups.length > 0 && groups;
+  const others = otherErrors > 0 && note(`Other errors: ${plural(otherErrors, kind.noun)}.`);
+  return groups.length > 0 && [groups, others];
 }

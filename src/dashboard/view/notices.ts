@@ -9,6 +9,8 @@ const NOTICES = new Map<string | null, (count: number) => string>([
   ["cancel-tasks", (count) => `Cancelled ${plural(count, "task")}.`],
   ["retry-timers", (count) => `Retried ${plural(count, "timer")}.`],
   ["cancel-timers", (count) => `Cancelled ${plural(count, "timer")}.`],
+  ["run-tasks", (count) => `Made ${plural(count, "task")} due now.`],
+  ["run-timers", (count) => `Made ${plural(count, "timer")} due now.`],
   ["pause", () => "Paused the queue."],
   ["resume", () => "Resumed the queue."],
   ["skip", () => "Skipped the event."],

@@ -45,7 +45,7 @@ nav a { padding: 6px 12px; border-radius: 7px; color: var(--muted); }
 nav a[aria-current="true"] { background: var(--line); color: var(--ink); }
 
 .ok { --tone: var(--ok); }
-.warning, .paused { --tone: var(--warning); }
+.warning, .paused, .retrying { --tone: var(--warning); }
 .failing, .failed, .danger, .deleted, .erased { --tone: var(--failing); }
 .running { --tone: var(--link); }
 .badge, .notice, .health { background: color-mix(in srgb, var(--tone, var(--muted)) 11%, var(--card)); }

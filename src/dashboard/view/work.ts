@@ -1,7 +1,9 @@
 import { html } from "hono/html";
+import type { ScheduledWork } from "../../index.ts";
 import type { Context } from "../context.ts";
-import { encodeTally, type FoundWork, type Tally } from "../data/scans.ts";
-import { type Selection, selectionOf, type WorkItem, type WorkKind } from "../data/work.ts";
+import type { FoundWork } from "../data/scans.ts";
+import { encodeTally, type Tally } from "../data/tally.ts";
+import { type Selection, selectionOf, stateOf, type WorkItem, type WorkKind } from "../data/work.ts";
 import { queryOf } from "../http/params.ts";
 import { actionLink, badge, buttons, type Content, link, note, postForm, table } from "./elements.ts";
 import { cut, formatCount, formatDuration, plural } from "./text.ts";
@@ -13,7 +15,7 @@ export function workList(
   selection: Selection,
   { items, next, isPartial }: FoundWork,
 ): Content {
-  const hint = selection.state === "failed" ? " Those that have attempts left are under Waiting." : "";
+  const hint = selection.state === "failed" ? " Those that have attempts left are under Retrying." : "";
   const more = (label: string) => link(context, [kind.page, { ...selection, after: next }], label);
   return [
     items.map((item) => workItem(context, item, controls(context, kind, item, selection))),
@@ -25,10 +27,11 @@ export function workList(
 
 function controls(context: Context, kind: WorkKind, item: WorkItem, list: Selection): Content {
   const selection = { ...selectionOf(item), list: `?${queryOf(list)}` };
-  // A task that is not due may be a reminder for next week, so running it is confirmed first.
+  const state = stateOf(item);
   return buttons(
-    item.state === "failed" && postForm(context, [`retry-${kind.page}`, selection], html`<button>Retry</button>`),
-    item.state === "waiting" && actionLink(context, [`retry-${kind.page}`, selection], "Run now…"),
+    (state === "failed" || state === "retrying") &&
+      postForm(context, [`retry-${kind.page}`, selection], html`<button>Retry</button>`),
+    state === "scheduled" && actionLink(context, [`run-${kind.page}`, selection], "Run now…"),
     actionLink(context, [`cancel-${kind.page}`, selection], "Cancel…"),
   );
 }
@@ -59,7 +62,38 @@ export function workItem(context: Context, item: WorkItem, actions?: Content): C
   const name = "queue" in item ? item.queue : `${item.method}()`;
   const object = origin?.id && link(context, ["object", { ...origin }], `${origin.class} ${origin.id}`);
   const rows = Object.entries(facts).filter(([, fact]) => fact);
-  return html`<article><header><div>${badge(state)} <b>${name}</b> ${object} <small>${key}</small></div>${actions}</header>${table([], rows, "pairs")}</article>\n`;
+  return html`<article><header><div>${badge(stateOf(item))} <b>${name}</b> ${object} <small>${key}</small></div>${actions}</header>${table([], rows, "pairs")}</article>\n`;
+}
+
+const CONDITIONS: Readonly<Record<string, string>> = { error: "error contains", errorGroup: "error is like" };
+
+/** The conditions of a selection, with their labels. */
+export function conditionsOf(selection: Selection): [name: string, label: string, value: string][] {
+  return Object.entries(selection).map(([name, value]) => [name, CONDITIONS[name] ?? name, value]);
+}
+
+/** The scheduled work by queue or method, each with a link that runs it early. */
+export function scheduledTable(context: Context, kind: WorkKind, selection: Selection, tally: Tally): Content {
+  const rows = tally.scheduled.map(({ filter, count, lastDue }) => {
+    const own = { ...selection, ...filter, state: "scheduled" };
+    return [
+      link(context, [kind.page, own], scheduledName(filter)),
+      `${formatCount(count)}${tally.next === undefined ? "" : "+"}`,
+      showTime(new Date(lastDue)),
+      actionLink(context, [`run-${kind.page}`, own], "Run early…"),
+    ];
+  });
+  const others = tally.scheduled.reduce((rest, { count }) => rest - count, tally.waiting - tally.retrying);
+  return (
+    rows.length > 0 && [
+      table([kind.noun === "task" ? "Queue" : "Method", kind.title, "The last is due", ""], rows),
+      others > 0 && note(`${plural(others, `more ${kind.noun}`)}. Add a filter to see them.`),
+    ]
+  );
+}
+
+export function scheduledName(filter: ScheduledWork["filter"]): string {
+  return "queue" in filter ? filter.queue : `${filter.class && `${filter.class}.`}${filter.method}()`;
 }
 
 export function pauseLink(context: Context, queue: string, isPaused: boolean): Content {
