@@ -82,12 +82,37 @@ test.each<[unknown, string]>([
   [-(2n ** 64n), "-18446744073709551616"],
   [Number.NaN, "NaN"],
   [new Date(0), EPOCH],
-  [Buffer.from([251]), "'+w=="],
+  [Buffer.from([251]), "+w=="],
+  [Buffer.alloc(0), '""'],
+  ["+w==", "'+w=="],
   [{ $: "Date", of: [1n, new Date(0)] }, `"{""$"":""Date"",""of"":[""1"",""${EPOCH}""]}"`],
   [new Map([["a", new Set([1])]]), '"{""a"":[1]}"'],
   [new Map([[1, 2]]), '"[[1,2]]"'],
 ])("in CSV, %o is %j", (value, cell) => {
   expect(cellOf(value)).toBe(cell);
+});
+
+test.each([
+  ...[Int8Array, Uint8Array, Uint8ClampedArray, Int16Array, Uint16Array, Int32Array, Uint32Array],
+  ...[Float32Array, Float64Array, BigInt64Array, BigUint64Array],
+])("in CSV, a %o is plain base64, whatever its first digit", (Kind) => {
+  for (let first = 0; first < 256; first += 4) {
+    const { buffer } = Uint8Array.of(first, 1, 2, 3, 4, 5, 6, 7);
+    const base64 = Buffer.from(buffer).toString("base64");
+    const value = Reflect.construct(Kind, [buffer]);
+    expect(cellOf(value)).toBe(base64);
+    const nested = cellOf({ value, keys: new Map([[value, new Set([value])]]) });
+    expect(JSON.parse(nested.slice(1, -1).replaceAll('""', '"'))).toEqual({
+      value: base64,
+      keys: [[base64, [base64]]],
+    });
+  }
+});
+
+test("bytes that are shared, or that a class encodes itself as, are plain base64 too", () => {
+  const bytes = { $: "bytes", class: "Buffer", of: "+w==" };
+  expect(valueCell({ $: "ref", of: 1 }, [bytes])).toBe("+w==");
+  expect(valueCell({ $: "instance", class: "Id (encoded)", of: { encoded: JSON.stringify([bytes]) } })).toBe("+w==");
 });
 
 test("a negative decimal stays a number, and a value that would take exponential time is refused", () => {

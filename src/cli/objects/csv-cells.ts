@@ -11,8 +11,11 @@ const DECIMAL = /^-?\d+(\.\d+)?(e[+-]?\d+)?$/i;
 /** A shared value is written out in each place, which can take exponential time. */
 const MAX_REFERENCES = 1_000_000;
 
-/** A number as text, since it may be a bigint or not finite. */
-class Numeral {
+/**
+ * A number, which may be a bigint or not finite, or bytes in base64. It gets no apostrophe, which parsers would refuse. It may
+ * begin with a sign, but has none of the characters with which a formula calls a function or a program.
+ */
+class Literal {
   readonly text: string;
 
   constructor(text: string) {
@@ -33,7 +36,7 @@ export function textCell(text: string): string {
 /** The cell of a field. @throws RangeError if its shared values are too many or too deep to write out. */
 export function valueCell(json: Json, shared: readonly Json[] = []): string {
   const value = isObject(json) ? plainOf(json, shared) : json;
-  if (value instanceof Numeral) return value.text;
+  if (value instanceof Literal) return value.text || '""';
   if (isObject(value)) return textCell(JSON.stringify(value));
   return typeof value === "string" ? textCell(value) : String(value ?? "");
 }
@@ -54,7 +57,7 @@ function plainOf(root: Json, shared: readonly Json[]): unknown {
     if (!isObject(json)) return json;
     const { $: kind, of, class: name }: Tagged = isTagged(json) ? json : { $: "Object", of: json };
     if (kind === "ref") return follow(of as number);
-    if (kind === "number" || kind === "bigint") return new Numeral(of as string);
+    if (kind === "number" || kind === "bigint" || kind === "bytes") return new Literal(of as string);
     if (kind === "Date") return of === null ? null : new Date(of as number).toISOString();
     if (!isObject(of)) return of ?? null;
     if (name?.endsWith(ENCODED)) return plainOfEncoded(Reflect.get(of, "encoded"));
@@ -69,5 +72,5 @@ function plainOf(root: Json, shared: readonly Json[]): unknown {
 /** What the `encode` of a class has returned. A decimal class returns a string, which must stay a number if it is negative. */
 function plainOfEncoded(text: string): unknown {
   const [json, ...shared]: Json[] = JSON.parse(text);
-  return typeof json === "string" && DECIMAL.test(json) ? new Numeral(json) : plainOf(json, shared);
+  return typeof json === "string" && DECIMAL.test(json) ? new Literal(json) : plainOf(json, shared);
 }
