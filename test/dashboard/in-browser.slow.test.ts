@@ -1,9 +1,10 @@
+import type { RequestListener } from "node:http";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { deferred } from "../../src/base/deferred.ts";
 import type { Dashboard } from "../../src/dashboard/index.ts";
 import { Browser, CHROMIUM, type Tab } from "../page/browser.ts";
-import { express, inExpress, inFastify, inNode } from "./servers.ts";
-import { openClinic, withMethods } from "./visitor.ts";
+import { express, inExpress, inFastify, inNode, serve } from "./servers.ts";
+import { ADA, openClinic, withMethods } from "./visitor.ts";
 
 /** Polls, since a navigation would end a wait within the page. */
 function shows(tab: Tab, text: string): Promise<void> {
@@ -64,6 +65,30 @@ describe.skipIf(CHROMIUM === undefined)("in Chromium", () => {
     expect(tab.problems).toEqual([]);
     await server.close();
     await tab.until('document.querySelector(".stale")');
+  });
+
+  test.each<[string, number]>([
+    ["the dashboard's 401", 401],
+    ["a 403", 403],
+    ["a sign-in page in its place", 200],
+    ["a redirect to a sign-in page", 302],
+    ["a redirect to another origin", 307],
+  ])("a page that refreshes outlasts an outage, and asks to sign in after %s", async (_name, status) => {
+    const { ops } = await openClinic();
+    const signIn: RequestListener = (_request, response) => response.end("<!doctype html><main>Sign in</main>");
+    const Location = status === 307 ? await serve(signIn) : "/sign-in";
+    let answer: RequestListener = (request, response) => ops.handle(request, response, ADA);
+    const origin = await serve((request, response) =>
+      (request.url === "/sign-in" ? signIn : answer)(request, response),
+    );
+    const tab = await browser.open(`${origin}/ops/progress?run=unknown`);
+    answer = (_request, response) => response.writeHead(502).end("Bad gateway");
+    await tab.until('document.querySelector(".stale")');
+    answer = (request, response) =>
+      status === 401
+        ? ops.handle(request, response, undefined)
+        : signIn(request, response.writeHead(status, { Location }));
+    await shows(tab, "Sign in");
   });
 
   test("a class's name stays whole beside many indexes on a phone", async () => {

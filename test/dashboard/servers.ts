@@ -15,7 +15,7 @@ const require = createRequire(import.meta.url);
 /** It has no types of its own. */
 export const express = require("express");
 
-async function serve(listener: RequestListener): Promise<string> {
+export async function serve(listener: RequestListener): Promise<string> {
   const server = createServer(listener).listen(0, "127.0.0.1");
   await once(server, "listening");
   onTestFinished(() => closeServer(server));
