@@ -25,7 +25,10 @@ export interface DashboardOptions {
  * answer is 401. A POST gets 403 without `canWrite`, or if it comes from another site.
  */
 export interface Dashboard {
-  /** Answers a request of node:http, Express or Fastify, whether or not its body has been parsed. It never rejects. */
+  /**
+   * Answers a request of node:http, Express, Fastify or Koa. If a parser has read the body, its result must be in
+   * `request.body`. It never rejects.
+   */
   handle(request: NodeRequest, response: NodeResponse, user: DashboardUser | null | undefined): Promise<void>;
   /** Answers a request of the Fetch API, as in Next.js and Hono. Failures are responses too. */
   fetch(request: Request, user: DashboardUser | null | undefined): Promise<Response>;

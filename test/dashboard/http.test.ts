@@ -1,7 +1,8 @@
+import { text } from "node:stream/consumers";
 import { Hono } from "hono";
 import { expect, test } from "vitest";
 import { type Dashboard, dashboard } from "../../src/dashboard/index.ts";
-import { express, inExpress, inFastify, inNode } from "./servers.ts";
+import { express, inExpress, inFastify, inNode, serve } from "./servers.ts";
 import { ADA, openClinic, senderOf, visit } from "./visitor.ts";
 
 const EDIT = "/ops/edit?class=Patient&id=5&field=phone";
@@ -52,6 +53,19 @@ test("a form that the app has consumed gets advice, and buttons still work", asy
   expect((await (await visit(send, PAUSE)).submit("Pause")).text).toContain("Paused");
 });
 
+test("a form that a parser keeps elsewhere, as those of Koa do, gets advice that works", async () => {
+  const { ops } = await openClinic();
+  let followsAdvice = false;
+  const origin = await serve(async (request, response) => {
+    const body = Object.fromEntries(new URLSearchParams(await text(request)));
+    await ops.handle(followsAdvice ? Object.assign(request, { body }) : request, response, ADA);
+  });
+  const review = async () => (await (await visit(over(origin), EDIT)).submit("Review…", { value: "1" })).text;
+  expect(await review()).toContain("With Koa, set ctx.req.body = ctx.request.body");
+  followsAdvice = true;
+  expect(await review()).toContain("What will change");
+});
+
 test("a body has a limit", async () => {
   const { ops, send } = await openClinic();
   for (const to of [send, over(await inNode(ops))]) {
@@ -79,9 +93,9 @@ test("it needs a user with a name, and canWrite must be true", async () => {
     expect((await request(PAUSE, "POST", { name: "bo", canWrite })).status).toBe(403);
   expect((await request(PAUSE, "GET", ADA)).status).toBe(200);
   expect(await app.queues()).toEqual([]);
-  const { text } = await visit(senderOf(ops, { name: "bo" }), "/ops/object?class=Patient&id=5");
-  expect(text).toContain("Grace");
-  expect(text).not.toMatch(/Edit|Erase|Call/);
+  const page = await visit(senderOf(ops, { name: "bo" }), "/ops/object?class=Patient&id=5");
+  expect(page.text).toContain("Grace");
+  expect(page.text).not.toMatch(/Edit|Erase|Call/);
 });
 
 test.each<[Record<string, string>, number]>([
@@ -98,6 +112,22 @@ test.each<[Record<string, string>, number]>([
   expect(response.status).toBe(status);
   expect(response.headers.get("Content-Security-Policy")).toContain("default-src 'none'");
   expect(await app.queues()).toHaveLength(status === 303 ? 1 : 0);
+});
+
+test.each<Record<string, string>>([
+  { Host: "ops.test" },
+  { Host: "inner:3000", "X-Forwarded-Host": "ops.test" },
+  { Host: "ops.test", "X-Forwarded-Port": "8080" },
+])("behind a proxy that sends %j, the refusal names the port, and its advice works", async (forwarded) => {
+  const { app, send } = await openClinic();
+  const headers = { Origin: "http://ops.test:8080", ...forwarded };
+  const refusal = await send(PAUSE, { method: "POST", headers });
+  expect(refusal.status).toBe(403);
+  expect(refusal.headers.get("Content-Type")).toMatch(/^text\/plain/);
+  expect(await refusal.text()).toMatch(/from "http:\/\/ops.test:8080" to "ops.test".* with its port/);
+  expect(await app.queues()).toEqual([]);
+  for (const name of ["Host", "X-Forwarded-Host"])
+    expect((await send(PAUSE, { method: "POST", headers: { ...headers, [name]: "ops.test:8080" } })).status).toBe(303);
 });
 
 test("listen serves a secret URL, read-only by default, until the app stops", async () => {

@@ -19,13 +19,13 @@ export function authorize(request: RequestHead, user: unknown): { by: string; ca
   // A function has a name too, and Express passes `next` to a handler that is mounted directly.
   const { name, canWrite }: Partial<DashboardUser> = typeof user === "object" && user !== null ? user : {};
   if (typeof name !== "string" || name.trim() === "")
-    throw new HttpError(401, "Sign in first. The app has passed no user with a name to the dashboard.");
+    throw new HttpError(
+      401,
+      "Sign in first. Your session has expired, or the app has passed no user with a name to the dashboard.",
+    );
   if (request.method !== "GET" && request.method !== "HEAD") {
     if (canWrite !== true) throw readOnly();
-    if (!isSameOrigin(request)) {
-      const advice = "Behind a proxy, use HTTPS, or pass on the header Host or X-Forwarded-Host.";
-      throw new HttpError(403, `The form was sent from another site. ${advice}`);
-    }
+    checkOrigin(request);
     if (request.method !== "POST") throw new HttpError(405, "The dashboard takes only GET, HEAD and POST.");
   }
   return { by: name, canWrite: canWrite === true };
@@ -38,15 +38,29 @@ export function readOnly(): HttpError {
 /**
  * Sec-Fetch-Site is the browser's own verdict, which holds behind any proxy. It is sent only over HTTPS and to localhost,
  * so Origin is the fallback. A POST with neither does not come from a browser.
+ *
+ * Another port is another origin. X-Forwarded-Port cannot supply a missing one, since it is often the port of an inner
+ * server, and a page at that port of the public host could then send forms.
+ *
+ * @throws HttpError if the request comes from another origin.
  */
-function isSameOrigin({ header }: RequestHead): boolean {
+function checkOrigin({ header }: RequestHead): void {
   const site = header("sec-fetch-site");
-  if (site !== undefined) return site === "same-origin" || site === "none";
+  if (site === "same-origin" || site === "none") return;
+  if (site !== undefined) throw new HttpError(403, "The form was sent from another site.");
   const origin = header("origin");
-  if (origin === undefined) return true;
-  if (!URL.canParse(origin)) return false;
+  const hosts = [header("x-forwarded-host")?.split(",")[0], header("host")].filter((host) => host !== undefined);
+  if (origin === undefined || hosts.some((host) => isHostOf(origin, host))) return;
+  throw new HttpError(
+    403,
+    `The form was sent from another site: from "${origin}" to "${hosts[0] ?? ""}". ` +
+      "Behind a proxy, use HTTPS, or pass on the browser's host with its port in Host or X-Forwarded-Host. " +
+      "In nginx, that is $http_host, since $host has no port.",
+  );
+}
+
+function isHostOf(origin: string, name: string): boolean {
+  if (name === "" || !URL.canParse(origin)) return false;
   const { protocol, host } = new URL(origin);
-  const own = [header("host"), header("x-forwarded-host")?.split(",")[0]];
-  const names = [host, `${host}:${protocol === "https:" ? 443 : 80}`];
-  return own.some((name) => name && names.includes(name.trim().toLowerCase()));
+  return [host, `${host}:${protocol === "https:" ? 443 : 80}`].includes(name.trim().toLowerCase());
 }

@@ -2,10 +2,10 @@ import type { IncomingMessage, OutgoingHttpHeader, ServerResponse } from "node:h
 import { HttpError } from "./errors.ts";
 import { type Incoming, locate, readForm } from "./incoming.ts";
 
-/** A request of node:http or Express, or Fastify's `request`. */
+/** A request of node:http or Express, Koa's `ctx.req`, or Fastify's `request`. */
 export type NodeRequest = IncomingMessage | { readonly raw: IncomingMessage; readonly body?: unknown };
 
-/** A response of node:http or Express, or Fastify's `reply`. */
+/** A response of node:http or Express, Koa's `ctx.res`, or Fastify's `reply`. */
 export type NodeResponse =
   | ServerResponse
   | { readonly raw: ServerResponse; hijack(): unknown; getHeaders(): Record<string, OutgoingHttpHeader | undefined> };
@@ -56,6 +56,8 @@ function fromNode(request: RawRequest, parsed: unknown, basePath: string | undef
 function unparse(body: unknown): string | Uint8Array {
   if (typeof body === "string" || body instanceof Uint8Array) return body;
   if (typeof body === "object" && body !== null) return new URLSearchParams(body as Record<string, string>).toString();
-  const advice = "With Fastify, pass request and reply to handle(), instead of request.raw and reply.raw.";
+  const advice =
+    "With Koa, set ctx.req.body = ctx.request.body before handle(). " +
+    "With Fastify, pass request and reply to handle(), instead of request.raw and reply.raw.";
   throw new HttpError(500, `The app has read the form, and has not left it in request.body. ${advice}`);
 }
