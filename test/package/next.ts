@@ -1,17 +1,19 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { existsSync } from "node:fs";
 import { rename, rm } from "node:fs/promises";
 import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { check, fileOf, NPM_INSTALL, pack, run, temporaryFolder, writeProject } from "./recipes.ts";
 
 /*
- * Checks the manual's recipe for Next.js; see recipes.ts. A production build must serve a page and an API route from one
- * module that calls `open`, with `next start` and from the standalone output.
+ * Checks the manual's recipe for Next.js; see recipes.ts. With `next start` and from the standalone output, a production
+ * build must open the app once and without a request, serve a page, a route and the dashboard, and stop cleanly.
  *
  *     npx tsx test/package/next.ts [--tarball <file>] [--manager npm,pnpm] [--webpack]
  */
@@ -25,45 +27,58 @@ const FILES = {
   "manual.js": fileOf("next.config.js")["next.config.js"] ?? "",
   "next.config.js": `import manual from "./manual.js";
     export default { ...manual, output: process.env.OUTPUT };`,
-  "lib/objects.js": `
-    import { emit, objectOf, open } from "flotilla";
+  ...fileOf("instrumentation.js"),
+  ...fileOf("lib/flotilla.js"),
+  ...fileOf("app/api/deposit/route.js"),
+  ...fileOf("app/ops/[[...path]]/route.js"),
+  "lib/boot.js": `${fileOf("lib/boot.js")["lib/boot.js"]}
+    await app.consume("log", ({ event }) => console.log("consumed", event));
+    app.closed().then((error) => console.log("closed", error));
+    console.log("opened");
+  `,
+  "lib/classes.js": `
+    import { emit, objectOf, schedule } from "flotilla";
 
     export class Money {
       constructor(cents) { this.cents = cents; }
     }
-    class Till {
+    export class Account {
       static classes = { Money };
       cents = 0;
-      add(money) {
+      deposit(money) {
         if (!(money instanceof Money)) throw new TypeError("not money");
         this.cents += money.cents;
         emit(this.cents);
         return new Money(this.cents);
       }
+      pay(money) { return objectOf(Account, "ada").deposit(money); }
+      remind() { schedule(this, "ring", { in: 0 }); }
+      ring() {
+        if (process.env.RELEASE === "next") console.log("rang");
+        else schedule(this, "ring", { in: 100 });
+      }
     }
-    class Customer {
-      static classes = { Money };
-      pay(money) { return objectOf(Till, "main").add(money); }
-    }
-
-    export const app = await open({ Customer, Till }, { directory: process.env.DATA_DIRECTORY, attach: true });
-    await app.consume("log", ({ event }) => console.log("consumed", event));
-    console.log("evaluated");
   `,
+  "lib/users.js": `export const userOf = ({ headers }) => headers.has("cookie") ? { name: "op", canWrite: true } : undefined;`,
   "app/layout.js": `export default ({ children }) => <html><body>{children}</body></html>;`,
   "app/page.js": `
-    import { app, Money } from "../lib/objects.js";
-    export const dynamic = "force-dynamic";
+    import { flotilla } from "../lib/flotilla.js";
     export default async function Page() {
-      const total = await app.Customer.get("page").pay(new Money(1));
-      return <p>{total instanceof Money && "total=" + total.cents}</p>;
+      const { app, Money } = await flotilla();
+      const total = await app.Account.get("page").pay(new Money(1));
+      return <p>{total instanceof Money && "cents:" + total.cents}</p>;
     }
   `,
-  "app/api/pay/route.js": `
-    import { app, Money } from "../../../lib/objects.js";
+  "app/api/late/route.js": `
+    import { flotilla } from "../../../lib/flotilla.js";
     export async function POST() {
-      const total = await app.Customer.get("route").pay(new Money(1));
-      return new Response(total instanceof Money && "total=" + total.cents);
+      const { app } = await flotilla();
+      await new Promise((resolve) => {
+        process.once("SIGTERM", () => setTimeout(resolve, 500));
+        console.log("waiting");
+      });
+      await app.Account.get("ada").remind();
+      return new Response("done", { headers: { Connection: "close" } });
     }
   `,
 };
@@ -78,10 +93,9 @@ const { values: args } = parseArgs({
 await using temporary = await temporaryFolder();
 const tarball = args.tarball ?? (await pack(temporary.path));
 const NEXT = "node_modules/next/dist/bin/next";
-/** `next build` evaluates the module too, so it gets a directory of its own. */
-const using = (cwd: string, directory: string, env = {}) => ({
+const using = (cwd: string, env = {}) => ({
   cwd,
-  env: { ...process.env, NEXT_TELEMETRY_DISABLED: "1", DATA_DIRECTORY: join(cwd, directory), ...env },
+  env: { ...process.env, NEXT_TELEMETRY_DISABLED: "1", DATA_DIRECTORY: join(cwd, "data"), ...env },
 });
 
 for (const manager of args.manager.split(",")) {
@@ -89,7 +103,8 @@ for (const manager of args.manager.split(",")) {
   if (manager === "npm") await run("npm", [...NPM_INSTALL, tarball, ...PACKAGES], { cwd });
   else await run("npx", ["--yes", "pnpm@latest", "add", tarball, ...PACKAGES], { cwd });
   const build = [NEXT, "build", ...(args.webpack ? ["--webpack"] : [])];
-  await run(process.execPath, build, using(cwd, "build-data", { OUTPUT: "standalone" }));
+  await run(process.execPath, build, using(cwd, { OUTPUT: "standalone" }));
+  await check(`${manager}, next build`, async () => assert(!existsSync(join(cwd, "data")), "it has opened the app"));
   await check(`${manager}, next start`, () => checkServer(cwd, NEXT, "start", "--hostname", "127.0.0.1"));
   // Without the project's node_modules, as in an image.
   const image = join(temporary.path, `${manager}-image`);
@@ -105,44 +120,94 @@ async function freePort(): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-async function checkServer(cwd: string, ...program: string[]): Promise<void> {
-  const server = spawn(process.execPath, program, {
-    ...using(cwd, "data", { HOSTNAME: "127.0.0.1", PORT: String(await freePort()) }),
-    stdio: ["ignore", "pipe", "inherit"],
+type Server = Awaited<ReturnType<typeof start>>;
+
+async function start(cwd: string, program: readonly string[], env = {}) {
+  const port = await freePort();
+  const child = spawn(process.execPath, program, {
+    ...using(cwd, { HOSTNAME: "127.0.0.1", PORT: String(port), ...env }),
+    stdio: ["ignore", "pipe", "pipe"],
   });
-  const exited = once(server, "exit");
   const lines: string[] = [];
-  createInterface(server.stdout).on("line", (line) => lines.push(line));
-  try {
-    await until(() => lines.some((line) => line.includes("Ready")), "the server");
-    const origin = /http:\/\/127\.0\.0\.1:\d+/.exec(lines.join("\n"))?.[0];
-    const totals: number[] = [];
-    const pay = async (path: string, method: string) => {
-      const response = await fetch(`${origin}${path}`, { method, signal: AbortSignal.timeout(STUCK_MS) });
-      const total = /total=(\d+)/.exec(await response.text())?.[1];
-      assert(response.ok && total !== undefined, `${method} ${path} has no total, and the status ${response.status}`);
-      totals.push(Number(total));
-    };
-    const client = async () => {
-      for (let round = 0; round < ROUNDS; round++) await pay("/api/pay", "POST").then(() => pay("/", "GET"));
-    };
-    await Promise.all(Array.from({ length: CLIENTS }, client));
-    const expected = totals.map((_, at) => at + 1);
-    assert.deepEqual(
-      totals.toSorted((one, other) => one - other),
-      expected,
-    );
-    const consumed = () =>
-      lines.filter((line) => line.startsWith("consumed")).map((line) => Number(line.split(" ")[1]));
-    await until(() => consumed().includes(totals.length), "the consumer");
-    assert.deepEqual(consumed(), expected);
-    const evaluations = lines.filter((line) => line === "evaluated").length;
-    // Only Turbopack gives pages and route handlers an evaluation each.
-    assert(args.webpack || evaluations > 1, "the server has evaluated the module only once, so this checks nothing");
-  } finally {
-    server.kill("SIGKILL");
-    await exited;
-  }
+  createInterface(child.stdout).on("line", (line) => lines.push(line));
+  child.stderr.pipe(process.stderr);
+  let hasEnded = false;
+  const ended = once(child, "close").then(() => (hasEnded = true));
+  const origin = `http://127.0.0.1:${port}`;
+  return {
+    child,
+    lines,
+    origin,
+    prints: (part: string) => until(() => lines.some((line) => line.includes(part)), `the output "${part}"`),
+    exitCode: () => until(() => hasEnded, "the exit").then(() => child.exitCode),
+    send: (path: string, init?: RequestInit) =>
+      fetch(origin + path, { ...init, signal: AbortSignal.timeout(STUCK_MS) }),
+    async [Symbol.asyncDispose]() {
+      child.kill("SIGKILL");
+      await ended;
+    },
+  };
+}
+
+async function checkServer(cwd: string, ...program: string[]): Promise<void> {
+  await using first = await start(cwd, program);
+  // Next.js prints this before the app is open, so the first requests have to wait.
+  await first.prints("Ready");
+  await checkCalls(first);
+  await checkDashboard(first);
+  // This request calls the app after the signal, and leaves a timer for the next release.
+  const late = first.send("/api/late", { method: "POST" }).then((response) => response.text());
+  const [answer] = await Promise.all([late, first.prints("waiting").then(() => checkStop(first, "SIGTERM", 143))]);
+  assert.equal(answer, "done");
+
+  await using next = await start(cwd, program, { RELEASE: "next" });
+  await next.prints("rang");
+  await next.prints("opened");
+  await checkStop(next, "SIGINT", 130);
+
+  await using broken = await start(cwd, program, { DATA_DIRECTORY: join(cwd, "package.json") });
+  const complaint = text(broken.child.stderr.unpipe());
+  assert.equal(await broken.exitCode(), 1);
+  assert.match(await complaint, /ERR_STORAGE_FAILED/);
+}
+
+async function checkCalls({ send, lines }: Server): Promise<void> {
+  const totals: number[] = [];
+  const pay = async (path: string, method: string) => {
+    const response = await send(path, { method });
+    const total = /cents"?:(\d+)/.exec(await response.text())?.[1];
+    assert(response.ok && total !== undefined, `${method} ${path} has no total, and the status ${response.status}`);
+    totals.push(Number(total));
+  };
+  const client = async () => {
+    for (let round = 0; round < ROUNDS; round++) await pay("/api/deposit", "POST").then(() => pay("/", "GET"));
+  };
+  await Promise.all(Array.from({ length: CLIENTS }, client));
+  const expected = totals.map((_, at) => at + 1);
+  assert.deepEqual(
+    totals.toSorted((one, other) => one - other),
+    expected,
+  );
+  const consumed = () => lines.filter((line) => line.startsWith("consumed")).map((line) => Number(line.split(" ")[1]));
+  await until(() => consumed().includes(totals.length), "the consumer");
+  assert.deepEqual(consumed(), expected);
+}
+
+async function checkDashboard({ send, origin }: Server): Promise<void> {
+  assert.equal((await send("/ops")).status, 401);
+  const headers = { cookie: "session=1", origin };
+  assert.match(await (await send("/ops/object?class=Account&id=ada", { headers })).text(), /cents/);
+  const paused = await send("/ops/pause?queue=mail&once=1", { method: "POST", headers });
+  assert.match(await paused.text(), /Paused/);
+}
+
+async function checkStop(server: Server, signal: NodeJS.Signals, code: number): Promise<void> {
+  server.child.kill(signal);
+  assert.equal(await server.exitCode(), code);
+  assert.deepEqual(
+    server.lines.filter((line) => /^(opened|closed)/.test(line)),
+    ["opened", "closed undefined"],
+  );
 }
 
 async function until(isDone: () => boolean, what: string): Promise<void> {
