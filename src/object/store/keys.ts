@@ -1,5 +1,5 @@
 /*
- * The keys of the object store, format 13. The name of an object contains no NUL.
+ * The keys of the object store, format 14. The name of an object contains no NUL.
  *
  *     format                     1 after a snapshot of that format was imported; 2 from the first command of a later one on
  *     v/                         the version
@@ -11,7 +11,7 @@
  *     events                     which events are kept: see `KeptEvents`
  *     history                    the `Timeline`. Format 2 lacks it, and is otherwise the same
  *     consumers                  the consumers of events, if there are any
- *     t/<object>\0<key>          a timer: [number, timer]
+ *     t/<object>\0<key>          a `StoredTimer`
  *     timers                     the number of the latest timer. It orders those that are due at the same time
  *     d/<class>/<due><number>    the timers of a class in the order in which they are due: <object>\0<key>
  *     o/<class>/<first><number>  those that are held, in the order in which they were first due: 0. Format 10 has none
