@@ -85,7 +85,8 @@ test("a form acts once, also concurrently and elsewhere, but again with other va
   const form = await (await go(`call?${FIVE}`)).click("visit()");
   const review = await form.submit("Review…", { args: "[1]" });
   const results = await Promise.all([review.submit("Call"), review.submit("Call"), review.submit("Call", {}, other)]);
-  for (const { text } of results) expect(text).toContain("Result 1");
+  for (const { text } of results) expect(text).toMatch(/Result (1|This form was sent before)/);
+  expect(results.map(({ text }) => text).join()).toContain("Result 1");
   await (await form.submit("Review…", { args: "[10]" })).submit("Call");
   expect(await app.Patient.fields("5")).toMatchObject({ visits: 11 });
   const failed = await (await form.submit("Review…", { args: '["private"]' })).submit("Call");

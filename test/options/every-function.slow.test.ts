@@ -106,6 +106,7 @@ beforeAll(async () => {
       "ObjectHandle.archived(options)": (options) => app.archived(options),
       "Supervisor.purge(options)": (options) => cluster.purge(options),
       "ObjectHandle.purge(options)": (options) => app.purge(options),
+      "ObjectHandle.purgeScope(options)": (options) => app.purgeScope(options),
       "Faults.link(rule)": (options) => cluster.faults.link("p1", "p2", options),
       "Faults.all(rule)": (options) => cluster.faults.all(options),
       "Faults.client(reach)": (options) => cluster.faults.client("a", options),

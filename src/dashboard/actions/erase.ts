@@ -3,7 +3,7 @@ import { objectIn, READ } from "../data/app.ts";
 import { countWork } from "../data/scans.ts";
 import { TASKS, TIMERS } from "../data/work.ts";
 import { card, note } from "../view/elements.ts";
-import { showDate } from "../view/value.ts";
+import { placeOf, remainsOf } from "../view/purge.ts";
 import { continueCount, formatTally } from "../view/work.ts";
 import type { Action } from "./action.ts";
 
@@ -30,6 +30,7 @@ export const erase: Action = {
         removed.map((text) => html`<p>${text}</p>`),
         continueCount(context, "erase", tasks),
       ]),
+      note("A later call creates the object anew, also one from another object's timer."),
       note(
         "Values that were copied into other objects remain, as do tasks from app.enqueue or an earlier version of flotilla.",
       ),
@@ -45,6 +46,7 @@ export const erase: Action = {
     report("Cancelling the object's tasks.");
     const count = await cancel("before");
     await objects.erase(id, { by: context.by, idempotencyKey });
+    context.runs.forgetEnded();
     report("The object is erased. Cancelling any tasks that it has enqueued meanwhile.");
     return { count: count + (await cancel("after")), next: ["purge"] };
   },
@@ -55,20 +57,26 @@ export const purge: Action = {
   isLong: true,
   back: () => [""],
 
-  async preview() {
+  async preview({ app }) {
+    const scope = await app.purgeScope(READ);
     const content = [
-      html`<p>A purge removes all erased and deleted data from the files. It removes nothing that the app can read, and calls continue meanwhile.</p>`,
-      note(
-        "It copies all live data, which can take minutes. If you have several objects to erase, purge once at the end.",
-      ),
+      html`<p>A purge removes erased and deleted data from ${placeOf(scope)}. It removes nothing that the app can read, and calls continue meanwhile.</p>`,
+      card("What will remain", remainsOf(scope)),
+      scope.storage !== "memory" &&
+        note(
+          "It copies all live data, which can take minutes. If you have several objects to erase, purge once at the end.",
+        ),
     ];
-    return { title: "Purge the files?", content, confirm: "Purge" };
+    return { title: `Purge ${placeOf(scope)}?`, content, confirm: "Purge" };
   },
 
   async run({ app }, { report }) {
+    report("Looking for stored results.");
+    // It is read first, since a result that expires during the purge may stay in the files.
+    const scope = await app.purgeScope(READ);
     const purged = await app.purge({ onProgress: ({ message }) => report(message) });
-    const archive = purged && html`The archive keeps it until ${showDate(purged.archivedUntil)}.`;
-    const result = html`<p>The files no longer hold the erased data. ${archive} Backups and exports are yours to delete.</p>`;
+    const remains = remainsOf({ ...scope, hasArchive: purged !== undefined }, purged?.archivedUntil);
+    const result = html`<p>What had been erased or deleted before the purge is removed from ${placeOf(scope)}. This remains:</p>${remains}`;
     return { title: "The purge is done", result };
   },
 };

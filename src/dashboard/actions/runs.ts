@@ -1,4 +1,5 @@
 import type { html } from "hono/html";
+import { codeOf } from "../http/errors.ts";
 import type { Target } from "../http/params.ts";
 
 /** How an action ends: with a redirect, or with a result that does not belong in a URL. */
@@ -17,8 +18,14 @@ export interface Run {
 
 /** Beyond this many, the oldest runs that have ended are forgotten. Their idempotency keys still hold. */
 const MAX_RUNS = 200;
+const STARTING = "Starting.";
+/** These errors quote no data, and can end a long action before its first report. */
+const OUTAGES: readonly unknown[] = ["ERR_TIMEOUT", "ERR_UNKNOWN_OUTCOME", "ERR_STOPPED"];
 
-/** The latest runs, by their idempotency keys. */
+/**
+ * The latest runs, by their idempotency keys. A result or an error may quote an object, which any process can erase. So it
+ * goes only to the requests that wait for it, unless the run has reported progress, and the progress page needs it.
+ */
 export class Runs {
   readonly #runs = new Map<string, Run>();
 
@@ -28,6 +35,11 @@ export class Runs {
 
   unfinished(): [key: string, run: Run][] {
     return [...this.#runs].filter(([, run]) => run.state === "running");
+  }
+
+  /** Forgets the runs that have ended, whose filters may quote erased data. */
+  forgetEnded(): void {
+    for (const [key, { state }] of this.#runs) if (state !== "running") this.#runs.delete(key);
   }
 
   /** Begins a run, unless one with this key is running or has succeeded. */
@@ -40,10 +52,14 @@ export class Runs {
     if (earlier !== undefined && earlier.state !== "failed") return earlier;
     const update = (change: Partial<Run>): void => void Object.assign(run, change);
     const outcome = Promise.resolve().then(() => execute((progress) => update({ progress })));
-    const run: Run = { ...about, outcome, state: "running", progress: "Starting." };
+    const run: Run = { ...about, outcome, state: "running", progress: STARTING };
+    const end = (state: Run["state"], mayQuoteData: boolean) => {
+      update({ state });
+      if (mayQuoteData && run.progress === STARTING) this.#runs.delete(key);
+    };
     outcome.then(
-      () => update({ state: "done" }),
-      () => update({ state: "failed" }),
+      (ended) => end("done", "result" in ended),
+      (error) => end("failed", !OUTAGES.includes(codeOf(error))),
     );
     for (const [old, { state }] of this.#runs)
       if (this.#runs.size >= MAX_RUNS && state !== "running") this.#runs.delete(old);

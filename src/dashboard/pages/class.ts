@@ -4,7 +4,18 @@ import { classOf } from "../data/app.ts";
 import { rangeIn } from "../data/index-search.ts";
 import { HttpError } from "../http/errors.ts";
 import { pick } from "../http/params.ts";
-import { buttons, type Content, input, link, loadCard, note, searchForm, table, tabs } from "../view/elements.ts";
+import {
+  actionLink,
+  buttons,
+  type Content,
+  input,
+  link,
+  loadCard,
+  note,
+  searchForm,
+  table,
+  tabs,
+} from "../view/elements.ts";
 import { heading, page } from "../view/layout.ts";
 import { showValue } from "../view/value.ts";
 
@@ -14,7 +25,7 @@ const PAGE_SIZE = 50;
 export async function classPage(context: Context): Promise<Response> {
   const { app, params } = context;
   const names = app.classes().map(({ name }) => name);
-  const { name, indexes } = classOf(app, params.get("class") ?? names[0] ?? "");
+  const { name, indexes, methods } = classOf(app, params.get("class") ?? names[0] ?? "");
   const index = indexes.find((one) => one.name === params.get("index"));
   if (index === undefined && params.has("index"))
     throw new HttpError(404, `${name} has no index "${params.get("index")}".`);
@@ -41,6 +52,7 @@ export async function classPage(context: Context): Promise<Response> {
     index
       ? indexForm(context, name, index)
       : searchForm(context, ["object", { class: name, typed: 1 }], input("Id", "id", ""), "Open"),
+    methods.length > 0 && context.canWrite && buttons(actionLink(context, ["call", { class: name }], "Call a method…")),
     await loadCard("Objects", index ? findByIndex(context, name, index) : listIds(context, name)),
   );
 }

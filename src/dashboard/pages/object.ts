@@ -1,7 +1,7 @@
 import { html } from "hono/html";
 import type { HistoryEntry } from "../../index.ts";
 import type { Context } from "../context.ts";
-import { type Fields, objectIn, READ } from "../data/app.ts";
+import { type Fields, intendedId, objectIn, READ } from "../data/app.ts";
 import { canTakeBack, latestEntries } from "../data/history.ts";
 import { scanWork } from "../data/scans.ts";
 import { TASKS, TIMERS, type WorkKind } from "../data/work.ts";
@@ -31,9 +31,8 @@ const MAX_ENTRIES = 20;
 export async function objectPage(context: Context): Promise<Response> {
   if (!context.params.has("id")) return redirect(context, ["objects", Object.fromEntries(context.params)]);
   const { info, objects, id, address, title } = objectIn(context);
-  // A pasted id often has spaces around it. That of a link is exact.
-  if (context.params.has("typed") && id !== id.trim() && !(await objects.exists(id, READ)))
-    return redirect(context, ["object", { ...address, id: id.trim() }]);
+  const intended = await intendedId(context);
+  if (intended !== id) return redirect(context, ["object", { ...address, id: intended }]);
   const work = async (kind: WorkKind) =>
     workList(context, kind, address, await scanWork(context.app, kind, address, MAX_WORK));
   const [{ status, content }, ...cards] = await Promise.all([
@@ -46,7 +45,7 @@ export async function objectPage(context: Context): Promise<Response> {
     loadCard("History", history(context)),
   ]);
   const actions = buttons(
-    content && info.methods.length > 0 && actionLink(context, ["call", address], "Call a method…"),
+    info.methods.length > 0 && actionLink(context, ["call", address], "Call a method…"),
     actionLink(context, ["erase", address], "Erase…", "danger"),
   );
   return page(

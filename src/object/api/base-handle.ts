@@ -27,6 +27,7 @@ import type { Health, HealthOptions } from "../health/report.ts";
 import { checkQueue, noTasks, planTask, TASK_NAMES, type TaskOptions } from "../methods/plan-task.ts";
 import type { InputOf, QueueName, ResultOf } from "../methods/queue-types.ts";
 import type { HandleTarget } from "../serving/forwarder.ts";
+import type { PurgeScope } from "../serving/purge-scope.ts";
 import { archivedIn, clusterMetricsOf, type HandlerKey, type Handlers, stopServing } from "../serving/serve.ts";
 import { numberOf } from "../store/positions.ts";
 import { type Consumer, type EventPage, HEAD, type Head, TASK_FORMAT } from "../store/protocol.ts";
@@ -43,6 +44,7 @@ import { warnOfArguments, warnOfOptions } from "./ignored-arguments.ts";
 import { objectMetrics } from "./metrics.ts";
 import { purgeObjects } from "./purge.ts";
 import { changePause, type QueueInfo, readQueues } from "./queues.ts";
+import { readPurgeScope } from "./read-purge-scope.ts";
 import type { TaskFilter, TimerFilter } from "./work-filters.ts";
 import type { ListedTimer, TaskInfo } from "./work-items.ts";
 import {
@@ -326,6 +328,14 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
   async purge(options: PurgeOptions = {}): Promise<PurgeResult | undefined> {
     checkWritable(this.#served, "purge");
     return purgeObjects(this.#served, options);
+  }
+
+  /**
+   * What {@link purge} would cover now, and where erased data would remain. It changes nothing, and its cost is bounded.
+   * @throws RaftError `ERR_INVALID_OPTION`, and as `Session.query` does.
+   */
+  purgeScope(options: Pick<WaitOptions, "signal" | "timeoutMs"> = {}): Promise<PurgeScope> {
+    return readPurgeScope(this.#served, options);
   }
 
   /**

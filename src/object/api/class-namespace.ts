@@ -23,7 +23,7 @@ import type { ObjectEvent, ObjectEventsOptions } from "../events/read-events.ts"
 import { EVENTS } from "../events/read-events.ts";
 import type { Subscriptions } from "../events/subscriptions.ts";
 import { gated } from "../executor/archive-gate.ts";
-import type { ObjectCallOptions, ObjectReadOptions } from "../executor/call-queue.ts";
+import type { ObjectCallOptions, ObjectReadOptions, ObjectWriteOptions } from "../executor/call-queue.ts";
 import { ask } from "../executor/store-reads.ts";
 import { callBuiltin, callerOf, stubMaker } from "../executor/stubs.ts";
 import type { HistoryEntry } from "../history/entry.ts";
@@ -46,10 +46,10 @@ import { Migration, type MigrationResult } from "./migration.ts";
 const READ_NAMES = { ...WAIT_NAMES, consistency: true };
 const EXISTS = lenientOptions<Omit<ObjectReadOptions, "idempotencyKey" | "by">>("exists: ", READ_NAMES);
 const FIELDS = strictOptions<Omit<ObjectReadOptions, "idempotencyKey" | "by">>("fields: ", READ_NAMES);
-const WRITE_NAMES = { ...WAIT_NAMES, idempotencyKey: true, by: true };
+const WRITE_NAMES = { ...WAIT_NAMES, idempotencyKey: true, by: true, storeResult: true };
 const PATCH = strictOptions<ObjectCallOptions>("patch: ", WRITE_NAMES);
-const DELETE = lenientOptions<ObjectCallOptions>("delete: ", WRITE_NAMES);
-const ERASE = strictOptions<ObjectCallOptions>("erase: ", WRITE_NAMES);
+const DELETE = lenientOptions<ObjectWriteOptions>("delete: ", WRITE_NAMES);
+const ERASE = strictOptions<ObjectWriteOptions>("erase: ", WRITE_NAMES);
 const LAST_POSITION = strictOptions("lastPosition: ", WAIT_NAMES);
 const DROP = strictOptions("dropHistory: ", WAIT_NAMES);
 const LIST = strictOptions<ListOptions>("list: ", { ...READ_NAMES, prefix: true, after: true, limit: true });
@@ -107,7 +107,7 @@ export class ClassObjects<Class extends Replicable> {
    * once, in the order in which they were made. A call can also reject with a `RaftError`, whose `outcome` says whether
    * it was applied, or with a `TypeError` if the method breaks a rule, such as storing a function.
    */
-  get(id: string, options?: ObjectCallOptions): Methods<InstanceType<Class>>;
+  get(id: string, options?: ObjectWriteOptions): Methods<InstanceType<Class>>;
   /** The methods listed in `reads`. `consistency` sets how fresh the answers must be; see `QueryOptions`. */
   get(id: string, options: ObjectReadOptions): Methods<InstanceType<Class>, ReadName<Class>>;
   get(id: string, options?: ObjectReadOptions): Methods<InstanceType<Class>> {
@@ -151,7 +151,7 @@ export class ClassObjects<Class extends Replicable> {
    * A repetition with the same `idempotencyKey` deletes nothing, and resolves with the first result.
    * @returns whether it existed.
    */
-  async delete(id: string, options?: ObjectCallOptions): Promise<boolean> {
+  async delete(id: string, options?: ObjectWriteOptions): Promise<boolean> {
     DELETE.check(options, this.#served.warnOnce);
     return callBuiltin(this.#served, "delete", this.#objectOf(id), options);
   }
@@ -161,10 +161,10 @@ export class ClassObjects<Class extends Replicable> {
    * and `by`. It also works on an object that is deleted already, and on a class without history.
    *
    * Values that were copied into other objects remain, as do the results of idempotency keys until they expire, and tasks until
-   * they end. The files keep the data until `purge`.
+   * they end. The files keep the data until `purge`. A later call creates the object anew.
    * @returns whether the object existed.
    */
-  async erase(id: string, options: ObjectCallOptions = {}): Promise<boolean> {
+  async erase(id: string, options: ObjectWriteOptions = {}): Promise<boolean> {
     ERASE.check(options);
     return callBuiltin(this.#served, "erase", this.#objectOf(id), options);
   }

@@ -28,6 +28,15 @@ export interface ObjectCallOptions extends Pick<WaitOptions, "signal" | "timeout
   readonly by?: string | undefined;
 }
 
+/** The options of `get`, `patch`, `delete` and `erase` of a class. */
+export interface ObjectWriteOptions extends ObjectCallOptions {
+  /**
+   * Whether `idempotencyKey` stores the result and a hash of the arguments, which outlive the object's erasure. With false it
+   * stores only that it was used. A repetition then has no effect, and fails with `ERR_IDEMPOTENCY_CONFLICT`. Default true.
+   */
+  readonly storeResult?: boolean | undefined;
+}
+
 /** The options of a call to a method listed in `reads`. */
 export type ObjectReadOptions = ObjectCallOptions & Pick<QueryOptions, "consistency">;
 
@@ -57,7 +66,7 @@ export class QueuedCall implements Invocation {
   readonly by: string | undefined;
   context: Invocation["context"];
   /** `patienceMs` replaces the default time that the cluster may make no progress. */
-  readonly options: ObjectReadOptions & { readonly patienceMs?: number };
+  readonly options: ObjectReadOptions & ObjectWriteOptions & { readonly patienceMs?: number };
   /** The classes for decoding its result. */
   readonly classes: Classes;
   readonly bytes: number;

@@ -1,4 +1,5 @@
 import { RaftError } from "../../base/errors.ts";
+import { invalidOption } from "../../base/invalid-option.ts";
 import { strictOptions } from "../../base/option-names.ts";
 import { messageOf } from "../../base/thrown.ts";
 import { invalidFreshness, invalidTimeout, WAIT_NAMES } from "../../client/call-options.ts";
@@ -6,12 +7,12 @@ import type { Description } from "../classes/description.ts";
 import { checkName, MAX_KEY_BYTES } from "../common/limits.ts";
 import { classIn, idIn, SINGLETON } from "../common/object-names.ts";
 import { isTraced, tracePromise } from "../common/tracing.ts";
-import { idempotencyOf, receiptKeyOf } from "../runner/idempotency.ts";
+import { idempotencyOf, receiptKeyOf, withoutResult } from "../runner/idempotency.ts";
 import { isCopied } from "../runner/invoke.ts";
 import type { Builtin } from "../runner/runner.ts";
 import { type Classes, NO_CLASSES } from "../values/classes.ts";
 import { serializeSized } from "../values/copy.ts";
-import { type ObjectReadOptions, QueuedCall } from "./call-queue.ts";
+import { type ObjectReadOptions, type ObjectWriteOptions, QueuedCall } from "./call-queue.ts";
 import type { Executor } from "./executor.ts";
 
 // Turns the app's method calls into calls of an executor. No function here is async: that would add two promises to
@@ -39,7 +40,7 @@ interface Addressed {
 const NO_OPTIONS: ObjectReadOptions = {};
 /** The names of {@link ObjectReadOptions}. */
 export const CALL_NAMES = { ...WAIT_NAMES, consistency: true, idempotencyKey: true, by: true };
-const GET = strictOptions<ObjectReadOptions>("get: ", CALL_NAMES);
+const GET = strictOptions<ObjectReadOptions & ObjectWriteOptions>("get: ", { ...CALL_NAMES, storeResult: true });
 
 /** The app-side stubs for the methods of the object of `replicate`. Each copies its arguments immediately. */
 export function remoteMethods(target: Target, options: ObjectReadOptions = NO_OPTIONS): Stubs {
@@ -98,7 +99,7 @@ export function callBuiltin<Result>(
     const idempotency =
       key === undefined || isRead
         ? undefined
-        : idempotencyOf(receiptKeyOf(object, name, key), values, NO_CLASSES, idempotencyMs);
+        : idempotencyFor(options, receiptKeyOf(object, name, key), values, NO_CLASSES, idempotencyMs);
     const invocation = { object, method, isBuiltin: true, args, isRead, idempotency };
     executor.submit(new QueuedCall(invocation, options, NO_CLASSES, bytes, resolve, reject));
   }) as Promise<Result>;
@@ -115,7 +116,9 @@ export function callerOf(target: Target, { reads, classes }: Description, method
       const key = isRead ? undefined : options.idempotencyKey;
       const receiptKey = key === undefined ? key : receiptKeyOf(nameInReceipts(target, object), name, key);
       const idempotency =
-        receiptKey === undefined ? receiptKey : idempotencyOf(receiptKey, values, classes, target.idempotencyMs);
+        receiptKey === undefined
+          ? receiptKey
+          : idempotencyFor(options, receiptKey, values, classes, target.idempotencyMs);
       const invocation = { object, method, isBuiltin, args, isRead, idempotency };
       target.executor.submit(new QueuedCall(invocation, options, classes, bytes, resolve, reject));
     });
@@ -125,6 +128,11 @@ export function callerOf(target: Target, { reads, classes }: Description, method
     );
   return (object: string, options: ObjectReadOptions, values: readonly unknown[]) =>
     (isTraced() ? traced : call)(object, options, values);
+}
+
+function idempotencyFor({ storeResult }: ObjectWriteOptions, ...call: Parameters<typeof idempotencyOf>) {
+  const [key, , , retentionMs] = call;
+  return storeResult === false ? withoutResult(key, retentionMs) : idempotencyOf(...call);
 }
 
 /** The sign keeps a builtin's receipts apart from those of a method of the same name. */
@@ -137,8 +145,9 @@ function nameInReceipts({ executor }: Target, object: string): string {
   return object === executor.heir ? SINGLETON : object;
 }
 
-function checkOptions(options: ObjectReadOptions): void {
-  const { timeoutMs = 0 } = options;
+function checkOptions(options: ObjectReadOptions & ObjectWriteOptions): void {
+  const { timeoutMs = 0, storeResult = true } = options;
+  if (typeof storeResult !== "boolean") throw invalidOption("storeResult", "true or false", storeResult);
   const invalid = invalidTimeout(timeoutMs) ?? invalidFreshness(options);
   if (invalid !== undefined) throw invalid;
   if (options.by !== undefined) checkName("by", options.by, MAX_KEY_BYTES);

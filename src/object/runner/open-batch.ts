@@ -41,7 +41,7 @@ import { serialize } from "../values/copy.ts";
 import { BatchIndexes, type KeySource } from "./batch-indexes.ts";
 import type { CachedObject } from "./cached-object.ts";
 import { type DueTimer, DueTimers } from "./due-timers.ts";
-import { hasSameArguments, type Idempotency, receiptOf } from "./idempotency.ts";
+import { conflictOf, type Idempotency, receiptOf } from "./idempotency.ts";
 import { type Interruptions, type Lane, siteOf } from "./interruptions.ts";
 import { hasThrown } from "./invoke.ts";
 import type { Lookups } from "./lookups.ts";
@@ -426,9 +426,9 @@ export class OpenBatch implements TransactionHost, KeySource {
     }
     const now = this.#environment.wallNow();
     if (receipt !== null && receipt[0] >= now) {
-      if (hasSameArguments(receipt, idempotency)) return { serialized: receipt[2] };
-      const message = `${call.method}(): this idempotencyKey was used by a call with other arguments, which took effect; a retry must repeat those, and another request needs its own key`;
-      return { thrown: new RaftError("ERR_IDEMPOTENCY_CONFLICT", message) };
+      const conflict = conflictOf(receipt, idempotency);
+      if (conflict === undefined) return { serialized: receipt[2] };
+      return { thrown: new RaftError("ERR_IDEMPOTENCY_CONFLICT", `${call.method}(): ${conflict}`) };
     }
     const outcome = this.#run(call);
     if (outcome === STALLED || hasThrown(outcome)) return outcome;

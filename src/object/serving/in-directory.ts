@@ -58,7 +58,13 @@ export async function serveInDirectory(
         ? new SharedCluster({ ...storeOptions, attach }, startOwner).open()
         : startOwner(storeOptions));
       const isAlone = engine instanceof Supervisor ? () => ownsDirectory(engine) : undefined;
-      const served = await serve(backendOf(engine, isAlone), loaded, { ...parsed, ...settings, archive });
+      const hasArchive = attach ? undefined : parsed.archive !== undefined;
+      const storage = { storage: "directory", hasArchive, compactsEtcd: false } as const;
+      const served = await serve({ ...backendOf(engine, isAlone), storage }, loaded, {
+        ...parsed,
+        ...settings,
+        archive,
+      });
       return { served, engines: engine instanceof Supervisor ? { supervisor: engine } : { cluster: engine } };
     } catch (error) {
       await loaded.runner.close();

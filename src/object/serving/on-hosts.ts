@@ -25,7 +25,8 @@ export async function serveOnHosts(
       const { upgradePrefix } = await import("../legacy/upgrade-prefix.ts");
       return upgradePrefix({ options: storeOptions, stuckMs, upgrade }, error);
     });
-    return { served: await serve(backendOf(engine), loaded, { ...parsed, ...settings }), engine };
+    const storage = { storage: "etcd", hasArchive: false, compactsEtcd: parsed.settings.etcd.compact } as const;
+    return { served: await serve({ ...backendOf(engine), storage }, loaded, { ...parsed, ...settings }), engine };
   } catch (error) {
     await loaded.runner.close();
     throw error;

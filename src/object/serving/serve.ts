@@ -31,6 +31,7 @@ import type { LoadedClasses } from "../runner/load-classes.ts";
 import { oldOwner } from "../store/format-errors.ts";
 import { HEAD, type Head, type KeyedTimer, LAYOUT_FORMAT } from "../store/protocol.ts";
 import type { ObjectSettings } from "./options.ts";
+import type { PurgeScope } from "./purge-scope.ts";
 
 /** The bounds on the size of a command. Larger commands would delay others, and exceed etcd's default limit. */
 const MIN_COMMAND_BYTES = 1 << 10;
@@ -69,6 +70,8 @@ export interface Backend {
   readonly purgeStep?: PurgeStep;
   /** See `Session.dropResults`. Undefined then too. */
   readonly dropResults?: (signal: AbortSignal) => Promise<void>;
+  /** Undefined in memory, and in an earlier flotilla that serves after a hot reload. */
+  readonly storage?: Omit<PurgeScope, "resultsUntil">;
   stop(): Promise<void>;
 }
 

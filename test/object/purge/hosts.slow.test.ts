@@ -58,6 +58,7 @@ async function checkPurge(server: { readonly hosts: readonly string[] }, compact
   await storeAndForget(other);
   expect(await has(SECRET)).toBe(true);
   const endCalls = keepCalling(other);
+  expect(await other.purgeScope()).toMatchObject({ storage: "etcd", hasArchive: false, compactsEtcd: compact });
   await Promise.all([app.purge(), other.purge()]);
   await endCalls();
   expect([await has(SECRET), await has(KEPT)]).toEqual([false, true]);
