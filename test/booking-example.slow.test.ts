@@ -12,7 +12,7 @@ import { withoutStallWarning } from "./fixtures/stall-warning.ts";
 
 const PATIENCE = { timeout: 60_000 };
 /** The lines of the warning about an attempt that the provider has failed. */
-const FAILED_ATTEMPT = /has failed: the provider has answered 500$|--trace-warnings/;
+const FAILED_ATTEMPT = /the provider has answered 500$|^ {4}at |--trace-warnings/;
 
 /**
  * Starts the service in a process group of its own, as a shell does, and waits for its three workers. The provider has no

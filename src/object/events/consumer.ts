@@ -2,7 +2,7 @@ import { forgetAbort, whenAborted } from "../../base/abort.ts";
 import { backoff } from "../../base/backoff.ts";
 import { NODE_CLOCK, sleep } from "../../base/clock.ts";
 import { RaftError, type RaftErrorCode } from "../../base/errors.ts";
-import { messageOf } from "../../base/thrown.ts";
+import { headlineOf, messageOf } from "../../base/thrown.ts";
 import type { Session } from "../../client/session.ts";
 import { clearInterval, clearTimeout, delay, performance, setInterval, setTimeout } from "../../timers.ts";
 import { randomId } from "../common/ids.ts";
@@ -26,7 +26,7 @@ const HANG_LEASES = 2;
 /**
  * Handles an event. If it throws or rejects, it is called again with the same event, after a delay that doubles from
  * 0.1 to 30 seconds. `signal` is aborted when the consumer stops, or another process has taken it over. The `logger`
- * receives a warning for each failure, for a handler that has run for two lease periods, and for one that has lost its
+ * receives a warning for failures, whose repeats are counted, for a handler that has run for two lease periods, and for one that has lost its
  * lease.
  */
 export type EventHandler<Event> = (event: AddressedEvent<Event>, context: { readonly signal: AbortSignal }) => unknown;
@@ -217,8 +217,9 @@ export class RunningConsumer<Event> implements EventConsumer {
       } catch (cause) {
         if (signal.aborted) return false;
         const waitMs = backoff(RETRY_MS, this.failures++);
-        const problem = messageOf(cause);
-        this.#warn("ERR_MACHINE_THREW", "failed on", attempt, `, and retries in ${waitMs} ms: ${problem}`, { cause });
+        const message = this.#describe("failed on", attempt, `, and retries in ${waitMs} ms: ${messageOf(cause)}`);
+        const kind = { source: `consumer ${this.#seen?.name}`, text: headlineOf(cause) };
+        this.#host.warn(new RaftError("ERR_MACHINE_THREW", message, { cause }), kind);
         await sleep(NODE_CLOCK, waitMs, signal);
       }
     }
@@ -260,9 +261,12 @@ export class RunningConsumer<Event> implements EventConsumer {
     attempt.reportMs *= 2;
   }
 
-  #warn(code: RaftErrorCode, verb: string, attempt: Attempt, rest: string, options: ErrorOptions = {}): void {
-    const message = `the consumer ${this.#seen?.name} ${verb} event ${identityOf(attempt).position}${rest}`;
-    this.#host.warn(new RaftError(code, message, options));
+  #warn(code: RaftErrorCode, verb: string, attempt: Attempt, rest: string): void {
+    this.#host.warn(new RaftError(code, this.#describe(verb, attempt, rest)));
+  }
+
+  #describe(verb: string, attempt: Attempt, rest: string): string {
+    return `the consumer ${this.#seen?.name} ${verb} event ${identityOf(attempt).position}${rest}`;
   }
 
   /**

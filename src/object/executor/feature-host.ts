@@ -5,6 +5,13 @@ import type { Version } from "../store/protocol.ts";
 import type { DirectLeases } from "./direct-leases.ts";
 import type { WatchedSession } from "./store-watch.ts";
 
+/** Failures are of one kind if they have the same source, and the same text apart from ids and numbers. */
+export interface FailureKind {
+  /** Names a queue, a class and its method, or a consumer. */
+  readonly source: string;
+  readonly text: string;
+}
+
 /** What indexes, timers, tasks and events need of the objects that a process has opened. */
 export interface FeatureHost {
   readonly session: WatchedSession & Pick<Session, "propose">;
@@ -22,7 +29,8 @@ export interface FeatureHost {
   readonly cachedText: (object: string, version: Version) => string | undefined;
   /** Reports progress to the logger. */
   readonly inform: (message: string) => void;
-  readonly warn: (error: RaftError) => void;
+  /** Logs a warning. With a kind, only the first is logged in full, and its repeats are counted. */
+  readonly warn: (error: RaftError, kind?: FailureKind) => void;
   /** See `Executor.refresh`. */
   readonly refresh: () => void;
 }

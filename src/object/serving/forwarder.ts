@@ -74,6 +74,8 @@ export class Forwarder {
       isAlone: () => group.served?.isAlone() === true,
       tally: () => (group.served ?? own).tally(),
       refresh: () => group.served?.refresh(),
+      // Workers and consumers outlive `own`, which counts no failures once it is replaced.
+      warn: (error, kind) => (kind === undefined ? own : (group.served ?? own)).warn(error, kind),
       handlers: new Map(),
       closed: Promise.race([this.#closed.promise, ended]),
     };

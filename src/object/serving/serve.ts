@@ -13,7 +13,6 @@ import type { Metric } from "../../monitoring/metrics.ts";
 import type { ParsedOptions } from "../../options/supervisor-options.ts";
 import { emptyContext } from "../common/async-context.ts";
 import { randomId } from "../common/ids.ts";
-import { quote } from "../common/limits.ts";
 import { SINGLETON } from "../common/object-names.ts";
 import { readOnlyError } from "../common/read-only.ts";
 import { Retention } from "../events/retention.ts";
@@ -29,14 +28,15 @@ import { runSweeps } from "../history/sweeper.ts";
 import { defineIndexes, finishIndexes } from "../indexes/upkeep.ts";
 import type { LoadedClasses } from "../runner/load-classes.ts";
 import { oldOwner } from "../store/format-errors.ts";
-import { HEAD, type Head, type KeyedTimer, LAYOUT_FORMAT } from "../store/protocol.ts";
+import { HEAD, type Head, LAYOUT_FORMAT } from "../store/protocol.ts";
+import { FailureLog, timerFailureOf } from "./failure-log.ts";
 import type { ObjectSettings } from "./options.ts";
 import type { PurgeScope } from "./purge-scope.ts";
 
 /** The bounds on the size of a command. Larger commands would delay others, and exceed etcd's default limit. */
 const MIN_COMMAND_BYTES = 1 << 10;
 const MAX_COMMAND_BYTES = 512 << 10;
-/** Without a logger, at most one warning is printed in this many milliseconds. */
+/** Without a logger, at most one warning that has no kind is printed in this many milliseconds. */
 const WARNING_MS = 1_000;
 /** How many different mistakes are reported. Their messages may quote names that come from requests. */
 const MAX_MISTAKES = 1_000;
@@ -87,6 +87,7 @@ export interface Served extends Target, FeatureHost {
   readonly handlers: Handlers;
   /** Undefined without `eventRetentionMs`. */
   readonly retention: Retention | undefined;
+  readonly failures: FailureLog;
   readonly tally: () => Tally;
   /** Warns of a mistake in the program, unless it has warned of this subject, which by default is the message. */
   readonly warnOnce: (error: RaftError, subject?: string) => void;
@@ -153,7 +154,8 @@ export async function serve(
   const { clock, isAlone } = backend;
   const session = isReadOnly ? withoutCommands(backend.session) : backend.session;
   const commandBytes = Math.min(MAX_COMMAND_BYTES, Math.max(MIN_COMMAND_BYTES, maxCommandBytes));
-  const warn = warnerOf(logger, clock);
+  const failures = new FailureLog(logger, clock);
+  const warn = warnerOf(logger, clock, failures);
   const warnOnce = onceWarnerOf(logger);
   for (const { mistakes } of descriptions.values()) {
     for (const mistake of mistakes) warnOnce(new RaftError("ERR_MACHINE_MODULE", mistake));
@@ -172,7 +174,7 @@ export async function serve(
     isReadOnly,
     store,
     timerClasses: runTimers ? [...descriptions.keys()] : [],
-    onTimerFailure: (timer) => warn(failureOf(timer)),
+    onTimerFailure: (timer) => warn(...timerFailureOf(timer)),
     onWarning: warnOnce,
     stallCause: () => backend.session.stallCause,
   });
@@ -184,6 +186,7 @@ export async function serve(
     idempotencyMs,
     backend,
     logger,
+    failures,
     warn,
     warnOnce,
     isReadOnly,
@@ -211,6 +214,7 @@ export async function serve(
       // No outcome can be stored any more, so the executor does not wait for the handlers.
       const reason = stopReason ?? new RaftError("ERR_STOPPED", "the object's cluster has stopped");
       await Promise.allSettled([executor.stop(reason), stopHandlers(served.handlers)]);
+      failures.stop();
       return failure;
     }),
   };
@@ -265,27 +269,25 @@ function withCommitFeed(session: Backend["session"], commitFeed: () => Executor[
 }
 
 /** Drains the pending calls, and stops the store. @param reason the message for later calls. */
-export async function stopServing({ executor, handlers, stop, backend }: Served, reason: string): Promise<void> {
+export async function stopServing(
+  { executor, handlers, stop, backend, failures }: Served,
+  reason: string,
+): Promise<void> {
   stop();
   // Consumers and workers stop first, since they may make calls.
   if (handlers.size > 0) await stopHandlers(handlers);
   await executor.stop(new RaftError("ERR_STOPPED", reason));
   await backend.stop();
-}
-
-function failureOf([object, key, { method, due, error, failures }]: KeyedTimer): RaftError {
-  const timer = `the timer ${quote(key)} for ${method}()${object === SINGLETON ? "" : ` of ${quote(object)}`}`;
-  if (due !== null && !failures)
-    return new RaftError("ERR_MACHINE_THREW", `${timer} waits for code that can run it: ${error}`);
-  const next = due === null ? "is kept among the failedTimers()" : "is retried";
-  return new RaftError("ERR_MACHINE_THREW", `${timer} has failed, and ${next}: ${error}`);
+  // An earlier flotilla, whose objects a hot reload replaces, has none.
+  failures?.stop();
 }
 
 /** Nobody awaits a timer or a consumer, so without a logger their errors become warnings of the process. */
-function warnerOf(logger: Logger | undefined, clock: Clock): (error: RaftError) => void {
-  if (logger !== undefined) return (error) => logWarning(logger, error);
+function warnerOf(logger: Logger | undefined, clock: Clock, failures: FailureLog): Served["warn"] {
   let quietUntil = 0;
-  return (error) => {
+  return (error, kind) => {
+    if (kind !== undefined) return failures.add(error, kind);
+    if (logger !== undefined) return logWarning(logger, error);
     if (clock.now() < quietUntil) return;
     quietUntil = clock.now() + WARNING_MS;
     processWarning(error);

@@ -222,11 +222,11 @@ export class RunningWorker implements TaskWorker {
 
   /** Whether the due tasks need not wait for the archive. Otherwise that wait begins. */
   #passGate(): boolean {
-    const { session, warn } = this.#host;
+    const { session } = this.#host;
     if (session.gate === undefined || this.#archived !== undefined) return true;
     const { signal } = this.#over;
     const onError = async (error: RaftError) => {
-      if (error.code !== "ERR_STOPPED" && !signal.aborted) warn(this.#retryWarning(error));
+      if (error.code !== "ERR_STOPPED" && !signal.aborted) this.#warnOfRetry(error);
       await sleep(this.#clock, RETRY_MS, signal);
       return undefined;
     };
@@ -240,9 +240,14 @@ export class RunningWorker implements TaskWorker {
     return false;
   }
 
-  #retryWarning(cause: RaftError): RaftError {
+  /** @param text what its repeats have in common. */
+  #warn(error: RaftError, text: string): void {
+    this.#host.warn(error, { source: `queue ${this.queue} ${error.code}`, text });
+  }
+
+  #warnOfRetry(cause: RaftError): void {
     const message = `the worker of the queue ${quote(this.queue)} tries again: ${cause.message}`;
-    return new RaftError(cause.code, message, { cause });
+    this.#warn(new RaftError(cause.code, message, { cause }), cause.message);
   }
 
   /** When the wall clock is set back, the end of a rate's hold is wrong on it. An exchange gets the right one. */
@@ -263,7 +268,7 @@ export class RunningWorker implements TaskWorker {
       this.#isInDoubt = true;
       this.#nextDue = 0;
       if ((error as RaftError).code === "ERR_STOPPED" || this.#over.signal.aborted) return false;
-      this.#host.warn(this.#retryWarning(error as RaftError));
+      this.#warnOfRetry(error as RaftError);
       await sleep(this.#clock, RETRY_MS);
     } finally {
       this.#isExchanging = false;
@@ -455,7 +460,7 @@ export class RunningWorker implements TaskWorker {
     const problem = `${handler} still runs ${this.#held.limitMs} ms after attempt ${number} has ended`;
     const advice = "and no longer counts against concurrency: pass its signal on, or give its requests a timeout";
     this.#wake();
-    this.#host.warn(new RaftError("ERR_MACHINE_STUCK", `${problem}, ${advice}`));
+    this.#warn(new RaftError("ERR_MACHINE_STUCK", `${problem}, ${advice}`), "still runs");
   }
 
   #onEnd(attempt: Attempt, report: Report, thrown: unknown): void {
@@ -467,7 +472,10 @@ export class RunningWorker implements TaskWorker {
     this.#wake();
     if (report[2] !== "failed" && report[2] !== "failed for good") return;
     const message = `attempt ${number} of the task ${key} in the queue ${quote(this.queue)} has failed: ${report[3].message}`;
-    this.#host.warn(new RaftError("ERR_MACHINE_THREW", message, { cause: thrown }));
+    this.#warn(
+      new RaftError("ERR_MACHINE_THREW", message, { cause: thrown }),
+      `${report[3].name}: ${report[3].message}`,
+    );
   }
 
   #lose(key: string): void {
@@ -482,7 +490,7 @@ export class RunningWorker implements TaskWorker {
     attempt.abandon(error);
     this.#reports.push([key, attempt.lease, "released"]);
     this.#wake();
-    this.#host.warn(error);
+    this.#warn(error, "has lost its lease");
   }
 
   #releaseAll(): void {

@@ -68,7 +68,8 @@ test("a timer that throws is undone, retried with backoff, and then kept for the
   const [failed, ...others] = await all(app.failedTimers());
   expect(failed).toMatchObject({ class: "Alarm", id: "a", key: "k", failures: 10, due: undefined });
   expect([failed?.error, others]).toEqual([expect.stringContaining("broken bell"), []]);
-  expect(app.warn).toHaveBeenCalledTimes(10);
+  const warned = app.warn.mock.calls.map(([message]) => Number(/^(\d+) more failure/.exec(message)?.[1] ?? 1));
+  expect(warned.reduce((sum, count) => sum + count)).toBe(10);
   expect(await app.Account.exists("x")).toBe(false);
   await app.alarm.setBroken(false);
   await app.retryTimer(failed as TimerInfo);
@@ -137,7 +138,8 @@ test.each([
   const old = await cluster.openMany(lacking);
   for (let round = 0; round < 12; round++, cluster.time += 60_000) await old.Alarm.exists("a");
   await old.stop();
-  expect(cluster.warnings.length).toBeGreaterThan(10);
+  const warned = cluster.warnings.map((message) => Number(/^(\d+) more failure/.exec(message)?.[1] ?? 1));
+  expect(warned.reduce((sum, count) => sum + count)).toBeGreaterThan(10);
   expect(cluster.warnings[0]).toContain("waits for code that can run it");
   cluster.time += 60_000;
   const app = await cluster.openMany(classes);

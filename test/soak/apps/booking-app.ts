@@ -9,7 +9,8 @@ const { directory, journal, providerUrl, release, cacheBytes, dist } = JSON.pars
 ) as WorkerSettings;
 const flotilla = await loadPackage(dist);
 // Failed attempts are expected, and so are timers that an old release puts off. Other warnings are printed.
-const warn = (message: string) => /^attempt \d+ of the task|written by version/.test(message) || console.warn(message);
+const warn = (message: string) =>
+  /(^|the latest: )attempt \d+ of the task|written by version/.test(message) || console.warn(message);
 const logger = { debug() {}, info() {}, warn, error: warn };
 const app = await flotilla.open(classesOf(flotilla, release), { directory, attach: true, cacheBytes, logger });
 const provider = providerAt(providerUrl);
