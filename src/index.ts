@@ -113,6 +113,7 @@ export {
   unschedule,
 } from "./object/methods/in-methods.ts";
 export { invertChanges, type PatchChange } from "./object/methods/patch/changes.ts";
+export type { Reversal } from "./object/methods/patch/reversal.ts";
 export type { TaskOptions } from "./object/methods/plan-task.ts";
 export type { Queues } from "./object/methods/queue-types.ts";
 export { type OpenOnHostsOptions, type OpenOptions, open } from "./object/open.ts";

@@ -138,8 +138,9 @@ export class ClassObjects<Class extends Replicable> {
    * Gives each path its `after`, provided that all have their `before`. It is a call like any other: it migrates the object
    * first, is atomic, updates the indexes, and is recorded with the method "patch". It bypasses what the class's methods
    * check, emit and schedule. To take an entry of the history back, pass `invertChanges(entry.changes)`.
-   * @throws RaftError `ERR_NO_OBJECT`; `ERR_PATCH_CONFLICT` if a path does not have its `before`; `ERR_INVALID_OPTION` for
-   * a malformed or omitted change, overlapping paths, or a path through a prototype; the errors of a call.
+   * @throws RaftError `ERR_NO_OBJECT`; `ERR_PATCH_CONFLICT` if a path does not have its `before`, or the object's present
+   * version, order or sharing keeps an entry from being taken back; `ERR_INVALID_OPTION` for a malformed or omitted change,
+   * an entry that can never be taken back exactly, overlapping paths, or a path through a prototype; the errors of a call.
    */
   async patch(id: string, changes: readonly PatchChange[], options: ObjectCallOptions = {}): Promise<void> {
     PATCH.check(options);

@@ -5,6 +5,7 @@ import { checkQueue } from "../methods/plan-task.ts";
 import { nextOccurrence } from "../schedules/cron.ts";
 import { readRate } from "../schedules/rate.ts";
 import { readRetryPolicy } from "../schedules/retry.ts";
+import { OBSTACLES } from "../store/history/format.ts";
 import { isPrimitive, type Json } from "../values/format.ts";
 import { isRecord, mapReferences } from "../values/references.ts";
 import {
@@ -114,6 +115,8 @@ const RULES: Readonly<Record<Line["type"], Readonly<Record<string, Rule>>>> = {
     by: optional(TEXT),
     call: VALUE,
     changes: ARRAY,
+    version: optional(COUNT),
+    obstacle: optional([`one of ${OBSTACLES.join(", ")}`, (value) => OBSTACLES.some((one) => one === value)]),
     baseline: optional(ARRAY),
   },
   timer: {
@@ -217,7 +220,8 @@ function checkProperties(json: Json, rules: Readonly<Record<string, Rule>>, what
   if (unknown !== undefined) throw new Error(`${what} has no property ${quote(unknown)}`);
 }
 
-function checkEntry({ call, changes, baseline = [] }: EntryLine): void {
+function checkEntry({ call, changes, baseline = [], version, obstacle }: EntryLine): void {
+  if (obstacle !== undefined && version === undefined) throw new Error("version: an entry with an obstacle needs one");
   checkProperties(call, CALL_RULES, "call", "call.");
   if ("class" in call || "id" in call) checkNames({ type: "callback", class: call.class ?? "", id: call.id ?? "" });
   for (const [name, list] of Object.entries({ changes, baseline })) {

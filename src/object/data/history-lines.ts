@@ -81,7 +81,7 @@ export function hashOfFields({ fields, shared = [] }: ObjectLine): string {
 }
 
 function entryLine(className: string, position: number, [id, at, kind, body, baseline]: StoredEntry): EntryLine {
-  const [by, caller, method, changes]: EntryBody = JSON.parse(body);
+  const [by, caller, method, changes, version, obstacle]: EntryBody = JSON.parse(body);
   return {
     type: "entry",
     class: className,
@@ -92,6 +92,8 @@ function entryLine(className: string, position: number, [id, at, kind, body, bas
     ...(by !== null && { by }),
     call: { ...(caller !== null && addressOf(caller)), method },
     changes: changes.map(changeLine),
+    ...(version !== undefined && { version }),
+    ...(obstacle !== undefined && { obstacle }),
     ...(baseline !== undefined && { baseline: JSON.parse(baseline).map(changeLine) }),
   };
 }

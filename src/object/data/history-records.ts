@@ -51,7 +51,19 @@ export class HistoryRecords {
     return [];
   }
 
-  entry({ class: className, id, position, at, kind, by, call, changes, baseline }: EntryLine): StateRecord[] {
+  entry({
+    class: className,
+    id,
+    position,
+    at,
+    kind,
+    by,
+    call,
+    changes,
+    baseline,
+    version,
+    obstacle,
+  }: EntryLine): StateRecord[] {
     const log = this.#logs.get(className) ?? emptyLog(className);
     this.#checkPosition("position", position);
     if (position <= log.last) {
@@ -61,7 +73,8 @@ export class HistoryRecords {
     this.#logs.set(className, withEntry(log, position, at));
     const object = nameOf(className, id);
     const caller = call.class === undefined ? null : nameOf(call.class, call.id ?? "");
-    const body = JSON.stringify([by ?? null, caller, call.method, changes.map(storedChange)] satisfies EntryBody);
+    const items = [by ?? null, caller, call.method, changes.map(storedChange)] satisfies EntryBody;
+    const body = JSON.stringify([...items, ...[version, obstacle].filter((item) => item !== undefined)]);
     const entry: StoredEntry = baseline
       ? [id, at, kind, body, JSON.stringify(baseline.map(storedChange))]
       : [id, at, kind, body];

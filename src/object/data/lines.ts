@@ -1,7 +1,7 @@
 import type { IndexDefinition } from "../classes/index-definition.ts";
 import type { Rate } from "../schedules/rate.ts";
 import type { Declaration } from "../state/rows.ts";
-import type { ClassLog, EntryKind } from "../store/history/format.ts";
+import type { ClassLog, EntryKind, StoredObstacle } from "../store/history/format.ts";
 import type { Gap } from "../store/positions.ts";
 import type { Task, Timer } from "../store/protocol.ts";
 import type { Handout } from "../store/rates.ts";
@@ -10,12 +10,12 @@ import type { Json } from "../values/format.ts";
 // The lines of an export. docs/reference/export-format.md describes them to users. This is a stored format: add, never change.
 
 /**
- * Format 9 lacks pauses, `originId`, `failedAt` and `stack`,
+ * Format 10 lacks the `version` and `obstacle` of entries, format 9 also pauses, `originId`, `failedAt` and `stack`,
  * format 8 also history and erased events, format 7 also `compatibleSince`, format 6 also `each`, rates and `postponedSince`,
  * format 5 also `heir` and the codes and causes of errors, format 4 also the `time` of events, format 3 also tasks,
  * format 2 also indexes, cron and retry policies, and format 1 also `gaps` and `eventId`. They are otherwise the same.
  */
-export const EXPORT_FORMAT = 10;
+export const EXPORT_FORMAT = 11;
 
 /** The first line. */
 export interface HeaderLine {
@@ -67,6 +67,9 @@ export interface EntryLine extends Address {
   /** It has an address only if that is not the entry's own, so that renaming an object needs no edit here. */
   readonly call: Partial<Address> & { readonly method: string };
   readonly changes: readonly ChangeLine[];
+  /** See `EntryBody`. An `obstacle` needs a `version`. */
+  readonly version?: number;
+  readonly obstacle?: StoredObstacle;
   /** In the first entry of an object that existed: all its fields, each with `before`. */
   readonly baseline?: readonly ChangeLine[];
 }

@@ -1,4 +1,5 @@
 import { classIn, idIn } from "../common/object-names.ts";
+import { lossIn, REFUSALS, type Reversal } from "../methods/patch/reversal.ts";
 import {
   type EntryBody,
   OMITTED,
@@ -39,6 +40,8 @@ export interface FieldChange {
   readonly after?: unknown;
   /** Present if `before` or `after` is left out because it has more than 64 KiB. */
   readonly isOmitted?: true;
+  /** What `invertChanges` passes on to `patch`. It is not enumerable, so a copy of the change lacks it. */
+  readonly reversal?: Reversal;
 }
 
 /** @param changedOnly whether to ignore its baseline. @throws DecodeError */
@@ -50,12 +53,18 @@ export function decodeEntry(
   changedOnly = false,
 ): HistoryEntry {
   const [id, at, kind, body, baseline] = stored;
-  const [by, caller, method, own]: EntryBody = JSON.parse(body);
+  const [by, caller, method, own, version, obstacle]: EntryBody = JSON.parse(body);
   const call =
     caller === null ? { class: className, id, method } : { class: classIn(caller), id: idIn(caller), method };
+  const reason = kind !== "changed" ? "existence" : method === "migrate" ? "migration" : obstacle;
+  const decode = (change: StoredChange) => {
+    // Decoding consumes the JSON.
+    const reversal: Reversal = { version, refusal: reason === undefined ? lossIn(change) : REFUSALS[reason] };
+    return Object.defineProperty(decodeChange(change, classes), "reversal", { value: reversal });
+  };
   try {
-    const decoded = own.map((change) => decodeChange(change, classes));
-    const changes = baseline === undefined || changedOnly ? decoded : withBaseline(decoded, baseline, classes);
+    const changes =
+      baseline === undefined || changedOnly ? own.map(decode) : withBaseline(own.map(decode), baseline, decode);
     return { position, at: new Date(at), id, kind, ...(by !== null && { by }), call, changes };
   } catch (cause) {
     throw new DecodeError("entry", { class: className, id, position }, cause);
@@ -72,8 +81,15 @@ function decodeChange([field, before, after, ...key]: StoredChange, classes: Cla
   };
 }
 
-/** Completes the changes of an object's first entry, so that they have every field as a whole. */
-function withBaseline(changes: readonly FieldChange[], baseline: string, classes: Classes): FieldChange[] {
+/**
+ * Completes the changes of an object's first entry, so that they have every field as a whole. A field that it
+ * adds has the hidden property `recorded`: the changes that it stands for, which `invertChanges` takes in its place.
+ */
+function withBaseline(
+  changes: readonly FieldChange[],
+  baseline: string,
+  decode: (change: StoredChange) => FieldChange,
+): FieldChange[] {
   // Decoding consumes the JSON, and `after` must share nothing with `before`.
   const [fields, copies]: StoredChange[][] = [JSON.parse(baseline), JSON.parse(baseline)];
   const byField = new Map<string, FieldChange[]>();
@@ -83,7 +99,8 @@ function withBaseline(changes: readonly FieldChange[], baseline: string, classes
     byField.delete(field);
     if (own[0]?.path.length === 1) return own;
     const isComplete = own.every(({ isOmitted }) => !isOmitted);
-    const whole = decodeChange([field, before, isComplete ? (copies?.[at]?.[1] ?? null) : OMITTED], classes);
+    const whole = decode([field, before, isComplete ? (copies?.[at]?.[1] ?? null) : OMITTED]);
+    Object.defineProperty(whole, "recorded", { value: whole.isOmitted ? [] : own });
     // Without the whole value, the changes to its keys are all that tells what the call has done.
     if (whole.isOmitted) return [whole, ...own];
     for (const change of own) applyTo(whole.after as Map<unknown, unknown> | Set<unknown>, change);

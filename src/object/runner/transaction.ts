@@ -174,11 +174,12 @@ export class Transaction {
 
   /** Runs a patch as the call itself. @throws RaftError `ERR_NO_OBJECT`; as `applyEdits` and {@link call} do. */
   patch(name: string, args: Invocation["args"]): Outcome {
-    const { exists, title, class: loaded } = this.use(name);
+    const object = this.use(name);
+    const { exists, title, class: loaded } = object;
     if (!exists)
       throw new RaftError("ERR_NO_OBJECT", `patch: ${title} does not exist, and only a method can create it`);
-    return this.call(name, "patch", args, function (this: object, edits: unknown) {
-      applyEdits(this, edits as Edit[], loaded, title);
+    return this.call(name, "patch", args, (edits: unknown) => {
+      applyEdits(object.state as State, edits as Edit[], loaded, title);
     });
   }
 

@@ -205,6 +205,15 @@ export class LargeState implements State {
     return this.#graph.touchedObjects();
   }
 
+  mayBeShared(value: object): boolean {
+    return (this.#graph.nodeOf(value)?.references ?? 0) > 1;
+  }
+
+  /** Between transactions: the number of references to a node. */
+  referencesTo(id: number): number {
+    return this.#graph.nodes.get(id)?.references ?? 0;
+  }
+
   get isChanged(): boolean {
     return this.#dirty.length + this.#marked.length + this.#sealed.length > 0;
   }

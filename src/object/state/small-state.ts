@@ -180,6 +180,10 @@ export class SmallState implements State {
     return AssignmentWatch.suspended(this.instance, () => objectsOf(this.instance));
   }
 
+  mayBeShared(): boolean {
+    return this.#text.includes('"$":"ref"');
+  }
+
   rowAt(key: string): string | undefined {
     return key === WHOLE_KEY && this.#text !== NO_TEXT ? this.#text : undefined;
   }

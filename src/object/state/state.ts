@@ -59,6 +59,8 @@ export interface State {
   describeChanges(): string | undefined;
   /** Within a transaction: the objects of the state that it can have obtained so far, and perhaps others. */
   objects(): ReadonlySet<object>;
+  /** False if one of its objects is certain to have had a single holder after the last transaction. */
+  mayBeShared(value: object): boolean;
 
   /** The text of a row after the last transaction, without pages. Not for the entries of tables. */
   rowAt(key: string): string | undefined;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { emit, objectOf, open } from "../../../src/index.ts";
+import { emit, invertChanges, objectOf, open } from "../../../src/index.ts";
 import { checkLine } from "../../../src/object/data/check-line.ts";
 import { exportLines } from "../../../src/object/data/export.ts";
 import { LineRecords } from "../../../src/object/data/line-records.ts";
@@ -187,4 +187,18 @@ test.each([
   const records = new LineRecords(checkLine(HEADER) as HeaderLine);
   records.add(checkLine(HISTORY));
   expect(() => records.add(checkLine(line))).toThrow(message);
+});
+
+test("an import keeps what taking an entry back depends on", async () => {
+  const cluster = new MemoryCluster();
+  {
+    await using first = await cluster.openMany(CLASSES);
+    for (const name of [new Set("ab"), new Set("cba")]) await first.Note.get("n").rename(name);
+    await first.Note.get("n").tag("k", 1);
+  }
+  const lines = (await all(exportLines(storedIn(cluster)))).map((line) => JSON.stringify(line));
+  await using app = await openImport(await importOf(lines));
+  const [, reordered = [], tagged = []] = await changesOf(app.Note.history("n"));
+  await expect(app.Note.patch("n", invertChanges(reordered))).rejects.toThrow("order");
+  expect(tagged[0]?.reversal).toEqual({ version: 0 });
 });

@@ -225,7 +225,7 @@ describe.each([
       for (const { kind, field, key, value } of calls) {
         states.set((await patients.lastPosition()) + 1, await patients.get("a").fields());
         if (kind === 0) await patients.get("a").toggle(key, VALUES[value]);
-        else await patients.get("a").assign({ [field]: VALUES[value] }, kind === 1 ? "" : field);
+        else await patients.get("a").assign({ [field]: VALUES[value] }, kind === 1 ? "" : "added");
       }
       for (const { position, changes } of await all(patients.history("a", { reverse: true }))) {
         await patients.patch("a", invertChanges(changes));

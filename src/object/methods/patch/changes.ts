@@ -2,6 +2,7 @@ import { RaftError } from "../../../base/errors.ts";
 import { isObject } from "../../../base/is-object.ts";
 import { strictOptions } from "../../../base/option-names.ts";
 import { primitiveText } from "../../values/encoder.ts";
+import type { Reversal } from "./reversal.ts";
 
 // The errors of a patch quote neither values nor keys. Those are personal data, and a log is beyond the reach of `erase`.
 
@@ -15,29 +16,47 @@ export interface PatchChange {
   readonly after?: unknown;
   /** A change with this mark is refused, since a value is unknown. */
   readonly isOmitted?: boolean | undefined;
+  /** Set by `invertChanges` for a change of the history. With it, the patch restores the former state exactly, or is refused. */
+  readonly takesBack?: Reversal | undefined;
 }
 
 /** A value, or the absence of one. Unlike an optional property, it tells that from `undefined` in the hash of an idempotency key. */
 export type Optional = readonly [] | readonly [value: unknown];
 
-/** A checked change. No path of a patch equals or contains another. */
-export type Edit = readonly [path: readonly [field: string, ...keys: unknown[]], before: Optional, after: Optional];
+/** A checked change. It has a `version` if it takes back an entry that has one. */
+export type Edit = readonly [
+  path: readonly [field: string, ...keys: unknown[]],
+  before: Optional,
+  after: Optional,
+  version?: number,
+];
 
 const CHANGE = strictOptions<PatchChange>("patch: a change's ", {
   path: true,
   before: true,
   after: true,
   isOmitted: true,
+  takesBack: true,
 });
 
 /**
  * The changes that take these back, for `patch`. It swaps `before` and `after`, and keeps an absent one absent, so that a
- * key that was added is removed rather than set to `undefined`.
+ * key that was added is removed rather than set to `undefined`. What was removed returns last, and in its order.
+ * Pass the changes of an entry themselves: for copies of them, `patch` compares only the values.
  */
 export function invertChanges(changes: readonly PatchChange[]): PatchChange[] {
-  return changes.toReversed().map((change) => {
-    const { before, after, ...rest } = change;
-    return { ...rest, ...("after" in change && { before: after }), ...("before" in change && { after: before }) };
+  const own = changes.flatMap((change) => (change as { readonly recorded?: PatchChange[] }).recorded ?? change);
+  const removals = own.filter((change) => !("after" in change));
+  const others = own.filter((change) => "after" in change);
+  return [...others.reverse(), ...removals].map((change) => {
+    const { before, after, takesBack: _takesBack, ...rest } = change;
+    const { reversal } = change as { readonly reversal?: Reversal };
+    return {
+      ...rest,
+      ...("after" in change && { before: after }),
+      ...("before" in change && { after: before }),
+      ...(reversal && { takesBack: reversal }),
+    };
   });
 }
 
@@ -47,7 +66,7 @@ export function editsOf(changes: readonly PatchChange[]): Edit[] {
     throw new RaftError("ERR_INVALID_OPTION", "patch: changes: expected an array such as [{ path, before, after }]");
   }
   const edits = Array.from(changes, editOf);
-  checkDisjoint(edits);
+  checkDisjoint(edits.map(([path]) => path));
   return edits;
 }
 
@@ -73,12 +92,23 @@ function editOf(change: PatchChange, at: number): Edit {
     );
   }
   if (!("before" in change || "after" in change)) throw invalidChange(at, "expected `before`, `after` or both");
-  return [[field, ...keys], "before" in change ? [change.before] : [], "after" in change ? [change.after] : []];
+  const { version, refusal } = change.takesBack ?? {};
+  if (refusal !== undefined) {
+    const advice = "call a method, or write a patch of your own";
+    throw invalidChange(at, `the entry cannot be taken back exactly: ${refusal}; ${advice}`);
+  }
+  const edit: Edit = [
+    [field, ...keys],
+    "before" in change ? [change.before] : [],
+    "after" in change ? [change.after] : [],
+  ];
+  return version === undefined ? edit : [edit[0], edit[1], edit[2], version];
 }
 
-/** In the order of their texts, a path directly precedes those that it contains. */
-function checkDisjoint(edits: readonly Edit[]): void {
-  const paths = edits.map(([path], at) => ({ at, text: `${path.map(primitiveText).join()},` }));
+/** @throws RaftError `ERR_INVALID_OPTION` if one path equals or contains another. */
+export function checkDisjoint(all: readonly (readonly unknown[])[]): void {
+  // In the order of their texts, a path directly precedes those that it contains.
+  const paths = all.map((path, at) => ({ at, text: `${path.map(primitiveText).join()},` }));
   paths.sort((one, other) => Number(one.text > other.text) - Number(one.text < other.text));
   for (const [rank, { at, text }] of paths.entries()) {
     const next = paths[rank + 1];

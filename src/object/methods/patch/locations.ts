@@ -6,6 +6,9 @@ import type { Optional } from "./changes.ts";
 
 /** A property, element or key of a stored value. It is used as a method would, so that a large object tracks the access. */
 export interface Location {
+  readonly holder: object;
+  /** The same for each spelling, such as 0 and "0" in an array, or 0 and -0 in a Map. */
+  readonly key: unknown;
   read(): Optional;
   write(value: Optional): void;
 }
@@ -28,13 +31,15 @@ export function locationIn(holder: unknown, key: unknown, classes: Classes, refu
 }
 
 /** Whether a value is stored by other means than its properties or entries. */
-function isOpaque(value: object, classes: Classes): boolean {
+export function isOpaque(value: object, classes: Classes): boolean {
   if (types.isDate(value) || ArrayBuffer.isView(value) || classes.codecOf(value, true) !== undefined) return true;
   return classes.nameOf(Object.getPrototypeOf(value))?.endsWith(ENCODED) === true;
 }
 
 function inMap(map: Map<unknown, unknown>, key: unknown): Location {
   return {
+    holder: map,
+    key: key === 0 ? 0 : key,
     read: () => (map.has(key) ? [map.get(key)] : []),
     write: (value) => (value.length === 0 ? map.delete(key) : map.set(key, value[0])),
   };
@@ -42,6 +47,8 @@ function inMap(map: Map<unknown, unknown>, key: unknown): Location {
 
 function inSet(set: Set<unknown>, item: unknown, refuse: Refuse): Location {
   return {
+    holder: set,
+    key: item === 0 ? 0 : item,
     read: () => (set.has(item) ? [true] : []),
     write([value]) {
       if (value === true) set.add(item);
@@ -56,6 +63,8 @@ function inObject(object: object, name: string, refuse: Refuse): Location {
     throw refuse(`${name} belongs to a prototype, as methods, getters and setters do; name only stored properties`);
   }
   return {
+    holder: object,
+    key: name,
     read: () => (Object.prototype.propertyIsEnumerable.call(object, name) ? [Reflect.get(object, name)] : []),
     write(value) {
       const isDone = value.length === 0 ? Reflect.deleteProperty(object, name) : Reflect.set(object, name, value[0]);
@@ -69,7 +78,7 @@ function inArray(array: unknown[], name: string, element: Location, refuse: Refu
   if (!/^(0|[1-9]\d*)$/.test(name)) throw refuse("a key in an array must be an index, counted from 0");
   const index = Number(name);
   return {
-    read: element.read,
+    ...element,
     write(value) {
       const isRemoval = value.length === 0;
       if (isRemoval ? index < array.length - 1 : index > array.length) {

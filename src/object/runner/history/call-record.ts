@@ -6,7 +6,8 @@ import type { EntryKind } from "../../store/history/format.ts";
 import { type Effect, ENTRY } from "../../store/protocol.ts";
 import { storedFormOf } from "../../store/stored-form.ts";
 import type { StoredObject } from "../../store/stored-object.ts";
-import { affectedRows } from "./affected-rows.ts";
+import { type AffectedRows, affectedRows } from "./affected-rows.ts";
+import { obstacleOf } from "./obstacle.ts";
 
 /** What is recorded of an object in a runner's cache. */
 export interface Recordable {
@@ -24,8 +25,11 @@ export interface Origin {
   readonly by?: string | undefined;
 }
 
-/** Compares an object with what it was. @returns undefined if it is the same. */
-type Comparison = () => readonly [kind: EntryKind, changes: string] | undefined;
+/**
+ * Compares an object with what it was. `outcome` is the JSON of the items of an `EntryBody` from `changes` on.
+ * @returns undefined if it is the same.
+ */
+type Comparison = () => readonly [kind: EntryKind, outcome: string] | undefined;
 
 const NO_CHANGES = "[]";
 
@@ -50,9 +54,9 @@ export class CallRecord {
 
   /** Ends the call. @returns the effects that add its entries. They must precede its events. */
   finish({ object: caller, method, by }: Origin): Effect[] {
-    const entryOf = ({ name }: Recordable, kind: EntryKind, changes: string): Effect => {
+    const entryOf = ({ name }: Recordable, kind: EntryKind, outcome: string): Effect => {
       const call = JSON.stringify([by ?? null, caller === name ? null : caller, method]);
-      return [ENTRY, name, kind, `${call.slice(0, -1)},${changes}]`];
+      return [ENTRY, name, kind, `${call.slice(0, -1)},${outcome}]`];
     };
     const erased = new Set(this.erased);
     const entries = Array.from(erased, (object) => entryOf(object, "erased", NO_CHANGES));
@@ -66,30 +70,44 @@ export class CallRecord {
 
 function comparisonFor(object: Recordable): Comparison {
   const { state } = object;
+  const version = state?.version;
   if (state instanceof LargeState) {
     const touchedRows = state.track();
     return () => {
       const touched = touchedRows();
       const before = storedFormOf(state, new Map(Array.from(touched, ([key, [text]]) => [key, text])));
       // It may have been deleted, and created again.
-      if (object.state !== state) return differenceOf(before, object);
-      return changed(changesBetween(before, storedFormOf(state), affectedRows(touched, state)));
+      if (object.state !== state) return differenceOf(before, object, version);
+      return changed(before, storedFormOf(state), version, affectedRows(touched, state));
     };
   }
   const text = state?.rowAt(WHOLE_KEY);
   const rows = text === undefined ? object.exists && object.bufferedRows() : new Map([[WHOLE_KEY, text]]);
   return () => {
     const isSame = text === undefined ? object.exists && !object.state : object.state?.rowAt(WHOLE_KEY) === text;
-    return isSame ? undefined : differenceOf(rows ? storedFormOf(undefined, rows) : undefined, object);
+    return isSame ? undefined : differenceOf(rows ? storedFormOf(undefined, rows) : undefined, object, version);
   };
 }
 
-function differenceOf(before: StoredObject | undefined, { state }: Recordable): ReturnType<Comparison> {
+function differenceOf(
+  before: StoredObject | undefined,
+  { state }: Recordable,
+  version?: number,
+): ReturnType<Comparison> {
   const after = state && storedFormOf(state);
-  if (before && after) return changed(changesBetween(before, after));
+  if (before && after) return changed(before, after, version);
   return before || after ? [after ? "created" : "deleted", changesBetween(before, after)] : undefined;
 }
 
-function changed(changes: string): ReturnType<Comparison> {
-  return changes === NO_CHANGES ? undefined : ["changed", changes];
+/** @param version undefined if the call has not loaded the object, and so can only have deleted it and created it again. */
+function changed(
+  before: StoredObject,
+  after: StoredObject,
+  version: number | undefined,
+  affected?: AffectedRows,
+): ReturnType<Comparison> {
+  const changes = changesBetween(before, after, affected);
+  if (changes === NO_CHANGES) return undefined;
+  const obstacle = version === undefined ? "existence" : obstacleOf(before, after, JSON.parse(changes), affected);
+  return ["changed", `${changes},${version ?? 0}${obstacle === undefined ? "" : `,"${obstacle}"`}`];
 }

@@ -16,12 +16,21 @@ export type StoredValue = readonly Json[] | typeof OMITTED | null;
 /** A change to a field or, with `key`, to an entry of its Map or Set. The key is an encoded primitive. */
 export type StoredChange = readonly [field: string, before: StoredValue, after: StoredValue, key?: Json];
 
-/** What an executor reports of a call. `caller` is the object of the outermost call, or null if that is the entry's own. */
+/** Why the inverse of an entry's changes would not restore the object; see methods/patch/reversal.ts. */
+export const OBSTACLES = ["sharing", "order", "lock", "existence"] as const;
+export type StoredObstacle = (typeof OBSTACLES)[number];
+
+/**
+ * What an executor reports of a call. `caller` is the object of the outermost call, or null if that is the entry's own.
+ * `version` is that of the object before the call. An entry of the kind "changed" has it if it was checked for an `obstacle`.
+ */
 export type EntryBody = readonly [
   by: string | null,
   caller: string | null,
   method: string,
   changes: readonly StoredChange[],
+  version?: number,
+  obstacle?: StoredObstacle,
 ];
 
 /**
