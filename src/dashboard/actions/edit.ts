@@ -1,9 +1,10 @@
 import { createHash } from "node:crypto";
 import { inspect } from "node:util";
 import { html } from "hono/html";
+import { countReferences } from "../../base/count-references.ts";
 import type { Context } from "../context.ts";
 import { objectIn, READ } from "../data/app.ts";
-import { follow, hasEditableParts, partsOf, sizeOf } from "../data/parts.ts";
+import { follow, hasEditableParts, isComposite, partsOf, sizeOf } from "../data/parts.ts";
 import { editableAs, expected, VALUE_TYPES } from "../data/value-types.ts";
 import { HttpError } from "../http/errors.ts";
 import { pick, required } from "../http/params.ts";
@@ -26,10 +27,10 @@ export const edit: Action = {
   back: (context) => ["object", objectIn(context).address],
 
   async form(context, input) {
-    const { keys, value, digest } = await readEdited(context);
-    const editable = editableAs(value);
+    const { keys, value, digest, editable } = await readEdited(context);
     const hasParts = hasEditableParts(value);
-    const typed = input.has("type") ? { type: input.get("type"), text: input.get("value") ?? "" } : editable;
+    const typed =
+      editable && input.has("type") ? { type: input.get("type"), text: input.get("value") ?? "" } : editable;
     const options = [...VALUE_TYPES].map(
       ([type, { label }]) => html`<option value="${type}" ${type === typed?.type && "selected"}>${label}</option>`,
     );
@@ -40,7 +41,7 @@ export const edit: Action = {
         !editable &&
           !hasParts &&
           note(
-            "A form cannot hold this value exactly, because of its size or type. Call a method, or use patch() in a script.",
+            "A form cannot hold this value exactly, because of its size or type, or because it is frozen or shared. Call a method, or use patch() in a script.",
           ),
       ],
       fields: typed && [
@@ -52,27 +53,35 @@ export const edit: Action = {
   },
 
   async preview(context, input) {
-    const { keys, value } = await readUnchanged(context);
+    const edited = await readUnchanged(context);
+    const { keys, value, isWithinShared } = edited;
     const { info, title } = objectIn(context);
     const record = info.hasHistory
       ? "The history records it under your name."
       : "The class has no history, so the old value is lost.";
-    const content = [
+    const change = [
       html`<p>No method checks the new value. ${record}</p>`,
+      isWithinShared && html`<p>This is part of a value that several places share, so it changes in all of them.</p>`,
       card("What will change", showChanges([{ path: keys, before: value, after: valueIn(input) }], 10_000)),
     ];
+    const content = isUntouched(edited, input)
+      ? html`<p>The value is the same, so saving changes nothing.</p>`
+      : change;
     return { title: `Change ${title}?`, content, confirm: "Save" };
   },
 
   async run(context, { input, idempotencyKey }) {
     const { objects, id } = objectIn(context);
-    const { keys, value } = await readUnchanged(context);
+    const edited = await readUnchanged(context);
+    const { keys, value } = edited;
+    // Even a patch that changes no value would migrate the object, or fill a hole in an array.
+    if (isUntouched(edited, input)) return {};
     await objects.patch(id, [{ path: keys, before: value, after: valueIn(input) }], { by: context.by, idempotencyKey });
     return {};
   },
 };
 
-/** The edited value, its path, and a digest of both. */
+/** The edited value, its path, a digest of both, and its text if a form may replace it. */
 async function readEdited(context: Context) {
   const { objects, id, title } = objectIn(context);
   const field = required(context.params, "field");
@@ -86,13 +95,27 @@ async function readEdited(context: Context) {
   // An index may come to mean another element, so the digest covers all of the outermost one.
   const array = values.slice(0, -1).findIndex(Array.isArray);
   const covered = inspect([keys, values.at(array < 0 ? -1 : array + 1)], IN_FULL);
-  return { keys, value: values.at(-1), digest: createHash("sha256").update(covered).digest("base64url") };
+  const digest = createHash("sha256").update(covered).digest("base64url");
+  const value = values.at(-1);
+  const references = countReferences(fields);
+  const isShared = (part: unknown) => (references.get(part as object) ?? 0) > 1;
+  // A text tells neither sharing nor locks. A Date is replaced like a number.
+  const contained = isComposite(value) ? [...countReferences(value).keys()] : [];
+  const editable = contained.some((part) => isShared(part) || !Object.isExtensible(part))
+    ? undefined
+    : editableAs(value);
+  return { keys, value, digest, editable, isWithinShared: values.slice(0, -1).some(isShared) };
+}
+
+function isUntouched({ editable }: Awaited<ReturnType<typeof readEdited>>, input: URLSearchParams): boolean {
+  const typed = editableAs(valueIn(input));
+  return typed !== undefined && typed.type === editable?.type && typed.text === editable.text;
 }
 
 /** The digest covers the time from the form to this read, and the `before` of the patch covers the rest. */
 async function readUnchanged(context: Context): ReturnType<typeof readEdited> {
   const edited = await readEdited(context);
-  if (edited.digest === required(context.params, "seen")) return edited;
+  if (edited.digest === required(context.params, "seen") && edited.editable !== undefined) return edited;
   throw new HttpError(
     409,
     "The value has changed since you opened the form, so it was not overwritten. Check its current value.",

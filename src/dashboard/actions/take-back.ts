@@ -7,7 +7,7 @@ import { HttpError } from "../http/errors.ts";
 import { required } from "../http/params.ts";
 import { card } from "../view/elements.ts";
 import { plural } from "../view/text.ts";
-import { showChanges } from "../view/value.ts";
+import { formatPath, showChanges } from "../view/value.ts";
 import type { Action } from "./action.ts";
 
 export const takeBack: Action = {
@@ -16,12 +16,21 @@ export const takeBack: Action = {
 
   async preview(context) {
     const changes = await inverseOfEntry(context);
+    const { title } = objectIn(context);
+    const refusal = refusalOf(changes);
+    if (refusal !== undefined)
+      return {
+        title: `This change to ${title} cannot be taken back`,
+        content: html`<p>${refusal}</p>`,
+        confirm: undefined,
+      };
     const content = [
-      html`<p>This is refused if one of the values has changed since. It leaves the call's tasks, timers and other objects alone.</p>`,
+      html`<p>This is refused if one of the values has changed or become shared since, or the object was migrated. It leaves the call's tasks, timers and other objects alone.</p>`,
+      caveatsOf(changes).map((caveat) => html`<p>${caveat}</p>`),
       card("What will change", showChanges(changes, 1_000)),
     ];
     return {
-      title: `Take back ${plural(changes.length, "change")} to ${objectIn(context).title}?`,
+      title: `Take back ${plural(changes.length, "change")} to ${title}?`,
       content,
       confirm: "Take back",
     };
@@ -29,10 +38,39 @@ export const takeBack: Action = {
 
   async run(context, { idempotencyKey }) {
     const { objects, id } = objectIn(context);
-    await objects.patch(id, await inverseOfEntry(context), { by: context.by, idempotencyKey });
+    const changes = await inverseOfEntry(context);
+    const refusal = refusalOf(changes);
+    if (refusal !== undefined) throw new HttpError(409, refusal);
+    await objects.patch(id, changes, { by: context.by, idempotencyKey });
     return {};
   },
 };
+
+function refusalOf(changes: readonly PatchChange[]): string | undefined {
+  const reason = changes.find(({ takesBack }) => takesBack?.refusal)?.takesBack?.refusal;
+  return reason && `The object would not be exactly what it was: ${reason}. Edit its fields, or call a method.`;
+}
+
+/** How the result may differ from the object before the entry. */
+function caveatsOf(changes: readonly PatchChange[]): string[] {
+  if (changes.some(({ takesBack }) => takesBack?.version === undefined)) {
+    return [
+      "An earlier version of flotilla has recorded this entry, with only its values, so the result may differ from the former object. " +
+        "A value that several places shared may be split into copies, and the order of keys and properties may differ. " +
+        "If the object was migrated since, the old values are stored without a migration.",
+    ];
+  }
+  const returning = new Map<unknown, number>();
+  for (const change of changes) {
+    const [field, ...key] = change.path;
+    if (key.length > 0 && !("before" in change)) returning.set(field, (returning.get(field) ?? 0) + 1);
+  }
+  return Array.from(returning, ([field, count]) =>
+    count === 1
+      ? `The removed entry returns at the end of ${formatPath([field])}, which may not be its former place in the order.`
+      : `The removed entries return in their former order. This is refused if ${formatPath([field])} has other entries.`,
+  );
+}
 
 async function inverseOfEntry(context: Context): Promise<PatchChange[]> {
   const { objects, id } = objectIn(context);

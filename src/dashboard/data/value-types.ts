@@ -16,12 +16,13 @@ const toList = (value: unknown) => toJson([...(value as Iterable<unknown>)]);
 export const VALUE_TYPES = new Map<string, ValueType>([
   // Browsers send each line break as CRLF.
   ["text", { label: "Text", format: String, parse: (text) => text.replace(/\r\n?/g, "\n") }],
-  ["number", { label: "Number", format: String, parse: parseNumber }],
+  ["number", { label: "Number", format: (value) => (Object.is(value, -0) ? "-0" : String(value)), parse: parseNumber }],
   ["date", { label: "Date", format: (value) => (value as Date).toISOString(), parse: parseDate }],
   ["bigint", { label: "BigInt", format: String, parse: parseBigInt }],
   ["json", { label: "JSON, also true, false and null", format: toJson, parse: parseJson }],
   ["set", { label: "Set, as a JSON array", format: toList, parse: (text) => new Set(parseList(text)) }],
   ["map", { label: "Map, as a JSON array of pairs", format: toList, parse: parseMap }],
+  ["undefined", { label: "undefined, with no text", format: () => "", parse: parseUndefined }],
 ]);
 
 /** Even in the longest encoding, such a form stays below the 100 kB that Express accepts by default. */
@@ -29,7 +30,6 @@ const MAX_EDITED_LENGTH = 10_000;
 
 /** The first type in which a value passes through a form unchanged, and its text. Undefined if there is none. */
 export function editableAs(value: unknown): { type: string; text: string } | undefined {
-  if (value === undefined) return { type: "text", text: "" };
   for (const [type, { format, parse }] of VALUE_TYPES) {
     try {
       const text = format(value);
@@ -45,6 +45,11 @@ export function editableAs(value: unknown): { type: string; text: string } | und
 
 export function expected(what: string, text: string): HttpError {
   return new HttpError(400, `Expected ${what}, got ${JSON.stringify(text.slice(0, 100))}.`);
+}
+
+function parseUndefined(text: string): undefined {
+  if (text.trim() !== "") throw expected("no text for undefined (or choose another type)", text);
+  return undefined;
 }
 
 export function parseNumber(text: string): number {
@@ -107,5 +112,7 @@ function parseMap(text: string): Map<unknown, unknown> {
   const pairs = parseList(text);
   if (!pairs.every((pair) => Array.isArray(pair) && pair.length === 2))
     throw expected('pairs such as [["A7", 2]]', text);
-  return new Map(pairs as [unknown, unknown][]);
+  const map = new Map(pairs as [unknown, unknown][]);
+  if (map.size < pairs.length) throw expected("each key only once", text);
+  return map;
 }
