@@ -92,7 +92,7 @@ export type { ObjectDiagnostic } from "./object/common/tracing.ts";
 export type { ConsumeOptions, EventConsumer, EventHandler } from "./object/events/consumer.ts";
 export type { ConsumerInfo } from "./object/events/consumer-info.ts";
 export type { AddressedEvent, ObjectEvent, ObjectEventsOptions } from "./object/events/read-events.ts";
-export type { ObjectCallOptions, ObjectReadOptions } from "./object/executor/call-queue.ts";
+export type { ObjectCallOptions, ObjectReadOptions, ObjectWriteOptions } from "./object/executor/call-queue.ts";
 export type { UpgradeOptions } from "./object/format/upgrade-options.ts";
 export type { Health, HealthOptions, HealthProblem, ProblemCode } from "./object/health/report.ts";
 export type { FieldChange, HistoryEntry } from "./object/history/entry.ts";
@@ -120,6 +120,7 @@ export { type OpenOnHostsOptions, type OpenOptions, open } from "./object/open.t
 export { type ReplicateOnHostsOptions, type ReplicateOptions, replicate } from "./object/replicate.ts";
 export type { Rate } from "./object/schedules/rate.ts";
 export { PermanentError, RetryLater, type RetryPolicy } from "./object/schedules/retry.ts";
+export type { PurgeScope } from "./object/serving/purge-scope.ts";
 export type { TaskError } from "./object/store/protocol.ts";
 export type {
   ScheduledWork,

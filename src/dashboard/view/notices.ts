@@ -16,10 +16,7 @@ const NOTICES = new Map<string | null, (count: number) => string>([
   ["skip", () => "Skipped the event."],
   ["edit", () => "Saved the change."],
   ["take-back", () => "Took the entry back."],
-  [
-    "erase",
-    (count) => `Erased the object, and cancelled ${plural(count, "task")}. The files keep its data until a purge.`,
-  ],
+  ["erase", (count) => `Erased the object, and cancelled ${plural(count, "task")}. A purge completes the erasure.`],
 ]);
 
 export function noticeIn({ params }: Context): Content {

@@ -47,7 +47,7 @@ const READ_NAMES = { ...WAIT_NAMES, consistency: true };
 const EXISTS = lenientOptions<Omit<ObjectReadOptions, "idempotencyKey" | "by">>("exists: ", READ_NAMES);
 const FIELDS = strictOptions<Omit<ObjectReadOptions, "idempotencyKey" | "by">>("fields: ", READ_NAMES);
 const WRITE_NAMES = { ...WAIT_NAMES, idempotencyKey: true, by: true, storeResult: true };
-const PATCH = strictOptions<ObjectCallOptions>("patch: ", WRITE_NAMES);
+const PATCH = strictOptions<ObjectWriteOptions>("patch: ", WRITE_NAMES);
 const DELETE = lenientOptions<ObjectWriteOptions>("delete: ", WRITE_NAMES);
 const ERASE = strictOptions<ObjectWriteOptions>("erase: ", WRITE_NAMES);
 const LAST_POSITION = strictOptions("lastPosition: ", WAIT_NAMES);
@@ -142,7 +142,7 @@ export class ClassObjects<Class extends Replicable> {
    * version, order or sharing keeps an entry from being taken back; `ERR_INVALID_OPTION` for a malformed or omitted change,
    * an entry that can never be taken back exactly, overlapping paths, or a path through a prototype; the errors of a call.
    */
-  async patch(id: string, changes: readonly PatchChange[], options: ObjectCallOptions = {}): Promise<void> {
+  async patch(id: string, changes: readonly PatchChange[], options: ObjectWriteOptions = {}): Promise<void> {
     PATCH.check(options);
     await callerOf(this.#served, this.#description, "patch", true)(this.#objectOf(id), options, [editsOf(changes)]);
   }

@@ -82,6 +82,7 @@ const YIELDING: readonly string[] = [
   "archived",
   "closed",
   "purge",
+  "purgeScope",
 ];
 
 /** @throws RaftError `ERR_MACHINE_MODULE` if the name of a class is taken. */

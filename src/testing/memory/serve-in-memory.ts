@@ -92,6 +92,7 @@ export async function serveInMemory<Classes extends ClassesByName & Openable<Cla
     return dues.length === 0 ? null : Math.min(...dues);
   };
   const sweep = async () => {
+    served.failures.flushIfDue();
     await served.retention?.sweep();
     if (!served.isReadOnly) await removeHidden(served.session, clock, {});
   };

@@ -50,6 +50,15 @@ test.each(["tasks", "timers"])(
   },
 );
 
+test("advancing the virtual clock logs the count that is due", async () => {
+  const { lines, logger } = newLog();
+  await using app = await openInMemory({ Member }, { logger });
+  await app.work("bill", callProvider);
+  for (const id of [1, 2, 3]) await app.enqueue("bill", id, { retry: { attempts: 1 } });
+  await app.clock.advance(60_000);
+  expect(lines).toEqual([expect.stringMatching(/^attempt 1/), expect.stringMatching(/^2 more failures/)]);
+});
+
 test("each consumer's failures are counted by themselves", async () => {
   const { lines, total, logger } = newLog();
   const app = await openInMemory({ Member }, { logger });
