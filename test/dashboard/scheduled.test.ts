@@ -75,13 +75,15 @@ test("scheduled timers run early by method, once the user has typed their number
   expect((await go("timers?state=scheduled")).text).not.toContain("Retry ");
   let choice = await go("run-timers");
   while (choice.text.includes("Continue counting")) choice = await choice.click("Continue counting");
-  expect(choice.text).toMatch(/Choose one method.*Member.bill\(\) 1,200 2027-01-11.*Member.greet\(\) 1,203/s);
+  expect(choice.text).toMatch(
+    /Choose one method.*1,200 Member.bill\(\) the last is due at 2027-01-11.*1,203 Member.greet/s,
+  );
   expect(choice.html).not.toContain("<form");
   let preview = await choice.click("Run early…");
   while (preview.text.includes("Continue counting")) preview = await preview.click("Continue counting");
   expect(preview.text).toMatch(/The last is due at 2027-01-11.*uses up the next occurrence/s);
   await app.Member.get("new").join("good", DAY_MS);
-  const label = "Run 1,200 timers of Member.bill() early";
+  const label = "Run 1,200 timers early";
   for (const number of ["", "120"]) expect((await preview.submit(label, { number })).text).toContain("Nothing was run");
   expect(await billed()).toBe(0);
   expect((await preview.submit(label, { number: " 1.200 " })).text).toContain("Made 1,200 timers due now");
@@ -95,7 +97,20 @@ test("one timer runs now without a number, and its next occurrence does not", as
   const [preview, stale] = [await page.click("Run now…"), await page.click("Run now…")];
   expect(preview.text).toContain("uses up the next occurrence");
   for (const form of [preview, stale]) {
-    await form.submit("Run 1 timer of Member.bill() early");
+    await form.submit("Run 1 timer early");
     expect(await billed()).toBe(1);
   }
+});
+
+test("a cancellation ends a timer that has repeated since the preview", async () => {
+  const { app, go } = await openClub(2);
+  const preview = await (await go("timers?state=scheduled&method=bill")).click("Cancel all…");
+  await app.clock.advance(11 * DAY_MS);
+  expect((await preview.submit("Cancel 2 timers")).text).toContain("Cancelled 2 timers");
+});
+
+test("the preview of running a queue early says that it is paused", async () => {
+  const { app, go } = await openClub(0);
+  await Promise.all([app.enqueue("sms", 1, { in: DAY_MS }), app.pauseQueue("sms")]);
+  expect((await (await go("tasks")).click("Run early…")).text).toContain("The queue is paused");
 });

@@ -1,5 +1,6 @@
 import { html } from "hono/html";
 import type { ScheduledWork } from "../../index.ts";
+import type { Context } from "../context.ts";
 import { countWork } from "../data/scans.ts";
 import { type Selection, selectionIn, type WorkKind } from "../data/work.ts";
 import { HttpError } from "../http/errors.ts";
@@ -7,7 +8,7 @@ import { required } from "../http/params.ts";
 import { type Content, card, input, note } from "../view/elements.ts";
 import { formatCount, plural } from "../view/text.ts";
 import { showTime } from "../view/value.ts";
-import { continueCount, scheduledName, scheduledTable } from "../view/work.ts";
+import { continueCount, scheduledList, scheduledName } from "../view/work.ts";
 import type { Action } from "./action.ts";
 import { describeCount, example, listOf, noMatch, runBulk } from "./work.ts";
 
@@ -33,18 +34,20 @@ export function runEarly(kind: WorkKind): Action {
       const [work, other] = tally.scheduled;
       if (work === undefined) return noMatch(kind);
       if (other !== undefined) {
-        const content = card("Scheduled", scheduledTable(context, kind, selection, tally));
+        const content = card("Scheduled", scheduledList(context, kind, selection, tally));
         return { title: `Choose one ${kind.noun === "task" ? "queue" : "method"}`, content, confirm: undefined };
       }
-      const confirm = `Run ${plural(work.count, kind.noun)} of ${scheduledName(work.filter)} early`;
+      const counted = plural(work.count, kind.noun);
+      const [title, confirm] = [`Run ${counted} of ${scheduledName(work.filter)} early?`, `Run ${counted} early`];
       const content = [
         describeEffect(kind, work),
+        "queue" in work.filter && (await describeQueue(context, work.filter.queue)),
         describeCount(context, name, selection, tally),
         await example(context, kind, selection, work.count),
       ];
       const fields = work.count > 1 && input(`To confirm, type the number of ${kind.page}`, "number", "");
       const query = { ...work.filter, asOf: tally.asOf, expected: work.count };
-      return { title: `${confirm}?`, content, fields, confirm, isDestructive: true, query };
+      return { title, content, fields, confirm, isDestructive: true, query };
     },
 
     async run(context, execution) {
@@ -69,6 +72,13 @@ function describeEffect({ noun }: WorkKind, { count, repeating, lastDue }: Sched
     repeating > 0 &&
       html`<p>${count === 1 ? "It repeats" : `Of them, ${formatCount(repeating)} repeat`}. <b>The early run uses up the next occurrence</b>, so nothing runs at that time. The later ones keep their times.</p>`,
   ];
+}
+
+async function describeQueue({ app }: Context, queue: string): Promise<Content> {
+  const isPaused = (await app.queues()).some(({ name, isPaused }) => name === queue && isPaused);
+  return isPaused
+    ? html`<p><b>The queue is paused</b>, so nothing starts until you resume it.</p>`
+    : note("A task still waits for a worker, for the earlier tasks of its group, and for the queue's rate.");
 }
 
 /** Accepts any separator of thousands, and the digits of a full-width keyboard. */

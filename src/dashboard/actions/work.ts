@@ -12,6 +12,9 @@ import type { Action, Execution, Preview } from "./action.ts";
 // These actions take all that match a filter; a single item is a filter with its key. The preview passes on the `asOf` of its
 // count, so an action takes nothing that was added or has failed since then.
 
+const WITH_EARLIER_OWNER =
+  "An earlier flotilla owns the directory, so this also takes the work that has come to match when you confirm.";
+
 /** Retries what has failed or is retrying. It never touches scheduled work; see run-early.ts. */
 export function retryWork(kind: WorkKind): Action {
   const name = `retry-${kind.page}`;
@@ -80,7 +83,9 @@ export function cancelWork(kind: WorkKind): Action {
         describeCount(context, name, selection, tally),
         await example(context, kind, selection, tally.total),
       ];
-      return { title: `${confirm}?`, content, confirm, isDestructive: true, query: { asOf: tally.asOf } };
+      // A timer that sets itself again is a new one each time, but its key names it.
+      const query = { asOf: selection.key === undefined ? tally.asOf : undefined };
+      return { title: `${confirm}?`, content, confirm, isDestructive: true, query };
     },
 
     run: async (context, execution) => ({
@@ -116,7 +121,11 @@ export function describeCount(context: Context, page: string, selection: Selecti
     selection.key === undefined &&
       card("All that match this now", [
         table([], conditions, "pairs"),
-        tally.asOf !== undefined && note("Work that is added or begins to fail after this count is not included."),
+        note(
+          tally.asOf === undefined
+            ? WITH_EARLIER_OWNER
+            : "Work that is added or begins to fail after this count is not included.",
+        ),
       ]),
   ];
 }

@@ -17,10 +17,17 @@ import {
 } from "../view/elements.ts";
 import { heading, page } from "../view/layout.ts";
 import { cut, formatCount, plural } from "../view/text.ts";
-import { conditionsOf, continueCount, formatTally, pauseLink, scheduledTable, workList } from "../view/work.ts";
+import { conditionsOf, continueCount, formatTally, pauseLink, scheduledList, workList } from "../view/work.ts";
 
 const PAGE_SIZE = 25;
-const STATES = { Failed: "failed", Retrying: "retrying", Scheduled: "scheduled", Running: "running", All: undefined };
+const STATES = {
+  Failed: "failed",
+  Waiting: "waiting",
+  Retrying: "retrying",
+  Scheduled: "scheduled",
+  Running: "running",
+  All: undefined,
+};
 
 export async function workPage(context: Context, kind: WorkKind): Promise<Response> {
   const { app, params } = context;
@@ -38,17 +45,25 @@ export async function workPage(context: Context, kind: WorkKind): Promise<Respon
     heading(kind.title, hasBulk && bulkActions(context, kind, selection, " all…", mayRetry(selection, tally))),
     tabs(
       context,
-      Object.entries({ ...(selection.state === "waiting" && { Waiting: "waiting" }), ...STATES }).map(
-        ([label, state]) => [label, [kind.page, { ...selection, state }], state === selection.state],
-      ),
+      statesOf(kind, selection).map(([label, state]) => [
+        label,
+        [kind.page, { ...selection, state }],
+        state === selection.state,
+      ]),
     ),
     filters(context, kind, selection),
     card("Queue", queue),
     continueCount(context, kind.page, tally),
     card("Most frequent errors", errorGroups(context, kind, selection, tally)),
-    card("Scheduled", scheduledTable(context, kind, selection, tally)),
+    card("Scheduled", scheduledList(context, kind, selection, tally)),
     card(`Found ${formatTally(tally, kind.noun)}`, workList(context, kind, selection, found)),
   );
+}
+
+/** The tabs. Only links lead to all waiting work, and a timer is never running. */
+function statesOf({ noun }: WorkKind, selection: Selection): [label: string, state: string | undefined][] {
+  const isRare = (state?: string) => state === "waiting" || (state === "running" && noun === "timer");
+  return Object.entries(STATES).filter(([, state]) => !isRare(state) || state === selection.state);
 }
 
 /** Drops the spaces around a name, unless a queue or class has them. */

@@ -32,7 +32,7 @@ function controls(context: Context, kind: WorkKind, item: WorkItem, list: Select
     (state === "failed" || state === "retrying") &&
       postForm(context, [`retry-${kind.page}`, selection], html`<button>Retry</button>`),
     state === "scheduled" && actionLink(context, [`run-${kind.page}`, selection], "Run now…"),
-    actionLink(context, [`cancel-${kind.page}`, selection], "Cancel…"),
+    actionLink(context, [`cancel-${kind.page}`, { ...selection, state: item.state }], "Cancel…"),
   );
 }
 
@@ -73,22 +73,17 @@ export function conditionsOf(selection: Selection): [name: string, label: string
 }
 
 /** The scheduled work by queue or method, each with a link that runs it early. */
-export function scheduledTable(context: Context, kind: WorkKind, selection: Selection, tally: Tally): Content {
+export function scheduledList(context: Context, kind: WorkKind, selection: Selection, tally: Tally): Content {
   const rows = tally.scheduled.map(({ filter, count, lastDue }) => {
     const own = { ...selection, ...filter, state: "scheduled" };
-    return [
-      link(context, [kind.page, own], scheduledName(filter)),
-      `${formatCount(count)}${tally.next === undefined ? "" : "+"}`,
-      showTime(new Date(lastDue)),
-      actionLink(context, [`run-${kind.page}`, own], "Run early…"),
-    ];
+    const size = badge(`${formatCount(count)}${tally.next === undefined ? "" : "+"}`, "scheduled");
+    const label = link(context, [kind.page, own], scheduledName(filter));
+    const run = actionLink(context, [`run-${kind.page}`, own], "Run early…");
+    return html`<article><header><div>${size} ${label} <small>the last is due at ${showTime(new Date(lastDue))}</small></div>${run}</header></article>`;
   });
   const others = tally.scheduled.reduce((rest, { count }) => rest - count, tally.waiting - tally.retrying);
   return (
-    rows.length > 0 && [
-      table([kind.noun === "task" ? "Queue" : "Method", kind.title, "The last is due", ""], rows),
-      others > 0 && note(`${plural(others, `more ${kind.noun}`)}. Add a filter to see them.`),
-    ]
+    rows.length > 0 && [rows, others > 0 && note(`${plural(others, `more ${kind.noun}`)}. Add a filter to see them.`)]
   );
 }
 

@@ -11,7 +11,15 @@ import { callBuiltin } from "../executor/stubs.ts";
 import { receiptKeyOf } from "../runner/idempotency.ts";
 import type { Served } from "../serving/serve.ts";
 import { SINCE_FORMAT, type TaskAction, UPGRADE_STEP } from "../store/protocol.ts";
-import type { BulkAnswer, BulkItem, BulkStep, Selected, Selection, WorkFilter } from "../store/work-protocol.ts";
+import type {
+  BulkAnswer,
+  BulkItem,
+  BulkStep,
+  Selected,
+  Selection,
+  WorkFilter,
+  WorkScan,
+} from "../store/work-protocol.ts";
 import { warnOfMisspeltClass, warnOfMisspeltQueue } from "./misspelt-names.ts";
 import { parseBulkFilter, type TaskFilter, type TimerFilter, type WorkKind } from "./work-filters.ts";
 import { type Limits, requireWorkFormat } from "./work-scans.ts";
@@ -72,7 +80,9 @@ export async function runBulkAction(
 
   // The empty step follows the calls that were made before, and finds or creates the receipt.
   let progress = await take([], 0, false);
-  const remaining = progress.isDone ? [] : await select(served, { filter, ...numbering }, limits);
+  const remaining = progress.isDone
+    ? []
+    : await select(served, { filter, ...(numbering.bySince && { action }) }, limits);
   remaining.sort(ORDERS[action]).reverse();
   while (!progress.isDone) {
     const items = popStep(remaining);
@@ -98,7 +108,7 @@ async function numberingOf(served: Served, filter: WorkFilter, limits: Limits): 
 
 async function select(
   { session, backend }: Served,
-  wanted: Pick<BulkStep, "filter" | "bySince">,
+  wanted: Pick<WorkScan, "filter" | "action">,
   limits: Limits,
 ): Promise<Selected[]> {
   const all: Selected[] = [];

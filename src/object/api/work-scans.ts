@@ -100,7 +100,7 @@ export async function requireWorkFormat(
   const { format = 0 } = head;
   if (format < WORK_FORMAT) throw oldOwner(feature);
   if (format < SINCE_FORMAT && filter !== undefined && needsSinceFormat(filter))
-    throw oldOwner('filters with "retrying", "scheduled", `method`, `errorGroup` or `asOf`');
+    throw oldOwner("filters by retrying or scheduled state, method, group of errors or `asOf`");
   return head;
 }
 

@@ -9,6 +9,8 @@ const GROUP_LENGTH = 200;
 const CHUNK = /[^ <>"'`(),;[\]{}]+/g;
 const WORD = /[\w-]+/g;
 const IPV6 = /^[0-9a-f]*(?::[0-9a-f]*){2,}\.?$/i;
+/** Three labels or more. The last must be a usual one, since a path of properties looks alike. */
+const HOST = /^(?:[a-z\d-]+\.){2,}(?:com|net|org|dev|app|internal|local|[a-z]{2})(?::\d+)?[.:]?$/;
 /** Placeholders with only punctuation between them, as are left of a time, an IP address or a list. */
 const RUN = /\+?\*(?:[ .:,/+=]*\*)*=*/g;
 
@@ -24,13 +26,13 @@ export function errorGroupOf(error: string): string {
 
 function normalized(error: string): string {
   const line = error.slice(0, READ_LENGTH).replace(/[\s\0]+/g, " ");
-  const [name = ""] = /^[A-Z]\w{0,60}Error(?=:)/.exec(line) ?? [];
+  const [name = ""] = /^[A-Z]\w{0,80}(?=:)/.exec(line) ?? [];
   const masked = name + line.slice(name.length).replace(CHUNK, mask).replace(RUN, "*");
   return shortened(masked.trim()) || "*";
 }
 
 function mask(chunk: string): string {
-  const isAddress = chunk.includes("@") || chunk.includes("://") || IPV6.test(chunk);
+  const isAddress = chunk.includes("@") || chunk.includes("://") || IPV6.test(chunk) || HOST.test(chunk);
   return isAddress ? "*" : chunk.replace(WORD, (word) => (isId(word) ? "*" : word));
 }
 

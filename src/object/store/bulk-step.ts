@@ -2,7 +2,7 @@ import { beginStep } from "../../machine/command-clock.ts";
 import type { StateWriter } from "../../machine/state-machine.ts";
 import { putReceipt, readReceipts } from "./receipts.ts";
 import type { Tasks } from "./tasks.ts";
-import { latestNumber, readSlot, sinceOf, type Timers } from "./timers.ts";
+import { latestNumber, readSlot, sinceFor, type Timers } from "./timers.ts";
 import { matches, stateOf } from "./work-filter.ts";
 import type { BulkAnswer, BulkItem, BulkStep } from "./work-protocol.ts";
 
@@ -53,7 +53,7 @@ function change({ state, timers, tasks, now }: CommitContext, step: BulkStep, it
   const [object, key, selectedNumber] = item;
   const slot = readSlot(state, object, key);
   if (slot.stored === undefined) return false;
-  const [[number, work], since] = [slot.stored, sinceOf(slot.stored)];
+  const [[number, work], since] = [slot.stored, sinceFor(action, object, slot.stored)];
   if (!matches(filter, [object, key, work], since, now)) return false;
   if (filter.kind === "task") {
     if (action === "cancel") tasks.cancel(object, key);

@@ -310,7 +310,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
       case "count work":
         return countWork(state, query, query.details);
       case "select work":
-        return selectWork(state, query, query.bySince);
+        return selectWork(state, query);
       case "backlog":
         return readBacklog(state, this.#floors.of(versionOf(state)), query.from);
       case "expiry":

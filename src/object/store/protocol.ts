@@ -505,8 +505,8 @@ export type Query =
   | ({ readonly ask: "list work"; readonly limit: number } & WorkScan)
   /** Answered with a `WorkCount`. A store before format 14 ignores `details`. */
   | ({ readonly ask: "count work"; readonly details?: boolean } & WorkScan)
-  /** Answered with a `Selection`. For `bySince`, see `BulkStep`. */
-  | ({ readonly ask: "select work"; readonly bySince?: true } & WorkScan)
+  /** Answered with a `Selection`. */
+  | ({ readonly ask: "select work" } & WorkScan)
   /** Answered with a {@link Backlog}. It has a page of the queues or, without `from` or before format 8, all of them. */
   | { readonly ask: "backlog"; readonly from?: string }
   /** Answered with the time from which an {@link Expire} would have an effect, or with null. */

@@ -16,7 +16,7 @@ import {
   TIMERS,
   waitingPrefix,
 } from "./keys.ts";
-import type { KeyedTimer, Task, Timer, TimerPage } from "./protocol.ts";
+import type { KeyedTimer, Task, TaskAction, Timer, TimerPage } from "./protocol.ts";
 import { splitKey } from "./records.ts";
 import { renewed } from "./renewal.ts";
 import { recordsSince } from "./version.ts";
@@ -44,6 +44,15 @@ export type StoredTimer = readonly [number: number, timer: Timer, since?: number
 
 export function sinceOf([number, , since = number]: StoredTimer): number {
   return since;
+}
+
+/**
+ * The `since` by which an action selects work. A cancellation ends a whole series. A retry must not run an occurrence that nobody
+ * has counted, so a timer without an error is new to it after each change.
+ */
+export function sinceFor(action: TaskAction | undefined, object: string, stored: StoredTimer): number {
+  const isOccurrence = action === "retry" && !object.startsWith(QUEUE_MARK) && stored[1].error === undefined;
+  return isOccurrence ? stored[0] : sinceOf(stored);
 }
 
 /** The highest number that a timer has had. */

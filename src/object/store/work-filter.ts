@@ -11,7 +11,7 @@ const FRAME = "\n    at ";
 
 /**
  * Whether work of the filter's kind meets all its conditions.
- * @param since that of its `StoredTimer`.
+ * @param since see `sinceOf`.
  * @param now on the wall clock.
  */
 export function matches(filter: WorkFilter, [object, key, work]: KeyedTimer, since: number, now: number): boolean {
@@ -33,9 +33,12 @@ export function matches(filter: WorkFilter, [object, key, work]: KeyedTimer, sin
 
 /**
  * Whether a change leaves work in its condition, and so among what an operator has counted. It does unless the work is another
- * occurrence, has failed for good, is retried after that, or has an error of another group. A lease is no such change.
+ * timer, has failed for good, is retried after that, or has an error of another group. A lease is no such change, nor is the next
+ * occurrence of a timer that repeats.
  */
 export function keepsCondition(object: string, before: Timer, after: Timer): boolean {
+  const repeats = (after.everyMs ?? after.cron) !== undefined && before.method === after.method;
+  if (repeats && before.due !== null && after.error === undefined) return true;
   return (
     (object.startsWith(QUEUE_MARK) || (before.at === after.at && before.method === after.method)) &&
     (before.due === null) === (after.due === null) &&

@@ -48,6 +48,8 @@ export interface WorkScan {
   readonly filter: WorkFilter;
   readonly from: string;
   readonly now: number;
+  /** In a selection for steps with `bySince`: their action. */
+  readonly action?: BulkStep["action"];
 }
 
 /** How many matching tasks or timers one step of a count has found in each state. Add up the steps. */
@@ -94,7 +96,7 @@ export interface Selection {
   readonly next: string | undefined;
 }
 
-/** `number` is that of its `StoredTimer` when it was selected or, in a step with `bySince`, its `since`. */
+/** `number` is that of its `StoredTimer` when it was selected or, in a step with `bySince`, its `sinceFor` the action. */
 export type BulkItem = readonly [object: string, key: string, number: number];
 
 /** Retries or cancels those of the items that still match. */

@@ -4,7 +4,7 @@ import { nameOf, QUEUE_MARK, SINGLETON } from "../common/object-names.ts";
 import { FAILED_PREFIX, FAILED_TASK_PREFIX, TIMER_PREFIX } from "./keys.ts";
 import type { KeyedTimer, Task, TimerPage } from "./protocol.ts";
 import { splitKey } from "./records.ts";
-import { AFTER_QUEUES, bytesOf, latestNumber, PAGE_LENGTH, readSlot, type StoredTimer, sinceOf } from "./timers.ts";
+import { AFTER_QUEUES, bytesOf, latestNumber, PAGE_LENGTH, readSlot, type StoredTimer, sinceFor } from "./timers.ts";
 import { DetailsCounter } from "./work-details.ts";
 import { errorOf, matches, stateOf } from "./work-filter.ts";
 import type { Selected, Selection, WorkCount, WorkFilter, WorkScan } from "./work-protocol.ts";
@@ -50,10 +50,16 @@ export function countWork(state: StateReader, step: WorkScan, hasDetails = false
   };
 }
 
-export function selectWork(state: StateReader, step: WorkScan, bySince = false): Selection {
+export function selectWork(state: StateReader, step: WorkScan): Selection {
   const selected: Selected[] = [];
   const next = scan(state, step, ([object, key, work], stored, bytes) => {
-    selected.push([object, key, bySince ? sinceOf(stored) : stored[0], bytes, (work as Task).isBlocked === true]);
+    selected.push([
+      object,
+      key,
+      step.action ? sinceFor(step.action, object, stored) : stored[0],
+      bytes,
+      (work as Task).isBlocked === true,
+    ]);
   });
   return { selected, next };
 }
@@ -61,7 +67,7 @@ export function selectWork(state: StateReader, step: WorkScan, bySince = false):
 /** Visits the matches of one step. @returns the name at which the next step begins. */
 function scan(
   state: StateReader,
-  { filter, from, now }: WorkScan,
+  { filter, from, now, action }: WorkScan,
   visit: (work: KeyedTimer, stored: StoredTimer, bytes: number) => void,
   isFull = () => false,
 ): string | undefined {
@@ -76,7 +82,7 @@ function scan(
       const work: KeyedTimer = [object, key, stored[1]];
       const bytes = bytesOf(work);
       total += bytes;
-      if (matches(filter, work, sinceOf(stored), now)) visit(work, stored, bytes);
+      if (matches(filter, work, sinceFor(action, object, stored), now)) visit(work, stored, bytes);
     }
   }
   return undefined;

@@ -10,6 +10,8 @@ test.each([
   ["S3Error: status 503 after 1.5 s", "S3Error: status * after * s"],
   ["Error: the mailbox <ada@example.com> is full (msg_0af3)", "Error: the mailbox <*> is full (*)"],
   ["Error: connect ECONNREFUSED 10.0.0.7:5432", "Error: connect ECONNREFUSED *"],
+  ["OAuth2TokenExpired: getaddrinfo ENOTFOUND hooks.shop.example.com", "OAuth2TokenExpired: getaddrinfo ENOTFOUND *"],
+  ["TypeError: this.cart.total is not a function", "TypeError: this.cart.total is not a function"],
   ["Error: no route to fe80::beef:cafe", "Error: no route to *"],
   ["Error: GET https://example.com/users/ada?a=b failed", "Error: GET * failed"],
   ["Error: 550e8400-e29b-41d4-a716-446655440000 expired at 2027-01-01T10:00:00.000Z", "Error: * expired at *"],

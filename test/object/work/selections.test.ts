@@ -54,7 +54,7 @@ test("waiting timers are retrying or scheduled, and a count names their errors a
   expect(await app.cancelTimers({ state: "scheduled", method: "bill" })).toBe(2);
 });
 
-test("a timer that has failed again is among those that were counted, and the next occurrence is not", async () => {
+test("a timer that has failed again is among those that were counted, and only a retry leaves out the next occurrence", async () => {
   await using app = await start();
   await app.Member.get("a").join(true, 1);
   await app.Member.get("b").join(false, HOUR_MS);
@@ -62,8 +62,13 @@ test("a timer that has failed again is among those that were counted, and the ne
   const { details } = await app.countTimers({}, { details: true });
   await app.clock.advance(2 * HOUR_MS);
   const counted = await all(app.listTimers({ method: "bill", asOf: details?.asOf }));
-  expect(counted).toMatchObject([{ id: "a" }]);
+  expect(counted).toMatchObject([{ id: "a" }, { id: "b" }]);
   expect(counted[0]?.failures).toBeGreaterThan(1);
+  const filter = { method: "bill", asOf: details?.asOf as number };
+  expect(await app.retryTimers(filter)).toBe(1);
+  await app.clock.advance(1_000);
+  expect(await app.Member.fields("b")).toMatchObject({ bills: 1 });
+  expect(await app.cancelTimers(filter)).toBe(2);
 });
 
 test.each([
