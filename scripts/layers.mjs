@@ -21,7 +21,7 @@ const BELOW_OBJECT = [...RUNTIME, ACTORS, "hosts"];
 /** The layers of `object`, lowest first. Each may import those before it. */
 const OBJECT_LAYERS = [
   ...["common", "values", "schedules", "state", "classes", "store", "methods", "runner", "executor"],
-  ...["indexes", "timers", "tasks", "events", "history", "health"],
+  ...["indexes", "timers", "tasks", "events", "history", "activity", "health"],
   ...["format", "data", "legacy", "serving", "api"],
 ].map((folder) => `object/${folder}`);
 

@@ -64,6 +64,7 @@ export type { HistogramValue, Metric, MetricLabels, MetricValue } from "./monito
 export { toPrometheus } from "./monitoring/prometheus.ts";
 export type { ScrubFinding, ScrubReport } from "./monitoring/scrub-report.ts";
 export type { AppliedEntry, TracedMessage, TracedOutcome, TraceStep } from "./monitoring/trace.ts";
+export type { ActivityOptions, ActivityRow } from "./object/activity/rows.ts";
 export type { ObjectHandle } from "./object/api/base-handle.ts";
 export type { BulkOptions } from "./object/api/bulk-actions.ts";
 export type { ClassObjects, IdPage, ListOptions } from "./object/api/class-namespace.ts";
@@ -121,6 +122,7 @@ export { type ReplicateOnHostsOptions, type ReplicateOptions, replicate } from "
 export type { Rate } from "./object/schedules/rate.ts";
 export { PermanentError, RetryLater, type RetryPolicy } from "./object/schedules/retry.ts";
 export type { PurgeScope } from "./object/serving/purge-scope.ts";
+export type { ActivityKind } from "./object/store/activity/format.ts";
 export type { TaskError } from "./object/store/protocol.ts";
 export type {
   ScheduledWork,

@@ -63,11 +63,13 @@ export async function open<Classes extends ClassesByName & Openable<Classes>>(
   checkHome();
   if (typeof all !== "object" || all === null) throw invalidOption("", "an object", all);
   OPEN.check(all, warningsTo(parseOptions({ logger: all.logger }).logger));
-  const { idempotencyMs, eventRetentionMs, runTimers, readOnly, objectCacheBytes, cacheBytes, ...options } = all;
+  const { idempotencyMs, eventRetentionMs, runTimers, activity, readOnly, objectCacheBytes, cacheBytes, ...options } =
+    all;
   const settings = parseObjectOptions({
     idempotencyMs,
     eventRetentionMs,
     runTimers,
+    activity,
     readOnly,
     objectCacheBytes,
     cacheBytes,

@@ -19,6 +19,7 @@ const REPLICATE = strictOptions<ReplicateOptions & ReplicateOnHostsOptions>(
     idempotencyMs: true,
     eventRetentionMs: true,
     runTimers: true,
+    activity: true,
     readOnly: true,
     argument: true,
     upgrade: true,
@@ -82,7 +83,16 @@ export async function replicate<Class extends Replicable & WithReads<Class>>(
   checkHome();
   if (typeof all !== "object" || all === null) throw invalidOption("", "an object", all);
   REPLICATE.check(all, warningsTo(parseOptions({ logger: all.logger }).logger));
-  const { argument, upgrade: upgradeOptions, idempotencyMs, eventRetentionMs, runTimers, readOnly, ...options } = all;
+  const {
+    argument,
+    upgrade: upgradeOptions,
+    idempotencyMs,
+    eventRetentionMs,
+    runTimers,
+    activity,
+    readOnly,
+    ...options
+  } = all;
   const classSource = parseSource(source, argument);
   const upgrade = parseUpgrade(upgradeOptions, classSource);
   const code = { ...classSource, isMany: false };
@@ -90,6 +100,7 @@ export async function replicate<Class extends Replicable & WithReads<Class>>(
     idempotencyMs,
     eventRetentionMs,
     runTimers,
+    activity,
     readOnly,
     cacheBytes: Number.POSITIVE_INFINITY,
   });

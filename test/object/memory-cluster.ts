@@ -107,6 +107,7 @@ export class MemoryCluster {
       logger,
       cacheBytes,
       runTimers: runTimers && !readOnly,
+      activity: true,
       readOnly,
       eventRetentionMs,
       archive,

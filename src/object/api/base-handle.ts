@@ -8,6 +8,7 @@ import type { PurgeOptions, PurgeResult } from "../../client/purge.ts";
 import { type Logger, logText } from "../../monitoring/logger.ts";
 import type { Metric } from "../../monitoring/metrics.ts";
 import { MAX_TIMER_MS } from "../../timers.ts";
+import { type ActivityOptions, type ActivityRow, readRows } from "../activity/rows.ts";
 import { checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES } from "../common/limits.ts";
 import { nameOf, SINGLETON } from "../common/object-names.ts";
 import { checkWritable } from "../common/read-only.ts";
@@ -28,7 +29,14 @@ import { checkQueue, noTasks, planTask, TASK_NAMES, type TaskOptions } from "../
 import type { InputOf, QueueName, ResultOf } from "../methods/queue-types.ts";
 import type { HandleTarget } from "../serving/forwarder.ts";
 import type { PurgeScope } from "../serving/purge-scope.ts";
-import { archivedIn, clusterMetricsOf, type HandlerKey, type Handlers, stopServing } from "../serving/serve.ts";
+import {
+  archivedIn,
+  clusterMetricsOf,
+  type HandlerKey,
+  type Handlers,
+  type Served,
+  stopServing,
+} from "../serving/serve.ts";
 import { numberOf } from "../store/positions.ts";
 import { type Consumer, type EventPage, HEAD, type Head, TASK_FORMAT } from "../store/protocol.ts";
 import type { WorkCount } from "../store/work-protocol.ts";
@@ -370,6 +378,19 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
    */
   health(options: HealthOptions = {}): Promise<Health> {
     return this.#health.run(options);
+  }
+
+  /**
+   * How many calls and attempts all processes have made, how many have failed and how long they took, by step, kind and name, in that
+   * order. Steps without activity have no row. The figures of other processes arrive within about a minute.
+   * @throws RaftError `ERR_INVALID_OPTION`, also with the option `activity: false`; as `Session.query` does.
+   */
+  async activity(options: ActivityOptions = {}): Promise<ActivityRow[]> {
+    const read = ({ activity, backend }: Served) =>
+      activity === undefined
+        ? Promise.reject(invalidOption("activity", "true for this app to have figures", false))
+        : readRows(activity, options, backend.clock.wall());
+    return this.#served.forwarder?.repeatable(options, read) ?? read(this.#served);
   }
 
   /**

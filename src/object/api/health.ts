@@ -12,17 +12,33 @@ import { ask, fetchBacklog } from "../executor/store-reads.ts";
 import { callBuiltin } from "../executor/stubs.ts";
 import { clusterProblems } from "../health/cluster-problems.ts";
 import { ConsumerWatch } from "../health/consumer-watch.ts";
+import { findOutages, type Outage, RECENT_MS } from "../health/outages.ts";
 import { type Health, type HealthOptions, type HealthProblem, warning } from "../health/report.ts";
-import { workProblems } from "../health/work-problems.ts";
+import { type ExplainedOutage, workProblems } from "../health/work-problems.ts";
 import type { HandleTarget } from "../serving/forwarder.ts";
 import type { Served } from "../serving/serve.ts";
+import { MINUTE_MS } from "../store/activity/format.ts";
 import { HEAD } from "../store/protocol.ts";
+import { frequentError } from "./frequent-error.ts";
 import { Migration } from "./migration.ts";
 
 const HEALTH = strictOptions<HealthOptions>("health: ", { overdueMs: true, timeoutMs: true });
 const OVERDUE_MS = 600_000;
 /** A request that times out names its cause. This is how long its rejection may take. */
 const GRACE_MS = 250;
+/** A call that waits this long behind others is a warning. An orchestrator may wait for only a second. */
+const BUSY_MS = 750;
+const BUSY: Findings = {
+  problems: [
+    warning(
+      "busy",
+      "The app is busy, and calls wait behind others",
+      "It makes progress, so do not restart it. If this lasts, make fewer calls at once, or look for a slow method in the activity.",
+    ),
+  ],
+};
+/** For how many outages the most frequent error is looked up. */
+const MAX_EXPLAINED = 10;
 
 interface Limits {
   readonly overdueMs: number;
@@ -97,14 +113,35 @@ function parseLimits(options: HealthOptions): Limits {
 /** Uses all that a call needs: the executor, a majority of the peers and, with `wait: "all"`, the archive. */
 async function checkCalls(served: Served, { timeoutMs }: Limits): Promise<Findings> {
   const { session, backend } = served;
-  await Promise.all([
-    callBuiltin(served, "position", SINGLETON, { timeoutMs }),
+  const [findings] = await Promise.all([
+    checkExecutor(served, timeoutMs),
     gated(session, { timeoutMs }, () => ask(session, HEAD, { timeoutMs })),
   ]);
   // An etcd that has exceeded its quota still answers reads.
   const { stallCause } = backend.session;
   if (stallCause?.code === "ERR_STORAGE_FULL") throw stallCause;
-  return {};
+  return findings;
+}
+
+/** Makes a call. If that waits behind others which complete, the app is only busy, and the check ends early. */
+async function checkExecutor(served: Served, timeoutMs: number): Promise<Findings> {
+  const [before, over] = [served.tally().served, new AbortController()];
+  const call = callBuiltin(served, "position", SINGLETON, { timeoutMs, signal: over.signal }).then(
+    (): Findings => ({}),
+  );
+  const isBusy = () => served.tally().served > before;
+  try {
+    for (;;) {
+      const findings = await withTimeout(call, BUSY_MS);
+      if (findings !== undefined) return findings;
+      if (isBusy()) return BUSY;
+    }
+  } catch (error) {
+    if ((error as RaftError).code === "ERR_TIMEOUT" && isBusy()) return BUSY;
+    throw error;
+  } finally {
+    over.abort();
+  }
 }
 
 function failureOf({ code, message }: RaftError): HealthProblem {
@@ -130,16 +167,31 @@ async function checkCluster({ backend }: Served, { overdueMs, timeoutMs }: Limit
   };
 }
 
-async function checkWork({ session, backend }: Served, { overdueMs, timeoutMs }: Limits): Promise<Findings> {
+async function checkWork(served: Served, { overdueMs, timeoutMs }: Limits): Promise<Findings> {
+  const { session, backend, activity } = served;
+  const [backlog, outages] = await Promise.all([
+    fetchBacklog(session, { timeoutMs, consistency: "linearizable" }),
+    readOutages(served, timeoutMs),
+  ]);
   return {
-    problems: [
-      ...workProblems(
-        await fetchBacklog(session, { timeoutMs, consistency: "linearizable" }),
-        backend.clock.wall(),
-        overdueMs,
-      ),
-    ],
+    problems: [...workProblems(backlog, outages, backend.clock.wall(), overdueMs)],
+    unseen:
+      activity === undefined
+        ? ["The recent attempts of tasks and timers are not checked, since `activity` is off."]
+        : [],
   };
+}
+
+async function readOutages(served: Served, timeoutMs: number): Promise<Map<string, ExplainedOutage>> {
+  const now = served.backend.clock.wall();
+  // The clocks of other processes may be a little ahead.
+  const recent = { resolution: MINUTE_MS, from: now - RECENT_MS, to: now + MINUTE_MS } as const;
+  const steps = (await served.activity?.read(recent, { timeoutMs })) ?? [];
+  const outages = new Map<string, ExplainedOutage>(findOutages(steps, !served.descriptions.has(SINGLETON)));
+  const explain = async ([source, outage]: [string, Outage]) =>
+    outages.set(source, { ...outage, error: await frequentError(served, source, { timeoutMs }) });
+  await Promise.all([...outages].slice(0, MAX_EXPLAINED).map(explain));
+  return outages;
 }
 
 async function checkMigrations(served: Served, { timeoutMs }: Limits): Promise<Findings> {

@@ -1,4 +1,5 @@
 import type { Metric } from "../../monitoring/metrics.ts";
+import { activityMetrics } from "../activity/metrics.ts";
 import { queueIn, SINGLETON } from "../common/object-names.ts";
 import { fetchBacklog } from "../executor/store-reads.ts";
 import type { Served } from "../serving/serve.ts";
@@ -20,6 +21,7 @@ export async function objectMetrics(served: Served): Promise<Metric[]> {
     ),
     metric("flotilla_object_loads_total", "The objects that were read into the cache.", tally.loads),
     metric("flotilla_object_evictions_total", "The objects that were evicted from the cache.", tally.evictions),
+    ...(served.activity === undefined ? [] : activityMetrics(served.activity.meter)),
   ];
   const backlog = await fetchBacklog(session).catch(() => undefined);
   if (backlog === undefined) return counted;

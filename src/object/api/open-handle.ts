@@ -74,6 +74,7 @@ const YIELDING: readonly string[] = [
   "resumeQueue",
   "skipEvent",
   "health",
+  "activity",
   "consumers",
   "classes",
   "log",

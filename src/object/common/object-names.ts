@@ -24,3 +24,8 @@ export function queueObject(queue: string): string {
 export function queueIn(object: string): string {
   return object.slice(QUEUE_MARK.length, -1);
 }
+
+/** Such as "Invoice.collect", or the method alone for the object of `replicate`. */
+export function methodName(object: string, method: string): string {
+  return object === SINGLETON ? method : `${classIn(object)}.${method}`;
+}

@@ -7,7 +7,7 @@ import type { Session } from "../../client/session.ts";
 import { clearInterval, clearTimeout, delay, performance, setInterval, setTimeout } from "../../timers.ts";
 import { randomId } from "../common/ids.ts";
 import { NEW_EVENTS } from "../executor/commit-feed.ts";
-import type { FeatureHost } from "../executor/feature-host.ts";
+import { FAILURE, type Failure, type FeatureHost } from "../executor/feature-host.ts";
 import { ask } from "../executor/store-reads.ts";
 import { CHECK_OPTIONS, watchOf } from "../executor/store-watch.ts";
 import { CONSUME, type Consume, type Consumer, type EventPage } from "../store/protocol.ts";
@@ -49,7 +49,7 @@ export interface EventConsumer extends AsyncDisposable {
 }
 
 /** What a consumer needs of its objects. */
-type ConsumerHost = Pick<FeatureHost, "session" | "descriptions" | "isAlone" | "warn">;
+type ConsumerHost = Pick<FeatureHost, "session" | "descriptions" | "isAlone" | "warn" | "observe">;
 
 /** A call of the handler. */
 interface Attempt {
@@ -204,17 +204,22 @@ export class RunningConsumer<Event> implements EventConsumer {
 
   /** Calls the handler until it succeeds, or the event is erased. @returns false if the delivery has ended first. */
   async #handle(page: EventPage, at: number, signal: AbortSignal): Promise<boolean> {
-    const { session, descriptions } = this.#host;
+    const { session, descriptions, observe } = this.#host;
     for (this.failures = 0; ; ) {
       const isSkipped = await isErased(session, page, at, signal);
       if (performance.now() > this.#leasedUntil) await this.#renew();
       if (signal.aborted || this.#stopping.signal.aborted || this.#seen === null) return false;
       const { beat } = this.#seen;
       const attempt = { page, at, beat, began: performance.now(), reportMs: HANG_LEASES * this.#leaseMs };
+      const { name } = this.#seen;
+      const count = (failure?: Failure) => observe?.("consumer", name, performance.now() - attempt.began, failure);
       try {
         const handled = isSkipped ? undefined : this.#handler(eventAt(page, at, descriptions), { signal });
-        return await this.#await(attempt, handled, signal);
+        const isHandled = await this.#await(attempt, handled, signal);
+        if (!isSkipped) count();
+        return isHandled;
       } catch (cause) {
+        count(signal.aborted ? undefined : FAILURE);
         if (signal.aborted) return false;
         const waitMs = backoff(RETRY_MS, this.failures++);
         const message = this.#describe("failed on", attempt, `, and retries in ${waitMs} ms: ${messageOf(cause)}`);

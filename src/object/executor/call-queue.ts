@@ -7,10 +7,12 @@ import { aborted, callError, late, restated, verdict } from "../../client/call-e
 import type { QueryOptions, WaitOptions } from "../../client/call-options.ts";
 import type { StallCause } from "../../client/stall-cause.ts";
 import { currentContext } from "../common/async-context.ts";
+import { methodName } from "../common/object-names.ts";
 import { hasThrown, resultOf } from "../runner/invoke.ts";
 import type { Invocation, Outcome, Peeked } from "../runner/runner.ts";
 import type { Classes } from "../values/classes.ts";
 import type { ArchiveGate } from "./archive-gate.ts";
+import { FAILURE, type Failure, type Observe } from "./feature-host.ts";
 import type { Timeouts } from "./store-client.ts";
 
 /**
@@ -108,6 +110,7 @@ export class CallQueue {
   readonly #stallCause: () => StallCause;
   /** Undefined unless outcomes wait for the archive. */
   readonly #gate: ArchiveGate | undefined;
+  readonly #observe: Observe | undefined;
   #waiting: QueuedCall[] = [];
   /** The calls that were taken from the queue. Their changes may have been committed. */
   #taken: readonly QueuedCall[] = [];
@@ -124,7 +127,14 @@ export class CallQueue {
   /** How many calls have resolved, and how many have rejected. */
   readonly settled = { ok: 0, failed: 0 };
 
-  constructor(clock: Clock, maxBytes: number, stallCause: () => StallCause = () => undefined, gate?: ArchiveGate) {
+  constructor(
+    clock: Clock,
+    maxBytes: number,
+    stallCause: () => StallCause = () => undefined,
+    gate?: ArchiveGate,
+    observe?: Observe,
+  ) {
+    this.#observe = observe;
     this.#gate = gate?.holdsOutput ? gate : undefined;
     this.#stallCause = stallCause;
     this.#clock = clock;
@@ -162,7 +172,9 @@ export class CallQueue {
   add(call: QueuedCall): void {
     const { signal } = call.options;
     if (signal?.aborted) throw aborted(signal);
+    call.submittedAt = this.#clock.now();
     if (this.#bytes + call.bytes > this.#maxBytes) {
+      this.#count(call, FAILURE);
       const message = `${this.#bytes} bytes of calls are waiting already, of ${this.#maxBytes} allowed`;
       throw callError("ERR_OVERLOADED", message);
     }
@@ -172,7 +184,6 @@ export class CallQueue {
     }
     call.context = currentContext();
     call.number = ++this.last;
-    call.submittedAt = this.#clock.now();
     this.#unsettled++;
     this.#bytes += call.bytes + CALL_BYTES;
     this.#waiting.push(call);
@@ -305,6 +316,7 @@ export class CallQueue {
     try {
       const result = resultOf(outcome, call.classes);
       this.settled.ok++;
+      this.#count(call);
       call.resolve(result);
     } catch (cause) {
       const message = `${call.method}() has succeeded, but its result cannot be decoded: ${messageOf(cause)}`;
@@ -314,7 +326,13 @@ export class CallQueue {
 
   #deliverError(call: QueuedCall, error: unknown): void {
     this.settled.failed++;
+    this.#count(call, FAILURE);
     call.reject(error);
+  }
+
+  /** Only the calls of methods are activity, so that looking at an app is none. */
+  #count({ isBuiltin, object, method, submittedAt }: QueuedCall, failure?: Failure): void {
+    if (!isBuiltin) this.#observe?.("call", methodName(object, method), this.#clock.now() - submittedAt, failure);
   }
 
   /** @returns false if the call was settled before. */

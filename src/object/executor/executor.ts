@@ -4,8 +4,18 @@ import { DEFAULT_OPTIONS } from "../../client/call.ts";
 import { isTransient } from "../../client/call-errors.ts";
 import type { StallCause } from "../../client/stall-cause.ts";
 import { emptyContext } from "../common/async-context.ts";
+import { classIn, methodName } from "../common/object-names.ts";
 import { outcomeOf } from "../runner/invoke.ts";
-import { type Batch, hasOneItem, type Outcome, type Runner, RunnerLost, type Work } from "../runner/runner.ts";
+import {
+  type Batch,
+  hasOneItem,
+  type Outcome,
+  type Runner,
+  RunnerLost,
+  type TimerAttempt,
+  timerName,
+  type Work,
+} from "../runner/runner.ts";
 import {
   type Answer,
   type Cursor,
@@ -22,6 +32,7 @@ import { CommitFeed } from "./commit-feed.ts";
 import { Committer } from "./committer.ts";
 import { Culprits, type Items } from "./culprits.ts";
 import { DirectLeases } from "./direct-leases.ts";
+import type { Observe } from "./feature-host.ts";
 import { LocalReads } from "./local-reads.ts";
 import { isRefusal, notApplied, type StoreClient, type Timeouts, type Writes } from "./store-client.ts";
 import type { WatchedSession } from "./store-watch.ts";
@@ -61,8 +72,8 @@ const SUCCESSORS: Readonly<Record<Phase, readonly Phase[]>> = {
   releasing: ["committing"],
 };
 
-/** An executor's counters: calls by their outcome, conflicts, and objects that were loaded and evicted. */
-export type Tally = Readonly<Record<"ok" | "failed" | "conflicts" | "loads" | "evictions", number>>;
+/** An executor's counters: calls by their outcome, those that batches have served, conflicts, and objects that were loaded and evicted. */
+export type Tally = Readonly<Record<"ok" | "failed" | "served" | "conflicts" | "loads" | "evictions", number>>;
 
 export interface ExecutorOptions {
   readonly runner: Runner;
@@ -74,6 +85,8 @@ export interface ExecutorOptions {
   readonly timerClasses: readonly string[];
   /** Called with each timer that has thrown, once its failure is committed. */
   readonly onTimerFailure?: (timer: KeyedTimer) => void;
+  /** Counts each call, and each attempt of a timer that this executor has committed. */
+  readonly observe?: Observe | undefined;
   /** Called with the runner's warnings for the logger. */
   readonly onWarning?: (warning: RaftError, subject: string) => void;
   readonly maxPendingBytes: number;
@@ -114,7 +127,7 @@ export class Executor {
   readonly #localReads: LocalReads;
   readonly #suspects = new Suspects();
   readonly #culprits: Culprits;
-  readonly #counts = { conflicts: 0, loads: 0, evictions: 0 };
+  readonly #counts = { served: 0, conflicts: 0, loads: 0, evictions: 0 };
   #phase: Phase = "idle";
   /** Defined once calls are no longer accepted. */
   #stop: { readonly reason: RaftError; finished?: Promise<void> } | undefined;
@@ -125,7 +138,13 @@ export class Executor {
 
   constructor(options: ExecutorOptions) {
     const { runner, store, clock, isAlone, isReadOnly = false, timerClasses, onTimerFailure = () => {} } = options;
-    const queue = new CallQueue(clock, options.maxPendingBytes, options.stallCause, options.session.gate);
+    const queue = new CallQueue(
+      clock,
+      options.maxPendingBytes,
+      options.stallCause,
+      options.session.gate,
+      options.observe,
+    );
     const timers = new TimerWatch(timerClasses, clock, onTimerFailure);
     const commitFeed = new CommitFeed(isAlone !== undefined, clock);
     this.directLeases = isReadOnly ? undefined : isAlone && new DirectLeases();
@@ -273,9 +292,13 @@ export class Executor {
     if (effects.length === 0) await this.#releaseUnchanged(calls, outcomes);
     else {
       const answers = await this.#commitCalls(batch, { ...work, calls }, began, timeouts);
-      if (answers !== undefined) queue.release(calls, withAnswers(calls, outcomes, answers));
+      if (answers !== undefined) {
+        queue.release(calls, withAnswers(calls, outcomes, answers));
+        for (const attempt of batch.attempts) this.#count(attempt);
+      }
     }
     queue.putBack();
+    if (calls.at(-1)?.isSettled) this.#counts.served += calls.length;
 
     this.#suspects.ran(batch.timers);
     // Timers precede the calls of a batch, so this call needs a batch without any.
@@ -287,6 +310,12 @@ export class Executor {
       unanswered && effects.length === 0 && !(await store.answerAhead(unanswered, timeouts.timeoutMs()));
     if (isOutdated && !work.isReadOnly) await this.#commit({ effects: [], layouts: [] }, began, timeouts);
     return batch;
+  }
+
+  #count([object, key, method, ms, error, isFinal]: TimerAttempt): void {
+    const item = error === undefined || isFinal ? undefined : timerName(object, key);
+    const failure = error === undefined ? undefined : { fault: { source: classIn(object), item, error } };
+    this.#options.observe?.("timer", methodName(object, method), ms, failure);
   }
 
   /** Takes the timers and calls of the next batch. */

@@ -1,6 +1,7 @@
 import type { RaftError } from "../../base/errors.ts";
 import type { Session } from "../../client/session.ts";
 import type { Description } from "../classes/description.ts";
+import type { ActivityKind } from "../store/activity/format.ts";
 import type { Version } from "../store/protocol.ts";
 import type { DirectLeases } from "./direct-leases.ts";
 import type { WatchedSession } from "./store-watch.ts";
@@ -11,6 +12,20 @@ export interface FailureKind {
   readonly source: string;
   readonly text: string;
 }
+
+/** That a call or an attempt has failed. */
+export interface Failure {
+  /**
+   * Present if it may indicate an outage. `source` is the class of a timer or of a queue's pseudo-object. `item` names the work,
+   * unless that is now kept as failed work, which the store reports by itself.
+   */
+  readonly fault?: { readonly source: string; readonly item: string | undefined; readonly error: string };
+}
+
+export const FAILURE: Failure = {};
+
+/** Counts a call or an attempt that has ended after this many milliseconds. */
+export type Observe = (kind: ActivityKind, name: string, ms: number, failure?: Failure) => void;
 
 /** What indexes, timers, tasks and events need of the objects that a process has opened. */
 export interface FeatureHost {
@@ -31,6 +46,8 @@ export interface FeatureHost {
   readonly inform: (message: string) => void;
   /** Logs a warning. With a kind, only the first is logged in full, and its repeats are counted. */
   readonly warn: (error: RaftError, kind?: FailureKind) => void;
+  /** Undefined with `activity: false`. */
+  readonly observe?: Observe | undefined;
   /** See `Executor.refresh`. */
   readonly refresh: () => void;
 }

@@ -5,7 +5,7 @@ import { OBJECT_VERSIONS } from "../../machine/offers.ts";
 import { SESSION_HEADER_BYTES } from "../../machine/sessions.ts";
 import { type Batch, EntryKind, EntryReader } from "../../raft/entry.ts";
 import type { BackupPart, OpenBackup } from "../../storage/backup/read-backup.ts";
-import { SWEEP_HISTORY } from "../store/history/format.ts";
+import { ADD_ACTIVITY } from "../store/activity/format.ts";
 import { BULK_STEP, COMMIT, STORE_FORMAT, UPGRADE_STEP } from "../store/protocol.ts";
 
 /*
@@ -17,7 +17,7 @@ import { BULK_STEP, COMMIT, STORE_FORMAT, UPGRADE_STEP } from "../store/protocol
  */
 
 /** The highest codes of this format. A test compares them with those that the store accepts. */
-export const LAST_COMMAND = SWEEP_HISTORY;
+export const LAST_COMMAND = ADD_ACTIVITY;
 export const LAST_EFFECT = BULK_STEP;
 
 /** Passes on the parts of a backup of objects. @throws RaftError `ERR_MACHINE_MODULE` before a part of a later format. */

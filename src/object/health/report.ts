@@ -2,7 +2,7 @@
 export interface HealthOptions {
   /** After how many milliseconds a due timer, a due task or a consumer's next event is overdue. Default 600,000. */
   readonly overdueMs?: number | undefined;
-  /** The app is failing if it does not answer within this many milliseconds. Default 5,000, as for a call. */
+  /** The app is failing if it completes no call within this many milliseconds. Default 5,000, as for a call. */
   readonly timeoutMs?: number | undefined;
 }
 
@@ -10,6 +10,7 @@ export interface HealthOptions {
 export type ProblemCode =
   | "stopped"
   | "calls-fail"
+  | "busy"
   | "peer-down"
   | "peer-damaged"
   | "repair-failed"
@@ -17,9 +18,11 @@ export type ProblemCode =
   | "disk-low"
   | "archive-lag"
   | "archive-failed"
+  | "tasks-failing"
   | "tasks-failed"
   | "tasks-overdue"
   | "queue-paused"
+  | "timers-failing"
   | "timers-failed"
   | "timers-overdue"
   | "consumer-lag"

@@ -1,32 +1,60 @@
-import { queueIn, SINGLETON } from "../common/object-names.ts";
+import { classIn, QUEUE_MARK, queueIn, SINGLETON } from "../common/object-names.ts";
+import { OTHER_NAME } from "../store/activity/format.ts";
 import type { Backlog } from "../store/protocol.ts";
 import { MAX_COUNTED_TIMERS } from "../store/timers.ts";
+import type { Outage } from "./outages.ts";
 import { counted, durationOf } from "./quantities.ts";
 import { type HealthProblem, warning } from "./report.ts";
 
 const FAILED_ADVICE = "Failed work stays until you act. Look at its error, fix the cause, and then retry or cancel it.";
+const PAUSE_ADVICE = "If a provider is down, pause the queue, so that its tasks keep their attempts.";
+const TIMER_ADVICE = "Timers cannot pause, so fix the cause before they have used up their attempts.";
 
-/** The problems of tasks and timers. @param now milliseconds since 1970. */
-export function* workProblems(backlog: Backlog, now: number, overdueMs: number): Generator<HealthProblem> {
+/** An outage, with its most frequent error if that is known. */
+export type ExplainedOutage = Outage & { readonly error?: string | undefined };
+
+type Queue = Pick<Backlog["queues"][number], "pending" | "failed" | "isPaused" | "nextDue">;
+
+const EMPTY_QUEUE: Queue = { pending: 0, failed: 0, nextDue: null };
+
+/**
+ * The problems of tasks and timers.
+ * @param outages see `findOutages`.
+ * @param now milliseconds since 1970.
+ */
+export function* workProblems(
+  backlog: Backlog,
+  outages: ReadonlyMap<string, ExplainedOutage>,
+  now: number,
+  overdueMs: number,
+): Generator<HealthProblem> {
   const delayOf = (due: number | null) => (due !== null && now - due > overdueMs ? durationOf(now - due) : undefined);
-  for (const stored of backlog.queues) {
-    const queue = queueIn(stored.object);
-    for (const problem of queueProblems(queue, stored, delayOf(stored.nextDue))) yield { ...problem, queue };
+  const queues = new Map<string, Queue>(backlog.queues.map((queue) => [classIn(queue.object), queue]));
+  // A queue whose tasks end with `onFailure` may be empty during an outage.
+  for (const source of outages.keys())
+    if (source.startsWith(QUEUE_MARK) && !queues.has(source)) queues.set(source, EMPTY_QUEUE);
+  for (const [source, stored] of queues) {
+    const queue = queueIn(`${source}/`);
+    for (const problem of queueProblems(queue, stored, outages.get(source), delayOf(stored.nextDue)))
+      yield queue === OTHER_NAME && stored === EMPTY_QUEUE ? problem : { ...problem, queue };
   }
   // An earlier owner reports only the totals of all classes.
   const { timers = [{ class: SINGLETON, failed: backlog.failedTimers, nextDue: backlog.nextDue }] } = backlog;
   for (const { class: name, failed, nextDue } of timers) {
-    for (const problem of timerProblems(name, failed, delayOf(nextDue))) {
+    // A timer that is retrying was first due in the past. Without any, the outage has ended.
+    const outage = outages.get(name);
+    const ongoing = outage && { ...outage, isWidespread: outage.isWidespread && nextDue !== null && nextDue <= now };
+    for (const problem of timerProblems(name, failed, ongoing, delayOf(nextDue))) {
       yield name === SINGLETON ? problem : { ...problem, class: name };
     }
   }
 }
 
 /** @param delay by how much its first task is overdue, if it is. */
-function* queueProblems(name: string, queue: Backlog["queues"][number], delay: string | undefined) {
+function* queueProblems(name: string, queue: Queue, outage: ExplainedOutage | undefined, delay: string | undefined) {
   const { pending, failed, isPaused } = queue;
   const tasks = counted(pending, "pending task");
-  if (failed > 0) yield warning("tasks-failed", haveFailed(failed, "task", ` of the queue ${name}`), FAILED_ADVICE);
+  yield* failureProblems("task", ` of the queue ${name}`, failed, isPaused ? undefined : outage);
   if (isPaused) {
     yield warning(
       "queue-paused",
@@ -41,15 +69,35 @@ function* queueProblems(name: string, queue: Backlog["queues"][number], delay: s
   yield warning("tasks-overdue", `The queue ${name} is overdue by ${delay}, with ${tasks}`, advice);
 }
 
-function* timerProblems(className: string, failed: number, delay: string | undefined) {
+function* timerProblems(
+  className: string,
+  failed: number,
+  outage: ExplainedOutage | undefined,
+  delay: string | undefined,
+) {
   const owner = className === SINGLETON ? "" : ` of the class ${className}`;
-  const bound = failed >= MAX_COUNTED_TIMERS ? "At least " : "";
-  if (failed > 0) yield warning("timers-failed", bound + haveFailed(failed, "timer", owner), FAILED_ADVICE);
+  yield* failureProblems("timer", owner, failed, outage);
   if (delay === undefined) return;
   const advice = "Look at the errors of the waiting timers, and check that a process with their class runs timers.";
   yield warning("timers-overdue", `A timer${owner} is overdue by ${delay}`, advice);
 }
 
-function haveFailed(count: number, noun: string, owner: string): string {
-  return `${counted(count, noun)}${owner} ${count === 1 ? "has" : "have"} failed`;
+/** An outage that has left only failed work is a part of that problem, and so ends when the work is dealt with. */
+function* failureProblems(noun: "task" | "timer", owner: string, failed: number, outage: ExplainedOutage | undefined) {
+  const share = outage && `${outage.faults} of the last ${outage.attempts} attempts`;
+  const cause = outage?.error === undefined ? "" : ` The most frequent error: ${outage.error}`;
+  const advice = (noun === "task" ? PAUSE_ADVICE : TIMER_ADVICE) + cause;
+  if (outage?.isWidespread) {
+    const subject = noun === "task" ? owner : ` of the timers${owner}`;
+    yield warning(`${noun}s-failing`, `${share}${subject} have failed`, advice);
+  }
+  if (failed === 0) return;
+  const bound = noun === "timer" && failed >= MAX_COUNTED_TIMERS ? "At least " : "";
+  const message = `${bound}${counted(failed, noun)}${owner} ${failed === 1 ? "has" : "have"} failed`;
+  const isRecent = outage?.isWidespread === false && failed > 1;
+  yield warning(
+    `${noun}s-failed`,
+    message,
+    isRecent ? `${FAILED_ADVICE} ${share} have failed. ${advice}` : FAILED_ADVICE,
+  );
 }

@@ -101,6 +101,7 @@ export class InstanceRunner implements Runner {
       assumed,
       freeKeys,
       timers: batch.timers,
+      attempts: batch.attempts,
       isDeferred: batch.isDeferred,
       missing: missing.slice(0, MAX_MISSING),
       warnings: this.#warnings.take(),

@@ -36,6 +36,7 @@ import {
 } from "../store/protocol.ts";
 import { redactTask } from "../store/redaction.ts";
 import { PAGE_TIMERS } from "../store/timers.ts";
+import { errorOf } from "../store/work-filter.ts";
 import { NO_CLASSES } from "../values/classes.ts";
 import { serialize } from "../values/copy.ts";
 import { BatchIndexes, type KeySource } from "./batch-indexes.ts";
@@ -46,6 +47,7 @@ import { type Interruptions, type Lane, siteOf } from "./interruptions.ts";
 import { hasThrown } from "./invoke.ts";
 import type { Lookups } from "./lookups.ts";
 import type { ObjectCache } from "./object-cache.ts";
+import type { TimerAttempt } from "./runner.ts";
 import {
   type Builtin,
   type Holders,
@@ -124,6 +126,8 @@ export class OpenBatch implements TransactionHost, KeySource {
   /** See `Batch.timers` and `Batch.isDeferred`. */
   timers = 0;
   isDeferred = false;
+  /** See `Batch.attempts`. */
+  readonly attempts: TimerAttempt[] = [];
   /** See `Batch.independent`. */
   readonly independent: number[] = [];
   /** The running or latest call. */
@@ -387,7 +391,8 @@ export class OpenBatch implements TransactionHost, KeySource {
 
   /** @returns false if it stalls. */
   #runTimer(next: DueTimer, queue: DueTimers): boolean {
-    const [object, key] = next.timer;
+    const [object, key, { method }] = next.timer;
+    const began = this.#environment.now();
     const crash = this.#work.crashed.get(timerName(object, key));
     let outcome: Outcome | typeof STALLED = crash === undefined ? undefined : { thrown: crash };
     // A migration comes first, since it may renew, replace or cancel this timer.
@@ -407,6 +412,10 @@ export class OpenBatch implements TransactionHost, KeySource {
     if (ran !== undefined) {
       const after = hasThrown(outcome) ? afterFailure(ran, outcome.thrown, now) : successorOf(ran[2], now);
       this.addEffects([[TIMER, object, key, after]]);
+      const error = hasFailed && after !== null ? errorOf(object, after) : undefined;
+      // A timer that waits for code which can run it has an error, but no further failure.
+      if (error === undefined || after?.failures !== ran[2].failures)
+        this.attempts.push([object, key, method, this.#environment.now() - began, error, after?.due === null]);
     }
     if (!hasFailed) this.#keepEffects();
     return true;

@@ -136,6 +136,8 @@ export interface Batch {
   readonly outcomes: readonly Outcome[];
   /** How many timers have run. */
   readonly timers: number;
+  /** Those of them that have made an attempt. */
+  readonly attempts: readonly TimerAttempt[];
   /** Whether the call after the outcomes must be the first item of its batch. */
   readonly isDeferred: boolean;
   /** The positions of the outcomes of those reads that have used nothing which the batch had changed. */
@@ -159,6 +161,16 @@ export interface Batch {
   /** Warnings for the logger. */
   readonly warnings: readonly Warning[];
 }
+
+/** A run of a timer, with its duration in milliseconds and, if it has failed, its error and whether that is for good. */
+export type TimerAttempt = readonly [
+  object: string,
+  key: string,
+  method: string,
+  ms: number,
+  error: string | undefined,
+  isFinal: boolean,
+];
 
 /** The result of `Runner.runAside`. */
 export type Aside = Pick<Batch, "outcomes" | "missing" | "unanswered">;

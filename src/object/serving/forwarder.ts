@@ -76,6 +76,10 @@ export class Forwarder {
       refresh: () => group.served?.refresh(),
       // Workers and consumers outlive `own`, which counts no failures once it is replaced.
       warn: (error, kind) => (kind === undefined ? own : (group.served ?? own)).warn(error, kind),
+      observe: (...ended) => (group.served ?? own).observe?.(...ended),
+      get activity() {
+        return (group.served ?? own).activity;
+      },
       handlers: new Map(),
       closed: Promise.race([this.#closed.promise, ended]),
     };

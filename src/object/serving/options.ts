@@ -15,6 +15,8 @@ export interface CommonObjectOptions {
   readonly eventRetentionMs?: number | undefined;
   /** Whether this process runs the timers of its classes. Turn it off in a script beside the app. Default true. */
   readonly runTimers?: boolean | undefined;
+  /** Whether this process counts its calls and attempts, for `activity()`, the metrics and `health()`. Default true. */
+  readonly activity?: boolean | undefined;
   /**
    * Whether this process leaves the stored state as it is, for a script, a canary or a restored copy. It migrates objects
    * only in memory, defines no index, and ignores `runTimers` and `eventRetentionMs`. Whatever would change anything
@@ -40,6 +42,7 @@ export interface ObjectSettings {
   readonly idempotencyMs: number;
   readonly eventRetentionMs?: number | undefined;
   readonly runTimers: boolean;
+  readonly activity: boolean;
   readonly readOnly: boolean;
   /** The budget of the object cache. */
   readonly cacheBytes: number;
@@ -57,6 +60,7 @@ export const objectOptionsSchema = optionsObject("", {
   idempotencyMs: v.optional(duration, DAY_MS),
   eventRetentionMs: v.optional(duration),
   runTimers: v.optional(v.boolean("true or false"), true),
+  activity: v.optional(v.boolean("true or false"), true),
   readOnly: v.optional(v.boolean("true or false"), false),
   objectCacheBytes: bytes,
   cacheBytes: bytes,

@@ -11,6 +11,7 @@ import type { ClusterCondition } from "../../monitoring/cluster-condition.ts";
 import { type Logger, logText, logWarning, warningsTo } from "../../monitoring/logger.ts";
 import type { Metric } from "../../monitoring/metrics.ts";
 import type { ParsedOptions } from "../../options/supervisor-options.ts";
+import { Activity } from "../activity/activity.ts";
 import { emptyContext } from "../common/async-context.ts";
 import { randomId } from "../common/ids.ts";
 import { SINGLETON } from "../common/object-names.ts";
@@ -89,6 +90,8 @@ export interface Served extends Target, FeatureHost {
   readonly retention: Retention | undefined;
   readonly failures: FailureLog;
   readonly tally: () => Tally;
+  /** Undefined with `activity: false`, and in an earlier flotilla that serves after a hot reload. */
+  readonly activity?: Activity | undefined;
   /** Warns of a mistake in the program, unless it has warned of this subject, which by default is the message. */
   readonly warnOnce: (error: RaftError, subject?: string) => void;
   /** That of the store when the executor last read it. */
@@ -165,6 +168,7 @@ export async function serve(
     : undefined;
   const shared = { ...withCommitFeed(session, () => executor.commitFeed), gate };
   const store = new StoreClient(session, randomId(), commandBytes);
+  const activity = settings.activity ? new Activity(session, clock, isReadOnly) : undefined;
   const executor: Executor = new Executor({
     runner,
     session: shared,
@@ -176,6 +180,7 @@ export async function serve(
     timerClasses: runTimers ? [...descriptions.keys()] : [],
     onTimerFailure: (timer) => warn(...timerFailureOf(timer)),
     onWarning: warnOnce,
+    observe: activity?.observe,
     stallCause: () => backend.session.stallCause,
   });
   const stopping = new AbortController();
@@ -187,6 +192,8 @@ export async function serve(
     backend,
     logger,
     failures,
+    activity,
+    observe: activity?.observe,
     warn,
     warnOnce,
     isReadOnly,
@@ -211,6 +218,7 @@ export async function serve(
       const stopReason = failure && backend.session.stopReason;
       if (stopReason !== undefined && logger === undefined) warn(stopReason);
       stopping.abort();
+      activity?.abandon();
       // No outcome can be stored any more, so the executor does not wait for the handlers.
       const reason = stopReason ?? new RaftError("ERR_STOPPED", "the object's cluster has stopped");
       await Promise.allSettled([executor.stop(reason), stopHandlers(served.handlers)]);
@@ -270,13 +278,14 @@ function withCommitFeed(session: Backend["session"], commitFeed: () => Executor[
 
 /** Drains the pending calls, and stops the store. @param reason the message for later calls. */
 export async function stopServing(
-  { executor, handlers, stop, backend, failures }: Served,
+  { executor, handlers, stop, backend, failures, activity }: Served,
   reason: string,
 ): Promise<void> {
   stop();
   // Consumers and workers stop first, since they may make calls.
   if (handlers.size > 0) await stopHandlers(handlers);
   await executor.stop(new RaftError("ERR_STOPPED", reason));
+  await activity?.stop();
   await backend.stop();
   // An earlier flotilla, whose objects a hot reload replaces, has none.
   failures?.stop();

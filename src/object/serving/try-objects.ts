@@ -19,7 +19,14 @@ export async function tryObjects(
   code: Code,
   settings: ParsedOptions & ObjectSettings,
 ): Promise<void> {
-  const trial = { ...settings, logger: SILENT, runTimers: false, eventRetentionMs: undefined, archive: undefined };
+  const trial = {
+    ...settings,
+    logger: SILENT,
+    runTimers: false,
+    activity: false,
+    eventRetentionMs: undefined,
+    archive: undefined,
+  };
   const loaded = await loadClasses(code, settings.cacheBytes, trial);
   const session = new LocalSession(state, NODE_CLOCK.wall);
   const alone = { clock: NODE_CLOCK, isAlone: () => true, isImmediate: true };

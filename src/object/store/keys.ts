@@ -1,5 +1,5 @@
 /*
- * The keys of the object store, format 14. The name of an object contains no NUL.
+ * The keys of the object store, format 15. The name of an object contains no NUL.
  *
  *     format                     1 after a snapshot of that format was imported; 2 from the first command of a later one on
  *     v/                         the version
@@ -44,6 +44,8 @@
  *     b/<object>\0~              the position of the latest of them
  *     u/<object>                 the `Tombstone` of an object whose erasure is pending
  *     z/<number>                 the pending erasures in order: <object>
+ *     n/<resolution>/<start>     the `Figures` of a minute or an hour; see activity/format.ts. Format 14 has none
+ *     writers                    the last command of each process that has added to those
  *     turns                      the queue for the commit lease, if any executor waits
  *     staged                     the commits that are being staged, if any are
  *     s/<commit>/<part>          a part of one
@@ -82,6 +84,7 @@ export const OPENED = "opened";
 export const LEDGER = "ledger";
 export const CLASS_LOG_PREFIX = "j/";
 export const OBJECT_HISTORY_PREFIX = "b/";
+export const ACTIVITY_WRITERS = "writers";
 export const COMMIT_LEASES = "turns";
 export const STAGED = "staged";
 
@@ -118,6 +121,10 @@ export function objectHistoryKey(object: string, position: number): string {
 /** It follows the keys of the object's entries, so that both are mostly written to one page of the store. */
 export function latestEntryKey(object: string): string {
   return `${objectHistoryPrefix(object)}~`;
+}
+
+export function activityPrefix(resolution: number): string {
+  return `n/${resolution}/`;
 }
 
 export function tombstoneKey(object: string): string {

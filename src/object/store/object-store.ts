@@ -8,6 +8,8 @@ import { SET_RESTORE } from "../../machine/restores.ts";
 import type { ApplyContext, DurableStateMachine, StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { nameOf, QUEUE_MARK, queueObject } from "../common/object-names.ts";
 import { WHOLE_KEY } from "../state/lines.ts";
+import { ADD_ACTIVITY } from "./activity/format.ts";
+import { addActivity, readActivity } from "./activity/records.ts";
 import { readBacklog } from "./backlog.ts";
 import { currentCommitLease, leaveQueue, takeCommitLease } from "./commit-leases.ts";
 import { changeConsumer, consumersIn } from "./consumers.ts";
@@ -244,6 +246,9 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
       case SWEEP_HISTORY:
         sweepHistory(state, command[1]);
         return historyStatus(state);
+      case ADD_ACTIVITY:
+        addActivity(state, command);
+        return true;
       case DEFINE_INDEX:
       case DEFINE_VERIFIED_INDEX:
       case DROP_INDEX:
@@ -299,6 +304,8 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
         return readHistoryPage(state, query);
       case "history status":
         return historyStatus(state);
+      case "activity":
+        return readActivity(state, query);
       case "records":
         return readRecords(state, query.prefix, query.from);
       case "consumers":

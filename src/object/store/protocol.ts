@@ -5,6 +5,7 @@ import type { Rate } from "../schedules/rate.ts";
 import type { RetryPolicy } from "../schedules/retry.ts";
 import type { Lines } from "../state/lines.ts";
 import type { Declaration } from "../state/rows.ts";
+import type { ActivityQuery, AddActivity } from "./activity/format.ts";
 import type { ExactSum } from "./exact-sum.ts";
 import type { DropHistory, EntryKind, HistoryQuery, Ledger, SetHistory, SweepHistory } from "./history/format.ts";
 import type { Gap } from "./positions.ts";
@@ -18,9 +19,10 @@ import type { BulkAnswer, BulkStep, WorkScan } from "./work-protocol.ts";
  * timers that keep their next occurrence, and the codes and causes of errors, 9 commits that require free
  * keys, 10 indexes with `each`, rates, and postponed attempts, 11 the verification of indexes, layouts,
  * `compatibleSince`, and the index of held timers, 12 history and erasure, 13 filters of work, bulk actions, pauses,
- * the origins of tasks, and the times and stacks of failures, and 14 the `since` of work, and the filters that select it exactly.
+ * the origins of tasks, and the times and stacks of failures, 14 the `since` of work, and the filters that select it exactly,
+ * and 15 activity, and totals by group.
  */
-export const STORE_FORMAT = 14;
+export const STORE_FORMAT = 15;
 export const SINCE_FORMAT = 14;
 export const WORK_FORMAT = 13;
 export const HISTORY_FORMAT = 12;
@@ -404,6 +406,7 @@ export type HeldStep = readonly [op: 16];
 export type UpgradeStep = readonly [op: 17, format: number];
 
 export type Command =
+  | AddActivity
   | SetHistory
   | DropHistory
   | SweepHistory
@@ -495,6 +498,7 @@ export type Query =
   /** Answered with a `HistoryStatus`. */
   | { readonly ask: "history status" }
   | HistoryQuery
+  | ActivityQuery
   /** Answered with the next keys and values of keys.ts, in order; with none after the last. */
   | { readonly ask: "records"; readonly prefix: string; readonly from: string }
   /** Answered with all {@link Consumer}s. */

@@ -1,11 +1,12 @@
 import type { Clock } from "../../base/clock.ts";
 import { RaftError } from "../../base/errors.ts";
-import { describeThrown, messageOf, storedStack } from "../../base/thrown.ts";
+import { describeThrown, detailsOf, messageOf, storedStack, withDetails } from "../../base/thrown.ts";
 import type { Description } from "../classes/description.ts";
 import { classesOf } from "../classes/description.ts";
-import { classIn } from "../common/object-names.ts";
+import { classIn, queueObject } from "../common/object-names.ts";
 import { tracePromise } from "../common/tracing.ts";
-import { delayOf, isPermanent, PermanentError, postponed } from "../schedules/retry.ts";
+import { FAILURE, type Failure, type Observe } from "../executor/feature-host.ts";
+import { delayOf, failingSince, isPermanent, nextAttempt, PermanentError, postponed } from "../schedules/retry.ts";
 import type { Report, Task } from "../store/protocol.ts";
 import { deserialize, serialize } from "../values/copy.ts";
 
@@ -35,6 +36,7 @@ export interface AttemptHost {
   readonly timeoutMs: number;
   readonly clock: Clock;
   readonly descriptions: ReadonlyMap<string, Description>;
+  readonly observe: Observe;
   /** Called once, unless the attempt was abandoned. */
   readonly onEnd: (attempt: Attempt, report: Report, thrown?: unknown) => void;
   /** Called when the handler has returned or thrown after its attempt had ended. */
@@ -52,6 +54,7 @@ export class Attempt {
   readonly #task: Task;
   readonly #controller = new AbortController();
   readonly #cancelTimeout: () => void;
+  readonly #began: number;
   #isOver = false;
   #isHandling = true;
 
@@ -60,6 +63,7 @@ export class Attempt {
     this.key = key;
     this.lease = lease;
     this.#task = task;
+    this.#began = host.clock.now();
     this.number = (task.failures ?? 0) + 1;
     this.#cancelTimeout = host.clock.after(host.timeoutMs, () => {
       const error = new RaftError("ERR_TIMEOUT", `the attempt has not ended within timeoutMs, ${host.timeoutMs} ms`);
@@ -102,8 +106,7 @@ export class Attempt {
 
   /** Ends it without a report. */
   abandon(reason: RaftError): void {
-    this.#isOver = true;
-    this.#cancelTimeout();
+    this.#close(undefined);
     this.#controller.abort(reason);
   }
 
@@ -115,9 +118,31 @@ export class Attempt {
   }
 
   #end(report: Report, thrown?: unknown): void {
+    this.#close(this.#failureOf(report, thrown));
+    this.#host.onEnd(this, report, thrown);
+  }
+
+  #close(failure: Failure | undefined): void {
+    const { queue, clock, observe } = this.#host;
     this.#isOver = true;
     this.#cancelTimeout();
-    this.#host.onEnd(this, report, thrown);
+    observe("task", queue, clock.now() - this.#began, failure);
+  }
+
+  /** A `PermanentError` that reaches `onFailure` is an outcome that the app expects, such as a declined card. */
+  #failureOf(report: Report, thrown: unknown): Failure | undefined {
+    if (report[2] !== "failed" && report[2] !== "failed for good") return undefined;
+    if (isPermanent(thrown) && this.#task.onFailure !== undefined) return FAILURE;
+    const error = withDetails(`${report[3].name}: ${report[3].message}`, detailsOf(report[3]));
+    const isKept = this.#task.onFailure === undefined && (report[2] === "failed for good" || this.#isLast);
+    return { fault: { source: classIn(queueObject(this.#host.queue)), item: isKept ? undefined : this.key, error } };
+  }
+
+  /** Whether the retry policy allows no attempt after this one. */
+  get #isLast(): boolean {
+    const now = this.#host.clock.wall();
+    const failures = { count: this.number, since: failingSince(this.#task, now), subject: this.key };
+    return nextAttempt(this.#task.retry ?? {}, failures, now) === null;
   }
 
   /** @throws PermanentError, since repeating the work would not help. */

@@ -70,7 +70,10 @@ export async function declareRate(
 }
 
 /** What a worker needs of its objects. */
-export type WorkerHost = Pick<FeatureHost, "session" | "descriptions" | "warn" | "refresh" | "directLeases">;
+export type WorkerHost = Pick<
+  FeatureHost,
+  "session" | "descriptions" | "warn" | "refresh" | "directLeases" | "observe"
+>;
 
 /** Tasks that a commit of this process leases to the worker; see `DirectLeases`. */
 interface Handover {
@@ -140,13 +143,22 @@ export class RunningWorker implements TaskWorker {
     this.#host = host;
     this.#clock = clock;
     this.#settings = settings;
-    const { descriptions } = host;
+    const { descriptions, observe = () => {} } = host;
     const onEnd: AttemptHost["onEnd"] = (...ended) => this.#onEnd(...ended);
     const onLateEnd = (attempt: Attempt) => {
       this.#held.free(attempt);
       this.#wake();
     };
-    this.#attemptHost = { queue, handler, clock, descriptions, onEnd, onLateEnd, timeoutMs: settings.timeoutMs };
+    this.#attemptHost = {
+      queue,
+      handler,
+      clock,
+      descriptions,
+      observe,
+      onEnd,
+      onLateEnd,
+      timeoutMs: settings.timeoutMs,
+    };
     this.#held = new HeldSlots(clock, settings.timeoutMs, (attempt) => this.#onHoldExpiry(attempt));
     this.ended = emptyContext().runInAsyncScope(() => this.#run());
   }
