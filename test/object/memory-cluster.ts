@@ -31,6 +31,8 @@ export class MemoryCluster {
   beforeAnswer: (() => Promise<void>) | undefined;
   /** Stands in for the archiver, for executors with the option `archive`. */
   archived: (request: ArchiveRequest) => Promise<void> = async () => {};
+  /** Sets the timers of all executors. */
+  after = NODE_CLOCK.after;
   /** What the executors have warned of. */
   readonly warnings: string[] = [];
   /** The runners of the executors that run their methods in this thread. */
@@ -89,7 +91,7 @@ export class MemoryCluster {
     const backend: Backend = {
       session: { ...this.#session, ...(answersAtOnce && { readNow }) } as Backend["session"],
       // While it holds its timers, an executor finds none of them due. Its methods still see the right time.
-      clock: { ...NODE_CLOCK, wall: () => (holdsTimers() ? 0 : this.time) },
+      clock: { ...NODE_CLOCK, after: this.after, wall: () => (holdsTimers() ? 0 : this.time) },
       isAlone: isAlone === true ? () => true : isAlone || undefined,
       ended: this.store.ended,
       archived: (request) => this.archived(request),

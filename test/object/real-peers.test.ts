@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { enqueue, type Objects, open } from "../../src/index.ts";
+import { temporaryFolder } from "../actors/fixtures/cluster.ts";
 import { Account, Alarm, all } from "./fixtures/classes.ts";
 
 // One quick case of each feature, on one cluster of real peers. The slow files beside this one have the details.
@@ -99,4 +100,16 @@ test("the failed tasks of a queue are retried together", async () => {
   await expect.poll(async () => (retried += await app.retryTasks({ queue: "mail" }))).toBe(2);
   await expect.poll(() => sent).toEqual(new Set(["a", "b"]));
   await worker.stop();
+});
+
+test("the activity has the calls of an app that was stopped", async () => {
+  const options = { directory: temporaryFolder(), peers: 1 };
+  const deploy = async () => {
+    await using next = await open({ Account }, options);
+    const earlier = await next.activity();
+    await next.Account.get("a").add(1);
+    return earlier;
+  };
+  // A stop gives up after a second, which a busy machine may need.
+  await expect.poll(deploy).toMatchObject([{ kind: "call", name: "Account.add", failed: 0 }]);
 });

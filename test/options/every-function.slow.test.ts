@@ -128,6 +128,7 @@ beforeAll(async () => {
       "ClassObjects.changes(options)": (options) => app.Account.changes(options),
       "ClassObjects.dropHistory(options)": (options) => app.Account.dropHistory(options),
       "ClassObjects.lastPosition(options)": (options) => app.Account.lastPosition(options),
+      "ObjectHandle.activity(options)": (options) => app.activity(options),
       "ObjectHandle.enqueue(options)": (options) => app.enqueue("mail", 1, options),
       "ObjectHandle.work(options)": (options) => app.work("mail", () => {}, options),
       "ObjectHandle.listTasks(filter)": (options) => app.listTasks(options).next(),
