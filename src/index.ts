@@ -84,6 +84,7 @@ export type { ClassInfo, IndexInfo } from "./object/classes/class-info.ts";
 export type {
   FilterOf,
   Found,
+  Group,
   IndexPage,
   IndexValue,
   PageOptions,
@@ -98,7 +99,7 @@ export type { UpgradeOptions } from "./object/format/upgrade-options.ts";
 export type { Health, HealthOptions, HealthProblem, ProblemCode } from "./object/health/report.ts";
 export type { FieldChange, HistoryEntry } from "./object/history/entry.ts";
 export type { ChangesOptions, HistoryOptions } from "./object/history/read-history.ts";
-export type { CountOptions, FindOptions } from "./object/indexes/types.ts";
+export type { CountOptions, FindOptions, GroupOptions } from "./object/indexes/types.ts";
 export {
   cancelTask,
   deleteObject,

@@ -51,6 +51,7 @@ test("an index finds objects, and a unique one refuses a duplicate", async () =>
   await expect(app.Order.get("b").register("a@")).rejects.toMatchObject({ code: "ERR_DUPLICATE_KEY" });
   expect((await app.Order.find("byEmail", { where: ["b@"] })).items).toMatchObject([{ id: "b" }]);
   expect(await app.Order.count("byStatus", { where: ["new"] })).toBe(2);
+  expect(await app.Order.groups("byEmail", { by: ["status"] })).toEqual([{ key: ["new"], count: 2 }]);
 });
 
 test("a timer runs once, and is then removed", async () => {

@@ -120,6 +120,7 @@ beforeAll(async () => {
       "ClassObjects.findAll(options)": (options) => app.Account.findAll("byName", options).next(),
       "ClassObjects.count(options)": (options) => app.Account.count("byName", options),
       "ClassObjects.sum(options)": (options) => app.Account.sum("byName", "balance", options),
+      "ClassObjects.groups(options)": (options) => app.Account.groups("byName", options),
       "find(options)": (options) => app.Account.get("a").find(options),
       "ClassObjects.waitForIndex(options)": (options) => app.Account.waitForIndex("byName", options),
       "ClassObjects.migrateAll(options)": (options) => app.Account.migrateAll(options),

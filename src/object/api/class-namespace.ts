@@ -6,6 +6,9 @@ import type {
   FieldsOf,
   FilterOf,
   Found,
+  Group,
+  GroupKey,
+  GroupPath,
   IndexName,
   IndexPage,
   KeyOf,
@@ -31,8 +34,9 @@ import { CHANGES, type ChangesOptions, HISTORY, type HistoryOptions, readHistory
 import { requireHistory } from "../history/settings.ts";
 import { removeHidden } from "../history/sweeper.ts";
 import { CachedPages } from "../indexes/cached-pages.ts";
+import { groupAll, planGroups } from "../indexes/groups.ts";
 import { type AskIndex, countAll, findPage, sumAll } from "../indexes/queries.ts";
-import type { CountOptions, FindOptions } from "../indexes/types.ts";
+import type { CountOptions, FindOptions, GroupOptions } from "../indexes/types.ts";
 import { askIndex, removeIndex, waitForIndex } from "../indexes/upkeep.ts";
 import { editsOf, type PatchChange } from "../methods/patch/changes.ts";
 import { fieldsOf, PAGE_NAMES, RANGE_NAMES } from "../methods/plan-query.ts";
@@ -55,6 +59,7 @@ const DROP = strictOptions("dropHistory: ", WAIT_NAMES);
 const LIST = strictOptions<ListOptions>("list: ", { ...READ_NAMES, prefix: true, after: true, limit: true });
 const COUNT = strictOptions<CountOptions>("count: ", { ...READ_NAMES, ...RANGE_NAMES });
 const SUM = strictOptions<CountOptions>("sum: ", { ...READ_NAMES, ...RANGE_NAMES });
+const GROUPS = strictOptions<GroupOptions>("groups: ", { ...READ_NAMES, ...RANGE_NAMES, by: true, sum: true });
 const FIND = strictOptions<FindOptions>("find: ", { ...READ_NAMES, ...PAGE_NAMES });
 const WAIT_FOR_INDEX = strictOptions("waitForIndex: ", WAIT_NAMES);
 const MIGRATE_ALL = strictOptions("migrateAll: ", { signal: true });
@@ -324,6 +329,33 @@ export class ClassObjects<Class extends Replicable> {
     );
     this.#warnOfPaths([path, ...Object.keys(options.filter ?? {})]);
     return sum as SumAt<Class, Path>;
+  }
+
+  /**
+   * The entries that {@link count} counts, grouped by their stored values at the paths of `by`. Each group has its count
+   * and, with the option `sum`, its {@link sum}. The result is true of one state. Keys compare and sort as in an index.
+   * It reads no object if all paths are fields of the index.
+   * @returns the groups in the order of their keys; none if no entry matches.
+   * @throws TypeError, which names the object, for a value that cannot be a key; RaftError `ERR_LIMIT_EXCEEDED` for more
+   * than 10,000 groups, or a key of more than 640 bytes; and as {@link sum} does.
+   */
+  async groups<
+    Name extends IndexName<Class>,
+    const By extends readonly GroupPath<Class, Name>[],
+    const Where extends Leading<KeyOf<Class, Name>> | readonly [] = readonly [],
+    const Path extends SumPath<Class> | undefined = undefined,
+  >(
+    index: Name,
+    options: GroupOptions<Where, NextOf<KeyOf<Class, Name>, Where>, FilterOf<Class>, By, Path>,
+  ): Promise<Group<GroupKey<Class, Name, By>, Path extends undefined ? undefined : SumAt<Class, Path>>[]> {
+    GROUPS.check(options);
+    const plan = planGroups(this.#name, index, options as GroupOptions);
+    const limits = waitOptionsOf(options);
+    const groups = await this.#gated(limits, () => groupAll(this.#askIndex(limits), plan));
+    const each = this.#description.indexes.find(({ name }) => name === index)?.each;
+    const by = plan.by.filter((path) => path !== each);
+    this.#warnOfPaths([...by, ...(plan.sum === undefined ? [] : [plan.sum]), ...Object.keys(options.filter ?? {})]);
+    return groups as never;
   }
 
   /**

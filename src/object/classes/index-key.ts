@@ -97,7 +97,10 @@ function misplaced(problem: string): Placement {
  * Computes an object's index key.
  * @returns undefined if it lacks the first field. A later one that it lacks counts as null.
  */
-function placementOf({ fields, unique }: IndexDefinition, valueAt: (path: string) => unknown): Placement | undefined {
+export function placementOf(
+  { fields, unique }: Pick<IndexDefinition, "fields" | "unique">,
+  valueAt: (path: string) => unknown,
+): Placement | undefined {
   let key = "";
   let isExclusive = unique;
   for (const path of fields) {

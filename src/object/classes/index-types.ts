@@ -21,6 +21,26 @@ export type SumAt<Class extends Replicable, Path> =
   | ([Extract<ValueAt<InstanceType<Class>, Path>, number>] extends [never] ? 0 : number)
   | ([Extract<ValueAt<InstanceType<Class>, Path>, bigint>] extends [never] ? never : bigint);
 
+/** The paths by which the entries of an index can be grouped. */
+export type GroupPath<Class extends Replicable, Name> =
+  | PathTo<FieldsOf<Class>, IndexValue>
+  | (EachPath<Class, Name> & string);
+
+/** The types of the key of a group by such paths. */
+export type GroupKey<Class extends Replicable, Name, By> = KeyValues<
+  ValuesAt<InstanceType<Class>, By, EachPath<Class, Name>>
+>;
+
+/** The totals of the entries that have the same values at the paths of `by`. */
+export interface Group<Key = IndexValue[], Sum = number | bigint | undefined> {
+  /** Those values, in the order of the paths. */
+  readonly key: Key;
+  /** The number of entries, which is at least 1. */
+  readonly count: number;
+  /** The sum of their values at the path `sum`; the number 0 if they have none. Absent if the query has no `sum`. */
+  readonly sum: Sum;
+}
+
 /** The entries of an index that a query reads. */
 export interface RangeOptions<Where = readonly IndexValue[], Next = IndexValue, Filtered = AnyFilter> {
   /** The values of the leading fields. Default: none. */
@@ -94,6 +114,10 @@ export type NextOf<Key, Where> = Key extends readonly unknown[]
 type PathsOf<Declared> = Declared extends { readonly fields: infer Paths } ? Paths : Declared;
 
 type EachOf<Declared> = Declared extends { readonly each: infer Path } ? Path : never;
+
+type EachPath<Class, Name> = Class extends { readonly indexes: infer All } ? EachOf<All[Name & keyof All]> : never;
+
+type KeyValues<Values> = { [At in keyof Values]: Extract<Values[At], IndexValue> };
 
 type ValuesAt<Instance, Paths, Each> = {
   -readonly [At in keyof Paths]: Paths[At] extends Each

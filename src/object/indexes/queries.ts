@@ -1,13 +1,16 @@
 import { RaftError } from "../../base/errors.ts";
 import type { PageOptions, RangeOptions } from "../classes/index-types.ts";
 import { checkPath, planPage, planRange, unlessRefused } from "../methods/plan-query.ts";
-import { resultOf } from "../store/exact-sum.ts";
-import type { CountQuery, CountStep, FindQuery, FoundPage, IndexRefusal } from "../store/protocol.ts";
+import { type ExactSum, resultOf } from "../store/exact-sum.ts";
+import type { GroupRefusal } from "../store/group-protocol.ts";
+import type { CountQuery, CountStep, FindQuery, FoundPage, GroupQuery, IndexRefusal } from "../store/protocol.ts";
 
 // Runs the queries of an index, for an app and for the command line.
 
 /** Sends a request to the store. */
-export type AskIndex = (query: FindQuery | CountQuery) => Promise<FoundPage | CountStep | IndexRefusal>;
+export type AskIndex = (
+  query: FindQuery | CountQuery | GroupQuery,
+) => Promise<FoundPage | CountStep | IndexRefusal | GroupRefusal>;
 
 /**
  * Reads one page. Its items have texts of state/whole.ts.
@@ -39,7 +42,11 @@ export async function sumAll(
   options: RangeOptions,
 ): Promise<number | bigint> {
   const query = { ask: "total", ...planRange(className, index, options), sum: checkPath("sum: path", path) } as const;
-  const { sum } = await lastStep(ask, query);
+  return roundedSum((await lastStep(ask, query)).sum, path);
+}
+
+/** @throws RaftError `ERR_LIMIT_EXCEEDED` if the sum has overflowed. */
+export function roundedSum(sum: ExactSum | undefined, path: string): number | bigint {
   const result = sum === undefined ? 0 : resultOf(sum);
   if (result !== undefined) return result;
   throw new RaftError("ERR_LIMIT_EXCEEDED", `the sum of ${path} is too large for a number: store bigints`);

@@ -10,6 +10,7 @@ import { OPEN_MS } from "../executor/executor.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { ask } from "../executor/store-reads.ts";
 import { oldOwner } from "../store/format-errors.ts";
+import { GROUPS_FORMAT } from "../store/group-protocol.ts";
 import { findIndex, nextToBuild } from "../store/indexes.ts";
 import {
   DEFINE_INDEX,
@@ -39,6 +40,13 @@ const POLL_MS = 20;
 const RETRY_MS = 200;
 /** After how long without progress a read-only process concludes that nobody builds an index. */
 const STALLED_MS = 4_000;
+
+/** The queries that came after the first format with indexes, by their `ask`. */
+const LATER_QUERIES: Readonly<Record<string, { readonly name: string; readonly format: number }>> = {
+  search: { name: "filters and sums", format: FILTER_FORMAT },
+  total: { name: "filters and sums", format: FILTER_FORMAT },
+  groups: { name: "totals by group", format: GROUPS_FORMAT },
+};
 
 /**
  * Stores the indexes that the classes declare, unless the store has them. After an import it builds the unique ones, so that
@@ -298,9 +306,10 @@ async function explainOldOwner(
   query: Parameters<AskIndex>[0],
   limits: QueryOptions,
 ): Promise<never> {
-  if (error.code !== "ERR_MACHINE_THREW" || (query.ask !== "search" && query.ask !== "total")) throw error;
+  const feature = LATER_QUERIES[query.ask];
+  if (error.code !== "ERR_MACHINE_THREW" || feature === undefined) throw error;
   const { format = 0 } = await ask<Head>(session, HEAD, limits).catch(() => Promise.reject(error));
-  throw format < FILTER_FORMAT ? oldOwner("filters and sums") : error;
+  throw format < feature.format ? oldOwner(feature.name) : error;
 }
 
 function isBuilding(answer: object): answer is IndexRefusal & { refusal: "building" } {

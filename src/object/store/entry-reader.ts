@@ -5,8 +5,8 @@ import { isVerified, type StoredIndex } from "./protocol.ts";
 import { OPAQUE, StoredObject } from "./stored-object.ts";
 
 /**
- * The values of an entry's object, for filters and sums. Those of the index's fields come from the key, and the object is
- * read only for others. A key has null for a missing value and 0 for -0, which neither a filter nor a sum tells apart.
+ * The values of an entry's object, for filters, sums and groups. Those of the index's fields come from the key, and the object is
+ * read only for others. A key has null for a missing value and 0 for -0, which none of them tells apart.
  */
 export class EntryReader {
   readonly #state: StateReader;

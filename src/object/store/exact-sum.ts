@@ -23,13 +23,40 @@ export function addToSum(sum: ExactSum, value: number | bigint, sign: 1 | -1): v
   else sum.counts[value > 0 ? "Infinity" : "-Infinity"] += sign;
 }
 
+/** Adds all that was added to another sum, and takes out all that was taken out of it. */
+export function mergeSum(sum: ExactSum, { parts, whole, counts }: ExactSum): void {
+  for (const part of parts) addPart(sum.parts, part);
+  if (whole !== "0") sum.whole = String(BigInt(sum.whole) + BigInt(whole));
+  sum.counts.number += counts.number;
+  sum.counts.bigint += counts.bigint;
+  sum.counts.Infinity += counts.Infinity;
+  sum.counts["-Infinity"] += counts["-Infinity"];
+}
+
 /** Rounds a sum that has only one kind of values. @returns undefined if it has overflowed. */
 export function resultOf({ parts, whole, counts }: ExactSum): number | bigint | undefined {
   if (counts.bigint > 0) return BigInt(whole);
-  const finite = parts.reduce((total, part) => total + part, 0);
+  const finite = nearestTo(parts);
   if (!Number.isFinite(finite)) return undefined;
   const [above, below] = [counts.Infinity > 0, counts["-Infinity"] > 0];
   return finite + (above ? Number.POSITIVE_INFINITY : 0) + (below ? Number.NEGATIVE_INFINITY : 0);
+}
+
+/** The number nearest to the sum of the parts. It does not depend on the order in which the values were added. */
+function nearestTo(parts: readonly number[]): number {
+  let total = 0;
+  for (let at = parts.length - 1; at >= 0; at--) {
+    const part = parts[at] as number;
+    const rounded = total + part;
+    const error = part - (rounded - total);
+    total = rounded;
+    if (error === 0) continue;
+    // The smaller parts matter only if this addition was a tie, and they lie on the side that it has rounded away from.
+    const neighbor = total + 2 * error;
+    const isTie = neighbor - total === 2 * error;
+    return isTie && Math.sign(parts[at - 1] ?? 0) === Math.sign(error) ? neighbor : total;
+  }
+  return total;
 }
 
 function addPart(parts: number[], value: number): void {

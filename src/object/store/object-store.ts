@@ -68,7 +68,6 @@ import {
   type Holders,
   INDEX_STEP,
   type IndexCommand,
-  type IndexRefusal,
   isRecentTimer,
   LAYOUT_FORMAT,
   PAUSE,
@@ -333,6 +332,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
         return withLayouts(find(state, query, versionOf(state)), state, query.class);
       case "count":
       case "total":
+      case "groups":
         return withLayouts(this.#totals.step(state, query, versionOf(state)), state, query.class);
       default:
         throw new TypeError(`${inspect(query)} is not a query of the object store: call the object's methods`);
@@ -452,7 +452,11 @@ function hasRows({ pages, changes = [] }: View, start: string): boolean {
   return [...pages, ...changes].some(([, , rows = ""]) => rows.startsWith(start));
 }
 
-function withLayouts(answer: FoundPage | CountStep | IndexRefusal, state: StateReader, className: string) {
+function withLayouts(
+  answer: FoundPage | CountStep | { readonly refusal: string },
+  state: StateReader,
+  className: string,
+) {
   if ("refusal" in answer) return answer;
   const found = "items" in answer ? answer.items.length : answer.count;
   return { ...answer, layouts: layoutsText(state, className, found > 0) };

@@ -7,6 +7,7 @@ import type { Lines } from "../state/lines.ts";
 import type { Declaration } from "../state/rows.ts";
 import type { ActivityQuery, AddActivity } from "./activity/format.ts";
 import type { ExactSum } from "./exact-sum.ts";
+import type { GroupChanges, Grouping } from "./group-protocol.ts";
 import type { DropHistory, EntryKind, HistoryQuery, Ledger, SetHistory, SweepHistory } from "./history/format.ts";
 import type { Gap } from "./positions.ts";
 import type { BulkAnswer, BulkStep, WorkScan } from "./work-protocol.ts";
@@ -520,7 +521,8 @@ export type Query =
   /** Answered with the {@link LayoutsText} of a class, or with null if it has no objects. */
   | { readonly ask: "layouts"; readonly class: string }
   | FindQuery
-  | CountQuery;
+  | CountQuery
+  | GroupQuery;
 
 /** Asks for the {@link Head}, without due times. */
 export const HEAD: Query = { ask: "head", classes: [] };
@@ -588,6 +590,10 @@ export interface CountStep extends Pick<FoundPage, "layouts"> {
   readonly sum?: ExactSum;
   readonly next: string | undefined;
 }
+
+/** Answered with a {@link GroupStep}, a `GroupRefusal` or an {@link IndexRefusal}; see group-protocol.ts. */
+export type GroupQuery = Omit<CountQuery, "ask"> & Grouping;
+export type GroupStep = CountStep & GroupChanges;
 
 /** Why a query of an index has no answer. `progress` changes with each step of any build. */
 export type IndexRefusal =

@@ -1,9 +1,9 @@
 import { beginStep } from "../../machine/command-clock.ts";
 import type { StateReader } from "../../machine/state-machine.ts";
-import { describeValue, entryOf, matches, placementsOf } from "../classes/index-key.ts";
+import { entryOf, matches, placementsOf } from "../classes/index-key.ts";
 import { classIn, idIn } from "../common/object-names.ts";
 import { EntryReader, isInKey } from "./entry-reader.ts";
-import { addToSum, type ExactSum, emptySum } from "./exact-sum.ts";
+import type { GroupRefusal } from "./group-protocol.ts";
 import { STEP_ENTRIES, STEP_LENGTH, usableIndex } from "./index-reads.ts";
 import { indexesIn } from "./indexes.ts";
 import { entryPrefix } from "./keys.ts";
@@ -12,6 +12,7 @@ import {
   type CountStep,
   DELETE,
   type Effect,
+  type GroupQuery,
   type IndexRefusal,
   ROWS,
   type StoredIndex,
@@ -19,6 +20,7 @@ import {
 } from "./protocol.ts";
 import { RecentChanges } from "./recent-changes.ts";
 import { StoredObject } from "./stored-object.ts";
+import { Tally, type Values } from "./tally.ts";
 
 /** How many entries one step reads if it needs no objects. That takes a replica a few milliseconds. */
 const COUNT_STEP = 4_096;
@@ -39,16 +41,14 @@ interface Image {
   readonly values: readonly unknown[];
 }
 
-type Values = Pick<EntryReader, "valueAt" | "matches">;
-
 interface Recorded {
   readonly watched: Watched;
   readonly images: readonly Image[];
 }
 
 /**
- * Counts and sums the entries of an index in short steps, with a result that is true of one version. Commits between two
- * steps may change the part that is already counted. So while a query is unfinished, the replica records what each commit
+ * Counts, sums and groups the entries of an index in short steps, with a result that is true of one version. Commits between
+ * two steps may change the part that is already counted. So while a query is unfinished, the replica records what each commit
  * changes, and the next step corrects for it. That record is a cache in memory: without it, the query restarts.
  */
 export class Totals {
@@ -58,22 +58,23 @@ export class Totals {
   #quietSince: number | undefined;
 
   /** Takes the next step of a query. */
-  step(state: StateReader, query: CountQuery, version: Version): CountStep | IndexRefusal {
+  step(state: StateReader, query: CountQuery | GroupQuery, version: Version): CountStep | IndexRefusal | GroupRefusal {
     const index = usableIndex(state, query);
     if ("refusal" in index) return index;
-    const paths = [...(query.filter ?? []).map(([path]) => path), ...(query.sum === undefined ? [] : [query.sum])];
-    const tally = this.#resume(query, index.id, paths, version) ?? new Tally(query, undefined);
+    const paths = pathsOf(query);
+    const tally = this.#resume(query, index, paths, version) ?? new Tally(query, index, undefined);
     const prefix = entryPrefix(index.id);
     const limit = paths.every((path) => isInKey(index, path)) ? COUNT_STEP : STEP_ENTRIES;
     let [read, length] = [0, 0];
     for (const [key, id] of state.entries({ from: prefix + tally.from, to: prefix + query.to })) {
       if (tally.refusal !== undefined) break;
-      if (read++ === limit || length >= STEP_LENGTH) {
+      const entry = key.slice(prefix.length);
+      if (read++ === limit || length + tally.keysLength >= STEP_LENGTH) {
         this.#watch(index.id, paths);
-        return tally.stepAt(version, key.slice(prefix.length));
+        return tally.stepAt(version, entry);
       }
-      const reader = new EntryReader(state, index, key.slice(prefix.length), id as string);
-      tally.add(id as string, reader, 1);
+      const reader = new EntryReader(state, index, entry, id as string);
+      tally.add(entry, id as string, reader, 1);
       length += reader.length;
     }
     return tally.refusal ?? tally.stepAt(version, undefined);
@@ -108,17 +109,22 @@ export class Totals {
   }
 
   /** The query's last step, corrected for the commits since. Undefined if there is none, or they were not recorded. */
-  #resume(query: CountQuery, index: number, paths: readonly string[], version: Version): Tally | undefined {
+  #resume(
+    query: CountQuery | GroupQuery,
+    index: StoredIndex,
+    paths: readonly string[],
+    version: Version,
+  ): Tally | undefined {
     const commits = query.before && this.#recent.between(query.before.version, version);
     if (commits === undefined) return undefined;
-    const tally = new Tally(query, query.before);
+    const tally = new Tally(query, index, query.before);
     for (const { watched, images } of commits) {
-      const recorded = watched.get(index);
+      const recorded = watched.get(index.id);
       if (recorded === undefined || !paths.every((path) => recorded.includes(path))) return undefined;
-      for (const { id, sign, entries, values } of images.filter((image) => image.index === index)) {
+      for (const { id, sign, entries, values } of images.filter((image) => image.index === index.id)) {
         const valueAt = (path: string) => values[recorded.indexOf(path)];
         const reader: Values = { valueAt, matches: (filter) => matches(filter, valueAt) };
-        for (const entry of entries) if (entry >= query.from && entry < tally.from) tally.add(id, reader, sign);
+        for (const entry of entries) if (entry >= query.from && entry < tally.from) tally.add(entry, id, reader, sign);
       }
     }
     return tally;
@@ -132,41 +138,11 @@ export class Totals {
   }
 }
 
-/** The count and the sum of a query's entries so far. */
-class Tally {
-  /** The key at which the query continues. */
-  readonly from: string;
-  /** Set by the first value that cannot be added. */
-  refusal: IndexRefusal | undefined;
-  readonly #query: CountQuery;
-  readonly #sum: ExactSum;
-  #count: number;
-
-  constructor(query: CountQuery, before: CountStep | undefined) {
-    this.#query = query;
-    this.from = before?.next ?? query.from;
-    this.#count = before?.count ?? 0;
-    this.#sum = before?.sum ?? emptySum();
-  }
-
-  /** Adds an entry if its object passes the filter, or with -1 takes it out. */
-  add(id: string, reader: Values, sign: 1 | -1): void {
-    const { filter, sum: path } = this.#query;
-    if (filter !== undefined && !reader.matches(filter)) return;
-    this.#count += sign;
-    const value = path === undefined ? null : (reader.valueAt(path) ?? null);
-    if (value === null) return;
-    const isNumber = typeof value === "number" && !Number.isNaN(value);
-    if (isNumber || typeof value === "bigint") addToSum(this.#sum, value, sign);
-    else this.refusal ??= { refusal: "no number", id, problem: `${path} is ${describeValue(value)}` };
-    if (sign === -1 || this.#sum.counts.number === 0 || this.#sum.counts.bigint === 0) return;
-    const problem = `${path} is a ${typeof value}, and a ${isNumber ? "bigint" : "number"} in other objects`;
-    this.refusal ??= { refusal: "no number", id, problem };
-  }
-
-  stepAt(version: Version, next: string | undefined): CountStep {
-    return { version, count: this.#count, next, ...(this.#query.sum !== undefined && { sum: this.#sum }) };
-  }
+/** The paths whose values a query reads. */
+function pathsOf(query: CountQuery | GroupQuery): string[] {
+  const { filter = [], sum } = query;
+  const by = query.ask === "groups" ? query.by : [];
+  return [...filter.map(([path]) => path), ...by, ...(sum === undefined ? [] : [sum])];
 }
 
 /** The objects whose images in an index these effects may change. */

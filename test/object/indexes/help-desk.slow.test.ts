@@ -39,6 +39,9 @@ test.each([
 
   await Promise.all([50, 51].map((at) => ticket(at).set({ tags: ["a", "b"], cents: 5n })));
   expect(await other.Ticket.sum("byTag", "cents", { where: ["acme", "b"], filter: { status: "new" } })).toBe(10n);
+  const groups = ["a", "b"].map((tag) => ({ key: [tag], count: 2, sum: 10n }));
+  for (const app of [one, other])
+    expect(await app.Ticket.groups("byTag", { by: ["tags"], sum: "cents" })).toEqual(groups);
 
   await ticket(60).remindFrom(Date.now() + 500, { attempts: 1 });
   await vi.waitFor(async () => expect(await one.Ticket.sum("byNumber", "remindedAt")).toBeGreaterThan(0), 20_000);
@@ -67,6 +70,10 @@ test("indexes and rates survive a restart, a backup and an export", async () => 
   const restored = join(temporaryFolder(), "restored");
   await restore(backup, restored);
   const imported = await importOf(await exportOf(directory));
+  {
+    await using reader = await open(classes, { directory, readOnly: true });
+    expect(await reader.Ticket.groups("byTag", { by: ["status"] })).toEqual([{ key: ["new"], count: 2 }]);
+  }
   for (const copy of [directory, restored, imported]) {
     await using app = await open(classes, { directory: copy });
     expect((await app.Ticket.get("b").search("byTag", { where: ["acme", "y"] })).items).toMatchObject([{ id: "a" }]);
