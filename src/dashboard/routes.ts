@@ -8,6 +8,7 @@ import { authorize } from "./http/access.ts";
 import { HttpError, statusOf } from "./http/errors.ts";
 import type { Respond } from "./http/incoming.ts";
 import { parseParams } from "./http/params.ts";
+import { activityPage } from "./pages/activity.ts";
 import { classPage } from "./pages/class.ts";
 import { objectPage } from "./pages/object.ts";
 import { healthJson, overviewPage } from "./pages/overview.ts";
@@ -20,6 +21,7 @@ function newRouter() {
   const router = new Hono<{ Bindings: Context }>({ strict: false })
     .get("/", ({ env }) => overviewPage(env))
     .get("/health.json", ({ env }) => healthJson(env))
+    .get("/activity", ({ env }) => activityPage(env))
     .get("/tasks", ({ env }) => workPage(env, TASKS))
     .get("/timers", ({ env }) => workPage(env, TIMERS))
     .get("/objects", ({ env }) => classPage(env))

@@ -91,6 +91,25 @@ describe.skipIf(CHROMIUM === undefined)("in Chromium", () => {
     await shows(tab, "Sign in");
   });
 
+  test("charts fit a phone with legible text, and the policy blocks nothing of them", async () => {
+    const { app, ops } = await openClinic();
+    const queue = "letters".repeat(9);
+    await app.work(queue, () => {});
+    await app.Patient.get("5").notify(queue);
+    await app.clock.idle();
+    const { url } = await ops.listen();
+    for (const path of ["", "activity", `activity?kind=task&name=${queue}`]) {
+      const tab = await browser.open(url + path, { width: 375 });
+      const boxes = await tab.evaluate<{ left: number; right: number; height: number }[]>(
+        '[...document.querySelectorAll("svg text, .figures td")].map((one) => one.getBoundingClientRect().toJSON())',
+      );
+      expect(boxes.length).toBeGreaterThan(10);
+      expect(boxes.filter(({ left, right, height }) => left < 0 || right > 375 || height < 12)).toEqual([]);
+      expect(await tab.evaluate("document.documentElement.scrollWidth")).toBe(375);
+      expect(tab.problems).toEqual([]);
+    }
+  });
+
   test("a class's name stays whole beside many indexes on a phone", async () => {
     const { app } = await openClinic();
     const classes = app.classes().map((info) => ({ ...info, indexes: Array(4).fill(info.indexes).flat() }));

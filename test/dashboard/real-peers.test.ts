@@ -34,6 +34,7 @@ test("files are purged, and a read-only app refuses actions", async () => {
   {
     await using app = await open({ Counter }, options);
     await app.Counter.get("1").add();
+    expect((await visit(senderOf(dashboard(app)), "/activity")).text).toContain("Counter.add method");
     expect((await (await visit(senderOf(dashboard(app)), "/purge")).submit("Purge")).text).toContain(
       "The purge is done",
     );

@@ -1,8 +1,9 @@
 import { html } from "hono/html";
 import type { Health, HealthProblem } from "../../index.ts";
-import { wallNow } from "../../timers.ts";
 import type { Context } from "../context.ts";
+import { nowOf, PERIODS, readSteps, spanOf } from "../data/activity.ts";
 import type { Target } from "../http/params.ts";
+import { explainTurnedOff, totalCharts } from "../view/activity.ts";
 import { actionLink, badge, buttons, type Content, card, link, loadCard, note, table } from "../view/elements.ts";
 import { page } from "../view/layout.ts";
 import { cut, formatCount, formatDuration, plural } from "../view/text.ts";
@@ -18,21 +19,23 @@ export async function healthJson({ app, overdueMs }: Context): Promise<Response>
 }
 
 export async function overviewPage(context: Context): Promise<Response> {
-  const [health, queues, consumers] = await Promise.all([
+  const [health, activity, queues, consumers] = await Promise.all([
     context.app.health({ overdueMs: context.overdueMs }),
+    loadCard("The last 24 hours", activityCharts(context).catch(explainTurnedOff)),
     loadCard("Queues", queueTable(context)),
     loadCard("Consumers", consumerTable(context)),
   ]);
   const { status, problems, unseen } = health;
-  const now = showDate(new Date(Math.floor(wallNow() / 1_000) * 1_000));
+  const now = showDate(new Date(Math.floor(nowOf(context.app) / 1_000) * 1_000));
   return page(
     context,
     { title: TITLES[status], section: "Overview", refreshSeconds: 5 },
     html`<div class="health ${status}"><h1>${summaryOf(health)}</h1><small>Checked at ${now}</small></div>`,
     card(
       "Problems",
-      paged(context, "problems", problems, (some) => some.map((one) => problemItem(context, one))),
+      paged(context, "problems", problems, (some) => some.map((one) => problemItem(context, one, problems))),
     ),
+    activity,
     queues,
     html`<div class="columns">${card("Classes", classTable(context))}${consumers}</div>`,
     card("Storage", storage(context, health)),
@@ -55,17 +58,28 @@ function paged<Item>(context: Context, name: string, all: readonly Item[], show:
   return all.length > 0 && [show(all.slice(from, to)), more];
 }
 
-function problemItem(context: Context, problem: HealthProblem): Content {
-  const { status, message, advice } = problem;
+function problemItem(context: Context, problem: HealthProblem, all: readonly HealthProblem[]): Content {
+  const { code, status, message, advice, queue } = problem;
   const target = targetOf(problem);
   const text = html`<div>${badge(status)} <b>${cut(message, 1_000)}</b>${note(advice)}</div>`;
-  return html`<article><header>${text}${target && link(context, target, `Show ${target[0]}`, "button")}</header></article>`;
+  const isPaused = all.some((one) => one.code === "queue-paused" && one.queue === queue);
+  const pause = code === "tasks-failing" && queue !== undefined && !isPaused && pauseLink(context, queue, false);
+  const actions = target && buttons(link(context, target, `Show ${target[0]}`, "button"), pause);
+  return html`<article><header>${text}${actions}</header></article>`;
 }
 
-function targetOf({ code, queue }: HealthProblem): Target | undefined {
+function targetOf({ code, queue, class: name }: HealthProblem): Target | undefined {
+  if (code === "tasks-failing") return ["tasks", { queue, state: "retrying" }];
+  if (code === "timers-failing") return ["timers", { class: name, state: "retrying" }];
   const state = code.endsWith("-failed") ? "failed" : "waiting";
   if (queue !== undefined) return ["tasks", { queue, state }];
   return code.startsWith("timers-") ? ["timers", { state }] : undefined;
+}
+
+async function activityCharts(context: Context): Promise<Content> {
+  const span = spanOf(PERIODS.day, nowOf(context.app));
+  const charts = totalCharts(span, await readSteps(context.app, span));
+  return [charts, note(link(context, ["activity"], "Compare with the day before"))];
 }
 
 async function queueTable(context: Context): Promise<Content> {

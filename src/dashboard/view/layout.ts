@@ -32,6 +32,7 @@ export const HEADERS = {
 
 const SECTIONS = {
   Overview: [""],
+  Activity: ["activity"],
   Tasks: ["tasks", { state: "failed" }],
   Timers: ["timers", { state: "failed" }],
   Objects: ["objects"],

@@ -75,6 +75,23 @@ td > .buttons { flex-wrap: nowrap; justify-content: end; }
 .pairs td:first-child { width: 150px; color: var(--muted); }
 article .pairs td { padding: 2px 12px 2px 0; font-size: 14px; }
 .wide td > * { display: block; width: max-content; max-width: 300px; }
+.figures td { white-space: nowrap; }
+.figures td:first-child { white-space: normal; }
+
+.charts { --bar: color-mix(in srgb, var(--link) 48%, var(--card)); display: grid;
+  grid-template-columns: repeat(auto-fit, minmax(min(100%, 290px), 1fr)); gap: 12px 24px; }
+.charts + .note { display: flex; flex-wrap: wrap; gap: 0 14px; margin: 8px 0 0; }
+figure { margin: 0; }
+figcaption b { margin-right: 4px; font-size: 14px; font-weight: 600; }
+svg { display: block; width: calc(100% - 56px); margin: 14px 8px 0 48px; overflow: visible; }
+svg text { fill: var(--muted); font-size: 12px; }
+svg line { stroke: var(--line); shape-rendering: crispEdges; }
+svg .bar { fill: var(--bar); }
+svg .failed { fill: var(--failing); }
+svg .before { stroke: var(--ink); stroke-width: 2; }
+.key::before { content: ""; display: inline-block; margin-right: 6px; }
+.key.failed::before { border: 5px solid var(--failing); }
+.key.before::before { width: 22px; border-top: 2px dashed var(--ink); vertical-align: middle; }
 
 button, .button, input, select, textarea { padding: 6px 12px; border: 1px solid var(--line); border-radius: 7px; background: var(--card); color: var(--ink); }
 button, .button { display: inline-block; font: 500 13.5px/1.5 system-ui, sans-serif; white-space: nowrap; cursor: pointer; }
@@ -107,6 +124,11 @@ select { width: auto; }
   .table.pairs td { grid-column: 1; width: auto; padding: 0; }
   .table.pairs td:first-child { font-size: 13px; }
   .table.pairs td:nth-child(3) { grid-area: 1 / 2 / 3; padding-left: 8px; }
+  nav a { padding: 7px 6px; font-size: 14px; }
+  .figures tr { display: grid; grid-template-columns: 1fr 1.3fr 1fr; gap: 2px 8px; padding: 8px 12px; }
+  .figures tr > :is(th, td) { padding: 0; white-space: normal; }
+  .figures tr > :first-child { grid-column: 1 / -1; }
+  .figures td + td small { display: block; }
   button, .button { padding: 9px 12px; }
   input, select, textarea { font-size: 16px; }
 }
