@@ -178,6 +178,7 @@ test("all metrics that the pages name exist", async () => {
     "src/actors/peer-metrics.ts",
     "src/actors/archive-metrics.ts",
     "src/object/api/metrics.ts",
+    "src/object/activity/metrics.ts",
   ];
   const source = (await Promise.all(files.map((file) => read(file)))).join("");
   for (const page of PAGES) {

@@ -47,12 +47,12 @@ describe.skipIf(CHROMIUM === undefined)("in Chromium", () => {
     const { app } = await openClinic();
     await app.Patient.get("5").notify();
     const end = deferred<number>();
-    const { url } = await withMethods(app, { retryTasks: () => end.promise }).listen({ canWrite: true });
-    const tab = await browser.open(`${url}retry-tasks?queue=sms`);
+    const { url } = await withMethods(app, { cancelTasks: () => end.promise }).listen({ canWrite: true });
+    const tab = await browser.open(`${url}cancel-tasks?queue=sms`);
     await tab.click(".primary");
     await shows(tab, "In progress");
     end.resolve(1);
-    await shows(tab, "Retried 1 task");
+    await shows(tab, "Cancelled 1 task");
     expect(tab.problems).toEqual([]);
   });
 

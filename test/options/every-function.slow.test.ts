@@ -16,7 +16,7 @@ import { type DeclaredOptions, declaredOptions } from "./declared.ts";
 /** Parameters that have optional properties, but are not options that a program passes to flotilla. */
 const NOT_OPTIONS = [
   // Constructors that are private or internal.
-  /^(Session|SharedCluster|Supervisor|ObjectHandle|Replicated|ReplicatedShared|LmdbStore|MemoryStore|Etcd|Host)\(/,
+  /^(Session|SharedCluster|Supervisor|ObjectHandle|AllObjects|ClassObjects|Replicated(Object|OnHosts|Shared)?|LmdbStore|MemoryStore|Etcd|Host)\(/,
   // Interfaces, whose classes are tested or are the user's.
   /^(Engine|SupervisorOf|SharedClusterOf|HostOf|PeerOf|SessionOf|TypedCalls|ClusterFor|TestCluster|SimulatedCluster|StoreFixture|RecordSink|Model)\./,
   // Data. The ranges are also read while a command is applied, whose result must never change.

@@ -94,10 +94,9 @@ export async function readStepsBefore(app: App, span: Span, subject: Subject): P
 
 /** The slowest come first, and those that were active only the day before come last. */
 export async function readComparisons(app: App, span: Span): Promise<Comparison[]> {
-  // Percentiles cannot be combined, so the span must be one step. Steps begin at multiples of their length, so one that
-  // is `from` long begins at `from`. The rest of it is in the future, and empty.
+  // Percentiles cannot be combined, so the span must be one step.
   const [current, before] = await Promise.all([
-    read(app, span, span.from || Number.POSITIVE_INFINITY),
+    read(app, span, Number.POSITIVE_INFINITY),
     read(app, dayBefore(span), Number.POSITIVE_INFINITY),
   ]);
   const all = new Map<string, Comparison>();

@@ -14,9 +14,9 @@ export interface ActivityOptions extends Pick<WaitOptions, "signal" | "timeoutMs
   /** The same. Default: no limit. */
   readonly to?: Date | string | number | undefined;
   /**
-   * The length of a step: a multiple of 60,000, or `Infinity` for one step with the whole hours of the range. Steps begin at its multiples
-   * since 1970. Whole hours reach back for two weeks, and other lengths for six hours. Default: a minute if that reaches back
-   * to `from`, and otherwise an hour.
+   * The length of a step: a multiple of 60,000. Steps begin at its multiples since 1970. Whole hours reach back for two weeks, and
+   * other lengths for six hours. Default: a minute if that reaches back to `from`, and otherwise an hour. `Infinity` joins the
+   * default steps into one.
    */
   readonly stepMs?: number | undefined;
   /** Only the rows of this kind. */
@@ -51,9 +51,11 @@ const ACTIVITY = strictOptions<ActivityOptions>(
 
 /** Implements `ObjectHandle.activity`. @param now on the wall clock. */
 export async function readRows(activity: Activity, options: ActivityOptions, now: number): Promise<ActivityRow[]> {
-  const { from, to, stepMs, kind, name, limits } = parseOptions(options, now);
+  const { from, to, stepMs: wanted, kind, name, limits } = parseOptions(options, now);
+  const finest = from >= now - KEPT_MS[MINUTE_MS] ? MINUTE_MS : HOUR_MS;
+  const stepMs = wanted ?? finest;
   const isOneStep = stepMs === Number.POSITIVE_INFINITY;
-  const alignMs = isOneStep ? HOUR_MS : stepMs;
+  const alignMs = isOneStep ? finest : stepMs;
   const range = { from: stepAt(from, alignMs), to: from === to ? 0 : Math.ceil(to / alignMs) * alignMs };
   const resolution = alignMs % HOUR_MS === 0 ? HOUR_MS : MINUTE_MS;
   const byStep = new Map<number, (readonly Figures[])[]>();
@@ -73,19 +75,19 @@ function rowOf(at: number, [kind, name, count, failed, , , durations]: Figures):
 
 function parseOptions(options: ActivityOptions, now: number) {
   ACTIVITY.check(options);
-  const { from: start, to: end, stepMs: step, kind, name, ...limits } = options;
+  const { from: start, to: end, stepMs, kind, name, ...limits } = options;
   const to = end === undefined ? Number.POSITIVE_INFINITY : parseTime("activity: to", end);
   const from = start === undefined ? Math.min(to, now) - DAY_MS : parseTime("activity: from", start);
   if (to < from) throw invalidOption("activity: to", "a time that is not before `from`", end);
-  const stepMs = step === undefined ? (from >= now - KEPT_MS[MINUTE_MS] ? MINUTE_MS : HOUR_MS) : step;
-  if (
-    stepMs !== Number.POSITIVE_INFINITY &&
-    !(Number.isSafeInteger(stepMs / MINUTE_MS) && typeof stepMs === "number" && stepMs > 0)
-  )
+  if (stepMs !== undefined && !isStep(stepMs))
     throw invalidOption("activity: stepMs", "a multiple of 60,000, such as 3_600_000 for an hour", stepMs);
   if (kind !== undefined && !KINDS.includes(kind))
     throw invalidOption("activity: kind", '"call", "timer", "task" or "consumer"', kind);
   if (name !== undefined && typeof name !== "string")
     throw invalidOption("activity: name", 'a name such as "Invoice.collect", or that of a queue', name);
   return { from, to, stepMs, kind, name, limits };
+}
+
+function isStep(ms: unknown): boolean {
+  return typeof ms === "number" && ms > 0 && (ms === Number.POSITIVE_INFINITY || Number.isSafeInteger(ms / MINUTE_MS));
 }

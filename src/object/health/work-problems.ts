@@ -85,7 +85,7 @@ function* timerProblems(
 /** An outage that has left only failed work is a part of that problem, and so ends when the work is dealt with. */
 function* failureProblems(noun: "task" | "timer", owner: string, failed: number, outage: ExplainedOutage | undefined) {
   const share = outage && `${outage.faults} of the last ${outage.attempts} attempts`;
-  const cause = outage?.error === undefined ? "" : ` The most frequent error: ${outage.error}`;
+  const cause = outage?.error === undefined ? "" : ` The most frequent error: ${outage.error.replace(/^Error: /, "")}`;
   const advice = (noun === "task" ? PAUSE_ADVICE : TIMER_ADVICE) + cause;
   if (outage?.isWidespread) {
     const subject = noun === "task" ? owner : ` of the timers${owner}`;

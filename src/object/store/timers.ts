@@ -42,7 +42,7 @@ export const AFTER_QUEUES = String.fromCharCode(QUEUE_MARK.charCodeAt(0) + 1);
  */
 export type StoredTimer = readonly [number: number, timer: Timer, since?: number];
 
-export function sinceOf([number, , since = number]: StoredTimer): number {
+function sinceOf([number, , since = number]: StoredTimer): number {
   return since;
 }
 

@@ -11,7 +11,7 @@ const FRAME = "\n    at ";
 
 /**
  * Whether work of the filter's kind meets all its conditions.
- * @param since see `sinceOf`.
+ * @param since see `sinceFor`.
  * @param now on the wall clock.
  */
 export function matches(filter: WorkFilter, [object, key, work]: KeyedTimer, since: number, now: number): boolean {

@@ -74,6 +74,9 @@ test("calls count once, and work by its attempts", async () => {
   expect(await lines({ from: "2027-03-01T10:30Z", stepMs: HOUR_MS })).toHaveLength(2);
   expect(await lines({ from: START, to: START + 2 * HOUR_MS })).toEqual(["10:00 call Invoice.add 2 1"]);
   expect(await lines({ from: START, stepMs: Number.POSITIVE_INFINITY })).toEqual(["10:00 call Invoice.add 3 1"]);
+  expect(await lines({ from: START + MINUTE_MS, stepMs: Number.POSITIVE_INFINITY })).toEqual([
+    "10:01 call Invoice.add 1 0",
+  ]);
   expect(await lines({ kind: "task" })).toEqual([]);
   const metrics = await app.metrics();
   const labels = { kind: "call", name: "Invoice.add" };
@@ -271,7 +274,7 @@ describe("with several processes", () => {
         code: "tasks-failing",
         queue: "charge",
         message: "10 of the last 10 attempts of the queue charge have failed",
-        advice: expect.stringMatching(/pause the queue.*Error: 503 for order \d/),
+        advice: expect.stringMatching(/pause the queue.*error: 503 for order \d/),
       }),
     ]);
   });

@@ -67,6 +67,8 @@ test("an idle app sends no command, and only renews one local long poll twice a 
   await other.enqueue("mail", null, { in: HOUR_MS });
   await pass(2_000);
   expect(seen.toSorted()).toEqual(["consumer", "subscription", "worker"]);
+  // Until the figures of that activity are stored.
+  await pass(61_000);
   read.mockClear();
   propose.mockClear();
   await pass(25_000);
