@@ -1,3 +1,4 @@
+import type { IsExpendable } from "../machine/expendable.ts";
 import type { Batch } from "../raft/entry.ts";
 
 /** How a cluster is archived; see `ArchiveOptions`. */
@@ -31,7 +32,14 @@ export interface ArchivedLog {
    * until a leader has committed an entry in this run. Reading it wakes no peer.
    */
   readonly committed: number;
-  /** Whether a read-only owner's peers have received a command. It is true before that command is acknowledged. */
+  /** At most `committed`, and 0 only if that is. All entries after it, up to `committed`, are expendable. */
+  readonly required: number;
+  /** Undefined if no entry is. */
+  readonly isExpendable?: IsExpendable | undefined;
+  /**
+   * Whether a read-only owner's peers have received a command that is not expendable. It is true before that command is
+   * acknowledged.
+   */
   readonly hasProposals: boolean;
   /**
    * Reads at least one entry, and about `maxBytes` at most.

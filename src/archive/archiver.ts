@@ -25,6 +25,8 @@ const CONNECT_MS = 3_000;
 const PATIENCE_MS = 4_000;
 /** Replaces both for a start that calls are waiting for, since those time out after five seconds by default. */
 const OWNER_CHANGE_MS = 500;
+/** How long a stop waits for entries that are expendable. */
+const EXPENDABLE_MS = 500;
 const SHIPPING_RETRY_MS: Backoff = [100, 2_000];
 const MAX_WASTED_MS = 10_000;
 const ATTEMPTS = 3;
@@ -46,13 +48,16 @@ export interface ArchiverOptions extends UpkeepOptions {
 }
 
 type Waiter = ReturnType<typeof deferred<void>>;
+/** What one waits for: the next round, only its entries that are not expendable, a base, or `awaitCoverage`. */
+type Goal = "round" | "required" | "base" | "coverage";
 
 /**
  * Sends a cluster's committed log to its archive, as a slow follower would receive it. Each round of shipping appends
  * segments, and begins a history if the archive is empty or the log has been compacted. {@link Upkeep} runs beside that.
  *
  * Invariant: a round of shipping releases only the waiters that came before it, and only when a restore would contain all
- * that was committed at its start.
+ * that was committed at its start. A caller of {@link archived} may be released earlier: when the head has reached
+ * `log.required`, and requests that were sent after the call show that it is still the archive's last segment.
  */
 export class Archiver {
   readonly #options: ArchiverOptions;
@@ -65,15 +70,23 @@ export class Archiver {
   /** Aborted with the error that ends the archiver. */
   readonly #ended = new AbortController();
   readonly #tasks: Promise<unknown>[] = [];
-  /** Those who wait for the next round, for a base, and in {@link awaitCoverage}. */
-  readonly #waiters = { round: new Set<Waiter>(), base: new Set<Waiter>(), coverage: new Set<Waiter>() };
+  readonly #waiters: Record<Goal, Set<Waiter>> = {
+    round: new Set(),
+    required: new Set(),
+    base: new Set(),
+    coverage: new Set(),
+  };
+  /** Whether {@link #releaseEarly} is running. */
+  #isConfirming = false;
+  /** Whether a stop is sending expendable entries. That is not retried, and its failure is not reported. */
+  #isLastAttempt = false;
   /** Ends the pause before the next round. */
   #pause = new AbortController();
   /** The last entry before the latest gap that was reported. */
   #gapAfter: number | undefined;
   /** How long the last base has taken, if it has failed. */
   #wastedMs = 0;
-  /** When all that was committed was last known to be archived, on the monotonic clock. */
+  /** When all that is required was last known to be archived, on the monotonic clock. */
   #caughtUpAt: number;
   /** How much longer the start may wait for the archive. */
   #patienceMs: number;
@@ -100,7 +113,7 @@ export class Archiver {
       failures: this.#shippingFailures,
       round: () => this.#wait("round"),
       onPoll: () => {
-        if (!this.#isBehind) this.#caughtUpAt = clock.now();
+        if (!this.#lacksRequired) this.#caughtUpAt = clock.now();
         if (!this.#upkeep.needsBase) for (const waiter of this.#waiters.base) waiter.resolve();
       },
     });
@@ -120,16 +133,16 @@ export class Archiver {
     return this.#shippingFailures.last;
   }
 
-  /** Whether all that is committed has been archived. It sends no request, so it does not notice a takeover. */
+  /** Whether all that is required has been archived. It sends no request, so it does not notice a takeover. */
   get isUpToDate(): boolean {
     if (this.#hasEnded || this.#isStandingBy) return false;
-    return this.#options.log.committed > 0 && !this.#isBehind && !this.#upkeep.needsBase;
+    return this.#options.log.committed > 0 && !this.#lacksRequired && !this.#upkeep.needsBase;
   }
 
   /** For how long commands have been waiting at most, the requests that have failed, and the bytes that were uploaded. */
   get status(): { readonly lagMs: number; readonly failures: number; readonly bytes: number } {
     const { failures, created } = this.#files.counts;
-    return { lagMs: this.#isBehind ? this.#clock.now() - this.#caughtUpAt : 0, failures, bytes: created };
+    return { lagMs: this.#lacksRequired ? this.#clock.now() - this.#caughtUpAt : 0, failures, bytes: created };
   }
 
   /**
@@ -172,17 +185,17 @@ export class Archiver {
     const [connecting] = this.#tasks;
     const ship = () => this.#ship();
     this.#tasks.push(connecting?.then(ship) ?? ship(), this.#upkeep.run(isEmpty));
-    if (isEmpty) await this.#within(deadline - this.#clock.now());
+    if (isEmpty) await this.#within(deadline - this.#clock.now(), (signal) => this.archived(signal));
   }
 
   /**
-   * Resolves when a restore would contain every command that was acknowledged before the call.
+   * Resolves when a restore would contain every command that was acknowledged before the call, except expendable ones.
    * @param isReadOnly whether the caller's process is. It never makes an archiver write that is standing by.
    * @throws RaftError `ERR_ARCHIVE_MISMATCH`, `ERR_STOPPED` or `ERR_ABORTED`.
    */
   async archived(signal?: AbortSignal, isReadOnly = false): Promise<void> {
     if (isReadOnly && this.#isUnchanged && !this.#hasEnded) return;
-    await this.#wait("round", signal);
+    await this.#wait("required", signal);
     if (this.#upkeep.needsBase) await this.#wait("base", signal);
   }
 
@@ -215,15 +228,20 @@ export class Archiver {
   async stop(sendsRest: boolean): Promise<void> {
     const deadline = this.#clock.now() + PATIENCE_MS;
     // Until a leader has committed, it is unknown what an earlier run has left.
-    const hasWork = !this.#hasEnded && (this.#options.log.committed === 0 || this.#isBehind || this.#upkeep.needsBase);
-    if (sendsRest && hasWork && !this.#isUnchanged && !(await this.#within(PATIENCE_MS)) && !this.#hasEnded) {
+    const hasWork = this.#options.log.committed === 0 || this.#lacksRequired || this.#upkeep.needsBase;
+    const waits = sendsRest && hasWork && !this.#hasEnded && !this.#isUnchanged;
+    if (waits && !(await this.#within(PATIENCE_MS, (signal) => this.archived(signal))) && !this.#hasEnded) {
       const cause = this.lastFailure;
       const problem = `the last commands are not in the archive ${this.#files.url} after ${PATIENCE_MS} ms`;
       const message = `${problem}${cause ? `: ${cause.message}` : ""}. Keep this directory; its next start sends them`;
       this.#options.report("warn", new RaftError("ERR_ARCHIVE_FAILED", message, { cause }));
     }
     if (sendsRest) await this.#upkeep.finish(deadline);
-    this.#end(new RaftError("ERR_STOPPED", "the cluster was stopped"));
+    if (sendsRest && this.#lacksOnlyExpendable) {
+      this.#isLastAttempt = true;
+      await this.#within(EXPENDABLE_MS, (signal) => this.#wait("round", signal));
+    }
+    this.#end(stopped());
     await Promise.all(this.#tasks);
     this.#options.bucket.close();
   }
@@ -241,21 +259,30 @@ export class Archiver {
     return !this.#isUnchanged && (this.#sequence.head?.lastIndex ?? 0) < this.#options.log.committed;
   }
 
-  /** @returns whether everything was archived in time. */
-  async #within(ms: number): Promise<boolean> {
+  get #lacksRequired(): boolean {
+    return !this.#isUnchanged && (this.#sequence.head?.lastIndex ?? 0) < this.#options.log.required;
+  }
+
+  get #lacksOnlyExpendable(): boolean {
+    return this.#isBehind && !this.#lacksRequired;
+  }
+
+  /** @returns whether the wait has succeeded in time. */
+  async #within(ms: number, wait: (signal: AbortSignal) => Promise<void>): Promise<boolean> {
     const timeout = new AbortController();
     const cancel = this.#clock.after(ms, () => timeout.abort());
-    const [outcome] = await Promise.allSettled([this.archived(timeout.signal)]);
+    const [outcome] = await Promise.allSettled([wait(timeout.signal)]);
     cancel();
     return outcome.status === "fulfilled";
   }
 
-  async #wait(what: "round" | "base" | "coverage", signal?: AbortSignal): Promise<void> {
+  async #wait(what: Goal, signal?: AbortSignal): Promise<void> {
     this.#ended.signal.throwIfAborted();
     const waiter = deferred();
     const abort = () => waiter.reject(new RaftError("ERR_ABORTED", "the wait for the archive was aborted"));
     this.#waiters[what].add(waiter);
     this.#pause.abort();
+    void this.#releaseEarly();
     if (signal?.aborted) abort();
     whenAborted(signal, abort);
     try {
@@ -264,6 +291,25 @@ export class Archiver {
       forgetAbort(signal, abort);
       this.#waiters[what].delete(waiter);
     }
+  }
+
+  /**
+   * Keeps an upload of expendable entries, which may be slow or refused, from delaying the callers of `archived`. They get
+   * the check for a takeover that they would get without those entries. If that fails, they wait for the round.
+   */
+  async #releaseEarly(): Promise<void> {
+    if (this.#isConfirming) return;
+    this.#isConfirming = true;
+    const { required } = this.#waiters;
+    while (required.size > 0 && this.#lacksOnlyExpendable) {
+      const waiters = [...required];
+      if (!(await this.#sequence.confirmHead())) break;
+      for (const waiter of waiters) {
+        required.delete(waiter);
+        waiter.resolve();
+      }
+    }
+    this.#isConfirming = false;
   }
 
   #end(reason: RaftError): void {
@@ -279,7 +325,7 @@ export class Archiver {
    */
   async #standBy(): Promise<void> {
     const { log, writers, settings } = this.#options;
-    const { round: waiters, coverage: readers } = this.#waiters;
+    const { required: waiters, coverage: readers } = this.#waiters;
     while (this.#isUnchanged && !this.#hasEnded) {
       this.#pause = new AbortController();
       this.#caughtUpAt = this.#clock.now();
@@ -324,6 +370,7 @@ export class Archiver {
   async #recover(error: unknown): Promise<void> {
     if (this.#hasEnded) return;
     if (isFinal(error)) return this.#giveUp(error);
+    if (this.#isLastAttempt) return this.#end(stopped());
     this.#sequence.distrust();
     const retryMs = backoff(SHIPPING_RETRY_MS, this.#shippingFailures.failed(error));
     // A store that is full would otherwise keep a core busy with reading the state.
@@ -334,7 +381,7 @@ export class Archiver {
   /** Sends what is committed now. With nothing to send and nobody waiting, it makes no request. */
   async #round(): Promise<void> {
     const [{ log }, sequence] = [this.#options, this.#sequence];
-    const waiters = [...this.#waiters.round];
+    const waiters = [...this.#waiters.round, ...this.#waiters.required];
     const target = log.committed;
     const began = this.#clock.now();
     const isBehind = this.#isBehind;
@@ -348,7 +395,7 @@ export class Archiver {
     // must then wait until the archive has been read again, and has what it lacked. Otherwise this makes no request.
     await this.#sendUpTo(target);
     log.hold(sequence.head?.lastIndex ?? 0);
-    this.#caughtUpAt = began;
+    this.#caughtUpAt = Math.max(this.#caughtUpAt, began);
     endRound();
     this.#shippingFailures.succeeded();
     for (const waiter of waiters) waiter.resolve();
@@ -365,6 +412,7 @@ export class Archiver {
     const [{ log, readIdentity }, sequence] = [this.#options, this.#sequence];
     const { head } = sequence;
     if (head === undefined) return this.#beginHistory();
+    void this.#releaseEarly();
     log.hold(head.lastIndex);
     const { committed } = log;
     const page = await log.read(head.lastIndex + 1, SEGMENT_BYTES);
@@ -397,6 +445,10 @@ export class Archiver {
     if (isSuperseded || waitsForArchive(this.#options.settings)) this.#options.onTakeover(error);
     else this.#options.report("error", new RaftError(error.code, `archiving has stopped: ${error.message}`));
   }
+}
+
+function stopped(): RaftError {
+  return new RaftError("ERR_STOPPED", "the cluster was stopped");
 }
 
 /** Whether no later attempt can succeed: the archive is another's, or has a later format. */

@@ -8,7 +8,7 @@ import type { Writers } from "./writers.ts";
 const PAGE_BYTES = 1 << 20;
 
 /**
- * How an archive relates to a directory's log. Entries that change no state do not count.
+ * How an archive relates to a directory's log. Entries that change no state, or are expendable, do not count.
  * - `complete`: it continues this directory's history, and has every command.
  * - `copy`: the directory is a restored or an outdated copy, which has nothing to send.
  * - `incomplete`: it lacks commands, or may, as after a takeover from this directory.
@@ -35,15 +35,16 @@ async function hasNoCommandAfter(index: number, log: ArchivedLog): Promise<boole
   for (let lastIndex = index; lastIndex < log.committed; ) {
     const batches = (await log.read(lastIndex + 1, PAGE_BYTES))?.batches ?? [];
     const last = batches.at(-1);
-    if (last === undefined || batches.some(hasCommand)) return false;
+    if (last === undefined || batches.some((batch) => hasCommand(batch, log))) return false;
     lastIndex = last.lastIndex;
   }
   return true;
 }
 
-function hasCommand(batch: Batch): boolean {
+function hasCommand(batch: Batch, { isExpendable }: ArchivedLog): boolean {
   for (const entries = new EntryReader(batch, 0); entries.next(); ) {
-    if (entries.kind === EntryKind.command || entries.kind === EntryKind.sessionCommand) return true;
+    const isCommand = entries.kind === EntryKind.command || entries.kind === EntryKind.sessionCommand;
+    if (isCommand && !isExpendable?.(entries)) return true;
   }
   return false;
 }

@@ -101,6 +101,14 @@ export class Sequence {
   }
 
   /**
+   * Whether `head`, as it is now, is still the archive's last segment. False if that is unknown. It changes no state, so it
+   * may run beside `append`, and never rejects.
+   */
+  async confirmHead(): Promise<boolean> {
+    return this.isConnected && (await this.#isHeadLast().catch(() => false));
+  }
+
+  /**
    * Disconnects unless the base is still there. It may run beside `append`, and never rejects.
    *
    * 1. Somebody empties the archive while the writer trusts its head, segment 7.

@@ -27,7 +27,7 @@ test("the first base of a user's state machine that is slow to be listed does no
   const stored = async () => ({ identity, present: { [identity.cluster]: directory } });
   const archiver = await openArchiver({
     settings: { url, everyMs: 1_000, retainMs: Infinity, restore: false, maxLogBytes: 0 },
-    log: { committed: index, hasProposals: false, read: async () => undefined, hold() {} },
+    log: { committed: index, required: index, hasProposals: false, read: async () => undefined, hold() {} },
     machine: machine.href,
     stored,
     writers: await openWriters(stored),

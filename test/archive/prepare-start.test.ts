@@ -110,7 +110,7 @@ test("a backup that fails is reported, and leaves no base", async () => {
   const stored = async () => ({ identity, present: { [identity.cluster]: path } });
   const archiver = await openArchiver({
     settings: { ...SETTINGS, url, restore: false },
-    log: { committed: 2, hasProposals: false, read: async () => undefined, hold() {} },
+    log: { committed: 2, required: 2, hasProposals: false, read: async () => undefined, hold() {} },
     machine: undefined,
     stored,
     writers: await openWriters(stored),
@@ -133,7 +133,7 @@ test("the archiver of a directory without a readable store opens, so that the st
   await (await openWriters(stored)).record(url, { term: 1, lastIndex: 2 });
   const opening = openArchiver({
     settings: { ...SETTINGS, url, restore: false },
-    log: { committed: 0, hasProposals: false, read: async () => undefined, hold() {} },
+    log: { committed: 0, required: 0, hasProposals: false, read: async () => undefined, hold() {} },
     machine: undefined,
     stored,
     writers: await openWriters(stored),

@@ -5,8 +5,10 @@ import { monotonicNow } from "../../base/monotonic.ts";
 import { hashSeed, seededRandom } from "../../base/random.ts";
 import { PeerEnd } from "../../client/channel-ends.ts";
 import type { ChannelRequest } from "../../client/protocol.ts";
+import { expendableIn, type IsExpendable, isAllExpendable } from "../../machine/expendable.ts";
+import { kindOfModule } from "../../machine/kinds.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
-import type { Configuration } from "../../raft/entry.ts";
+import { type Configuration, parseBatch } from "../../raft/entry.ts";
 import { DEFAULT_LIMITS } from "../../raft/options.ts";
 import type { PeerStore } from "../../storage/store.ts";
 import type { MachineCalls } from "../../threads/machine-calls.ts";
@@ -24,6 +26,7 @@ import { committedPage } from "./committed-page.ts";
 import type { Control, PeerOrder } from "./control.ts";
 import { Driver } from "./driver.ts";
 import { freeBuffer } from "./free-buffer.ts";
+import { lastRequired } from "./last-required.ts";
 import { statusReport } from "./status-report.ts";
 import { timingOf } from "./timing.ts";
 
@@ -79,6 +82,7 @@ export class RunningPeer {
   readonly #wakeups: Int32Array;
   readonly #watchers: Int32Array;
   readonly #archiveCell: ArchiveCell;
+  readonly #isExpendable: IsExpendable | undefined;
   readonly #links: ThreadLinks;
   readonly #rings: IncomingRings;
   readonly #channels = new Map<number, PeerEnd>();
@@ -101,6 +105,7 @@ export class RunningPeer {
     this.#wakeups = new Int32Array(shared.wakeups);
     this.#watchers = new Int32Array(shared.watchers);
     this.#archiveCell = new ArchiveCell(shared.archive);
+    this.#isExpendable = data.settings.archive && expendableIn(kindOfModule(data.settings.machine.module));
     const endpoint = { memory, roster, id, incarnation: store.state.incarnation, port: rpc };
     this.#links = new ThreadLinks({ ...endpoint, wakeups: this.#wakeups, now: monotonicNow });
     this.#rings = new IncomingRings(endpoint);
@@ -220,8 +225,13 @@ export class RunningPeer {
   }
 
   #request(client: number, request: ChannelRequest): void {
-    if (request.kind === "propose" && this.#opened.data.settings.isReadOnly) this.#archiveCell.publishProposal();
+    if (request.kind === "propose" && this.#opened.data.settings.isReadOnly) this.#noteProposal(request.packed);
     this.#driver.request(client, request);
+  }
+
+  #noteProposal(packed: Uint8Array): void {
+    const isExpendable = this.#isExpendable;
+    if (!isExpendable || !isAllExpendable(parseBatch(packed), isExpendable)) this.#archiveCell.publishProposal();
   }
 
   #watch(): void {
@@ -316,9 +326,18 @@ export class RunningPeer {
     this.#reportConfiguration();
     const { data, store } = this.#opened;
     this.#statusTable.publish(data.id, statusReport(this.#driver, store.state.incarnation));
-    if (data.settings.archive === undefined) return;
-    const { role, currentTerm, commitIndex, log } = this.#driver.raft;
-    this.#archiveCell.publishCommit(commitIndex, role === "leader" && log.termAt(commitIndex) === currentTerm);
+    if (data.settings.archive !== undefined) this.#publishCommit();
+  }
+
+  /** Only the first peer that learns of a commit looks at its entries. Those of earlier runs all count as required. */
+  #publishCommit(): void {
+    const { raft } = this.#driver;
+    const { role, currentTerm, commitIndex, log } = raft;
+    const { committed } = this.#archiveCell;
+    const isExpendable = this.#isExpendable;
+    const required = isExpendable && committed > 0 ? lastRequired(raft, committed + 1, isExpendable) : commitIndex;
+    const isComplete = role === "leader" && log.termAt(commitIndex) === currentTerm;
+    this.#archiveCell.publishCommit(commitIndex, isComplete, required);
   }
 }
 

@@ -4,6 +4,8 @@ import { forgetAbort, whenAborted } from "../../base/abort.ts";
 import { errorData } from "../../base/error-data.ts";
 import { RaftError } from "../../base/errors.ts";
 import type { ArchiveAnswer } from "../../client/archived.ts";
+import { expendableIn } from "../../machine/expendable.ts";
+import { kindOfModule } from "../../machine/kinds.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
 import { ArchiveCell } from "../shared/archive-cell.ts";
 import type { Limits } from "./operation.ts";
@@ -27,7 +29,8 @@ export class Archiving {
   /** Call this before any peer starts. @throws RaftError as `openArchiver` does. */
   static async open({ cell, peers, ...options }: ArchivingOptions): Promise<Archiving> {
     const shared = new ArchiveCell(cell);
-    const archiver = await openArchiver({ ...options, log: new PeerLogs(shared, peers) });
+    const log = new PeerLogs(shared, peers, expendableIn(kindOfModule(options.machine)));
+    const archiver = await openArchiver({ ...options, log });
     return new Archiving(archiver, shared, options.settings.retainMs);
   }
 

@@ -1,5 +1,6 @@
 import type { ArchivedLog, LogPage } from "../../archive/archived-log.ts";
 import { RaftError } from "../../base/errors.ts";
+import type { IsExpendable } from "../../machine/expendable.ts";
 import { parseBatches } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { delay, performance } from "../../timers.ts";
@@ -22,18 +23,24 @@ export interface LogSources {
 
 /** The committed log, which is read from whichever peer has it. */
 export class PeerLogs implements ArchivedLog {
+  readonly isExpendable: IsExpendable | undefined;
   readonly #cell: ArchiveCell;
   readonly #sources: LogSources;
   /** The last peer that failed to answer. It is asked last. */
   #suspect: PeerId | undefined;
 
-  constructor(cell: ArchiveCell, sources: LogSources) {
+  constructor(cell: ArchiveCell, sources: LogSources, isExpendable?: IsExpendable) {
+    this.isExpendable = isExpendable;
     this.#cell = cell;
     this.#sources = sources;
   }
 
   get committed(): number {
     return this.#cell.committed;
+  }
+
+  get required(): number {
+    return this.#cell.required;
   }
 
   get hasProposals(): boolean {
