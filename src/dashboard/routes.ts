@@ -10,6 +10,7 @@ import type { Respond } from "./http/incoming.ts";
 import { parseParams } from "./http/params.ts";
 import { activityPage } from "./pages/activity.ts";
 import { classPage } from "./pages/class.ts";
+import { download } from "./pages/download.ts";
 import { objectPage } from "./pages/object.ts";
 import { healthJson, overviewPage } from "./pages/overview.ts";
 import { progressPage } from "./pages/progress.ts";
@@ -25,6 +26,7 @@ function newRouter() {
     .get("/tasks", ({ env }) => workPage(env, TASKS))
     .get("/timers", ({ env }) => workPage(env, TIMERS))
     .get("/objects", ({ env }) => classPage(env))
+    .get("/objects.csv", ({ env }) => download(env))
     .get("/object", ({ env }) => objectPage(env))
     .get("/progress", ({ env }) => progressPage(env));
   for (const action of ACTIONS) {

@@ -1,44 +1,10 @@
+import { DECIMAL, Literal, MAX_REFERENCES, plainCell } from "../../base/csv.ts";
 import { isObject } from "../../base/is-object.ts";
 import { ENCODED, isTagged, type Json, type Tagged } from "../../object/values/format.ts";
 
-// Turns stored values into the cells of RFC 4180.
-
-/** What a spreadsheet would evaluate. Some trim the text first, or accept the full-width signs. */
-const FORMULA = /^([\t\r\n]|[\s\p{Cc}]*[=+\-@＝＋－＠])/u;
-/** Semicolons and tabs separate cells in some locales. The quotes of an empty text tell it from no value. */
-const NEEDS_QUOTES = /[",;\t\r\n]|^\s|\s$|^$/;
-const DECIMAL = /^-?\d+(\.\d+)?(e[+-]?\d+)?$/i;
-/** A shared value is written out in each place, which can take exponential time. */
-const MAX_REFERENCES = 1_000_000;
-
-/**
- * A number, which may be a bigint or not finite, or bytes in base64. It gets no apostrophe, which parsers would refuse. It may
- * begin with a sign, but has none of the characters with which a formula calls a function or a program.
- */
-class Literal {
-  readonly text: string;
-
-  constructor(text: string) {
-    this.text = text;
-  }
-
-  toJSON(): string {
-    return this.text;
-  }
-}
-
-/** The cell of a text. An apostrophe keeps a spreadsheet from evaluating it. */
-export function textCell(text: string): string {
-  const inert = FORMULA.test(text) ? `'${text}` : text;
-  return NEEDS_QUOTES.test(inert) ? `"${inert.replaceAll('"', '""')}"` : inert;
-}
-
 /** The cell of a field. @throws RangeError if its shared values are too many or too deep to write out. */
 export function valueCell(json: Json, shared: readonly Json[] = []): string {
-  const value = isObject(json) ? plainOf(json, shared) : json;
-  if (value instanceof Literal) return value.text || '""';
-  if (isObject(value)) return textCell(JSON.stringify(value));
-  return typeof value === "string" ? textCell(value) : String(value ?? "");
+  return plainCell(isObject(json) ? plainOf(json, shared) : json);
 }
 
 /** A value without the tags of values/format.ts, which other programs do not know. */

@@ -2,13 +2,14 @@ import { createReadStream } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
+import { inChunks } from "../../base/chunks.ts";
+import { headerOf, textCell } from "../../base/csv.ts";
 import { nameOf } from "../../object/common/object-names.ts";
 import { objectLines } from "../../object/data/export.ts";
 import type { StoredObjects } from "../../object/data/stored-objects.ts";
 import { textLines } from "../../object/data/text-lines.ts";
 import { inTemporaryFolder } from "../temporary-folder.ts";
-import { inChunks } from "./chunks.ts";
-import { textCell, valueCell } from "./csv-cells.ts";
+import { valueCell } from "./csv-cells.ts";
 import { jsonOf, printable } from "./printable.ts";
 import { allItems, type Item, NO_MATCH, type QueryValues } from "./query.ts";
 import { noObjects } from "./show.ts";
@@ -83,9 +84,7 @@ function cellOf({ id, fields, shared }: Item, name: string): string {
 async function* linesOf(file: string, fields: readonly string[]): AsyncGenerator<string> {
   // CSV has no escapes, so a file or a pipe gets control characters as they are.
   const shown = process.stdout.isTTY ? printable : String;
-  let alias = "id";
-  while (fields.includes(alias)) alias = `fields.${alias}`;
-  yield `${shown(["id", ...fields.map((name) => textCell(name === "id" ? alias : name))].join())}\n`;
+  yield `${shown(headerOf(fields))}\n`;
   for await (const [, line] of textLines(createReadStream(file))) {
     const [columns, text]: Row = JSON.parse(line);
     yield `${shown(text)}${",".repeat(fields.length - columns)}\n`;

@@ -4,6 +4,7 @@ import { join, resolve } from "node:path";
 import { addAbortSignal } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { removeFile } from "../../base/busy-files.ts";
+import { inChunks } from "../../base/chunks.ts";
 import { exportLines } from "../../object/data/export.ts";
 import { importLines } from "../../object/data/import.ts";
 import type { Line } from "../../object/data/lines.ts";
@@ -11,7 +12,6 @@ import type { StoredObjects } from "../../object/data/stored-objects.ts";
 import { renameSynced } from "../../storage/files/durable-files.ts";
 import { wallNow } from "../../timers.ts";
 import { inTemporaryFolder } from "../temporary-folder.ts";
-import { inChunks } from "./chunks.ts";
 import { jsonOf } from "./printable.ts";
 import type { Source } from "./source.ts";
 

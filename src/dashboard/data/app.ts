@@ -4,9 +4,11 @@ import type {
   ClassInfo,
   ClassObjects,
   IndexPage,
+  IndexValue,
   ObjectCallOptions,
   ObjectHandle,
   PageOptions,
+  RangeOptions,
 } from "../../index.ts";
 import { codeOf, HttpError } from "../http/errors.ts";
 import { required } from "../http/params.ts";
@@ -21,7 +23,13 @@ export interface AnyObjects
     options: ObjectCallOptions & { storeResult: false },
   ): Record<string, (...args: unknown[]) => Promise<unknown>>;
   fields(id: string, options: ObjectCallOptions): Promise<Fields | undefined>;
-  find(index: string, options: PageOptions): Promise<IndexPage<Fields>>;
+  find(index: string, options: PageOptions & ObjectCallOptions): Promise<IndexPage<Fields>>;
+  count(index: string, options: RangeOptions & ObjectCallOptions): Promise<number>;
+  sum(index: string, path: string, options: RangeOptions & ObjectCallOptions): Promise<number | bigint>;
+  groups(
+    index: string,
+    options: RangeOptions & { signal: AbortSignal; by: readonly string[]; sum?: string },
+  ): Promise<{ key: IndexValue[]; count: number; sum?: number | bigint }[]>;
 }
 
 /** The app's public API. That of `replicate` has no classes. */

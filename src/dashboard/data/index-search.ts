@@ -1,5 +1,6 @@
 import type { IndexInfo, IndexValue, RangeOptions } from "../../index.ts";
 import { HttpError } from "../http/errors.ts";
+import type { Query } from "../http/params.ts";
 import type { AnyObjects } from "./app.ts";
 import { expected, parseBigInt, parseDate, parseJson, parseNumber } from "./value-types.ts";
 
@@ -82,4 +83,18 @@ export async function rangeIn(params: URLSearchParams, objects: AnyObjects, inde
     return key ?? text;
   };
   return { where, from: await bound(params.get("from")), to: await bound(params.get("to")) };
+}
+
+/** The same search as the parameters of a filter. */
+export function asFilter(params: URLSearchParams, { fields, each }: IndexInfo): Query {
+  const keys = fields.map((_, at) => params.get(`key${at}`));
+  const ranged = fields[keys.indexOf(null)];
+  const conditions = [
+    ...fields.map((field, at) => [field, field === each ? "has" : "is", keys[at]]),
+    [ranged, "min", params.get("from")],
+    [ranged, "below", params.get("to")],
+  ].filter(([field, , text]) => field && text);
+  return Object.fromEntries(
+    conditions.flatMap((parts, at) => ["field", "test", "value"].map((name, part) => [name + at, String(parts[part])])),
+  );
 }

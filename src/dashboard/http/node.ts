@@ -1,4 +1,5 @@
 import type { IncomingMessage, OutgoingHttpHeader, ServerResponse } from "node:http";
+import { nextIteration } from "../../timers.ts";
 import { HttpError } from "./errors.ts";
 import { type Incoming, locate, readForm } from "./incoming.ts";
 
@@ -25,17 +26,45 @@ export async function handle(
   try {
     if ("hijack" in response) response.hijack();
     const answer = await respond(fromNode(input, "body" in request ? request.body : undefined, basePath));
-    const body = Buffer.from(await answer.arrayBuffer());
+    const isDownload = answer.headers.has("Content-Disposition");
+    const body = isDownload ? undefined : Buffer.from(await answer.arrayBuffer());
     // The app may have answered meanwhile, as after a timeout of its own.
     if (output.headersSent) return;
     for (const [name, value] of [...Object.entries(response.getHeaders()), ...answer.headers])
       if (value !== undefined) output.setHeader(name, value);
     output.statusCode = answer.status;
+    if (isDownload && answer.body !== null) await stream(answer.body, output);
     output.end(body);
     // What is left of the body would block the connection's next request.
     input.resume();
   } catch (error) {
     output.destroy(error as Error);
+  }
+}
+
+/**
+ * Writes a body as fast as the client takes it, and cancels it when the client leaves. Unlike `pipeline`, it sends all
+ * that precedes a failure.
+ */
+async function stream(body: ReadableStream<Uint8Array>, output: ServerResponse): Promise<void> {
+  const reader = body.getReader();
+  let wake = () => {};
+  const cancel = () => {
+    reader.cancel().catch(() => {});
+    wake();
+  };
+  if (output.destroyed || output.socket?.destroyed) return cancel();
+  output.once("close", cancel).on("drain", () => wake());
+  try {
+    for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read())
+      if (!output.write(chunk.value))
+        await new Promise<void>((resolve) => {
+          wake = resolve;
+        });
+  } catch (error) {
+    // Node.js holds writes back until the next tick.
+    await nextIteration();
+    throw error;
   }
 }
 

@@ -1,7 +1,7 @@
 import type { IndexInfo } from "../../index.ts";
 import type { Context } from "../context.ts";
 import { classOf } from "../data/app.ts";
-import { rangeIn } from "../data/index-search.ts";
+import { asFilter, rangeIn } from "../data/index-search.ts";
 import { HttpError } from "../http/errors.ts";
 import { pick } from "../http/params.ts";
 import {
@@ -18,20 +18,23 @@ import {
 } from "../view/elements.ts";
 import { heading, page } from "../view/layout.ts";
 import { showValue } from "../view/value.ts";
+import { filteredList } from "./filtered-list.ts";
 
 const PAGE_SIZE = 50;
 
-/** The objects of a class, by id or by an index. */
+/** The objects of a class: all, those that pass a filter, or those in a range of an index. */
 export async function classPage(context: Context): Promise<Response> {
   const { app, params } = context;
   const names = app.classes().map(({ name }) => name);
-  const { name, indexes, methods } = classOf(app, params.get("class") ?? names[0] ?? "");
+  const info = classOf(app, params.get("class") ?? names[0] ?? "");
+  const { name, indexes, methods } = info;
   const index = indexes.find((one) => one.name === params.get("index"));
   if (index === undefined && params.has("index"))
     throw new HttpError(404, `${name} has no index "${params.get("index")}".`);
-  return page(
+  const list = index ? undefined : await filteredList(context, info, () => listIds(context, name));
+  const response = await page(
     context,
-    { title: name, section: "Objects" },
+    { title: name, section: "Objects", status: list?.status ?? 200 },
     heading(
       name,
       names.length > 1 &&
@@ -53,8 +56,10 @@ export async function classPage(context: Context): Promise<Response> {
       ? indexForm(context, name, index)
       : searchForm(context, ["object", { class: name, typed: 1 }], input("Id", "id", ""), "Open"),
     methods.length > 0 && context.canWrite && buttons(actionLink(context, ["call", { class: name }], "Call a method…")),
-    await loadCard("Objects", index ? findByIndex(context, name, index) : listIds(context, name)),
+    index ? await loadCard("Objects", findByIndex(context, name, index)) : list?.content,
   );
+  if (list?.continuesAt !== undefined) response.headers.set("Refresh", `0; url=${list.continuesAt}`);
+  return response;
 }
 
 function indexForm(context: Context, name: string, index: IndexInfo): Content {
@@ -101,9 +106,11 @@ async function findByIndex(context: Context, name: string, index: IndexInfo): Pr
   return [
     rows.length === 0 ? note("No objects match.") : table(["Id", ...select], rows, "wide"),
     nextLink(context, next),
+    note(link(context, ["objects", { class: name, ...asFilter(context.params, index) }], "Count, total or download")),
   ];
 }
 
 function nextLink(context: Context, after: string | undefined): Content {
-  return after && note(link(context, ["objects", { ...Object.fromEntries(context.params), after }], "Next objects"));
+  const query = { ...Object.fromEntries(context.params), after, counted: undefined, auto: undefined };
+  return after && note(link(context, ["objects", query], "Next objects"));
 }

@@ -1,0 +1,51 @@
+import { html } from "hono/html";
+import { type Context, urlOf } from "../context.ts";
+import { TESTS } from "../data/lists/conditions.ts";
+import { add, formatDecimal, ZERO } from "../data/lists/decimal.ts";
+import { compare } from "../data/lists/keys.ts";
+import { type ListQuery, MAX_CONDITIONS, rowsIn } from "../data/lists/query.ts";
+import { keyOfGroup, type Summary } from "../data/lists/summary.ts";
+import { pick } from "../http/params.ts";
+import { type Content, carried, input, table } from "./elements.ts";
+import { formatCount, plural } from "./text.ts";
+import { showValue } from "./value.ts";
+
+/** The conditions so far, a row for one more, and what to total. @param paths the suggestions for a field. */
+export function filterForm(context: Context, className: string, paths: readonly string[]): Content {
+  const { params } = context;
+  const field = (label: string, name: string, value: string | null) =>
+    html`<label>${label}<input name="${name}" value="${value}" list="fields" autocapitalize="off" autocomplete="off"></label>`;
+  const filled = rowsIn(params);
+  const rows = filled.length < MAX_CONDITIONS ? [...filled, { field: "", test: "is", value: "" }] : filled;
+  const conditions = rows.map((row, at) => {
+    const options = Object.entries(TESTS).map(
+      ([name, label]) => html`<option value="${name}"${name === row.test && " selected"}>${label}</option>`,
+    );
+    const test = html`<select name="test${at}" aria-label="Test">${options}</select>`;
+    return html`<div class="search">${field(at === 0 ? "Where the field" : "And the field", `field${at}`, row.field)}${test}${input("Value", `value${at}`, row.value)}</div>`;
+  });
+  const totals = html`<div class="search">${field("Total of the field", "sum", params.get("sum"))}${field("Grouped by the field", "by", params.get("by"))}<button>Filter</button></div>`;
+  const suggestions = html`<datalist id="fields">${[...new Set(paths)].map((path) => html`<option value="${path}">`)}</datalist>`;
+  return html`<form method="get" action="${urlOf(context, ["objects"])}">${carried({ class: className, ...pick(params, ["prefix"]) })}${conditions}${totals}${suggestions}</form>`;
+}
+
+/** The count and the total. */
+export function headline({ sum }: ListQuery, { count, groups, next }: Summary): Content {
+  const soFar = next !== undefined && " so far";
+  const total = [...groups.values()].reduce((all, one) => add(all, one.sum), ZERO);
+  return html`<span>Found <b>${plural(count, "object")}</b>${soFar}.${sum !== undefined && html` Total of ${sum}${soFar}: <b>${formatDecimal(total)}</b>`}</span>`;
+}
+
+export function groupTable({ sum, by }: ListQuery, { groups, next }: Summary): Content {
+  if (by === undefined || groups.size === 0) return false;
+  const soFar = next === undefined ? "" : " so far";
+  const rows = [...groups]
+    .map(([group, total]) => ({ key: keyOfGroup(group), ...total }))
+    .sort((one, other) => compare(one.key, other.key))
+    .map((group) => [
+      group.key === null ? html`<small>no value</small>` : showValue(group.key, 100),
+      formatCount(group.count),
+      ...(sum === undefined ? [] : [formatDecimal(group.sum)]),
+    ]);
+  return table([by, `Objects${soFar}`, ...(sum === undefined ? [] : [`Total of ${sum}${soFar}`])], rows);
+}
