@@ -157,7 +157,9 @@ test("an index spares the reading of objects, and its search leads to the filter
   const { filter, objects, send } = await openWith("Invoice", rows);
   const [fields, find] = [vi.spyOn(objects, "fields"), vi.spyOn(objects, "find")];
   const paid = { ...where("status", "is", "paid"), sum: "cents" };
-  expect((await filter(paid)).text).toMatch(/1 object has no cents.*Found 1,100 objects. Total of cents: 109.9Download/s);
+  expect((await filter(paid)).text).toMatch(
+    /1 object has no cents.*Found 1,100 objects. Total of cents: 109.9Download/s,
+  );
   expect((await filter({ ...paid, by: "branch" })).text).toMatch(/north 550 55\s+south 550 54.9\s/);
   expect(fields.mock.calls.length).toBeLessThan(500);
   expect(find.mock.calls.filter(([, options]) => options?.after !== undefined)).toEqual([]);
@@ -169,6 +171,17 @@ test("an index that cannot answer is not needed", async () => {
   const { filter, objects } = await openWith("Invoice", range(6).map(invoice));
   vi.spyOn(objects, "find").mockRejectedValue(new Error("it is being built"));
   expect((await filter(where("status", "is", "paid"))).text).toContain("Found 2 objects");
+});
+
+test("a list warns while its class may have unmigrated objects", async () => {
+  const { app, filter } = await openWith("Invoice", range(3).map(invoice));
+  expect((await filter({ sum: "cents" })).text).not.toContain("migrateAll");
+  // The dashboard takes the app's methods from its prototype.
+  const spy = vi.spyOn(Object.getPrototypeOf(app) as typeof app, "metrics");
+  onTestFinished(() => spy.mockRestore());
+  const values = [{ labels: { class: "Invoice" }, value: 1 }];
+  spy.mockResolvedValue([{ kind: "gauge", name: "flotilla_class_unmigrated", help: "", unit: "1", values }]);
+  expect((await filter({ sum: "cents" })).text).toContain("app.Invoice.migrateAll()");
 });
 
 test("a cell is that of the command line", () => {

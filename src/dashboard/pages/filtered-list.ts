@@ -4,7 +4,7 @@ import { performance } from "../../timers.ts";
 import { type Context, urlOf } from "../context.ts";
 import type { Fields } from "../data/app.ts";
 import { decodeSummary, encodeSummary } from "../data/lists/continuation.ts";
-import { mistakesOf, warningsOf } from "../data/lists/doubts.ts";
+import { migrationWarning, mistakesOf, warningsOf } from "../data/lists/doubts.ts";
 import { valueAt } from "../data/lists/keys.ts";
 import { queryIn } from "../data/lists/query.ts";
 import { pathsIn, readerOf, sampleOf } from "../data/lists/read.ts";
@@ -31,6 +31,7 @@ export async function filteredList(context: Context, info: ClassInfo, allIds: ()
   const since = performance.now();
   const { app, params } = context;
   const objects = app.objects(info.name);
+  const unmigrated = migrationWarning(app, info.name);
   const sample = await sampleOf(objects);
   const form = filterForm(context, info.name, [...pathsIn(sample), ...info.indexes.flatMap(({ fields }) => fields)]);
   try {
@@ -60,7 +61,13 @@ export async function filteredList(context: Context, info: ClassInfo, allIds: ()
       }</p>`;
     const rows = search.query.paths.length === 0 ? allIds() : matchTable(context, search, summary, more);
     return {
-      content: [form, progress, result(context, search, summary, own, mistakes), await loadCard("Objects", rows)],
+      content: [
+        form,
+        progress,
+        warning(await unmigrated),
+        result(context, search, summary, own, mistakes),
+        await loadCard("Objects", rows),
+      ],
       continuesAt: onward && params.has("auto") ? urlOf(context, onward) : undefined,
     };
   } catch (error) {
@@ -68,10 +75,14 @@ export async function filteredList(context: Context, info: ClassInfo, allIds: ()
   }
 }
 
+function warning(text: string | undefined): Content {
+  return text !== undefined && html`<p class="notice warning">${cut(text, 1_000)}</p>`;
+}
+
 function result(context: Context, search: Search, summary: Summary, own: Query, mistakes: readonly string[]): Content {
   if (summary.skip !== undefined)
     return note(link(context, ["objects", own], "Back to the count and the first objects"));
-  const { info, query } = search;
+  const { query } = search;
   const csv = {
     ...own,
     after: undefined,
@@ -81,12 +92,10 @@ function result(context: Context, search: Search, summary: Summary, own: Query, 
   };
   const doubts = mistakes.length > 0 ? mistakes : warningsOf(search, summary);
   return [
-    doubts.map((text) => html`<p class="notice warning">${cut(text, 1_000)}</p>`),
+    doubts.map(warning),
     card("Result", [
       html`<header>${headline(query, summary)}${link(context, ["objects.csv", csv], "Download CSV", "button")}</header>`,
       groupTable(query, summary),
-      query.paths.length > 0 &&
-        note(`These are the stored fields. If ${info.name} has a new field or version, run migrateAll() first.`),
     ]),
   ];
 }

@@ -1,4 +1,6 @@
 import { similarName } from "../../../base/misspelling.ts";
+import { withTimeout } from "../../../base/with-timeout.ts";
+import type { App } from "../app.ts";
 import { type Condition, TESTS } from "./conditions.ts";
 import type { Kind } from "./keys.ts";
 import { pathsIn } from "./read.ts";
@@ -57,4 +59,14 @@ export function warningsOf({ query }: Search, { seen, notNumbers }: Summary): st
   });
   const unadded = notNumbers > 0 && `${objects(notNumbers)} no number in ${query.sum}. The total leaves those out.`;
   return [...warnings, unadded].filter((warning) => warning !== false);
+}
+
+/** A warning, unless the app confirms within half a second that the class's objects are migrated. It never rejects. */
+export async function migrationWarning(app: App, className: string): Promise<string | undefined> {
+  const metrics = await withTimeout(app.metrics(), 500).catch(() => undefined);
+  const values = metrics?.find(({ name }) => name === "flotilla_class_unmigrated")?.values ?? [];
+  const found = values.find(({ labels }) => labels["class"] === className);
+  if (found !== undefined && "value" in found && found.value === 0) return undefined;
+  const advice = `A filter, a total and a download see only stored fields, so call app.${className}.migrateAll() first.`;
+  return `Objects of ${className} may not be migrated yet. ${advice}`;
 }
