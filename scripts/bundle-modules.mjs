@@ -107,6 +107,7 @@ const BUNDLES = {
   "etcd-backup": shared(etcd, hosts),
   etcd,
   hosts,
+  dashboard: loadedBy("dashboard/index"),
 };
 
 /** A start that nothing imports stays in its own file, since loading it may run a thread's program. */

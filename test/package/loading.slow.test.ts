@@ -99,7 +99,7 @@ test.each([
 test("the dashboard loads Hono, and no other tool", async () => {
   const { threads } = await run(`import "flotilla/dashboard";`);
   expect(threads).toHaveLength(1);
-  for (const thread of threads) expectLean(thread, 70, ["cli/", "page/", "testing/"], [...FOR_OBJECTS, "hono"]);
+  for (const thread of threads) expectLean(thread, 20, ["cli/", "page/", "testing/"], [...FOR_OBJECTS, "hono"]);
 });
 
 test("a simulated cluster starts no thread, and loads no objects", async () => {

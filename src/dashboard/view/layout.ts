@@ -8,6 +8,9 @@ import { noticeIn } from "./notices.ts";
 import { REFRESH } from "./refresh.ts";
 import { STYLE } from "./style.ts";
 
+/** Not a tagged template, since the bundler turns one that ends a script into a call of its own runtime. */
+const SCRIPT = raw(`<script type="module">${REFRESH}</script>`);
+
 const hashOf = (source: string) => `'sha256-${createHash("sha256").update(source).digest("base64")}'`;
 
 /** The headers of every response. */
@@ -51,7 +54,7 @@ export async function page(context: Context, options: PageOptions, ...content: C
   const sections = Object.entries(SECTIONS).filter(([name]) => name !== "Objects" || context.app.classes().length > 0);
   const refresh =
     refreshSeconds !== undefined &&
-    html`<script type="module">${raw(REFRESH)}</script><noscript><meta http-equiv="refresh" content="${refreshSeconds}"></noscript>`;
+    html`${SCRIPT}<noscript><meta http-equiv="refresh" content="${refreshSeconds}"></noscript>`;
   const document = await html`<!doctype html>
 <html lang="en">
 <head>
