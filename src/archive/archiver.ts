@@ -26,7 +26,7 @@ const PATIENCE_MS = 4_000;
 /** Replaces both for a start that calls are waiting for, since those time out after five seconds by default. */
 const OWNER_CHANGE_MS = 500;
 /** How long a stop waits for entries that are expendable. */
-const EXPENDABLE_MS = 500;
+const EXPENDABLE_MS = 200;
 const SHIPPING_RETRY_MS: Backoff = [100, 2_000];
 const MAX_WASTED_MS = 10_000;
 const ATTEMPTS = 3;

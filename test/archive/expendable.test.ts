@@ -63,7 +63,7 @@ test.each(Object.entries(OUTAGES))("with a store that is %s, a stop leaves them 
   const { world, run, directory } = await begin();
   fail(world, run);
   world.writeExpendable(run);
-  expect(await durationOf(world, world.stop(run))).toBeLessThanOrEqual(500);
+  expect(await durationOf(world, world.stop(run))).toBeLessThanOrEqual(200);
   expect(world.warnings).toEqual([]);
 
   Object.assign(world.store, { isFull: false, dropsUploads: false });

@@ -22,7 +22,7 @@ import { RecentErrors } from "./recent-errors.ts";
 
 /** How many milliseconds after a call or an attempt its figures are stored, and how long a stop waits for that. */
 const STORE_MS = 60_000;
-const STOP_MS = 900;
+const STOP_MS = 800;
 /** The length of JSON from which a command takes no further step. With its largest step, it stays within a command's limit. */
 const COMMAND_LENGTH = 64 << 10;
 
