@@ -20,6 +20,7 @@ export type {
 export { RecordedRaft, type RecordTargets } from "../actors/recording/recorded-raft.ts";
 export type { Supervisor } from "../actors/supervisor.ts";
 export { type Cluster, type ClusterFor, type ClusterOptions, spawnCluster } from "./cluster.ts";
+export type { KvClerk, KvClerkEnvironment, KvServer, KvServerEnvironment } from "./grader/kv/interface.ts";
 export type {
   AppendEntriesArgs,
   AppendEntriesReply,
