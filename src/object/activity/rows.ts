@@ -11,7 +11,7 @@ import { percentileOf } from "./durations.ts";
 export interface ActivityOptions extends Pick<WaitOptions, "signal" | "timeoutMs"> {
   /** A date, milliseconds since 1970, or a text with a zone. Default: a day before `to`, or before the present. */
   readonly from?: Date | string | number | undefined;
-  /** The same. Default: no limit. */
+  /** The same. Default: the present. */
   readonly to?: Date | string | number | undefined;
   /**
    * The length of a step: a multiple of 60,000. Steps begin at its multiples since 1970. Whole hours reach back for two weeks, and
@@ -56,7 +56,7 @@ export async function readRows(activity: Activity, options: ActivityOptions, now
   const stepMs = wanted ?? finest;
   const isOneStep = stepMs === Number.POSITIVE_INFINITY;
   const alignMs = isOneStep ? finest : stepMs;
-  const range = { from: stepAt(from, alignMs), to: from === to ? 0 : Math.ceil(to / alignMs) * alignMs };
+  const range = { from: stepAt(from, alignMs), to: to <= from ? 0 : Math.ceil(to / alignMs) * alignMs };
   const resolution = alignMs % HOUR_MS === 0 ? HOUR_MS : MINUTE_MS;
   const byStep = new Map<number, (readonly Figures[])[]>();
   for (const [, at, figures] of await activity.read({ resolution, ...range, kind, name }, limits)) {
@@ -76,9 +76,10 @@ function rowOf(at: number, [kind, name, count, failed, , , durations]: Figures):
 function parseOptions(options: ActivityOptions, now: number) {
   ACTIVITY.check(options);
   const { from: start, to: end, stepMs, kind, name, ...limits } = options;
-  const to = end === undefined ? Number.POSITIVE_INFINITY : parseTime("activity: to", end);
+  // The clocks of other processes may be a little ahead.
+  const to = end === undefined ? now + MINUTE_MS : parseTime("activity: to", end);
   const from = start === undefined ? Math.min(to, now) - DAY_MS : parseTime("activity: from", start);
-  if (to < from) throw invalidOption("activity: to", "a time that is not before `from`", end);
+  if (end !== undefined && to < from) throw invalidOption("activity: to", "a time that is not before `from`", end);
   if (stepMs !== undefined && !isStep(stepMs))
     throw invalidOption("activity: stepMs", "a multiple of 60,000, such as 3_600_000 for an hour", stepMs);
   if (kind !== undefined && !KINDS.includes(kind))

@@ -12,7 +12,7 @@ import { ask, fetchBacklog } from "../executor/store-reads.ts";
 import { callBuiltin } from "../executor/stubs.ts";
 import { clusterProblems } from "../health/cluster-problems.ts";
 import { ConsumerWatch } from "../health/consumer-watch.ts";
-import { findOutages, type Outage, RECENT_MS } from "../health/outages.ts";
+import { findOutages, type Outage, RECENT_MS, SERIES_MS } from "../health/outages.ts";
 import { type Health, type HealthOptions, type HealthProblem, warning } from "../health/report.ts";
 import { type ExplainedOutage, workProblems } from "../health/work-problems.ts";
 import type { HandleTarget } from "../serving/forwarder.ts";
@@ -185,9 +185,12 @@ async function checkWork(served: Served, { overdueMs, timeoutMs }: Limits): Prom
 async function readOutages(served: Served, timeoutMs: number): Promise<Map<string, ExplainedOutage>> {
   const now = served.backend.clock.wall();
   // The clocks of other processes may be a little ahead.
-  const recent = { resolution: MINUTE_MS, from: now - RECENT_MS, to: now + MINUTE_MS } as const;
-  const steps = (await served.activity?.read(recent, { timeoutMs })) ?? [];
-  const outages = new Map<string, ExplainedOutage>(findOutages(steps, !served.descriptions.has(SINGLETON)));
+  const read = async (ms: number) =>
+    (await served.activity?.read({ resolution: MINUTE_MS, from: now - ms, to: now + MINUTE_MS }, { timeoutMs })) ?? [];
+  const recent = await read(RECENT_MS);
+  const hasFaults = recent.some(([, , figures]) => figures.some(([, , , , faults]) => faults > 0));
+  const steps = hasFaults ? await read(SERIES_MS) : [];
+  const outages = new Map<string, ExplainedOutage>(findOutages(steps, !served.descriptions.has(SINGLETON), now));
   const explain = async ([source, outage]: [string, Outage]) =>
     outages.set(source, { ...outage, error: await frequentError(served, source, { timeoutMs }) });
   await Promise.all([...outages].slice(0, MAX_EXPLAINED).map(explain));

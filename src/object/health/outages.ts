@@ -3,6 +3,8 @@ import { MINUTE_MS, type Step } from "../store/activity/format.ts";
 
 /** How far back attempts count. */
 export const RECENT_MS = 5 * MINUTE_MS;
+/** How far back an unbroken series of faults counts. A quiet queue has too few recent attempts. */
+export const SERIES_MS = 60 * MINUTE_MS;
 /** Whole minutes are taken, from the latest back, until they have this many attempts. So the verdict follows a change quickly. */
 const SAMPLE = 20;
 /** Fewer faults are no outage. As many successes without a fault end one. */
@@ -24,11 +26,12 @@ interface Minute {
 }
 
 /**
- * The outages in the activity of the last {@link RECENT_MS}.
+ * The outages that have had a fault within {@link RECENT_MS} before `now`.
+ * @param steps minutes, for up to {@link SERIES_MS}.
  * @param hasClasses false for the object of `replicate`.
  * @returns by the class of the timers, or of the queue's pseudo-object.
  */
-export function findOutages(steps: readonly Step[], hasClasses: boolean): Map<string, Outage> {
+export function findOutages(steps: readonly Step[], hasClasses: boolean, now: number): Map<string, Outage> {
   const bySource = new Map<string, Map<number, Minute>>();
   for (const [, at, figures] of steps) {
     for (const [kind, name, count, , faults, items] of figures) {
@@ -45,7 +48,11 @@ export function findOutages(steps: readonly Step[], hasClasses: boolean): Map<st
   }
   const outages = new Map<string, Outage>();
   for (const [source, minutes] of bySource) {
-    const outage = outageIn([...minutes.values()].sort((one, other) => other.at - one.at));
+    const all = [...minutes.values()].sort((one, other) => other.at - one.at);
+    const recent = all.filter(({ at }) => at >= now - RECENT_MS);
+    const broken = all.findIndex(({ attempts, faults }) => faults < attempts);
+    const series = broken < 0 ? all : all.slice(0, broken);
+    const outage = recent.length === 0 ? undefined : outageIn(series.length > recent.length ? series : recent);
     if (outage !== undefined) outages.set(source, outage);
   }
   return outages;

@@ -117,6 +117,17 @@ test("it survives deploys, and keeps minutes for six hours and hours for two wee
   await app.stop();
 });
 
+test("a run with a clock that is a year ahead removes one step, and is not a part of the present", async () => {
+  let app = await start();
+  for (const now of [START + HOUR_MS, START + 365 * 24 * HOUR_MS, START + 2 * HOUR_MS]) {
+    await app.Invoice.get("a").add(1);
+    await app.stop();
+    app = await start({ from: app, now });
+  }
+  expect(linesOf(await app.activity())).toEqual(["11:00 call Invoice.add 1 0"]);
+  await app.stop();
+});
+
 test.each([
   [{ stepMs: 1_000 }, "a multiple of 60,000"],
   [{ stepMs: "60000" }, "a multiple of 60,000"],

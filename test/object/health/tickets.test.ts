@@ -151,6 +151,26 @@ test.each(TICKETS)("health reports that $name, until that is repaired", async (t
   expect(new Set(await shop.play(FIVE_MINUTES))).toEqual(new Set([""]));
 });
 
+test.each([
+  [2, { attempts: 1 }],
+  [4, { attempts: 3 }],
+  [12, {}],
+])("an outage is reported also with one order in %d minutes, and the retries %o", async (minutes, retry) => {
+  await using shop = await openShop();
+  const order = async (charge?: () => void) => {
+    world = { ...(charge && { charge }), options: { retry } };
+    const [codes] = await shop.play(1);
+    world.ordersPerTick = 0;
+    await shop.play(2 * minutes - 1);
+    return codes;
+  };
+  for (const _ of numbers(3)) await order();
+  for (const _ of numbers(4)) await order(down);
+  expect(await order(down)).toBe("tasks-failing");
+  for (const _ of numbers(2)) await order();
+  expect(await order()).toBe("");
+});
+
 function everyTenth(): () => void {
   let attempts = 0;
   return () => void (++attempts % 10 === 0 && down());

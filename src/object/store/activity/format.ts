@@ -38,7 +38,7 @@ export type Figures = readonly [
 export type Step = readonly [resolution: Resolution, at: number, figures: readonly Figures[]];
 
 /**
- * Adds figures, and removes the steps that have expired by `now`. It leaves the version unchanged. A writer numbers its commands from
+ * Adds figures, in place of steps that have expired by `now`. It leaves the version unchanged. A writer numbers its commands from
  * 1, and repeats each until it is acknowledged. The store ignores a repetition.
  */
 export type AddActivity = readonly [op: 21, writer: string, sequence: number, now: number, steps: readonly Step[]];

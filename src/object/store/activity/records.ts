@@ -7,8 +7,6 @@ import {
   type ActivityQuery,
   type AddActivity,
   type Figures,
-  HOUR_MS,
-  MINUTE_MS,
   oldestKept,
   type Step,
 } from "./format.ts";
@@ -26,13 +24,14 @@ export function addActivity(state: StateWriter, [, writer, sequence, now, steps]
   const others = writersIn(state).filter(([other]) => other !== writer);
   state.put(ACTIVITY_WRITERS, [...others, [writer, sequence]].slice(-MAX_WRITERS));
   for (const [resolution, at, figures] of steps) {
-    const key = activityPrefix(resolution) + sortable(at);
-    state.put(key, bounded([...((state.get(key) as Figures[] | undefined) ?? []), ...figures]));
-  }
-  for (const resolution of [MINUTE_MS, HOUR_MS] as const) {
     const prefix = activityPrefix(resolution);
-    const expired = { from: prefix, to: prefix + sortable(oldestKept(resolution, now)) };
-    for (const [key] of state.entries(expired)) blindDelete(state, key);
+    const stored = state.get(prefix + sortable(at)) as Figures[] | undefined;
+    if (stored === undefined) {
+      // Each new step replaces one that has expired, so a clock that is far ahead cannot remove all of them at once.
+      const [expired] = state.entries({ from: prefix, to: prefix + sortable(oldestKept(resolution, now)) });
+      if (expired !== undefined) blindDelete(state, expired[0]);
+    }
+    state.put(prefix + sortable(at), bounded([...(stored ?? []), ...figures]));
   }
 }
 
