@@ -23,6 +23,12 @@ Your own Raft:
                  spoils has "no verdict", and does not fail. A seed repeats a run exactly, and --times runs the seeds
                  that follow it, in parallel
 
+Your own key-value service:
+  --init-kv <file>  writes a skeleton with the classes Server and Clerk
+  --kv <file>       tests that service with the parts 4A and 4B, in virtual time: on flotilla's Raft, or with --raft on
+                    your own. Each part has the tests of lab 4, without those named Rsm and Versioned, and a random
+                    search on a model of Raft, Search4A or Search4B
+
 Options:
   --times <n>    how often each test runs (default 1); the figures are medians
   --seed <n>     the seed of all random choices (default: random, printed when a test fails); thread timing varies
@@ -66,7 +72,9 @@ interface Plan {
 export async function lab(args: string[]): Promise<number> {
   const { values, positionals } = parseWithArguments(args, {
     raft: { type: "string" },
+    kv: { type: "string", multiple: true },
     init: { type: "string" },
+    "init-kv": { type: "string" },
     times: { type: "string", default: "1" },
     seed: { type: "string" },
     json: { type: "boolean", default: false },
@@ -75,15 +83,24 @@ export async function lab(args: string[]): Promise<number> {
     help: { type: "boolean", default: false },
   });
   if (values.help) return printAnswer(HELP);
-  if (values.init !== undefined) {
-    if (values.raft !== undefined) throw new UsageError("--init writes a file and --raft tests one: use one at a time");
-    return (await import("./lab/init.ts")).init(values.init);
+  const [kv, secondKv] = values.kv ?? [];
+  if (secondKv !== undefined)
+    throw new UsageError(`--kv takes one file, but got "${kv}" and "${secondKv}": test one at a time`);
+  const graded = (["raft", "kv"] as const).find((flag) => values[flag] !== undefined);
+  if (values.init !== undefined && values["init-kv"] !== undefined)
+    throw new UsageError("--init and --init-kv each write a file: use one at a time");
+  for (const flag of ["init", "init-kv"] as const) {
+    const file = values[flag];
+    if (file === undefined) continue;
+    if (graded !== undefined)
+      throw new UsageError(`--${flag} writes a file and --${graded} tests one: use one at a time`);
+    return (await import("./lab/init.ts")).init(flag, file);
   }
   const times = parseInteger("times", values.times, 1, 10_000);
   const seed = values.seed === undefined ? undefined : parseInteger("seed", values.seed, 0, 2 ** 32 - 1);
-  if (values.raft !== undefined) {
+  if (graded !== undefined) {
     const { grade } = await import("./lab/grade.ts");
-    return grade(values.raft, positionals, { ...values, times, seed: seed ?? randomInt(2 ** 31) });
+    return grade({ raft: values.raft, kv }, positionals, { ...values, times, seed: seed ?? randomInt(2 ** 31) });
   }
   const selected = select(scenarios, positionals);
 

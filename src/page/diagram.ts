@@ -31,6 +31,8 @@ export interface Diagram {
   readonly title: string;
   /** The names of the columns. */
   readonly peers: readonly string[];
+  /** How many of the first columns have a log. Default: all. */
+  readonly logs?: number | undefined;
   /** In chronological order. The last one is shown first. */
   readonly rows: readonly DiagramRow[];
   /** What failed. Undefined if the run passed. */

@@ -1,6 +1,12 @@
+import type { Files } from "../../testing/grader/runs.ts";
+
 /** The command that tests a solution, for a shell. */
-export function gradeCommand(file: string, ...args: readonly string[]): string {
-  return ["npx flotilla lab --raft", quoted(file.startsWith("-") ? `./${file}` : file), ...args.map(quoted)].join(" ");
+export function gradeCommand(files: Files, ...args: readonly string[]): string {
+  const options = (["kv", "raft"] as const).flatMap((option) => {
+    const file = files[option];
+    return file === undefined ? [] : [`--${option}`, file.startsWith("-") ? `./${file}` : file];
+  });
+  return ["npx flotilla lab", ...[...options, ...args].map(quoted)].join(" ");
 }
 
 function quoted(word: string): string {

@@ -3,14 +3,16 @@ import { writeFile } from "node:fs/promises";
 import { availableParallelism } from "node:os";
 import { dirname } from "node:path";
 import { pathToFileURL } from "node:url";
+import { servicePageOf } from "../../testing/grader/kv/page.ts";
+import { serviceTests } from "../../testing/grader/kv/tests.ts";
 import { pageOf } from "../../testing/grader/page.ts";
-import { type Failed, LoadError, type Outcome, runAll } from "../../testing/grader/runs.ts";
+import { type Failed, type Files, LoadError, type Outcome, runAll } from "../../testing/grader/runs.ts";
 import { type GradedTest, tests } from "../../testing/grader/tests.ts";
 import { performance } from "../../timers.ts";
 import { interruptible } from "../interrupt.ts";
 import { UsageError } from "../usage.ts";
 import { gradeCommand } from "./command-line.ts";
-import { select } from "./select.ts";
+import { selectGraded } from "./select.ts";
 import { tableOf } from "./table.ts";
 
 /** How often progress is printed where a line cannot be overwritten. */
@@ -33,38 +35,45 @@ interface Graded {
   readonly runs: Outcome[];
 }
 
-/** `lab --raft`: tests a solution. @returns the exit code. @throws UsageError */
-export async function grade(file: string, names: readonly string[], options: GradeOptions): Promise<number> {
-  const graded = select(tests, names, true).map((test): Graded => ({ test, runs: [] }));
+/** `lab --raft` and `lab --kv`: tests a solution. @returns the exit code. @throws UsageError */
+export async function grade(files: Files, names: readonly string[], options: GradeOptions): Promise<number> {
+  const graded = selectGraded(files.kv === undefined ? "raft" : "kv", { raft: tests, kv: serviceTests }, names).map(
+    (test): Graded => ({ test, runs: [] }),
+  );
   if (options.page !== undefined && !existsSync(dirname(options.page))) {
     throw new UsageError(`--page: there is no folder ${dirname(options.page)}`);
   }
   return interruptible("flotilla lab: ended early\n", async (signal) => {
     try {
-      if (!existsSync(file)) throw new LoadError("There is no such file. `flotilla lab --init raft.ts` writes one.");
-      await runTests(file, graded, options, signal);
+      for (const file of ["kv", "raft"] as const) {
+        const path = files[file];
+        if (path === undefined || existsSync(path)) continue;
+        const init = file === "kv" ? "--init-kv kv.ts" : "--init raft.ts";
+        throw new LoadError(`There is no such file. \`flotilla lab ${init}\` writes one.`, file);
+      }
+      await runTests(files, graded, options, signal);
     } catch (error) {
       if (!(error instanceof LoadError)) throw error;
-      process.stderr.write(`flotilla: ${file} cannot be loaded as a solution. ${error.message}\n`);
+      process.stderr.write(`flotilla: ${files[error.file]} cannot be loaded as a solution. ${error.message}\n`);
       return 2;
     }
     const all = graded.flatMap(({ test, runs }) => runs.map((run) => ({ test, run })));
     const shown = all.find(({ run }) => "error" in run) ?? all.at(-1);
-    if (options.page !== undefined && shown !== undefined) await writePage(options.page, file, shown, signal);
+    if (options.page !== undefined && shown !== undefined) await writePage(options.page, files, shown, signal);
     const text = options.json
       ? JSON.stringify(
-          graded.map((one) => asJson(file, one)),
+          graded.map((one) => asJson(files, one)),
           undefined,
           2,
         )
-      : summaryOf(file, graded, options).join("\n");
+      : summaryOf(files, graded, options).join("\n");
     process.stdout.write(`${text}\n`);
     return all.some(({ run }) => "error" in run) ? 1 : 0;
   });
 }
 
 /** Fills in the outcomes, and prints each row of the table as soon as it is known. */
-async function runTests(file: string, graded: readonly Graded[], options: GradeOptions, signal: AbortSignal) {
+async function runTests(files: Files, graded: readonly Graded[], options: GradeOptions, signal: AbortSignal) {
   const { times, json, trace: isTraced } = options;
   const seeds = Array.from({ length: times }, (_, at) => (options.seed + at) % 2 ** 32);
   const planned = graded.flatMap(({ test }) => seeds.map((seed) => ({ name: test.name, seed, isTraced })));
@@ -75,10 +84,10 @@ async function runTests(file: string, graded: readonly Graded[], options: GradeO
     progress.clear();
     stream.write(lines.map((line) => `${line.trimEnd()}\n`).join(""));
   };
-  const { heading, row } = tableOf(tests);
+  const { heading, row } = tableOf(files.kv === undefined ? tests : serviceTests);
   let [done, failed] = [0, 0];
   try {
-    for await (const outcome of runAll(pathToFileURL(file).href, planned, threads, signal)) {
+    for await (const outcome of runAll(hrefsOf(files), planned, threads, signal)) {
       const { test, runs } = graded[Math.floor(done / times)] as Graded;
       if (done++ === 0 && !json) print(heading);
       if ("error" in outcome) failed++;
@@ -93,6 +102,10 @@ async function runTests(file: string, graded: readonly Graded[], options: GradeO
   } finally {
     progress.clear();
   }
+}
+
+function hrefsOf({ raft, kv }: Files): Files {
+  return { raft: raft && pathToFileURL(raft).href, kv: kv && pathToFileURL(kv).href };
 }
 
 function progressOn(stream: NodeJS.WriteStream) {
@@ -110,19 +123,20 @@ function progressOn(stream: NodeJS.WriteStream) {
 }
 
 /** The counts, the first failure in full, and a line for each of the next. */
-function summaryOf(file: string, graded: readonly Graded[], { times, seed }: GradeOptions): string[] {
+function summaryOf(files: Files, graded: readonly Graded[], { times, seed }: GradeOptions): string[] {
   const failuresOf = ({ test, runs }: Graded) => runs.flatMap((run) => ("error" in run ? [{ test, ...run }] : []));
   const [first, ...others] = graded.flatMap((one) => failuresOf(one).slice(0, 1));
   const seeds = times === 1 ? `seed ${seed}` : `${times} seeds from ${seed}`;
+  const undecided = graded.flatMap(({ test, runs }) => {
+    const [run] = runs;
+    return verdictOf(runs) === "none" && run?.verdict === "none" ? [`  ${test.name}: ${run.reason}`] : [];
+  });
+  const count = `${undecided.length} ${undecided.length === 1 ? "test has" : "tests have"} no verdict`;
   if (first === undefined) {
-    const undecided = graded.flatMap(({ test, runs }) => {
-      const [run] = runs;
-      return verdictOf(runs) === "none" && run?.verdict === "none" ? [`  ${test.name}: ${run.reason}`] : [];
-    });
     return [
       "",
       `Passed ${graded.length - undecided.length} of ${graded.length} tests, with ${seeds}.`,
-      ...(undecided.length > 0 ? ["None failed, but these have no verdict:", ...undecided] : []),
+      ...(undecided.length > 0 ? [`None failed, but ${count}:`, ...undecided] : []),
     ];
   }
   const later = others
@@ -130,20 +144,23 @@ function summaryOf(file: string, graded: readonly Graded[], { times, seed }: Gra
     .map(({ test, seed, error }) => `  ${test.name}, seed ${seed}: ${error.message.split("\n")[0]}`);
   if (others.length > later.length) later.push(`  and ${others.length - later.length} more, which --json lists`);
   const failedSeeds = new Set(graded.flatMap(failuresOf).map((run) => run.seed)).size;
+  const blamed = blamedFile(files, first.error);
   const skipped = graded.filter(({ runs }) => runs.length === 0).length;
   return [
     "",
     `Failed ${1 + others.length} of ${graded.length} tests, with ${seeds}.`,
+    ...(undecided.length > 0 ? [`${count}.`] : []),
     ...(times > 1 ? [`${failedSeeds} of ${times} seeds failed.`] : []),
     ...(skipped > 0 ? [`Not run after the endless loop: ${skipped}.`] : []),
     "",
     `The first failure: ${first.test.name} (${first.test.title}), seed ${first.seed}`,
+    ...(files.kv !== undefined && files.raft !== undefined && blamed !== undefined ? [`At fault: ${blamed}`] : []),
     explanationOf(first.error),
     "",
     ...first.error.timeline,
     "",
     "Repeat it with this command. Add --trace for all events, or --page failure.html for a diagram.",
-    `  ${repeatCommand(file, first.test, first.seed)}`,
+    `  ${repeatCommand(files, first.test, first.seed)}`,
     ...(later.length > 0 ? ["", "Later failures, which may have the same cause:", ...later] : []),
   ];
 }
@@ -154,39 +171,46 @@ function verdictOf(runs: readonly Outcome[]): Outcome["verdict"] {
   return runs.some(({ verdict }) => verdict === "passed") ? "passed" : "none";
 }
 
+/** The path of the file that is at fault, if that is known. */
+function blamedFile(files: Files, { file }: Failed): string | undefined {
+  return file && files[file];
+}
+
 function explanationOf({ rule, message }: Failed): string {
   return rule === undefined ? message : `Rule: ${rule}\n${message}`;
 }
 
-function repeatCommand(file: string, { name }: GradedTest, seed: number): string {
-  return gradeCommand(file, name, "--seed", String(seed));
+function repeatCommand(files: Files, { name }: GradedTest, seed: number): string {
+  return gradeCommand(files, name, "--seed", String(seed));
 }
 
 /** Repeats a run for its events, which are too many to keep of every run. */
-async function writePage(path: string, file: string, shown: { test: GradedTest; run: Outcome }, signal: AbortSignal) {
+async function writePage(path: string, files: Files, shown: { test: GradedTest; run: Outcome }, signal: AbortSignal) {
   const { test } = shown;
   const { seed, stopAt } = shown.run;
   const run = { name: test.name, seed, stopAt, keepsEvents: true };
-  for await (const outcome of runAll(pathToFileURL(file).href, [run], 1, signal)) {
+  for await (const outcome of runAll(hrefsOf(files), [run], 1, signal)) {
     const failure = "error" in outcome ? outcome.error : undefined;
     const noVerdict = outcome.verdict === "none" ? outcome.reason : undefined;
-    const command = repeatCommand(file, test, seed);
+    const command = repeatCommand(files, test, seed);
+    const draw = files.kv === undefined || failure?.file === "raft" ? pageOf : servicePageOf;
     await writeFile(
       path,
-      await pageOf({ title: test.name, peers: test.peers, events: outcome.events, failure, noVerdict, command }),
+      await draw({ title: test.name, peers: test.peers, events: outcome.events, failure, noVerdict, command }),
     );
   }
 }
 
-function asJson(file: string, { test, runs }: Graded) {
+function asJson(files: Files, { test, runs }: Graded) {
   const { name, title, part, kind, peers, unreliable, mit = null } = test;
   const verdict = verdictOf(runs);
   const described = runs.map(({ seed, ...run }) => {
     if (run.verdict === "passed") return { seed, passed: true, verdict: run.verdict, ...run.columns };
     if (run.verdict === "none") return { seed, passed: true, verdict: run.verdict, reason: run.reason, ...run.columns };
     const { message: error, rule = null, peer = null, timeline } = run.error;
-    const command = repeatCommand(file, test, seed);
-    return { seed, passed: false, verdict: run.verdict, error, rule, peer, timeline, command };
+    const command = repeatCommand(files, test, seed);
+    const blame = files.kv === undefined ? {} : { file: blamedFile(files, run.error) ?? null };
+    return { seed, passed: false, verdict: run.verdict, error, rule, peer, ...blame, timeline, command };
   });
   return { name, title, part, kind, peers, unreliable, mit, passed: verdict !== "failed", verdict, runs: described };
 }

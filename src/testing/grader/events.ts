@@ -10,6 +10,24 @@ export type Request = {
 /** `getState()` shows only a leader. A candidate has asked for votes in its term, and accepted no leader of it since. */
 export type Role = "follower" | "candidate" | "leader";
 
+/** What passes between a clerk of lab 4, the test and the servers. */
+export interface ServiceHappening {
+  readonly kind: "service";
+  /** An operation begins or ends, the clerk prints a line, or a call takes one of its four steps. */
+  readonly step: "begin" | "end" | "log" | "request" | "arrival" | "reply" | "answer";
+  readonly clerk: number;
+  /** The number of the clerk's latest operation, or of that which made the call. */
+  readonly operation: number | undefined;
+  /** The server of a call. */
+  readonly peer?: number;
+  /** Numbers the clerks' calls. */
+  readonly exchange?: number;
+  /** The operation, the line or the message. Empty for the answer to a call that has failed. */
+  readonly text: string;
+  /** The value that an operation writes. */
+  readonly value?: string | undefined;
+}
+
 /** Something that happened in a run, without its time. */
 export type Happening =
   | ({ kind: "request" } & Request)
@@ -27,6 +45,7 @@ export type Happening =
   | { kind: "state"; peer: number; term: number; isLeader: boolean; role: Role }
   /** A line of the solution's `console.log`. */
   | { kind: "log"; peer: number; text: string }
+  | ServiceHappening
   /** A step of the test, a crash, a restart or a change of the network. */
   | { kind: "note"; peer?: number; text: string };
 

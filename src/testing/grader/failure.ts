@@ -1,4 +1,29 @@
+/** One of a student's files, by its option: the Raft of lab 3, or the service of lab 4. */
+export type SolutionFile = "raft" | "kv";
+
+/** Whose code runs: a peer's Raft, a server, a clerk, or the top of a module. */
+export interface Owner {
+  /** The subject of a sentence, such as "Peer 1". */
+  readonly subject: string;
+  readonly file: SolutionFile;
+  readonly peer?: number | undefined;
+}
+
+/** The owner of a peer's Raft or, without a peer, of code that belongs to none. */
+export function raftOf(peer: number | undefined): Owner {
+  return { subject: peer === undefined ? "The solution" : `Peer ${peer}`, file: "raft", peer };
+}
+
+/** @param did such as "it began 1000 requests". */
+export function endlessLoop(owner: Owner, did: string): Failure {
+  return new Failure(`${owner.subject} is in an endless loop: ${did}.`, { ...owner, isEndless: true });
+}
+
 interface FailureOptions {
+  /** The file that is at fault. Default: "raft". */
+  readonly file?: SolutionFile;
+  /** The numbers of the clerks' operations that are involved. */
+  readonly operations?: readonly number[];
   /** The rule that was broken, with its place in the paper: "§5.2, Figure 2: a server votes at most once in a term". */
   readonly rule?: string | undefined;
   readonly peer?: number | undefined;
@@ -12,11 +37,15 @@ export class Failure extends Error {
   readonly rule: string | undefined;
   readonly peer: number | undefined;
   readonly isEndless: boolean;
+  readonly file: SolutionFile;
+  readonly operations: readonly number[];
 
-  constructor(message: string, { rule, peer, isEndless = false }: FailureOptions = {}) {
+  constructor(message: string, { rule, peer, isEndless = false, file = "raft", operations = [] }: FailureOptions = {}) {
     super(message);
     this.rule = rule;
     this.peer = peer;
     this.isEndless = isEndless;
+    this.file = file;
+    this.operations = operations;
   }
 }

@@ -10,6 +10,8 @@ const CHECK_MS = 100;
 export class Network {
   profile: LabrpcProfile = {};
   readonly isolated = new Set<number>();
+  /** The side of a partition that each peer is on. Empty if there is none. */
+  sides: readonly number[] = [];
   /** All requests, delivered or not. */
   rpcs = 0;
   /** The size of these requests, and of the delivered replies. */
@@ -23,6 +25,11 @@ export class Network {
     sandbox.transport = (request) => this.#carry(request);
   }
 
+  /** Whether no isolation or partition separates two peers. */
+  connects(from: number, to: number): boolean {
+    return !this.isolated.has(from) && !this.isolated.has(to) && this.sides[from] === this.sides[to];
+  }
+
   async #carry(request: Request): Promise<Reply | undefined> {
     const sandbox = this.#sandbox;
     const { random } = sandbox;
@@ -32,10 +39,7 @@ export class Network {
     this.bytes += sizeOf(request.args);
     const [caller, callee] = [sandbox.incarnationOf(from), sandbox.incarnationOf(to)];
     const isLinked = () =>
-      !this.isolated.has(from) &&
-      !this.isolated.has(to) &&
-      sandbox.incarnationOf(from) === caller &&
-      sandbox.incarnationOf(to) === callee;
+      this.connects(from, to) && sandbox.incarnationOf(from) === caller && sandbox.incarnationOf(to) === callee;
     // The time in which the lab switches between goroutines. It reorders requests that are sent together.
     const hop = (ms: number) => sandbox.sleep(ms + 0.01 + 0.03 * random());
 

@@ -17,7 +17,12 @@ export interface DrawnRun {
   readonly events: readonly LabEvent[];
   /** Undefined if the run passed. */
   readonly failure:
-    | { readonly message: string; readonly rule?: string | undefined; readonly peer?: number | undefined }
+    | {
+        readonly message: string;
+        readonly rule?: string | undefined;
+        readonly peer?: number | undefined;
+        readonly operations?: readonly number[];
+      }
     | undefined;
   /** Why a script has neither passed nor failed. */
   readonly noVerdict?: string | undefined;
@@ -27,9 +32,7 @@ export interface DrawnRun {
 
 /** Renders a run as a self-contained HTML file with a diagram of its messages. The failure is the last row. */
 export function pageOf({ title, peers, events, failure, noVerdict, command }: DrawnRun): Promise<string> {
-  const omitted = events.length - MAX_ROWS;
-  const gap: LabEvent = { at: events[omitted]?.at ?? 0, kind: "note", text: `${omitted} earlier events omitted` };
-  const described = rowsOf(omitted > 0 ? [gap, ...events.slice(omitted)] : events);
+  const described = rowsOf(withinLimit(events));
   const changes = revealedLogs(described);
   const roles = revealedRoles(described);
   const rows = described.map((row, position): DiagramRow => {
@@ -39,15 +42,29 @@ export function pageOf({ title, peers, events, failure, noVerdict, command }: Dr
     const revealed = { changes: changes[position], state: roles[position], applied };
     return { time: seconds(event.at), peer, kind: kindOf(row), text, detail, sentIn, lostTo, ...revealed };
   });
-  if (failure !== undefined) {
-    const time = seconds(events.at(-1)?.at ?? 0);
-    const [headline, ...rest] = failure.message.split("\n");
-    const detail = [...rest, failure.rule].join("\n");
-    rows.push({ time, peer: failure.peer, kind: "failure", text: `FAILED: ${headline}`, detail });
-  }
-  const problem = failure && [failure.rule, failure.message].filter((part) => part !== undefined).join("\n");
+  if (failure !== undefined) rows.push(failureRow(failure, events));
   const names = Array.from({ length: peers }, (_, peer) => `peer ${peer}`);
-  return diagramHtml({ title, peers: names, rows, problem, command, noVerdict });
+  return diagramHtml({ title, peers: names, rows, problem: problemOf(failure), command, noVerdict });
+}
+
+/** The last events, as many as a page can show. */
+export function withinLimit(events: readonly LabEvent[]): readonly LabEvent[] {
+  const omitted = events.length - MAX_ROWS;
+  const gap: LabEvent = { at: events[omitted]?.at ?? 0, kind: "note", text: `${omitted} earlier events omitted` };
+  return omitted > 0 ? [gap, ...events.slice(omitted)] : events;
+}
+
+/** The row that follows the events of a run that has failed. */
+export function failureRow(failure: NonNullable<DrawnRun["failure"]>, events: readonly LabEvent[]): DiagramRow {
+  const time = seconds(events.at(-1)?.at ?? 0);
+  const [headline, ...rest] = failure.message.split("\n");
+  const detail = [...rest, failure.rule].join("\n");
+  return { time, peer: failure.peer, kind: "failure", text: `FAILED: ${headline}`, detail };
+}
+
+/** The text above the diagram of a run that has failed. */
+export function problemOf(failure: DrawnRun["failure"]): string | undefined {
+  return failure && [failure.rule, failure.message].filter((part) => part !== undefined).join("\n");
 }
 
 function kindOf({ event, request }: Row): string {

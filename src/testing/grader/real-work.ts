@@ -8,7 +8,7 @@ import zlib from "node:zlib";
 import { queueMicrotask } from "../../timers.ts";
 import { intercept } from "../globals/replace.ts";
 import type { LabEvent } from "./events.ts";
-import { Failure } from "./failure.ts";
+import { Failure, type Owner } from "./failure.ts";
 
 const ADVICE =
   "Virtual time does not wait for real work, so a seed would not repeat the run. Use a synchronous function, such as " +
@@ -40,12 +40,12 @@ export class RealWork {
   }
 
   /** The peer has called a function whose result it needs. */
-  refuse(peer: number, name: string): void {
-    this.#fail(peer, this.#locate(name) ?? name);
+  refuse(owner: Owner, name: string): void {
+    this.#fail(owner, this.#locate(name) ?? name);
   }
 
   /** The peer has begun work on a file. @returns a function to call before the peer learns of its completion. */
-  watch(peer: number, name: string): () => void {
+  watch(owner: Owner, name: string): () => void {
     // A stream makes its calls later, without the solution on the stack.
     const work = this.#locate(name) ?? this.#fileWork ?? name;
     this.#fileWork = work;
@@ -53,7 +53,7 @@ export class RealWork {
       const { events } = this.#run;
       const before = events.length;
       afterPromises(() => {
-        if (events.slice(before).some(({ kind }) => kind !== "log")) this.#fail(peer, work);
+        if (events.slice(before).some(({ kind }) => kind !== "log")) this.#fail(owner, work);
       });
     };
   }
@@ -65,9 +65,9 @@ export class RealWork {
     return failure;
   }
 
-  #fail(peer: number, work: string): void {
+  #fail(owner: Owner, work: string): void {
     this.#fileWork = undefined;
-    this.#run.fail(new Failure(`Peer ${peer} waits for real work: ${work}\n${ADVICE}`, { peer }));
+    this.#run.fail(new Failure(`${owner.subject} waits for real work: ${work}\n${ADVICE}`, owner));
   }
 
   #locate(name: string): string | undefined {
@@ -77,7 +77,7 @@ export class RealWork {
 }
 
 /** The peer whose code is running. */
-type FindPeer = () => { readonly peer: number; readonly realWork: RealWork } | undefined;
+type FindPeer = () => { readonly owner: Owner; readonly realWork: RealWork } | undefined;
 
 /** Makes Node's asynchronous functions report to the peer that calls them. They still do their work. */
 export function interceptRealWork(find: FindPeer): void {
@@ -86,7 +86,7 @@ export function interceptRealWork(find: FindPeer): void {
       intercept(owner, name, {
         apply(real, self, args) {
           const found = find();
-          if (found !== undefined && when(args)) found.realWork.refuse(found.peer, label(name));
+          if (found !== undefined && when(args)) found.realWork.refuse(found.owner, label(name));
           return Reflect.apply(real, self, args);
         },
       });
@@ -118,7 +118,7 @@ function watchFileWork(owner: object, name: string, find: FindPeer): void {
     apply(real, self, args) {
       const found = find();
       if (found === undefined) return Reflect.apply(real, self, args);
-      const onComplete = found.realWork.watch(found.peer, `${name}() of node:fs`);
+      const onComplete = found.realWork.watch(found.owner, `${name}() of node:fs`);
       const callback: unknown = args.at(-1);
       if (typeof callback === "function") {
         args[args.length - 1] = (...results: unknown[]) => {

@@ -68,6 +68,8 @@ function describe(event: Exclude<LabEvent, { call: number }>): string {
       return `${event.isLeader ? "LEADER" : event.role}, t${event.term}`;
     case "log":
       return `> ${event.text}`;
+    case "service":
+      return event.text;
     case "note":
       return `-- ${event.text}`;
   }

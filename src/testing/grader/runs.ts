@@ -4,9 +4,22 @@ import { BroadcastChannel } from "node:worker_threads";
 import { isPausedInDebugger } from "../../threads/debugger.ts";
 import { type Pool, startPool } from "../../threads/pool.ts";
 import { delay } from "../../timers.ts";
-import { ENTRIES, EXITING, LOADING, MICROTASKS, type Outcome, type Run, type Task, THREAD } from "./task.ts";
+import type { SolutionFile } from "./failure.ts";
+import {
+  ENTRIES,
+  EXITING,
+  type Files,
+  LOADING,
+  LOADS,
+  MICROTASKS,
+  type Outcome,
+  type Run,
+  type Task,
+  THREAD,
+  type Unloadable,
+} from "./task.ts";
 
-export type { Failed, Outcome } from "./task.ts";
+export type { Failed, Files, Outcome } from "./task.ts";
 
 const LOOK_MS = 100;
 /** After this many looks without progress, a thread is in an endless loop. Loading may take longer than a step. */
@@ -17,16 +30,22 @@ const RUNS_PER_POOL = 2_000;
 /** A solution's file cannot be loaded, or lacks the class. */
 export class LoadError extends Error {
   override readonly name = "LoadError";
+  readonly file: SolutionFile;
+
+  constructor(message: string, file: SolutionFile) {
+    super(message);
+    this.file = file;
+  }
 }
 
-type Threads = Pool<Task, Outcome | { unloadable: string }>;
+type Threads = Pool<Task, Outcome | Unloadable>;
 
 /**
  * Runs tests on a solution in parallel, and yields their outcomes in order. An endless loop is the last outcome.
  * @throws LoadError
  * @throws an AbortError if the signal is aborted.
  */
-export async function* runAll(href: string, runs: readonly Run[], threads: number, signal: AbortSignal) {
+export async function* runAll(hrefs: Files, runs: readonly Run[], threads: number, signal: AbortSignal) {
   for (let first = 0; first < runs.length; first += RUNS_PER_POOL) {
     const batch = runs.slice(first, first + RUNS_PER_POOL);
     const pool: Threads = startPool("testing/grader/worker", Math.min(threads, batch.length), 64);
@@ -35,7 +54,7 @@ export async function* runAll(href: string, runs: readonly Run[], threads: numbe
     const begin = () => {
       const run = isEnded ? undefined : batch.shift();
       if (run === undefined) return;
-      const outcome = runOne(pool, href, run, signal);
+      const outcome = runOne(pool, hrefs, run, signal);
       pending.push(outcome);
       outcome.then(
         (one) => {
@@ -64,7 +83,7 @@ function isEndless(outcome: Outcome): boolean {
 }
 
 /** A thread in an endless loop is terminated. The run is then repeated up to that point, to learn its events. */
-async function runOne(pool: Threads, href: string, run: Run, signal: AbortSignal): Promise<Outcome> {
+async function runOne(pool: Threads, hrefs: Files, run: Run, signal: AbortSignal): Promise<Outcome> {
   const pulse = new Int32Array(new SharedArrayBuffer(4 * Int32Array.BYTES_PER_ELEMENT));
   const channel = new BroadcastChannel(randomUUID());
   const sent = once(channel, "message").then(([event]): Outcome => event.data);
@@ -74,8 +93,8 @@ async function runOne(pool: Threads, href: string, run: Run, signal: AbortSignal
   signal.addEventListener("abort", end);
   untilStalled(pulse, ended.signal).then(end, () => {});
   try {
-    const result = await pool.run({ ...run, href, pulse, channel: channel.name }, ended.signal);
-    if ("unloadable" in result) throw new LoadError(result.unloadable);
+    const result = await pool.run({ ...run, hrefs, pulse, channel: channel.name }, ended.signal);
+    if ("unloadable" in result) throw new LoadError(result.unloadable, result.file);
     return result;
   } catch (error) {
     if (Atomics.load(pulse, THREAD) === EXITING) return await sent;
@@ -87,10 +106,20 @@ async function runOne(pool: Threads, href: string, run: Run, signal: AbortSignal
     end();
   }
   const stopAt = Atomics.load(pulse, ENTRIES);
-  if (Atomics.load(pulse, LOADING) === 1) throw new LoadError("The code at the top of a file does not finish.");
-  if (run.stopAt === undefined) return runOne(pool, href, { ...run, stopAt }, signal);
+  const loading = Atomics.load(pulse, LOADING);
+  if (loading !== 0)
+    throw new LoadError("The code at the top of a file does not finish.", loading === LOADS.kv ? "kv" : "raft");
+  if (run.stopAt === undefined) return runOne(pool, hrefs, { ...run, stopAt }, signal);
   const message = "The solution is in an endless loop, at a place that differs between runs with the same seed.";
-  const error = { message, rule: undefined, peer: undefined, isEndless: true, timeline: [] };
+  const error = {
+    message,
+    rule: undefined,
+    peer: undefined,
+    isEndless: true,
+    file: undefined,
+    operations: [],
+    timeline: [],
+  };
   return { seed: run.seed, events: [], trace: [], verdict: "failed", error };
 }
 
@@ -102,7 +131,7 @@ async function untilStalled(pulse: Int32Array, signal: AbortSignal): Promise<voi
     const [thread, now] = [Atomics.load(pulse, THREAD), progress()];
     looks = thread === 0 || now !== seen ? 0 : looks + 1;
     seen = now;
-    if (looks < MAX_LOOKS[Atomics.load(pulse, LOADING) === 1 ? "loading" : "running"]) continue;
+    if (looks < MAX_LOOKS[Atomics.load(pulse, LOADING) === 0 ? "running" : "loading"]) continue;
     if (!(await isPausedInDebugger(thread)) && progress() === seen) return;
     looks = 0;
   }

@@ -6,10 +6,10 @@ import { nextIteration } from "../../timers.ts";
 import { inspectShort } from "../inspect-short.ts";
 import { EventQueue } from "../simulator/event-queue.ts";
 import type { Happening, LabEvent, Reply, Request, Role } from "./events.ts";
-import { Failure } from "./failure.ts";
+import { endlessLoop, Failure, type Owner, raftOf, type SolutionFile } from "./failure.ts";
 import { Monitor } from "./monitor.ts";
 import { RealWork } from "./real-work.ts";
-import { Service, snapshotOf } from "./service.ts";
+import { Service, type SnapshotIndex, snapshotOf } from "./service.ts";
 import { copyOf, misfit, REQUESTS, SHAPES, type Shape } from "./shapes.ts";
 import type { ApplyMessage, Environment, RpcArgs, RpcMethod, RpcReplies, Solution, SolutionClass } from "./solution.ts";
 import { type Host, hosts, installVirtualGlobals } from "./virtual-globals.ts";
@@ -18,6 +18,8 @@ import { type Host, hosts, installVirtualGlobals } from "./virtual-globals.ts";
 const MAX_MS = 120_000;
 /** The most requests and timers of a peer in a virtual second. A busy leader needs a few thousand. */
 const MAX_PER_SECOND = 15_000;
+/** The same for a server or a clerk of lab 4. Each of many waiting handlers may poll. */
+const MAX_PER_SECOND_OF_SERVICE = 200_000;
 /** Bounds the memory of a run. The longest tests have a tenth of this. */
 const MAX_EVENTS = 2_000_000;
 
@@ -32,7 +34,7 @@ export interface PeerTime {
 export interface Test {
   readonly name: string;
   readonly title: string;
-  readonly part: "3A" | "3B" | "3C" | "3D";
+  readonly part: "3A" | "3B" | "3C" | "3D" | "4A" | "4B";
   readonly peers: number;
   /** With 10, the services take snapshots at the indexes 9, 19 and so on. Default: they take none. */
   readonly snapshotEvery?: number | undefined;
@@ -50,14 +52,20 @@ interface State {
   readonly role: Role;
 }
 
+/** Code of the solution with its own timers, random numbers and console. They have no effect once it is not alive. */
+export interface Actor extends Host {
+  isAlive: boolean;
+  /** Counts a request or a timer. Too many are an endless loop. */
+  spend(): void;
+}
+
 /** A peer from a start to the next crash. */
-interface Incarnation extends Host {
+interface Incarnation extends Actor {
   readonly service: Service;
   solution?: Solution;
   state?: State;
   /** The term in which it has asked for votes, until it accepts that term's leader. */
   candidacy?: number | undefined;
-  isAlive: boolean;
 }
 
 /**
@@ -81,7 +89,11 @@ export class Sandbox {
   /** Called with each event that has passed the checks. It may throw a Failure. */
   onEvent: (event: LabEvent) => void = () => {};
   /** Called before the solution's code runs. `what` is such as "start()". It may throw a Failure. */
-  onEnter: (peer: number | undefined, what: string) => void = () => {};
+  onEnter: (owner: Owner, what: string) => void = () => {};
+  /** Called with what a peer applies, once that has passed the checks. */
+  onApply: (peer: number, message: ApplyMessage) => void = () => {};
+  /** Set if the snapshots are those of a student's service. */
+  snapshotIndex: SnapshotIndex | undefined;
   /** Called when all promises have run that could. */
   onStep: () => void = () => {};
   /** Called when a peer has begun too many requests and timers. It may add a diagnosis to the failure. */
@@ -92,7 +104,7 @@ export class Sandbox {
   readonly #running = new Map<number, Incarnation>();
   readonly #disks = new Map<number, { state: Uint8Array; snapshot: Uint8Array | undefined }>();
   readonly #agreed: { peer: number; command: unknown }[] = [];
-  readonly #monitor: Monitor | undefined;
+  #monitor: Monitor | undefined;
   /** The peers whose code has run in this step. */
   readonly #entered = new Set<number>();
   readonly #delivered = new WeakSet<Request>();
@@ -101,8 +113,10 @@ export class Sandbox {
   #loadAgain: (() => Promise<SolutionClass>) | undefined;
   /** Virtual time stands still until this settles. */
   #loading: Promise<unknown> | undefined;
-  /** The host of the code at the top of the solution's modules. */
-  #modules: Incarnation | undefined;
+  /** The hosts of the code at the top of the solution's modules. */
+  readonly #modules = new Map<SolutionFile, Actor>();
+  /** The server or clerk whose code was entered last, unless a peer's was entered since. */
+  #lastOfService: Owner | undefined;
   #incarnations = 0;
   #calls = 0;
   #failure: Failure | undefined;
@@ -126,11 +140,23 @@ export class Sandbox {
     return this.#queue.now;
   }
 
+  /** Lets a {@link Monitor} watch the run, as `Test.isMonitored` does. No peer may have started. */
+  monitor(): void {
+    this.#monitor = new Monitor(this.peers);
+  }
+
+  /** Whether the run has ended, or has failed. */
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
   /** Evaluates the solution's modules, whose own timers and random numbers are virtual too. */
-  load<Loaded>(load: () => Loaded): Loaded {
-    if (this.#modules !== undefined) this.#modules.isAlive = false;
-    this.#modules = this.#incarnate(undefined);
-    return hosts.run(this.#modules, load);
+  load<Loaded>(load: () => Loaded, file: SolutionFile = "raft"): Loaded {
+    const previous = this.#modules.get(file);
+    if (previous !== undefined) previous.isAlive = false;
+    const self = Object.assign(this.spawn({ ...raftOf(undefined), file }), { realWork: undefined });
+    this.#modules.set(file, self);
+    return hosts.run(self, load);
   }
 
   /** Evaluates the solution afresh for the peers that start from now on, as a new process would. It takes no virtual time. */
@@ -151,8 +177,8 @@ export class Sandbox {
     this.#loadAgain = loadAgain;
     const { maxMs = MAX_MS } = this.#test;
     const onThrown = (thrown: unknown) => {
-      const self = hosts.getStore() as Incarnation | undefined;
-      if (self?.isAlive !== false) this.#threw(self?.peer ?? [...this.#entered].at(-1), thrown);
+      const self = hosts.getStore() as Actor | undefined;
+      if (self?.isAlive !== false) this.threw(self?.realWork === undefined ? this.#lastOwner() : self.owner, thrown);
     };
     process.on("unhandledRejection", onThrown).on("uncaughtException", onThrown);
     let isDone = false;
@@ -202,17 +228,18 @@ export class Sandbox {
 
   /** Records a step of the test. */
   note(text: string, peer?: number): void {
-    this.#record({ kind: "note", text, ...(peer !== undefined && { peer }) });
+    this.record({ kind: "note", text, ...(peer !== undefined && { peer }) });
   }
 
   /** Starts a peer with what it has saved, after a crash if it is running. Its service begins at the saved snapshot. */
   start(peer: number): void {
     this.crash(peer);
     this.note("starts", peer);
-    const self = this.#incarnate(peer);
+    const service = new Service(peer, this.#agreed, this.snapshotIndex);
+    const self: Incarnation = Object.assign(this.spawn(raftOf(peer), this.timeOf(peer)), { service });
     this.#running.set(peer, self);
     const saved = this.#disks.get(peer);
-    this.#enter(self, "its constructor", () => {
+    this.enter(self, "its constructor", () => {
       if (saved !== undefined) self.service.restart(saved.snapshot);
       if (this.#class !== undefined) self.solution = new this.#class(this.#environment(peer, self));
     });
@@ -250,7 +277,7 @@ export class Sandbox {
       if (isLeader) self.candidacy = undefined;
       if (term === self.state?.term && role === self.state.role) return self.state;
       self.state = { term, isLeader, role };
-      this.#record({ kind: "state", peer, ...self.state });
+      this.record({ kind: "state", peer, ...self.state });
       return self.state;
     });
     return state ?? { term: 0, isLeader: false, role: "follower" };
@@ -262,7 +289,7 @@ export class Sandbox {
       const result = solution.start(copyOf(command));
       if (result === undefined) return undefined;
       const { index, term } = checked(peer, "the result of start(), unless undefined,", result, SHAPES.start);
-      this.#record({ kind: "start", peer, command, index, term });
+      this.record({ kind: "start", peer, command, index, term });
       return { index, term };
     };
     return this.#invoke(peer, "start", (solution) =>
@@ -271,9 +298,8 @@ export class Sandbox {
   }
 
   /** The peer's `snapshot()`, with its service's state at `index`, which it must have applied. */
-  snapshot(peer: number, index: number): void {
+  snapshot(peer: number, index: number, data = snapshotOf(this.appliedBy(peer).slice(0, index))): void {
     this.note(`snapshot(${index})`, peer);
-    const data = snapshotOf(this.appliedBy(peer).slice(0, index));
     this.#invoke(peer, "snapshot", (solution) => solution.snapshot(index, data));
   }
 
@@ -286,7 +312,7 @@ export class Sandbox {
   ): Promise<RpcReplies[Method] | undefined> {
     const request = this.#request(from, to, method, args);
     const reply = await this.deliver(request);
-    this.#record({ kind: "answer", call: request.call, reply });
+    this.record({ kind: "answer", call: request.call, reply });
     return reply as RpcReplies[Method] | undefined;
   }
 
@@ -296,7 +322,7 @@ export class Sandbox {
     const self = this.#running.get(to);
     if (self === undefined) return Promise.resolve(undefined);
     this.#delivered.add(request);
-    this.#record({ kind: "arrival", call });
+    this.record({ kind: "arrival", call });
     return new Promise((resolve) => {
       this.#invoke(to, method, async (solution) => {
         try {
@@ -304,10 +330,10 @@ export class Sandbox {
           if (!self.isAlive) return resolve(undefined);
           const reply = copyOf(checked(to, `the reply to ${method}`, result, SHAPES[method]));
           if (method !== "requestVote" && args.term === self.candidacy) self.candidacy = undefined;
-          this.#record({ kind: "reply", call, reply });
+          this.record({ kind: "reply", call, reply });
           resolve(reply);
         } catch (thrown) {
-          if (self.isAlive) this.#threw(to, thrown);
+          if (self.isAlive) this.threw(raftOf(to), thrown);
         }
       });
     });
@@ -315,48 +341,47 @@ export class Sandbox {
 
   #request(from: number, to: number, method: RpcMethod, args: unknown): Request {
     const request = { call: ++this.#calls, from, to, method, args: copyOf(args) } as Request;
-    this.#record({ kind: "request", ...request });
+    this.record({ kind: "request", ...request });
     return request;
   }
 
-  /** @param peer undefined for the code at the top of the solution's modules. */
-  #incarnate(peer: number | undefined): Incarnation & { spend(): void } {
-    const time: PeerTime = peer === undefined ? this : this.timeOf(peer);
+  /** Creates a host for code of the solution, which `enter` runs. */
+  spawn(owner: Owner, time: PeerTime = this): Actor {
+    const { peer, file } = owner;
+    const limit = file === "kv" ? MAX_PER_SECOND_OF_SERVICE : MAX_PER_SECOND;
     let since = 0;
     let spent = 0;
-    const self = {
-      peer,
+    const self: Actor = {
+      owner,
       isAlive: true,
       realWork: this.#realWork,
-      service: new Service(peer ?? 0, this.#agreed),
       random: seededRandom(hashSeed(this.#seed, this.#incarnations++)),
       now: () => time.now,
       after: (ms: number, task: () => void) => {
         self.spend();
-        return this.#isLive(self) ? time.after(ms, () => this.#enter(self, "a timer", task)) : () => {};
+        return this.#isLive(self) ? time.after(ms, () => this.enter(self, "a timer", task)) : () => {};
       },
       log: (text: string) => {
         if (!self.isAlive) return;
-        this.#record(peer === undefined ? { kind: "note", text } : { kind: "log", peer, text });
+        this.record(peer === undefined ? { kind: "note", text } : { kind: "log", peer, text });
       },
       spend: () => {
         if (time.now - since >= 1_000) [since, spent] = [time.now, 0];
-        if (!self.isAlive || ++spent !== MAX_PER_SECOND) return;
-        const did = `it began ${MAX_PER_SECOND} requests and timers within a second. Let the loop end, or pause`;
-        const endless = new Failure(`${nameOf(peer)} is in an endless loop: ${did}.`, { peer, isEndless: true });
-        this.fail(this.explainLoop(endless));
+        if (!self.isAlive || ++spent !== limit) return;
+        const did = `it began ${limit} requests and timers within a second. Let the loop end, or pause`;
+        this.fail(this.explainLoop(endlessLoop(owner, did)));
       },
     };
     return self;
   }
 
-  #environment(peer: number, self: Incarnation & { spend(): void }): Environment {
+  #environment(peer: number, self: Incarnation): Environment {
     // The failure ends the run without an exception, which the solution might catch.
     const guarded = (task: () => void) => {
       try {
         if (this.#isLive(self)) hosts.run(undefined, task);
       } catch (thrown) {
-        this.#threw(peer, thrown);
+        this.threw(raftOf(peer), thrown);
       }
     };
     return {
@@ -374,7 +399,7 @@ export class Sandbox {
           guarded(() => {
             const shape = snapshot === undefined ? SHAPES.state : SHAPES.stateAndSnapshot;
             this.#disks.set(peer, copyOf(checked(peer, "a call of save()", { state, snapshot }, shape)));
-            this.#record({ kind: "save", peer, stateBytes: state.length, snapshotBytes: snapshot?.length });
+            this.record({ kind: "save", peer, stateBytes: state.length, snapshotBytes: snapshot?.length });
           }),
       },
       apply: (message) => guarded(() => this.#apply(peer, self, message)),
@@ -400,11 +425,11 @@ export class Sandbox {
     void this.transport(request).then((reply) => {
       if (!self.isAlive) return;
       if (reply !== undefined && !this.#delivered.has(request)) {
-        this.#record({ kind: "arrival", call });
-        this.#record({ kind: "reply", call, reply });
+        this.record({ kind: "arrival", call });
+        this.record({ kind: "reply", call, reply });
       }
-      this.#record({ kind: "answer", call, reply });
-      this.#enter(self, `the code that awaits ${method}`, () => answer(copyOf(reply)));
+      this.record({ kind: "answer", call, reply });
+      this.enter(self, `the code that awaits ${method}`, () => answer(copyOf(reply)));
     });
   }
 
@@ -413,33 +438,37 @@ export class Sandbox {
     const { index } = checked(peer, "a message to apply()", message, isSnapshot ? SHAPES.snapshot : SHAPES.command);
     const command: unknown = copyOf(Reflect.get(message, "command"));
     const happening: Happening = { kind: "apply", peer, index, ...(isSnapshot ? { isSnapshot } : { command }) };
-    this.#record(happening, () => {
+    this.record(happening, () => {
       if (isSnapshot) service.restore(Reflect.get(message, "snapshot"), index);
       else service.apply(index, command);
     });
+    if (!this.#isOver) this.onApply(peer, message);
     const every = this.#test.snapshotEvery;
     if (!isSnapshot && solution !== undefined && every && (index + 1) % every === 0) this.snapshot(peer, index);
   }
 
   /** The event is recorded before `check` runs, so that a failure shows it. */
-  #record(happening: Happening, check?: () => void): void {
+  record(happening: Happening, check?: () => void): void {
     if (this.#isOver) return;
     const event = Object.assign({ at: this.now }, happening);
     try {
       if (this.events.push(event) > MAX_EVENTS) {
-        const peer = [...this.#entered].at(-1);
         const did = `the run has more than ${MAX_EVENTS} messages, saves and lines of output`;
-        throw new Failure(`${nameOf(peer)} is in an endless loop: ${did}.`, { peer, isEndless: true });
+        throw endlessLoop(this.#lastOwner(), did);
       }
       check?.();
       this.#monitor?.observe(event);
       this.onEvent(event);
     } catch (thrown) {
-      this.#threw(undefined, thrown);
+      this.threw(raftOf(undefined), thrown);
     }
   }
 
-  #isLive(self: Incarnation): boolean {
+  #lastOwner(): Owner {
+    return this.#lastOfService ?? raftOf([...this.#entered].at(-1));
+  }
+
+  #isLive(self: Actor): boolean {
     return self.isAlive && !this.#isOver;
   }
 
@@ -449,31 +478,29 @@ export class Sandbox {
     const solution = self?.solution;
     if (self === undefined || solution === undefined) return undefined;
     if (typeof solution[name] !== "function") this.fail(new Failure(`The class has no method ${name}().`, { peer }));
-    return this.#enter(self, `${name}()`, () => task(solution, self));
+    return this.enter(self, `${name}()`, () => task(solution, self));
   }
 
   /** Runs code of the solution. What it throws ends the run. */
-  #enter<Result>(self: Incarnation, what: string, task: () => Result): Result | undefined {
+  enter<Result>(self: Actor, what: string, task: () => Result): Result | undefined {
     if (!this.#isLive(self)) return undefined;
     try {
-      this.onEnter(self.peer, what);
-      if (self.peer !== undefined) this.#entered.add(self.peer);
+      const { owner } = self;
+      this.onEnter(owner, what);
+      this.#lastOfService = owner.file === "kv" ? owner : undefined;
+      if (owner.file === "raft" && owner.peer !== undefined) this.#entered.add(owner.peer);
       return hosts.run(self, task);
     } catch (thrown) {
       // After a crash at a save, the code runs on without effect, and may trip over that.
-      if (self.isAlive || thrown instanceof Failure) this.#threw(self.peer, thrown);
+      if (self.isAlive || thrown instanceof Failure) this.threw(self.owner, thrown);
       return undefined;
     }
   }
 
-  #threw(peer: number | undefined, thrown: unknown): void {
-    this.fail(thrown instanceof Failure ? thrown : new Failure(`${nameOf(peer)} threw ${withLines(thrown)}`, { peer }));
+  /** Ends the run with what code of the solution has thrown. */
+  threw(owner: Owner, thrown: unknown): void {
+    this.fail(thrown instanceof Failure ? thrown : new Failure(`${owner.subject} threw ${withLines(thrown)}`, owner));
   }
-}
-
-/** The subject of a sentence about a peer, or about code that belongs to none. */
-export function nameOf(peer: number | undefined): string {
-  return peer === undefined ? "The solution" : `Peer ${peer}`;
 }
 
 /** @throws Failure unless the value has the shape. */

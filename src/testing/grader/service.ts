@@ -13,17 +13,25 @@ export function snapshotOf(commands: readonly unknown[]): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(commands));
 }
 
+/** The last index that a snapshot covers. Undefined if no service has made these bytes. */
+export type SnapshotIndex = (snapshot: Uint8Array) => number | undefined;
+
 /** The service above one incarnation of a peer. Its state is the list of commands. Its methods throw a Failure. */
 export class Service {
   /** The command of index 1 comes first. */
   commands: unknown[] = [];
   readonly #peer: number;
+  readonly #indexOf: SnapshotIndex | undefined;
   readonly #agreed: { peer: number; command: unknown }[];
   /** The index of the snapshot that was on the disk at a restart, or 0. Undefined if nothing had been saved. */
   #restartedAt: number | undefined;
 
-  /** @param agreed what was first applied at each index, shared by all services of a run. */
-  constructor(peer: number, agreed: { peer: number; command: unknown }[]) {
+  /**
+   * @param agreed what was first applied at each index, shared by all services of a run.
+   * @param indexOf finds the index of a snapshot that does not come from {@link snapshotOf}.
+   */
+  constructor(peer: number, agreed: { peer: number; command: unknown }[], indexOf?: SnapshotIndex) {
+    this.#indexOf = indexOf;
     this.#peer = peer;
     this.#agreed = agreed;
   }
@@ -52,7 +60,7 @@ export class Service {
 
   /** @param index undefined for the saved snapshot, at a restart. */
   restore(snapshot: Uint8Array, index?: number): void {
-    const commands: unknown = unlessThrown(() => JSON.parse(new TextDecoder().decode(snapshot)));
+    const commands = this.#commandsIn(snapshot);
     const did = index === undefined ? "saved a snapshot" : `applied a snapshot with index ${index}`;
     if (!Array.isArray(commands)) throw this.#failure(`${did} whose bytes are not those of a service`, SNAPSHOT);
     const { length } = commands;
@@ -60,6 +68,12 @@ export class Service {
     const reached = this.commands.length;
     if (length < reached) throw this.#failure(`${did}, although it had applied index ${reached}`, SNAPSHOT);
     for (const command of commands.slice(reached)) this.apply(this.commands.length + 1, command);
+  }
+
+  #commandsIn(snapshot: Uint8Array): unknown {
+    if (this.#indexOf === undefined) return unlessThrown(() => JSON.parse(new TextDecoder().decode(snapshot)));
+    const index = this.#indexOf(snapshot);
+    return index === undefined ? undefined : this.#agreed.slice(0, index).map(({ command }) => command);
   }
 
   #failure(did: string, rule: string): Failure {

@@ -1,6 +1,6 @@
 import type { LabColumns } from "../lab/scenario.ts";
 import type { LabEvent } from "./events.ts";
-import type { Failure } from "./failure.ts";
+import type { Failure, SolutionFile } from "./failure.ts";
 
 // What the command and the threads of its pool exchange.
 
@@ -14,8 +14,17 @@ export interface Run {
   readonly stopAt?: number | undefined;
 }
 
+/** The paths or URLs of the student's files. At least one is given. */
+export type Files = { readonly [File in SolutionFile]?: string | undefined };
+
+/** Why a file cannot be loaded. */
+export interface Unloadable {
+  readonly unloadable: string;
+  readonly file: SolutionFile;
+}
+
 export interface Task extends Run {
-  readonly href: string;
+  readonly hrefs: Files;
   /** Shared memory, in which a thread that cannot answer shows its progress. */
   readonly pulse: Int32Array;
   /** Names the `BroadcastChannel` on which a thread sends its outcome if it must exit instead of returning. */
@@ -30,11 +39,14 @@ export const EXITING = -1;
 export const ENTRIES = 1;
 /** The place in `pulse` that counts the promises and microtasks of the current step. */
 export const MICROTASKS = 2;
-/** The place in `pulse` that is 1 while the solution is being loaded. */
+/** The place in `pulse` that has one of {@link LOADS} while a file is being loaded, and 0 otherwise. */
 export const LOADING = 3;
+export const LOADS = { raft: 1, kv: 2 } as const;
 
 /** A failure as plain data, with the last events as text. */
-export interface Failed extends Pick<Failure, "message" | "rule" | "peer" | "isEndless"> {
+export interface Failed extends Pick<Failure, "message" | "rule" | "peer" | "isEndless" | "operations"> {
+  /** Undefined if that is not known. */
+  readonly file: SolutionFile | undefined;
   readonly timeline: readonly string[];
 }
 

@@ -1,6 +1,8 @@
 import type { Totals } from "../lab-helpers.ts";
 import type { Failure } from "./failure.ts";
+import type { ServiceClasses } from "./kv/servers.ts";
 import { Sandbox, type Test } from "./sandbox.ts";
+import type { SolutionClass } from "./solution.ts";
 
 /** How often a script is played before it is left without a verdict. */
 const ATTEMPTS = 6;
@@ -8,8 +10,19 @@ const ATTEMPTS = 6;
 /**
  * Runs a new sandbox on the solution, such as `(sandbox) => sandbox.run(Class)`.
  * @param reusesLoad whether the test's previous load of the solution will do, with whatever its modules remember.
+ * @param prepare is called before the run, and returns the class of the peers. Default: the student's Raft.
  */
-export type Play = (sandbox: Sandbox, reusesLoad?: boolean) => Promise<Failure | undefined>;
+export type Play = (
+  sandbox: Sandbox,
+  reusesLoad?: boolean,
+  prepare?: (loaded: Loaded) => SolutionClass,
+) => Promise<Failure | undefined>;
+
+/** The classes of the student's files. At least one file is given. */
+export interface Loaded {
+  readonly Raft?: SolutionClass | undefined;
+  readonly service?: ServiceClasses | undefined;
+}
 
 /** The run that decides a test. A test may take many, and this one is shown. */
 export interface Trial {

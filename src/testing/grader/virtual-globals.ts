@@ -5,13 +5,14 @@ import { type Host as AnyHost, hosts as allHosts } from "../globals/host.ts";
 import { installGlobals } from "../globals/install.ts";
 import { holdVirtualTime } from "../globals/readings.ts";
 import { replace } from "../globals/replace.ts";
+import type { Owner } from "./failure.ts";
 import { interceptRealWork, type RealWork } from "./real-work.ts";
 
-/** The time, randomness and console of one incarnation of a peer. */
+/** The time, randomness and console of one incarnation of a peer, or of a server or a clerk. */
 export interface Host extends AnyHost {
+  readonly owner: Owner;
   /** Undefined for the code at the top of the solution's modules, which may do real work. */
-  readonly peer: number | undefined;
-  readonly realWork?: RealWork;
+  readonly realWork?: RealWork | undefined;
   log(text: string): void;
 }
 
@@ -42,8 +43,8 @@ export function installVirtualGlobals(): void {
   const write = (host: Host, text: unknown) => host.log(String(text).trimEnd()) ?? true;
   for (const stream of [process.stdout, process.stderr]) replace(stream, gradedHost, { write });
   interceptRealWork(() => {
-    const { peer, realWork } = gradedHost() ?? {};
-    return peer === undefined || realWork === undefined ? undefined : { peer, realWork };
+    const { owner, realWork } = gradedHost() ?? {};
+    return owner === undefined || realWork === undefined ? undefined : { owner, realWork };
   });
   syncBuiltinESMExports();
 }

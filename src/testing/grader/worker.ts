@@ -1,14 +1,26 @@
 import { createHook } from "node:async_hooks";
 import { BroadcastChannel, threadId } from "node:worker_threads";
 import { messageOf } from "../../base/thrown.ts";
-import { Failure } from "./failure.ts";
-import { loadSolution } from "./load.ts";
-import { nameOf, type Sandbox } from "./sandbox.ts";
+import { endlessLoop, raftOf, type SolutionFile } from "./failure.ts";
+import { serviceTests } from "./kv/tests.ts";
+import { serviceTimelineOf } from "./kv/timeline.ts";
+import { loadService, loadSolution } from "./load.ts";
+import type { Sandbox } from "./sandbox.ts";
 import type { SolutionClass } from "./solution.ts";
-import { ENTRIES, EXITING, LOADING, MICROTASKS, type Outcome, type Task, THREAD } from "./task.ts";
+import {
+  ENTRIES,
+  EXITING,
+  LOADING,
+  LOADS,
+  MICROTASKS,
+  type Outcome,
+  type Task,
+  THREAD,
+  type Unloadable,
+} from "./task.ts";
 import { tests } from "./tests.ts";
 import { timelineOf } from "./timeline.ts";
-import type { Play, Trial } from "./trial.ts";
+import type { Loaded, Play, Trial } from "./trial.ts";
 import { hosts } from "./virtual-globals.ts";
 
 /** How many of its last events a failure shows. Every step of a shrunk search matters. */
@@ -18,12 +30,19 @@ const MAX_MICROTASKS = 200_000;
 
 process.setSourceMapsEnabled(true);
 
-class Unloadable extends Error {}
+class LoadFailure extends Error {
+  readonly result: Unloadable;
+
+  constructor(result: Unloadable) {
+    super(result.unloadable);
+    this.result = result;
+  }
+}
 
 /** Runs one test with one seed, in a thread of the pool. */
-export default async function runTask(task: Task): Promise<Outcome | { unloadable: string }> {
+export default async function runTask(task: Task): Promise<Outcome | Unloadable> {
   const { name, seed, pulse } = task;
-  const test = tests.find((one) => one.name === name);
+  const test = [...tests, ...serviceTests].find((one) => one.name === name);
   if (test === undefined) throw new RangeError(`There is no test "${name}".`);
   Atomics.store(pulse, THREAD, threadId);
   try {
@@ -31,33 +50,40 @@ export default async function runTask(task: Task): Promise<Outcome | { unloadabl
     Atomics.store(pulse, THREAD, 0);
     return outcomeOf(task, trial, LAST_EVENTS[test.kind]);
   } catch (error) {
-    if (error instanceof Unloadable) return { unloadable: error.message };
+    if (error instanceof LoadFailure) return error.result;
     throw error;
   }
 }
 
 /** Runs a task's sandboxes on the solution, and shows their progress. */
 function playerOf(task: Task): Play {
-  const { href, pulse, stopAt } = task;
-  let loaded: SolutionClass | undefined;
-  return async (sandbox, reusesLoad) => {
-    sandbox.onEnter = (peer, what) => {
+  const { hrefs, pulse, stopAt } = task;
+  let loaded: Loaded | undefined;
+  return async (sandbox, reusesLoad, prepare = ({ Raft }) => Raft as SolutionClass) => {
+    sandbox.onEnter = (owner, what) => {
       if (Atomics.add(pulse, ENTRIES, 1) + 1 !== stopAt) return;
-      const did = `${what}, or promises that follow from it, kept running and never waited for a timer or a reply`;
-      throw new Failure(`${nameOf(peer)} is in an endless loop: ${did}.`, { peer, isEndless: true });
+      throw endlessLoop(
+        owner,
+        `${what}, or promises that follow from it, kept running and never waited for a timer or a reply`,
+      );
     };
-    const load = async () => {
-      Atomics.store(pulse, LOADING, 1);
-      const Class = await loadSolution(href, sandbox).catch((error: unknown) => {
-        throw new Unloadable(messageOf(error));
+    async function load<Result>(file: SolutionFile, loader: (href: string, sandbox: Sandbox) => Promise<Result>) {
+      const href = hrefs[file];
+      if (href === undefined) return undefined;
+      Atomics.store(pulse, LOADING, LOADS[file]);
+      const result = await loader(href, sandbox).catch((error: unknown) => {
+        throw new LoadFailure({ unloadable: messageOf(error), file });
       });
       Atomics.store(pulse, LOADING, 0);
-      return Class;
-    };
-    // A load has its own random numbers, so the sandbox must count one either way.
-    loaded = reusesLoad && loaded !== undefined ? sandbox.load(() => loaded as SolutionClass) : await load();
+      return result;
+    }
+    if (reusesLoad && loaded !== undefined) {
+      // A load has its own random numbers, so the sandbox must count one either way.
+      for (const file of ["raft", "kv"] as const) if (hrefs[file] !== undefined) sandbox.load(() => {}, file);
+    } else loaded = { Raft: await load("raft", loadSolution), service: await load("kv", loadService) };
+    const Class = prepare(loaded);
     const watch = watchMicrotasks(task, sandbox).enable();
-    const failure = await sandbox.run(loaded, load);
+    const failure = await sandbox.run(Class, async () => (await load("raft", loadSolution)) ?? Class);
     watch.disable();
     return failure;
   };
@@ -73,9 +99,8 @@ function watchMicrotasks(task: Task, sandbox: Sandbox) {
   return createHook({
     init() {
       if (Atomics.add(pulse, MICROTASKS, 1) !== MAX_MICROTASKS) return;
-      const peer = hosts.getStore()?.peer;
       const did = "its promises kept running, and never waited for a timer or a reply. Let the loop await one";
-      const endless = new Failure(`${nameOf(peer)} is in an endless loop: ${did}.`, { peer, isEndless: true });
+      const endless = endlessLoop(hosts.getStore()?.owner ?? raftOf(undefined), did);
       // Within a peer, the globals are virtual.
       hosts.run(undefined, () => {
         new BroadcastChannel(task.channel).postMessage(outcomeOf(task, { sandbox, failure: sandbox.fail(endless) }));
@@ -88,12 +113,16 @@ function watchMicrotasks(task: Task, sandbox: Sandbox) {
 
 function outcomeOf(task: Task, { sandbox, failure, totals }: Trial, last = LAST_EVENTS.lab): Outcome {
   const { seed, stopAt } = task;
-  const { events, peers, spoiltBy: reason } = sandbox;
+  const { peers, spoiltBy: reason } = sandbox;
+  // A failure of the student's Raft is shown as in lab 3.
+  const showsService = task.hrefs.kv !== undefined && failure?.file !== "raft";
+  const events = showsService ? sandbox.events : sandbox.events.filter(({ kind }) => kind !== "service");
+  const draw = showsService ? serviceTimelineOf : timelineOf;
   const kept = {
     seed,
     stopAt,
     events: task.keepsEvents ? events : [],
-    trace: task.isTraced ? timelineOf(events, peers) : [],
+    trace: task.isTraced ? draw(events, peers) : [],
   };
   if (failure === undefined) {
     const rpcs = events.filter(({ kind }) => kind === "request").length;
@@ -102,7 +131,7 @@ function outcomeOf(task: Task, { sandbox, failure, totals }: Trial, last = LAST_
       ? { ...kept, verdict: "passed", columns }
       : { ...kept, verdict: "none", columns, reason };
   }
-  const { message, rule, peer, isEndless } = failure;
-  const timeline = timelineOf(events, peers, { last });
-  return { ...kept, verdict: "failed", error: { message, rule, peer, isEndless, timeline } };
+  const { message, rule, peer, isEndless, file, operations } = failure;
+  const timeline = showsService ? serviceTimelineOf(events, peers, operations) : timelineOf(events, peers, { last });
+  return { ...kept, verdict: "failed", error: { message, rule, peer, isEndless, file, operations, timeline } };
 }

@@ -1,11 +1,13 @@
 import { KvClient } from "../../kv/client.ts";
 import type { KeyValueEntry, SetResult } from "../../kv/map/key-value-types.ts";
 import type { PeerId } from "../../raft/message.ts";
+import { performance } from "../../timers.ts";
 import { History } from "../history.ts";
 import { LabError } from "../lab-error.ts";
 import { checkLinearizable } from "../linearizability/check.ts";
 import { explain } from "../linearizability/explain.ts";
 import { type KeyValueInput, type KeyValueOutput, keyValueModel } from "../linearizability/key-value.ts";
+import type { KvCaller, KvLab } from "./kv-lab.ts";
 import type { Lab } from "./lab.ts";
 
 /** How long a call may take: longer than any fault of the lab lasts. */
@@ -13,6 +15,42 @@ const MAX_CALL_MS = 60_000;
 
 /** How long the check may take. The lab accepts a history that is undecided after a second. Here the scenario fails. */
 const MAX_CHECK_MS = 60_000;
+
+/** Presents flotilla's own service to the scenarios. */
+export function kvLabOf(lab: Lab, isUnreliable: boolean): KvLab {
+  const { cluster } = lab;
+  const clients = new KvClients(lab, isUnreliable);
+  return {
+    ids: lab.ids,
+    step: (text) => lab.step(text),
+    sleep: (ms) => lab.sleep(ms),
+    below: (limit) => lab.below(limit),
+    happens: (probability) => lab.happens(probability),
+    leader: () => lab.leader(),
+    restart: (...ids) => lab.restart(...ids),
+    expectShortLogs: (maxBytes) => lab.expectShortLogs(maxBytes),
+    now: performance.now,
+    client: (reach) => clients.make(reach),
+    reconnect: ({ name }) => cluster.faults.client(name, {}),
+    pace: async () => {},
+    partition: (...groups) => cluster.faults.partition(...groups),
+    crash: (id) => cluster.crash(id),
+    check: () => clients.check(),
+    async snapshotsDuring(work) {
+      const ended = new AbortController();
+      const sizes: number[] = [];
+      const watching = (async () => {
+        for await (const event of cluster.events({ signal: ended.signal })) {
+          if (event.type === "snapshot") sizes.push(event.bytes);
+        }
+      })();
+      await work();
+      ended.abort();
+      await watching;
+      return sizes;
+    },
+  };
+}
 
 /** Creates clients, and records their calls in a history that is checked at the end. */
 export class KvClients {
@@ -27,12 +65,12 @@ export class KvClients {
   }
 
   /** Creates a client that can reach the peers in `reach`, or all. If the scenario is unreliable, so is its network. */
-  async make(reach?: readonly PeerId[]): Promise<KvCaller> {
+  async make(reach?: readonly PeerId[]): Promise<VersionedCaller> {
     const name = `client ${++this.#made}`;
     const { faults } = this.#lab.cluster;
     if (reach !== undefined) await faults.client(name, reach);
     else if (this.#isUnreliable) await faults.client(name, { drop: 0.1, delayMs: [0, 26] });
-    return new KvCaller(name, new KvClient(this.#lab.cluster, { name }), this.#history);
+    return new VersionedCaller(name, new KvClient(this.#lab.cluster, { name }), this.#history);
   }
 
   /** Checks the history. @throws LabError if it is not linearizable, or if that is not decided in time. */
@@ -50,8 +88,8 @@ export class KvClients {
   }
 }
 
-/** A client, which makes one call at a time. */
-export class KvCaller {
+/** A client of flotilla's service, which also has versions. */
+export class VersionedCaller implements KvCaller {
   readonly name: string;
   readonly #kv: KvClient;
   readonly #history: History<KeyValueInput, KeyValueOutput>;

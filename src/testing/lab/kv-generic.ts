@@ -1,6 +1,5 @@
-import { performance } from "../../timers.ts";
-import { type KvCaller, KvClients } from "./kv-clients.ts";
-import { ELECTION_MS, expect, type Lab } from "./lab.ts";
+import type { KvCaller, KvLab } from "./kv-lab.ts";
+import { ELECTION_MS, expect } from "./lab.ts";
 
 /** What varies between the tests of the lab's key-value service. */
 export interface KvTest {
@@ -20,9 +19,8 @@ const ROUND_MS = 5_000;
 export const MAX_LOG_BYTES = 8_000;
 
 /** The lab's GenericTest: clients append and read while the network and the peers fail under them. */
-export async function genericTest(lab: Lab, test: KvTest): Promise<void> {
-  const clients = new KvClients(lab, test.unreliable);
-  const callers = await Promise.all(Array.from({ length: test.clients }, () => clients.make()));
+export async function genericTest(lab: KvLab, test: KvTest): Promise<void> {
+  const callers = await Promise.all(Array.from({ length: test.clients }, () => lab.client()));
   for (let round = 1; round <= ITERATIONS; round++) {
     lab.step(`round ${round} of ${ITERATIONS}: clients append and read`);
     const phase = { isOver: false };
@@ -34,12 +32,12 @@ export async function genericTest(lab: Lab, test: KvTest): Promise<void> {
     phase.isOver = true;
     if (test.partitions) {
       lab.step(`round ${round} of ${ITERATIONS}: heal the partition`);
-      await lab.cluster.faults.partition();
+      await lab.partition();
       await lab.sleep(ELECTION_MS);
     }
     if (test.crash) {
       lab.step(`round ${round} of ${ITERATIONS}: crash and restart all`);
-      for (const id of lab.ids) await lab.cluster.crash(id);
+      for (const id of lab.ids) await lab.crash(id);
       await lab.sleep(ELECTION_MS);
       await lab.restart(...lab.ids);
     }
@@ -52,7 +50,7 @@ export async function genericTest(lab: Lab, test: KvTest): Promise<void> {
     }
     if (test.snapshots) await lab.expectShortLogs(MAX_LOG_BYTES);
   }
-  await clients.check();
+  await lab.check();
 }
 
 /** The key of a client in a round. Histories are checked key by key, so new keys in each round keep them short. */
@@ -62,7 +60,7 @@ function keyOf(round: number, client: number): string {
 
 /** Appends, puts and reads until the round is over. @returns what the client has appended to its own key. */
 async function work(
-  lab: Lab,
+  lab: KvLab,
   caller: KvCaller,
   me: number,
   round: number,
@@ -82,16 +80,17 @@ async function work(
       const value = await caller.get(key);
       expect(randomKeys || value === written, () => `${caller.name} has written "${written}", but reads "${value}".`);
     }
+    await lab.pace(clients);
   }
   return written;
 }
 
 /** After a second without faults, repeatedly partitions the peers at random. */
-async function partition(lab: Lab, ms: number): Promise<void> {
-  const end = performance.now() + ELECTION_MS + ms;
+async function partition(lab: KvLab, ms: number): Promise<void> {
+  const end = lab.now() + ELECTION_MS + ms;
   await lab.sleep(ELECTION_MS);
-  while (performance.now() < end) {
-    await lab.cluster.faults.partition(lab.ids.filter(() => lab.happens(0.5)));
+  while (lab.now() < end) {
+    await lab.partition(lab.ids.filter(() => lab.happens(0.5)));
     await lab.sleep(ELECTION_MS + lab.below(200));
   }
 }

@@ -1,19 +1,17 @@
-import { performance } from "../../timers.ts";
-import { KvClients } from "./kv-clients.ts";
 import { genericTest, type KvTest, MAX_LOG_BYTES } from "./kv-generic.ts";
-import { versionedPuts } from "./kv-versions.ts";
-import { ELECTION_MS, expect, type Lab } from "./lab.ts";
+import type { KvLab } from "./kv-lab.ts";
+import { ELECTION_MS, expect } from "./lab.ts";
 import type { LabColumns, ScenarioSpec } from "./scenario.ts";
 
 /** How many entries are applied between two snapshots. Logs then hold a few thousand bytes. */
 const SNAPSHOT_EVERY = 20;
 
 /** The maximum time per command. The lab demands three commands within 100 ms. */
-const MAX_MS_PER_COMMAND = 100 / 3;
+export const MAX_MS_PER_COMMAND = 100 / 3;
 /** The maximum size of a snapshot of a few keys. */
-const MAX_SNAPSHOT_BYTES = 500;
+export const MAX_SNAPSHOT_BYTES = 500;
 
-const PLAIN: KvTest = {
+export const PLAIN: KvTest = {
   clients: 1,
   unreliable: false,
   crash: false,
@@ -37,14 +35,13 @@ function generic(
   title: string,
   { peers = 5, ...varied }: Variation,
   figures: Figures,
-): ScenarioSpec {
+): ScenarioSpec<KvLab> {
   const test = { ...PLAIN, ...varied };
   return {
     name,
     title,
     peers,
     unreliable: test.unreliable,
-    machine: "key-value",
     mit: mit(figures),
     ...(test.snapshots ? { snapshotEvery: SNAPSHOT_EVERY } : {}),
     run: (lab) => genericTest(lab, test),
@@ -58,7 +55,7 @@ const snapshots = { snapshots: true };
 const random = { randomKeys: true, clients: 15 };
 
 /** Parts 4A and 4B: the key-value service, with the figures of MIT's handout of 2022. */
-export const keyValue: readonly ScenarioSpec[] = [
+export const keyValue: readonly ScenarioSpec<KvLab>[] = [
   generic("Basic4A", "one client", {}, [15.5, 4_576, 903]),
   speed("Speed4A", [15.7, 3_022, 0]),
   generic("Concurrent4A", "many clients", { clients: 5 }, [15.9, 5_884, 1_160]),
@@ -67,7 +64,6 @@ export const keyValue: readonly ScenarioSpec[] = [
     name: "UnreliableOneKey4A",
     title: "concurrent appends to same key, unreliable",
     unreliable: true,
-    machine: "key-value",
     mit: mit([2.5, 218, 52]),
     run: appendToOneKey,
   },
@@ -75,7 +71,6 @@ export const keyValue: readonly ScenarioSpec[] = [
     name: "OnePartition4A",
     title: "progress in majority, none in minority",
     peers: 5,
-    machine: "key-value",
     mit: mit([3.9, 275, 8]),
     run: onePartition,
   },
@@ -107,24 +102,16 @@ export const keyValue: readonly ScenarioSpec[] = [
     { ...crash, ...partitions, ...bad, ...random, peers: 7 },
     [35.0, 8_249, 746],
   ),
-  versioned("VersionedPutReliable4A", "puts with versions, many clients (2025)", { clients: 5 }),
-  versioned("VersionedPutUnreliable4A", "puts with versions, unreliable net, many clients (2025)", {
-    ...bad,
-    clients: 5,
-  }),
-  versioned("VersionedPut4A", "puts with versions, restarts, many clients (2025)", { ...crash, clients: 5 }),
   {
     name: "SnapshotRPC4B",
     title: "InstallSnapshot RPC",
     snapshotEvery: SNAPSHOT_EVERY,
-    machine: "key-value",
     mit: mit([4.0, 289, 63]),
     run: snapshotRpc,
   },
   {
     name: "SnapshotSize4B",
     title: "snapshot size is reasonable",
-    machine: "key-value",
     snapshotEvery: SNAPSHOT_EVERY,
     mit: mit([2.6, 2_418, 800]),
     run: snapshotSize,
@@ -163,54 +150,46 @@ export const keyValue: readonly ScenarioSpec[] = [
   ),
 ];
 
-function versioned(name: ScenarioSpec["name"], title: string, varied: Partial<KvTest>): ScenarioSpec {
-  const test = { ...PLAIN, ...varied };
-  return {
-    name,
-    title,
-    peers: 5,
-    unreliable: test.unreliable,
-    machine: "key-value",
-    run: (lab) => versionedPuts(lab, test),
-  };
+/** The message for operations that take this long on average. */
+export function tooSlow(ms: number): string {
+  return `The service is too slow: an operation took ${ms.toFixed(1)} ms on average, but the limit is ${MAX_MS_PER_COMMAND.toFixed(1)}.`;
 }
 
-function speed(name: ScenarioSpec["name"], figures: Figures): ScenarioSpec {
+/** The message for a snapshot of one key that has this size. */
+export function tooLarge(bytes: number): string {
+  return `The snapshot is too large: it has ${bytes} bytes for one client and one key, but the limit is ${MAX_SNAPSHOT_BYTES}.`;
+}
+
+function speed(name: ScenarioSpec["name"], figures: Figures): ScenarioSpec<KvLab> {
   return {
     name,
     title: "ops complete fast enough",
-    machine: "key-value",
     mit: mit(figures),
     async run(lab) {
-      const clients = new KvClients(lab, false);
-      const caller = await clients.make();
+      const caller = await lab.client();
       await caller.put("x", "");
       lab.step("1,000 appends, one after the other");
-      const began = performance.now();
+      const began = lab.now();
       let written = "";
       for (let at = 0; at < 1_000; at++) {
         await caller.append("x", `x 0 ${at} y`);
         written += `x 0 ${at} y`;
+        const ms = lab.now() - began;
+        expect(ms <= 1_000 * MAX_MS_PER_COMMAND, () => tooSlow(ms / (at + 1)));
       }
-      const ms = (performance.now() - began) / 1_000;
-      expect(
-        ms <= MAX_MS_PER_COMMAND,
-        () => `An append took ${ms.toFixed(1)} ms, but the limit is ${MAX_MS_PER_COMMAND}.`,
-      );
       expect((await caller.get("x")) === written, () => "The value is not what was appended.");
-      await clients.check();
+      await lab.check();
     },
   };
 }
 
-async function appendToOneKey(lab: Lab): Promise<void> {
-  const clients = new KvClients(lab, true);
-  const first = await clients.make();
+async function appendToOneKey(lab: KvLab): Promise<void> {
+  const first = await lab.client();
   await first.put("k", "");
   lab.step("five clients append ten times each to one key");
   await Promise.all(
     Array.from({ length: 5 }, async (_, me) => {
-      const caller = await clients.make();
+      const caller = await lab.client();
       for (let at = 0; at < 10; at++) await caller.append("k", `x ${me} ${at} y`);
     }),
   );
@@ -222,24 +201,23 @@ async function appendToOneKey(lab: Lab): Promise<void> {
       () => `The value has these appends of client ${me}: ${found.join()}.`,
     );
   }
-  await clients.check();
+  await lab.check();
 }
 
 /** A partition leaves the leader with one other peer. Calls there must wait, and succeed when the partition heals. */
-async function onePartition(lab: Lab): Promise<void> {
-  const clients = new KvClients(lab, false);
-  const first = await clients.make();
+async function onePartition(lab: KvLab): Promise<void> {
+  const first = await lab.client();
   await first.put("1", "13");
   const leader = await lab.leader();
-  const minority = [leader, lab.after(leader, 1)];
+  const minority = [leader, ...lab.ids.filter((id) => id !== leader).slice(0, 1)];
   const majority = lab.ids.filter((id) => !minority.includes(id));
-  await lab.cluster.faults.partition(majority, minority);
+  await lab.partition(majority, minority);
   lab.step("a majority makes progress");
-  const inMajority = await clients.make(majority);
+  const inMajority = await lab.client(majority);
   await inMajority.put("1", "14");
   expect((await inMajority.get("1")) === "14", () => "The majority does not read what it wrote.");
   lab.step("a minority does not");
-  const [putter, getter] = await Promise.all([clients.make(minority), clients.make(minority)]);
+  const [putter, getter] = await Promise.all([lab.client(minority), lab.client(minority)]);
   const settled: string[] = [];
   const put = putter.put("1", "15").then(() => settled.push("put"));
   const get = getter.get("1").then(() => settled.push("get"));
@@ -249,74 +227,62 @@ async function onePartition(lab: Lab): Promise<void> {
   expect(settled.length === 0, () => `In a minority a ${settled.join(" and a ")} completed.`);
   expect((await inMajority.get("1")) === "14", () => "The majority sees what was put in the minority.");
   lab.step("the partition heals");
-  await lab.cluster.faults.partition();
-  for (const { name } of [inMajority, putter, getter]) await lab.cluster.faults.client(name, {});
+  await lab.partition();
+  for (const client of [inMajority, putter, getter]) await lab.reconnect(client);
   const late = lab
     .sleep(30 * 100 + ELECTION_MS)
-    .then(() => Promise.reject(new Error("The put did not complete after 4 s.")));
+    .then(() => Promise.reject(new Error("The minority's calls did not complete within 4 s.")));
   await Promise.race([Promise.all([put, get]), late]);
   late.catch(() => {});
   expect((await first.get("1")) === "15", () => "The minority's put is missing after the partition has healed.");
-  await clients.check();
+  await lab.check();
 }
 
 /** A peer misses entries that the others then compact. It must catch up by a snapshot, and then serve clients. */
-async function snapshotRpc(lab: Lab): Promise<void> {
-  const clients = new KvClients(lab, false);
-  const all = await clients.make();
+async function snapshotRpc(lab: KvLab): Promise<void> {
+  const all = await lab.client();
   await all.put("a", "A");
   const [one, two, three] = lab.ids;
   if (one === undefined || two === undefined || three === undefined) throw new RangeError("three peers are needed");
   lab.step("two of three peers write many entries");
-  await lab.cluster.faults.partition([one, two], [three]);
-  const firstTwo = await clients.make([one, two]);
+  await lab.partition([one, two], [three]);
+  const firstTwo = await lab.client([one, two]);
   for (let at = 0; at < 50; at++) await firstTwo.put(String(at), String(at));
   await lab.sleep(ELECTION_MS);
   await firstTwo.put("b", "B");
   await lab.expectShortLogs(MAX_LOG_BYTES);
   lab.step("the third is needed now");
-  await lab.cluster.faults.partition([one, three], [two]);
-  const others = await clients.make([one, three]);
+  await lab.partition([one, three], [two]);
+  const others = await lab.client([one, three]);
   await others.put("c", "C");
   await others.put("d", "D");
   for (const [key, value] of Object.entries({ a: "A", b: "B", 1: "1", 49: "49" })) {
     const found = await others.get(key);
     expect(found === value, () => `"${key}" should be "${value}", but is "${found}".`);
   }
-  await lab.cluster.faults.partition();
+  await lab.partition();
   await all.put("e", "E");
   for (const [key, value] of Object.entries({ c: "C", e: "E", 1: "1" })) {
     const found = await all.get(key);
     expect(found === value, () => `"${key}" should be "${value}", but is "${found}".`);
   }
-  await clients.check();
+  await lab.check();
 }
 
-async function snapshotSize(lab: Lab): Promise<void> {
-  const clients = new KvClients(lab, false);
-  const caller = await clients.make();
-  const ended = new AbortController();
-  const sizes: number[] = [];
-  const watching = (async () => {
-    for await (const event of lab.cluster.events({ signal: ended.signal })) {
-      if (event.type === "snapshot") sizes.push(event.bytes);
-    }
-  })();
+async function snapshotSize(lab: KvLab): Promise<void> {
+  const caller = await lab.client();
   lab.step("write and read one key over and over");
-  for (let at = 0; at < 200; at++) {
-    await caller.put("x", "0");
-    expect((await caller.get("x")) === "0", () => "The value read is not the value written.");
-    await caller.put("x", "1");
-    expect((await caller.get("x")) === "1", () => "The value read is not the value written.");
-  }
-  await lab.expectShortLogs(MAX_LOG_BYTES);
-  ended.abort();
-  await watching;
+  const sizes = await lab.snapshotsDuring(async () => {
+    for (let at = 0; at < 200; at++) {
+      await caller.put("x", "0");
+      expect((await caller.get("x")) === "0", () => "The value read is not the value written.");
+      await caller.put("x", "1");
+      expect((await caller.get("x")) === "1", () => "The value read is not the value written.");
+    }
+    await lab.expectShortLogs(MAX_LOG_BYTES);
+  });
   const largest = Math.max(...sizes);
   expect(sizes.length > 0, () => "No snapshot was taken.");
-  expect(
-    largest <= MAX_SNAPSHOT_BYTES,
-    () => `A snapshot may have ${MAX_SNAPSHOT_BYTES} bytes, but one has ${largest}.`,
-  );
-  await clients.check();
+  expect(largest <= MAX_SNAPSHOT_BYTES, () => tooLarge(largest));
+  await lab.check();
 }

@@ -1,7 +1,9 @@
 import { RaftError } from "../../base/errors.ts";
-import { type KvCaller, KvClients } from "./kv-clients.ts";
+import { KvClients, type VersionedCaller } from "./kv-clients.ts";
 import type { KvTest } from "./kv-generic.ts";
+import { PLAIN } from "./kv-scenarios.ts";
 import { ELECTION_MS, expect, type Lab } from "./lab.ts";
+import type { ScenarioSpec } from "./scenario.ts";
 
 const KEYS = 100;
 const ROUNDS = 3;
@@ -16,8 +18,30 @@ interface Puts {
   maybe: number;
 }
 
+/** The tests of 2025, whose puts have versions. */
+export const versions: readonly ScenarioSpec[] = [
+  versioned("VersionedPutReliable4A", "puts with versions, many clients (2025)", { clients: 5 }),
+  versioned("VersionedPutUnreliable4A", "puts with versions, unreliable net, many clients (2025)", {
+    unreliable: true,
+    clients: 5,
+  }),
+  versioned("VersionedPut4A", "puts with versions, restarts, many clients (2025)", { crash: true, clients: 5 }),
+];
+
+function versioned(name: ScenarioSpec["name"], title: string, varied: Partial<KvTest>): ScenarioSpec {
+  const test = { ...PLAIN, ...varied };
+  return {
+    name,
+    title,
+    peers: 5,
+    unreliable: test.unreliable,
+    machine: "key-value",
+    run: (lab) => versionedPuts(lab, test),
+  };
+}
+
 /** Clients make puts that are conditional on the key's version. A key's version must then equal its number of puts. */
-export async function versionedPuts(lab: Lab, { clients: count, unreliable, crash }: KvTest): Promise<void> {
+async function versionedPuts(lab: Lab, { clients: count, unreliable, crash }: KvTest): Promise<void> {
   const clients = new KvClients(lab, unreliable);
   const callers = await Promise.all(Array.from({ length: count }, () => clients.make()));
   const puts = Array.from({ length: KEYS }, (): Puts => ({ ok: 0, maybe: 0 }));
@@ -42,7 +66,12 @@ export async function versionedPuts(lab: Lab, { clients: count, unreliable, cras
 }
 
 /** Checks the versions of every key whose number is `from` plus a multiple of `every`. */
-async function expectVersions(caller: KvCaller, puts: readonly Puts[], from: number, every: number): Promise<void> {
+async function expectVersions(
+  caller: VersionedCaller,
+  puts: readonly Puts[],
+  from: number,
+  every: number,
+): Promise<void> {
   for (const [key, { ok, maybe }] of puts.entries()) {
     // Keys without puts need no check.
     if (key % every !== from || ok + maybe === 0) continue;
@@ -57,7 +86,7 @@ async function expectVersions(caller: KvCaller, puts: readonly Puts[], from: num
 /** Puts values at random keys until the round is over, and counts the puts. */
 async function work(
   lab: Lab,
-  caller: KvCaller,
+  caller: VersionedCaller,
   puts: readonly Puts[],
   phase: { readonly isOver: boolean },
 ): Promise<void> {

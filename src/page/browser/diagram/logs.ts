@@ -5,8 +5,8 @@ import { html } from "../dom.ts";
 const SHORT_LOG = 12;
 
 /** The rows of a table of each peer's log, as it is known after the row at `position`. */
-export function logTable({ peers, rows }: Diagram, position: number): HTMLElement[] {
-  const logs = peers.map((name) => ({ name, terms: [] as (number | undefined)[], applied: 0 }));
+export function logTable({ peers, rows, logs: count }: Diagram, position: number): HTMLElement[] {
+  const logs = peers.slice(0, count).map((name) => ({ name, terms: [] as (number | undefined)[], applied: 0 }));
   for (const { peer, changes = [], applied } of rows.slice(0, position + 1)) {
     for (const [owner, index, term] of changes) {
       const terms = logs[owner]?.terms ?? [];

@@ -1,0 +1,90 @@
+import type { LabEvent } from "../events.ts";
+import { seconds } from "../rows.ts";
+import { type ServiceRow, serviceRowsOf } from "./rows.ts";
+
+const TIME_WIDTH = 9;
+const COLUMN_WIDTH = 10;
+/** A summary of more rows than this shows only those of the operations that are involved, and the faults. */
+const MAX_ROWS = 60;
+/** If that is still too much, it keeps this many from the beginning, and the rest from the end. */
+const FIRST_ROWS = 25;
+const MAX_TEXT = 140;
+
+/**
+ * A service's run as lines of text, below a header, with a column for the clerks and one for each server.
+ * @param involved summarize, for a failure of these operations. By default, every event is shown in full.
+ */
+export function serviceTimelineOf(events: readonly LabEvent[], peers: number, involved?: readonly number[]): string[] {
+  const names = ["clerks", ...Array.from({ length: peers }, (_, peer) => `server ${peer}`)];
+  const header =
+    "seconds".padEnd(TIME_WIDTH) +
+    names
+      .map((name) => name.padEnd(COLUMN_WIDTH))
+      .join("")
+      .trimEnd();
+  const rows = serviceRowsOf(events, involved);
+  if (involved === undefined) return [header, ...rows.flatMap(linesOf)];
+  const all = summarize(rows);
+  const shown = all.length <= MAX_ROWS || involved.length === 0 ? all : summarize(concerning(rows, involved));
+  const lines =
+    shown === all ? [header] : [header, "(only the operations above, and the faults; --trace shows everything)"];
+  const first = involved.length === 0 || shown.length <= MAX_ROWS ? 0 : FIRST_ROWS;
+  const omitted = Math.max(0, shown.length - MAX_ROWS);
+  const gap = omitted === 0 ? [] : [`(${omitted} lines omitted; --trace shows everything)`];
+  return [
+    ...lines,
+    ...shown.slice(0, first).flatMap(linesOf),
+    ...gap,
+    ...shown.slice(first + omitted).flatMap(linesOf),
+  ];
+}
+
+function linesOf({ event, server, clerk, text }: ServiceRow): string[] {
+  const indent = "|".padEnd(COLUMN_WIDTH).repeat(server === undefined ? 0 : server + 1);
+  return `${clerk === undefined ? "" : `clerk ${clerk}: `}${text}`
+    .split(/\r?\n/)
+    .map(
+      (line, at) => (at === 0 ? seconds(event.at) : "").padEnd(TIME_WIDTH) + indent + (at === 0 ? line : `  ${line}`),
+    );
+}
+
+/** The rows of some operations, what is applied at their indexes, and the faults since the first of them began. */
+function concerning(rows: readonly ServiceRow[], involved: readonly number[]): ServiceRow[] {
+  const belongs = ({ operations }: ServiceRow) => operations.some((number) => involved.includes(number));
+  const indexes = new Set(rows.flatMap((row) => (row.event.kind === "start" && belongs(row) ? [row.event.index] : [])));
+  return rows.slice(Math.max(0, rows.findIndex(belongs))).filter((row) => {
+    const { event } = row;
+    if (event.kind === "apply") return event.isSnapshot || indexes.has(event.index);
+    if (event.kind === "note") return !event.text.startsWith("snapshot(");
+    return event.kind === "state" || belongs(row);
+  });
+}
+
+/** Shows a message once, in its server's column, and counts repetitions in their first row while nothing else happens. */
+function summarize(rows: readonly ServiceRow[]): ServiceRow[] {
+  const kept: { row: ServiceRow; repeats: number }[] = [];
+  const firsts = new Map<string, (typeof kept)[number]>();
+  for (const row of rows) {
+    const { event, server, clerk, text } = row;
+    if (event.kind === "service" && (event.step === "answer" || (event.step === "request" && !row.isLost))) continue;
+    if (event.kind === "state" && event.term === 0) continue;
+    const mayRepeat =
+      event.kind === "log" || (event.kind === "service" && event.step !== "begin" && event.step !== "end");
+    if (!mayRepeat) firsts.clear();
+    const key = `${server} ${clerk} ${text}`;
+    const first = firsts.get(key);
+    if (first !== undefined) first.repeats++;
+    else {
+      const one = { row, repeats: 0 };
+      kept.push(one);
+      if (mayRepeat) firsts.set(key, one);
+    }
+  }
+  return kept.map(({ row, repeats }) => {
+    const short = row.text.slice(0, MAX_TEXT).split("\n", 3).join("\n");
+    return {
+      ...row,
+      text: `${short}${short === row.text ? "" : "... (cut)"}${repeats === 0 ? "" : ` (+${repeats} like it)`}`,
+    };
+  });
+}
