@@ -58,15 +58,17 @@ async function loadModule(href: string, sandbox: Sandbox, file: SolutionFile): P
   const load = async () => {
     if (loads === 0) register(asModule(HOOK));
     for (const path of Object.keys(cache)) if (!path.includes("node_modules")) delete cache[path];
-    return { default: await sandbox.load(() => import(/* @vite-ignore */ `${href}?lab-run=${++loads}`), file) };
+    const exports: Exports = await sandbox.load(() => import(/* @vite-ignore */ `${href}?lab-run=${++loads}`), file);
+    return { default: { exports } };
   };
   // The first import registers tsx, if the file is TypeScript and tsx is installed. Node.js alone fails on `export` in a
   // CommonJS package.
   const loading = known.has(href) ? load().then((one) => one.default) : importDefault(href, ["--import=tsx"], load);
   known.add(href);
-  return await loading.catch((error: unknown) => {
+  const loaded = await loading.catch((error: unknown) => {
     throw new Error(explain(error));
   });
+  return (loaded as { exports: Exports }).exports;
 }
 
 /** Node's own error, with advice. `importDefault` wraps it in one that speaks of a state machine. */

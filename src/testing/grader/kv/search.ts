@@ -75,7 +75,9 @@ async function shrunk(failed: SearchRun, runWith: (plan: Plan, reusesLoad: boole
     if (best.failure?.isEndless || runs++ >= SHRINKING.runs || events >= SHRINKING.events) return false;
     const run = await runWith(plan, true);
     events += run.sandbox.events.length;
-    if (run.failure !== undefined && (run.failure.rule === failed.failure?.rule || run.failure.isEndless)) best = run;
+    const rule = best.failure?.rule;
+    // Any other failure says more than that no order fits.
+    if (run.failure !== undefined && (run.failure.rule === rule || rule === RULES.order || run.failure.isEndless)) best = run;
     return best === run;
   });
   if (best === failed || best.failure?.isEndless) return best;

@@ -8,7 +8,7 @@ const COLUMN_WIDTH = 10;
 const MAX_ROWS = 60;
 /** If that is still too much, it keeps this many from the beginning, and the rest from the end. */
 const FIRST_ROWS = 25;
-const MAX_TEXT = 140;
+const MAX_TEXT = 200;
 
 /**
  * A service's run as lines of text, below a header, with a column for the clerks and one for each server.
@@ -60,11 +60,23 @@ function concerning(rows: readonly ServiceRow[], involved: readonly number[]): S
   });
 }
 
+/** A request that is answered at once, such as by a follower, shares a row with its reply. */
+function joinPromptReplies(rows: readonly ServiceRow[]): ServiceRow[] {
+  const joined: ServiceRow[] = [];
+  for (const row of rows) {
+    const [{ event }, last] = [row, joined.at(-1)];
+    const isPrompt = event.kind === "service" && event.step === "reply" && last?.event.kind === "service" && last.event.exchange === event.exchange && last.event.step === "arrival" && last.event.at === event.at;
+    if (isPrompt) joined[joined.length - 1] = { ...last, text: `${last.text}, reply${row.isLost ? " LOST" : ""}: ${event.text}` };
+    else joined.push(row);
+  }
+  return joined;
+}
+
 /** Shows a message once, in its server's column, and counts repetitions in their first row while nothing else happens. */
 function summarize(rows: readonly ServiceRow[]): ServiceRow[] {
   const kept: { row: ServiceRow; repeats: number }[] = [];
   const firsts = new Map<string, (typeof kept)[number]>();
-  for (const row of rows) {
+  for (const row of joinPromptReplies(rows)) {
     const { event, server, clerk, text } = row;
     if (event.kind === "service" && (event.step === "answer" || (event.step === "request" && !row.isLost))) continue;
     if (event.kind === "state" && event.term === 0) continue;

@@ -6,6 +6,9 @@ import { RULES } from "./rules.ts";
 
 // The checker decides that a get is wrong. These functions only name the reason, so they may guess from the texts of values.
 
+/** How many of the last writes are looked up in the log. */
+const MAX_COMPARED = 30;
+
 type Write = Operation & { readonly value: string };
 
 interface Evidence {
@@ -34,7 +37,7 @@ export function explainGet(
   const { parts, rest } = split(output, writes);
   if (rest !== "") return foreign(get, rest, earlier);
   const evidence = { get, output, history, writes, parts, events, log: commands.map((one) => JSON.stringify(one)) };
-  return repeated(evidence) ?? misplacedPut(evidence) ?? missing(evidence) ?? reordered(evidence);
+  return repeated(evidence) ?? misplacedPut(evidence) ?? missing(evidence) ?? reapplied(evidence) ?? reordered(evidence);
 }
 
 function endOf({ ended }: Operation): number {
@@ -183,27 +186,42 @@ function missing(evidence: Evidence): Failure | undefined {
     return failureOf(RULES.once, lines, [base, ...involved], server);
   }
   const had = `Server ${server} had applied index ${applied}, and the log has that write at ${placeOf(indexes)}.`;
-  const seenLater = gets.some(
-    (one) => one.began.position > endOf(get) && one.reply?.server === server && one.output?.includes(write.value),
-  );
-  if (seenLater)
-    return failureOf(
-      RULES.fresh,
-      [stale, had, "So the reply has an earlier value, or the result of another operation."],
-      involved,
-      server,
-    );
+  const later = gets.filter((one) => one.began.position > endOf(get) && one.reply?.server === server);
   const restored = restoration(evidence, write);
-  const causes =
-    restored.length > 0
-      ? restored
-      : ["So the write was skipped as a duplicate or overwritten, or the reply has a stale value."];
-  return failureOf(
-    RULES.kept,
-    [`${nameOf(write)} was acknowledged, but is lost: ${returned}.`, had, ...causes],
-    involved,
-    server,
-  );
+  const isSeenLater = later.some((one) => one.output?.includes(write.value));
+  const staysMissing = output !== "" && later.some((one) => one.output?.startsWith(output));
+  const wasBehind = evidence.events
+    .slice(get.began.position)
+    .some((event) => event.kind === "apply" && event.peer === server && event.index === index);
+  if (isSeenLater || (wasBehind && !staysMissing && restored.length === 0)) {
+    const cause = "So the reply has an earlier value, or the result of another operation.";
+    return failureOf(RULES.fresh, [stale, had, cause], involved, server);
+  }
+  const lost = `${nameOf(get)} is stale: it returned ${quoted(output)}, so ${nameOf(write)} is lost, although it was acknowledged.`;
+  const causes = restored.length > 0 ? restored : ["It may have been skipped as a duplicate, or overwritten."];
+  return failureOf(RULES.kept, [lost, had, ...causes], involved, server);
+}
+
+/** A write that the output has in the place of a later copy in the log, after a write that follows its first copy. */
+function reapplied(evidence: Evidence): Failure | undefined {
+  const { get, output, writes, parts } = evidence;
+  for (const [at, part] of [...parts.entries()].slice(-MAX_COMPARED)) {
+    const indexes = indexesOf(evidence, part);
+    if (indexes.length < 2) continue;
+    const passed = at === 0 && part.op === "put" ? writes.filter((one) => !parts.includes(one)) : parts.slice(0, at);
+    const other = passed.slice(-MAX_COMPARED).find((one) => {
+      const [index = 0] = indexesOf(evidence, one);
+      return index > Math.min(...indexes) && index < Math.max(...indexes);
+    });
+    if (other === undefined) continue;
+    const lines = [
+      `${nameOf(part)} was applied twice, the second time after ${nameOf(other)}: ${nameOf(get)} returned ${quoted(output)}.`,
+      `The log has it at ${placeOf(indexes)}.`,
+      ...restoration(evidence, part),
+    ];
+    return failureOf(RULES.once, lines, [part, other, get], get.reply?.server);
+  }
+  return undefined;
 }
 
 function reordered({ get, output, history, parts }: Evidence): Failure {
