@@ -33,16 +33,60 @@ export function timelineOf(
 
   const rows = rowsOf(events);
   if (last === undefined) return [header, ...rows.flatMap(linesOf)];
-  const summary = summarize(rows);
-  const omitted = Math.max(0, summary.length - last);
+  const references = referencesOf(rows);
+  const summary = summarize(rows, references);
+  const shown = summary.slice(Math.max(0, summary.length - last));
+  const needed = withReferences(
+    shown.map(({ position }) => position),
+    references,
+  );
+  const earlier = summary.slice(0, summary.length - shown.length).filter(({ position }) => needed.has(position));
+  const omitted = summary.length - shown.length - earlier.length;
   const note = omitted > 0 ? [`(${omitted} earlier lines omitted; --trace shows everything)`] : [];
-  return [header, ...note, ...summary.slice(omitted).flatMap(linesOf)];
+  return [header, ...earlier.flatMap(linesOf), ...note, ...shown.flatMap(linesOf)];
 }
 
-/** Leaves out prompt receipts, and counts repetitions in their first row for as long as the cluster makes no progress. */
-function summarize(rows: readonly Row[]): Row[] {
-  const kept: { row: Row; repeats: number }[] = [];
-  const firsts = new Map<string, (typeof kept)[number]>();
+/** For each row of a call, the position of the call's row before it, to which it refers. */
+function referencesOf(rows: readonly Row[]): (number | undefined)[] {
+  const latest = new Map<number, number>();
+  return rows.map(({ event }, position) => {
+    if (!("call" in event)) return undefined;
+    const before = latest.get(event.call);
+    latest.set(event.call, position);
+    return before;
+  });
+}
+
+/** The positions, and those to which they refer, directly or not. */
+function withReferences(positions: readonly number[], references: readonly (number | undefined)[]): Set<number> {
+  const all = new Set(positions);
+  for (const position of all) all.add(references[position] ?? position);
+  return all;
+}
+
+/** A row of a summary. */
+interface Line extends Row {
+  readonly position: number;
+  /** The earlier line that this one repeats. */
+  readonly first: Line | undefined;
+}
+
+/** Counts repetitions in their first row, except those to which a remaining row refers. */
+function summarize(rows: readonly Row[], references: readonly (number | undefined)[]): Line[] {
+  const lines = withRepetitions(rows);
+  const firsts = lines.filter(({ first }) => first === undefined).map(({ position }) => position);
+  const kept = withReferences(firsts, references);
+  const repeats = new Map<Line | undefined, number>();
+  for (const { position, first } of lines) if (!kept.has(position)) repeats.set(first, (repeats.get(first) ?? 0) + 1);
+  return lines
+    .filter(({ position }) => kept.has(position))
+    .map((line) => (repeats.has(line) ? { ...line, text: `${line.text} (+${repeats.get(line)} like it)` } : line));
+}
+
+/** Leaves out prompt receipts, and marks a row as a repetition for as long as the cluster makes no progress. */
+function withRepetitions(rows: readonly Row[]): Line[] {
+  const lines: Line[] = [];
+  const firsts = new Map<string, Line>();
   const causes = new Map<number | undefined, string>();
   const receipts = new Map(rows.map(({ sentIn, event }) => [sentIn, event.at]));
   for (const [position, row] of rows.entries()) {
@@ -61,14 +105,12 @@ function summarize(rows: readonly Row[]): Row[] {
     const remark = sent && !isPrompt ? ` (sent at ${seconds(sent.event.at)})` : isDelayed ? " (delayed)" : "";
     const key = `${peer} ${likeness} ${remark === ""}`;
     const first = firsts.get(key);
-    if (first !== undefined && !isFinal && (first.row.event.at < event.at || first.row.text === text)) first.repeats++;
-    else {
-      const one = { row: { ...row, text: shorten(text) + remark }, repeats: 0 };
-      kept.push(one);
-      firsts.set(key, one);
-    }
+    const repeats = first !== undefined && !isFinal && (first.event.at < event.at || first.text === text);
+    const line = { ...row, text: shorten(text) + remark, position, first: repeats ? first : undefined };
+    lines.push(line);
+    if (!repeats) firsts.set(key, line);
   }
-  return kept.map(({ row, repeats }) => (repeats === 0 ? row : { ...row, text: `${row.text} (+${repeats} like it)` }));
+  return lines;
 }
 
 function isProgress(event: LabEvent): boolean {

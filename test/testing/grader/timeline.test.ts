@@ -61,6 +61,26 @@ describe("the timeline", () => {
     expect(timelineOf(events, 3, { last: 12 }).join("\n")).toMatch(/matters.*candidate, t99$/s);
   });
 
+  test.each([3, 6, 40])("shows the sending of every late message among its last %i lines", (last) => {
+    // The second request repeats the first, but its reply differs.
+    const events = [
+      ...append(100, 1, { takesMs: 700 }),
+      ...append(200, 1, { takesMs: 700, success: false }),
+      ...append(300, 1, { takesMs: 900 }).slice(0, 2),
+      ...["a", "b", "c", "d"].map((text) => log(400, 2, text)),
+    ].sort((one, other) => one.at - other.at);
+    const lines = timelineOf(events, 3, { last });
+    const times = lines.flatMap((line) => line.match(/sent at (\S+)\)/)?.[1] ?? []);
+    expect(times).toContain("0.300");
+    for (const time of times) expect(lines).toContainEqual(expect.stringMatching(`^${time} .*to 1: appendEntries`));
+  });
+
+  test("shows a repeated request whose reply is new", () => {
+    const events = [...append(0, 1), ...append(100, 1), ...append(200, 1, { success: false }), ...append(300, 2)];
+    const text = timelineOf([...events, ...append(400, 2)], 3, { last: 40 }).join("\n");
+    expect(text).toMatch(/0\.000 .*\(\+1 like it\).*0\.200 +to 1: appendEntries[^\n]*\n0\.201[^\n]*rejected/s);
+  });
+
   test("cuts long text only in a summary, and says so", () => {
     const lines = ["x".repeat(5_000), "second", "third", "fourth"];
     const events = [log(0, 1, lines.join("\n"))];
