@@ -11,13 +11,13 @@ const ONE_VOTE = "§5.2, Figure 2: a server votes for at most one candidate in a
 const MAJORITY = "§5.2: a candidate becomes the leader only with the votes of a majority";
 const ELECTION_SAFETY = "§5.2, Figure 3, Election Safety: at most one leader is elected in a term";
 const APPEND_ONLY = "§5.3, Figure 3, Leader Append-Only: a leader keeps its log, and adds each command at the end";
-const LOG_MATCHING = "§5.3, §7, Log Matching: an entry keeps its index and term, in every log and in a snapshot";
+export const LOG_MATCHING = "§5.3, §7, Log Matching: an entry keeps its index and term, in every log and in a snapshot";
 const CONSISTENCY = "§5.3, Figure 2: a follower accepts a request only if it has the entry before it";
 const DURABILITY = "§5.3, Figure 2: a server saves entries before it acknowledges them, and removes only conflicts";
 const UP_TO_DATE = "§5.4.1: a server keeps what it has acknowledged, and votes for no log that is less up to date";
 const COMMIT = "§5.3, §5.4.2: a leader commits only up to an entry of its own term that a majority has";
 const COMPLETENESS = "§5.4, Figure 3, Leader Completeness: the leaders of later terms have every committed entry";
-const COMMANDS = "The lab: a log has only the commands that start() was given, and no entries of the solution's own";
+export const COMMANDS = "§8, the lab: a log has only the commands that start() was given, and no leader's no-op";
 
 const UNCOMMITTED = "is not committed: no majority has acknowledged it, or an entry after it, in that entry's own term";
 
@@ -97,7 +97,8 @@ export class Monitor {
     const leader = this.#leads(peer, term);
     if (index !== leader.log.length) {
       const why = `its requests for votes and its commands since put the end of its log at ${leader.log.length - 1}`;
-      throw broken(APPEND_ONLY, peer, `returned index ${index} from start(), but ${why}`);
+      const advice = index > leader.log.length ? ". A leader may append no entry of its own, such as a no-op" : "";
+      throw broken(APPEND_ONLY, peer, `returned index ${index} from start(), but ${why}${advice}`);
     }
     this.#logs.append(leader, command);
   }
@@ -234,6 +235,10 @@ export class Monitor {
 
   #sends({ peer, term, log }: Leader, what: string, position: Position): void {
     if (log[position.index]?.term === position.term) return;
+    if (position.term === term && position.index >= log.length) {
+      const why = "start() has not created it. A leader may append no entry of its own, such as a no-op";
+      throw broken(COMMANDS, peer, `sent ${textOf(position)} as ${what}, but ${why}`);
+    }
     const did = `sent ${textOf(this.#named(peer, what, position))} as ${what}`;
     throw broken(APPEND_ONLY, peer, `${did}, which is not in the log with which it won term ${term}`);
   }
@@ -292,7 +297,7 @@ function isAccepted({ method }: Request, reply: Reply): boolean {
 }
 
 /** Whether a message sets only the fields of Figure 2. */
-function isPlain(message: object, shape: Shape): boolean {
+export function isPlain(message: object, shape: Shape): boolean {
   return Object.entries(message).every(([field, value]) => field in shape || (value ?? false) === false);
 }
 

@@ -4,8 +4,10 @@ import type { Test } from "../../../src/testing/grader/sandbox.ts";
 import { DUTIES } from "../../../src/testing/grader/scripts/duties.ts";
 import { scripts } from "../../../src/testing/grader/scripts/index.ts";
 import { edited } from "./fixtures/edited.ts";
-import { MUTANTS } from "./fixtures/mutants.ts";
+import { STRUCTURES } from "./fixtures/interleavings.ts";
+import { type Edit, MUTANTS } from "./fixtures/mutants.ts";
 import Plain from "./fixtures/plain.ts";
+import { VARIATIONS } from "./fixtures/variations.ts";
 import { play } from "./play-script.ts";
 
 const SEEDS = [0, 1, 2];
@@ -33,6 +35,11 @@ describe("a correct solution", () => {
     expect(await play(script, Eager, 0)).toMatchObject({ failure: undefined, hasVerdict: true });
   });
 
+  it("fails no script with Pre-Vote, which the played peers do not know", async () => {
+    const load = edited(STRUCTURES["has Pre-Vote"] as Edit[]);
+    for (const script of scripts) expect.soft((await play(script, load, 0)).failure, script.name).toBeUndefined();
+  });
+
   it("is not blamed when its own elections spoil a script", async () => {
     const Restless = edited([
       ["ELECTION_MS = 300", "ELECTION_MS = 20"],
@@ -51,7 +58,10 @@ describe("a correct solution", () => {
 
 describe.each(scripts)("$name", (script) => {
   it("finds its mistakes, and names a rule", async () => {
-    const mutants = Object.entries(MUTANTS[script.name] ?? {});
+    const mutants = [
+      ...Object.entries(MUTANTS[script.name] ?? {}),
+      ...VARIATIONS.filter(([, name]) => name === script.name).map(([mistake, , , edits]) => [mistake, edits] as const),
+    ];
     expect(mutants).not.toEqual([]);
     for (const [mistake, edits] of mutants) {
       const load = edited(edits);
@@ -70,6 +80,27 @@ it.each(["EarlierTermCommit3B", "MatchIndex3B"])("the classic mistake of %s fail
   const failing: string[] = [];
   for (const script of scripts) if ((await play(script, load, 0)).failure) failing.push(script.name);
   expect(failing[0]).toBe(name);
+});
+
+it.each(VARIATIONS)("the first failure in its part names a peer that %s", async (_, name, says, edits) => {
+  const load = edited(edits);
+  for (const script of scripts.filter(({ part }) => name.endsWith(part))) {
+    const { failure } = await play(script, load, 0);
+    if (failure !== undefined) return expect(`${failure.rule} ${failure.message}`).toMatch(says);
+  }
+  expect.unreachable("it passes every script");
+});
+
+it.each(["3A", "3B", "3C", "3D"])("no script of %s blames a leader's no-op on another rule", async (part) => {
+  for (const [, , , edits] of VARIATIONS.filter(([mistake]) => mistake.includes("no-op"))) {
+    const load = edited(edits);
+    const rules = new Set<string | undefined>();
+    for (const script of scripts.filter((one) => one.part === part)) {
+      const { failure } = await play(script, load, 0);
+      if (failure !== undefined) rules.add(failure.rule);
+    }
+    expect([...rules]).toEqual([expect.stringContaining("no-op")]);
+  }
 });
 
 it("fails a class that does nothing in every script, and names the duty", async () => {

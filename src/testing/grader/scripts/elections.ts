@@ -3,22 +3,12 @@ import type { LabEntry } from "../solution.ts";
 import { DUTIES } from "./duties.ts";
 import type { Leader } from "./leader.ts";
 import { agree, type Script, type Stage } from "./stage.ts";
+import { deposes, expectLeaderUnmoved, STALE, TERM_CASES } from "./terms.ts";
 import { Unreached } from "./unreached.ts";
 
-const STALE = "§5.1, Figure 2: a server rejects a request of an earlier term, and replies with its own term";
 export const DEFEAT = "§5.2, Figure 2: a candidate that hears from the leader of its term becomes a follower";
 export const ONE_VOTE = "§5.2, Figure 2: a server votes for at most one candidate in a term";
 const MAJORITY = "§5.2, Figure 2: a candidate wins only with the votes of a majority, all given in its current term";
-export const LATER_TERM = "§5.1, Figure 2: a server that sees a later term adopts it and becomes a follower";
-
-/** Gives the peer a second to adopt the term that it has seen in `message`. Nobody votes for it in that term. */
-export async function expectDeposed(s: Stage, term: number, message: string): Promise<void> {
-  await s.within(1000, () => s.term >= term);
-  s.forbid(s.term < term, `saw term ${term} in ${message}, but is still in term ${s.term}.`);
-  const leadsIt = () => s.isLeader && s.term === term;
-  await s.within(50, () => !leadsIt());
-  s.forbid(leadsIt(), `saw term ${term} in ${message}, but says that it leads that term, which it never won.`);
-}
 
 export async function expectNoSecondVote(
   s: Stage,
@@ -64,72 +54,13 @@ async function expectNoWin(s: Stage, ms: number, votes: string): Promise<void> {
 }
 
 export const elections: Script[] = [
-  {
-    name: "LaterAppend",
-    title: "a later term in appendEntries deposes",
-    rule: LATER_TERM,
-    async play(s) {
-      await s.candidacy();
-      const first = s.leader(2);
-      await first.append();
-      await expectDeposed(s, first.term, "an appendEntries request while it was a candidate");
-      await s.elect();
-      const second = s.leader(1);
-      await second.append();
-      await expectDeposed(s, second.term, "an appendEntries request while it was leader");
-    },
-  },
-  {
-    name: "LaterVoteRequest",
-    title: "a later term in requestVote deposes",
-    rule: LATER_TERM,
-    async play(s) {
-      await s.candidacy();
-      const first = s.laterTerm(100);
-      await s.votesFor(1, first);
-      await expectDeposed(s, first, "a requestVote request while it was a candidate");
-      await s.elect();
-      s.answer = () => undefined;
-      const second = s.laterTerm(100);
-      // A leader may ignore candidates altogether (§6), but not vote or adopt the term and go on leading.
-      if ((await s.votesFor(1, second)) || s.term >= second) {
-        await expectDeposed(s, second, "a requestVote request while it was leader");
-      }
-    },
-  },
-  {
-    name: "LaterVoteReply",
-    title: "a later term in a reply deposes a candidate",
-    rule: LATER_TERM,
-    async play(s) {
-      const term = s.laterTerm(100);
-      s.answer = () => ({ term, voteGranted: false });
-      await s.candidacy();
-      await expectDeposed(s, term, "a reply to its requestVote");
-    },
-  },
+  { name: "LaterAppend", title: "a later term in appendEntries deposes", ...deposes(TERM_CASES.heartbeats) },
+  { name: "LaterVoteRequest", title: "a later term in requestVote deposes", ...deposes(TERM_CASES.voteRequests) },
+  { name: "LaterVoteReply", title: "a later term in a reply deposes a candidate", ...deposes(TERM_CASES.voteReplies) },
   {
     name: "LaterAppendReply",
     title: "a later term in a reply deposes a leader",
-    rule: LATER_TERM,
-    async play(s) {
-      await s.elect();
-      const term = s.laterTerm(100);
-      let isTold = false;
-      let isUsurping = false;
-      s.answer = ({ method, args }) => {
-        if (method !== "appendEntries") return undefined;
-        isTold = true;
-        isUsurping ||= args.term >= term;
-        return { term, success: false };
-      };
-      await s.requireOfLeader(DUTIES.heartbeat, "send a heartbeat", () => isTold);
-      await expectDeposed(s, term, "a reply to its appendEntries");
-      s.forbid(
-        await s.within(1000, () => isUsurping),
-        "was deposed, but sent a heartbeat in a term that it never won.",
-      );
-    },
+    ...deposes(TERM_CASES.heartbeatReplies),
   },
   {
     name: "StaleVoteRequest",
@@ -141,6 +72,7 @@ export const elections: Script[] = [
       const stale = leader.term - 1;
       s.forbid(await s.votesFor(2, stale), `was in term ${leader.term}, but voted for a candidate of term ${stale}.`);
       s.forbid(s.term < leader.term, `went back from term ${leader.term} to term ${s.term}.`);
+      await expectLeaderUnmoved(s, "a requestVote", () => s.ask(2, stale));
     },
   },
   {
@@ -154,6 +86,7 @@ export const elections: Script[] = [
       s.forbid(success, `was in term ${leader.term}, but accepted a heartbeat of term ${old.term}.`);
       s.forbid(s.term < leader.term, `went back from term ${leader.term} to term ${s.term}.`);
       s.forbid(term < leader.term, `was in term ${leader.term}, but told a deposed leader that the term is ${term}.`);
+      await expectLeaderUnmoved(s, "a heartbeat", () => old.append());
     },
   },
   {

@@ -1,16 +1,8 @@
 // Part 3C: the peer restarts as soon as it has promised something, and must still keep the promise.
 import { agree, type Script, type Stage } from "./stage.ts";
+import { saves, savesTerm, TERM_CASES } from "./terms.ts";
 
-export const saves = (what: string) => `§5.1, Figure 2: a server saves ${what} before it replies or relies on it`;
-
-export async function expectTermKept(s: Stage, term: number, source: string): Promise<void> {
-  await s.restart();
-  const { success } = await s.leader(4, { term: term - 1, log: s.committed }).append({ after: s.committed.length });
-  s.forbid(
-    success,
-    `learned of term ${term} from ${source}, but after a restart it accepted a leader of term ${term - 1}.`,
-  );
-}
+const { heartbeats, voteRequests, voteReplies, heartbeatReplies, withEntries } = TERM_CASES;
 
 export async function expectVoteKept(s: Stage, term: number, candidate: string): Promise<void> {
   s.answer = () => undefined;
@@ -25,23 +17,7 @@ export const persistence: Script[] = [
   {
     name: "SavedTerm",
     title: "the term survives a restart",
-    rule: saves("currentTerm"),
-    peers: 5,
-    async play(s) {
-      const first = s.leader(1);
-      await first.store();
-      await expectTermKept(s, first.term, "a heartbeat");
-
-      await s.candidacy();
-      const term = await s.deposeByReply();
-      await s.pause();
-      await s.leader(1, { term }).store();
-      await expectTermKept(s, term, "a reply, and acknowledged a heartbeat of that term");
-
-      const second = s.leader(1, { adds: 1 });
-      const rejection = await second.append({ after: 1 });
-      if (rejection.term === second.term) await expectTermKept(s, second.term, "a request that it rejected");
-    },
+    ...savesTerm([...heartbeats, ...voteRequests, ...heartbeatReplies, ...voteReplies, ...withEntries]),
   },
   {
     name: "SavedVote",

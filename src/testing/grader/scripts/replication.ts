@@ -4,6 +4,7 @@ import type { LabEntry } from "../solution.ts";
 import { DUTIES } from "./duties.ts";
 import { DEFEAT, expectConcession, expectNoSecondVote, ONE_VOTE } from "./elections.ts";
 import { agree, lastIndexOf, type Script, type Stage, through } from "./stage.ts";
+import { deposes, TERM_CASES } from "./terms.ts";
 import { expectNoReset, expectReset, NO_RESET, RESETS } from "./timer.ts";
 
 export const UP_TO_DATE = "§5.4.1, Figure 2: a server votes only for a candidate whose log is at least as up to date";
@@ -11,7 +12,7 @@ export const LAST_ENTRY = "§5.4.1, Figure 2: a candidate states the index and t
 export const MATCH_INDEX = "§5.3, Figure 2: matchIndex is what a follower is known to hold, in this leader's term";
 const CONFLICT = "§5.3, Figure 2: a follower deletes an entry that conflicts with a new one, and all that follow it";
 export const CONSISTENCY = "§5.3, Figure 2: a follower rejects a request unless it has prevLogTerm at prevLogIndex";
-const ONLY_CONFLICTS = "§5.3, Figure 2: a follower deletes entries only if they conflict with new ones";
+export const ONLY_CONFLICTS = "§5.3, Figure 2: a follower deletes entries only if they conflict with new ones";
 const FOLLOWER_COMMIT = "§5.3, Figure 2: a follower commits up to min(leaderCommit, index of the last new entry)";
 const OWN_TERM = "§5.4.2, Figure 8: a leader commits by counting replicas only an entry of its own term";
 
@@ -516,6 +517,8 @@ export const replication: Script[] = [
       s.committed = log;
       s.hint = "Its first entry is of an earlier term, and a deposed leader's request arrived while it led.";
       const second = log[1]?.index;
+      // Its next request shows whether the cause is a no-op.
+      if (second !== 2) await s.settle(200);
       s.forbid(second !== 2, `had one entry when it was elected, but gave its first command index ${second}.`);
       await old.append({ after: 1 });
       const third = s.start();
@@ -524,4 +527,5 @@ export const replication: Script[] = [
       await s.commitment(3);
     },
   },
+  { name: "LaterTerm", title: "a later term deposes, whatever the logs", ...deposes(TERM_CASES.withEntries) },
 ];

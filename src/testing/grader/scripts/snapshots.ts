@@ -1,9 +1,9 @@
 // Part 3D: snapshots, both the service's own and those that a leader sends.
 import type { LabEntry } from "../solution.ts";
 import { DUTIES } from "./duties.ts";
-import { DEFEAT, expectConcession, expectDeposed, expectNoSecondVote, LATER_TERM, ONE_VOTE } from "./elections.ts";
+import { DEFEAT, expectConcession, expectNoSecondVote, ONE_VOTE } from "./elections.ts";
 import type { Leader } from "./leader.ts";
-import { expectTermKept, expectVoteKept, saves } from "./persistence.ts";
+import { expectVoteKept } from "./persistence.ts";
 import {
   CONSISTENCY,
   expectLastEntry,
@@ -13,7 +13,9 @@ import {
   takeOver,
   UP_TO_DATE,
 } from "./replication.ts";
+import { NEVER_BACK } from "./situations.ts";
 import { agree, type Script, type Stage } from "./stage.ts";
+import { deposes, expectLeaderUnmoved, leaveBehind, saves, savesTerm, TERM_CASES } from "./terms.ts";
 import { expectNoReset, expectReset, NO_RESET, RESETS } from "./timer.ts";
 
 const COVERED = "§5.3, §7: a follower skips the entries that its snapshot covers, or rejects the request";
@@ -26,24 +28,6 @@ async function compact(s: Stage, stored: number): Promise<Leader> {
   await leader.commit(3);
   await s.snapshot();
   return leader;
-}
-
-/** The peer leads, and compacts an entry that only peer 1 has acknowledged. Peer 2 thus needs the snapshot. */
-async function leaveBehind(s: Stage, onSnapshot: Stage["answer"]): Promise<void> {
-  await s.elect();
-  let isSent = false;
-  let straggler: Stage["answer"] = () => undefined;
-  s.answer = (request) => {
-    if (request.method !== "installSnapshot") return request.to === 1 ? agree(request) : straggler(request);
-    isSent = true;
-    return onSnapshot(request);
-  };
-  s.committed = [s.start()];
-  await s.commitment(1);
-  await s.snapshot();
-  // A leader may wait for a rejection before it sends a snapshot.
-  if (!(await s.within(1000, () => isSent))) straggler = s.realFollower(2);
-  await s.reach("send its snapshot to peer 2", () => isSent);
 }
 
 /** A leader whose entries each have another term, so that no entry can be mistaken for another. */
@@ -82,31 +66,15 @@ export const snapshots: Script[] = [
         s.applied > 0,
         `was in term ${leader.term}, but installed a snapshot from a leader of term ${old.term}.`,
       );
+      await s.leader(2, { log: old.log }).store();
+      await expectLeaderUnmoved(s, "a snapshot", () => old.install(2));
     },
   },
-  {
-    name: "LaterSnapshot",
-    title: "a later term in installSnapshot deposes",
-    rule: LATER_TERM,
-    async play(s) {
-      for (const role of ["a candidate", "leader"]) {
-        await (role === "leader" ? s.elect() : s.candidacy());
-        s.answer = () => undefined;
-        const leader = s.leader(1, { log: s.committed, adds: 2 });
-        await leader.install(leader.log.length);
-        await expectDeposed(s, leader.term, `an installSnapshot request while it was ${role}`);
-      }
-    },
-  },
+  { name: "LaterSnapshot", title: "a later term in installSnapshot deposes", ...deposes(TERM_CASES.snapshots) },
   {
     name: "LaterSnapshotReply",
     title: "a later term in a reply to a snapshot deposes",
-    rule: LATER_TERM,
-    async play(s) {
-      const term = s.laterTerm(100);
-      await leaveBehind(s, () => ({ term }));
-      await expectDeposed(s, term, "a reply to its installSnapshot");
-    },
+    ...deposes(TERM_CASES.snapshotReplies),
   },
   {
     name: "SnapshotTimer",
@@ -180,7 +148,7 @@ export const snapshots: Script[] = [
   {
     name: "OldSnapshot",
     title: "a delayed snapshot takes nothing back",
-    rule: "§7, Figure 13: a snapshot never takes the state machine back",
+    rule: NEVER_BACK,
     async play(s) {
       const leader = await compact(s, 5);
       await leader.install(2);
@@ -457,10 +425,6 @@ export const snapshots: Script[] = [
       await second.commit(3);
       await s.snapshot();
       await expectVoteKept(s, second.term, "peer 1");
-
-      const third = s.leader(1, { log });
-      await third.install(2);
-      await expectTermKept(s, third.term, "a snapshot that it did not need");
     },
   },
   {
@@ -480,5 +444,10 @@ export const snapshots: Script[] = [
         await leader.commit(index);
       }
     },
+  },
+  {
+    name: "SnapshotTermSaved",
+    title: "the term of a snapshot or its reply is saved",
+    ...savesTerm([...TERM_CASES.snapshots, ...TERM_CASES.snapshotReplies]),
   },
 ];

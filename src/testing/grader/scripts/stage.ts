@@ -1,8 +1,10 @@
 import { inspectShort } from "../../inspect-short.ts";
 import type { LabEvent, Reply, Request } from "../events.ts";
 import { Failure } from "../failure.ts";
+import { COMMANDS, isPlain, LOG_MATCHING } from "../monitor.ts";
 import type { Sandbox } from "../sandbox.ts";
-import type { LabEntry, RequestVoteArgs, RpcArgs, RpcMethod, RpcReplies } from "../solution.ts";
+import { REQUESTS } from "../shapes.ts";
+import type { AppendEntriesArgs, LabEntry, RequestVoteArgs, RpcArgs, RpcMethod, RpcReplies } from "../solution.ts";
 import { DUTIES, PATIENCE_MS } from "./duties.ts";
 import { Leader } from "./leader.ts";
 import { Unreached } from "./unreached.ts";
@@ -13,6 +15,8 @@ const PEER = 0;
 const LOSS_MS = 50;
 /** The pause before a played peer goes on, in the first attempt. */
 const PAUSE_MS = 50;
+/** The commands of a script are the numbers after this one. */
+const COMMAND_BASE = 100;
 
 const LAST_INCLUDED = "§7, Figure 13: a snapshot states the index and the term of the last entry that it replaces";
 
@@ -23,11 +27,13 @@ export interface Script {
   readonly rule: string;
   /** Default: 3. */
   readonly peers?: number;
+  /** How many cases it plays in turn, each with the time of a whole script. Default: 1. */
+  readonly cases?: number;
   play(s: Stage): Promise<void>;
 }
 
 /** What a played peer replies. Undefined loses the request. */
-type Answer = (request: Request) => Reply | Promise<Reply | undefined> | undefined;
+export type Answer = (request: Request) => Reply | Promise<Reply | undefined> | undefined;
 
 /** The reply of a peer that grants or accepts the request. */
 export function agree({ method, args: { term } }: Request): Reply {
@@ -54,21 +60,28 @@ export class Stage {
   committed: readonly LabEntry[] = [];
   /** Explains a wrong commit or a neglected duty in this situation. */
   hint = "";
+  /** The rule that is being checked. */
+  rule: string;
+  /** A sentence that ends every failure, about what the peer has been through. */
+  history = "";
   /** The longest time that a handler of the peer has taken. */
   slowestReplyMs = 0;
   readonly #sandbox: Sandbox;
-  readonly #rule: string;
   readonly #held: (() => void)[] = [];
   /** The last index that has reached each played peer since the last `elect`. */
   readonly #delivered = new Map<number, number>();
   #voteRequest: RequestVoteArgs | undefined;
   #lastTerm = 0;
   #commands = 0;
+  /** The first command that the peer was offered in the latest term that had any. */
+  #firstOffer = { term: -1, command: 0 };
+  /** Whether it has asked for votes with fields of its own, as in Pre-Vote. The played peers do not know their meaning. */
+  #extendsVotes = false;
   #wake = () => {};
 
   constructor(sandbox: Sandbox, rule: string) {
     this.#sandbox = sandbox;
-    this.#rule = rule;
+    this.rule = rule;
     const { onEvent } = sandbox;
     sandbox.onEvent = (event) => {
       onEvent(event);
@@ -102,7 +115,12 @@ export class Stage {
   }
 
   get hasSavedSnapshot(): boolean {
-    return Boolean(this.#sandbox.savedBy(PEER)?.snapshot?.length);
+    return this.savedSnapshotBytes > 0;
+  }
+
+  /** Grows with the snapshot's last index. */
+  get savedSnapshotBytes(): number {
+    return this.#sandbox.savedBy(PEER)?.snapshot?.length ?? 0;
   }
 
   /** How many replies wait for `release`. */
@@ -111,15 +129,17 @@ export class Stage {
   }
 
   /** Fails the script if the rule is broken. `did` continues "Peer 0 ". */
-  forbid(isBroken: boolean, did: string, rule = this.#rule): void {
-    if (isBroken) throw new Failure(`Peer ${PEER} ${did}`.trim(), { rule, peer: PEER });
+  forbid(isBroken: boolean, did: string, rule = this.rule): void {
+    if (isBroken) throw this.#failure(did, rule);
   }
 
   /** Fails the script, since the peer has had ample time for a duty. It is excused if it may be waiting for a reply. */
   neglected(duty: string, did: string, hint = ""): never {
     if (this.held > 0) throw new Unreached(`${did} while a reply was delayed`);
-    const message = `Peer ${PEER} ${did} in ${PATIENCE_MS / 1000} seconds. ${hint}`;
-    throw new Failure(message.trim(), { rule: duty, peer: PEER });
+    if (this.#extendsVotes && (duty === DUTIES.win || duty === DUTIES.campaign)) {
+      throw new Unreached("asked for votes with fields of its own, as in Pre-Vote, and was not elected");
+    }
+    throw this.#failure(`${did} in ${PATIENCE_MS / 1000} seconds. ${hint}`, duty);
   }
 
   note(text: string): void {
@@ -187,11 +207,15 @@ export class Stage {
     return reply ?? this.neglected(DUTIES.reply, `did not reply to ${method}`);
   }
 
-  /** Asks once for a vote, for a candidate with this log. */
-  async ask(candidateId: number, term: number, log: readonly LabEntry[] = []): Promise<boolean> {
+  /** Asks once for a vote, for a candidate with this log. A peer that disregards a candidate (§6) need not reply. */
+  requestVote(candidateId: number, term: number, log: readonly LabEntry[] = []) {
     const args = { term, candidateId, lastLogIndex: log.length, lastLogTerm: log.at(-1)?.term ?? 0 };
-    // A peer that disregards a candidate (§6) need not reply.
-    return (await this.#send(candidateId, PEER, "requestVote", args, 1000))?.voteGranted ?? false;
+    return this.#send(candidateId, PEER, "requestVote", args, 1000);
+  }
+
+  /** Whether the peer grants a `requestVote`. */
+  async ask(candidateId: number, term: number, log: readonly LabEntry[] = []): Promise<boolean> {
+    return (await this.requestVote(candidateId, term, log))?.voteGranted ?? false;
   }
 
   /** Asks until the peer votes or campaigns, since it may refuse everyone for a while after it has heard a leader. */
@@ -230,15 +254,16 @@ export class Stage {
     return request;
   }
 
-  /** The voters, by default all, elect the peer, and then answer with `follow`. @returns its term. */
-  async elect(voters?: readonly number[], follow: Answer = agree): Promise<number> {
+  /** The voters, by default all, elect the peer, and then answer with `follow`. The rest answer with `others`. @returns its term. */
+  async elect(voters?: readonly number[], follow: Answer = agree, others?: Answer): Promise<number> {
     this.#delivered.clear();
+    const { lastCampaign } = this;
     this.answer = (request) => {
-      if (voters?.includes(request.to) === false) return undefined;
+      if (voters?.includes(request.to) === false) return others?.(request);
       return request.method === "requestVote" ? agree(request) : follow(request);
     };
     if (await this.within(PATIENCE_MS, () => this.isLeader)) return this.term;
-    if (this.lastCampaign === 0) await this.candidacy();
+    if (this.lastCampaign === lastCampaign) await this.candidacy();
     this.neglected(DUTIES.win, "was offered the votes of a majority, but did not become leader");
   }
 
@@ -261,6 +286,11 @@ export class Stage {
   realFollower(id: number): Answer {
     this.#sandbox.start(id);
     return (request) => this.#sandbox.deliver(request);
+  }
+
+  /** Stops a `realFollower`, if it runs. */
+  stop(id: number): void {
+    this.#sandbox.crash(id);
   }
 
   /** The last index that the service of a `realFollower` has. */
@@ -287,6 +317,8 @@ export class Stage {
   /** Offers the peer a new command. @returns the entry, if it accepts. */
   tryStart(): LabEntry | undefined {
     const command = this.#command();
+    const { term } = this;
+    if (term > this.#firstOffer.term) this.#firstOffer = { term, command };
     const place = this.#sandbox.propose(PEER, command);
     return place && { ...place, command };
   }
@@ -313,7 +345,11 @@ export class Stage {
   }
 
   #command(): number {
-    return 100 + ++this.#commands;
+    return COMMAND_BASE + ++this.#commands;
+  }
+
+  #failure(did: string, rule: string): Failure {
+    return new Failure(`Peer ${PEER} ${did.trim()} ${this.history}`.trim(), { rule, peer: PEER });
   }
 
   /** @returns the reply, or undefined if there is none within `ms`. */
@@ -333,6 +369,7 @@ export class Stage {
     if (request.from !== PEER) return this.settle(LOSS_MS).then(() => undefined);
     if (request.to === PEER) return this.settle(1).then(() => this.#sandbox.deliver(request));
     if (request.method === "requestVote" && request.args.term > this.lastCampaign) this.#voteRequest = request.args;
+    this.#extendsVotes ||= request.method === "requestVote" && !isPlain(request.args, REQUESTS.requestVote);
     const reply = this.answer(request);
     if (reply !== undefined && lastIndexOf(request) > (this.#delivered.get(request.to) ?? 0)) {
       this.#delivered.set(request.to, lastIndexOf(request));
@@ -355,14 +392,32 @@ export class Stage {
       this.forbid(index > 0 && committed[index - 1]?.term !== term, did, LAST_INCLUDED);
     } else if (event.kind === "request" && event.from === PEER && event.method === "appendEntries") {
       const { leaderCommit, entries, prevLogIndex, prevLogTerm } = event.args;
+      const own = this.#ownEntryIn(event.args);
+      const created = `has an entry of its own at index ${own}, such as a leader's no-op. Only start() may create entries.`;
+      this.forbid(own !== undefined, created, COMMANDS);
       this.forbid(leaderCommit > committed.length, `sent leaderCommit ${leaderCommit}, which is too high. ${hint}`);
       for (const { index, term } of [{ index: prevLogIndex, term: prevLogTerm }, ...entries]) {
         const right = committed[index - 1]?.term ?? term;
         this.forbid(
           term !== right,
           `told a follower that entry ${index} has term ${term}, but it was created in term ${right}.`,
+          LOG_MATCHING,
         );
       }
     }
+  }
+
+  /** The index of an entry of the leader's term that no call of `start()` can have created, if the request shows one. */
+  #ownEntryIn({ term, prevLogIndex, prevLogTerm, entries }: AppendEntriesArgs): number | undefined {
+    const isIssued = (command: unknown) =>
+      typeof command === "number" && command > COMMAND_BASE && command <= COMMAND_BASE + this.#commands;
+    const sent = entries.find((entry) => entry.term === term && entry.index > 0 && !isIssued(entry.command));
+    if (sent !== undefined) return sent.index;
+    // The played followers accept any previous entry, so the leader may never send it.
+    const campaign = this.#voteRequest;
+    if (prevLogTerm !== term || campaign?.term !== term || prevLogIndex <= campaign.lastLogIndex) return undefined;
+    const [next] = entries;
+    const precedesFirst = next?.index === prevLogIndex + 1 && next.command === this.#firstOffer.command;
+    return this.#firstOffer.term < term || precedesFirst ? prevLogIndex : undefined;
   }
 }
