@@ -1,30 +1,14 @@
-import { execFile, spawn, spawnSync } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { command } from "../../built/command.ts";
+import { project } from "./project.ts";
 
 const PLAIN = fileURLToPath(new URL("fixtures/plain.ts", import.meta.url));
-const NODE_MODULES = fileURLToPath(new URL("../../../node_modules", import.meta.url));
 const ELECTION = "InitialElection3A";
-
-/** A folder with these files, and a function that runs `flotilla lab` in it. */
-async function project(files: Record<string, string> = {}) {
-  const cwd = await mkdtemp(join(tmpdir(), "flotilla-grader-test-"));
-  onTestFinished(() => rm(cwd, { recursive: true, force: true }));
-  await symlink(NODE_MODULES, join(cwd, "node_modules"), "junction");
-  for (const [name, text] of Object.entries(files)) await writeFile(join(cwd, name), text);
-  const lab = (...args: string[]) =>
-    new Promise<{ code: unknown; out: string; err: string }>((resolve) => {
-      execFile(process.execPath, [command(), "lab", ...args], { cwd, maxBuffer: 2 ** 26 }, (error, out, err) =>
-        resolve({ code: error?.code ?? 0, out, err }),
-      );
-    });
-  return { cwd, lab };
-}
 
 const VOTE = "{ term: 1, candidateId: 1, lastLogIndex: 0, lastLogTerm: 0 }";
 
@@ -71,7 +55,7 @@ describe("flotilla lab --raft", { timeout: 120_000 }, () => {
     const reason = "no peer became the leader";
     const { code, out } = await lab(...args, "--page", "a.html");
     expect(out).toMatch(/^Search3A .* no verdict$/m);
-    expect(out).toContain(reason);
+    expect(out).toContain(`None failed, but 1 test has no verdict:\n  Search3A: ${reason}`);
     expect(code).toBe(0);
     expect(await readFile(join(cwd, "a.html"), "utf8")).toContain(reason);
     const none = { passed: true, verdict: "none" };

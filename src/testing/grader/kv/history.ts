@@ -10,12 +10,10 @@ const MAX_STEPS = 100_000;
 
 /**
  * Finds the first get that no order of the operations explains. As in the lab, an undecided history passes.
- * @param log the committed commands.
  * @returns what happened, and the position of the event in which the get returned.
  */
 export async function checkHistory(
   history: readonly Operation[],
-  log: readonly unknown[],
   events: readonly LabEvent[],
 ): Promise<{ failure: Failure; position: number } | undefined> {
   const operations = history.map((operation) => {
@@ -35,7 +33,7 @@ export async function checkHistory(
   const get = result.verdict === "illegal" ? history[Number(result.violations[0]?.culprit.client)] : undefined;
   if (get?.ended === undefined) return undefined;
   const { position } = get.ended;
-  return { failure: explainGet(get, history, log, events.slice(0, position)), position };
+  return { failure: explainGet(get, history, events.slice(0, position)), position };
 }
 
 /** The lab's absent key is "", and the model's is null. */

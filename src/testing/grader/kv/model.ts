@@ -50,6 +50,8 @@ export class Model implements Beneath {
   readonly #noise: Noise;
   readonly #peers: readonly Peer[];
   #sides = 0;
+  /** The winners of all elections. */
+  readonly #elected: number[] = [];
 
   constructor(sandbox: Sandbox, noise: Noise) {
     this.#sandbox = sandbox;
@@ -91,6 +93,12 @@ export class Model implements Beneath {
     return this.#peers.filter(leads).sort((one, other) => other.term - one.term)[0]?.me;
   }
 
+  /** The running peer with the most up-to-date log, other than the leader. Any peer if there is none. */
+  get bestFollower(): number {
+    const followers = this.#peers.filter(({ me, life }) => life !== undefined && me !== this.leader);
+    return followers.sort((one, other) => compareLogs(other, one))[0]?.me ?? 0;
+  }
+
   /** Must be called when the peer has crashed. */
   crashed(me: number): void {
     this.#at(me).life = undefined;
@@ -124,6 +132,7 @@ export class Model implements Beneath {
       );
     for (const voter of voters) voter.side = side;
     for (const voter of able) this.#follow(voter, term);
+    this.#elected.push(me);
     candidate.term = term;
     candidate.life.matchIndex = this.#peers.map(() => 0);
     candidate.life.raft.report(this.#sandbox, me);
@@ -131,9 +140,24 @@ export class Model implements Beneath {
 
   /** Elects the peer with the most up-to-date log, unless there is a leader. */
   ensureLeader(): void {
-    if (this.leader !== undefined) return;
-    const best = this.#peers.filter(({ life }) => life !== undefined).sort((one, other) => compareLogs(other, one))[0];
-    if (best !== undefined) this.elect(best.me, "all");
+    if (this.leader === undefined) this.elect(this.bestFollower, "all");
+  }
+
+  /** The previous leader gets the log of this one, and wins the next election before it has applied that. */
+  comeback(leader: number): void {
+    const previous = this.#elected.findLast((me) => me !== leader);
+    if (previous === undefined) return;
+    const peer = this.#at(previous);
+    const { side } = this.#at(leader);
+    if (peer.side !== side) this.#sandbox.note(`is connected to server ${leader}`, previous);
+    peer.side = side;
+    this.#replicate(this.#at(leader));
+    this.elect(previous, "all");
+  }
+
+  /** Whether the peer believes that it leads, although a later term has a leader. */
+  isDeposed(me: number): boolean {
+    return leads(this.#at(me)) && me !== this.leader;
   }
 
   /** The peer begins an election that it does not win. */

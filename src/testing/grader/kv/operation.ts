@@ -29,7 +29,15 @@ export type Operation = Input & {
   reply?: { readonly server: number; readonly text: string; readonly applied: number };
 };
 
+/** A put or an append. */
+export type Write = Operation & { readonly value: string };
+
 const MAX_QUOTED = 70;
+
+/** The position of the event in which an operation ended. Infinity if it has not. */
+export function endOf({ ended }: Operation): number {
+  return ended?.position ?? Number.POSITIVE_INFINITY;
+}
 
 /** Quotes a value. Of a long one, the end matters most. */
 export function quoted(value: string): string {

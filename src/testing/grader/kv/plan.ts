@@ -4,13 +4,14 @@ import type { Input } from "./operation.ts";
 /** The lab's `maxraftstate`. */
 export const MAX_RAFT_STATE = 1_000;
 
-const FAULTS = ["crash", "restart", "restartAll", "campaign", "stall", "isolate"] as const;
+const FAULTS = ["crash", "restart", "restartAll", "campaign", "stall", "isolate", "comeback"] as const;
 
 type Action =
   /** A clerk that is busy does it next. */
   | { readonly kind: "operation"; readonly clerk: number; readonly input: Input }
-  | { readonly kind: "elect"; readonly peer: number; readonly among: "majority" | "side" }
-  /** "leader" stands for the latest one. To crash a peer that is down starts it. */
+  /** "follower" stands for the one with the most up-to-date log. */
+  | { readonly kind: "elect"; readonly peer: number | "follower"; readonly among: "majority" | "side" }
+  /** "leader" stands for the latest one. To crash a peer that is down starts it. In a comeback, the previous leader is elected again. */
   | { readonly kind: (typeof FAULTS)[number]; readonly peer: number | "leader" }
   /** Starts and connects all peers, and elects a leader if there is none. */
   | { readonly kind: "heal" };
@@ -31,6 +32,8 @@ export interface Plan {
   readonly gapMs: number;
   /** The probability that a message is lost. */
   readonly loss: number;
+  /** The probability that a call does not reach a deposed leader, so that its clerk soon finds the new one. */
+  readonly avoidance?: number;
   readonly steps: readonly Step[];
   /** A peer that stays down after the steps, until the clerks' operations have ended. */
   readonly down?: number | undefined;
@@ -72,31 +75,48 @@ export function drawPlan(random: Random, attempt: number, takesSnapshots: boolea
     "heal",
   ] as const;
   const operationShare = pick([0.5, 0.7]);
+  const takeoverShare = pick([0, 0.15]);
+  let operations = 0;
 
-  function drawAction(number: number): Action {
-    if (random() < operationShare) {
-      const [op, key] = [pick(ops), pick(keys)];
-      return {
-        kind: "operation",
-        clerk: 1 + below(clerks),
-        input: op === "get" ? { op, key } : { op, key, value: `x${number};` },
-      };
-    }
+  function drawOperation(): Action {
+    const [op, key, value] = [pick(ops), pick(keys), `x${++operations};`];
+    return { kind: "operation", clerk: 1 + below(clerks), input: op === "get" ? { op, key } : { op, key, value } };
+  }
+  function drawFault(): Action {
     const [kind, peer] = [pick(kinds), below(peers)];
     if (kind === "heal") return { kind };
     if (kind === "elect") return { kind, peer, among: random() < 0.7 ? "side" : "majority" };
     return { kind, peer: random() < 0.5 ? "leader" : peer };
   }
-  const steps = Array.from({ length: 20 + below(60) }, (_, at): Step => {
-    const pauseMs = Math.ceil(random() * gapMs * pick([0, 0.1, 1, 2]));
-    return { ...drawAction(at + 1), pauseMs, noise: 1 + below(2 ** 31) };
-  });
+  /** Other commands take the indexes of a leader that is cut off, and it learns of them while its handlers still wait. */
+  function drawTakeover(): Action[] {
+    const some = () => Array.from({ length: 1 + below(3) }, drawOperation);
+    const election = { kind: "elect", peer: "follower", among: "side" } as const;
+    const end = pick<Action>([{ kind: "heal" }, { kind: "comeback", peer: "leader" }]);
+    return [
+      { kind: "heal" },
+      { kind: "isolate", peer: "leader" },
+      ...some(),
+      election,
+      ...some(),
+      end,
+      drawOperation(),
+    ];
+  }
+  const steps: Step[] = [];
+  const add = (action: Action, scale: number) =>
+    steps.push({ ...action, pauseMs: Math.ceil(random() * gapMs * scale), noise: 1 + below(2 ** 31) });
+  for (const length = 20 + below(50); steps.length < length; ) {
+    if (random() < takeoverShare) for (const action of drawTakeover()) add(action, 0.6);
+    else add(random() < operationShare ? drawOperation() : drawFault(), pick([0, 0.1, 1, 2]));
+  }
   const maxRaftState = takesSnapshots ? pick([1, 300, MAX_RAFT_STATE]) : undefined;
   return {
     peers,
     maxRaftState,
     gapMs,
     loss: pick([0, 0.1, 0.3]),
+    avoidance: pick([0, 0.7]),
     steps,
     down: random() < 0.3 ? below(peers) : undefined,
   };
@@ -113,6 +133,7 @@ export async function shrinkPlan(plan: Plan, fails: (plan: Plan) => Promise<bool
   for (let before: Plan | undefined; before !== best; ) {
     before = best;
     if (best.down !== undefined) await attempt({ down: undefined });
+    else if (best.peers > 3) await attempt({ peers: 3, steps: best.steps.map(amongThree) });
     if (best.steps.some(({ noise }) => noise !== 0))
       await attempt({ steps: best.steps.map((step) => ({ ...step, noise: 0 })) });
     for (const size of [32, 16, 8, 4, 2, 1]) {
@@ -123,4 +144,8 @@ export async function shrinkPlan(plan: Plan, fails: (plan: Plan) => Promise<bool
       if (step.noise !== 0) await attempt({ steps: best.steps.with(at, { ...step, noise: 0 }) });
     }
   }
+}
+
+function amongThree(step: Step): Step {
+  return "peer" in step && typeof step.peer === "number" ? { ...step, peer: step.peer % 3 } : step;
 }

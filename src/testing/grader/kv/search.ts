@@ -4,6 +4,7 @@ import { MAX_MS_PER_COMMAND, MAX_SNAPSHOT_BYTES, tooLarge, tooSlow } from "../..
 import { Failure } from "../failure.ts";
 import { Sandbox, type Test } from "../sandbox.ts";
 import type { Play, Trial } from "../trial.ts";
+import { HOP_MS, type Trip } from "./clerks.ts";
 import { Model } from "./model.ts";
 import { Noise } from "./noise.ts";
 import { failureOf, type Input } from "./operation.ts";
@@ -77,7 +78,8 @@ async function shrunk(failed: SearchRun, runWith: (plan: Plan, reusesLoad: boole
     events += run.sandbox.events.length;
     const rule = best.failure?.rule;
     // Any other failure says more than that no order fits.
-    if (run.failure !== undefined && (run.failure.rule === rule || rule === RULES.order || run.failure.isEndless)) best = run;
+    if (run.failure !== undefined && (run.failure.rule === rule || rule === RULES.order || run.failure.isEndless))
+      best = run;
     return best === run;
   });
   if (best === failed || best.failure?.isEndless) return best;
@@ -108,7 +110,7 @@ class Player {
     this.#noise = new Noise(plan.gapMs, plan.loss);
     this.#peers = Array.from({ length: plan.peers }, (_, peer) => peer);
     this.model = new Model(sandbox, this.#noise);
-    this.service = new ServiceRun(sandbox, classes, this.model, plan.maxRaftState, () => this.#noise.trip());
+    this.service = new ServiceRun(sandbox, classes, this.model, plan.maxRaftState, (_, server) => this.#route(server));
   }
 
   async run(): Promise<void> {
@@ -133,6 +135,11 @@ class Player {
     await this.#audit();
   }
 
+  #route(server: number): Trip {
+    const isAvoided = this.model.isDeposed(server) && this.#noise.chance(this.#plan.avoidance ?? 0);
+    return isAvoided ? { requestMs: undefined, replyMs: 0, failureMs: HOP_MS } : this.#noise.trip();
+  }
+
   #beat(): void {
     this.model.heartbeat();
     if (this.#isCalm) this.model.ensureLeader();
@@ -144,7 +151,7 @@ class Player {
     const { servers } = this.service;
     if (step.kind === "operation") this.#enqueue(step.clerk, step.input);
     else if (step.kind === "heal") this.#heal();
-    else if (step.kind === "elect") model.elect(step.peer, step.among);
+    else if (step.kind === "elect") model.elect(step.peer === "follower" ? model.bestFollower : step.peer, step.among);
     else if (step.kind === "restartAll") {
       for (const peer of this.#peers) servers.start(peer);
       model.ensureLeader();
@@ -153,6 +160,7 @@ class Player {
       if (peer === undefined) return;
       if (step.kind === "campaign") model.campaign(peer);
       else if (step.kind === "stall") model.toggleStall(peer);
+      else if (step.kind === "comeback") model.comeback(model.leader ?? peer);
       else if (step.kind === "isolate") model.isolate(peer);
       else if (step.kind === "crash" && servers.isUp(peer)) this.#crash(peer);
       else servers.start(peer);
@@ -184,6 +192,8 @@ class Player {
 
   async #runSteadily(steady: Plan["steady"]): Promise<void> {
     const { clerks, servers } = this.service;
+    // A clerk that forgets the leader takes longest to find the last peer.
+    this.model.elect(this.#peers.length - 1, "all");
     await clerks.perform(AUDITOR, { op: "put", key: "a", value: "x;" });
     const began = this.#sandbox.now;
     for (let done = 1; done <= STEADY_OPERATIONS; done++) {

@@ -103,7 +103,7 @@ export class ServiceRun {
   async judge(failure: Failure | undefined): Promise<Failure | undefined> {
     if (failure?.isEndless || failure?.file === "raft") return failure;
     const { events } = this.#sandbox;
-    const wrong = await checkHistory(this.clerks.history, this.servers.log, events);
+    const wrong = await checkHistory(this.clerks.history, events);
     if (wrong === undefined) return failure;
     events.length = wrong.position + 1;
     return wrong.failure;

@@ -65,8 +65,15 @@ function joinPromptReplies(rows: readonly ServiceRow[]): ServiceRow[] {
   const joined: ServiceRow[] = [];
   for (const row of rows) {
     const [{ event }, last] = [row, joined.at(-1)];
-    const isPrompt = event.kind === "service" && event.step === "reply" && last?.event.kind === "service" && last.event.exchange === event.exchange && last.event.step === "arrival" && last.event.at === event.at;
-    if (isPrompt) joined[joined.length - 1] = { ...last, text: `${last.text}, reply${row.isLost ? " LOST" : ""}: ${event.text}` };
+    const isPrompt =
+      event.kind === "service" &&
+      event.step === "reply" &&
+      last?.event.kind === "service" &&
+      last.event.exchange === event.exchange &&
+      last.event.step === "arrival" &&
+      last.event.at === event.at;
+    if (isPrompt)
+      joined[joined.length - 1] = { ...last, text: `${last.text}, reply${row.isLost ? " LOST" : ""}: ${event.text}` };
     else joined.push(row);
   }
   return joined;
