@@ -41,13 +41,11 @@ class LoadFailure extends Error {
 
 /** Runs one test with one seed, in a thread of the pool. */
 export default async function runTask(task: Task): Promise<Outcome | Unloadable> {
-  const { name, seed, pulse } = task;
+  const { name, seed } = task;
   const test = [...tests, ...serviceTests].find((one) => one.name === name);
   if (test === undefined) throw new RangeError(`There is no test "${name}".`);
-  Atomics.store(pulse, THREAD, threadId);
   try {
     const trial = await test.grade(seed, playerOf(task));
-    Atomics.store(pulse, THREAD, 0);
     return outcomeOf(task, trial, LAST_EVENTS[test.kind]);
   } catch (error) {
     if (error instanceof LoadFailure) return error.result;
@@ -60,6 +58,7 @@ function playerOf(task: Task): Play {
   const { hrefs, pulse, stopAt } = task;
   let loaded: Loaded | undefined;
   return async (sandbox, reusesLoad, prepare = ({ Raft }) => Raft as SolutionClass) => {
+    Atomics.store(pulse, THREAD, threadId);
     sandbox.onEnter = (owner, what) => {
       if (Atomics.add(pulse, ENTRIES, 1) + 1 !== stopAt) return;
       throw endlessLoop(
@@ -85,6 +84,8 @@ function playerOf(task: Task): Play {
     const watch = watchMicrotasks(task, sandbox).enable();
     const failure = await sandbox.run(Class, async () => (await load("raft", loadSolution)) ?? Class);
     watch.disable();
+    // What follows, such as the check of a history, may take long without entering the solution.
+    Atomics.store(pulse, THREAD, 0);
     return failure;
   };
 }

@@ -19,7 +19,7 @@ import { ServiceRun } from "./service-run.ts";
 /** The lab's limit for a test. */
 const MAX_MS = 120_000;
 /** Busy clerks together begin an operation in this time. It gives a test a few hundred operations, as in the lab. */
-const PACE_MS = 40;
+const PACE_MS = 50;
 
 /** Presents a student's service to the lab's scenarios, on the student's Raft if there is one, and else on flotilla's. */
 export class ServiceLab implements KvLab {

@@ -44,6 +44,12 @@ export interface Plan {
 /** The runs without faults, by their number. */
 const STEADY: Readonly<Record<number, Plan["steady"]>> = { 20: "mixed", 21: "gets" };
 
+/**
+ * From this run on, all writes append the same value, which a service must not take for retries. These runs come last, since
+ * only distinct values show which write went wrong.
+ */
+const FIRST_REPEATING = 470;
+
 /** Draws a run. Each has only some kinds of fault, so that these are frequent enough to combine (swarm testing). */
 export function drawPlan(random: Random, attempt: number, takesSnapshots: boolean): Plan {
   const below = (limit: number) => Math.floor(random() * limit);
@@ -79,7 +85,9 @@ export function drawPlan(random: Random, attempt: number, takesSnapshots: boolea
   let operations = 0;
 
   function drawOperation(): Action {
-    const [op, key, value] = [pick(ops), pick(keys), `x${++operations};`];
+    const repeats = attempt >= FIRST_REPEATING;
+    const [op, key] = [pick(repeats ? (["get", "append"] as const) : ops), pick(keys)];
+    const value = repeats ? "x;" : `x${++operations};`;
     return { kind: "operation", clerk: 1 + below(clerks), input: op === "get" ? { op, key } : { op, key, value } };
   }
   function drawFault(): Action {

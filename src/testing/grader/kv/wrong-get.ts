@@ -51,11 +51,12 @@ function writesBefore(get: Operation, history: readonly Operation[]): Write[] {
   return history.filter((one): one is Write => Boolean(one.value) && one.began.position < endOf(get));
 }
 
-/** Splits a value into the latest writes that match. `rest` begins where none does. */
+/** Splits a value into the latest writes that match, each once if possible. `rest` begins where none does. */
 function split(output: string, writes: readonly Write[]): { parts: Write[]; rest: string } {
   const parts: Write[] = [];
   for (let at = 0; ; ) {
-    const part = writes.findLast(({ value }) => output.startsWith(value, at));
+    const matching = writes.filter(({ value }) => output.startsWith(value, at));
+    const part = matching.findLast((write) => !parts.includes(write)) ?? matching.at(-1);
     if (part === undefined) return { parts, rest: output.slice(at) };
     parts.push(part);
     at += part.value.length;
@@ -192,7 +193,7 @@ function missing(evidence: Evidence): Failure | undefined {
   if (applied < index) return failure(evidence, RULES.fresh, [stale, progress], [write]);
 
   const displaced = displacement(events, get);
-  if (displaced.length > 0) return failure(evidence, RULES.fresh, [stale, ...displaced], [write]);
+  if (displaced.length > 0) return failure(evidence, RULES.committed, [stale, ...displaced], [write]);
 
   const later = history.filter((one) => one.began.position > endOf(get) && one.reply?.server === server);
   const restored = restoration(evidence, write);

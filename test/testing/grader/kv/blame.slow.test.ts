@@ -11,7 +11,12 @@ describe("on a student's Raft", { timeout: 120_000 }, () => {
   it.each<Case>([
     ["never campaigns", "Basic4A", [["() => this.campaign()", "() => {}"]], /Raft has no lasting leader/],
     ["never commits", "Basic4A", [["this.commit(stored);", "{}"]], /has not applied index/],
-    ["commits alone", "OnePartition4A", [["Math.floor(this.env.peers / 2)", "0"]], /is not committed|where peer \d has applied/],
+    [
+      "commits alone",
+      "OnePartition4A",
+      [["Math.floor(this.env.peers / 2)", "0"]],
+      /is not committed|where peer \d has applied/,
+    ],
     ["sends only heartbeats", "Speed4A", [["this.sendIn(1);", ""]], /too slow.*\nRaft takes/],
     [
       "takes no snapshots",
@@ -24,6 +29,12 @@ describe("on a student's Raft", { timeout: 120_000 }, () => {
       "SnapshotRecover4B",
       [["(state)), this.data)", "(state)))"]],
       /its last save had no snapshot/,
+    ],
+    [
+      "commits later than a handler waits",
+      "Basic4A",
+      [["this.commit(stored);", "setTimeout(() => this.commit(stored), 600);"]],
+      /always takes \d+ ms/,
     ],
     ["throws in start()", "Basic4A", [["this.sendIn(1);", "null.x;"]], /^Peer \d threw TypeError/],
   ])("the Raft is at fault if it %s", async (_, name, edits, message) => {
@@ -71,7 +82,7 @@ describe("on a student's Raft", { timeout: 120_000 }, () => {
     const Raft = edited([
       [
         "this.commitIndex = index;\n    while",
-        "this.commitIndex = index;\n    this.persist();\n    if (this.role === 'leader') this.timer = setTimeout(() => this.flush(), 600);\n else this.flush(); }\n flush() { while",
+        "this.commitIndex = index;\n    this.persist();\n    if (this.role === 'leader') this.timer = setTimeout(() => this.flush(), 300);\n else this.flush(); }\n flush() { while",
       ],
       ["this.sendIn(1);", "this.sendIn(1); this.flush();"],
       ["log: this.log };", "log: this.log, commit: this.commitIndex };"],
@@ -82,7 +93,10 @@ describe("on a student's Raft", { timeout: 120_000 }, () => {
       ],
     ])();
     const load = editedKv([
-      [START, `this.isStarting = true; ${START} this.isStarting = false;`],
+      insert(
+        WAIT,
+        'setTimeout(() => { this.isStarting = true; this.env.raft.start({ op: "get" }); this.isStarting = false; }, 20);',
+      ),
       insert(COMMAND, 'if (this.isStarting) throw new Error("within start()");'),
     ]);
     const { failure, sandbox } = await grade("PersistConcurrent4A", load, inject("seed"), Raft);

@@ -1,5 +1,6 @@
 import { describe, expect, inject, it } from "vitest";
 import { editedKv } from "../fixtures/kv/edited.ts";
+import { after, RECORD } from "../fixtures/kv/edits.ts";
 import { KV_MUTANTS, type Symptom } from "../fixtures/kv/mutants.ts";
 import { grade } from "./grade.ts";
 
@@ -22,5 +23,12 @@ describe("the search finds and names the mistake of a service that", { timeout: 
     const expected = new RegExp(symptoms.map((symptom) => HEADLINES[symptom].source).join("|"));
     expect(failure?.message.split("\n")[0]).toMatch(expected);
     expect(failure?.operations.length).toBeLessThanOrEqual(3);
+  });
+
+  it("takes a write for a retry if the clerk's last one was equal to it", async () => {
+    const isEqual =
+      "if (this.last?.[clerk] === op + key + value) return ''; (this.last ??= {})[clerk] = op + key + value;";
+    const { failure } = await grade("Search4A", editedKv([after(RECORD, isEqual)]), inject("seed"));
+    expect(failure?.message).toMatch(/is stale: .* without clerk \d's append/);
   });
 });
