@@ -62,6 +62,10 @@ export function trimDeclarations(dist, entries) {
   for (const file of files.keys()) {
     const kept = reached.get(file)?.map(({ text }) => text);
     if (kept === undefined) rmSync(file);
-    else writeFileSync(file, kept.join(""));
+    else writeFileSync(file, withTabs(kept.join("")));
   }
+}
+
+function withTabs(code) {
+  return code.replace(/^(?: {4})+/gm, (spaces) => "\t".repeat(spaces.length / 4));
 }

@@ -200,7 +200,7 @@ export class Tab {
   }
 
   async screenshot(format: "png" | "webp" = "png"): Promise<Buffer> {
-    const quality = format === "webp" ? { quality: 85 } : {};
+    const quality = format === "webp" ? { quality: 72 } : {};
     const { data } = await this.#send<{ data: string }>("Page.captureScreenshot", { format, ...quality });
     return Buffer.from(data, "base64");
   }
