@@ -8,6 +8,9 @@ import { RULES } from "./rules.ts";
 
 // The checker decides that a history is wrong. These functions only name the reason.
 
+const EXECUTED_AGAIN =
+  "So that one copy was executed again. Only apply() may execute it, and servers must share no state, as at the top of a module.";
+
 interface Evidence {
   readonly get: Operation;
   /** Such as `clerk 1's get("a") returned ""`. */
@@ -40,6 +43,7 @@ export function explainGet(culprit: Operation, all: readonly Operation[], events
   return (
     repeated(evidence) ??
     misplacedPut(evidence) ??
+    unawaited(evidence) ??
     uncommitted(evidence) ??
     reapplied(evidence) ??
     missing(evidence) ??
@@ -109,11 +113,27 @@ function repeated(evidence: Evidence): Failure | undefined {
   if (write === undefined) return undefined;
   const times = parts.filter((part) => part === write).length;
   const headline = `${nameOf(write)} was applied twice${times > 2 ? ", and more" : ""}: ${returned}.`;
-  return failure(
-    evidence,
-    RULES.once,
-    [headline, ...placesOf(evidence, write), ...restoration(evidence, write)],
-    [write],
+  const restored = restoration(evidence, write);
+  const isOneCopy = evidence.log.indexesOf(write).length === 1 && restored.length === 0;
+  const cause = isOneCopy ? [EXECUTED_AGAIN] : restored;
+  return failure(evidence, RULES.once, [headline, ...placesOf(evidence, write), ...cause], [write]);
+}
+
+/** A write that ended before any server had applied a further command. That needs no guess about the commands. */
+function unawaited({ get, returned, writes, parts, log }: Evidence): Failure | undefined {
+  const write = writes.findLast(
+    (one) =>
+      one.reply === undefined &&
+      endOf(one) < get.began.position &&
+      !parts.includes(one) &&
+      log.indexAt(endOf(one)) === log.indexAt(one.began.position),
+  );
+  if (write === undefined) return undefined;
+  const headline = `${nameOf(write)} was acknowledged while it was in no log: ${returned}.`;
+  return failureOf(
+    RULES.committed,
+    [headline, "The clerk had got no reply from any server. Does it await its call?"],
+    [write, get],
   );
 }
 
@@ -202,8 +222,8 @@ function missing(evidence: Evidence): Failure | undefined {
     .slice(get.began.position)
     .some((one) => one.kind === "apply" && one.peer === server && one.index === index);
   if (later.some((one) => one.output?.includes(write.value)) || (wasBehind && !staysMissing && restored.length === 0)) {
-    const cause = "So the reply has a value that was read too early, or the result of another operation.";
-    return failure(evidence, RULES.fresh, [stale, progress, cause], [write]);
+    const cause = `${restored.length > 0 ? "Or else" : "So"} the reply has a value that was read too early, or the result of another operation.`;
+    return failure(evidence, RULES.fresh, [stale, progress, ...restored, cause], [write]);
   }
   const lost = `${staysMissing ? "So the write is" : "The write may be"} lost: skipped as a duplicate, or not executed on this server.`;
   return failure(evidence, RULES.kept, [stale, progress, ...(restored.length > 0 ? restored : [lost])], [write]);

@@ -2,6 +2,7 @@ import { describe, expect, inject, it } from "vitest";
 import { editedKv } from "../fixtures/kv/edited.ts";
 import { after, RECORD } from "../fixtures/kv/edits.ts";
 import { KV_MUTANTS, type Symptom } from "../fixtures/kv/mutants.ts";
+import type { Edit } from "../fixtures/mutants.ts";
 import { grade } from "./grade.ts";
 
 const HEADLINES: Record<Symptom, RegExp> = {
@@ -23,6 +24,29 @@ describe("the search finds and names the mistake of a service that", { timeout: 
     const expected = new RegExp(symptoms.map((symptom) => HEADLINES[symptom].source).join("|"));
     expect(failure?.message.split("\n")[0]).toMatch(expected);
     expect(failure?.operations.length).toBeLessThanOrEqual(3);
+  });
+
+  it.each<[string, Edit[], RegExp]>([
+    [
+      "does not await a put",
+      [['await this.perform("put"', 'void this.perform("put"']],
+      /in no log.*Does it await its call/s,
+    ],
+    [
+      "keeps its keys at the top of the module",
+      [
+        ["private values = new Map<string, string>();", "private values = SHARED;"],
+        ["const TIMEOUT_MS", "const SHARED = new Map<string, string>();\nconst TIMEOUT_MS"],
+      ],
+      /applied twice.*share no state/s,
+    ],
+  ])("%s", async (_, edits, expected) => {
+    // Each of these can also show in another way, so it gets several searches.
+    const messages: unknown[] = [];
+    for (let at = 0; at < 20 && !expected.test(`${messages.at(-1)}`); at++)
+      messages.push((await grade("Search4A", editedKv(edits), inject("seed") + at)).failure?.message);
+    expect(messages).not.toContain(undefined);
+    expect(messages.at(-1)).toMatch(expected);
   });
 
   it("takes a write for a retry if the clerk's last one was equal to it", async () => {
