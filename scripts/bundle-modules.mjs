@@ -65,6 +65,7 @@ const replica = loadedBy("hosts/replica-thread");
 const testing = loadedBy("testing/index");
 const virtualCluster = loadedBy("testing/virtual/cluster");
 const simulator = loadedBy("testing/simulator/worker");
+const dashboard = loadedBy("dashboard/index");
 const storeSide = [...peer, ...objectStore, ...etcdMachine, ...reader, ...replica];
 
 /**
@@ -107,7 +108,9 @@ const BUNDLES = {
   "etcd-backup": shared(etcd, hosts),
   etcd,
   hosts,
-  dashboard: loadedBy("dashboard/index"),
+  // The live page and the command line use these too, and must not load Hono.
+  output: dashboard.filter((module) => !module.startsWith("dashboard/")),
+  dashboard,
 };
 
 /** A start that nothing imports stays in its own file, since loading it may run a thread's program. */

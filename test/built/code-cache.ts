@@ -12,8 +12,11 @@ import { build } from "rolldown";
 /** The packages that many threads load. lmdb finds its native library relative to its own modules. */
 const PACKAGES = { lmdb: "node-index.js", acorn: "dist/acorn.mjs", croner: "dist/croner.js" };
 
-/** An import from a bundle, as rolldown writes it. */
-const BUNDLE_IMPORT = /^import (\{.*\}) from ("[^"]*\.bundled\.js");$/gm;
+/** The bundles that become scripts. That of the dashboard imports Hono, and is loaded too rarely for that to pay. */
+const BUNDLE = /(?<!dashboard)\.bundled\.js/;
+
+/** An import from such a bundle, as rolldown writes it. */
+const BUNDLE_IMPORT = new RegExp(`^import (\\{.*\\}) from ("[^"]*${BUNDLE.source}");$`, "gm");
 
 /**
  * Makes a build load its bundles, and the {@link PACKAGES}, from a code cache.
@@ -35,7 +38,7 @@ export async function addCodeCaches(built: string, modules: string): Promise<voi
 export async function cacheBundles(folder: string, loader: URL): Promise<void> {
   const names = (await readdir(folder, { recursive: true })).filter((name) => name.endsWith(".js"));
   for (const file of names.map((name) => join(folder, name))) {
-    if (file.endsWith(".bundled.js")) await replaceByScript(file);
+    if (BUNDLE.test(file)) await replaceByScript(file);
     else await loadBundlesWith(loader, file);
   }
 }

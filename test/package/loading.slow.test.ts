@@ -102,6 +102,12 @@ test("the dashboard loads Hono, and no other tool", async () => {
   for (const thread of threads) expectLean(thread, 20, ["cli/", "page/", "testing/"], [...FOR_OBJECTS, "hono"]);
 });
 
+test("the live page loads nothing of the dashboard", async () => {
+  const { threads } = await run(`import "flotilla/page";`);
+  expect(threads[0]?.modules).toContain("base/secret-url");
+  expect(threads[0]?.packages).not.toContain("hono");
+});
+
 test("a simulated cluster starts no thread, and loads no objects", async () => {
   const { threads } = await run(`import { simulateCluster } from "flotilla/testing"; await simulateCluster();`);
   expect(threads).toHaveLength(1);

@@ -67,12 +67,14 @@ const TYPESCRIPT_HEAD = `import type { ${TYPES.join(", ")} } from "flotilla/test
 type Request = unknown;
 type Reply = unknown;`;
 
-const JAVASCRIPT_HEAD = `// @ts-check
-/** @import { ${TYPES.join(", ")} } from "flotilla/testing" */
-
-// Requests, replies and commands are JSON values. Replace \`unknown\` with shapes of your own.
-/** @typedef {unknown} Request */
-/** @typedef {unknown} Reply */`;
+const JAVASCRIPT_HEAD = [
+  "// @ts-check",
+  `/** @import { ${TYPES.join(", ")} } from "flotilla/testing" */`,
+  "",
+  "// Requests, replies and commands are JSON values. Replace `unknown` with shapes of your own.",
+  "/** @typedef {unknown} Request */",
+  "/** @typedef {unknown} Reply */",
+].join("\n");
 
 /** The text of a key-value service with nothing solved: an ES module in TypeScript, or in JavaScript with JSDoc types. */
 export function kvSkeleton(isTypeScript: boolean): string {
