@@ -34,7 +34,7 @@ export type Write = Operation & { readonly value: string };
 
 const MAX_QUOTED = 70;
 
-/** The position of the event in which an operation ended. Infinity if it has not. */
+/** The index of the event at which an operation completed; Infinity while it is in flight. */
 export function endOf({ ended }: Operation): number {
   return ended?.position ?? Number.POSITIVE_INFINITY;
 }

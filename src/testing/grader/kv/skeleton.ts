@@ -43,7 +43,7 @@ const CLERK: readonly Method[] = [
   {
     name: "get",
     comment: `4A: the key's current value, or "" for an absent key. A clerk gets one operation at a time,
-and keeps trying until a server has carried it out.`,
+and keeps trying until a server has applied it.`,
     parameters: { key: "string" },
     returns: "Promise<string>",
   },
