@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import { RaftError } from "../base/errors.ts";
 import { type Address, addressOf } from "../etcd/addresses.ts";
 import { type KeptHistory, startEtcd } from "../etcd/index.ts";
@@ -6,6 +5,7 @@ import { ETCD_VERSION } from "../etcd/services/cluster.ts";
 import { storedPeers } from "../etcd/stored-peers.ts";
 import { failureLogger, report, untilNoneIsLeft } from "./etcd-failures.ts";
 import { flagsWithoutEffect, parseFlags } from "./etcd-flags.ts";
+import { tlsOf } from "./etcd-tls.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { parseInteger, printAnswer, UsageError } from "./usage.ts";
 
@@ -92,18 +92,7 @@ async function serve(values: ReturnType<typeof parseFlags>): Promise<number> {
   if (metricsUrls?.some((url) => parseUrl("listen-metrics-urls", url).isTls && !isTls)) {
     throw new UsageError("--listen-metrics-urls: https needs --listen-client-urls with https, and its certificate");
   }
-  const read = (file: string | undefined) => (file === undefined ? undefined : readFileSync(file));
-  const tls = {
-    cert: read(values["cert-file"]),
-    key: read(values["key-file"]),
-    ca: read(values["trusted-ca-file"]),
-    crl: values["client-crl-file"] && toPem(readFileSync(values["client-crl-file"])),
-    requestCert: values["client-cert-auth"],
-    ciphers: values["cipher-suites"] && opensslNames(values["cipher-suites"]),
-  };
-  if (isTls !== (tls.cert !== undefined && tls.key !== undefined)) {
-    throw new UsageError("--cert-file and --key-file belong to a URL that begins with https, which needs both");
-  }
+  const tls = tlsOf(values, isTls, report);
   const number = (
     option: "max-request-bytes" | "max-txn-ops" | "max-concurrent-streams" | "quota-backend-bytes" | "snapshot-count",
     max: number,
@@ -122,7 +111,7 @@ async function serve(values: ReturnType<typeof parseFlags>): Promise<number> {
     snapshotEvery: number("snapshot-count", Number.MAX_SAFE_INTEGER),
     host: hosts,
     port,
-    tls: isTls ? tls : undefined,
+    ...tls,
     advertise: listOf(advertised),
     metricsUrls,
     hostWhitelist: listOf(values["host-whitelist"]),
@@ -138,8 +127,6 @@ async function serve(values: ReturnType<typeof parseFlags>): Promise<number> {
       watchProgressNotifyMs: interval === undefined ? undefined : parseDuration(intervalFlag, interval) || undefined,
     },
   });
-  if (tls.requestCert && !isTls)
-    report("--client-cert-auth has no effect on a URL that begins with http: all clients are accepted");
   const where = place.directories?.join(", ") ?? place.directory;
   process.stdout.write(`etcd's v3 API is served at ${server.hosts.join(", ")}, with the keys in ${where}\n`);
   if (metricsUrls !== undefined) process.stdout.write(`metrics are served at ${server.metricsUrls.join(", ")}\n`);
@@ -197,28 +184,6 @@ function parseVerify(text: string): "full" | "ends" | false {
   if (text === "full" || text === "ends") return text;
   if (text === "false") return false;
   throw new UsageError(`--verify: expected full, ends or false, got "${text}"`);
-}
-
-/** Converts a certificate revocation list to PEM, the only format that Node reads. */
-function toPem(list: Buffer): string {
-  // DER starts with the SEQUENCE tag.
-  if (list[0] !== 0x30) return list.toString();
-  const lines = list.toString("base64").match(/.{1,64}/g) ?? [];
-  return ["-----BEGIN X509 CRL-----", ...lines, "-----END X509 CRL-----", ""].join("\n");
-}
-
-/** Converts comma-separated IANA cipher suite names to OpenSSL's colon-separated names. */
-function opensslNames(text: string): string {
-  const nameOf = (name: string) =>
-    /_WITH_/.test(name)
-      ? name
-          .replace(/^TLS_(?:RSA_WITH_)?|_CBC/g, "")
-          .replace("_WITH_", "-")
-          .replace(/AES_(\d+)/, "AES$1")
-          .replace(/(?<=POLY1305)_SHA256$/, "")
-          .replaceAll("_", "-")
-      : name;
-  return text.split(",").map(nameOf).join(":");
 }
 
 const UNITS_MS: Readonly<Record<string, number>> = { ns: 1e-6, us: 1e-3, ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
