@@ -1,12 +1,4 @@
-import {
-  clearTimeout,
-  MAX_TIMER_MS,
-  performance,
-  queueMicrotask,
-  setImmediate,
-  setTimeout,
-  wallNow,
-} from "../timers.ts";
+import { clearTimeout, performance, queueMicrotask, setImmediate, setTimeout, wallNow } from "../timers.ts";
 import { forgetAbort, whenAborted } from "./abort.ts";
 
 /** Clocks and timers: Node's, or the virtual ones of a simulation. All times are in milliseconds. */
@@ -27,7 +19,7 @@ export const NODE_CLOCK: Clock = {
   now: performance.now,
   wall: wallNow,
   after(ms, task) {
-    const timer = setTimeout(task, Math.min(MAX_TIMER_MS, Math.max(1, Math.ceil(ms))));
+    const timer = setTimeout(task, Math.max(1, Math.ceil(ms)));
     return () => clearTimeout(timer);
   },
   immediate: (task) => void setImmediate(task),

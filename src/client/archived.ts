@@ -4,7 +4,7 @@ import { type ErrorData, fromErrorData } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
 import { invalidOption } from "../base/invalid-option.ts";
 import { strictOptions } from "../base/option-names.ts";
-import { clearTimeout, MAX_TIMER_MS, performance, setTimeout } from "../timers.ts";
+import { clearTimeout, performance, setTimeout } from "../timers.ts";
 import { aborted, late } from "./call-errors.ts";
 import { invalidTimeout, WAIT_NAMES } from "./call-options.ts";
 import type { StallCause } from "./stall-cause.ts";
@@ -65,13 +65,12 @@ export async function waitArchived(
 ): Promise<void> {
   if (signal?.aborted) throw aborted(signal);
   const deadline = performance.now() + timeoutMs;
-  const hasLimit = timeoutMs + GRACE_MS <= MAX_TIMER_MS;
   const answer = deferred<ArchiveAnswer>();
   const over = new AbortController();
   const onAbort = () => answer.reject(aborted(signal as AbortSignal));
   whenAborted(signal, onAbort);
-  const timer = hasLimit ? setTimeout(() => answer.resolve({ isArchived: false }), timeoutMs + GRACE_MS) : undefined;
-  const remainingMs = () => (hasLimit ? Math.max(0, deadline - performance.now()) : undefined);
+  const timer = setTimeout(() => answer.resolve({ isArchived: false }), timeoutMs + GRACE_MS);
+  const remainingMs = () => (Number.isFinite(timeoutMs) ? Math.max(0, deadline - performance.now()) : undefined);
   try {
     ask(remainingMs, over.signal, onlyIfBehind).then(answer.resolve, answer.reject);
     const { isArchived, lastFailure } = await answer.promise;

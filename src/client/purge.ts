@@ -5,7 +5,7 @@ import type { RaftError } from "../base/errors.ts";
 import { invalidOption } from "../base/invalid-option.ts";
 import { strictOptions } from "../base/option-names.ts";
 import type { PeerId } from "../raft/message.ts";
-import { clearTimeout, delay, MAX_TIMER_MS, performance, setTimeout, wallNow } from "../timers.ts";
+import { clearTimeout, delay, performance, setTimeout, wallNow } from "../timers.ts";
 import { aborted, late } from "./call-errors.ts";
 import { invalidTimeout, WAIT_NAMES } from "./call-options.ts";
 import type { StallCause } from "./stall-cause.ts";
@@ -123,7 +123,7 @@ export class Purge {
       ended.reject(late("ERR_TIMEOUT", what, timeoutMs, purge.#obstacle ?? context.stallCause()));
     };
     whenAborted(signal, onAbort);
-    const timer = timeoutMs <= MAX_TIMER_MS ? setTimeout(onTimeout, timeoutMs) : undefined;
+    const timer = setTimeout(onTimeout, timeoutMs);
     try {
       procedure(purge).then(ended.resolve, ended.reject);
       return await ended.promise;

@@ -23,7 +23,7 @@ export interface Limits {
   readonly maxWatchers: number;
   /**
    * The interval between progress notifications for idle watchers that request them, in milliseconds. Default 600,000
-   * (ten minutes).
+   * (ten minutes), which 0 also selects, as in etcd.
    */
   readonly watchProgressNotifyMs: number;
 }
@@ -49,6 +49,6 @@ export function limitsOf(options: LimitOptions = {}): Limits {
     maxClientBytes: limit("maxClientBytes", fitted(256 << 20), 1 << 20),
     requestTimeoutMs: limit("requestTimeoutMs", 20_000, 1),
     maxWatchers: limit("maxWatchers", 100_000),
-    watchProgressNotifyMs: limit("watchProgressNotifyMs", 600_000),
+    watchProgressNotifyMs: limit("watchProgressNotifyMs", 0) || 600_000,
   };
 }

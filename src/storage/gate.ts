@@ -75,7 +75,7 @@ export function heldGate(words: Int32Array, index: number): HeldGate {
 export async function takeGate(words: Int32Array, index: number, timeoutMs: number): Promise<boolean> {
   const deadline = performance.now() + timeoutMs;
   // `Atomics.waitAsync` does not keep the event loop alive. A timer does, even if it never fires.
-  const alive = setInterval(() => {}, 2 ** 30);
+  const alive = setInterval(() => {}, Number.POSITIVE_INFINITY);
   try {
     while (!takeOrRequest(words, index)) {
       const left = deadline - performance.now();

@@ -1,6 +1,5 @@
 import { type Clock, NODE_CLOCK, sleep } from "../../base/clock.ts";
 import { RaftError } from "../../base/errors.ts";
-import { MAX_TIMER_MS } from "../../timers.ts";
 
 /** A step fails after this long without progress, or after `STALL_ELECTIONS` election timeouts if that is longer. */
 const STALL_MS = 30_000;
@@ -53,7 +52,7 @@ export class Operation {
     this.#clock = clock;
     const abort = () => this.end(new RaftError("ERR_ABORTED", `${name} was aborted`, { outcome: "unknown" }));
     const expire = () => this.end(this.#late(`did not finish within ${timeoutMs} ms`));
-    const cancelTimer = timeoutMs <= MAX_TIMER_MS ? clock.after(timeoutMs, expire) : undefined;
+    const cancelTimer = Number.isFinite(timeoutMs) ? clock.after(timeoutMs, expire) : undefined;
     signal?.addEventListener("abort", abort);
     this.#release = () => {
       cancelTimer?.();

@@ -1,7 +1,7 @@
 import { setMaxListeners } from "node:events";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Supervisor } from "../../actors/supervisor.ts";
 import { deferred } from "../../base/deferred.ts";
+import { clearInterval, delay, setInterval } from "../../timers.ts";
 import { defineBench, type RunContext } from "./harness/bench.ts";
 import { startCluster, until } from "./harness/cluster.ts";
 import { percentilesOf } from "./harness/figures.ts";
@@ -103,7 +103,7 @@ async function runTrial(context: RunContext, supervisor: Supervisor, fault: Faul
   await until(context, "all peers are up and have all entries", () => isSettled(supervisor));
   // A restarted peer grants no vote for the minimum election timeout. The jitter spreads the faults evenly over the
   // heartbeat interval.
-  await sleep(electionMs + Math.random() * 100, undefined, { signal: context.signal });
+  await delay(electionMs + Math.random() * 100, undefined, { signal: context.signal });
   const { id } = await supervisor.leader();
   const { currentTerm } = await supervisor.peer(id).status();
   const from = performance.now();

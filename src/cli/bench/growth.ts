@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from "node:timers/promises";
+import { delay } from "../../timers.ts";
 import { type BenchContext, defineBench } from "./harness/bench.ts";
 import { type BenchCluster, startCluster } from "./harness/cluster.ts";
 import { ratio, type Sample } from "./harness/figures.ts";
@@ -118,10 +118,10 @@ async function cost(context: BenchContext, setting: Setting, point: Point, small
 async function idle(context: BenchContext, setting: Setting, peers: number): Promise<void> {
   const { durability, snapshotEvery, runs } = setting;
   await using cluster = await startCluster(context, { peers, durability, snapshotEvery });
-  await sleep(500, undefined, { signal: context.signal });
+  await delay(500, undefined, { signal: context.signal });
   await measure(context, { parameters: { part: "idle", peers }, runs }, async () => {
     const [stop, before] = [startSpan(), countWakeUps()];
-    await sleep(setting.seconds * 1_000, undefined, { signal: context.signal });
+    await delay(setting.seconds * 1_000, undefined, { signal: context.signal });
     const { cpuSeconds, seconds, rssMb } = stop();
     const figures = {
       "% of a core": (100 * cpuSeconds) / seconds,

@@ -1,5 +1,5 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Peer } from "../../actors/peer-handle.ts";
+import { delay } from "../../timers.ts";
 import { defineBench } from "./harness/bench.ts";
 import { startCluster } from "./harness/cluster.ts";
 import type { Sample } from "./harness/figures.ts";
@@ -41,7 +41,7 @@ export const latency = defineBench({
           ...mapOptions(machine),
         });
         await fill(context, cluster.supervisor, { keys, bytes });
-        await sleep(REST_MS, undefined, { signal });
+        await delay(REST_MS, undefined, { signal });
         const put = puts(cluster.supervisor, bytes, { keys, options: LONG_TIMEOUT });
         const putAnyKey = () => put(0, Math.floor(Math.random() * keys));
         const phase = async () =>
@@ -75,7 +75,7 @@ async function whileSnapshotting(peers: readonly Peer[], phase: () => Promise<Sa
       await peer.snapshot();
       taken++;
       // A peer takes another snapshot only after it has applied something.
-      await sleep(10);
+      await delay(10);
     }
   });
   const settled = Promise.allSettled(takers);

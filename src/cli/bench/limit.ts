@@ -1,6 +1,6 @@
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { runTask } from "../../threads/task.ts";
+import { delay } from "../../timers.ts";
 import { sum } from "../quantiles.ts";
 import { type BenchContext, defineBench, type RunContext } from "./harness/bench.ts";
 import { ratio, type Sample } from "./harness/figures.ts";
@@ -79,7 +79,7 @@ async function writeAtOnce(context: RunContext, writers: number, task: Omit<Disk
   const words = new Int32Array(start);
   // If a thread fails before it is ready, the others still start, and finish before their folder is removed.
   const failed = Promise.all(all).catch(() => true);
-  while (Atomics.load(words, 0) < writers && !(await Promise.race([failed, sleep(1)])));
+  while (Atomics.load(words, 0) < writers && !(await Promise.race([failed, delay(1)])));
   Atomics.store(words, 1, 1);
   Atomics.notify(words, 1);
   await Promise.allSettled(all);

@@ -3,6 +3,7 @@ import type { Peer } from "../../actors/peer-handle.ts";
 import { Supervisor } from "../../actors/supervisor.ts";
 import { hashSeed, seededRandom } from "../../base/random.ts";
 import type { Page } from "../../page/open-page.ts";
+import { clearInterval, setInterval } from "../../timers.ts";
 import { describe, problemIn } from "./events.ts";
 import { Figures } from "./figures.ts";
 import { play, type Step } from "./script.ts";

@@ -1,8 +1,8 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Peer } from "../../actors/peer-handle.ts";
 import type { Supervisor } from "../../actors/supervisor.ts";
 import { RaftError } from "../../base/errors.ts";
 import type { Random } from "../../base/random.ts";
+import { delay } from "../../timers.ts";
 
 /** The context of a step of the script. */
 export interface Stage {
@@ -146,12 +146,12 @@ async function untilAllAreUp({ supervisor, signal }: Stage): Promise<void> {
   for (let waitedMs = 0; waitedMs < MAX_WAIT_MS; waitedMs += POLL_MS) {
     const statuses = await Promise.all(supervisor.peers.map((peer) => peer.status()));
     if (statuses.every(({ state }) => state === "up")) return;
-    await sleep(POLL_MS, undefined, { signal });
+    await delay(POLL_MS, undefined, { signal });
   }
 }
 
 async function wait({ signal }: Stage, ms: number): Promise<void> {
-  await sleep(ms, undefined, { signal });
+  await delay(ms, undefined, { signal });
 }
 
 async function heal({ supervisor, say }: Stage): Promise<void> {

@@ -1,6 +1,6 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { PeerStatus } from "../../actors/shared/status-table.ts";
 import type { Supervisor } from "../../actors/supervisor.ts";
+import { delay } from "../../timers.ts";
 import { type History, keysOf } from "./attempts.ts";
 import type { FinalPeer } from "./verdict.ts";
 
@@ -22,7 +22,7 @@ export async function untilAllAreEqual(
     if (areEqual(statuses) && !isRepairing()) return;
     if (Date.now() > deadline)
       throw new Error(`the peers did not converge within ${MAX_WAIT_MS / 1000} s: ${summary(statuses)}`);
-    await sleep(POLL_MS, undefined, { signal });
+    await delay(POLL_MS, undefined, { signal });
   }
 }
 

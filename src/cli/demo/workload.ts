@@ -1,6 +1,6 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Supervisor } from "../../actors/supervisor.ts";
 import { RaftError } from "../../base/errors.ts";
+import { delay } from "../../timers.ts";
 import { type Attempt, commandOf, type History } from "./attempts.ts";
 import type { Figures } from "./figures.ts";
 
@@ -45,7 +45,7 @@ async function work(
     const attempt = await propose(supervisor, commandOf(client, attempts.length), TIMEOUT_MS);
     attempts.push(attempt);
     figures.onAttempt(attempt);
-    if (attempt.outcome === "refused") await sleep(PAUSE_MS);
+    if (attempt.outcome === "refused") await delay(PAUSE_MS);
   }
 }
 

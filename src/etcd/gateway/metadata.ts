@@ -1,4 +1,4 @@
-import { clearTimeout, MAX_TIMER_MS, performance, setTimeout } from "../../timers.ts";
+import { clearTimeout, performance, setTimeout } from "../../timers.ts";
 import { EtcdError } from "../errors.ts";
 import type { RpcCall } from "../transport/call.ts";
 import type { Exchange } from "../transport/exchange.ts";
@@ -28,7 +28,7 @@ export function deadlineOf({ headers }: Exchange): number {
 /** Calls `expire` at the deadline, unless the exchange closes first; immediately if the deadline has passed. */
 export function atDeadline(exchange: Exchange, deadline: number, expire: (error: EtcdError) => void): void {
   const leftMs = deadline - performance.now();
-  if (leftMs > MAX_TIMER_MS) return;
+  if (leftMs === Number.POSITIVE_INFINITY) return;
   const fire = () => expire(deadlineExceeded());
   if (leftMs <= 0) fire();
   else {

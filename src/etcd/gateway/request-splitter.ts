@@ -1,4 +1,4 @@
-import { clearTimeout, MAX_TIMER_MS, setTimeout } from "../../timers.ts";
+import { clearTimeout, setTimeout } from "../../timers.ts";
 import { type EtcdError, refusal } from "../errors.ts";
 import type { Limits } from "../limits.ts";
 import { EMPTY } from "../proto/protobuf-fields.ts";
@@ -27,7 +27,7 @@ export interface RequestBudget {
  */
 export function budgetOf({ maxRequestBytes, requestTimeoutMs }: Limits): RequestBudget {
   const maxBytes = 2 * maxRequestBytes;
-  return { maxBytes, timeoutMs: Math.min(requestTimeoutMs, MAX_TIMER_MS), freeBytes: Math.max(32 << 20, 4 * maxBytes) };
+  return { maxBytes, timeoutMs: requestTimeoutMs, freeBytes: Math.max(32 << 20, 4 * maxBytes) };
 }
 
 /** Splits a body into JSON objects as it arrives. It only matches braces: the parser checks the rest. */

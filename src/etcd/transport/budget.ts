@@ -1,4 +1,4 @@
-import { clearInterval, MAX_TIMER_MS, queueMicrotask, setInterval } from "../../timers.ts";
+import { clearInterval, queueMicrotask, setInterval } from "../../timers.ts";
 import type { Limits } from "../limits.ts";
 
 /*
@@ -191,8 +191,7 @@ export class Budget {
     if (this.#accounts.size >= maxConnections) return undefined;
     const account = new Account(this.#pools, maxConnectionBytes, drop);
     this.#accounts.add(account);
-    const tickMs = Math.min(requestTimeoutMs / TIMEOUT_TICKS, MAX_TIMER_MS);
-    this.#timer ??= setInterval(() => this.#tick(), tickMs).unref();
+    this.#timer ??= setInterval(() => this.#tick(), requestTimeoutMs / TIMEOUT_TICKS).unref();
     return account;
   }
 

@@ -282,7 +282,7 @@ export class RunningConsumer<Event> implements EventConsumer {
     return new Promise((resolve, reject) => {
       let timer: NodeJS.Timeout | undefined;
       const giveUp = () => {
-        timer = setTimeout(resolve, this.#leaseMs, false);
+        timer = setTimeout(() => resolve(false), this.#leaseMs);
       };
       if (signal.aborted) giveUp();
       else whenAborted(signal, giveUp);

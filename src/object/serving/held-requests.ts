@@ -2,7 +2,7 @@ import { AsyncResource } from "node:async_hooks";
 import { forgetAbort, whenAborted } from "../../base/abort.ts";
 import { aborted, callError, late } from "../../client/call-errors.ts";
 import type { WaitOptions } from "../../client/call-options.ts";
-import { clearTimeout, MAX_TIMER_MS, performance, setTimeout } from "../../timers.ts";
+import { clearTimeout, performance, setTimeout } from "../../timers.ts";
 
 /** The overhead charged for a request on top of its arguments, in bytes. */
 const REQUEST_BYTES = 256;
@@ -59,7 +59,7 @@ export class HeldRequests {
     const onTimeout = () =>
       fail(late("ERR_TIMEOUT", "a later replicate() or open() has not finished", timeoutMs as number, undefined));
     whenAborted(signal, onAbort);
-    const timer = timeoutMs !== undefined && timeoutMs <= MAX_TIMER_MS ? setTimeout(onTimeout, timeoutMs) : undefined;
+    const timer = timeoutMs === undefined ? undefined : setTimeout(onTimeout, timeoutMs);
     this.#releases.add(release);
     this.#bytes += bytes + REQUEST_BYTES;
   }

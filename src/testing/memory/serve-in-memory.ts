@@ -20,7 +20,7 @@ import { nextTaskDue } from "../../object/store/tasks.ts";
 import { nextDue } from "../../object/store/timers.ts";
 import { RunningWorker } from "../../object/tasks/worker.ts";
 import { parseOptions } from "../../options/supervisor-options.ts";
-import { clearTimeout, delay, MAX_TIMER_MS, setTimeout, wallNow } from "../../timers.ts";
+import { clearTimeout, delay, setTimeout, wallNow } from "../../timers.ts";
 import { withReadings } from "../globals/readings.ts";
 import { InMemoryObjectStore } from "./memory-store.ts";
 
@@ -139,7 +139,7 @@ export async function serveInMemory<Classes extends ClassesByName & Openable<Cla
 
 /** Unreferenced, so that the process exits even if a test omits `stop()`. */
 function afterUnreferenced(ms: number, task: () => void): () => void {
-  const timer = setTimeout(task, Math.max(1, Math.min(ms, MAX_TIMER_MS))).unref();
+  const timer = setTimeout(task, Math.max(1, ms)).unref();
   return () => clearTimeout(timer);
 }
 

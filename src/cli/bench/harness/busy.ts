@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { cpus } from "node:os";
-import { setTimeout as sleep } from "node:timers/promises";
 import { unlessThrown } from "../../../base/thrown.ts";
+import { delay } from "../../../timers.ts";
 import { sum } from "../../quantiles.ts";
 import type { Machine } from "./document.ts";
 
@@ -29,7 +29,7 @@ interface Pool {
 export async function measureBusy(): Promise<number | undefined> {
   const readPools = () => [allowedCores(), containerQuota()];
   const [before, from, own] = [readPools(), performance.now(), process.cpuUsage()];
-  await sleep(SAMPLE_MS);
+  await delay(SAMPLE_MS);
   const [after, elapsedMs, { user, system }] = [readPools(), performance.now() - from, process.cpuUsage(own)];
   const shares = after
     .map(({ cores, usedMs }, at) => {

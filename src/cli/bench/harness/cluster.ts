@@ -1,6 +1,5 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Peer } from "../../../actors/peer-handle.ts";
 import { Supervisor } from "../../../actors/supervisor.ts";
 import type { SupervisorOptions } from "../../../options/supervisor-options.ts";
@@ -9,6 +8,7 @@ import { journalBytes, journalFile } from "../../../storage/journal/journal-file
 import { recordsIn } from "../../../storage/journal/journal-format.ts";
 import { valueFile, valueFileBytes, valueFilesIn } from "../../../storage/journal/value-files.ts";
 import { dataFile } from "../../../storage/lmdb/lmdb-file.ts";
+import { delay } from "../../../timers.ts";
 import { sum } from "../../quantiles.ts";
 import type { RunContext } from "./bench.ts";
 import { subfolder } from "./folder.ts";
@@ -89,7 +89,7 @@ export async function until(
   const deadline = performance.now() + timeoutMs;
   while (!(await holds())) {
     if (performance.now() > deadline) throw new Error(`${what}: timed out after ${timeoutMs / 1_000} s`);
-    await sleep(POLL_MS, undefined, { signal });
+    await delay(POLL_MS, undefined, { signal });
   }
 }
 

@@ -1,7 +1,7 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Supervisor } from "../../../actors/supervisor.ts";
 import { durableKeyValueMap } from "../../../kv/map/durable-key-value.ts";
 import type { SupervisorOptions } from "../../../options/supervisor-options.ts";
+import { delay } from "../../../timers.ts";
 import type { RunContext } from "./bench.ts";
 import { forEachIndex, type MakeCall } from "./clients.ts";
 import { option, someOf } from "./options.ts";
@@ -90,7 +90,7 @@ export async function fill(
         return;
       } catch (error) {
         if (attempt === MAX_ATTEMPTS) throw error;
-        await sleep(BACKOFF_MS);
+        await delay(BACKOFF_MS);
       }
     }
   };

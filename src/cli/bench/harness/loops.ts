@@ -1,5 +1,5 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { RaftError } from "../../../base/errors.ts";
+import { clearInterval, delay, setInterval } from "../../../timers.ts";
 import { sum } from "../../quantiles.ts";
 import { type MakeCall, runClients } from "./clients.ts";
 import { Latencies, together } from "./latencies.ts";
@@ -74,7 +74,7 @@ export async function closedLoop(call: MakeCall, options: LoopOptions & ClosedLo
     onDone: (ms) => tally.latencies.record(ms),
     async onFailure(error) {
       tally.fail(error);
-      if (!isMachineError(error)) await sleep(BACKOFF_MS);
+      if (!isMachineError(error)) await delay(BACKOFF_MS);
     },
   });
   const [measured, afterwards] = [new Tally(), new Tally()];
@@ -139,7 +139,7 @@ export async function openLoop(call: MakeCall, options: LoopOptions & { readonly
       answered.finally(() => waiting.delete(answered));
     }
   };
-  const timer = setInterval(makeDueCalls, 1, MAX_CALLS_PER_ITERATION);
+  const timer = setInterval(() => makeDueCalls(MAX_CALLS_PER_ITERATION), 1);
   /** First makes all calls that are due, so that they count towards the phase that is ending. */
   const beginPhase = () => {
     makeDueCalls(Number.POSITIVE_INFINITY);
@@ -195,12 +195,12 @@ async function measure(
   { seconds, warmUpSeconds, during, signal, counter = () => Number.NaN }: LoopOptions,
   { begin, nextPhase = () => {}, isEmpty, end }: RunningLoop,
 ): Promise<Pick<LoopRun, "span" | "counted">> {
-  await sleep(warmUpSeconds * 1_000, undefined, { signal });
+  await delay(warmUpSeconds * 1_000, undefined, { signal });
   const before = await counter();
   begin();
   const stop = startSpan();
-  await (during === undefined ? sleep(seconds * 1_000, undefined, { signal }) : during(nextPhase));
-  while (isEmpty?.()) await sleep(1, undefined, { signal });
+  await (during === undefined ? delay(seconds * 1_000, undefined, { signal }) : during(nextPhase));
+  while (isEmpty?.()) await delay(1, undefined, { signal });
   const span = stop();
   end();
   return { span, counted: (await counter()) - before };

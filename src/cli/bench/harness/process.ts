@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { accessSync, constants } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { delimiter, join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
+import { clearTimeout, delay, setTimeout } from "../../../timers.ts";
 
 interface ProcessOptions {
   readonly env?: Readonly<Record<string, string>>;
@@ -68,7 +68,7 @@ export function startProcess(command: string, args: readonly string[], options: 
     stop,
     [Symbol.asyncDispose]: () => stop(),
     async ready(probe, pollMs = 20) {
-      for (; !hasExited(); await sleep(pollMs)) {
+      for (; !hasExited(); await delay(pollMs)) {
         const value = await probe();
         if (value) return value;
       }

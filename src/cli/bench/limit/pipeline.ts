@@ -1,9 +1,9 @@
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { wake } from "../../../actors/transport/wakeup.ts";
 import { encode } from "../../../machine/codec.ts";
 import { EntryKind, packEntries } from "../../../raft/entry.ts";
 import { type Port, runTask } from "../../../threads/task.ts";
+import { delay } from "../../../timers.ts";
 import type { RunContext } from "../harness/bench.ts";
 import type { Sample } from "../harness/figures.ts";
 import { subfolder } from "../harness/folder.ts";
@@ -82,11 +82,11 @@ class Client {
       if (reply === "ready") this.#send(this.#outstanding);
       else this.#onCommitted(reply);
     });
-    await sleep(warmUpSeconds * 1_000, undefined, { signal });
-    while (this.#latencies.count === 0 && !this.#isOver) await sleep(10, undefined, { signal });
+    await delay(warmUpSeconds * 1_000, undefined, { signal });
+    while (this.#latencies.count === 0 && !this.#isOver) await delay(10, undefined, { signal });
     this.#latencies = new Latencies();
     const stop = startSpan();
-    await sleep(seconds * 1_000, undefined, { signal });
+    await delay(seconds * 1_000, undefined, { signal });
     const [span, latencies] = [stop(), this.#latencies];
     return sampleOf({ span, latencies, done: latencies.count, failures: 0, failure: undefined });
   }

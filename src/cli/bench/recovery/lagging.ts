@@ -1,6 +1,6 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Peer } from "../../../actors/peer-handle.ts";
 import type { Supervisor } from "../../../actors/supervisor.ts";
+import { delay } from "../../../timers.ts";
 import { sum } from "../../quantiles.ts";
 import type { BenchContext, Row } from "../harness/bench.ts";
 import { anyFollower, snapshotAll, until } from "../harness/cluster.ts";
@@ -77,7 +77,7 @@ function measureReturn(context: BenchContext, setting: Setting, away: Away, scen
     // would never catch up.
     const full = setting.rate === 0 ? await closedLoop(put, { ...times, outstanding: FULL_LOAD }) : undefined;
     const rate = full === undefined ? setting.rate : Math.max(1, Math.round(full.done / full.span.seconds / 2));
-    await sleep(100, undefined, { signal: context.signal });
+    await delay(100, undefined, { signal: context.signal });
     const all = await openLoop(put, { ...times, rate });
     const follower = await anyFollower(supervisor);
     await (away === "stopped" ? follower.stop() : supervisor.faults.isolate(follower.id));

@@ -1,6 +1,6 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
+import { delay } from "../../../timers.ts";
 import { CannotRun, type RunContext } from "../harness/bench.ts";
 import { subfolder } from "../harness/folder.ts";
 import { Latencies } from "../harness/latencies.ts";
@@ -84,7 +84,7 @@ function grpcFrame(message: Uint8Array): Buffer {
 
 /** Sleeps, then samples the CPU times and the wall clock, which h2load's log uses. */
 async function sampleAfter(seconds: number, signal: AbortSignal, client: number, servers: readonly number[]) {
-  await sleep(seconds * 1_000, undefined, { signal });
+  await delay(seconds * 1_000, undefined, { signal });
   return {
     micros: Date.now() * 1_000,
     cpuSeconds: cpuSecondsOf([client, ...servers]),

@@ -1,4 +1,4 @@
-import { clearTimeout, MAX_TIMER_MS, performance, setTimeout } from "../../../timers.ts";
+import { clearTimeout, performance, setTimeout } from "../../../timers.ts";
 import type { Account } from "../budget.ts";
 import { RST_STREAM } from "./frames.ts";
 import type { Scheduler } from "./scheduler.ts";
@@ -73,7 +73,7 @@ export class StreamTable implements StreamHost {
   wakeAt(deadline: number): void {
     if (deadline >= this.#wakesAt - DEADLINE_STEP_MS) return;
     const now = performance.now();
-    const delay = Math.min(Math.max(deadline - now, DEADLINE_STEP_MS), MAX_TIMER_MS);
+    const delay = Math.max(deadline - now, DEADLINE_STEP_MS);
     this.#wakesAt = now + delay;
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => this.#expire(), delay).unref();
