@@ -1,5 +1,5 @@
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
-import { createServer as createTlsServer, TLSSocket, type TlsOptions } from "node:tls";
+import { createServer as createTlsServer, TLSSocket } from "node:tls";
 import { clearTimeout, setTimeout } from "../../timers.ts";
 import type { Limits } from "../limits.ts";
 import { unimplemented } from "../services/unimplemented.ts";
@@ -12,6 +12,7 @@ import { Http1Connection } from "./http1.ts";
 import { Http2Connection } from "./http2/connection.ts";
 import { Http2Exchange } from "./http2-exchange.ts";
 import type { Pause } from "./pause.ts";
+import { commonNameOf, type PortTls, policyOf, type TlsPolicy } from "./tls-policy.ts";
 
 /** How far a message may exceed the request limit, so that the client receives etcd's "request is too large". */
 const MESSAGE_BYTES = 512 << 10;
@@ -38,7 +39,7 @@ export class Port {
   readonly #methods: ReadonlyMap<string, Method>;
   readonly #gateway: (exchange: Exchange) => Promise<void>;
   readonly #limits: Limits;
-  readonly #tls: TlsOptions | undefined;
+  readonly #tls: TlsPolicy | undefined;
   readonly #pause: Pause;
   readonly #budget: Budget;
   /** One for each address. */
@@ -58,14 +59,14 @@ export class Port {
     methods: ReadonlyMap<string, Method>,
     gateway: (exchange: Exchange) => Promise<void>,
     limits: Limits,
-    tls: TlsOptions | undefined,
+    tls: PortTls | undefined,
     pause: Pause,
     budget = new Budget(limits),
   ) {
     this.#methods = methods;
     this.#gateway = gateway;
     this.#limits = limits;
-    this.#tls = tls;
+    this.#tls = tls === undefined ? undefined : policyOf({ ...tls });
     this.#pause = pause;
     this.#budget = budget;
   }
@@ -115,7 +116,7 @@ export class Port {
 
   #create(): Server {
     const tls = this.#tls;
-    const server = tls === undefined ? createServer() : createTlsServer({ ...tls, ALPNProtocols: ["h2", "http/1.1"] });
+    const server = tls === undefined ? createServer() : secureServer(tls);
     server.on("connection", (socket: Socket) => this.#accept(socket));
     server.on(tls === undefined ? "connection" : "secureConnection", (socket: Socket) => this.#sniff(socket));
     // Accepting fails while the process has no file descriptors left, and works again later.
@@ -146,7 +147,7 @@ export class Port {
   #sniff(socket: Socket): void {
     const link = socket.destroyed ? undefined : this.#links.get(keyOf(socket));
     socket.on("error", () => {});
-    if (link === undefined) {
+    if (link === undefined || (socket instanceof TLSSocket && !this.#tls?.admits(socket))) {
       socket.destroy();
       return;
     }
@@ -173,7 +174,8 @@ export class Port {
 
   #serveHttp2(socket: Socket, link: Link): void {
     const { maxRequestBytes, maxStreams } = this.#limits;
-    const options = { commonName: commonNameOf(socket), maxBytes: maxRequestBytes + MESSAGE_BYTES, pause: this.#pause };
+    const commonName = socket instanceof TLSSocket && this.#tls?.namesUsers ? commonNameOf(socket) : "";
+    const options = { commonName, maxBytes: maxRequestBytes + MESSAGE_BYTES, pause: this.#pause };
     link.http2 = new Http2Connection(socket, link.account, maxStreams, (stream) => {
       const { ":method": verb, ":path": path = "", "content-type": type = "" } = stream.headers;
       if (verb === "POST" && type.startsWith("application/grpc")) {
@@ -203,8 +205,14 @@ function missing(path: string): Method {
   };
 }
 
-/** The common name in the client's certificate, if it presented one that was verified. */
-function commonNameOf(socket: Socket): string {
-  if (!(socket instanceof TLSSocket) || !socket.authorized) return "";
-  return String(socket.getPeerCertificate().subject?.CN ?? "");
+/** A TLS server that takes the policy's current options for each handshake. */
+function secureServer(policy: TlsPolicy): Server {
+  let inUse = policy.options();
+  const server = createTlsServer({ ...inUse, ALPNProtocols: ["h2", "http/1.1"] });
+  // Node's own listener starts the handshake, so this one must precede it.
+  return server.prependListener("connection", () => {
+    const options = policy.options();
+    if (options !== inUse) server.setSecureContext(options);
+    inUse = options;
+  });
 }
