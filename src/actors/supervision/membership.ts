@@ -99,6 +99,11 @@ export class Membership {
     return this.#configuration;
   }
 
+  /** See `Successions.current`. */
+  get successors(): ReadonlyMap<PeerId, PeerId> {
+    return this.#successions.current;
+  }
+
   /** The ids that a new peer cannot have. */
   usedIds(): PeerId[] {
     return [...membersOf(this.#configuration), ...this.#configuration.removed, ...this.#recorded, ...this.#retired];

@@ -55,6 +55,12 @@ export class Successions {
     });
   }
 
+  /** The successor of each peer that has one according to {@link of}. */
+  get current(): Map<PeerId, PeerId> {
+    const successions = this.#recorded.filter((succession) => this.of(succession.peer) === succession);
+    return new Map(successions.map(({ peer, successor }) => [peer, successor]));
+  }
+
   /** The succession of a removed peer. @throws RaftError `ERR_UNKNOWN_PEER` unless its successor is the wanted one. */
   past(old: PeerId, wanted: NewPeer): Succession {
     const known = this.of(old);
