@@ -5,21 +5,16 @@ import type { ClusterEvents } from "../monitoring/event-feed.ts";
 import type { PeerId } from "../raft/message.ts";
 import { type Address, isLoopback, metricsAddresses } from "./addresses.ts";
 import { Passwords } from "./auth/passwords.ts";
-import { Tokens } from "./auth/tokens.ts";
-import { refusal } from "./errors.ts";
 import { gateway, metricsGateway } from "./gateway/gateway.ts";
 import { limitsOf } from "./limits.ts";
-import { Alarms } from "./member/alarms.ts";
 import { AutoCompaction } from "./member/auto-compaction.ts";
-import { Compactor } from "./member/compactor.ts";
+import { ClusterState } from "./member/cluster-state.ts";
 import { Endpoints } from "./member/endpoints.ts";
 import { Front } from "./member/front.ts";
-import { Lessor } from "./member/lessor.ts";
 import { Member } from "./member/member.ts";
 import { MemberCalls } from "./member/member-calls.ts";
 import type { ServeOptions } from "./options.ts";
 import { grpcMethods } from "./services/grpc-methods.ts";
-import { compactTo } from "./services/kv.ts";
 import { type Shared, servicesOf } from "./services/services.ts";
 import { Budget } from "./transport/budget.ts";
 import { Pause } from "./transport/pause.ts";
@@ -29,7 +24,7 @@ import { Port } from "./transport/port.ts";
 export class Etcd {
   readonly supervisor: Supervisor;
   readonly #options: ServeOptions;
-  readonly #lessor: Lessor;
+  readonly #state: ClusterState;
   readonly #passwords = new Passwords();
   readonly #endpoints: Endpoints;
   readonly #address: Address;
@@ -60,14 +55,14 @@ export class Etcd {
     const { host = "127.0.0.1", port = 0, tls } = options;
     this.#address = { hosts: [host].flat(), port, isTls: tls !== undefined };
     const limits = limitsOf(options.limits);
-    this.#lessor = new Lessor(supervisor.session());
+    const metrics = metricsAddresses(options.metricsUrls ?? [], tls !== undefined);
     const budget = new Budget(limits);
-    const tokens = new Tokens();
-    const alarms = new Alarms();
-    const compactor = new Compactor();
+    // Nothing below may throw, since only `stop` releases the state.
+    this.#state = ClusterState.acquire(supervisor);
+    const { lessor, tokens, alarms, compactor, peerUrls } = this.#state;
     this.#endpoints = new Endpoints(supervisor, {
       address: this.#address,
-      metricsAddresses: metricsAddresses(options.metricsUrls ?? [], tls !== undefined),
+      metricsAddresses: metrics,
       advertise: options.advertise,
       createFront: (peer) => {
         const member = new Member(supervisor, peer, limits, alarms, compactor);
@@ -84,8 +79,8 @@ export class Etcd {
         return new Port(new Map(), pages, limits, address.isTls ? tls : undefined, never, budget);
       },
     });
-    const membership = new MemberCalls(supervisor, this.#endpoints);
-    const shared: Shared = { lessor: this.#lessor, tokens, passwords: this.#passwords, membership };
+    const membership = new MemberCalls(supervisor, this.#endpoints, peerUrls);
+    const shared: Shared = { lessor, tokens, passwords: this.#passwords, membership };
   }
 
   /** The current members' URLs, in peer order. Pass them as the `hosts` or `endpoints` option of an etcd client. */
@@ -105,8 +100,8 @@ export class Etcd {
   }
 
   /**
-   * Resolves once the ports match the membership: those of new members are open, and those of removed ones closed. This
-   * happens automatically; await this after a change through `supervisor`, before you read `hosts`.
+   * Resolves once the ports match the membership: those of new members are open, and those of removed ones are closed, or
+   * served by their successors. This happens automatically; await this after a change through `supervisor`, before you read `hosts`.
    */
   settled(): Promise<void> {
     return this.#endpoints.update();
@@ -132,13 +127,17 @@ export class Etcd {
 
   /** Expires a lease immediately. @throws EtcdError if there is no lease with this id. */
   async expire(lease: bigint | number | string): Promise<void> {
-    await this.#lessor.revoke(BigInt(lease));
+    await this.#state.lessor.revoke(BigInt(lease));
   }
 
-  /** Compacts the history up to the current revision, so that earlier revisions can no longer be read or watched. */
+  /**
+   * Compacts the history up to the latest revision, so that earlier revisions can no longer be read or watched. It resolves
+   * also if that is done already.
+   * @throws RaftError as `supervisor.propose` does, such as `ERR_TIMEOUT` without a leader.
+   */
   async compact(): Promise<void> {
-    const member = this.#anyMember();
-    await compactTo(member, await member.revision());
+    const { compactor } = this.#state;
+    await compactor.compact(await compactor.revision("linearizable"));
   }
 
   /** Closes the ports. A cluster started by `startEtcd` is stopped too. */
@@ -162,30 +161,23 @@ export class Etcd {
     const events = this.supervisor.events({ signal: this.#end.signal });
     await this.#endpoints.begin();
     this.#follow(events);
-    if (keepHistory !== undefined) this.#autoCompaction = new AutoCompaction(() => this.#anyMember(), keepHistory);
-  }
-
-  /** @throws EtcdError if no member has a port. */
-  #anyMember(): Member {
-    const [first] = this.#endpoints.all;
-    if (first === undefined) throw refusal("stopped");
-    return first.front.member;
+    if (keepHistory !== undefined) this.#autoCompaction = new AutoCompaction(this.#state.compactor, keepHistory);
   }
 
   async #follow(events: ClusterEvents): Promise<void> {
     for await (const event of events) {
       this.#endpoints.frontOf(event.peer)?.take(event);
-      if (event.type === "membership") this.#endpoints.update();
+      // A removed peer is down before the event of its removal, which waits for its disk.
+      if (event.type === "membership" || event.type === "down") this.#endpoints.update();
       if (event.type !== "leader") continue;
       this.#term = event.term;
       for (const { front } of this.#endpoints.all) front.member.term = event.term;
-      this.#lessor.onNewLeader();
     }
   }
 
   async #close(): Promise<void> {
     this.#end.abort();
-    this.#lessor.close();
+    this.#state.release();
     this.#autoCompaction?.close();
     await this.#endpoints.close();
     await this.#passwords.close();

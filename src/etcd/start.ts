@@ -1,5 +1,5 @@
 import { fileURLToPath } from "node:url";
-import { Supervisor } from "../actors/supervisor.ts";
+import { SharedCluster, Supervisor } from "../actors/supervisor.ts";
 import { notingTakeover } from "../archive/takeover-note.ts";
 import { RaftError } from "../base/errors.ts";
 import { invalidOption } from "../base/invalid-option.ts";
@@ -44,20 +44,26 @@ const COMMAND_BYTES = 1_024;
  * Starts a cluster that serves etcd's v3 API. `stop()` stops it.
  *
  * A directory that holds a cluster keeps its peer names, unless `peers` specifies other names or another count.
- * @throws RaftError as `Supervisor.start` does, and with `snapshot` as `restore` does; Node's error if a port cannot be
- * bound.
+ * @throws RaftError as `Supervisor.start` does, and with `snapshot` as `restore` does; `ERR_INVALID_OPTION` with `attach`;
+ * Node's error if a port cannot be bound.
  */
 export async function startEtcd(options: StartOptions = {}): Promise<Etcd> {
   const warn = warningsTo(parseOptions({ logger: options.logger }).logger);
   START.check(options, warn);
   checkServeOptions(options, warn);
+  if (options.attach === true) throw attachRefused();
   const cluster = clusterOptions(options);
   return notingTakeover(async (onTakeover) => {
-    const start = () =>
-      cluster.attach ? Supervisor.start(cluster) : Supervisor.startPrepared(cluster, undefined, { onTakeover });
+    const start = () => Supervisor.startPrepared(cluster, undefined, { onTakeover });
     const supervisor = await (options.snapshot === undefined ? start() : startFrom(pathOf(options.snapshot), cluster));
     return Etcd.serve(supervisor, { ...options }, () => supervisor.stop());
   });
+}
+
+function attachRefused(): RaftError {
+  const reason =
+    "false, since one process serves an etcd cluster and times its leases. Let the others connect as clients";
+  return invalidOption("attach", reason, true);
 }
 
 function clusterOptions(options: StartOptions): SupervisorOptions {
@@ -84,10 +90,12 @@ function pathOf(snapshot: unknown): string {
 
 /**
  * Serves etcd's v3 API for a cluster that runs `etcdMachine`. `stop()` closes the ports and leaves the cluster running.
- * @throws RaftError `ERR_INVALID_OPTION` if the cluster runs another state machine; Node's error if a port cannot be
- * bound.
+ * Several servers of one cluster share its leases, tokens and alarms.
+ * @throws RaftError `ERR_INVALID_OPTION` if the cluster runs another state machine, or was started with `attach`; Node's
+ * error if a port cannot be bound.
  */
 export async function serveEtcd(supervisor: Supervisor, options: ServeOptions = {}): Promise<Etcd> {
+  if (supervisor instanceof SharedCluster) throw attachRefused();
   SERVE.check(options, supervisor.warn);
   checkServeOptions(options, supervisor.warn);
   const query: EtcdQuery = ["Status", new Uint8Array(), null];

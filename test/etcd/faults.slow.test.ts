@@ -212,14 +212,64 @@ describe("an etcd with faults", () => {
     await expect(etcd.expire(long)).rejects.toThrow("etcdserver: requested lease not found");
   });
 
-  it("compacts at once for a test", async () => {
-    const [client] = clients as [EtcdClient];
-    const { header } = await client.put("a", "1");
-    await client.put("a", "2");
-    await etcd.compact();
-    await expect(client.get("a", { revision: header.revision })).rejects.toMatchObject({ code: 11 });
-    expect(await client.get("a")).toEqual(["2"]);
+  it("keeps a lease through a loss of the quorum, and then gives it its full TTL", async () => {
+    const { leader } = await roles();
+    const client = at(leader);
+    const watch = client.stream("Watch", "Watch");
+    watch.send({ create_request: { key: Buffer.from("a"), filters: [0] } });
+    await watch.next();
+    const { ID } = await client.call("Lease", "LeaseGrant", { TTL: 3 });
+    await client.put("a", "1", { lease: ID });
+    const others = etcd.supervisor.peers.filter(({ id }) => id !== leader);
+    const { currentTerm } = await etcd.supervisor.peer(leader).status();
+    await Promise.all(others.map((peer) => peer.stop()));
+    await delay(3_500);
+    await expect.poll(async () => (await etcd.supervisor.peer(leader).status()).role).not.toBe("leader");
+    const restartedAt = performance.now();
+    await Promise.all(others.map((peer) => peer.start()));
+    expect(await watch.next()).toMatchObject({ events: [{ type: "Delete" }] });
+    expect(performance.now() - restartedAt).toBeGreaterThanOrEqual(3_000);
+    expect((await (await etcd.leader()).status()).currentTerm).toBeGreaterThan(currentTerm);
+    watch.end();
   });
+
+  it("shares the leases' times, the alarms and the tokens between its servers, until the last one stops", async () => {
+    const second = await serveEtcd(etcd.supervisor);
+    const [one, other] = [clients[0] as EtcdClient, new EtcdClient(second.hosts[0] ?? "")];
+    clients.push(other);
+    const { ID } = await one.call("Lease", "LeaseGrant", { TTL: 600 });
+    const left = async (client: EtcdClient) => (await client.call("Lease", "LeaseTimeToLive", { ID })).TTL;
+    // A server that did not time the lease would report its full TTL.
+    await expect.poll(() => left(other)).toBeLessThan(599);
+    await one.call("Maintenance", "Alarm", { action: 1, alarm: 1, memberID: 1 });
+    await expect(other.put("a", "1")).rejects.toMatchObject({ code: 8 });
+    await one.call("Maintenance", "Alarm", { action: 2, alarm: 1, memberID: 1 });
+
+    await one.call("Auth", "UserAdd", { name: "root", password: "old" });
+    await one.call("Auth", "UserGrantRole", { user: "root", role: "root" });
+    const short = await other.call("Lease", "LeaseGrant", { TTL: 1 });
+    await one.call("Auth", "AuthEnable");
+    const { token } = await other.call("Auth", "Authenticate", { name: "root", password: "old" });
+    const root = new EtcdClient(etcd.hosts[0] ?? "", { token });
+    clients.push(root);
+    await second.stop();
+    await expect.poll(async () => (await root.call("Lease", "LeaseTimeToLive", { ID: short.ID })).TTL).toBe(-1);
+  });
+
+  it.each(["stopped", "partitioned"])(
+    "compacts to the latest revision, also twice, with its first member %s",
+    async (how) => {
+      const [first = "", second = ""] = etcd.supervisor.peers.map(({ id }) => id);
+      await etcd.supervisor.transferLeadership(second);
+      await (how === "stopped" ? etcd.supervisor.peer(first).stop() : etcd.faults.isolate(first));
+      const client = at(second);
+      const { header } = await client.put("a", "1");
+      await client.put("a", "2");
+      await Promise.all([etcd.compact(), etcd.compact()]);
+      await expect(client.get("a", { revision: header.revision })).rejects.toMatchObject({ code: 11 });
+      expect(await client.get("a")).toEqual(["2"]);
+    },
+  );
 
   it("brings a member that was down for long up to date with a snapshot", async () => {
     const behind = await startEtcd({ peers: 3, snapshotEvery: 50 });

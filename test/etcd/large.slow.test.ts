@@ -9,7 +9,6 @@ import { Compactor } from "../../src/etcd/member/compactor.ts";
 import { withIdleTimeout } from "../../src/etcd/member/idle-timeout.ts";
 import { Member } from "../../src/etcd/member/member.ts";
 import { decode, encode } from "../../src/etcd/proto/protobuf.ts";
-import { compactTo } from "../../src/etcd/services/kv.ts";
 import { Client, whole } from "../../src/etcd/transport/call.ts";
 import { startCluster } from "../actors/fixtures/cluster.ts";
 import { EtcdClient, type Reply } from "./client.ts";
@@ -18,7 +17,13 @@ const ALL = { key: "\0", range_end: "\0" };
 
 async function startMember(): Promise<Member> {
   const supervisor = await startCluster({ peers: 1, machine: etcdMachine, durability: "process" });
-  return new Member(supervisor, await supervisor.leader(), limitsOf(), new Alarms(), new Compactor());
+  return new Member(
+    supervisor,
+    await supervisor.leader(),
+    limitsOf(),
+    new Alarms(),
+    new Compactor(supervisor.session()),
+  );
 }
 
 function connect(host: string): EtcdClient {
@@ -36,7 +41,7 @@ describe("a compaction", () => {
     const range = await member.read("Range", asked, "linearizable");
     expect(range).not.toBeInstanceOf(Uint8Array);
     await member.propose("DeleteRange", encode("DeleteRangeRequest", ALL), null);
-    await compactTo(member, await member.revision());
+    await member.compactor.compact(await member.revision());
     const size = async () => decode("StatusResponse", await member.query("Status", new Uint8Array(), null)).dbSize;
     expect(await size()).toBeGreaterThan(5_000_000);
     expect(decode("RangeResponse", await whole(range)).kvs).toHaveLength(10);
@@ -46,8 +51,8 @@ describe("a compaction", () => {
   it("by retention is retried after a failure, though the store is idle", async () => {
     const member = await startMember();
     for (let round = 0; round < 3; round++) await member.propose("Put", encode("PutRequest", { key: "k" }), null);
-    vi.spyOn(member, "propose").mockRejectedValueOnce(new Error("no leader"));
-    const compaction = new AutoCompaction(() => member, { ms: 10 });
+    vi.spyOn(member.compactor, "compact").mockRejectedValueOnce(new Error("no leader"));
+    const compaction = new AutoCompaction(member.compactor, { ms: 10 });
     onTestFinished(() => compaction.close());
     await expect.poll(async () => (await member.revisions()).compacted, { timeout: 20_000 }).toBe(4);
   });
@@ -55,7 +60,7 @@ describe("a compaction", () => {
   it("does not purge under a reader that begins at a lagging member", async () => {
     const supervisor = await startCluster({ peers: 3, machine: etcdMachine, durability: "process" });
     const leading = await supervisor.leader();
-    const compactor = new Compactor();
+    const compactor = new Compactor(supervisor.session());
     const [leader, lagging] = [leading, supervisor.peer(leading.id === "p1" ? "p2" : "p1")].map(
       (peer) => new Member(supervisor, peer, limitsOf(), new Alarms(), compactor),
     ) as [Member, Member];
@@ -64,7 +69,7 @@ describe("a compaction", () => {
     await status(lagging);
     await supervisor.faults.isolate(lagging.peer.id);
     await leader.propose("Compact", encode("CompactionRequest", { revision: 4 }), null);
-    const purged = compactor.purge(leader, 4);
+    const purged = compactor.purge(4);
     const { current, compacted, release } = await lagging.holdHistory(new AbortController().signal);
     expect(compacted).toBe(-1);
     await supervisor.faults.heal();

@@ -1,5 +1,6 @@
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { deferred } from "../../src/base/deferred.ts";
 import type { Session } from "../../src/client/session.ts";
 import { Tokens } from "../../src/etcd/auth/tokens.ts";
 import type { EtcdCommand, EtcdQuery } from "../../src/etcd/machine.ts";
@@ -17,24 +18,43 @@ import { Peer } from "./peer.ts";
 const EMPTY = new Uint8Array();
 const PATIENCE = { timeout: 60_000 };
 
-/** A lessor on a state machine, and the counts of its requests. */
+/** A lessor on a state machine, the counts of its requests, and the leader that it finds. */
 function lessorOf(peer: Peer) {
   const counts = { queries: 0, revoking: 0, mostRevoking: 0 };
+  const revokedAt = new Map<bigint, number>();
+  const leader = { term: Promise.resolve(1), asked: 0 };
   const session = {
     async query([, request]: EtcdQuery) {
       counts.queries++;
       return [0, encode("LeasesPartResponse", peer.query("LeasesPart", decode("LeasesPartRequest", request)))];
     },
     async propose([, request]: EtcdCommand) {
+      revokedAt.set(decode("LeaseRevokeRequest", request).ID, performance.now());
       counts.mostRevoking = Math.max(counts.mostRevoking, ++counts.revoking);
       await nextTurn();
       counts.revoking--;
       peer.apply("LeaseRevoke", decode("LeaseRevokeRequest", request));
     },
   };
-  const lessor = new Lessor(session as unknown as Session);
+  const lessor = new Lessor(session as unknown as Session, () => {
+    leader.asked++;
+    return leader.term;
+  });
   onTestFinished(() => lessor.close());
-  return { lessor, counts };
+  /** @returns a time before the grant. */
+  const grant = (ID: bigint, TTL: number) => {
+    const at = performance.now();
+    peer.apply("LeaseGrant", { ID, TTL });
+    lessor.add(ID, TTL);
+    return at;
+  };
+  /** Begins an outage. @returns a function that ends it, with a leader of the given term. */
+  const loseLeader = () => {
+    const { promise, resolve } = deferred<number>();
+    leader.term = promise;
+    return resolve;
+  };
+  return { lessor, counts, revokedAt, leader, grant, loseLeader };
 }
 
 describe("the lessor", () => {
@@ -50,10 +70,59 @@ describe("the lessor", () => {
     expect(lessor.left(last)).toBeUndefined();
   });
 
+  it("revokes no lease before its TTL has passed since its grant or renewal, wherever between two ticks those fall", async () => {
+    const { lessor, revokedAt, grant } = lessorOf(new Peer());
+    const since = new Map<bigint, number>();
+    for (let ID = 1n; ID <= 20n; ID++) {
+      since.set(ID, grant(ID, 1));
+      await delay(13);
+      const renewedAt = performance.now();
+      if (ID % 2n === 0n && lessor.renew(ID) !== undefined) since.set(ID, renewedAt);
+    }
+    await vi.waitUntil(() => revokedAt.size === since.size, PATIENCE);
+    expect([...since].filter(([ID, at]) => (revokedAt.get(ID) ?? 0) < at + 1_000)).toEqual([]);
+  });
+
+  it("revokes nothing without a leader, and a new leader gives each lease its full TTL", async () => {
+    const { counts, revokedAt, leader, grant, loseLeader } = lessorOf(new Peer());
+    await vi.waitUntil(() => counts.queries === 1, PATIENCE);
+    const elect = loseLeader();
+    grant(1n, 1);
+    // Nothing announces this outage, so the lessor notices it when the lease is due.
+    await vi.waitUntil(() => leader.asked === 2, PATIENCE);
+    expect(revokedAt.size).toBe(0);
+    const electedAt = performance.now();
+    elect(2);
+    await vi.waitUntil(() => revokedAt.size === 1, PATIENCE);
+    expect(revokedAt.get(1n)).toBeGreaterThanOrEqual(electedAt + 1_000);
+  });
+
+  it("does not count an outage after which the same leader continues", async () => {
+    const { lessor, counts, revokedAt, grant, loseLeader } = lessorOf(new Peer());
+    await vi.waitUntil(() => counts.queries === 1, PATIENCE);
+    const resume = loseLeader();
+    lessor.suspectOutage();
+    grant(1n, 1);
+    await delay(1_100);
+    const resumedAt = performance.now();
+    resume(1);
+    await vi.waitUntil(() => revokedAt.size === 1, PATIENCE);
+    expect(revokedAt.get(1n)).toBeGreaterThanOrEqual(resumedAt + 800);
+  });
+
+  it("lets an idle cluster sleep until a lease is due", async () => {
+    const { counts, leader, grant } = lessorOf(new Peer());
+    grant(1n, 600);
+    await vi.waitUntil(() => counts.queries === 1, PATIENCE);
+    await delay(350);
+    expect(leader.asked).toBe(1);
+  });
+
   it("has a timer wheel that returns each item once, and never early", () => {
     const wheel = new TimerWheel<string>(10);
     for (const [item, at] of Object.entries({ a: 11, b: 12, c: 13, d: 14, e: 1e12 })) wheel.set(item, at);
-    expect([wheel.take(10), wheel.take(20)]).toEqual([undefined, "a"]);
+    expect([wheel.hasDue(10), wheel.take(10), wheel.hasDue(20), wheel.take(20)]).toEqual([false, undefined, true, "a"]);
+    expect(wheel.hasDue(20)).toBe(true);
     wheel.delete("b");
     wheel.set("c", 5);
     expect([wheel.take(20), wheel.take(20), wheel.take(30), wheel.take(99)]).toEqual(["d", undefined, "c", undefined]);

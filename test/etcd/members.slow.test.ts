@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { type Etcd, type StartOptions, startEtcd } from "../../src/etcd/index.ts";
-import { allFollow, STEADY } from "../actors/fixtures/cluster.ts";
+import { type Etcd, etcdMachine, type StartOptions, serveEtcd, startEtcd } from "../../src/etcd/index.ts";
+import { allFollow, STEADY, startCluster } from "../actors/fixtures/cluster.ts";
 import { isInstalled } from "../fixtures/programs.ts";
 import { EtcdClient, type Reply } from "./client.ts";
 
@@ -199,8 +199,8 @@ describe("etcd's ports", () => {
     // p2 then has a list of the peers that it can reach, which must grow.
     await etcd.faults.link("p2", "p1", { blocked: true });
     await etcd.supervisor.replacePeer("p1");
-    await expect.poll(() => etcd.hosts.length, POLL).toBe(3);
-    await expect.poll(() => isListening(old), POLL).toBe(false);
+    await etcd.settled();
+    expect([etcd.hosts.length, etcd.host("p4")]).toEqual([3, old]);
     await etcd.supervisor.transferLeadership("p4");
     for (const host of etcd.hosts) await clientOf(host).put("a", host);
     await etcd.stop();
@@ -221,8 +221,51 @@ describe("etcd's ports", () => {
     const list = async (): Promise<Reply[]> => (await post(etcd.host("p1"), "cluster/member/list")).members;
     const voters = async () => (await list()).filter(({ isLearner }) => !isLearner).map(({ name }) => name);
     await expect.poll(voters, POLL).toEqual(["p1", "p3", "p2-r1"]);
-    expect(await clientOf(etcd.host("p2-r1")).get("a")).toEqual(["1"]);
-    await expect.poll(() => isListening(old), POLL).toBe(false);
+    expect(etcd.host("p2-r1")).toBe(old);
+    expect(await clientOf(old).get("a")).toEqual(["1"]);
+  });
+
+  it("are the same after a purge, as are the metrics' ports and the advertised URL", async () => {
+    const advertise = ["http://localhost:1"];
+    const etcd = await start({ peers: 1, metricsUrls: ["http://127.0.0.1:0"], advertise });
+    const { hosts, metricsUrls } = etcd;
+    await post(hosts[0], "kv/put", KEY);
+    for (let round = 0; round < 2; round++) await etcd.supervisor.purge();
+    await etcd.settled();
+    expect([etcd.hosts, etcd.metricsUrls]).toEqual([hosts, metricsUrls]);
+    expect(await clientOf(hosts[0] ?? "").get("a")).toEqual([""]);
+    expect((await post(hosts[0], "cluster/member/list")).members).toMatchObject([
+      { name: "p3", clientURLs: advertise },
+    ]);
+    expect((await fetch(`${metricsUrls[0]}/livez`)).status).toBe(200);
+  });
+
+  it("are the same after a member is removed and another is added", async () => {
+    const etcd = await start({ peers: 2 });
+    const old = etcd.host("p1");
+    await etcd.supervisor.removePeer("p1");
+    await etcd.settled();
+    expect(await isListening(old)).toBe(false);
+    const { id } = await etcd.supervisor.addPeer();
+    await etcd.settled();
+    expect(etcd.host(id)).toBe(old);
+  });
+
+  it("close the connections of a member that was down before they opened, until it is up", async () => {
+    const supervisor = await startCluster({ peers: 3, machine: etcdMachine, durability: "process" });
+    await supervisor.peer("p1").stop();
+    const etcd = await serveEtcd(supervisor);
+    onTestFinished(() => etcd.stop());
+    await expect(fetch(`${etcd.host("p1")}/version`)).rejects.toThrow("fetch failed");
+    await supervisor.peer("p1").start();
+    expect((await fetch(`${etcd.host("p1")}/version`)).status).toBe(200);
+  });
+
+  it("all serve as soon as the start has resolved", async () => {
+    const etcd = await startEtcd({ peers: 5, durability: "process", reuseThreads: false });
+    onTestFinished(() => etcd.stop());
+    const responses = await Promise.all(etcd.hosts.map((host) => fetch(`${host}/version`)));
+    expect(responses.map(({ status }) => status)).toEqual([200, 200, 200, 200, 200]);
   });
 
   it("are all open after a restart with the count of peers that the cluster began with", async () => {

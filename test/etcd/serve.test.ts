@@ -30,7 +30,8 @@ test("a write that watchers wait for makes their member ask the leader what is c
   const session = supervisor.session();
   vi.spyOn(supervisor, "session").mockReturnValue(session);
   const query = vi.spyOn(session, "query");
-  const member = new Member(supervisor, await supervisor.leader(), limitsOf(undefined), new Alarms(), new Compactor());
+  const compactor = new Compactor(session);
+  const member = new Member(supervisor, await supervisor.leader(), limitsOf(undefined), new Alarms(), compactor);
   const put = () => member.propose("Put", encode("PutRequest", { key: "a" }), null);
   await put();
   expect(query).not.toHaveBeenCalled();
@@ -113,9 +114,11 @@ test.each([
   { metricsUrls: [2381] },
   { keepHistory: 1_000 },
   { keepHistory: { revision: 5 } },
+  { attach: true, directory: "never-created" },
 ])("%j is refused before a cluster starts", async (options) => {
   const start = vi.spyOn(Supervisor, "start");
-  await expect(startEtcd(options as object)).rejects.toMatchObject({ code: "ERR_INVALID_OPTION" });
+  const message = expect.stringContaining(Object.keys(options)[0] ?? "");
+  await expect(startEtcd(options as object)).rejects.toMatchObject({ code: "ERR_INVALID_OPTION", message });
   expect(start).not.toHaveBeenCalled();
   start.mockRestore();
 });

@@ -1,5 +1,9 @@
 import { backoff } from "../../base/backoff.ts";
+import type { Consistency } from "../../client/protocol.ts";
+import type { Session } from "../../client/session.ts";
 import { delay, performance } from "../../timers.ts";
+import { errorOf, refusal } from "../errors.ts";
+import type { EtcdCommand, EtcdQuery, EtcdResult } from "../machine.ts";
 import { decode, encode } from "../proto/protobuf.ts";
 import { Holds } from "./holds.ts";
 
@@ -7,11 +11,6 @@ import { Holds } from "./holds.ts";
 const POLL_MS = [2, 100] as const;
 /** The longest that callers wait for readers, in milliseconds. The purge then continues in the background. */
 const MAX_WAIT_MS = 2_000;
-
-/** The part of a member that a purge needs. */
-interface Proposer {
-  propose(method: "Purge", request: Uint8Array, user: null): Promise<Uint8Array>;
-}
 
 interface Waiter {
   readonly revision: number;
@@ -27,30 +26,47 @@ export class Compactor {
   readonly holds = new Holds();
   /** For each member, a function that resolves once it has applied all that is committed, or rejects after `timeoutMs`. */
   readonly barriers = new Set<(timeoutMs: number) => Promise<unknown>>();
+  readonly #session: Session;
   /** The latest compaction to be purged. */
   #target = 0;
   #isRunning = false;
   #waiters: Waiter[] = [];
 
-  /**
-   * Resolves when the versions that do not survive a compaction are removed, or when readers have delayed that for a while.
-   * @param member proposes the steps.
-   */
-  purge(member: Proposer, revision: number): Promise<void> {
+  constructor(session: Session) {
+    this.#session = session;
+  }
+
+  /** The cluster's current revision. @throws RaftError as a query does. */
+  async revision(consistency: Consistency): Promise<number> {
+    const query: EtcdQuery = ["Status", new Uint8Array(), null];
+    const [revision] = await this.#session.query<EtcdResult>(query, { consistency });
+    return revision;
+  }
+
+  /** Compacts the history up to a revision, unless that is done already, and purges it. @throws RaftError as a command does. */
+  async compact(revision: number): Promise<void> {
+    await this.#propose("Compact", encode("CompactionRequest", { revision })).catch((error: unknown) => {
+      if (errorOf(error).message !== refusal("compacted").message) throw error;
+    });
+    await this.purge(revision);
+  }
+
+  /** Resolves when the versions that do not survive a compaction are removed, or when readers have delayed that for a while. */
+  purge(revision: number): Promise<void> {
     if (revision <= 0) return Promise.resolve();
     this.#target = Math.max(this.#target, revision);
     const purged = new Promise<void>((resolve, reject) => this.#waiters.push({ revision, resolve, reject }));
-    if (!this.#isRunning) this.#run(member);
+    if (!this.#isRunning) this.#run();
     return purged;
   }
 
-  async #run(member: Proposer): Promise<void> {
+  async #run(): Promise<void> {
     this.#isRunning = true;
     try {
       for (let revision = 0; revision < this.#target; ) {
         revision = this.#target;
         await this.#awaitReaders(revision);
-        await removeVersions(member, revision);
+        await this.#removeVersions(revision);
         this.#resolve(revision);
       }
     } catch (error) {
@@ -71,16 +87,20 @@ export class Compactor {
     }
   }
 
+  async #removeVersions(revision: number): Promise<void> {
+    let from = "";
+    do {
+      from = decode("PurgeResponse", await this.#propose("Purge", encode("PurgeRequest", { revision, from }))).next;
+    } while (from !== "");
+  }
+
+  async #propose(method: "Compact" | "Purge", request: Uint8Array): Promise<Uint8Array> {
+    const { result } = await this.#session.propose<EtcdResult>([method, request, null] satisfies EtcdCommand);
+    return result[1];
+  }
+
   #resolve(purged: number): void {
     for (const { revision, resolve } of this.#waiters) if (revision <= purged) resolve();
     this.#waiters = this.#waiters.filter(({ revision }) => revision > purged);
   }
-}
-
-async function removeVersions(member: Proposer, revision: number): Promise<void> {
-  let from = "";
-  do {
-    const response = await member.propose("Purge", encode("PurgeRequest", { revision, from }), null);
-    from = decode("PurgeResponse", response).next;
-  } while (from !== "");
 }

@@ -31,6 +31,8 @@ export class Front {
   begin({ state, currentTerm }: PeerStatus): void {
     this.member.term ||= currentTerm;
     if (state === "paused") this.member.pause.begin();
+    this.#isUp = state === "up" || state === "paused";
+    this.#update();
   }
 
   /** Handles an event of the peer. */
@@ -40,6 +42,7 @@ export class Front {
       case "crash":
       case "down":
       case "given-up":
+      case "wedged":
         this.#isUp = event.type === "up";
         // Requests held at a paused peer are dropped when it dies.
         this.member.pause.drop();

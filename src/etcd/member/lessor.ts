@@ -1,5 +1,5 @@
 import type { Session } from "../../client/session.ts";
-import { clearInterval, performance, setInterval } from "../../timers.ts";
+import { delay, performance } from "../../timers.ts";
 import { errorOf, refusal } from "../errors.ts";
 import type { EtcdCommand, EtcdQuery, EtcdResult } from "../machine.ts";
 import { decode, encode } from "../proto/protobuf.ts";
@@ -7,6 +7,8 @@ import { TimerWheel } from "./timer-wheel.ts";
 
 /** How often the lessor checks for leases that have expired, in milliseconds. */
 const TICK_MS = 100;
+/** The most that the leases' clock advances between two ticks, in milliseconds. */
+const MAX_STEP_MS = 2 * TICK_MS;
 /** The resolution of their deadlines, in milliseconds. */
 const SLOT_MS = 10;
 /** The most revocations of expired leases in flight, so that clients' requests do not queue behind all of them. */
@@ -26,27 +28,36 @@ interface Lease {
   revoked: Promise<void> | undefined;
 }
 
+/** Resolves with the leader's term, once a quorum has confirmed that leader after the call. It waits through an outage. */
+export type ConfirmLeader = (signal: AbortSignal) => Promise<number>;
+
 /**
- * Times all leases, and revokes those that expire. As in etcd, the remaining time is not replicated: a leader change or
- * a restart resets every lease to its full TTL.
+ * Times all leases of a cluster, and revokes those that expire. As in etcd, the remaining time is not replicated: a leader
+ * change or a restart resets every lease to its full TTL.
+ *
+ * Invariants:
+ * - A lease lasts at least its TTL, since the leases' clock never runs faster than real time.
+ * - No lease expires for lack of a leader. It is revoked only if a leader was confirmed after its deadline, and the clock
+ *   stands still while a confirmation is awaited.
  */
 export class Lessor {
   /** Changes when members must no longer rely on the leader's earlier answers about auth. */
   epoch = 0;
   readonly #session: Session;
+  readonly #confirmLeader: ConfirmLeader;
   readonly #leases = new Map<bigint, Lease>();
   /**
    * Every lease that is not being revoked, scheduled at or before its expiry. A renewal reschedules it lazily, when it
    * comes due.
    */
   readonly #deadlines = new TimerWheel<Lease>(SLOT_MS);
-  /** Set while there are leases to time or to load. */
-  #timer: NodeJS.Timeout | undefined;
-  /**
-   * The leases' clock, in milliseconds. It stops while this thread is blocked, since no client can renew a lease then,
-   * and while there are no leases.
-   */
-  #now = 0;
+  readonly #closed = new AbortController();
+  /** The last tick, on the leases' clock and on the real one. */
+  #tick = { time: 0, at: performance.now() };
+  /** The deadlines up to this time may be enforced. */
+  #confirmedUntil = 0;
+  /** The latest term in which the cluster had a leader. */
+  #term = 0;
   /**
    * How many revocations the leader has applied. If this has changed since a lease was added, that lease may have been
    * revoked.
@@ -55,34 +66,20 @@ export class Lessor {
   #revoking = 0;
   /** Whether the cluster may have leases that are not in `#leases`. */
   #isBehind = true;
-  #isLoading = false;
-  #isClosed = false;
+  /** Whether the next tick confirms the leader even if no lease is due. Otherwise an idle cluster is left to sleep. */
+  #suspectsOutage = false;
+  #isTicking = false;
 
-  constructor(session: Session) {
+  constructor(session: Session, confirmLeader: ConfirmLeader) {
     this.#session = session;
+    this.#confirmLeader = confirmLeader;
     this.#startClock();
-  }
-
-  #startClock(): void {
-    if (this.#timer !== undefined || this.#isClosed) return;
-    let last = performance.now();
-    const tick = () => {
-      const now = performance.now();
-      this.#now += Math.min(now - last, 2 * TICK_MS);
-      last = now;
-      if (this.#isBehind && !this.#isLoading) this.#load();
-      this.#expireDue();
-      if (this.#leases.size > 0 || this.#isBehind || this.#isLoading) return;
-      clearInterval(this.#timer);
-      this.#timer = undefined;
-    };
-    this.#timer = setInterval(tick, TICK_MS).unref();
   }
 
   /** A lease was granted, or may have been. */
   add(ID: bigint, TTL: number, revocations = this.#revocations): void {
     this.remove(ID);
-    const lease = { ID, TTL, expiresAt: this.#now + TTL * 1_000, revocations, revoked: undefined };
+    const lease = { ID, TTL, expiresAt: this.#now() + TTL * 1_000, revocations, revoked: undefined };
     this.#leases.set(ID, lease);
     this.#deadlines.set(lease, lease.expiresAt);
     this.#startClock();
@@ -105,11 +102,16 @@ export class Lessor {
     this.epoch++;
   }
 
+  /** The cluster may have lost its leader. If so, the clock stops at the next tick. */
+  suspectOutage(): void {
+    this.#suspectsOutage = true;
+  }
+
   /** Resets a lease to its full TTL. @returns the TTL; undefined if the cluster must confirm that the lease exists. */
   renew(ID: bigint): number | undefined {
     const lease = this.#leases.get(ID);
     if (lease === undefined || lease.revoked !== undefined || lease.revocations !== this.#revocations) return undefined;
-    lease.expiresAt = this.#now + lease.TTL * 1_000;
+    lease.expiresAt = this.#now() + lease.TTL * 1_000;
     return lease.TTL;
   }
 
@@ -130,11 +132,15 @@ export class Lessor {
   /** A lease's remaining seconds; undefined if the lessor does not know it yet. */
   left(ID: bigint): number | undefined {
     const lease = this.#leases.get(ID);
-    return lease && Math.max(0, Math.floor((lease.expiresAt - this.#now) / 1_000));
+    return lease && Math.max(0, Math.floor((lease.expiresAt - this.#now()) / 1_000));
   }
 
-  onNewLeader(): void {
-    for (const lease of this.#leases.values()) lease.expiresAt = this.#now + lease.TTL * 1_000;
+  /** The cluster has a leader. If its term is new, every lease gets its full TTL. */
+  onLeader(term: number): void {
+    if (term <= this.#term) return;
+    this.#term = term;
+    const now = this.#now();
+    for (const lease of this.#leases.values()) lease.expiresAt = now + lease.TTL * 1_000;
     // Any grant with an indeterminate outcome is now decided.
     this.#isBehind = true;
     this.#startClock();
@@ -145,10 +151,11 @@ export class Lessor {
    * @param requestedId its id, signed or unsigned.
    * @throws EtcdError if there is no such lease.
    */
-  async revoke(requestedId: bigint): Promise<void> {
+  async revoke(requestedId: bigint, limits: Parameters<Session["propose"]>[1] = {}): Promise<void> {
     const ID = BigInt.asUintN(64, requestedId);
+    const command: EtcdCommand = ["LeaseRevoke", encode("LeaseRevokeRequest", { ID }), null];
     try {
-      await this.#session.propose(["LeaseRevoke", encode("LeaseRevokeRequest", { ID }), null] satisfies EtcdCommand);
+      await this.#session.propose(command, limits);
     } catch (error) {
       throw errorOf(error);
     }
@@ -157,47 +164,82 @@ export class Lessor {
 
   /** Stops the clock. No further lease is revoked. */
   close(): void {
-    this.#isClosed = true;
-    clearInterval(this.#timer);
+    this.#closed.abort();
+  }
+
+  /**
+   * The leases' clock, in milliseconds. It stops soon after a tick is overdue: while this thread is blocked or no leader
+   * responds, since no client can renew a lease then, and while there are no leases.
+   */
+  #now(at = performance.now()): number {
+    return this.#tick.time + Math.min(at - this.#tick.at, MAX_STEP_MS);
+  }
+
+  #advanceClock(): void {
+    const at = performance.now();
+    this.#tick = { time: this.#now(at), at };
+  }
+
+  /** Ticks while there are leases to time or to load. The next tick repeats one that has failed. */
+  async #startClock(): Promise<void> {
+    if (this.#isTicking) return;
+    this.#isTicking = true;
+    this.#advanceClock();
+    const { signal } = this.#closed;
+    while (!signal.aborted && (this.#leases.size > 0 || this.#isBehind)) {
+      await delay(TICK_MS, undefined, { signal, ref: false })
+        .then(() => this.#onTick())
+        .catch(() => this.suspectOutage());
+    }
+    this.#isTicking = false;
+  }
+
+  async #onTick(): Promise<void> {
+    const now = this.#now();
+    if (this.#suspectsOutage || this.#isBehind || this.#deadlines.hasDue(now)) {
+      this.#suspectsOutage = false;
+      this.onLeader(await this.#confirmLeader(this.#closed.signal));
+    }
+    this.#confirmedUntil = now;
+    this.#advanceClock();
+    this.#expireDue();
+    if (this.#isBehind) await this.#load();
   }
 
   #expireDue(): void {
-    while (this.#revoking < MAX_REVOKING && !this.#isClosed) {
-      const lease = this.#deadlines.take(this.#now);
+    while (this.#revoking < MAX_REVOKING && !this.#closed.signal.aborted) {
+      const lease = this.#deadlines.take(this.#confirmedUntil);
       if (lease === undefined) return;
-      if (lease.expiresAt > this.#now) this.#deadlines.set(lease, lease.expiresAt);
+      if (lease.expiresAt > this.#confirmedUntil) this.#deadlines.set(lease, lease.expiresAt);
       else lease.revoked = this.#expire(lease);
     }
   }
 
   async #expire(lease: Lease): Promise<void> {
     this.#revoking++;
-    await this.revoke(lease.ID).catch(({ message }: Error) => {
+    // A revocation that has timed out may still be applied, after a renewal has promised the lease a full TTL.
+    const limits = { timeoutMs: Number.POSITIVE_INFINITY, signal: this.#closed.signal };
+    await this.revoke(lease.ID, limits).catch(({ message }: Error) => {
       lease.revoked = undefined;
       if (this.#leases.get(lease.ID) !== lease) return;
       if (message === refusal("leaseNotFound").message) this.remove(lease.ID);
-      else this.#deadlines.set(lease, this.#now + TICK_MS);
+      else this.#deadlines.set(lease, this.#now() + TICK_MS);
     });
     this.#revoking--;
     this.#expireDue();
   }
 
-  /** Adds the cluster's leases that are missing here, a page at a time. After a failure the next tick starts again. */
+  /** Adds the cluster's leases that are missing here, a page at a time. */
   async #load(): Promise<void> {
-    this.#isBehind = false;
-    this.#isLoading = true;
-    try {
-      let from = 0n;
-      do {
-        const query: EtcdQuery = ["LeasesPart", encode("LeasesPartRequest", { from }), null];
-        const [, response] = await this.#session.query<EtcdResult>(query);
-        const { leases, next } = decode("LeasesPartResponse", response);
-        for (const { ID, TTL } of leases) if (!this.#leases.has(ID)) this.add(ID, TTL, UNCONFIRMED);
-        from = next;
-      } while (from !== 0n && !this.#isClosed);
-    } catch {
-      this.#isBehind = true;
-    }
-    this.#isLoading = false;
+    const term = this.#term;
+    let from = 0n;
+    do {
+      const query: EtcdQuery = ["LeasesPart", encode("LeasesPartRequest", { from }), null];
+      const [, response] = await this.#session.query<EtcdResult>(query, { signal: this.#closed.signal });
+      const { leases, next } = decode("LeasesPartResponse", response);
+      for (const { ID, TTL } of leases) if (!this.#leases.has(ID)) this.add(ID, TTL, UNCONFIRMED);
+      from = next;
+    } while (from !== 0n);
+    this.#isBehind = term !== this.#term;
   }
 }

@@ -17,14 +17,15 @@ const MAX_LEARNERS = 1;
 export class MemberCalls {
   readonly #supervisor: Supervisor;
   readonly #endpoints: Endpoints;
-  /** The peer URLs that clients gave for the members that they added. They are only listed, never connected to. */
-  readonly #peerUrls = new Map<PeerId, readonly string[]>();
+  /** See `ClusterState.peerUrls`. */
+  readonly #peerUrls: Map<PeerId, readonly string[]>;
   /** The additions in progress. */
   readonly #adding = new Set<{ readonly peerURLs: readonly string[]; readonly isLearner: boolean }>();
 
-  constructor(supervisor: Supervisor, endpoints: Endpoints) {
+  constructor(supervisor: Supervisor, endpoints: Endpoints, peerUrls: Map<PeerId, readonly string[]>) {
     this.#supervisor = supervisor;
     this.#endpoints = endpoints;
+    this.#peerUrls = peerUrls;
   }
 
   /** The members, in peer order. */

@@ -33,6 +33,7 @@ export class Renewals {
 
   /** @returns the lease's TTL; 0 if it does not exist. @throws if the user may not renew it, or no leader responds. */
   async renewViaLeader(ID: bigint, user: string): Promise<number> {
+    this.#lessor.suspectOutage();
     this.#querying ??= this.#queryLeader().finally(() => {
       this.#querying = undefined;
     });

@@ -31,6 +31,12 @@ export class TimerWheel<Item> {
     if (items?.size === 0) this.#slots.delete(slot);
   }
 
+  /** Whether {@link take} would return an item. */
+  hasDue(now: number): boolean {
+    for (let slot = this.#next - 1; slot * this.#slotMs <= now; slot++) if (this.#slots.has(slot)) return true;
+    return false;
+  }
+
   /** Removes and returns an item that is due by `now`; undefined when there is none. */
   take(now: number): Item | undefined {
     for (;;) {

@@ -1,6 +1,6 @@
 import { authorize } from "../auth/authorize.ts";
 import type { Member } from "../member/member.ts";
-import { decode, encode } from "../proto/protobuf.ts";
+import { decode } from "../proto/protobuf.ts";
 import { checkKey, checkPutRequest, checkRangeRequest, checkTxnRequest } from "../store/requests.ts";
 import { isReadOnly } from "../store/txn.ts";
 import type { Client, Outgoing, UnaryMethods } from "../transport/call.ts";
@@ -39,7 +39,7 @@ export function kvService(member: Member) {
       await authorize(member, user, "root");
       const { revision, physical } = decode("CompactionRequest", request);
       const response = await member.propose("Compact", request, user);
-      const purged = member.compactor.purge(member, revision);
+      const purged = member.compactor.purge(revision);
       if (physical) await purged;
       else purged.catch(() => {});
       return response;
@@ -55,15 +55,4 @@ function txn(member: Member, request: Uint8Array, user: string, client: Client):
   if (!isReadOnly(decoded)) return member.write("Txn", keysRequest);
   const isLocal = [...decoded.success, ...decoded.failure].every(({ request_range }) => request_range?.serializable);
   return member.read("Txn", keysRequest, isLocal ? "local" : "linearizable");
-}
-
-/** Compacts the history up to a revision, as a client would, and purges it. @throws EtcdError */
-export async function compactTo(member: Member, revision: number): Promise<void> {
-  await member.propose("Compact", encode("CompactionRequest", { revision }), null);
-  await member.compactor.purge(member, revision);
-}
-
-/** Removes what was compacted. */
-export async function purge(member: Member): Promise<void> {
-  await member.compactor.purge(member, (await member.revisions()).compacted);
 }

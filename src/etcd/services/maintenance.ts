@@ -7,7 +7,6 @@ import type { Fields, Message } from "../proto/messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
 import type { Client, UnaryMethods } from "../transport/call.ts";
 import { ETCD_VERSION } from "./cluster.ts";
-import { purge } from "./kv.ts";
 
 export function maintenanceService(member: Member, membership: MemberCalls): UnaryMethods {
   return {
@@ -43,7 +42,7 @@ export function maintenanceService(member: Member, membership: MemberCalls): Una
     /** Purges compacted versions. The stores reuse the space, but do not shrink. */
     async Defragment(_, user) {
       await authorize(member, user, "root");
-      await purge(member);
+      await member.compactor.purge((await member.revisions()).compacted);
       return encode("DefragmentResponse", { header: member.header(await member.revision()) });
     },
     async Hash(_, user, client) {
