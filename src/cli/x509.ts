@@ -2,6 +2,7 @@
 
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
+import type { TLSSocket } from "node:tls";
 
 const INTEGER = 0x02;
 const SEQUENCE = 0x30;
@@ -49,9 +50,26 @@ export function isValidFor(certificate: X509Certificate, host: string): boolean 
   return certificate.checkHost(host.replace(/\.$/, ""), { subject: "never", partialWildcards: false }) !== undefined;
 }
 
-/** The serial number of a certificate, in the form that {@link revokedSerials} returns. */
-export function serialOf({ serialNumber }: X509Certificate): bigint {
-  return BigInt(`0x${serialNumber.replace("-", "")}`);
+/**
+ * Whether a verified client has sent a certificate with one of these serial numbers. That is all that etcd checks: a
+ * list's issuer, signature and dates do not count.
+ * @param cas the trusted CAs, with which Node completes the client's chain.
+ */
+export function isRevoked(socket: TLSSocket, serials: ReadonlySet<bigint>, cas: readonly X509Certificate[]): boolean {
+  const isListed = ({ serialNumber }: { serialNumber: string }) =>
+    serials.has(BigInt(`0x${serialNumber.replace("-", "")}`));
+  const listed = chainOf(socket.getPeerCertificate(true)).filter(isListed);
+  if (listed.length === 0) return false;
+  if (listed.some(({ raw }) => !cas.some((ca) => ca.raw.equals(raw)))) return true;
+  // Only this call tells whether the client sent the CA. It comes last, since it leaks the chain's memory in Node 20.
+  return chainOf(socket.getPeerX509Certificate()).some(isListed);
+}
+
+/** A certificate and its issuers. A root may be its own issuer. */
+function chainOf<T extends { readonly issuerCertificate?: T | undefined }>(first: T | undefined): T[] {
+  const chain: T[] = [];
+  for (let next = first; next !== undefined && !chain.includes(next); next = next.issuerCertificate) chain.push(next);
+  return chain;
 }
 
 /** The serial numbers in the revocation lists (RFC 5280, section 5.1) of a PEM or DER file, without their signs. */
