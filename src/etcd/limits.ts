@@ -26,6 +26,10 @@ export interface Limits {
    * (ten minutes), which 0 also selects, as in etcd.
    */
   readonly watchProgressNotifyMs: number;
+  /** How long an unused auth token stays valid, in milliseconds. Default 300,000 (five minutes). */
+  readonly tokenIdleMs: number;
+  /** How long an auth token stays valid even if it is used, in milliseconds. With 0, none is valid. Default: no limit. */
+  readonly tokenLifetimeMs: number;
 }
 
 /** {@link Limits}, each of them optional. */
@@ -50,5 +54,7 @@ export function limitsOf(options: LimitOptions = {}): Limits {
     requestTimeoutMs: limit("requestTimeoutMs", 20_000, 1),
     maxWatchers: limit("maxWatchers", 100_000),
     watchProgressNotifyMs: limit("watchProgressNotifyMs", 0) || 600_000,
+    tokenIdleMs: limit("tokenIdleMs", 300_000),
+    tokenLifetimeMs: limit("tokenLifetimeMs", Number.POSITIVE_INFINITY),
   };
 }

@@ -33,6 +33,8 @@ export interface ServeOptions {
    * port is the first peer's, as in `port`. An https URL uses `tls`. Default: none.
    */
   readonly metricsUrls?: readonly string[] | undefined;
+  /** Whether the API is also served as JSON over HTTP. Metrics and health checks always are. Default true. */
+  readonly gateway?: boolean | undefined;
   /** How much history stays readable. Default: all, until a client or `compact()` compacts it. */
   readonly keepHistory?: KeptHistory | undefined;
   /** Limits on clients. */
@@ -48,6 +50,7 @@ export const SERVE_NAMES: NamesOf<ServeOptions> = {
   hostWhitelist: true,
   cors: true,
   metricsUrls: true,
+  gateway: true,
   keepHistory: true,
   limits: true,
 };
@@ -68,7 +71,8 @@ export function checkServeOptions(options: ServeOptions, warn: Warn): void {
   }
   const origin = options.cors?.find((one) => one !== "*" && one !== "null" && !one.includes("://"));
   if (origin !== undefined) throw invalidOption("cors", 'origins such as "http://localhost:3000", or "*"', origin);
-  const { keepHistory } = options;
+  const { keepHistory, gateway = true } = options;
+  if (typeof gateway !== "boolean") throw invalidOption("gateway", "true or false", gateway);
   KEPT_HISTORY.check(keepHistory, warn);
   const { revisions, ms } = Object(keepHistory);
   if (keepHistory !== undefined && !((ms ?? revisions) >= 0)) {

@@ -1,19 +1,21 @@
 import { randomBytes } from "node:crypto";
 import { performance } from "../../timers.ts";
+import { type Limits, limitsOf } from "../limits.ts";
 import { INVALID_TOKEN } from "../store/access.ts";
 import type { RpcCall } from "../transport/call.ts";
 
-/** An unused token expires after this time, in milliseconds. As in etcd. */
-const LIFETIME_MS = 300_000;
 /** Beyond this many tokens, the least recently used one expires early. */
 const MAX_TOKENS = 100_000;
-/** A use is recorded only if the last recorded one is this old, in milliseconds, so that most requests do not reorder the map. */
+/** A token is moved at most once in this time, in milliseconds, so that most requests do not reorder the map. */
 const PRECISION_MS = 1_000;
 const BEARER = "Bearer ";
 
 interface Token {
   readonly user: string;
-  readonly usedAt: number;
+  readonly issuedAt: number;
+  usedAt: number;
+  /** When it was last moved to the end of the map. */
+  movedAt: number;
 }
 
 /**
@@ -23,16 +25,21 @@ interface Token {
 export class Tokens {
   /** Least recently used first. */
   readonly #tokens = new Map<string, Token>();
+  readonly #limits: Limits;
+
+  constructor(limits = limitsOf()) {
+    this.#limits = limits;
+  }
 
   /** Issues a token for a user. */
   add(user: string): string {
     const now = performance.now();
-    for (const [token, { usedAt }] of this.#tokens) {
-      if (this.#tokens.size < MAX_TOKENS && now - usedAt <= LIFETIME_MS) break;
+    for (const [token, oldest] of this.#tokens) {
+      if (this.#tokens.size < MAX_TOKENS && this.#isValid(oldest, now)) break;
       this.#tokens.delete(token);
     }
     const token = randomBytes(24).toString("base64url");
-    this.#tokens.set(token, { user, usedAt: now });
+    this.#tokens.set(token, { user, issuedAt: now, usedAt: now, movedAt: now });
     return token;
   }
 
@@ -49,10 +56,12 @@ export class Tokens {
     const token = text.startsWith(BEARER) ? text.slice(BEARER.length) : text;
     const found = this.#tokens.get(token);
     const now = performance.now();
-    if (found === undefined || now - found.usedAt > LIFETIME_MS) return INVALID_TOKEN;
-    if (now - found.usedAt > PRECISION_MS) {
+    if (found === undefined || !this.#isValid(found, now)) return INVALID_TOKEN;
+    found.usedAt = now;
+    if (now - found.movedAt > PRECISION_MS) {
+      found.movedAt = now;
       this.#tokens.delete(token);
-      this.#tokens.set(token, { user: found.user, usedAt: now });
+      this.#tokens.set(token, found);
     }
     return found.user;
   }
@@ -68,5 +77,9 @@ export class Tokens {
 
   clear(): void {
     this.#tokens.clear();
+  }
+
+  #isValid({ issuedAt, usedAt }: Token, now: number): boolean {
+    return now - usedAt <= this.#limits.tokenIdleMs && now - issuedAt < this.#limits.tokenLifetimeMs;
   }
 }

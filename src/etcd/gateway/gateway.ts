@@ -1,6 +1,7 @@
 import type { Tokens } from "../auth/tokens.ts";
 import { EtcdError, errorOf } from "../errors.ts";
 import type { Member } from "../member/member.ts";
+import type { ServeOptions } from "../options.ts";
 import { METHODS, type MethodName } from "../proto/messages.ts";
 import type { Services } from "../services/services.ts";
 import { unimplemented } from "../services/unimplemented.ts";
@@ -23,11 +24,17 @@ import { serveUnary } from "./serve-unary.ts";
 /** Serves an HTTP request. Never rejects. */
 export type Gateway = (exchange: Exchange) => Promise<void>;
 
-/** Serves a member's methods as JSON, and the monitoring pages. */
-export function gateway(member: Member, tokens: Tokens, { unary, streams }: Services, origins: OriginOptions): Gateway {
+/** Serves a member's methods as JSON, unless `options.gateway` is false, and the monitoring pages. */
+export function gateway(
+  member: Member,
+  tokens: Tokens,
+  { unary, streams }: Services,
+  options: OriginOptions & Pick<ServeOptions, "gateway">,
+): Gateway {
+  if (options.gateway === false) return metricsGateway(member, options, member.pause);
   const budget = budgetOf(member.limits);
   const context = { member, tokens, backlogBytes: 0 };
-  return withPages(member, origins, member.pause, async (reply, path) => {
+  return withPages(member, options, member.pause, async (reply, path) => {
     const name = methodAt(path);
     if (name === undefined) throw notFound(path);
     const [method, stream] = [unary.get(name), streams.get(name)];
@@ -40,7 +47,7 @@ export function gateway(member: Member, tokens: Tokens, { unary, streams }: Serv
   });
 }
 
-/** Serves only the monitoring pages, on a port of `metricsUrls`. @param pause the port's pause state. */
+/** Serves only the monitoring pages, as on a port of `metricsUrls`. @param pause the port's pause state. */
 export function metricsGateway(member: Member, origins: OriginOptions, pause: Pause): Gateway {
   return withPages(member, origins, pause, (_, path) => Promise.reject(notFound(path)));
 }
