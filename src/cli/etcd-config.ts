@@ -1,32 +1,48 @@
 import { readFileSync } from "node:fs";
 import { parse } from "yaml";
+import { FLAGS } from "./etcd-flag-table.ts";
+import { goInteger } from "./go-syntax.ts";
 import { UsageError } from "./usage.ts";
 
 /** The sections of the file, and the prefixes of their flags. */
 const SECTIONS = new Map([
   ["client-transport-security", ""],
   ["peer-transport-security", "peer-"],
+  ["socket-options", "socket-"],
+  // A field of etcd's Go struct. It is the only place where etcd's file can name a revocation list.
+  ["clienttlsinfo", "clienttlsinfo."],
+]);
+
+/** The keys whose flags have other names, with the prefix of their section. */
+const RENAMED = new Map([
+  ["allowed-cn", "client-cert-allowed-cn"],
+  ["allowed-hostname", "client-cert-allowed-hostname"],
+  ["clienttlsinfo.crlfile", "client-crl-file"],
+  ["clienttlsinfo.allowedcn", "client-cert-allowed-cn"],
+  ["clienttlsinfo.allowedhostname", "client-cert-allowed-hostname"],
+  ["peer-allowed-cn", "peer-cert-allowed-cn"],
+  ["peer-allowed-hostname", "peer-cert-allowed-hostname"],
 ]);
 
 /** The flags of the first section. etcd ignores them outside it. */
 const CLIENT_SECURITY = ["cert-file", "key-file", "client-cert-auth", "trusted-ca-file"];
 
-/** In the file, a duration may also be a number of nanoseconds. */
-const DURATION = /watch-progress-notify-interval$/;
-
 /**
  * Reads etcd's configuration file: YAML or JSON, in UTF-8 or, with a byte order mark, UTF-16.
- * @returns the values in command-line form, by flag name. Empty values and zeros mean the default, and are omitted.
+ * @returns the values in command-line form, by flag name. Empty values mean the default, and are omitted.
  * @throws UsageError if the file cannot be read or is not a valid configuration.
  */
 export function readConfigFile(file: string): Map<string, string> {
   try {
     const flags = new Map<string, string>();
-    // With this schema all scalars stay strings, so a name such as 007 or a large number is preserved.
-    const root: unknown = parse(decodeText(readFileSync(file)), { schema: "failsafe", merge: true, uniqueKeys: false });
-    for (const [name, value] of settingsOf(root)) {
+    // With this schema all scalars but null stay strings, so a name such as 007 or a large number is preserved.
+    const yaml = decodeText(readFileSync(file));
+    const root: unknown = parse(yaml, { schema: "failsafe", customTags: ["null"], merge: true, uniqueKeys: false });
+    for (const [key, value] of settingsOf(root)) {
+      const name = RENAMED.get(key) ?? key;
       const text = textOf(name, value);
-      if (text !== "") flags.set(name, text);
+      // An empty type of token is not the default: it turns tokens off.
+      if (text !== "" || (name === "auth-token" && value === "")) flags.set(name, text);
     }
     return flags;
   } catch (error) {
@@ -49,18 +65,25 @@ function settingsOf(root: unknown): [name: string, value: unknown][] {
   });
 }
 
+/** etcd matches keys in any letter case. */
 function entriesOf(what: string, mapping: unknown): [string, unknown][] {
   if (isNull(mapping)) return [];
-  if (typeof mapping === "object" && !Array.isArray(mapping)) return Object.entries(mapping as object);
+  if (typeof mapping === "object" && !Array.isArray(mapping)) {
+    return Object.entries(mapping as object).map(([key, value]) => [key.toLowerCase(), value]);
+  }
   throw new Error(`${what} must consist of lines such as "name: value"`);
 }
 
 function textOf(name: string, value: unknown): string {
-  if (isNull(value) || (value === "0" && name !== "name" && name !== "data-dir")) return "";
+  if (isNull(value)) return "";
   if (Array.isArray(value)) return value.join(",");
   if (typeof value !== "string") return JSON.stringify(value);
-  if (DURATION.test(name) && /^\d+$/.test(value)) return `${value}ns`;
-  return value;
+  const placeholder = FLAGS.get(name)?.value;
+  // etcd reads YAML 1.1, which has more words for true and false.
+  if (placeholder === undefined) return value.replace(/^(?:y|yes|on)$/i, "true").replace(/^(?:n|no|off)$/i, "false");
+  // In the file, a duration may also be a number of nanoseconds.
+  const ns = placeholder === "<duration>" ? goInteger(value) : undefined;
+  return ns === undefined ? value : `${ns}ns`;
 }
 
 function isNull(value: unknown): boolean {

@@ -1,150 +1,119 @@
 import { readConfigFile } from "./etcd-config.ts";
+import { COMMAND_LINE_ONLY, FLAGS, type Flag, type HONOURED } from "./etcd-flag-table.ts";
+import { goBoolean } from "./go-syntax.ts";
 import { parseOptions, UsageError } from "./usage.ts";
 
-const text = { type: "string" } as const;
-const yes = { type: "boolean", default: false } as const;
+type Honoured = typeof HONOURED & typeof COMMAND_LINE_ONLY;
+type ValueOf<Entry> = Entry extends { value: string }
+  ? string | (Entry extends { default: string } ? never : undefined)
+  : boolean;
 
-/** flotilla's own flags, and the flags of etcd that have an effect. */
-const FLAGS = {
-  "listen-client-urls": { type: "string", default: "http://localhost:2379" },
-  "advertise-client-urls": text,
-  "listen-metrics-urls": text,
-  "host-whitelist": text,
-  cors: text,
-  "config-file": text,
-  name: { type: "string", default: "default" },
-  "data-dir": text,
-  "max-request-bytes": text,
-  "max-txn-ops": text,
-  "max-concurrent-streams": text,
-  "quota-backend-bytes": text,
-  "snapshot-count": text,
-  "unsafe-no-fsync": yes,
-  "auto-compaction-mode": { type: "string", default: "periodic" },
-  "auto-compaction-retention": { type: "string", default: "0" },
-  "experimental-watch-progress-notify-interval": text,
-  "watch-progress-notify-interval": text,
-  "cert-file": text,
-  "key-file": text,
-  "client-cert-auth": yes,
-  "trusted-ca-file": text,
-  "client-crl-file": text,
-  "cipher-suites": text,
-  peers: { type: "string", default: "1" },
-  verify: { type: "string" },
-  directories: text,
-  repair: yes,
-  version: yes,
-  help: yes,
-} as const;
+/** The values of the honoured flags. */
+export type EtcdFlags = { readonly [Name in keyof Honoured]: ValueOf<Honoured[Name]> };
 
-/** Flags for multi-process clusters, for etcd's own logging and files, and for behaviour that is fixed in flotilla. */
-const WITHOUT_EFFECT = {
-  "listen-peer-urls": text,
-  "initial-advertise-peer-urls": text,
-  "initial-cluster": text,
-  "initial-cluster-state": text,
-  "initial-cluster-token": text,
-  "initial-election-tick-advance": yes,
-  "force-new-cluster": yes,
-  "strict-reconfig-check": yes,
-  "pre-vote": yes,
-  "heartbeat-interval": text,
-  "election-timeout": text,
-  "peer-cert-file": text,
-  "peer-key-file": text,
-  "peer-trusted-ca-file": text,
-  "peer-client-cert-auth": yes,
-  "peer-crl-file": text,
-  "peer-cert-allowed-cn": text,
-  "peer-auto-tls": yes,
-  "max-snapshots": text,
-  "max-wals": text,
-  "wal-dir": text,
-  "backend-batch-interval": text,
-  "backend-batch-limit": text,
-  "log-level": text,
-  "log-output": text,
-  "log-outputs": text,
-  "log-package-levels": text,
-  logger: text,
-  debug: yes,
-  metrics: text,
-  "auth-token": text,
-  "auth-token-ttl": text,
-  "bcrypt-cost": text,
-  "grpc-keepalive-min-time": text,
-  "grpc-keepalive-interval": text,
-  "grpc-keepalive-timeout": text,
-  "enable-grpc-gateway": yes,
-  "enable-v2": yes,
-  "experimental-initial-corrupt-check": yes,
-  "experimental-corrupt-check-time": text,
-  "corrupt-check-time": text,
-  "feature-gates": text,
-  "log-format": text,
-} as const;
+/** A value for a flag of the table. `source` names the flag, variable or key in messages. */
+interface Setting {
+  readonly name: string;
+  readonly text: string;
+  readonly source: string;
+}
 
-const OPTIONS = { ...FLAGS, ...WITHOUT_EFFECT } as const;
+type Warn = (message: string) => void;
 
-/** Listed in the help text. */
-export const flagsWithoutEffect = Object.keys(WITHOUT_EFFECT).map((name) => `--${name}`);
-
-/**
- * The flags that are not read from the environment or a file. Container images set ETCD_VERSION for another purpose.
- */
-const OWN = ["peers", "verify", "directories", "repair", "version", "help"];
-const SETTINGS = Object.keys(OPTIONS).filter((name) => !OWN.includes(name));
+const OPTIONS = Object.fromEntries([...FLAGS.keys()].map((name) => [name, { type: "string" } as const]));
+const isSetting = (name: string) => FLAGS.has(name) && !Object.hasOwn(COMMAND_LINE_ONLY, name);
+const VARIABLES = new Map(
+  [...FLAGS.keys()].filter(isSetting).map((name) => [`ETCD_${name.toUpperCase().replaceAll("-", "_")}`, name]),
+);
+/** Variables that belong to etcd's images and binary, and are not flags. */
+const OTHER_VARIABLES = ["ETCD_VERSION", "ETCD_UNSUPPORTED_ARCH"];
 
 /**
  * Parses the command line as etcd does. A missing flag is taken from the environment: `--data-dir` from
  * `ETCD_DATA_DIR`. With `--config-file` the file replaces both, except for flotilla's own flags.
- * @param warn called for each setting in the file that is ignored.
- * @throws UsageError for an unknown flag or an unusable file.
+ * @param warn called for each unknown variable or key, and for each ignored flag that has a warning.
+ * @throws UsageError for an unknown or refused flag, or an unusable file.
  */
-export function parseFlags(args: readonly string[], environment: NodeJS.ProcessEnv, warn: (message: string) => void) {
-  const flagNames = new Set(args.map((arg) => FLAG.exec(arg)?.[1]));
-  const fromEnvironment = SETTINGS.flatMap((name) => {
-    const value = environment[`ETCD_${name.toUpperCase().replaceAll("-", "_")}`];
-    return value === undefined || value === "" || flagNames.has(name) ? [] : plainFlag(`--${name}=${value}`);
-  });
-  const values = parseOptions([...fromEnvironment, ...args.flatMap(plainFlag)], OPTIONS);
-  const { "config-file": file, peers, verify, directories, repair, version, help } = values;
-  if (!file || version || help) return values;
-  return {
-    ...parseOptions(flagsOfFile(file, warn), OPTIONS),
-    peers,
-    verify,
-    ...(directories && { directories }),
-    repair,
-    "config-file": file,
-  };
+export function parseFlags(args: readonly string[], environment: NodeJS.ProcessEnv, warn: Warn): EtcdFlags {
+  const given = fromCommandLine(args);
+  const own = given.filter(({ name }) => !isSetting(name));
+  const { help, version } = valuesOf(own, warn);
+  if (help || version) return valuesOf(own, warn);
+  const file = given.find(({ name }) => name === "config-file")?.text || environment["ETCD_CONFIG_FILE"];
+  if (!file) return valuesOf([...fromEnvironment(environment, warn), ...given], warn);
+  const path = expanded("config-file", file);
+  return { ...valuesOf([...fromFile(path, warn), ...own], warn), "config-file": path };
 }
 
-/** Ignores unknown keys, as etcd does, but warns unless their value is false. */
-function flagsOfFile(file: string, warn: (message: string) => void): string[] {
-  return [...readConfigFile(file)].flatMap(([name, value]) => {
-    // etcd reads YAML 1.1, which has more words for true and false.
-    const truth = value.replace(/^(?:y|yes|on)$/i, "true").replace(/^(?:n|no|off|false)$/i, "false");
-    if (SETTINGS.includes(name)) {
-      return plainFlag(`--${name}=${OPTIONS[name as keyof typeof OPTIONS].type === "boolean" ? truth : value}`);
-    }
-    if (truth !== "false") warn(`${file}: "${name}" is not supported, and is ignored`);
+/** Applies the table to the settings. Of several settings of one flag, the last one counts. */
+function valuesOf(settings: readonly Setting[], warn: Warn): EtcdFlags {
+  const latest = new Map(settings.map((setting) => [setting.name, setting]));
+  const values: Record<string, string | boolean> = {};
+  for (const [name, flag] of FLAGS) {
+    const setting = latest.get(name);
+    const text = setting?.text ?? flag.default;
+    if (flag.help === undefined) {
+      if (setting !== undefined) checkUnsupported(flag, setting, warn);
+    } else if (flag.value === undefined) values[name] = parseBoolean(setting?.source ?? name, text ?? "false");
+    else if (text !== undefined && (text !== "" || flag.default || !isSetting(name))) values[name] = text;
+  }
+  return values as EtcdFlags;
+}
+
+function checkUnsupported({ when, refusal, warning }: Flag, { text, source }: Setting, warn: Warn): void {
+  if (!(when?.test(text.trim()) ?? (text !== "" && goBoolean(text) !== false))) return;
+  if (refusal !== undefined) throw new UsageError(`${source} is "${text}", which is not supported: ${refusal}`);
+  if (warning !== undefined) warn(`${source} is not supported, and is ignored: ${warning}`);
+}
+
+function parseBoolean(source: string, text: string): boolean {
+  const value = goBoolean(text);
+  if (value === undefined) throw new UsageError(`${source}: expected true or false, got "${text}"`);
+  return value;
+}
+
+/** Matches a flag's name, and its value after `=`. */
+const FLAG = /^--?([a-z][a-z0-9.-]*)(?:=(.*))?$/s;
+
+/** Reads Go's syntax, which has `-name` for `--name`, `--pre-vote=false`, and values such as -1 after a space. */
+function fromCommandLine(args: readonly string[]): Setting[] {
+  const rest = [...args];
+  const plain: string[] = [];
+  for (let arg = rest.shift(); arg !== undefined; arg = rest.shift()) {
+    const [, name = "", text] = FLAG.exec(arg === "-h" ? "--help" : arg) ?? [];
+    const flag = FLAGS.get(name);
+    if (flag === undefined) plain.push(arg);
+    else if (flag.value === undefined)
+      plain.push(`--${name}=${flag.isRetired || parseBoolean(`--${name}`, text ?? "1")}`);
+    else if (text !== undefined) plain.push(`--${name}=${text}`);
+    else if (/^-[\d.]/.test(rest[0] ?? "")) plain.push(`--${name}=${rest.shift()}`);
+    else plain.push(`--${name}`, ...rest.splice(0, 1));
+  }
+  return Object.entries(parseOptions(plain, OPTIONS)).map(([name, text = ""]) => ({ name, text, source: `--${name}` }));
+}
+
+/** An empty variable is unset, as in etcd. A warning leaves out the value, which may be a password. */
+function fromEnvironment(environment: NodeJS.ProcessEnv, warn: Warn): Setting[] {
+  return Object.entries(environment).flatMap(([source, text]) => {
+    if (!text || !source.startsWith("ETCD_") || OTHER_VARIABLES.includes(source)) return [];
+    const name = VARIABLES.get(source);
+    if (name !== undefined) return { name, text: expanded(name, text), source };
+    warn(`${source} is not a variable of etcd, and is ignored`);
     return [];
   });
 }
 
-/** Matches a flag's name, and its value after `=`. */
-const FLAG = /^--?([a-z][a-z0-9-]+)(?:=(.*))?$/s;
+/** Ignores unknown keys, as etcd does, but warns unless their value is false. */
+function fromFile(file: string, warn: Warn): Setting[] {
+  return [...readConfigFile(file)].flatMap(([name, text]) => {
+    const source = `${file}: "${name}"`;
+    if (isSetting(name)) return { name, text: expanded(name, text), source };
+    if (goBoolean(text) !== false) warn(`${source} is not supported, and is ignored`);
+    return [];
+  });
+}
 
-/** Normalizes Go's flag syntax, which accepts `-name` for `--name` and `--pre-vote=true` for `--pre-vote`. */
-function plainFlag(arg: string): string[] {
-  const [, name = "", value] = FLAG.exec(arg) ?? [];
-  if (!Object.hasOwn(OPTIONS, name)) return [arg];
-  const option = OPTIONS[name as keyof typeof OPTIONS];
-  if (value === undefined) return [`--${name}`];
-  if (option.type === "string") return [`--${name}=${value}`];
-  if (/^(?:1|t|true)$/i.test(value)) return [`--${name}`];
-  if (/^(?:0|f|false)$/i.test(value)) return [];
-  throw new UsageError(`--${name}: expected true or false, got "${value}"`);
+/** A value as it would be read after `--name=`, where `~` is the home directory. */
+function expanded(name: string, text: string): string {
+  return parseOptions([`--${name}=${text}`], OPTIONS)[name] ?? text;
 }

@@ -15,6 +15,8 @@ function parseWith(content: string | Buffer, args: string[] = [], environment = 
 const CONFIG = `# A comment
 name: 007
 data-dir:
+auth-token:
+proxy: off
 quota-backend-bytes: 8589934592
 snapshot-count: 0
 unsafe-no-fsync: yes
@@ -26,8 +28,13 @@ client-transport-security:
   cert-file: 'ä.pem'
   client-cert-auth: true
   auto-tls: false
+  allowed-cn: [a, b]
+  Allowed-Hostname: c
+ClientTLSInfo:
+  CRLFile: revoked.crl
 peer-transport-security:
   key-file: peer.key
+  allowed-cn: [peer]
 `;
 
 test.each([
@@ -46,10 +53,13 @@ test.each([
     "experimental-watch-progress-notify-interval": "5000000000ns",
     "cert-file": "ä.pem",
     "client-cert-auth": true,
-    "peer-key-file": "peer.key",
+    "client-cert-allowed-cn": "a,b",
+    "client-cert-allowed-hostname": "c",
+    "client-crl-file": "revoked.crl",
+    "auth-token": "simple",
     warnings: [expect.stringContaining('"discovery-srv" is not supported')],
   });
-  for (const name of ["data-dir", "max-txn-ops", "snapshot-count", "key-file"]) expect(values).not.toHaveProperty(name);
+  for (const name of ["data-dir", "max-txn-ops", "key-file"]) expect(values).not.toHaveProperty(name);
 });
 
 test.each([

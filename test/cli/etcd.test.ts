@@ -50,9 +50,15 @@ test("flotilla etcd serves what was put before its last shutdown", async () => {
 
 test("flotilla etcd takes flags as etcd does, also from the environment", async () => {
   const environment = { ETCD_NAME: "of-the-environment", ETCD_DATA_DIR: temporaryFolder(), ETCD_MAX_TXN_OPS: "1" };
-  const args = ["-listen-client-urls=http://127.0.0.1:0,http://127.0.0.2:0", "--enable-v2=false", "--max-txn-ops=2"];
+  const args = [
+    "-listen-client-urls=http://127.0.0.1:0,http://127.0.0.2:0",
+    "--enable-grpc-gateway=false",
+    "--max-txn-ops=2",
+  ];
   const child = start(args, environment);
   const host = /http:\/\/127\.0\.0\.1:\d+/.exec(await firstLine(child))?.[0] ?? "";
+  expect((await fetch(`${host}/v3/kv/put`, { method: "POST", body: '{"key":"YQ=="}' })).status).toBe(404);
+  expect((await fetch(`${host}/version`)).status).toBe(200);
   const success = [{ request_range: { key: Buffer.from("a") } }, { request_range: { key: Buffer.from("b") } }];
   for (const address of [host, host.replace("0.0.1", "0.0.2")]) {
     const client = new EtcdClient(address);
@@ -83,7 +89,8 @@ test("flotilla etcd takes the flags that kubeadm passes, and serves its probes",
 });
 
 test.each([
-  [["--auto-tls"], /Unknown option '--auto-tls'/],
+  [["--auto-ssl"], /Unknown option '--auto-ssl'/],
+  [["--proxy=readonly"], /--proxy is "readonly", which is not supported/],
   [["--verify=some"], /expected full, ends or false, got "some"/],
   [["--listen-metrics-urls=2381"], /--listen-metrics-urls: expected a URL/],
   [["--config-file=missing.yml"], /--config-file: cannot use "missing.yml"/],
