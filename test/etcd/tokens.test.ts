@@ -11,8 +11,8 @@ test.each<[LimitOptions, number[], boolean[]]>([
 ])("with the limits %j, a token that is used at %j ms is valid: %j", (limits, times, expected) => {
   const now = vi.spyOn(performance, "now").mockReturnValue(0);
   onTestFinished(() => now.mockRestore());
-  const tokens = new Tokens(limitsOf(limits));
-  const token = tokens.add("ann");
+  const tokens = new Tokens();
+  const token = tokens.add("ann", limitsOf(limits));
   const isValidAt = (time: number) => {
     now.mockReturnValue(time);
     return tokens.userOf({ token }) === "ann";

@@ -12,6 +12,7 @@ const BEARER = "Bearer ";
 
 interface Token {
   readonly user: string;
+  readonly limits: Limits;
   readonly issuedAt: number;
   usedAt: number;
   /** When it was last moved to the end of the map. */
@@ -25,21 +26,16 @@ interface Token {
 export class Tokens {
   /** Least recently used first. */
   readonly #tokens = new Map<string, Token>();
-  readonly #limits: Limits;
 
-  constructor(limits = limitsOf()) {
-    this.#limits = limits;
-  }
-
-  /** Issues a token for a user. */
-  add(user: string): string {
+  /** Issues a token for a user. @param limits those of the issuing server, which decide when the token expires. */
+  add(user: string, limits = limitsOf()): string {
     const now = performance.now();
     for (const [token, oldest] of this.#tokens) {
-      if (this.#tokens.size < MAX_TOKENS && this.#isValid(oldest, now)) break;
+      if (this.#tokens.size < MAX_TOKENS && isValid(oldest, now)) break;
       this.#tokens.delete(token);
     }
     const token = randomBytes(24).toString("base64url");
-    this.#tokens.set(token, { user, issuedAt: now, usedAt: now, movedAt: now });
+    this.#tokens.set(token, { user, limits, issuedAt: now, usedAt: now, movedAt: now });
     return token;
   }
 
@@ -56,7 +52,7 @@ export class Tokens {
     const token = text.startsWith(BEARER) ? text.slice(BEARER.length) : text;
     const found = this.#tokens.get(token);
     const now = performance.now();
-    if (found === undefined || !this.#isValid(found, now)) return INVALID_TOKEN;
+    if (found === undefined || !isValid(found, now)) return INVALID_TOKEN;
     found.usedAt = now;
     if (now - found.movedAt > PRECISION_MS) {
       found.movedAt = now;
@@ -78,8 +74,8 @@ export class Tokens {
   clear(): void {
     this.#tokens.clear();
   }
+}
 
-  #isValid({ issuedAt, usedAt }: Token, now: number): boolean {
-    return now - usedAt <= this.#limits.tokenIdleMs && now - issuedAt < this.#limits.tokenLifetimeMs;
-  }
+function isValid({ limits, issuedAt, usedAt }: Token, now: number): boolean {
+  return now - usedAt <= limits.tokenIdleMs && now - issuedAt < limits.tokenLifetimeMs;
 }

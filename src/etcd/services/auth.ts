@@ -115,7 +115,7 @@ async function logIn(
     if (!(await passwords.verify(name, password, stored, client.signal))) throw refusal("authFailed");
     // The token exists before the hash is reread. So a concurrent change of the password is either seen here, or
     // removes the token.
-    const token = tokens.add(name);
+    const token = tokens.add(name, member.limits);
     const { header, token: current } = await readHash().catch((error: unknown) => {
       tokens.delete(token);
       throw error;
