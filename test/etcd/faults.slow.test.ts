@@ -219,10 +219,12 @@ describe("an etcd with faults", () => {
     watch.send({ create_request: { key: Buffer.from("a"), filters: [0] } });
     await watch.next();
     const { ID } = await client.call("Lease", "LeaseGrant", { TTL: 3 });
+    const renewals = client.stream("Lease", "LeaseKeepAlive");
+    const renewing = setInterval(() => renewals.send({ ID }), 200);
     await client.put("a", "1", { lease: ID });
     const others = etcd.supervisor.peers.filter(({ id }) => id !== leader);
     const { currentTerm } = await etcd.supervisor.peer(leader).status();
-    await Promise.all(others.map((peer) => peer.stop()));
+    await Promise.all(others.map((peer) => peer.stop())).finally(() => clearInterval(renewing));
     await delay(3_500);
     await expect.poll(async () => (await etcd.supervisor.peer(leader).status()).role).not.toBe("leader");
     const restartedAt = performance.now();
@@ -230,7 +232,7 @@ describe("an etcd with faults", () => {
     expect(await watch.next()).toMatchObject({ events: [{ type: "Delete" }] });
     expect(performance.now() - restartedAt).toBeGreaterThanOrEqual(3_000);
     expect((await (await etcd.leader()).status()).currentTerm).toBeGreaterThan(currentTerm);
-    watch.end();
+    for (const stream of [watch, renewals]) stream.end();
   });
 
   it("shares the leases' times, the alarms and the tokens between its servers, until the last one stops", async () => {
