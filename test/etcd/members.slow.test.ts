@@ -251,6 +251,18 @@ describe("etcd's ports", () => {
     expect(etcd.host(id)).toBe(old);
   });
 
+  it("go to the voters first when they are opened", async () => {
+    const supervisor = await startCluster({ peers: 1, machine: etcdMachine, durability: "process" });
+    await supervisor.addPeer({ id: "spare", learner: true });
+    await supervisor.replacePeer("p1", { id: "new" });
+    const etcd = await serveEtcd(supervisor, { advertise: ["http://localhost:1", "http://localhost:2"] });
+    onTestFinished(() => etcd.stop());
+    expect((await post(etcd.host("new"), "cluster/member/list")).members).toMatchObject([
+      { name: "spare", clientURLs: ["http://localhost:2"] },
+      { name: "new", clientURLs: ["http://localhost:1"] },
+    ]);
+  });
+
   it("close the connections of a member that was down before they opened, until it is up", async () => {
     const supervisor = await startCluster({ peers: 3, machine: etcdMachine, durability: "process" });
     await supervisor.peer("p1").stop();

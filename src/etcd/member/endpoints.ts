@@ -84,7 +84,10 @@ export class Endpoints {
     // The port of a member that is not up closes its connections, and clients may connect as soon as the start resolves.
     await withTimeout(Supervisor.peersStarted(this.#supervisor), STARTING_MS);
     const { advertise } = this.#plan;
-    for (const [at, peer] of this.#members().entries()) {
+    // Clients know the first ports, and a learner would refuse most of their requests.
+    const rank = ({ id }: Peer) => Number(this.#supervisor.configuration.learners.includes(id));
+    const members = this.#members().sort((one, other) => rank(one) - rank(other));
+    for (const [at, peer] of members.entries()) {
       await this.#listen(peer, { ...this.#configuredBinding(at), advertised: advertise?.slice(at, at + 1) });
     }
   }
