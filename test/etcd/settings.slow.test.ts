@@ -6,6 +6,7 @@ import { beforeAll, describe, expect, test } from "vitest";
 import { parseFlags } from "../../src/cli/etcd-flags.ts";
 import { isInstalled } from "../fixtures/programs.ts";
 import { writeCertificates } from "./operations/certificates.ts";
+import { ETCD, ETCD_VARIABLES } from "./operations/etcd-program.ts";
 import { Server } from "./operations/server.ts";
 import { NO_START, put, SETTINGS } from "./operations/settings.ts";
 
@@ -29,8 +30,8 @@ describe.skipIf(!isInstalled("etcd", "openssl"))("settings", () => {
   }
 
   test("flotilla: every flag in etcd's help is accepted with its default", () => {
-    const env = { ...process.env, ETCD_UNSUPPORTED_ARCH: process.arch };
-    const { stdout, stderr } = spawnSync("etcd", ["--help"], { encoding: "utf8", env });
+    const env = { ...process.env, ...ETCD_VARIABLES };
+    const { stdout, stderr } = spawnSync(ETCD, ["--help"], { encoding: "utf8", env });
     const flags = Array.from(`${stdout}${stderr}`.matchAll(/^ +(--[\w-]+) '?([^'\s]*)/gm), ([, name, value = ""]) => {
       return `${name}=${value.replace("math.MaxUint32", String(2 ** 32 - 1))}`;
     });

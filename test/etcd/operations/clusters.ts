@@ -5,6 +5,7 @@ import { type Program, startProcess } from "../../../src/cli/bench/harness/proce
 import { startEtcd } from "../../../src/etcd/index.ts";
 import type { Reply } from "../client.ts";
 import { retry } from "./calls.ts";
+import { ETCD, ETCD_VARIABLES } from "./etcd-program.ts";
 import { consecutivePorts } from "./ports.ts";
 
 /** Three members, as their operator sees them. A member is identified by its client URL. */
@@ -37,8 +38,7 @@ export async function etcdCluster(folder: string): Promise<Cluster> {
       ...["--initial-cluster", urls.map((one) => `${nameOf(one)}=${peerUrlOf(one)}`).join()],
       ...["--initial-cluster-state", state, "--initial-cluster-token", folder],
     ];
-    // On some processors, such as ARM, etcd starts only if this variable is set.
-    programs.set(url, startProcess("etcd", args, { cwd: folder, env: { ETCD_UNSUPPORTED_ARCH: process.arch } }));
+    programs.set(url, startProcess(ETCD, args, { cwd: folder, env: ETCD_VARIABLES }));
   };
   const kill = async (url: string) => programs.get(url)?.stop("SIGKILL");
   for (const url of urls) launch(url, "new");

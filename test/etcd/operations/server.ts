@@ -4,6 +4,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { command } from "../../built/command.ts";
+import { ETCD, ETCD_VARIABLES } from "./etcd-program.ts";
 import { consecutivePorts } from "./ports.ts";
 
 /** What both servers are started with. Paths are relative to a copy of the certificates' folder. */
@@ -55,9 +56,7 @@ export class Server {
     const options = { cwd: folder, env: { ...process.env, ...settings.variables } };
     if (kind === "flotilla")
       return new Server(url, folder, spawn(process.execPath, [command(), "etcd", ...args], options));
-    // On some processors, such as ARM, etcd starts only if this variable is set.
-    options.env["ETCD_UNSUPPORTED_ARCH"] = process.arch;
-    return new Server(url, folder, spawn("etcd", args, options));
+    return new Server(url, folder, spawn(ETCD, args, { ...options, env: { ...options.env, ...ETCD_VARIABLES } }));
   }
 
   private constructor(url: string, folder: string, child: ChildProcessWithoutNullStreams) {
