@@ -16,5 +16,4 @@ rmSync(dist, { recursive: true, force: true });
 node("node_modules/typescript/bin/tsc", "-p", "tsconfig.build.json", "--outDir", dist);
 node("scripts/trim.mjs", dist);
 node("scripts/bundle-modules.mjs", dist);
-node("scripts/shorten-facades.mjs", dist);
 node("scripts/bundle-page.mjs", dist);
