@@ -7,8 +7,8 @@ import { hasMinio, startMinio } from "../test/archive/fixtures/minio.ts";
 import { measureRecovery } from "./archive/recovery.ts";
 import { type Lab, newArchive, startSite } from "./archive/site.ts";
 import { measureTraffic } from "./archive/traffic.ts";
-import { compile } from "./compile.ts";
-import { compareWithFirst, folderOption, runScript, SCRIPT_TIMES } from "./script.ts";
+import { compile } from "./helpers/compile.ts";
+import { compareWithFirst, folderOption, runScript, SCRIPT_TIMES } from "./helpers/script.ts";
 
 await runScript({
   name: "archive",

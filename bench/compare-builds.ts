@@ -4,8 +4,8 @@ import { CLIENT_COUNT, combinations, listOf, option, someOf, TIMES } from "../sr
 import { interleave } from "../src/cli/bench/harness/rounds.ts";
 import { UsageError } from "../src/cli/usage.ts";
 import type { Cluster, Setup } from "./compare-builds/cluster-process.ts";
-import { runScript } from "./script.ts";
-import { forkSubject, startEach } from "./subject.ts";
+import { runScript } from "./helpers/script.ts";
+import { forkSubject, startEach } from "./helpers/subject.ts";
 
 // Each clone gets a process with a cluster of three peers. Name a clone twice to see the noise. A folder that ends in
 // `dist` is measured as built, and any other from its source.

@@ -5,8 +5,8 @@ import { subfolder } from "../src/cli/bench/harness/folder.ts";
 import { integer, option, RUNS } from "../src/cli/bench/harness/options.ts";
 import { measure } from "../src/cli/bench/harness/rounds.ts";
 import type * as entry from "../src/dashboard/index.ts";
-import { BUILD, loadBuild } from "./build.ts";
-import { runScript } from "./script.ts";
+import { BUILD, loadBuild } from "./helpers/build.ts";
+import { runScript } from "./helpers/script.ts";
 
 const OUTSTANDING = 2_000;
 const SILENT = { debug() {}, info() {}, warn() {}, error() {} };

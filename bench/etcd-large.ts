@@ -3,8 +3,8 @@ import { fileURLToPath } from "node:url";
 import { integer, option, someOf } from "../src/cli/bench/harness/options.ts";
 import { fill, type Row, rowsOf } from "./etcd-large/rows.ts";
 import { Server } from "./etcd-large/server.ts";
-import { compareWithFirst, folderOption, ROUNDS, runScript } from "./script.ts";
-import { startEach } from "./subject.ts";
+import { compareWithFirst, folderOption, ROUNDS, runScript } from "./helpers/script.ts";
+import { startEach } from "./helpers/subject.ts";
 
 const NAMES = rowsOf(1).map(({ name }) => name);
 const NOTE =

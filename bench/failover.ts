@@ -1,4 +1,4 @@
-import { runAlone } from "./run.ts";
+import { runAlone } from "./helpers/run.ts";
 
 /*
  * Measures the time from a leader's crash, pause or partition to the next commit, in hundreds of trials.

@@ -1,4 +1,4 @@
-import { runAlone } from "./run.ts";
+import { runAlone } from "./helpers/run.ts";
 
 /*
  * Measures the CPU, memory and disk space that commands take as the log, the state, the peers and the clients grow, and

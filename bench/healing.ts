@@ -7,9 +7,9 @@ import { closedLoop, openLoop } from "../src/cli/bench/harness/loops.ts";
 import { number, option, RUNS, someOf, type Values } from "../src/cli/bench/harness/options.ts";
 import { measure, repeat } from "../src/cli/bench/harness/rounds.ts";
 import type { Supervisor } from "../src/index.ts";
-import { BUILD, loadBuild } from "./build.ts";
-import { runScript, SCRIPT_TIMES } from "./script.ts";
-import { scrubOrThrow } from "./scrub-pass.ts";
+import { BUILD, loadBuild } from "./helpers/build.ts";
+import { runScript, SCRIPT_TIMES } from "./helpers/script.ts";
+import { scrubOrThrow } from "./helpers/scrub-pass.ts";
 
 const KEYS = 10_000;
 const OPTIONS = {

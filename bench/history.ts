@@ -4,12 +4,12 @@ import type { BenchContext } from "../src/cli/bench/harness/bench.ts";
 import type { Sample } from "../src/cli/bench/harness/figures.ts";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
 import { CLIENT_COUNT, integer, listOf, option } from "../src/cli/bench/harness/options.ts";
-import { BUILD } from "./build.ts";
-import { compile } from "./compile.ts";
+import { BUILD } from "./helpers/build.ts";
+import { compile } from "./helpers/compile.ts";
+import { compareWithFirst, folderOption, PROFILE, runScript, SCRIPT_TIMES } from "./helpers/script.ts";
+import { forkSubject, startEach } from "./helpers/subject.ts";
 import type { Setup } from "./history/accounts.ts";
 import type { AccountsSubject } from "./history/accounts-process.ts";
-import { compareWithFirst, folderOption, PROFILE, runScript, SCRIPT_TIMES } from "./script.ts";
-import { forkSubject, startEach } from "./subject.ts";
 
 type Contestant = Pick<Setup, "engine" | "path" | "recorded"> & { readonly series: string };
 type Subject = Contestant & AccountsSubject;

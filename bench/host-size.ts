@@ -1,9 +1,9 @@
 import { measure } from "../src/cli/bench/harness/rounds.ts";
 import { parseInteger } from "../src/cli/usage.ts";
 import { EtcdServers } from "../test/hosts/etcd-servers.ts";
+import { runScript } from "./helpers/script.ts";
+import { forkSubject } from "./helpers/subject.ts";
 import type { Host } from "./host-size/host-process.ts";
-import { runScript } from "./script.ts";
-import { forkSubject } from "./subject.ts";
 
 const PROGRAM = new URL("host-size/host-process.ts", import.meta.url);
 

@@ -2,9 +2,9 @@ import { join, resolve } from "node:path";
 import { forEachIndex, runBurst } from "../src/cli/bench/harness/clients.ts";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
 import { parseInteger } from "../src/cli/usage.ts";
-import { BUILD, loadBuild } from "./build.ts";
+import { BUILD, loadBuild } from "./helpers/build.ts";
+import { compareWithFirst, runScript, SCRIPT_TIMES } from "./helpers/script.ts";
 import { openDatabase } from "./objects/database.ts";
-import { compareWithFirst, runScript, SCRIPT_TIMES } from "./script.ts";
 
 const STATUSES = ["new", "paid", "sent", "done"];
 const OUTSTANDING = 64;

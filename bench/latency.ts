@@ -1,4 +1,4 @@
-import { runAlone } from "./run.ts";
+import { runAlone } from "./helpers/run.ts";
 
 /*
  * Measures latencies in an open loop at fixed rates, counted from when a command was due: while all peers take one

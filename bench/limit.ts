@@ -1,4 +1,4 @@
-import { runAlone } from "./run.ts";
+import { runAlone } from "./helpers/run.ts";
 
 /*
  * Measures what this machine allows, and how close a cluster comes to it: fsyncs, commits of LMDB in one and in several

@@ -3,12 +3,12 @@ import { join } from "node:path";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
 import { option, someOf } from "../src/cli/bench/harness/options.ts";
 import { UsageError } from "../src/cli/usage.ts";
-import { BUILD } from "./build.ts";
-import { compile } from "./compile.ts";
+import { BUILD } from "./helpers/build.ts";
+import { compile } from "./helpers/compile.ts";
+import { compareWithFirst, folderOption, PROFILE, runScript, SCRIPT_TIMES } from "./helpers/script.ts";
 import { CASES } from "./objects/cases.ts";
 import { CONTESTANTS, type ContestantName } from "./objects/subject.ts";
 import { createTrial } from "./objects/trial.ts";
-import { compareWithFirst, folderOption, PROFILE, runScript, SCRIPT_TIMES } from "./script.ts";
 
 await runScript({
   name: "objects",

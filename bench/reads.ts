@@ -1,4 +1,4 @@
-import { runAlone } from "./run.ts";
+import { runAlone } from "./helpers/run.ts";
 
 /*
  * Measures how many reads a second a cluster serves, for every way to read. Each client has one read outstanding.

@@ -1,4 +1,4 @@
-import { runAlone } from "./run.ts";
+import { runAlone } from "./helpers/run.ts";
 
 /*
  * Measures how long a restart takes, depending on the length of the log and the size of the state. Also measures how

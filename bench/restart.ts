@@ -1,9 +1,9 @@
 import { join } from "node:path";
 import { integer, listOf, option, someOf } from "../src/cli/bench/harness/options.ts";
-import { BUILD } from "./build.ts";
-import { compile } from "./compile.ts";
-import { compareWithFirst, ROUNDS, runScript } from "./script.ts";
-import { forkSubject } from "./subject.ts";
+import { BUILD } from "./helpers/build.ts";
+import { compile } from "./helpers/compile.ts";
+import { compareWithFirst, ROUNDS, runScript } from "./helpers/script.ts";
+import { forkSubject } from "./helpers/subject.ts";
 import type { App, Setup } from "./takeover/app-process.ts";
 
 const NOTE = "A restart is timed in a new process, from the call of open until the first write has resolved.";

@@ -3,10 +3,10 @@ import { join } from "node:path";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
 import { integer, option } from "../src/cli/bench/harness/options.ts";
 import type { Setup, Shop } from "./archive/shop-process.ts";
-import { BUILD } from "./build.ts";
-import { compile } from "./compile.ts";
-import { compareWithFirst, folderOption, ROUNDS, runScript } from "./script.ts";
-import { forkSubject } from "./subject.ts";
+import { BUILD } from "./helpers/build.ts";
+import { compile } from "./helpers/compile.ts";
+import { compareWithFirst, folderOption, ROUNDS, runScript } from "./helpers/script.ts";
+import { forkSubject } from "./helpers/subject.ts";
 
 await runScript({
   name: "restore",

@@ -5,9 +5,9 @@ import { LONG_TIMEOUT, puts } from "../src/cli/bench/harness/key-value.ts";
 import { cpuSecondsOf, timed } from "../src/cli/bench/harness/meter.ts";
 import { integer, option } from "../src/cli/bench/harness/options.ts";
 import { measure } from "../src/cli/bench/harness/rounds.ts";
-import { BUILD, loadBuild } from "./build.ts";
-import { runScript } from "./script.ts";
-import { scrubOrThrow } from "./scrub-pass.ts";
+import { BUILD, loadBuild } from "./helpers/build.ts";
+import { runScript } from "./helpers/script.ts";
+import { scrubOrThrow } from "./helpers/scrub-pass.ts";
 
 /** The default pause between passes. */
 const EVERY_SECONDS = 3_600;

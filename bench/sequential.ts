@@ -1,4 +1,4 @@
-import { runAlone } from "./run.ts";
+import { runAlone } from "./helpers/run.ts";
 
 /*
  * Measures how long a single client waits that appends to a key, one append after the other. These are the Speed tests

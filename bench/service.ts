@@ -2,14 +2,14 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
 import { integer, listOf, option, someOf } from "../src/cli/bench/harness/options.ts";
-import { BUILD } from "./build.ts";
-import { compile } from "./compile.ts";
-import { compareWithFirst, folderOption, PROFILE, runScript, SCRIPT_TIMES } from "./script.ts";
+import { BUILD } from "./helpers/build.ts";
+import { compile } from "./helpers/compile.ts";
+import { compareWithFirst, folderOption, PROFILE, runScript, SCRIPT_TIMES } from "./helpers/script.ts";
+import { forkSubject } from "./helpers/subject.ts";
 import { POSTGRES_WRITES } from "./service/postgres.ts";
 import { findPostgres, startPostgres } from "./service/postgres-server.ts";
 import { LOADS } from "./service/service.ts";
 import type { ServiceSubject, Setup } from "./service/service-process.ts";
-import { forkSubject } from "./subject.ts";
 
 const require = createRequire(import.meta.url);
 

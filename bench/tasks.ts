@@ -2,10 +2,10 @@ import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
 import { integer, option } from "../src/cli/bench/harness/options.ts";
-import { BUILD } from "./build.ts";
-import { compile } from "./compile.ts";
-import { compareWithFirst, folderOption, PROFILE, ROUNDS, runScript } from "./script.ts";
-import { forkSubject } from "./subject.ts";
+import { BUILD } from "./helpers/build.ts";
+import { compile } from "./helpers/compile.ts";
+import { compareWithFirst, folderOption, PROFILE, ROUNDS, runScript } from "./helpers/script.ts";
+import { forkSubject } from "./helpers/subject.ts";
 import type { Setup, TaskSubject } from "./tasks/queue-process.ts";
 
 await runScript({

@@ -1,4 +1,4 @@
-import { runAlone } from "./run.ts";
+import { runAlone } from "./helpers/run.ts";
 
 /*
  * Measures how many commands a second a cluster applies. Each client has one command outstanding. The clients are

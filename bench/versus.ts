@@ -1,4 +1,4 @@
-import { runAlone } from "./run.ts";
+import { runAlone } from "./helpers/run.ts";
 
 /*
  * Measures other Raft implementations with the same closed loop as flotilla: etcd, etcd's Raft library, Canonical's

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Bucket } from "../../src/archive/bucket.ts";
 import { openBucket } from "../../src/archive/open-bucket.ts";
 import type { Contestant } from "../../src/cli/bench/harness/rounds.ts";
-import { compareWithFirst } from "../script.ts";
+import { compareWithFirst } from "../helpers/script.ts";
 import { type Lab, newArchive, type Site, startSite } from "./site.ts";
 
 /** What an order takes in a backup, with its two lines and its index entries. */

@@ -1,12 +1,12 @@
 import { readFileSync } from "node:fs";
 import { forEachIndex } from "../../src/cli/bench/harness/clients.ts";
 import { type ClosedLoop, openLoop } from "../../src/cli/bench/harness/loops.ts";
-import { loadBuild } from "../build.ts";
+import { loadBuild } from "../helpers/build.ts";
+import { serveSubject } from "../helpers/subject.ts";
 import { openFlotilla } from "../service/flotilla.ts";
 import { LOADS, type Service } from "../service/service.ts";
 import { openSqlite } from "../service/sqlite.ts";
 import { workloadOf } from "../service/workload.ts";
-import { serveSubject } from "../subject.ts";
 
 // The service for orders, which can be closed and opened again with another archive.
 

@@ -2,8 +2,8 @@ import type { MakeCall } from "../../src/cli/bench/harness/clients.ts";
 import { KEYS, keyOf, puts } from "../../src/cli/bench/harness/key-value.ts";
 import { Latencies } from "../../src/cli/bench/harness/latencies.ts";
 import { closedLoop } from "../../src/cli/bench/harness/loops.ts";
-import { loadBuild } from "../build.ts";
-import { serveSubject } from "../subject.ts";
+import { loadBuild } from "../helpers/build.ts";
+import { serveSubject } from "../helpers/subject.ts";
 
 export interface Setup {
   readonly build: string;

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { type Burst, forEachIndex, runBurst } from "../../src/cli/bench/harness/clients.ts";
 import { startSpan } from "../../src/cli/bench/harness/meter.ts";
-import { diskMb } from "../disk.ts";
+import { diskMb } from "../helpers/disk.ts";
+import { serveSubject } from "../helpers/subject.ts";
 import { FILL_OUTSTANDING } from "../objects/workloads.ts";
-import { serveSubject } from "../subject.ts";
 import { openFlotilla, openSqlite, type Setup } from "./accounts.ts";
 
 export type AccountsSubject = Awaited<ReturnType<typeof openSubject>>;

@@ -1,7 +1,7 @@
 import { join } from "node:path";
-import { loadBuild } from "../build.ts";
+import { loadBuild } from "../helpers/build.ts";
+import { upToDate } from "../helpers/peers.ts";
 import { openDatabase } from "../objects/database.ts";
-import { upToDate } from "../peers.ts";
 
 /** What to open. It is sent to the contestant's process as JSON. */
 export interface Setup {

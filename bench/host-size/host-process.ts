@@ -1,8 +1,8 @@
 import { forEachIndex } from "../../src/cli/bench/harness/clients.ts";
 import { startSpan } from "../../src/cli/bench/harness/meter.ts";
 import type { EtcdOptions } from "../../src/hosts/options.ts";
-import { BUILD, loadBuild } from "../build.ts";
-import { serveSubject } from "../subject.ts";
+import { BUILD, loadBuild } from "../helpers/build.ts";
+import { serveSubject } from "../helpers/subject.ts";
 
 const { open, schedule } = await loadBuild(BUILD);
 const CALLS = 1_000;

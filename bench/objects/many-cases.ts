@@ -2,7 +2,7 @@ import { mkdtemp } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { median, quantile, sum } from "../../src/cli/quantiles.ts";
-import { startEach } from "../subject.ts";
+import { startEach } from "../helpers/subject.ts";
 import { figuresOf, loadAll } from "./host-cases.ts";
 import type { Case, Figures, Trial } from "./trial.ts";
 import type { WorkloadName } from "./workloads.ts";

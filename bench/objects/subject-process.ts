@@ -1,4 +1,4 @@
-import { serveSubject } from "../subject.ts";
+import { serveSubject } from "../helpers/subject.ts";
 import { openFlotilla } from "./flotilla.ts";
 import { openSqlite } from "./sqlite.ts";
 import type { Setup } from "./subject.ts";

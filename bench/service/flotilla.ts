@@ -1,5 +1,5 @@
-import { loadBuild } from "../build.ts";
-import { upToDate } from "../peers.ts";
+import { loadBuild } from "../helpers/build.ts";
+import { upToDate } from "../helpers/peers.ts";
 import { DAY_MS, type Line, type Service, totalOf } from "./service.ts";
 
 /** @param path the entry point of a build. @param options further options of `open`. */

@@ -2,8 +2,8 @@ import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { forEachIndex } from "../../src/cli/bench/harness/clients.ts";
 import { LONG_TIMEOUT } from "../../src/cli/bench/harness/key-value.ts";
-import { loadBuild } from "../build.ts";
-import { serveSubject } from "../subject.ts";
+import { loadBuild } from "../helpers/build.ts";
+import { serveSubject } from "../helpers/subject.ts";
 
 // An app that changes its objects without a break and notes how long each call takes.
 

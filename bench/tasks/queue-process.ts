@@ -1,6 +1,6 @@
 import { deferred } from "../../src/base/deferred.ts";
 import { anonymousMb, cpuSecondsOf, timed } from "../../src/cli/bench/harness/meter.ts";
-import { serveSubject } from "../subject.ts";
+import { serveSubject } from "../helpers/subject.ts";
 import { openBullMq, openFlotilla } from "./queues.ts";
 
 export interface Setup {

@@ -1,7 +1,7 @@
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { freePorts, startProcess } from "../../src/cli/bench/harness/process.ts";
-import { loadBuild } from "../build.ts";
+import { loadBuild } from "../helpers/build.ts";
 
 const NAME = "empty";
 const CONCURRENCY = 100;

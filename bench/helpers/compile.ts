@@ -4,11 +4,11 @@ import { build } from "esbuild";
 /**
  * Compiles everything that runs outside the benchmark's own process to `.mjs` files. So no contestant pays for a TypeScript
  * loader, in time or in memory.
- * @param entryPoints relative to this file.
+ * @param entryPoints relative to `bench`.
  */
 export async function compile(folder: string, entryPoints: string[]): Promise<void> {
   await build({
-    absWorkingDir: fileURLToPath(new URL(".", import.meta.url)),
+    absWorkingDir: fileURLToPath(new URL("..", import.meta.url)),
     entryPoints,
     outdir: folder,
     outExtension: { ".js": ".mjs" },

@@ -1,10 +1,10 @@
 import { resolve } from "node:path";
-import { type BenchContext, type BenchDefinition, defineBench } from "../src/cli/bench/harness/bench.ts";
-import { runCommand } from "../src/cli/bench/harness/command.ts";
-import { ratio } from "../src/cli/bench/harness/figures.ts";
-import { number, type Options, option, TIMES } from "../src/cli/bench/harness/options.ts";
-import { type Contestant, compare, type Rounds } from "../src/cli/bench/harness/rounds.ts";
-import { UsageError } from "../src/cli/usage.ts";
+import { type BenchContext, type BenchDefinition, defineBench } from "../../src/cli/bench/harness/bench.ts";
+import { runCommand } from "../../src/cli/bench/harness/command.ts";
+import { ratio } from "../../src/cli/bench/harness/figures.ts";
+import { number, type Options, option, TIMES } from "../../src/cli/bench/harness/options.ts";
+import { type Contestant, compare, type Rounds } from "../../src/cli/bench/harness/rounds.ts";
+import { UsageError } from "../../src/cli/usage.ts";
 
 // Runs a benchmark that does not ship with the command line, the tables and the reports of `flotilla bench`.
 

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Supervisor } from "../src/index.ts";
+import type { Supervisor } from "../../src/index.ts";
 
 /** Resolves when all peers have applied the entries that any of them has now. */
 export async function upToDate({ peers }: Pick<Supervisor, "peers">): Promise<void> {

@@ -1,4 +1,4 @@
-import type { Supervisor } from "../src/index.ts";
+import type { Supervisor } from "../../src/index.ts";
 
 /** Runs one pass of scrubbing. @throws Error if a check fails, since the pass would not be a typical one. */
 export async function scrubOrThrow(supervisor: Supervisor): Promise<void> {
