@@ -8,8 +8,11 @@ import { SESSION_HEADER_BYTES } from "./sessions.ts";
  */
 export type IsExpendable = (entry: EntryReader) => boolean;
 
-/** The object store's `ADD_ACTIVITY`. The peers and the archiver recognize it without loading the store. */
-const ADD_ACTIVITY = 21;
+/**
+ * The code of the object store's command that adds figures of activity. It is defined here, below the store, because the peers and
+ * the archiver recognize that command without loading the store. Logs contain it, so it must never change.
+ */
+export const ADD_ACTIVITY = 21;
 /** In MessagePack, the high bits of the first byte of an array with up to 15 items. */
 const FIXARRAY = 0x90;
 

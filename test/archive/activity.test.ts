@@ -1,9 +1,8 @@
 import { expect, test } from "vitest";
 import { type ArchiveOptions, open } from "../../src/index.ts";
 import { encode } from "../../src/machine/codec.ts";
-import { expendableIn } from "../../src/machine/expendable.ts";
+import { ADD_ACTIVITY, expendableIn } from "../../src/machine/expendable.ts";
 import { packOpenSession, packSessionCommand } from "../../src/machine/sessions.ts";
-import { ADD_ACTIVITY } from "../../src/object/store/activity/format.ts";
 import { EntryKind, EntryReader, packEntries, parseBatch } from "../../src/raft/entry.ts";
 import { PATIENT, raftError } from "../actors/fixtures/cluster.ts";
 import { compiled } from "../built/compiled.ts";

@@ -1,6 +1,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import type { WaitOptions } from "../../client/call-options.ts";
+import { ADD_ACTIVITY } from "../../machine/expendable.ts";
 import { emptyContext } from "../common/async-context.ts";
 import { randomId } from "../common/ids.ts";
 import type { FeatureHost, Observe } from "../executor/feature-host.ts";
@@ -11,7 +12,6 @@ import {
   ACTIVITY_FORMAT,
   type ActivityPage,
   type ActivityQuery,
-  ADD_ACTIVITY,
   type AddActivity,
   oldestKept,
   type Step,

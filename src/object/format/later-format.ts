@@ -1,11 +1,11 @@
 import { RaftError } from "../../base/errors.ts";
 import { unlessThrown } from "../../base/thrown.ts";
 import { decodeWithin } from "../../machine/codec.ts";
+import { ADD_ACTIVITY } from "../../machine/expendable.ts";
 import { OBJECT_VERSIONS } from "../../machine/offers.ts";
 import { SESSION_HEADER_BYTES } from "../../machine/sessions.ts";
 import { type Batch, EntryKind, EntryReader } from "../../raft/entry.ts";
 import type { BackupPart, OpenBackup } from "../../storage/backup/read-backup.ts";
-import { ADD_ACTIVITY } from "../store/activity/format.ts";
 import { BULK_STEP, COMMIT, STORE_FORMAT, UPGRADE_STEP } from "../store/protocol.ts";
 
 /*

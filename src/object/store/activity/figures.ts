@@ -2,11 +2,19 @@ import { type ActivityQuery, type Figures, MAX_NAMES, OTHER_NAME } from "./forma
 
 // The store applies these functions to logged commands, so their results must never change.
 
+/** Positions in {@link Figures}. */
+const COUNT = 2;
+const FAILED = 3;
+const FAULTS = 4;
+const ITEMS = 5;
+const DURATIONS = 6;
+
 /** Adds up the figures that have the same kind and name. The result is in the order of those. */
 export function merged(all: Iterable<Figures>): Figures[] {
   const byName = new Map<string, Figures>();
   for (const figures of all) {
-    const key = `${figures[0]} ${figures[1]}`;
+    const [kind, name] = figures;
+    const key = `${kind} ${name}`;
     const before = byName.get(key);
     byName.set(key, before === undefined ? figures : sumOf(before, figures));
   }
@@ -18,7 +26,7 @@ export function bounded(all: Iterable<Figures>): Figures[] {
   const list = merged(all);
   if (list.length <= MAX_NAMES) return list;
   const kept = new Map<string, number>();
-  const ranked = list.sort((one, other) => other[4] - one[4] || other[2] - one[2]);
+  const ranked = list.sort((one, other) => other[FAULTS] - one[FAULTS] || other[COUNT] - one[COUNT]);
   return merged(
     ranked.map((figures): Figures => {
       const [kind, name, ...numbers] = figures;
@@ -38,11 +46,11 @@ function sumOf(one: Figures, other: Figures): Figures {
   return [
     kind,
     name,
-    count + other[2],
-    failed + other[3],
-    faults + other[4],
-    items | other[5],
-    joined(durations, other[6]),
+    count + other[COUNT],
+    failed + other[FAILED],
+    faults + other[FAULTS],
+    items | other[ITEMS],
+    joined(durations, other[DURATIONS]),
   ];
 }
 

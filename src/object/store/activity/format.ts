@@ -1,10 +1,10 @@
 // What the store keeps of the app's activity, from format 15 on. It has names and numbers, and no ids or values.
+import type { ADD_ACTIVITY } from "../../../machine/expendable.ts";
 
 /** What was done: a call of a method, an attempt of a timer or a task, or a consumer's attempt to handle an event. */
 export type ActivityKind = "call" | "timer" | "task" | "consumer";
 
 export const ACTIVITY_FORMAT = 15;
-export const ADD_ACTIVITY = 21;
 
 export const MINUTE_MS = 60_000;
 export const HOUR_MS = 3_600_000;
@@ -41,7 +41,13 @@ export type Step = readonly [resolution: Resolution, at: number, figures: readon
  * Adds figures, in place of steps that have expired by `now`. It leaves the version unchanged. A writer numbers its commands from
  * 1, and repeats each until it is acknowledged. The store ignores a repetition.
  */
-export type AddActivity = readonly [op: 21, writer: string, sequence: number, now: number, steps: readonly Step[]];
+export type AddActivity = readonly [
+  op: typeof ADD_ACTIVITY,
+  writer: string,
+  sequence: number,
+  now: number,
+  steps: readonly Step[],
+];
 
 /** Asks for an {@link ActivityPage} of the steps that begin in `[from, to)`. */
 export interface ActivityQuery {
