@@ -12,7 +12,13 @@ async function pagesIn(folder: string): Promise<string[]> {
   return names.filter((name) => name.endsWith(".md")).map((name) => `${folder}/${name}`);
 }
 
-const PAGES = ["README.md", "CHANGELOG.md", ...(await pagesIn("docs")), ...(await pagesIn("examples"))];
+const PAGES = [
+  "README.md",
+  "CHANGELOG.md",
+  "bench/README.md",
+  ...(await pagesIn("docs")),
+  ...(await pagesIn("examples")),
+];
 
 /** The paths of the project's code, each with a leading slash. A page may name a module by the end of its path. */
 const MODULES = (
@@ -154,15 +160,6 @@ test("the map of the architecture links to each page of the internals", async ()
   expect(pages.filter((page) => !map.includes(`(${page})`))).toEqual(["architecture.md"]);
 });
 
-test.each(PAGES.filter((page) => /^(README\.md|docs\/(guides|reference)\/[^/]+)$/.test(page)))(
-  "%s links to no page that the package lacks",
-  async (page) => {
-    // The README is also the front page of a clone, where this link works.
-    const text = (await read(page)).replace("[Architecture](docs/internals/architecture.md)", "");
-    expect(text).not.toMatch(/\]\([./]*(docs\/internals|internals|src|test|scripts)\//);
-  },
-);
-
 test.each(PAGES.filter((page) => !page.includes("/api/")))("all headings that %s links to exist", async (page) => {
   const missing: string[] = [];
   for (const [link, path, anchor = ""] of (await read(page)).matchAll(/\]\((?!https?:)([^)#]*)#([^)]+)\)/g)) {
@@ -195,4 +192,11 @@ test("docs/guides/benchmarking.md names every benchmark, and no other", async ()
 test("every benchmark has a script in bench", async () => {
   const { BENCHES } = await import("../src/cli/bench/benches.ts");
   for (const { name } of BENCHES) expect(await read(`bench/${name}.ts`)).toContain(`await runAlone("${name}")`);
+});
+
+test("bench/README.md names every file in its folder, and no other script", async () => {
+  const named = [...(await read("bench/README.md")).matchAll(/`([\w-]+\.(?:ts|mjs))`/g)].map(([, name]) => name);
+  const entries = await readdir(new URL("bench/", ROOT), { withFileTypes: true });
+  const files = entries.filter((entry) => entry.isFile() && !entry.name.startsWith(".")).map(({ name }) => name);
+  expect(new Set([...named, "README.md"])).toEqual(new Set(files));
 });

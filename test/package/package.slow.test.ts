@@ -1,7 +1,7 @@
 import { execFile } from "node:child_process";
 import { cp, mkdir, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -76,6 +76,16 @@ async function packedFiles(): Promise<Map<string, Buffer>> {
   return files;
 }
 
+/** The paths in a page's relative links and images, inline or by reference, without their anchors. */
+function linkedPaths(markdown: string): string[] {
+  const prose = markdown.replace(/^```.*?^```$/gms, "").replace(/`[^`\n]*`/g, "");
+  const targets = Array.from(
+    prose.matchAll(/(?:\]\(|^\[[^\]\n]+\]: +|\b(?:href|src)=")([^\s)"#]+)/gm),
+    ([, path = ""]) => path,
+  );
+  return targets.filter((target) => !URL.canParse(target)).map(decodeURIComponent);
+}
+
 describe("the package", { timeout: LONG_MS }, () => {
   test("has only the files that it needs, without sources and tests", async () => {
     const packed = join(project, "node_modules/flotilla");
@@ -95,10 +105,22 @@ describe("the package", { timeout: LONG_MS }, () => {
       "page/page.html",
     ]);
     expect(files.filter((file) => file.endsWith(".bundled.js"))).not.toEqual([]);
-    expect(await readdir(join(packed, "bench"))).toEqual(["rivals"]);
-    const manual = (await readdir(join(ROOT, "docs"))).filter((name) => name !== "internals");
-    expect(await readdir(join(packed, "docs"))).toEqual(manual);
+    expect(await readdir(join(packed, "bench"))).toEqual(["README.md", "rivals"]);
+    expect(await readdir(join(packed, "docs"))).toEqual(await readdir(join(ROOT, "docs")));
     expect(await readdir(join(packed, "examples"))).toEqual(await readdir(join(ROOT, "examples")));
+  });
+
+  test("has every file and folder that its pages link to", async () => {
+    const files = await packedFiles();
+    const names = [...files.keys()];
+    const links = names
+      .filter((name) => name.endsWith(".md"))
+      .flatMap((page) =>
+        linkedPaths(String(files.get(page))).map((path) => ({ page, target: join(dirname(page), path) })),
+      );
+    const isPacked = (path: string) => files.has(path) || names.some((name) => name.startsWith(join(path, sep)));
+    expect(links).toContainEqual({ page: "README.md", target: join("docs/internals/architecture.md") });
+    expect(links.filter(({ target }) => !isPacked(target))).toEqual([]);
   });
 
   test("says how to install the client for S3, if an archive needs it", async () => {
