@@ -54,7 +54,7 @@ test("the README shows three examples, which other tests run", async () => {
 });
 
 test("the README says how many checks the grader runs", async () => {
-  const { tests } = await import("../src/testing/grader/tests.ts");
+  const { tests } = await import("../src/lab/grader/tests.ts");
   expect(await read("README.md")).toContain(`The grader runs ${tests.length} checks`);
 });
 

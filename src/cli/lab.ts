@@ -1,10 +1,10 @@
 import { randomInt } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import type { Supervisor } from "../actors/supervisor.ts";
+import { runScenario, type Scenario, scenarios } from "../lab/scenarios/index.ts";
 import type { Moment } from "../page/frame.ts";
 import { recordMoments } from "../page/record-moments.ts";
 import { recordingHtml } from "../page/recording.ts";
-import { runScenario, type Scenario, scenarios } from "../testing/lab/index.ts";
 import { timeline } from "../testing/timeline.ts";
 import { interruptible } from "./interrupt.ts";
 import { select } from "./lab/select.ts";

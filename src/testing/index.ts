@@ -20,7 +20,19 @@ export type {
 export { RecordedRaft, type RecordTargets } from "../actors/recording/recorded-raft.ts";
 export type { Supervisor } from "../actors/supervisor.ts";
 export { type Cluster, type ClusterFor, type ClusterOptions, spawnCluster } from "./cluster.ts";
-export type { KvClerk, KvClerkEnvironment, KvServer, KvServerEnvironment } from "./grader/kv/interface.ts";
+export {
+  type ClientId,
+  type Completion,
+  History,
+  type Invocation,
+  type Operation,
+  type OperationOutcome,
+} from "./history.ts";
+export type { KeyValueOperation } from "./history-file/operation.ts";
+export { formatHistory, parseHistory } from "./history-lines.ts";
+export { LabError } from "./lab-error.ts";
+export type { Began, Committed, LabHelpers, Totals } from "./lab-helpers.ts";
+export type { KvClerk, KvClerkEnvironment, KvServer, KvServerEnvironment } from "./lab-service.ts";
 export type {
   AppendEntriesArgs,
   AppendEntriesReply,
@@ -37,19 +49,7 @@ export type {
   RpcReplies,
   Solution,
   SolutionClass,
-} from "./grader/solution.ts";
-export {
-  type ClientId,
-  type Completion,
-  History,
-  type Invocation,
-  type Operation,
-  type OperationOutcome,
-} from "./history.ts";
-export type { KeyValueOperation } from "./history-file/operation.ts";
-export { formatHistory, parseHistory } from "./history-lines.ts";
-export { LabError } from "./lab-error.ts";
-export type { Began, Committed, LabHelpers, Totals } from "./lab-helpers.ts";
+} from "./lab-solution.ts";
 export {
   type CheckOptions,
   type CheckResult,

@@ -11,7 +11,7 @@ interface Layering {
 const SETUP = /^(package(-lock)?\.json|tsconfig.*\.json|vitest\.config\.ts|scripts\/.*|test\/built\/[^/]*)$/;
 
 /** The folders of tests that are not named after the folder of `src` that they test. */
-const SUBJECTS: Readonly<Record<string, string>> = { lab: "testing", mutants: "testing" };
+const SUBJECTS: Readonly<Record<string, string>> = { mutants: "testing" };
 
 /**
  * The test files that changes can affect. All paths are relative to `root`, with forward slashes.

@@ -39,6 +39,10 @@ test("the source isolates no test, since it leaves nothing behind", () => {
   expect(sharingAmong(files)).toEqual([join("test", "a.test.ts")]);
 });
 
+test("the graders' tests share a process", () => {
+  expect(sharingAmong({ "lab/grader/a.test.ts": "" })).toEqual([join("test", "lab", "grader", "a.test.ts")]);
+});
+
 test("the lab's tests get their own processes", () => {
   expect(sharingAmong({ "a.slow.test.ts": "", "lab/b.slow.test.ts": "" })).toEqual([join("test", "a.slow.test.ts")]);
 });

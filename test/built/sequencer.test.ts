@@ -12,6 +12,10 @@ test("slow files run first, with the lab's spread among them", () => {
   );
 });
 
+test("the graders' files are ordered like any others", () => {
+  expect(order("a.slow", "lab/grader/g.slow", "lab/x.slow")).toEqual(["lab/x.slow", "a.slow", "lab/grader/g.slow"]);
+});
+
 test("no file is lost if there are only the lab's files, or none of them", () => {
   expect(order("lab/x.slow", "lab/y.slow")).toEqual(["lab/x.slow", "lab/y.slow"]);
   expect(order("q", "a.slow")).toEqual(["a.slow", "q"]);

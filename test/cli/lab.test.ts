@@ -7,7 +7,7 @@ import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } fro
 import { flotilla } from "../../src/cli/commands.ts";
 import { tableOf } from "../../src/cli/lab/table.ts";
 import { UsageError } from "../../src/cli/usage.ts";
-import { type Scenario, scenarios } from "../../src/testing/lab/index.ts";
+import { type Scenario, scenarios } from "../../src/lab/scenarios/index.ts";
 import { command } from "../built/command.ts";
 import { withoutStallWarning } from "../fixtures/stall-warning.ts";
 

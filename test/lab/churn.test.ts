@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { readLog } from "../../src/testing/lab/churn.ts";
+import { readLog } from "../../src/lab/scenarios/churn.ts";
 import type { LabHelpers } from "../../src/testing/lab-helpers.ts";
 
 /** A cluster whose peers have reported these commands, by their index. */

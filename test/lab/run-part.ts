@@ -1,6 +1,6 @@
 import { describe, inject, test } from "vitest";
 import { hashSeed } from "../../src/base/random.ts";
-import { runScenario, type Scenario, scenarios } from "../../src/testing/lab/index.ts";
+import { runScenario, type Scenario, scenarios } from "../../src/lab/scenarios/index.ts";
 import { seeds } from "../built/seed.ts";
 
 /** A little more than the scenario's own time limit, whose error message tells more. */

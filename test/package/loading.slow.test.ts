@@ -71,7 +71,7 @@ const LARGE_PACKAGES = [
   "yaml",
 ];
 const FOR_OBJECTS = ["acorn", "croner"];
-const TOOLS = ["cli/", "dashboard/", "page/", "testing/"];
+const TOOLS = ["cli/", "dashboard/", "lab/", "page/", "testing/"];
 const NOT_IN_THREADS = [...TOOLS, "etcd/", "hosts/", "client/client"];
 const PEER = "actors/peer/peer";
 const SUPERVISOR = "actors/supervision/supervisor-thread";
@@ -85,7 +85,7 @@ test.each([
   ["flotilla/raft", 3, [...TOOLS, "actors/", "machine/", "storage/", "home"]],
   ["flotilla/etcd", 16, [...TOOLS, "object/", "hosts/host", "actors/peer/"]],
   ["flotilla/hosts", 16, [...TOOLS, "object/", "etcd/member/", "actors/peer/"]],
-  ["flotilla/testing", 10, ["cli/", "page/", "etcd/", "object/", "testing/lab/", "testing/simulator/world"]],
+  ["flotilla/testing", 10, ["cli/", "page/", "etcd/", "object/", "lab/", "testing/simulator/world"]],
 ])("importing %s loads only its own bundles", async (name, maxFiles, unwanted) => {
   const { threads } = await run(`import "${name}";`);
   expect(threads).toHaveLength(1);
@@ -99,7 +99,7 @@ test.each([
 test("the dashboard loads Hono, and no other tool", async () => {
   const { threads } = await run(`import "flotilla/dashboard";`);
   expect(threads).toHaveLength(1);
-  for (const thread of threads) expectLean(thread, 20, ["cli/", "page/", "testing/"], [...FOR_OBJECTS, "hono"]);
+  for (const thread of threads) expectLean(thread, 20, ["cli/", "lab/", "page/", "testing/"], [...FOR_OBJECTS, "hono"]);
 });
 
 test("the live page loads nothing of the dashboard", async () => {
@@ -111,7 +111,7 @@ test("the live page loads nothing of the dashboard", async () => {
 test("a simulated cluster starts no thread, and loads no objects", async () => {
   const { threads } = await run(`import { simulateCluster } from "flotilla/testing"; await simulateCluster();`);
   expect(threads).toHaveLength(1);
-  for (const thread of threads) expectLean(thread, 19, ["cli/", "page/", "etcd/", "object/", "testing/lab/"]);
+  for (const thread of threads) expectLean(thread, 19, ["cli/", "page/", "etcd/", "object/", "lab/"]);
 });
 
 const MACHINE = "apply() {} query() {} snapshot() { return new Uint8Array(); } restore() {}";

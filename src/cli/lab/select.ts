@@ -1,4 +1,4 @@
-import { scenarios } from "../../testing/lab/index.ts";
+import { scenarios } from "../../lab/scenarios/index.ts";
 import { UsageError } from "../usage.ts";
 
 interface Named {

@@ -1,4 +1,4 @@
-import type { LabColumns, Scenario } from "../../testing/lab/index.ts";
+import type { LabColumns, Scenario } from "../../lab/scenarios/index.ts";
 import { quantile } from "../quantiles.ts";
 
 /** A run of a scenario: its figures, or why it failed. */

@@ -1,0 +1,43 @@
+import { checkLinearizable } from "../../../testing/linearizability/check.ts";
+import { type KeyValueInput, keyValueModel } from "../../../testing/linearizability/key-value.ts";
+import type { LabEvent } from "../events.ts";
+import type { Failure } from "../failure.ts";
+import type { Operation } from "./operation.ts";
+import { explainGet } from "./wrong-get.ts";
+
+/** For each key. A count instead of a time, so that a grade does not depend on the machine. */
+const MAX_STEPS = 100_000;
+
+/**
+ * Finds the first get that no order of the operations explains. As in the lab, an undecided history passes.
+ * @returns what happened, and the position of the event in which the get returned.
+ */
+export async function checkHistory(
+  history: readonly Operation[],
+  events: readonly LabEvent[],
+): Promise<{ failure: Failure; position: number } | undefined> {
+  const operations = history.map((operation) => {
+    const { number, began, ended, output } = operation;
+    const isKnown = ended !== undefined && (operation.op !== "get" || output !== undefined);
+    const outcome = isKnown ? ("ok" as const) : ("unknown" as const);
+    return {
+      client: number,
+      input: inputOf(operation),
+      output: output || null,
+      call: began.position,
+      return: ended?.position,
+      outcome,
+    };
+  });
+  const result = await checkLinearizable(operations, keyValueModel, { threads: 0, maxSteps: MAX_STEPS });
+  const get = result.verdict === "illegal" ? history[Number(result.violations[0]?.culprit.client)] : undefined;
+  if (get?.ended === undefined) return undefined;
+  const { position } = get.ended;
+  return { failure: explainGet(get, history, events.slice(0, position)), position };
+}
+
+/** The lab's absent key is "", and the model's is null. */
+function inputOf({ op, key, value }: Operation): KeyValueInput {
+  if (op === "get") return { op, key };
+  return op === "put" && value === "" ? { op: "delete", key } : { op, key, value };
+}

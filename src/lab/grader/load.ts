@@ -1,0 +1,82 @@
+import { createRequire, register } from "node:module";
+import { RaftError } from "../../base/errors.ts";
+import { isObject } from "../../base/is-object.ts";
+import { messageOf } from "../../base/thrown.ts";
+import { importDefault } from "../../machine/load.ts";
+import type { SolutionClass } from "../../testing/lab-solution.ts";
+import { asModule } from "../../threads/loader.ts";
+import type { SolutionFile } from "./failure.ts";
+import type { ServiceClasses } from "./kv/servers.ts";
+import { type Sandbox, withLines } from "./sandbox.ts";
+
+/** A module hook that passes the query of a solution's URL on to its own files, so that these are evaluated again too. */
+const HOOK = `export async function resolve(specifier, context, next) {
+  const found = await next(specifier, context);
+  const run = /[?&]lab-run=(\\d+)/.exec(context.parentURL ?? "")?.[1];
+  const isOwn = found.url.startsWith("file:") && !found.url.includes("/node_modules/") && !/^flotilla\\b/.test(specifier);
+  if (run === undefined || !isOwn) return found;
+  const url = new URL(found.url);
+  url.searchParams.set("lab-run", run);
+  return { ...found, url: url.href };
+}`;
+
+type Exports = { readonly [name: string]: unknown; readonly default?: unknown };
+
+const { cache } = createRequire(import.meta.url);
+let loads = 0;
+/** The files that this thread has loaded before. */
+const known = new Set<string>();
+
+/**
+ * Evaluates a solution and its own files afresh, so that no run depends on the runs that its thread had before.
+ * @throws Error with a message for the student, if the file cannot be loaded or lacks the class.
+ */
+export async function loadSolution(href: string, sandbox: Sandbox): Promise<SolutionClass> {
+  const outer = (await loadModule(href, sandbox, "raft")).default;
+  const found = isObject(outer) && "default" in outer ? outer.default : outer;
+  if (isClass(found)) return found as SolutionClass;
+  throw new Error("Its default export is not a class. Write `export default class Raft`, or `module.exports = Raft`.");
+}
+
+/** Like {@link loadSolution}, for the service of lab 4. */
+export async function loadService(href: string, sandbox: Sandbox): Promise<ServiceClasses> {
+  const exports = await loadModule(href, sandbox, "kv");
+  const [Server, Clerk] = ["Server", "Clerk"].map((name) => {
+    const found: unknown = exports[name] ?? Object(exports.default)[name];
+    if (isClass(found)) return found;
+    const advice = `Write \`export class ${name}\`, or \`module.exports = { Server, Clerk }\`.`;
+    throw new Error(`It exports no class ${name}. ${advice}`);
+  });
+  return { Server, Clerk } as ServiceClasses;
+}
+
+function isClass(value: unknown): boolean {
+  return typeof value === "function" && value.prototype !== undefined;
+}
+
+async function loadModule(href: string, sandbox: Sandbox, file: SolutionFile): Promise<Exports> {
+  const load = async () => {
+    if (loads === 0) register(asModule(HOOK));
+    for (const path of Object.keys(cache)) if (!path.includes("node_modules")) delete cache[path];
+    const exports: Exports = await sandbox.load(() => import(/* @vite-ignore */ `${href}?lab-run=${++loads}`), file);
+    return { default: { exports } };
+  };
+  // The first import registers tsx, if the file is TypeScript and tsx is installed. Node.js alone fails on `export` in a
+  // CommonJS package.
+  const loading = known.has(href) ? load().then((one) => one.default) : importDefault(href, ["--import=tsx"], load);
+  known.add(href);
+  const loaded = await loading.catch((error: unknown) => {
+    throw new Error(explain(error));
+  });
+  return (loaded as { exports: Exports }).exports;
+}
+
+/** Node's own error, with advice. `importDefault` wraps it in one that speaks of a state machine. */
+function explain(error: unknown): string {
+  const cause = withLines(error instanceof RaftError ? error.cause : error);
+  if (/Unexpected token 'export'|import statement outside a module/.test(cause)) {
+    return `${cause}\nSet "type": "module" in package.json, or end the file's name with .mts or .mjs.`;
+  }
+  if (!messageOf(error).includes("install tsx")) return cause;
+  return `${cause}\nIf this is TypeScript that Node ${process.versions.node} cannot load, install tsx: npm install --save-dev tsx`;
+}

@@ -1,0 +1,138 @@
+import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { BroadcastChannel } from "node:worker_threads";
+import { isPausedInDebugger } from "../../threads/debugger.ts";
+import { type Pool, startPool } from "../../threads/pool.ts";
+import { delay } from "../../timers.ts";
+import type { SolutionFile } from "./failure.ts";
+import {
+  ENTRIES,
+  EXITING,
+  type Files,
+  LOADING,
+  LOADS,
+  MICROTASKS,
+  type Outcome,
+  type Run,
+  type Task,
+  THREAD,
+  type Unloadable,
+} from "./task.ts";
+
+export type { Failed, Files, Outcome } from "./task.ts";
+
+const LOOK_MS = 100;
+/** After this many looks without progress, a thread is in an endless loop. Loading may take longer than a step. */
+const MAX_LOOKS = { loading: 100, running: 25 };
+/** Node.js never frees a module, and each run loads the solution again. So threads are replaced after this many runs. */
+const RUNS_PER_POOL = 2_000;
+
+/** A solution's file cannot be loaded, or lacks the class. */
+export class LoadError extends Error {
+  override readonly name = "LoadError";
+  readonly file: SolutionFile;
+
+  constructor(message: string, file: SolutionFile) {
+    super(message);
+    this.file = file;
+  }
+}
+
+type Threads = Pool<Task, Outcome | Unloadable>;
+
+/**
+ * Runs tests on a solution in parallel, and yields their outcomes in order. An endless loop is the last outcome.
+ * @throws LoadError
+ * @throws an AbortError if the signal is aborted.
+ */
+export async function* runAll(hrefs: Files, runs: readonly Run[], threads: number, signal: AbortSignal) {
+  for (let first = 0; first < runs.length; first += RUNS_PER_POOL) {
+    const batch = runs.slice(first, first + RUNS_PER_POOL);
+    const pool: Threads = startPool("lab/grader/worker", Math.min(threads, batch.length), 64);
+    const pending: Promise<Outcome>[] = [];
+    let isEnded = false;
+    const begin = () => {
+      const run = isEnded ? undefined : batch.shift();
+      if (run === undefined) return;
+      const outcome = runOne(pool, hrefs, run, signal);
+      pending.push(outcome);
+      outcome.then(
+        (one) => {
+          isEnded ||= isEndless(one);
+          begin();
+        },
+        () => (isEnded = true),
+      );
+    };
+    try {
+      for (let thread = 0; thread < threads; thread++) begin();
+      for (let next = pending.shift(); next !== undefined; next = pending.shift()) {
+        const outcome = await next;
+        yield outcome;
+        if (isEndless(outcome)) return;
+      }
+    } finally {
+      isEnded = true;
+      await pool.destroy();
+    }
+  }
+}
+
+function isEndless(outcome: Outcome): boolean {
+  return "error" in outcome && outcome.error.isEndless;
+}
+
+/** A thread in an endless loop is terminated. The run is then repeated up to that point, to learn its events. */
+async function runOne(pool: Threads, hrefs: Files, run: Run, signal: AbortSignal): Promise<Outcome> {
+  const pulse = new Int32Array(new SharedArrayBuffer(4 * Int32Array.BYTES_PER_ELEMENT));
+  const channel = new BroadcastChannel(randomUUID());
+  const sent = once(channel, "message").then(([event]): Outcome => event.data);
+  const ended = new AbortController();
+  const end = () => ended.abort();
+  signal.throwIfAborted();
+  signal.addEventListener("abort", end);
+  untilStalled(pulse, ended.signal).then(end, () => {});
+  try {
+    const result = await pool.run({ ...run, hrefs, pulse, channel: channel.name }, ended.signal);
+    if ("unloadable" in result) throw new LoadError(result.unloadable, result.file);
+    return result;
+  } catch (error) {
+    if (Atomics.load(pulse, THREAD) === EXITING) return await sent;
+    const isStalled = ended.signal.aborted || Object(error).code === "ERR_WORKER_OUT_OF_MEMORY";
+    if (signal.aborted || !isStalled) throw error;
+  } finally {
+    signal.removeEventListener("abort", end);
+    channel.close();
+    end();
+  }
+  const stopAt = Atomics.load(pulse, ENTRIES);
+  const loading = Atomics.load(pulse, LOADING);
+  if (loading !== 0)
+    throw new LoadError("The code at the top of a file does not finish.", loading === LOADS.kv ? "kv" : "raft");
+  if (run.stopAt === undefined) return runOne(pool, hrefs, { ...run, stopAt }, signal);
+  const message = "The solution is in an endless loop, at a place that differs between runs with the same seed.";
+  const error = {
+    message,
+    rule: undefined,
+    peer: undefined,
+    isEndless: true,
+    file: undefined,
+    operations: [],
+    timeline: [],
+  };
+  return { seed: run.seed, events: [], trace: [], verdict: "failed", error };
+}
+
+/** Counts looks instead of time, so that a suspended process does not seem stalled. */
+async function untilStalled(pulse: Int32Array, signal: AbortSignal): Promise<void> {
+  const progress = () => `${Atomics.load(pulse, ENTRIES)} ${Atomics.load(pulse, MICROTASKS)}`;
+  for (let looks = 0, seen = ""; ; ) {
+    await delay(LOOK_MS, undefined, { signal });
+    const [thread, now] = [Atomics.load(pulse, THREAD), progress()];
+    looks = thread === 0 || now !== seen ? 0 : looks + 1;
+    seen = now;
+    if (looks < MAX_LOOKS[Atomics.load(pulse, LOADING) === 0 ? "running" : "loading"]) continue;
+    if (!(await isPausedInDebugger(thread)) && progress() === seen) return;
+    looks = 0;
+  }
+}

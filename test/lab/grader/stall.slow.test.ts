@@ -1,0 +1,97 @@
+import type { AppendEntriesArgs, Environment } from "flotilla/testing";
+import { describe, expect, test } from "vitest";
+import { tests } from "../../../src/lab/grader/tests.ts";
+import type { SolutionClass } from "../../../src/testing/lab-solution.ts";
+import Plain from "./fixtures/plain.ts";
+
+const FINDING = /No connected peer|has rejected/;
+
+class NeverVotes extends Plain {
+  override requestVote() {
+    return { term: this.getState().term, voteGranted: false };
+  }
+}
+
+/** Takes heartbeats, but no entry after `index`. */
+const refusingAfter = (index: number) =>
+  class extends Plain {
+    override appendEntries(args: AppendEntriesArgs) {
+      if (args.entries.every((entry) => entry.index <= index)) return super.appendEntries(args);
+      return { ...super.appendEntries({ ...args, entries: [] }), success: false };
+    }
+  };
+
+class GivesNoHint extends Plain {
+  override appendEntries(args: AppendEntriesArgs) {
+    const { term, success } = super.appendEntries(args);
+    return { term, success };
+  }
+}
+
+class KeepsLeaderInPlace extends Plain {
+  override appendEntries(args: AppendEntriesArgs) {
+    return { ...super.appendEntries(args), conflictIndex: args.prevLogIndex + 1 };
+  }
+}
+
+class NeverCommits extends GivesNoHint {
+  override appendEntries(args: AppendEntriesArgs) {
+    return super.appendEntries({ ...args, leaderCommit: 0 });
+  }
+}
+
+/** Delays the leader's reaction to a rejection. */
+function retryingAfter(ms: number, Class: typeof Plain) {
+  return class extends Class {
+    constructor(env: Environment) {
+      const call: Environment["call"] = async (to, method, args) => {
+        const reply = await env.call(to, method, args);
+        if (Object(reply).success === false) await new Promise((resolve) => setTimeout(resolve, ms));
+        return reply;
+      };
+      super({ ...env, call });
+    }
+  };
+}
+
+describe.each([1, 2])("the diagnosis of a stall, with seed %i", (seed) => {
+  async function failureOf(name: string, Class: SolutionClass) {
+    const trial = await tests.find((one) => one.name === name)?.grade(seed, (sandbox) => sandbox.run(Class));
+    expect(trial).toBeDefined();
+    return trial?.failure && `${trial.failure.rule}\n${trial.failure.message}`;
+  }
+
+  test("finds that there is no leader, although the test waits for a command", async () => {
+    const text = await failureOf("BasicAgree3B", NeverVotes);
+    expect(text).toMatch(/^§5\.2.*the leader for the last 10\.\d s.*: 0 granted, [1-9]\d+ refused/s);
+    expect(text).toMatch(/peer \d: candidate in term \d+, last entry seen 0\/t0, applied 0/);
+  });
+
+  test.each([
+    [0, /refuses even prevLogIndex 0/],
+    [2, /refuses even the previous entry 2\/t/],
+  ])("finds a follower that refuses entries after index %i", async (index, expected) => {
+    const text = await failureOf("BasicAgree3B", retryingAfter(300, refusingAfter(index)));
+    expect(text).toMatch(expected);
+    expect(text).toMatch(new RegExp(`leader in term \\d+, last entry seen ${index + 1}/t\\d+, applied ${index}`));
+  });
+
+  test("finds the refusal behind a leader's endless retries", async () => {
+    expect(await failureOf("BasicAgree3B", refusingAfter(2))).toMatch(/^§5\.3.*endless loop.*refuses even/s);
+  });
+
+  test("finds a leader that goes back by one entry at a time, if that is too slow", async () => {
+    expect(await failureOf("Backup3B", GivesNoHint)).toBeUndefined();
+    expect(await failureOf("Backup3B", retryingAfter(300, GivesNoHint))).toMatch(/one entry at a time.*, cut off/s);
+  });
+
+  test("does not blame a follower for a leader that never goes back", async () => {
+    expect(await failureOf("Backup3B", retryingAfter(300, KeepsLeaderInPlace))).toContain("must go back further");
+  });
+
+  test("shows only the peers if the cause is another", async () => {
+    const text = await failureOf("BasicAgree3B", NeverCommits);
+    expect(text).toMatch(/follower in term \d+, last entry seen 1\/t\d+, applied 0/);
+    expect(text).not.toMatch(FINDING);
+  });
+});
