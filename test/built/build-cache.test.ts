@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { cachedBuild } from "./build-cache.ts";
+import { reserveBuild } from "./build-cache.ts";
 import { hashOf } from "./inputs.ts";
 
 function project() {
@@ -14,7 +14,11 @@ function project() {
     writeFileSync(join(root, path), text);
   };
   const hash = () => hashOf(root, ["src", "test"]);
-  const build = (steps = async () => {}) => cachedBuild(join(root, "cache"), hash, steps);
+  const build = async (steps = async () => {}) => {
+    const { folder, make } = reserveBuild(join(root, "cache"), hash, steps);
+    await make?.();
+    return folder;
+  };
   write("src/a.ts", "1");
   return { root, write, build };
 }

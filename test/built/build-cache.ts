@@ -8,28 +8,36 @@ import { join } from "node:path";
 
 const COMPLETE = "complete";
 
+interface Reservation {
+  /** The build's folder, which stays at least until this process ends. */
+  readonly folder: string;
+  /** Makes the build. Absent if the folder already has it. */
+  readonly make?: () => Promise<void>;
+}
+
 /**
- * Finds or makes the build of the current inputs, and removes the builds of other inputs that no process uses.
+ * Finds the build of the current inputs or a new folder for it, and removes the builds of other inputs that no process uses.
  * @param hashInputs is called again after a build, which is reused only if its inputs did not change meanwhile.
- * @returns the build's folder in `cache`, which stays at least until this process ends.
  */
-export async function cachedBuild(
+export function reserveBuild(
   cache: string,
   hashInputs: () => string,
   build: (folder: string) => Promise<void>,
-): Promise<string> {
+): Reservation {
   const hash = hashInputs();
   const names = namesIn(cache);
   const isCurrent = (name: string) => name.startsWith(`${hash}-`);
   for (const name of names) if (!isCurrent(name)) retire(cache, name);
   const found = names.find((name) => isCurrent(name) && claim(join(cache, name)));
-  if (found !== undefined) return join(cache, found);
+  if (found !== undefined) return { folder: join(cache, found) };
 
   const folder = join(cache, `${hash}-${process.pid}-${randomUUID().slice(0, 8)}`);
   mkdirSync(folder, { recursive: true });
-  await build(folder);
-  if (hashInputs() === hash) writeFileSync(join(folder, COMPLETE), "");
-  return folder;
+  const make = async () => {
+    await build(folder);
+    if (hashInputs() === hash) writeFileSync(join(folder, COMPLETE), "");
+  };
+  return { folder, make };
 }
 
 /** Marks a build as used by this process. @returns whether it is complete. */
