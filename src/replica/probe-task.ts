@@ -31,7 +31,7 @@ export default async function probe({ machine, stateVersion, stored, leftOut, ca
     const loaded = await loadMachine(machine, leftOut);
     const declaration = declarationOf(loaded);
     if (stored !== undefined) checkVersions(declaration, [stored]);
-    if (stateVersion !== undefined && declaration.appliesSince === undefined) checkVersion(loaded, stateVersion);
+    if (stateVersion !== undefined && !declaration.isVersioned) checkVersion(loaded, stateVersion);
     return { kind: "loaded" };
   } catch (error) {
     const data = errorData(error, "ERR_MACHINE_MODULE");

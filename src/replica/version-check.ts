@@ -35,11 +35,12 @@ interface Replayed {
  * @throws RaftError `ERR_MACHINE_MODULE`, which says how to go on.
  */
 export function checkVersions(machine: Declaration, stores: readonly StoredVersions[]): Admission {
-  const { version, appliesSince } = machine;
+  const { version, isVersioned, appliesSince } = machine;
+  const oldest = isVersioned ? appliesSince : version;
   const recorded = stores.flatMap((store) => lastRecorded(store) ?? []);
-  const previous = recorded.length > 0 ? Math.max(...recorded) : (appliesSince ?? version);
+  const previous = recorded.length > 0 ? Math.max(...recorded) : oldest;
   const replayed = stores.flatMap((store) => replayedFrom(store, stores, previous));
-  if (appliesSince === undefined) return { previous, warning: warnOfOthers(version, replayed) };
+  if (!isVersioned) return { previous, warning: warnOfOthers(version, replayed) };
   for (const store of stores) checkState(machine, store);
   // The advice must name the newest version that is too new, or else the oldest.
   const rank = (commands: Replayed) => (commands.version > version ? -commands.version : commands.version);
@@ -57,12 +58,12 @@ export function checkVersions(machine: Declaration, stores: readonly StoredVersi
  * @param stateVersion the version of the state that they would be applied to.
  */
 export function refuseCommands(
-  { version, appliesSince, isDurable, canMigrate }: Declaration,
+  { version, isVersioned, appliesSince, isDurable, canMigrate }: Declaration,
   commands: number,
   { name }: Pick<StoredVersions, "name">,
   stateVersion: number | undefined,
 ): string | undefined {
-  if (appliesSince === undefined) return undefined;
+  if (!isVersioned) return undefined;
   const problem = `${name} has commands of version ${commands} of the state machine to replay`;
   const snapshot = "call `await supervisor.snapshot()` before you stop it";
   if (commands > version) return `${problem}, but this is version ${version}. Run version ${commands} or a later one`;
@@ -79,10 +80,7 @@ export function refuseCommands(
   );
 }
 
-function checkState(
-  { version, appliesSince = 0, isDurable, canMigrate }: Declaration,
-  { name, state }: StoredVersions,
-) {
+function checkState({ version, appliesSince, isDurable, canMigrate }: Declaration, { name, state }: StoredVersions) {
   if (state === undefined) return;
   const problem = `the state of ${name} was written by version ${state.version} of the state machine, this is ${version}`;
   const refusal = (advice: string) => new RaftError("ERR_MACHINE_MODULE", `${problem}: ${advice}. Nothing was changed`);

@@ -385,8 +385,8 @@ const SNAPSHOTS: readonly Mutant[] = [
 
 const APPLYING: readonly Mutant[] = [
   mutant("replica/replica.ts", "the last entry of a snapshot is applied again", [
-    "this.#lastApplied = index; this.#lastTime = time; this.#admitted",
-    "this.#lastApplied = index - 1; this.#lastTime = time; this.#admitted",
+    "this.#lastApplied = index; this.#lastTime = time; this.#stateVersion",
+    "this.#lastApplied = index - 1; this.#lastTime = time; this.#stateVersion",
   ]),
   mutant(
     "actors/peer/pending.ts",
