@@ -1,10 +1,13 @@
 import { fileURLToPath } from "node:url";
 import { defineConfig, type Plugin } from "vitest/config";
+import { parseCLI } from "vitest/node";
+import { CORE } from "./test/built/core.ts";
 import { hashOf } from "./test/built/inputs.ts";
 import { sharingTests } from "./test/built/isolation.ts";
 import { testsOfPublished } from "./test/built/published.ts";
 import { chooseSeed } from "./test/built/seed.ts";
 import { SlowFirst } from "./test/built/sequencer.ts";
+import { testFiles } from "./test/built/test-files.ts";
 
 /** The tests which show that threads can start from source, under vitest as under tsx. */
 const FROM_SOURCE = ["test/actors/supervisor.slow.test.ts", "test/threads/pool.slow.test.ts"];
@@ -69,68 +72,81 @@ const common = {
   experimental: { fsModuleCache: true },
 } as const;
 
-/** The test files that do not run in this mode. `npm test` uses the mode `quick`. */
-function leftOut(mode: string): string[] {
-  return mode === "quick" ? ["**/*.slow.test.ts"] : [];
+/**
+ * The test files that a mode leaves out, of the first run of each file and of the second, quiescent one. Together,
+ * `core` and `rest` run exactly what the default mode does.
+ */
+function leftOut(mode: string): { first: string[]; second: string[] } {
+  const slow = ["**/*.slow.test.ts"];
+  if (mode === "quick") return { first: slow, second: slow };
+  if (mode === "rest") return { first: [...CORE], second: [] };
+  // `npm test -- <file>` runs that file, whether it is listed or not.
+  if (mode !== "core" || parseCLI(["vitest", ...process.argv.slice(2)]).filter.length > 0) {
+    return { first: [], second: [] };
+  }
+  return { first: testFiles(ROOT).filter((path) => !CORE.includes(path)), second: ALSO_QUIESCENT };
 }
 
-export default defineConfig(({ mode }) => ({
-  test: {
-    // Many tests wait for elections and timeouts, so it takes three files at once to keep two cores busy.
-    maxWorkers: 3,
-    sequence: { sequencer: SlowFirst },
-    globalSetup: ["test/built/build.ts"],
-    projects: [
-      { test: { ...common, name: "source", include: FROM_SOURCE, exclude: leftOut(mode) } },
-      {
-        plugins: [replacements],
-        test: {
-          ...common,
-          name: "shared",
-          include: SHARING,
-          exclude: [...FROM_SOURCE, ...ON_PUBLISHED, ...leftOut(mode)],
-          isolate: false,
-          provide: { ...common.provide, reuseThreads: true },
+export default defineConfig(({ mode }) => {
+  const { first, second } = leftOut(mode);
+  return {
+    test: {
+      // Many tests wait for elections and timeouts, so it takes three files at once to keep two cores busy.
+      maxWorkers: 3,
+      sequence: { sequencer: SlowFirst },
+      globalSetup: ["test/built/build.ts"],
+      projects: [
+        { test: { ...common, name: "source", include: FROM_SOURCE, exclude: first } },
+        {
+          plugins: [replacements],
+          test: {
+            ...common,
+            name: "shared",
+            include: SHARING,
+            exclude: [...FROM_SOURCE, ...ON_PUBLISHED, ...first],
+            isolate: false,
+            provide: { ...common.provide, reuseThreads: true },
+          },
         },
-      },
-      {
-        plugins: [replacements],
-        test: {
-          ...common,
-          name: "isolated",
-          include: ["test/**/*.test.ts"],
-          exclude: [...FROM_SOURCE, ...ON_PUBLISHED, ...SHARING, ...leftOut(mode)],
+        {
+          plugins: [replacements],
+          test: {
+            ...common,
+            name: "isolated",
+            include: ["test/**/*.test.ts"],
+            exclude: [...FROM_SOURCE, ...ON_PUBLISHED, ...SHARING, ...first],
+          },
         },
-      },
-      {
-        plugins: [replacements],
-        test: {
-          ...common,
-          name: "published, shared",
-          include: ON_PUBLISHED.filter((path) => SHARING.includes(path)),
-          exclude: [...FROM_SOURCE, ...leftOut(mode)],
-          isolate: false,
+        {
+          plugins: [replacements],
+          test: {
+            ...common,
+            name: "published, shared",
+            include: ON_PUBLISHED.filter((path) => SHARING.includes(path)),
+            exclude: [...FROM_SOURCE, ...first],
+            isolate: false,
+          },
         },
-      },
-      {
-        plugins: [replacements],
-        test: {
-          ...common,
-          name: "published, isolated",
-          include: ON_PUBLISHED,
-          exclude: [...FROM_SOURCE, ...SHARING, ...leftOut(mode)],
+        {
+          plugins: [replacements],
+          test: {
+            ...common,
+            name: "published, isolated",
+            include: ON_PUBLISHED,
+            exclude: [...FROM_SOURCE, ...SHARING, ...first],
+          },
         },
-      },
-      {
-        plugins: [replacements],
-        test: {
-          ...common,
-          name: "quiescent",
-          include: ALSO_QUIESCENT,
-          exclude: leftOut(mode),
-          env: { FLOTILLA_TEST_QUIESCE: "1" },
+        {
+          plugins: [replacements],
+          test: {
+            ...common,
+            name: "quiescent",
+            include: ALSO_QUIESCENT,
+            exclude: second,
+            env: { FLOTILLA_TEST_QUIESCE: "1" },
+          },
         },
-      },
-    ],
-  },
-}));
+      ],
+    },
+  };
+});

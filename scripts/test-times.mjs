@@ -1,10 +1,10 @@
-// Reads a JSON report of Vitest, writes the seconds of each file to .test-times.json, and prints the most expensive files.
+// Reads JSON reports of Vitest, writes the seconds of each file to .test-times.json, and prints the most expensive files.
 import { readFileSync, writeFileSync } from "node:fs";
 import { relative, sep } from "node:path";
 
 const SHOWN = 20;
 
-const { testResults } = JSON.parse(readFileSync(process.argv[2], "utf8"));
+const testResults = process.argv.slice(2).flatMap((report) => JSON.parse(readFileSync(report, "utf8")).testResults);
 const seconds = new Map();
 for (const { name, startTime, endTime } of testResults) {
   const file = relative(".", name).replaceAll(sep, "/");

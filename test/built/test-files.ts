@@ -4,6 +4,13 @@ import { dirname, join, sep } from "node:path";
 /** An import or re-export of a module's values. It captures the specifier, if that is relative. */
 const IMPORT = /^(?:import|export) (?!type )(?:[^;"]* from )?"(\.[^"]*\.ts)"/gm;
 
+/** All test files. @returns paths relative to `root`. */
+export function testFiles(root: string): string[] {
+  return readdirSync(join(root, "test"), { recursive: true, encoding: "utf8" })
+    .filter((name) => name.endsWith(".test.ts"))
+    .map((name) => join("test", name));
+}
+
 /**
  * All test files, each with whether it reaches a module in `test` that matches one of the patterns, or that is missing.
  * @returns paths relative to `root`.
@@ -11,8 +18,8 @@ const IMPORT = /^(?:import|export) (?!type )(?:[^;"]* from )?"(\.[^"]*\.ts)"/gm;
 export function testsReaching(root: string, patterns: readonly RegExp[]): { path: string; reaches: boolean }[] {
   const folder = join(root, "test", sep);
   const modules = new Map<string, Module>();
-  const reaches = (name: string) => {
-    const reached = new Set([join(folder, name)]);
+  const reaches = (test: string) => {
+    const reached = new Set([join(root, test)]);
     for (const path of reached) {
       const module = modules.get(path) ?? readModule(path, patterns);
       modules.set(path, module);
@@ -21,9 +28,7 @@ export function testsReaching(root: string, patterns: readonly RegExp[]): { path
     }
     return false;
   };
-  return readdirSync(folder, { recursive: true, encoding: "utf8" })
-    .filter((name) => name.endsWith(".test.ts"))
-    .map((name) => ({ path: join("test", name), reaches: reaches(name) }));
+  return testFiles(root).map((path) => ({ path, reaches: reaches(path) }));
 }
 
 interface Module {

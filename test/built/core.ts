@@ -1,0 +1,48 @@
+import { join } from "node:path";
+
+// The files of `npm test`, without `.test.ts`. They take a minute or two on two cores and need no other program. There
+// are no patterns, so that a new file joins only by a decision.
+
+/** The runtime's unit tests, by folder. Long random runs and most tests that start threads are left to `test:features`. */
+const UNITS = {
+  raft: `commit election-backoff election entry forwarded-reads imported-log imports install-snapshot
+    learners membership quiescence quorum reads replication restart send-snapshot snapshot
+    transfer`,
+  "actors/peer": `chunk-requests driver entry-clock failed-reads kind-check own-snapshots pending state-hasher
+    trace-sampler unused-buffers write-back-schedule write-back-steps`,
+  "actors/transport": `faults inbox labrpc links network wakeup wire`,
+  "actors/shared": "status-table",
+  "actors/supervision": `backoff-warning first-election first-start leadership lifecycle-state membership
+    peer-lifecycle scrubber shortage verdict verify-once`,
+  client: `channel leaders numbered proposer`,
+  machine: `apply contract msgpack overlay rows sessions snapshot-content`,
+  replica: `durable-state incoming-state snapshotter unusable-snapshots`,
+  storage: `changed-in-use checked-backups checked-commits codec contradictions damaged-pages flush
+    journal machine-keys malformed-backups memory ordered-keys packed-table permanent-errors
+    replacement short-checksum torn-writes`,
+  threads: `app-flags machine-calls restarter watchdog`,
+  base: `abort async-queue backoff clock error-data fifo monotonic sorted-keys thrown warn-once
+    without-stack`,
+  built: "core",
+};
+
+/** One real case of each main feature, with threads, files and processes as a user's program has them. */
+const REAL_CASES = [
+  "lab/elections.slow", // The lab's part 3A.
+  "machine/contract-on-peers", // A state machine of one's own.
+  "kv/restart", // All peers are killed under load, and restarted.
+  "testing/timeline", // `spawnCluster`.
+  "testing/contract/simulated", // `simulateCluster`.
+  "cli/bench/own-machine", // A benchmark.
+  "object/real-peers", // Objects.
+  "dashboard/real-peers", // The dashboard.
+  "etcd/serve", // The etcd server.
+  "object/on-hosts", // Hosts, on that server.
+  "lab/grader/kv/command", // A grader.
+];
+
+/** The paths of those files, relative to the repository. */
+export const CORE: readonly string[] = Object.entries(UNITS)
+  .flatMap(([folder, names]) => names.split(/\s+/).map((name) => `${folder}/${name}`))
+  .concat(REAL_CASES)
+  .map((name) => join("test", `${name}.test.ts`));
