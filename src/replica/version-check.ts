@@ -80,6 +80,24 @@ export function refuseCommands(
   );
 }
 
+/**
+ * Warns if a migration includes the step of an earlier release from below `appliesSince`, which the state machine may
+ * have dropped together with the rules of that version.
+ */
+export function warnOfOldMigration(
+  { version, appliesSince }: Declaration,
+  from: number,
+  to: number,
+): RaftError | undefined {
+  if (from >= appliesSince || Math.min(to, appliesSince) === version) return undefined;
+  return new RaftError(
+    "ERR_MACHINE_MODULE",
+    `version ${version} of the state machine has appliesSince = ${appliesSince}, but a replica must repeat an earlier release's ` +
+      `migration, from version ${from} to ${to}. If migrate no longer has that step, the replica's state is now wrong: add the ` +
+      "step again, and replace the peer or restore the backup anew",
+  );
+}
+
 function checkState({ version, appliesSince, isDurable, canMigrate }: Declaration, { name, state }: StoredVersions) {
   if (state === undefined) return;
   const problem = `the state of ${name} was written by version ${state.version} of the state machine, this is ${version}`;

@@ -1,10 +1,10 @@
-import { readFileSync } from "node:fs";
+import { readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { restore } from "../../src/index.ts";
 import { inspectStore } from "../../src/storage/inspection/inspect-store.ts";
 import { simulateCluster } from "../../src/testing/index.ts";
-import { PATIENT, raftError, temporaryFolder } from "../actors/fixtures/cluster.ts";
+import { PATIENT, raftError, startCluster, temporaryFolder } from "../actors/fixtures/cluster.ts";
 import { balanceOf, deploy, kill, pay, type Release, walletOf } from "./fixtures/releases.ts";
 
 const ONE = { peers: 1 } as const;
@@ -28,23 +28,58 @@ describe("without appliesSince", () => {
     await second.stop();
     expect((await deploy(directory, { version: 3 })).warnings).toEqual([]);
   });
+});
 
-  test.each([
-    ["sound", ["sound", "sound", "sound"]],
-    ["nondeterministic", expect.not.arrayContaining(["sound"])],
-  ] as const)("the peers compare their states after a %s migration", async (migration, outcomes) => {
+describe.each([undefined, 2])("a migration with appliesSince = %s", (appliesSince) => {
+  const next = { durable: true, version: 2, appliesSince };
+
+  /** A directory in which version 1 has accepted a payment, and has taken a snapshot. */
+  async function snapshotted(): Promise<string> {
     const directory = temporaryFolder();
     const first = await deploy(directory, { durable: true, version: 1 });
     await pay(first, 100);
     await first.snapshot(PATIENT);
     await first.stop();
+    return directory;
+  }
+
+  test("is stored on every peer when the start resolves, so the next release may drop its step", async () => {
+    const directory = await snapshotted();
+    // No write-back is due within five seconds.
+    const timing = { electionMs: [1_000, 1_100], restart: false } as const;
+    await kill(await startCluster({ directory, machine: walletOf(next), durability: "process", ...timing }));
+    const third = await deploy(directory, { ...next, version: 3, migration: "latest" });
+    const migrations = [
+      { from: 1, to: 2 },
+      { from: 2, to: 3 },
+    ];
+    expect(await balanceOf(third)).toMatchObject({ total: 99, migrations });
+    expect(third.warnings).toEqual([]);
+  });
+
+  test.each(["fatal", "endless"] as const)(
+    "that is %s fails the start, and the old release goes on",
+    async (migration) => {
+      const directory = await snapshotted();
+      const restarting = { restart: { backoffMs: [1, 1] }, stuckMs: migration === "endless" ? 200 : 0 } as const;
+      expect((await raftError(deploy(directory, { ...next, migration }, restarting))).code).toBe("ERR_GIVEN_UP");
+      const back = await deploy(directory, { durable: true, version: 1, appliesSince: 1 });
+      expect(await balanceOf(back)).toMatchObject({ total: 99, migrations: [] });
+    },
+  );
+
+  test.each([
+    ["sound", ["sound", "sound", "sound"]],
+    ["nondeterministic", expect.not.arrayContaining(["sound"])],
+  ] as const)("is followed by a comparison of the states, if it is %s", async (migration, outcomes) => {
+    const directory = await snapshotted();
     const findings: string[] = [];
     const note = (_message: unknown, fields: unknown) => {
       const { type, check, outcome } = fields as Record<string, string>;
       if (type === "scrub" && check === "state") findings.push(String(outcome));
     };
     const logger = { debug: note, info: note, warn: note, error: note };
-    await deploy(directory, { durable: true, version: 2, migration }, { logger, scrub: false });
+    await deploy(directory, { ...next, migration }, { logger, scrub: false });
     await expect.poll(() => findings).toHaveLength(3);
     expect(findings).toEqual(outcomes);
   });
@@ -91,6 +126,28 @@ describe("with appliesSince", () => {
     // The repaired release replays the mark of the failed deploy, and must not migrate there.
     const repaired = await deploy(directory, { ...old, version: 2, appliesSince: 1 });
     expect(await balanceOf(repaired)).toMatchObject({ total: 198, versions: [1, 1], migrations: [{ from: 1, to: 2 }] });
+  });
+
+  test("a peer that has missed a migration, and an old backup, get a warning when they repeat it", async () => {
+    const [directory, file, copy] = [temporaryFolder(), join(temporaryFolder(), "backup"), temporaryFolder()];
+    const first = await deploy(directory, { durable: true, version: 1 });
+    await pay(first, 100);
+    await first.snapshot(PATIENT);
+    await first.backup(file);
+    await first.stop();
+    renameSync(join(directory, "p3"), join(copy, "p3"));
+    const machine = walletOf({ durable: true, version: 2, appliesSince: 2 });
+    await (await startCluster({ directory, machine, durability: "process" })).stop();
+    rmSync(join(directory, "p3"), { recursive: true, force: true });
+    renameSync(join(copy, "p3"), join(directory, "p3"));
+    const next = { durable: true, version: 3, appliesSince: 2 };
+    const third = await deploy(directory, next);
+    expect(third.warnings).toEqual([
+      expect.stringMatching(/repeat an earlier release's migration, from version 1 to 2/),
+    ]);
+    expect((await balanceOf(third)).total).toBe(99);
+    await restore(file, copy);
+    expect((await deploy(copy, next)).warnings).toEqual([expect.stringMatching(/from version 1 to 3/)]);
   });
 
   test("a durable machine without migrate changes its rules, and can be rolled back until it has a command", async () => {

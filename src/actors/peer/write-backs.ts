@@ -60,6 +60,10 @@ export class WriteBacks {
     const { replica, schedule, now, flushReplies } = this.#options;
     this.#isBusy = false;
     if (replica.dirtyBytes === undefined) return;
+    if (replica.hasUnstoredMigration) {
+      this.flush();
+      return;
+    }
     // Clients can proceed while this peer writes.
     flushReplies();
     replica.settle();

@@ -67,6 +67,7 @@ test("a peer behind a closed fence opens no store, saves nothing, and answers no
     watermark: undefined,
     watermarkCell: new SharedArrayBuffer(24),
     coldStart: true,
+    awaitsMigration: true,
     settings,
     shared,
     leftOut: [],
