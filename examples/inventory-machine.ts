@@ -12,8 +12,9 @@ interface Stock {
 
 /** A warehouse. It keeps applying commands while its snapshot is encoded, piece by piece. */
 export default class Inventory implements StateMachine<Command, number, Query, number> {
-  /** The version of the snapshot format. Raise it when you change the format. */
+  /** Raise it when you change `apply` or the format of snapshots. */
   readonly version = 1;
+  readonly appliesSince = 1;
   #stocks = new Map<string, Stock>();
 
   apply({ op, item, count }: Command, { time }: ApplyContext): number {

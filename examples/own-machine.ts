@@ -2,6 +2,8 @@ import { isMainThread } from "node:worker_threads";
 import { Supervisor } from "flotilla";
 
 export default class Counter {
+  version = 1;
+  appliesSince = 1;
   total = 0;
   apply(amount: number) {
     this.total += amount;

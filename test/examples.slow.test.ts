@@ -211,6 +211,24 @@ test("going-live.ts guards its dashboard, ends after SIGTERM, and continues from
   expect(await second.exited).toBe(0);
 });
 
+test("deploying.ts serves its metrics, ends after SIGTERM, and continues from its archive", async () => {
+  const folder = await temporaryFolder();
+  const ARCHIVE = join(folder, "archive");
+  const countIn = async (directory: string) => {
+    const { child, exited, line } = await serve("deploying.ts", [], [], { ARCHIVE, DATA: join(folder, directory) });
+    const url = line.match(/http:[^"]+/)?.[0];
+    const total = await (await fetch(`${url}/count`, { method: "POST" })).json();
+    expect(await (await fetch(`${url}/metrics`)).text()).toContain("flotilla_archive_lag_seconds");
+    child.kill("SIGTERM");
+    expect(await exited).toBe(0);
+    return total;
+  };
+  expect(await countIn("first")).toBe(1);
+  const restore = [compiled("src/cli/main.ts"), "restore", ARCHIVE, join(folder, "second"), "--take-over"];
+  await promisify(execFile)(process.execPath, restore);
+  expect(await countIn("second")).toBe(2);
+});
+
 test("the example opentelemetry.ts exports every metric that there is", async () => {
   const args = [pathOf("opentelemetry.ts")];
   const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { cwd: await temporaryFolder() });

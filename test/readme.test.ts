@@ -48,20 +48,38 @@ function anchorsOf(markdown: string): string[] {
 }
 
 test("the README shows three examples, which other tests run", async () => {
-  const examples = ["quickstart.ts", "own-machine.ts", "crash-and-partition.ts"];
+  const examples = ["own-machine.ts", "crash-and-partition.ts", "quickstart.ts"];
   const shown = await Promise.all(examples.map((example) => read(`examples/${example}`)));
   expect(codeBlocks(await read("README.md"))).toEqual(shown);
 });
 
 test("the README says how many checks the grader runs", async () => {
   const { tests } = await import("../src/lab/grader/tests.ts");
-  expect(await read("README.md")).toContain(`The grader runs ${tests.length} checks`);
+  expect(await read("README.md")).toContain(`runs ${tests.length} checks on a Raft`);
 });
 
 test("the index of the manual links to each of its pages", async () => {
   const index = await read("docs/README.md");
   const pages = PAGES.filter((page) => /^docs\/(guides|reference)\/[^/]+$/.test(page));
   expect(pages.filter((page) => !index.includes(`(${page.slice("docs/".length)})`))).toEqual([]);
+});
+
+test("the path from a state machine to production has at most 8,000 words", async () => {
+  const steps = (await read("docs/README.md")).matchAll(/^\d\. \[.*?\]\((.*?)\)/gm);
+  const guides = Array.from(steps, ([, page]) => `docs/${page}`);
+  expect(guides).toHaveLength(5);
+  const pages = await Promise.all(["README.md", "docs/README.md", ...guides].map(read));
+  expect(pages.join("\n").match(/\S+/g)?.length).toBeLessThanOrEqual(8_000);
+});
+
+test("every state machine in the README, the guides and the examples declares its versions", async () => {
+  const pages = PAGES.filter((page) => /^(README\.md|docs\/guides\/)/.test(page));
+  const examples = MODULES.filter((path) => /^\/examples\/.*\.[jt]s$/.test(path)).map((path) => path.slice(1));
+  const texts = await Promise.all([...pages, ...examples].map(read));
+  const classes = texts.flatMap((text) => text.match(/^(export )?(default )?class .*?^\}/gms) ?? []);
+  const machines = classes.filter((code) => /^ {2}apply\(/m.test(code));
+  expect(machines.length).toBeGreaterThan(0);
+  for (const code of machines) expect(code).toMatch(/ version = \d.* appliesSince = \d/s);
 });
 
 test("docs/guides/testing.md shows examples/leader-lost.ts, which another test runs", async () => {
@@ -121,6 +139,7 @@ test("the table of errors has every code, and no other", async () => {
 });
 
 test.each([
+  ["guides/deploying.md", ["deploying.ts"]],
   ["guides/etcd.md", ["etcd.ts"]],
   ["guides/going-live.md", ["going-live.ts"]],
   ["guides/lab.md", ["lab-rejoin.ts"]],

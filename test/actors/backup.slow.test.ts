@@ -128,7 +128,7 @@ describe("a cluster that was restored from a backup", () => {
     await old.propose({ add: 300 });
     await old.backup(join(folder, "backup"));
     const { backup: header } = await restore(join(folder, "backup"), join(folder, "new"));
-    expect(header).toMatchObject({ machine: COUNTER.href, state: { version: 0 } });
+    expect(header).toMatchObject({ machine: COUNTER.href, state: { version: 1 } });
     const supervisor = await startCluster({ machine: COUNTER, directory: join(folder, "new") });
     expect(await supervisor.query("total")).toBe(321);
   });

@@ -1,0 +1,24 @@
+import Fastify from "fastify";
+import { Supervisor, toPrometheus } from "flotilla";
+import type Counter from "./counter-machine.ts";
+
+const { DATA = "./data", PORT = "3000", ARCHIVE } = process.env;
+if (!ARCHIVE) throw new Error("set ARCHIVE");
+
+const server = Fastify({ logger: true });
+const supervisor = await Supervisor.start<typeof Counter>({
+  machine: new URL("./counter-machine.ts", import.meta.url),
+  directory: DATA,
+  archive: ARCHIVE,
+  repair: true,
+  logger: server.log,
+});
+
+const session = supervisor.session();
+server.post("/count", async () => (await session.propose({ add: 1 })).result);
+server.get("/metrics", async () => toPrometheus(await supervisor.metrics()));
+
+await server.listen({ port: Number(PORT), host: "127.0.0.1" });
+const stop = () => server.close().then(() => supervisor.stop());
+process.once("SIGINT", stop).once("SIGTERM", stop);
+process.exit((await supervisor.closed()) ? 1 : 0);
