@@ -14,7 +14,7 @@ const AGREEMENT_MS = 1_000;
  */
 export class LogTime {
   #last = 0;
-  /** The log's time at the monotonic instant `#at`, as far as this host knows. */
+  /** The log's time at the monotonic instant `#at`, as far as this host knows. It keeps its fraction. */
   #time = 0;
   #at = 0;
 
@@ -41,13 +41,16 @@ export class LogTime {
     this.#at = now;
   }
 
-  /** The log's time at this moment. */
+  /**
+   * The log's time at this moment, in whole milliseconds. It is never before the last entry: earlier versions stored
+   * fractional times, and a batch with a lower stamp would inherit that fraction.
+   */
   stamp(now: number, wall: number): number {
     const time = this.#running(now);
     const slew = MAX_SLEW * (now - this.#at);
     this.#time = this.#time === 0 ? wall : time + Math.max(-slew, Math.min(slew, wall - time));
     this.#at = now;
-    return this.#time;
+    return Math.max(Math.round(this.#time), Math.ceil(this.#last));
   }
 
   #running(now: number): number {
