@@ -322,7 +322,7 @@ const SNAPSHOTS: readonly Mutant[] = [
   mutant("kv/map/key-value.ts", "the state is merged with the snapshot's", [
     "this.#cells = cells;",
     "for (const cell of this.#cells.all()) if (cells.get(cell.key) === undefined) cells.set(cell.key, cell); this.#cells = cells;",
-    "this.#cells = cells; this.#index = index; this.#history = new ChangeHistory(index, this.#maxChanges);",
+    "this.#cells = cells; this.#index = index; this.#history = this.#history.emptyAfter(index);",
   ]),
   mutant("kv/map/key-value.ts", "a snapshot contains later writes", [
     "return chunks(this.#cells.all(), this.#cells.size, this.#index);",

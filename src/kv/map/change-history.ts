@@ -65,14 +65,18 @@ export class ChangeHistory {
   /** The latest log entry at the last trim. More changes from that entry cannot push others over the limits. */
   #trimmedIndex = -1;
   readonly #maxChanges: number;
+  readonly #maxBytes: number;
 
   /** @param completeAfter the index of the log entry after which all changes will be added. */
-  constructor(completeAfter: number, maxChanges = MAX_CHANGES) {
-    if (!Number.isInteger(maxChanges) || maxChanges < 0) {
-      throw new Error(`maxChanges: expected a whole number, 0 or more, got ${inspect(maxChanges)}`);
-    }
+  constructor(completeAfter: number, maxChanges = MAX_CHANGES, maxBytes = MAX_BYTES) {
     this.#completeAfter = completeAfter;
-    this.#maxChanges = maxChanges;
+    this.#maxChanges = checkLimit("maxChanges", maxChanges);
+    this.#maxBytes = checkLimit("maxHistoryBytes", maxBytes);
+  }
+
+  /** An empty history with the same limits, for a state that ends with this log entry. */
+  emptyAfter(index: number): ChangeHistory {
+    return new ChangeHistory(index, this.#maxChanges, this.#maxBytes);
   }
 
   /** Adds a change. @param written for a deleted key, its value is undefined and its version 0. */
@@ -115,11 +119,11 @@ export class ChangeHistory {
       this.#first + 1,
       latest + 1,
       (from) =>
-        latest - from + 2 <= this.#maxChanges && this.#bytesBefore(latest) - this.#bytesBefore(from) <= MAX_BYTES,
+        latest - from + 2 <= this.#maxChanges && this.#bytesBefore(latest) - this.#bytesBefore(from) <= this.#maxBytes,
     );
     this.#dropBefore(this.#firstOfEntry(between - 1));
     this.#trimmedIndex = this.#indexOf(latest);
-    this.#trimAtBytes = this.#bytesBefore(latest) + EXCESS_PART * MAX_BYTES;
+    this.#trimAtBytes = this.#bytesBefore(latest) + EXCESS_PART * this.#maxBytes;
     this.#trimAtChanges = latest - this.#first + EXCESS_PART * this.#maxChanges;
     const { length } = this.#written;
     if (length > SMALL_RING && this.#next - this.#first < length / 8) this.#resize(length / 4);
@@ -247,6 +251,11 @@ export class ChangeHistory {
     if (number === this.#first || this.#indexOf(number - 1) !== this.#indexOf(number)) return number;
     return firstPassing(this.#first, number, (earlier) => this.#indexOf(earlier) === this.#indexOf(number));
   }
+}
+
+function checkLimit(option: string, limit: number): number {
+  if (Number.isInteger(limit) && limit >= 0) return limit;
+  throw new Error(`${option}: expected a whole number, 0 or more, got ${inspect(limit)}`);
 }
 
 /** An approximate upper bound on a value's memory, in bytes. A string takes one or two bytes per UTF-16 unit. */

@@ -384,6 +384,27 @@ describe.each(KINDS)("%s", (_, make) => {
     expect(map.query({ op: "changes", after: 17 })).toEqual({ changes, firstIndex: 18, upTo: undefined });
   });
 
+  test.each([
+    [{}, 8],
+    [{ maxHistoryBytes: 2 ** 20 }, 1],
+    [{ maxHistoryBytes: 32 * 2 ** 20 }, 32],
+  ])("with %o, the history takes about %i MiB, also after a restore", (options, mebibytes) => {
+    const map = make(options);
+    const value = new Uint8Array(2 ** 18);
+    for (const last of [150, 300]) {
+      for (let index = last - 149; index <= last; index++) map.apply({ op: "put", key: "k", value }, { index });
+      // The oldest and the latest entry do not count, and the overhead of the others displaces one.
+      expect(map.query({ op: "changes", after: 0 })).toMatchObject({ firstIndex: last - 4 * mebibytes });
+      map.restore([...map.snapshot()]);
+    }
+  });
+
+  test.each([-1, 1.5, "64MB"])("refuses a maxHistoryBytes of %s", (maxHistoryBytes) => {
+    expect(() => make({ maxHistoryBytes } as never)).toThrow(
+      "maxHistoryBytes: expected a whole number, 0 or more, got",
+    );
+  });
+
   test("a restored map reports that it has no changes from before its snapshot", () => {
     const map = make();
     map.apply({ op: "put", key: "k", value: 1 }, { index: 9 });
