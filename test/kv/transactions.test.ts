@@ -55,3 +55,37 @@ test("the map still ignores a version on a put or delete, which logs may hold", 
   const commands = [WRITES[0], WRITES[4]].map((write) => ({ ...write, version: 99 }));
   expect((await cluster.propose({ op: "txn", commands })).result).toMatchObject({ ok: true, results: [false, true] });
 });
+
+test("delete with a version deletes only that version", async () => {
+  await using cluster = await simulateCluster();
+  const kv = new KvClient(cluster);
+  expect(await kv.delete("k", { version: 0 })).toBe(false);
+  await Promise.all([kv.put("k", "old"), kv.put("k", "new")]);
+  for (const version of [0, 1, 3]) expect(await kv.delete("k", { version })).toBe(false);
+  for (const version of ["2", null, -1, 1.5]) {
+    await expect(kv.delete("k", { version } as never)).rejects.toMatchObject({ code: "ERR_INVALID_COMMAND" });
+  }
+  await expect(kv.delete("k", { verison: 1 } as never)).rejects.toThrow("did you mean version?");
+  const inOrder = [kv.delete("k", { version: 2 }), kv.delete("k", { version: 2 }), kv.put("k", 1), kv.delete("k")];
+  expect(await Promise.all(inOrder)).toEqual([true, false, { ok: true, version: 1 }, true]);
+});
+
+test("a condition that its method would ignore is refused, and nothing is written", async () => {
+  await using cluster = await simulateCluster();
+  const kv = new KvClient(cluster);
+  await kv.put("k", "old");
+  const methods: [write: (options: object) => Promise<unknown>, refused: string[]][] = [
+    [(options) => kv.put("k", "new", options), ["expected", "checks"]],
+    [(options) => kv.delete("k", options), ["expected", "checks"]],
+    [(options) => kv.append("k", "new", options), ["version", "expected", "checks"]],
+    [(options) => kv.cas("k", "old", "new", options), ["version", "expected", "checks"]],
+    [(options) => kv.txn([WRITES[0]], options), ["version", "expected"]],
+  ];
+  for (const [write, refused] of methods) {
+    for (const name of refused) {
+      const message = expect.stringContaining(`takes no option ${name}, got 0: use `);
+      await expect(write({ [name]: 0 })).rejects.toMatchObject({ code: "ERR_INVALID_OPTION", message });
+    }
+  }
+  expect(await kv.get("k")).toMatchObject({ value: "old", version: 1 });
+});
