@@ -60,6 +60,7 @@ describe("the example", () => {
     ["tasks.ts", /^paid with receipt for 4000\n$/],
     ["own-machine.ts", /^5\n$/],
     ["crash-and-partition.ts", / pass 1\n.* fail 0\n/],
+    ["test-a-deploy.ts", / pass 1\n.* fail 0\n/],
     ["many-objects.ts", /^ada has 70 left\n$/],
     ["raft-by-hand.ts", /^(?=.*a applies)(?=.*b applies)(?=.*c applies)([abc] applies hello\n){3}$/s],
     ["check-history.ts", /^120 calls: ok\n$/],

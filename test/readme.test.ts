@@ -82,9 +82,12 @@ test("every state machine in the README, the guides and the examples declares it
   for (const code of machines) expect(code).toMatch(/ version = \d.* appliesSince = \d/s);
 });
 
-test("docs/guides/testing.md shows examples/leader-lost.ts, which another test runs", async () => {
-  expect(codeBlocks(await read("docs/guides/testing.md"))).toContain(await read("examples/leader-lost.ts"));
-});
+test.each(["leader-lost.ts", "test-a-deploy.ts"])(
+  "docs/guides/testing.md shows %s, which a test runs",
+  async (file) => {
+    expect(codeBlocks(await read("docs/guides/testing.md"))).toContain(await read(`examples/${file}`));
+  },
+);
 
 test("docs/guides/testing.md begins with a suite that runs here, and shows its state machine", async () => {
   const [suite, machine] = codeBlocks(await read("docs/guides/testing.md"));

@@ -116,6 +116,7 @@ function formatReport(report: SimulationReport, wallSeconds: number, machine: st
     lines.push("the last events (--trace <n> shows more):", trace.join("\n"), "");
     lines.push("to replay it:", `  ${commandOf(failure, machine)}`, "");
   }
+  lines.push(...report.warnings.map((warning) => `warning: ${warning}`));
   const speed = Math.round(report.seconds / wallSeconds);
   const played = `${report.seeds} ${report.seeds === 1 ? "seed" : "seeds"}, ${Math.round(report.seconds)} simulated seconds`;
   const verdict = report.failures.length === 0 ? "all holds" : `${report.failures.length} failed`;

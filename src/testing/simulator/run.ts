@@ -5,6 +5,7 @@ import type { Plan } from "./plan.ts";
 import { machineScenario, type Scenario, type ScenarioOptions, type SimulatedMachine } from "./scenario.ts";
 import type { SimPeer } from "./sim-peer.ts";
 import { checkSleep } from "./sleep.ts";
+import { untestedMigrations } from "./untested-migrations.ts";
 
 /**
  * How long healthy peers may take to elect a leader and commit, whatever the others do, in multiples of the longest
@@ -34,6 +35,8 @@ export interface RunResult {
   readonly committed: number;
   /** How often processes crashed, by crash point and role: for example `before sweep / leader`. */
   readonly deaths: Readonly<Record<string, number>>;
+  /** What the run has left untested, such as a `migrate` that it never called. Absent if there is nothing to warn of. */
+  readonly warnings?: readonly string[];
   /** The first check that failed, with the virtual time in milliseconds; undefined if all passed. */
   readonly violation: { readonly check: CheckName; readonly message: string; readonly atMs: number } | undefined;
 }
@@ -57,6 +60,7 @@ export async function runPlan(plan: Plan, simulated: Simulated, more: ScenarioOp
     violation = { check: error.check, message: error.message, atMs: world.queue.now };
     more.watcher?.note(undefined, world.queue.now, `!! ${violation.message.replace(/:?\n.*/s, "")}`);
   }
+  const warnings = untestedMigrations(simulated);
   return {
     seed: plan.seed,
     hash: world.hash.hex,
@@ -66,6 +70,7 @@ export async function runPlan(plan: Plan, simulated: Simulated, more: ScenarioOp
     completed: scenario.completed(),
     committed: world.checker.commits.lastIndex,
     deaths: Object.fromEntries(world.deaths),
+    ...(warnings.length > 0 && { warnings }),
     violation,
   };
 }

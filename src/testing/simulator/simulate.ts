@@ -96,6 +96,8 @@ export interface SimulationReport {
   readonly deaths: Readonly<Record<string, number>>;
   /** The seeds that failed, in ascending order. */
   readonly failures: readonly SimulationFailure[];
+  /** What the simulation has left untested, with advice: a `migrate` that it never called. These are not failures. */
+  readonly warnings: readonly string[];
 }
 
 const MAX_SEED = 2 ** 32 - 1;
@@ -160,7 +162,9 @@ export async function simulate(options: SimulateOptions = {}): Promise<Simulatio
   for (const result of results) {
     for (const [key, count] of Object.entries(result.deaths)) deaths[key] = (deaths[key] ?? 0) + count;
   }
-  return { seeds: results.length, seconds: results.reduce((sum, { seconds }) => sum + seconds, 0), deaths, failures };
+  const seconds = results.reduce((sum, result) => sum + result.seconds, 0);
+  const warnings = [...new Set(results.flatMap((result) => result.warnings ?? []))];
+  return { seeds: results.length, seconds, deaths, failures, warnings };
 }
 
 /** Seeds that one thread runs in sequence. */
