@@ -13,6 +13,7 @@ import type { AnyStateMachine } from "../machine/state-machine.ts";
 import { loadMachine } from "../replica/load-machine.ts";
 import { endWhenFailed } from "../threads/end-when-failed.ts";
 import { MachineCalls } from "../threads/machine-calls.ts";
+import { flushOutput } from "../threads/output.ts";
 import { delay, setImmediate } from "../timers.ts";
 import { type Etcd, isRefusal, refusalOf, timeoutOf } from "./etcd.ts";
 import { Failover } from "./failover.ts";
@@ -41,7 +42,7 @@ async function main(
   const calls = new MachineCalls(memory, 0);
   watchProgress(() => calls.progress());
   calls.enter("load", 0);
-  const machine = await loadMachine(settings.machine, leftOut).catch((error: unknown) => {
+  const machine = await loadMachine(settings.machine, leftOut, "", [], calls).catch((error: unknown) => {
     if (mayLoadOnRetry(error, leftOut)) emit({ kind: "needs-preloads" });
     throw error;
   });
@@ -63,7 +64,7 @@ async function main(
     ...held,
     async spareReplica(id, former) {
       calls.enter("load", 0);
-      const spare = await loadMachine(settings.machine, leftOut);
+      const spare = await loadMachine(settings.machine, leftOut, "", [], calls);
       calls.leave();
       introduce(spare, id, former);
       return replicaOf(name, spare, kinds, calls);
@@ -85,8 +86,9 @@ async function main(
       const outcome = await host.purgeStep(request.state).catch((error) => errorData(error, "ERR_STORAGE_FAILED"));
       return emit({ kind: "purge", id: request.id, outcome });
     }
-    await host.end().finally(() => {
+    await host.end().finally(async () => {
       members.close();
+      await flushOutput();
       emit({ kind: "stopped" });
     });
   });

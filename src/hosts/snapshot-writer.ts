@@ -99,7 +99,8 @@ export class SnapshotWriter {
     const { commandVersion, ...state } = replica.applied;
     const recorded = needsVersions() ? commandVersion : undefined;
     const head = { ...state, commandVersion: recorded, term: generation, configuration: { voters: [] } };
-    return { generation, batches: batches(), snapshotter: new Snapshotter(replica, head, CHUNK_BYTES) };
+    const snapshotter = replica.watchSnapshot(head.index, () => new Snapshotter(replica, head, CHUNK_BYTES));
+    return { generation, batches: batches(), snapshotter };
   }
 
   /** Writes a snapshot of a closed log, which cannot change. @returns false if another host holds the lock. */
@@ -146,7 +147,7 @@ export class SnapshotWriter {
     };
     while (manifest === undefined) {
       const began = clock.now();
-      snapshotter.step(sink, () => clock.now());
+      this.#options.replica.watchSnapshot(snapshotter.index, () => snapshotter.step(sink, () => clock.now()));
       snapshotter.rest(clock.now(), clock.now() - began);
       if (chunk === undefined) await sleep(clock, Math.max(1, snapshotter.wakeAt - clock.now()));
       else {

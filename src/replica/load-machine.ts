@@ -4,11 +4,13 @@ import { forgetInstanceKinds } from "../machine/kinds.ts";
 import { importFactory, isDurable, type MachineSpec } from "../machine/load.ts";
 import { announceRestore } from "../machine/restores.ts";
 import type { AnyStateMachine } from "../machine/state-machine.ts";
+import { type MachineCalls, Method } from "../threads/machine-calls.ts";
 
 /**
  * Loads a cluster's state machine into this thread and creates an instance.
  * @param leftOut the app's flags whose preloads did not run in this thread.
  * @param cluster the cluster's id. It seeds the machine's random numbers, together with the ids in `former`.
+ * @param calls is told when the module is loaded and the constructor begins.
  * @throws RaftError `ERR_MACHINE_MODULE`; see {@link importFactory}.
  */
 export async function loadMachine(
@@ -16,10 +18,12 @@ export async function loadMachine(
   leftOut?: readonly string[],
   cluster = "",
   former: readonly FormerCluster[] = [],
+  calls?: Pick<MachineCalls, "enter">,
 ): Promise<AnyStateMachine> {
   seedCommands(cluster, former);
   const create = await loadFactory(spec, leftOut);
   forgetInstanceKinds();
+  calls?.enter("load", 0, 1, Method.construct);
   const machine = create();
   announceRestore(machine, cluster, former);
   return machine;

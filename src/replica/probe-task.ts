@@ -26,9 +26,10 @@ export type ProbeResult =
   | { readonly kind: "refused"; readonly error: ErrorData; readonly mayLoadOnRetry: boolean };
 
 export default async function probe({ machine, stateVersion, stored, leftOut, calls }: Probe): Promise<ProbeResult> {
-  new MachineCalls(calls, 0).enter("load", 0);
+  const published = new MachineCalls(calls, 0);
+  published.enter("load", 0);
   try {
-    const loaded = await loadMachine(machine, leftOut);
+    const loaded = await loadMachine(machine, leftOut, "", [], published);
     const declaration = declarationOf(loaded);
     if (stored !== undefined) checkVersions(declaration, [stored]);
     if (stateVersion !== undefined && !declaration.isVersioned) checkVersion(loaded, stateVersion);

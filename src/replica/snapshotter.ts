@@ -1,5 +1,6 @@
 import { RaftError } from "../base/errors.ts";
 import { isInstance, messageOf } from "../base/thrown.ts";
+import { reportProgress } from "../machine/command-clock.ts";
 import type { SnapshotInfo } from "../raft/snapshot-info.ts";
 
 /**
@@ -150,6 +151,8 @@ export class Snapshotter {
 
   /** Gets the next piece from the state machine. @returns undefined if there are no more. */
   #pull(): Uint8Array | undefined {
+    // One step may read many pieces, and each has its own time limit.
+    reportProgress();
     try {
       const next = this.#pieces.next();
       return next.done ? undefined : next.value;

@@ -10,15 +10,42 @@ const CALLS = ["none", "load", "apply", "query", "snapshot", "restore"] as const
  */
 export type MachineCall = (typeof CALLS)[number];
 
+/** The methods that the kind of their call does not identify. They are numbers, so that publishing one is a single store. */
+export const Method = {
+  construct: 1,
+  applyEncoded: 2,
+  prepareQuery: 3,
+  restore: 4,
+  beginRestore: 5,
+  add: 6,
+  finish: 7,
+  migrate: 8,
+  opened: 9,
+} as const;
+export type Method = (typeof Method)[keyof typeof Method];
+
+const METHOD_NAMES: Record<Method, string> = {
+  [Method.construct]: "its constructor",
+  [Method.applyEncoded]: "applyEncoded()",
+  [Method.prepareQuery]: "prepareQuery()",
+  [Method.restore]: "restore()",
+  [Method.beginRestore]: "beginRestore()",
+  [Method.add]: "add() of beginRestore()",
+  [Method.finish]: "finish() of beginRestore()",
+  [Method.migrate]: "migrate()",
+  [Method.opened]: "opened()",
+};
+
 /** A peer's current call, with the index of the entry being applied or of the last entry that the state reflects. */
 export interface CurrentCall {
   readonly call: MachineCall;
   readonly index: number;
+  readonly method?: Method | undefined;
 }
 
 /**
- * A peer's block holds the call, the index, the call count and the number of parts. It fills a cache line to avoid
- * false sharing.
+ * A peer's block holds the call, the index, the call count, the number of parts and the method. It fills a cache line
+ * to avoid false sharing.
  */
 const BLOCK_FLOATS = 8;
 
@@ -40,7 +67,8 @@ export class MachineCalls {
   }
 
   /** @param parts how many parts of the state the call has been given, and may still be working on. */
-  enter(call: MachineCall, index: number, parts = 1): void {
+  enter(call: MachineCall, index: number, parts = 1, method?: Method): void {
+    this.#floats[4] = method ?? 0;
     this.#floats[1] = index;
     this.#floats[3] = parts;
     this.#floats[2] = this.count + 1;
@@ -57,7 +85,8 @@ export class MachineCalls {
   }
 
   get current(): CurrentCall {
-    return { call: CALLS[this.#floats[0] ?? 0] ?? "none", index: this.#floats[1] ?? 0 };
+    const [call = 0, index = 0, , , method] = this.#floats;
+    return { call: CALLS[call] ?? "none", index, method: call && method ? (method as Method) : undefined };
   }
 
   /** See {@link enter}. */
@@ -89,8 +118,17 @@ function numberOf(call: MachineCall): number {
   }
 }
 
-/** Describes a call in an error message. */
-export function describeCall({ call, index }: CurrentCall): string {
+/** Describes a call in an error message, with the name of the state machine's method if one is running. */
+export function describeCall(current: CurrentCall): string {
+  const { call, method } = current;
+  if (method !== undefined) return `${describeWork(current)}, in ${METHOD_NAMES[method]}`;
+  const isMethod = call === "apply" || call === "query" || call === "snapshot";
+  return isMethod ? `${describeWork(current)}, in ${call}()` : describeWork(current);
+}
+
+function describeWork({ call, index, method }: CurrentCall): string {
+  if (method === Method.migrate) return `migrating the state of entry ${index}`;
+  if (method === Method.opened) return `starting from the state of entry ${index}`;
   switch (call) {
     case "none":
       return "in no call of its state machine";

@@ -218,9 +218,10 @@ export class RestartPolicy {
     this.#exits = [...this.#exits.filter((at) => now - at <= periodMs), now];
     if (call !== undefined && this.#diesInSameCall(call)) {
       const repeats = call.call === "apply" ? "The entry is committed, so each" : "Each";
+      const ifSlow = reason?.code === "ERR_MACHINE_STUCK" ? " If the call is only slow, raise stuckMs." : "";
       return this.#giveUp(
         `died ${MAX_DEATHS_IN_CALL} times in a row while it was ${describeCall(call)}. ` +
-          `${repeats} start repeats that: change the state machine so that it survives it.`,
+          `${repeats} start repeats that: change the state machine so that it survives it.${ifSlow}`,
         reason,
       );
     }

@@ -1,6 +1,7 @@
 import { createHook } from "node:async_hooks";
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import { clearTimeout, delay, nextIteration, setTimeout } from "../timers.ts";
+import { flushOutput } from "./output.ts";
 
 // A run is what a thread does for one cluster. Usually a thread has one run, and is then terminated. A reusable thread
 // has one after another; this is its side of the protocol, and idle-threads.ts is the parent's.
@@ -77,9 +78,7 @@ function trackResources(): ReadonlySet<number> {
 
 /** Whether nothing is left that could run code in this thread: no timer, socket, port, request or pending output. */
 async function isDrained(resources: ReadonlySet<number>): Promise<boolean> {
-  for (const stream of [process.stdout, process.stderr]) {
-    if (stream.writableLength > 0) await new Promise((resolve) => stream.write("", resolve));
-  }
+  await flushOutput();
   for (let waitedMs = 0; waitedMs < CLOSING_MS; waitedMs++) {
     // Node.js closes handles at the end of one iteration, and reports that in the next.
     await nextIteration();

@@ -35,6 +35,8 @@ interface Wording {
   readonly thread: string;
   /** The code for an uncaught error, and the text that precedes its message. */
   readonly uncaught: readonly [code: RaftError["code"], text: string];
+  /** Follows the message of an uncaught error, such as that of a full heap. */
+  readonly during: (call: CurrentCall) => string;
   readonly stuck: (stuckMs: number, call: CurrentCall) => string;
 }
 
@@ -80,6 +82,7 @@ export class SupervisedThread<Message extends object, Request> {
     this.#wording = {
       thread: `the thread of ${name}`,
       uncaught: ["ERR_STOPPED", `${name} ended`],
+      during: (call) => (call.call === "none" ? "" : `; it was ${describeCall(call)}`),
       stuck: (ms, call) => `${name} was terminated: it was ${describeCall(call)}, and that took longer than ${ms} ms`,
       ...wording,
     };
@@ -101,7 +104,8 @@ export class SupervisedThread<Message extends object, Request> {
     // The user's code may throw any value.
     this.#worker.on("error", (cause: unknown) => {
       const [code, text] = this.#wording.uncaught;
-      this.error ??= new RaftError(code, `${text}: ${messageOf(cause)}`, { cause });
+      const message = `${text}: ${messageOf(cause)}${this.#wording.during(calls.current)}`;
+      this.error ??= new RaftError(code, message, { cause });
     });
     this.exited = new Promise((resolve) => {
       this.#worker.on("exit", (code: number) => {

@@ -6,6 +6,7 @@ import { ownModule } from "../home.ts";
 import { appFlags, onlyWith } from "./app-flags.ts";
 import { type Run, runInPool } from "./idle-threads.ts";
 import { asModule, loaderForThreads } from "./loader.ts";
+import { forwardOutput } from "./output.ts";
 
 /** The modules that run as threads, by their paths below `src`. */
 export type ThreadModule =
@@ -31,7 +32,7 @@ export function spawnThread(
   const url = ownModule(module);
   const loader = loaderForThreads();
   const program = loader === undefined ? url : asModule(`${loader} await import(${JSON.stringify(url.href)});`);
-  return new Worker(program, withLimits(options, flags));
+  return forwardOutput(new Worker(program, withLimits(options, flags)));
 }
 
 export interface RunOptions extends Pick<WorkerOptions, "name" | "workerData" | "transferList" | "resourceLimits"> {

@@ -8,6 +8,7 @@ import type { Kinds } from "../../src/machine/kind-rules.ts";
 import type { AnyStateMachine } from "../../src/machine/state-machine.ts";
 import { EntryKind, packRanges } from "../../src/raft/entry.ts";
 import { packQueries } from "../../src/replica/queries.ts";
+import type { MachineCalls } from "../../src/threads/machine-calls.ts";
 import type { ModelEtcd } from "./model-etcd.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
@@ -26,6 +27,7 @@ export interface SimHostOptions {
   readonly minLogBytes?: number;
   readonly quotaBytes?: number;
   readonly trace?: boolean;
+  readonly calls?: Pick<MachineCalls, "enter" | "leave">;
 }
 
 /** What became of a call: its result, or the code of its error. */
@@ -67,11 +69,11 @@ export class SimHost {
       minLogBytes = 2_000,
       quotaBytes = 2 ** 31,
       trace = false,
+      calls = { enter: () => {}, leave: () => {} },
     }: SimHostOptions = {},
   ) {
     this.machine = machine;
     this.#etcd = etcd.client((key) => this.skips(key));
-    const calls = { enter: () => {}, leave: () => {} };
     this.replica = new HostReplica({
       id: name,
       host: name,
@@ -128,6 +130,17 @@ export class SimHost {
   propose(command: unknown, notifyAppended = false): Promise<Outcome> {
     const packed = packRanges(EntryKind.command, [encodeRange(command, "command", 4 << 20)]);
     return this.#ask((firstId) => this.replica.request({ kind: "propose", firstId, count: 1, packed, notifyAppended }));
+  }
+
+  /** Proposes commands in one message. @param onOutcome is called as soon as the host sends one. */
+  proposeAll(commands: readonly unknown[], onOutcome: (at: number, outcome: Outcome) => void): void {
+    const packed = packRanges(
+      EntryKind.command,
+      commands.map((command) => encodeRange(command, "command", 4 << 20)),
+    );
+    const firstId = this.#nextId;
+    for (const at of commands.keys()) this.#waiting.set(this.#nextId++, (outcome) => onOutcome(at, outcome));
+    this.replica.request({ kind: "propose", firstId, count: commands.length, packed, notifyAppended: false });
   }
 
   query(query: unknown, consistency: "linearizable" | "local" = "linearizable"): Promise<Outcome> {

@@ -15,6 +15,11 @@ export class VirtualTime {
     return this.#now;
   }
 
+  /** Lets time pass within a task, as slow code does. */
+  spend(ms: number): void {
+    this.#now += ms;
+  }
+
   /** Runs a task after some milliseconds. Tasks of the same time run in the order in which they were added. */
   after(ms: number, run: () => void): void {
     const at = this.#now + Math.max(0, ms);
@@ -29,7 +34,7 @@ export class VirtualTime {
     while (!holds()) {
       const task = this.#tasks.shift();
       if (task === undefined || task.at > end) throw new Error(`${what}: not within ${limitMs} ms`);
-      this.#now = task.at;
+      this.#now = Math.max(this.#now, task.at);
       task.run();
       // Everything that follows from the task happens before the next one.
       await setImmediate();

@@ -451,10 +451,10 @@ const APPLYING: readonly Mutant[] = [
       "const { raft, replica, now } = this.#options; const { commitIndex } = raft;",
       "apply(): boolean { const { raft, replica, now } = this.#options;",
     ],
-    ["Math.min(batch.lastIndex, this.#fetchedTo), until", "Math.min(batch.lastIndex, commitIndex), until"],
+    ["Math.min(batch.lastIndex, this.#fetchedTo)", "Math.min(batch.lastIndex, commitIndex)"],
     [
       "if (isInTime) this.#releaseFetched();",
-      "",
+      "if (isInTime) {}",
       "if (!isInTime || batch.lastIndex >= this.#fetchedTo) break; } } if (isInTime) this.#releaseFetched();",
     ],
     [

@@ -42,6 +42,10 @@ export class PendingCommands<Result> {
     return this.#bytes;
   }
 
+  get isEmpty(): boolean {
+    return this.#queue.length + this.#former.length === 0;
+  }
+
   /** Adds commands that were just appended. @param bytes their size. */
   add(client: number, firstId: number, { firstIndex, lastIndex, term }: Appended, bytes: number): void {
     this.#bytes += bytes;
@@ -69,7 +73,7 @@ export class PendingCommands<Result> {
   /** Like `applied`, for consecutive entries from `index` on. */
   appliedAll(index: number, term: number, results: readonly Result[], answers: Answer[]): void {
     // The usual case on a follower.
-    if (this.#queue.length + this.#former.length === 0) return;
+    if (this.isEmpty) return;
     for (let nth = 0; nth < results.length; nth++) this.applied(index + nth, term, results[nth] as Result, answers);
   }
 
@@ -77,6 +81,7 @@ export class PendingCommands<Result> {
   takeResults(answers: Answer[]): void {
     const head = this.#queue.first;
     if (head !== undefined) this.#replyWithResults(head, answers);
+    for (const waiting of this.#former) this.#replyWithResults(waiting, answers);
   }
 
   /** The state was replaced by the leader's snapshot. The outcome of the waiting commands that it covers is unknown. */

@@ -3,7 +3,9 @@ import { beginCommand, endCommand } from "../../machine/command-clock.ts";
 import { mayLoadOnRetry } from "../../machine/load.ts";
 import { replaceTime } from "../../machine/replace-clocks.ts";
 import { MachineCalls } from "../../threads/machine-calls.ts";
+import { flushOutput } from "../../threads/output.ts";
 import { serveRuns } from "../../threads/runs.ts";
+import type { ThreadReport } from "../../threads/supervised-thread.ts";
 import { performance, wallNow } from "../../timers.ts";
 import { type Catalog, describeClass } from "../classes/catalog.ts";
 import { importCatalog } from "./class-module.ts";
@@ -61,7 +63,9 @@ async function main(data: RunnerData, app: MessagePort): Promise<void> {
     return receiveMessageOnPort(answers.port)?.message;
   };
   const runner = new InstanceRunner({ catalog, argument, cacheBytes, now: performance.now, wallNow, enter });
-  app.on("message", (request: RunnerRequest) => {
+  app.on("message", (request: RunnerRequest | { readonly kind: "stop" }) => {
+    if ("kind" in request)
+      return void flushOutput().then(() => app.postMessage({ kind: "stopped" } satisfies ThreadReport));
     try {
       calls.enter("none", NO_ITEM);
       const result = serve(runner, catalog, request, readNow);

@@ -33,6 +33,8 @@ import { receiveThrown, type SentThrown } from "./thrown.ts";
 
 /** How long a call may take once the app is stopping, if `stuckMs` sets no limit. */
 const STOPPING_STUCK_MS = 10_000;
+/** How long an idle thread may take to hand over its console output. */
+const STOP_MS = 3_000;
 
 export interface ThreadRunnerOptions extends Pick<RunnerData, "module" | "isMany" | "argument" | "cacheBytes"> {
   /** How long the user's code may run at a time; 0 for no limit. */
@@ -138,13 +140,14 @@ export class ThreadRunner implements Runner {
     this.#thread?.watch(this.#stuckMs);
   }
 
-  close(): Promise<void> {
+  async close(): Promise<void> {
     this.#isClosed = true;
     const thread = this.#thread;
     const isIdle = this.#waiting.every(({ request: [kind] }) => kind === "keep");
     if (thread === undefined || thread.error !== undefined || !isIdle) return this.#terminate();
     thread.error = stopped();
-    return thread.release();
+    await thread.requestStop(STOP_MS);
+    await thread.release();
   }
 
   async #terminate(): Promise<void> {
@@ -197,6 +200,7 @@ export class ThreadRunner implements Runner {
       wording: {
         thread,
         uncaught: ["ERR_MACHINE_THREW", `${thread} crashed`],
+        during: () => "",
         stuck: (stuckMs) => {
           stuckAt = calls.count;
           return `${thread} was terminated: its code did not return within stuckMs, ${stuckMs} ms`;

@@ -103,6 +103,38 @@ describe("an iteration of the driver", () => {
     ]);
   });
 
+  it.each([0, 100])("sends each result of slow commands before it applies the next, after %i fast ones", (fast) => {
+    const peer = setUp(["a"]);
+    const answered = () => peer.replies.reduce((sum, reply) => sum + (reply.kind === "results" ? reply.count : 0), 0);
+    const withheld: number[] = [];
+    const apply = peer.machine.apply.bind(peer.machine);
+    peer.machine.apply = (command) => {
+      if (command === "slow") {
+        withheld.push(peer.machine.commands.length - answered());
+        peer.time.now += 10;
+      }
+      return apply(command);
+    };
+    peer.driver.iterate();
+    peer.driver.request(CLIENT, propose(1, ...Array(fast).fill("fast"), ...Array(80).fill("slow")));
+    for (let iteration = 0; iteration < 80; iteration++) peer.driver.iterate();
+    expect(withheld).toEqual([fast, ...Array(79).fill(0)]);
+    expect(answered()).toBe(fast + 80);
+  });
+
+  it("sends a result before the state machine begins a snapshot", () => {
+    const peer = setUp(["a"], new MemoryDisk(), 5);
+    peer.driver.iterate();
+    let kinds: string[] = [];
+    peer.machine.snapshot = () => {
+      kinds = peer.replies.map(({ kind }) => kind);
+      return new Uint8Array();
+    };
+    peer.driver.request(CLIENT, propose(1, ...Array(10).fill("x")));
+    peer.driver.iterate();
+    expect(kinds).toContain("results");
+  });
+
   it("starts its election timeout when a quiet heartbeat arrives, not when the peer wakes up and reads it", () => {
     const peer = setUp(["a", "b", "c"]);
     peer.driver.iterate();
