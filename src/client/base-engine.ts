@@ -2,7 +2,7 @@ import type { RaftError } from "../base/errors.ts";
 import type { ClusterEvents, EventsOptions } from "../monitoring/event-feed.ts";
 import type { Incidents } from "../monitoring/incidents.ts";
 import { type AppMetricSources, appMetrics, type Metric } from "../monitoring/metrics.ts";
-import type { Proposed, ProposeOptions, QueryOptions } from "./call-options.ts";
+import type { Proposed, ProposeOptions, QueryOptions, WatchOptions } from "./call-options.ts";
 import type { Client } from "./client.ts";
 import type { Session } from "./session.ts";
 import type { SessionOptions } from "./session-options.ts";
@@ -31,6 +31,34 @@ export abstract class BaseEngine {
    */
   query<Answer = unknown>(query: unknown, options?: QueryOptions): Promise<Answer> {
     return this.#client.query(query, options);
+  }
+
+  /**
+   * Yields the answer to a query now, and whenever it differs. The first answer is linearizable. Later ones never go
+   * back, and never equal the one before. States may be skipped: a slow reader gets the latest answer.
+   *
+   * It waits through elections, restarts and takeovers, without a timeout. The signal or `return()` ends it without an
+   * error, also while it waits.
+   * @throws RaftError `ERR_INVALID_OPTION` or `ERR_INVALID_COMMAND` at once. The iterator throws `ERR_MACHINE_THREW` if
+   * the query throws, `ERR_PEER_DOWN` if nine threads in a row end while they have it, and `ERR_STOPPED` after a stop.
+   */
+  watch<Answer = unknown>(query: unknown, options: WatchOptions = {}): AsyncGenerator<Answer, void, undefined> {
+    return this.#client.watch(query, options) as AsyncGenerator<Answer, void, undefined>;
+  }
+
+  /**
+   * Proposes a command whenever the answer to a query, a time, has come. Resolves after the first answer, and then runs
+   * until the signal is aborted or the cluster stops in this process. Later failures are logged and retried.
+   *
+   * The command is proposed at least once, perhaps by several processes, so it must mean "do what is due by
+   * `context.time`". While the answer stays in the past it is proposed again: at once if the answer has become a later
+   * time, and otherwise after a backoff that doubles from 50 ms to 5 s, with one warning at that ceiling.
+   * @param query answered with milliseconds since 1970 or a `Date`, or with undefined or null for none.
+   * @throws RaftError `ERR_INVALID_OPTION`, also if the first answer is of another kind; `ERR_INVALID_COMMAND`; and what
+   * {@link watch} throws before its first answer.
+   */
+  alarm(query: unknown, command: unknown, options: WatchOptions = {}): Promise<void> {
+    return this.#client.alarm(query, command, options);
   }
 
   /**

@@ -39,6 +39,12 @@ export interface QueryOptions extends WaitOptions {
   readonly minIndex?: number;
 }
 
+/** The options of `watch` and `alarm`. */
+export interface WatchOptions {
+  /** Ends the watch or the alarm without an error when it is aborted. */
+  readonly signal?: AbortSignal | undefined;
+}
+
 /** The result of a command that was committed and applied. */
 export interface Proposed<Result = unknown> {
   readonly index: number;

@@ -7,11 +7,11 @@ import type { PeerDebugState } from "../monitoring/debug-state.ts";
 import type { AppliedEntry, TraceStep } from "../monitoring/trace.ts";
 import { wholeOf } from "../raft/entry.ts";
 import type { PeerId } from "../raft/message.ts";
-import { Alarm } from "./alarm.ts";
 import type { Call, CallOptions } from "./call.ts";
 import { abandoned, aborted, callError, peerEnded, suspected, timedOut, withUnknownOutcome } from "./call-errors.ts";
 import { invalidTimeout } from "./call-options.ts";
 import { Channel, type ChannelOwner, type PeerReport, type Port } from "./channel.ts";
+import { DeadlineTimer } from "./deadline-timer.ts";
 import { type Leader, Leaders } from "./leaders.ts";
 import { machineThrew } from "./machine-threw.ts";
 import { PendingCalls } from "./pending-calls.ts";
@@ -19,7 +19,7 @@ import { Sleepers } from "./sleepers.ts";
 import type { StallCause } from "./stall-cause.ts";
 
 /** A query fails after this many peers have died while it was in flight on them, since it may be the cause. */
-const MAX_DEATHS = { plain: 3, inSession: 9 } as const;
+export const MAX_DEATHS = { plain: 3, inSession: 9 } as const;
 /** The backoff before a session's commands are resent after a refusal, in milliseconds. It doubles with each round. */
 const BACKOFF_MS = [5, 250] as const;
 /** The refusals of a session's command that would recur on every retry. */
@@ -36,7 +36,14 @@ const NO_DATA = wholeOf(new Uint8Array());
 /** If this thread was blocked, replies may be waiting. A client's timers run after them, as immediates do. */
 export const CLIENT_CLOCK: Clock = {
   ...NODE_CLOCK,
-  after: (ms, task) => NODE_CLOCK.after(ms, () => NODE_CLOCK.immediate(task)),
+  after(ms, task) {
+    let isCancelled = false;
+    const cancel = NODE_CLOCK.after(ms, () => NODE_CLOCK.immediate(() => isCancelled || task()));
+    return () => {
+      isCancelled = true;
+      cancel();
+    };
+  },
 };
 
 /** What a proposer reports to its owner. */
@@ -77,13 +84,15 @@ export interface ClientFaults {
 export class Proposer implements ChannelOwner {
   readonly pending: PendingCalls;
   readonly clock: Clock;
+  /** Called after a channel has closed, and after {@link end}. */
+  onDisconnect: (() => void) | undefined;
   readonly #channels = new Map<PeerId, Channel>();
   readonly #leaders = new Leaders<Channel>();
   readonly #sleepers: Sleepers;
   readonly #maxPendingBytes: number;
   readonly #network: ClientFaults;
   readonly #events: ProposerEvents;
-  readonly #alarm: Alarm;
+  readonly #timer: DeadlineTimer;
   /** Cancels the delayed messages. */
   readonly #delays = new Set<() => void>();
   #ended: RaftError | undefined;
@@ -95,7 +104,7 @@ export class Proposer implements ChannelOwner {
     this.#maxPendingBytes = maxPendingBytes;
     this.#network = network;
     this.#events = events;
-    this.#alarm = new Alarm(clock, (now) => this.#onAlarm(now));
+    this.#timer = new DeadlineTimer(clock, (now) => this.#onTimer(now));
   }
 
   /** The leader of the latest known term, if there is one. */
@@ -158,7 +167,7 @@ export class Proposer implements ChannelOwner {
     this.pending.add(call);
     this.#sleepers.onCall(call);
     if (signal !== undefined) this.#watch(call, signal);
-    this.#alarm.set(call.startedAt + timeoutMs);
+    this.#timer.set(call.startedAt + timeoutMs);
     return true;
   }
 
@@ -204,11 +213,12 @@ export class Proposer implements ChannelOwner {
   end(error: RaftError): void {
     if (this.#ended !== undefined) return;
     this.#ended = error;
-    this.#alarm.stop();
+    this.#timer.stop();
     for (const cancel of this.#delays) cancel();
     for (const call of this.pending.all()) this.fail(call, abandoned(call, error));
     this.#leaders.end(error);
     for (const channel of [...this.#channels.values()]) channel.end();
+    this.onDisconnect?.();
   }
 
   onReport(channel: Channel, report: PeerReport): void {
@@ -269,6 +279,7 @@ export class Proposer implements ChannelOwner {
       else call.state = "unrouted";
     }
     this.#follow(leader);
+    this.onDisconnect?.();
   }
 
   // The closures of rare cases have methods of their own: V8 allocates a closure's context even if it is not created.
@@ -356,11 +367,11 @@ export class Proposer implements ChannelOwner {
 
   #resendAt(call: Call, at: number): void {
     call.resendAt = at;
-    this.#alarm.set(at);
+    this.#timer.set(at);
   }
 
   /** Abandons the calls whose deadline has passed, and resends those that are due. @returns the next deadline. */
-  #onAlarm(now: number): number {
+  #onTimer(now: number): number {
     const calls = this.pending.all();
     const due = new Set<object>();
     for (const call of calls) {

@@ -1,5 +1,5 @@
 import type { AnswerOf, CommandOf, QueryOf, ResultOf } from "../machine/state-machine.ts";
-import type { Proposed, ProposeOptions, QueryOptions, WaitOptions } from "./call-options.ts";
+import type { Proposed, ProposeOptions, QueryOptions, WaitOptions, WatchOptions } from "./call-options.ts";
 import type { Session } from "./session.ts";
 import type { SessionOptions } from "./session-options.ts";
 
@@ -26,6 +26,19 @@ export interface TypedCalls<Machine> {
   query<Answer>(query: QueryOf<Machine>, options?: QueryOptions): Promise<Answer>;
   /** See `Supervisor.session`. */
   session(options?: SessionOptions): SessionOf<Machine>;
+}
+
+/** The calls of a cluster or a host that follow a query, typed by a state machine. */
+export interface TypedWatches<Machine> {
+  /** See `Supervisor.watch`. */
+  watch<Answer extends AnswerOf<Machine> = AnswerOf<Machine>>(
+    query: QueryOf<Machine>,
+    options?: WatchOptions,
+  ): AsyncGenerator<Answer, void, undefined>;
+  /** The same, with answers of a type that the caller asserts. */
+  watch<Answer>(query: QueryOf<Machine>, options?: WatchOptions): AsyncGenerator<Answer, void, undefined>;
+  /** See `Supervisor.alarm`. */
+  alarm(query: QueryOf<Machine>, command: CommandOf<Machine>, options?: WatchOptions): Promise<void>;
 }
 
 /** A session whose commands, queries and results are typed by a state machine. */

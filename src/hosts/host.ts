@@ -7,7 +7,7 @@ import type { Engine } from "../client/engine.ts";
 import type { PurgeStep } from "../client/purge.ts";
 import { Restarts } from "../client/restarts.ts";
 import type { StallCause } from "../client/stall-cause.ts";
-import type { TypedCalls } from "../client/typed-calls.ts";
+import type { TypedCalls, TypedWatches } from "../client/typed-calls.ts";
 import { checkHome } from "../home.ts";
 import type { InstanceOf, OptionsOf } from "../machine/class-types.ts";
 import type { ClusterCondition } from "../monitoring/cluster-condition.ts";
@@ -154,6 +154,8 @@ export interface HostOf<Machine> extends Host {
   propose: TypedCalls<Machine>["propose"];
   query: TypedCalls<Machine>["query"];
   session: TypedCalls<Machine>["session"];
+  watch: TypedWatches<Machine>["watch"];
+  alarm: TypedWatches<Machine>["alarm"];
 }
 
 /** The result of `Host.start<Class>`. Without a class, calls accept and return any value. */

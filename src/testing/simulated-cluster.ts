@@ -38,7 +38,8 @@ export interface ClusterClock {
   now(): number;
   /**
    * Lets time pass. Of a long span, the first and the last ten seconds are simulated, and all clocks move over the rest.
-   * A call that is in flight at that moment may time out.
+   * A call that is in flight at that moment may time out. Each alarm rings at its time, which divides the span. If one
+   * is ringing at the end, up to a second more passes, until its command is applied.
    * @param ms milliseconds, 0 or more.
    * @throws RaftError `ERR_INVALID_OPTION`, `ERR_STOPPED`; LabError if the cluster has failed.
    */

@@ -33,6 +33,8 @@ export interface TestClusterOf<Machine>
       | "propose"
       | "query"
       | "session"
+      | "watch"
+      | "alarm"
       | "cluster"
       | "peers"
       | "peer"

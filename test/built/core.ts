@@ -14,7 +14,7 @@ const UNITS = {
   "actors/shared": "status-table",
   "actors/supervision": `backoff-warning first-election first-start leadership lifecycle-state membership
     peer-lifecycle scrubber shortage verdict verify-once`,
-  client: `channel leaders numbered proposer`,
+  client: `alarm channel leaders numbered proposer watch`,
   machine: `apply contract msgpack overlay rows sessions snapshot-content`,
   replica: `durable-state incoming-state snapshotter unusable-snapshots`,
   storage: `changed-in-use checked-backups checked-commits codec contradictions damaged-pages flush

@@ -4,9 +4,9 @@ import { FaultTable } from "../../src/actors/transport/faults.ts";
 import type { ErrorData } from "../../src/base/error-data.ts";
 import { RaftError } from "../../src/base/errors.ts";
 import { seededRandom } from "../../src/base/random.ts";
-import { Alarm } from "../../src/client/alarm.ts";
 import type { Proposed, WaitOptions } from "../../src/client/call-options.ts";
 import { Client } from "../../src/client/client.ts";
+import { DeadlineTimer } from "../../src/client/deadline-timer.ts";
 import type { ChannelReply } from "../../src/client/protocol.ts";
 import { Restarts } from "../../src/client/restarts.ts";
 import { decode, encodeResults } from "../../src/machine/codec.ts";
@@ -347,15 +347,18 @@ it("resends a session's query that a fault has dropped, and reports its whole ti
   expect(errors).toEqual(["no answer from p1 within 3000 ms"]);
 });
 
-it("a slow run of the alarm delays the next by at most 100 ms", () => {
+it("a slow run of the timer delays the next by at most 100 ms", () => {
   let now = 0;
   const timers: { ms: number; task: () => void }[] = [];
   const after = (ms: number, task: () => void) => {
     timers.push({ ms, task });
     return () => {};
   };
-  const alarm = new Alarm({ ...virtualTime(new EventQueue(() => 0)), now: () => now, after }, () => (now += 200));
-  alarm.set(10);
+  const timer = new DeadlineTimer(
+    { ...virtualTime(new EventQueue(() => 0)), now: () => now, after },
+    () => (now += 200),
+  );
+  timer.set(10);
   timers[0]?.task();
   expect(timers.map(({ ms }) => ms)).toEqual([10, 100]);
 });

@@ -93,6 +93,24 @@ it("sessions continue after a restore, and a watch whose position is lost ends",
   expect((await early.next()).value).toMatchObject({ value: "kept,a" });
 });
 
+it("a watch of a query follows the state back when etcd is restored", async () => {
+  const server = await startServer();
+  await using host = await Host.start({ etcd: server.etcd });
+  const kv = new KvClient(host);
+  await kv.put("kept", 1, PATIENT);
+  await server.backup();
+  await kv.put("lost", 1, PATIENT);
+  const sizes = host.watch({ op: "size" });
+  expect((await sizes.next()).value).toBe(2);
+  const restored = sizes.next();
+  await server.stop();
+  await Promise.all([crashOf(host), server.restore()]);
+  expect((await restored).value).toBe(1);
+  const stopped = raftError(sizes.next());
+  await host.stop();
+  expect(await stopped).toMatchObject({ code: "ERR_STOPPED" });
+});
+
 it("an object continues after a restore, and so do its readers unless their event is lost", async () => {
   const server = await startServer();
   await using bell = await replicate(Bell, { etcd: server.etcd });

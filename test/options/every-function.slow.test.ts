@@ -18,7 +18,7 @@ const NOT_OPTIONS = [
   // Constructors that are private or internal.
   /^(Session|SharedCluster|Supervisor|ObjectHandle|AllObjects|ClassObjects|Replicated(Object|OnHosts|Shared)?|LmdbStore|MemoryStore|Etcd|Host)\(/,
   // Interfaces, whose classes are tested or are the user's.
-  /^(Engine|SupervisorOf|SharedClusterOf|HostOf|PeerOf|SessionOf|TypedCalls|ClusterFor|TestCluster|SimulatedCluster|StoreFixture|RecordSink|Model)\./,
+  /^(Engine|SupervisorOf|SharedClusterOf|HostOf|PeerOf|SessionOf|TypedCalls|TypedWatches|ClusterFor|TestCluster|SimulatedCluster|StoreFixture|RecordSink|Model)\./,
   // Data. The ranges are also read while a command is applied, whose result must never change.
   /^(KeyValueMap|MemoryRecord)\.|^(StateReader|MemoryDisk|MachineTable|FrozenTable)\.\w+\(range\)/,
   /\((info|timer|source|configuration|stored|message|completion|model|context|applied)\)/,
@@ -167,6 +167,10 @@ beforeAll(async () => {
       "moveToEtcd(etcd)": (options) => moveToEtcd(cluster.directory, options),
       "spawnCluster(options)": (options) => testing.spawnCluster(options),
       "simulateCluster(options)": (options) => testing.simulateCluster(options),
+      "BaseEngine.watch(options)": (options) => host.watch(1, options),
+      "BaseEngine.alarm(options)": (options) => shared.alarm(1, 1, options),
+      "TestClusterOf.watch(options)": (options) => simulated.watch(1, options),
+      "TestClusterOf.alarm(options)": (options) => simulated.alarm(1, 1, options),
     },
     lenient: {
       "BaseEngine.propose(options)": (options) => host.propose(1, options),

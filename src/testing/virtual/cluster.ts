@@ -28,6 +28,8 @@ import { type ClusterSettings, settingsOf } from "./settings.ts";
 import { SimulatedPeers } from "./simulated-peers.ts";
 
 const LEADER = lenientOptions("leader: ", { signal: true });
+/** How much longer `advance` may take, so that the commands of the alarms that have just rung are applied. */
+const RINGING_MS = 1_000;
 
 /** Implements `simulateCluster`. */
 export async function startCluster(options: SimulatedClusterOptions): Promise<SimulatedCluster> {
@@ -85,6 +87,7 @@ class VirtualCluster extends BaseEngine {
         await awaited
           .hold<void>(({ resolve }) => sleep(time.clock, ms, ended.signal).then(() => runs.afterDueTimers(resolve)))
           .finally(() => ended.abort());
+        for (let waited = 0; waited < RINGING_MS && backend.client.isRinging; waited++) await sleep(time.clock, 1);
         this.#watch.check();
       },
     };

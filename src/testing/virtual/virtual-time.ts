@@ -28,7 +28,7 @@ export interface VirtualTimeOptions {
   readonly settleMs: number;
   /** Runs the queue's events up to the time `until`, or until `isDone` returns true after one of them. */
   run(until: number, isDone: () => boolean): void;
-  /** Whether `awaited` has any items. It is asked at every turn. */
+  /** Whether `awaited` has any items, or a watch has news on its way. It is asked at every turn. */
   isAwaited(): boolean;
   awaited(): readonly Awaited[];
   /** Moves the system's wall clocks forward. */
@@ -56,6 +56,7 @@ export class VirtualTime {
   readonly #timers = new Set<Timer>();
   readonly #userTimers = new Set<Timer>();
   readonly #backgroundTimers = new Set<Timer>();
+  readonly #alarmTimers = new Set<Timer>();
   /** The tasks that run when this slice has ended. */
   readonly #due: (() => void)[] = [];
   /** How far `now` is ahead of the queue. */
@@ -101,6 +102,14 @@ export class VirtualTime {
    */
   setUserTimer(ms: number, task: () => void): () => void {
     return this.#setAndWake(this.#userTimers, ms, task);
+  }
+
+  /** Sets a timer that does not keep time moving, but that is never skipped. @returns a function that cancels it. */
+  setAlarmTimer(ms: number, task: () => void): () => void {
+    return this.#set(this.#alarmTimers, Math.max(1, ms), () => {
+      this.#timerAt = this.now;
+      task();
+    });
   }
 
   /** Ends the slice after the current event, and then runs the task. Tasks run in order. */
@@ -161,11 +170,12 @@ export class VirtualTime {
 
   /** Skips to `settleMs` before a time. The queue stands still, so peers notice only that their wall clocks have moved. */
   #skipTowards(at: number): void {
-    const ms = Math.floor(at - this.#options.settleMs - this.now);
+    const until = earliest([at, ...Array.from(this.#alarmTimers, (timer) => timer.at)]);
+    const ms = Math.floor(until - this.#options.settleMs - this.now);
     if (ms <= 0) return;
     this.#skipped += ms;
     this.#options.onSkip(ms);
-    for (const timers of [this.#timers, this.#userTimers, this.#backgroundTimers]) {
+    for (const timers of [this.#timers, this.#userTimers, this.#backgroundTimers, this.#alarmTimers]) {
       for (const timer of timers) this.#schedule(timers, timer);
     }
   }

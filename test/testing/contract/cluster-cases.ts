@@ -51,6 +51,24 @@ export const CLUSTER: Cases<TestCluster> = {
     await cluster.wait(index, 2);
     expect((await cluster.totals()).commands).toBe(commands + 2);
   },
+  async watch({ cluster }) {
+    await cluster.propose("before");
+    const answers = cluster.watch("last");
+    expect((await answers.next()).value).toBe("before");
+    await cluster.propose("after");
+    expect((await answers.next()).value).toBe("after");
+    await answers.return();
+    await rejects(cluster.watch("throw").next(), "ERR_MACHINE_THREW", { cause: { name: "RangeError" } });
+  },
+  async alarm({ cluster }) {
+    const ending = new AbortController();
+    await cluster.propose(new Date(5));
+    await cluster.alarm("last", null, { signal: ending.signal });
+    for await (const last of cluster.watch("last")) if (last === null) break;
+    ending.abort();
+    await cluster.propose("soon");
+    await rejects(cluster.alarm("last", null), "ERR_INVALID_OPTION");
+  },
   async faults({ cluster: { faults } }) {
     await rejects(faults.isolate("z"), "ERR_UNKNOWN_PEER");
     await rejects(faults.all({ drop: 2 }), "ERR_INVALID_OPTION");
