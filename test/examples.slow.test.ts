@@ -273,6 +273,22 @@ function recut(chunks: Iterable<Uint8Array>, size: number): Uint8Array[] {
   );
 }
 
+test("the auction streams a lot until its deadline, and stops while a browser is connected", async () => {
+  const { child, exited, line } = await serve("auction.ts");
+  const lot = `${line.slice(line.indexOf("http://"))}/vase`;
+  const { body } = await fetch(lot);
+  expect((await fetch(`${lot}?bidder=ada&cents=5`, { method: "POST" })).status).toBe(400);
+  expect((await fetch(`${lot}?forMs=100`, { method: "POST" })).status).toBe(204);
+  let events = "";
+  for await (const chunk of body?.values({ preventCancel: true }) ?? []) {
+    events += Buffer.from(chunk).toString();
+    if (events.includes('"isClosed":true')) break;
+  }
+  expect(events).toMatch(/^data: null\n\n.*"isClosed":true/s);
+  child.kill("SIGTERM");
+  expect(await exited).toBe(0);
+});
+
 describe("the state machine of the guide", () => {
   test("can be restored from a snapshot that was read while further commands were applied", () => {
     fc.assert(
