@@ -11,7 +11,6 @@ import { repeat } from "./harness/rounds.ts";
 
 /** How long a program may run before it is killed. */
 const MAX_PROGRAM_MS = 60_000;
-const INDEX = ownModule("index");
 const NOTE =
   "Times count from the start of Node until the program has the result of its first command. The stores in a used directory are verified first. When flotilla runs from its source, all threads compile TypeScript, so only figures of the built package are typical.";
 
@@ -39,7 +38,7 @@ export const start = defineBench({
 /** The source of a program that starts a cluster, commits one command, and then prints a word. */
 function programOf(peers: number, durability: string, directory: string): string {
   return `
-const { Supervisor } = await import(${JSON.stringify(INDEX.href)});
+const { Supervisor } = await import(${JSON.stringify(ownModule("index").href)});
 const supervisor = await Supervisor.start(${JSON.stringify({ peers, durability, directory })});
 await supervisor.propose({ op: "put", key: "key", value: "value" });
 process.stdout.write("committed");
