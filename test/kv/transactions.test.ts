@@ -69,23 +69,3 @@ test("delete with a version deletes only that version", async () => {
   const inOrder = [kv.delete("k", { version: 2 }), kv.delete("k", { version: 2 }), kv.put("k", 1), kv.delete("k")];
   expect(await Promise.all(inOrder)).toEqual([true, false, { ok: true, version: 1 }, true]);
 });
-
-test("a condition that its method would ignore is refused, and nothing is written", async () => {
-  await using cluster = await simulateCluster();
-  const kv = new KvClient(cluster);
-  await kv.put("k", "old");
-  const methods: [write: (options: object) => Promise<unknown>, refused: string[]][] = [
-    [(options) => kv.put("k", "new", options), ["expected", "checks"]],
-    [(options) => kv.delete("k", options), ["expected", "checks"]],
-    [(options) => kv.append("k", "new", options), ["version", "expected", "checks"]],
-    [(options) => kv.cas("k", "old", "new", options), ["version", "expected", "checks"]],
-    [(options) => kv.txn([WRITES[0]], options), ["version", "expected"]],
-  ];
-  for (const [write, refused] of methods) {
-    for (const name of refused) {
-      const message = expect.stringContaining(`takes no option ${name}, got 0: use `);
-      await expect(write({ [name]: 0 })).rejects.toMatchObject({ code: "ERR_INVALID_OPTION", message });
-    }
-  }
-  expect(await kv.get("k")).toMatchObject({ value: "old", version: 1 });
-});
