@@ -81,7 +81,7 @@ export class SimHost {
       etcd: this.#etcd,
       layout: new Layout(PREFIX),
       clock: time.clock(aheadMs),
-      ...replicaOf(name, machine, writesMarks ? kinds : [], calls),
+      ...replicaOf(name, machine, writesMarks ? kinds : [], calls, ({ message }) => this.warnings.push(message)),
       kinds,
       ...(code && { code }),
       spareReplica: async () => replicaOf(name, spare(), kinds, calls),

@@ -58,3 +58,21 @@ it.each([undefined, 1])("all hosts migrate with the same time and seed (appliesS
   if (appliesSince !== undefined)
     expect(Math.abs(Date.now() - (balance.migrations[0]?.time ?? 0))).toBeLessThan(3_600_000);
 });
+
+it.each(["fatal", "endless"] as const)(
+  "a migration that is %s fails the start, and the old host serves on",
+  async (migration) => {
+    const etcd = { hosts: server.hosts, prefix: `${migration}/` };
+    await using old = await Host.start({ etcd, machine: walletOf({ version: 1, durable: true }) });
+    for (const appliesSince of [undefined, 2]) {
+      await old.session().propose(100, PATIENT);
+      const machine = walletOf({ version: 2, appliesSince, durable: true, migration });
+      const failure = migration === "endless" ? { code: "ERR_MACHINE_STUCK" } : { name: "RaftError" };
+      await expect(Host.start({ etcd, machine, stuckMs: migration === "endless" ? 500 : 0 })).rejects.toMatchObject(
+        failure,
+      );
+    }
+    await old.session().propose(100, PATIENT);
+    expect(await old.query(null, PATIENT)).toMatchObject({ total: 297, migrations: [] });
+  },
+);

@@ -149,3 +149,23 @@ it.each(["failing", "missing"] as const)("a %s migration leaves the old hosts ru
   }
   expect(guardFormat()).toBe(1);
 });
+
+describe.each([undefined, 2])("a migration on etcd with appliesSince = %s", (appliesSince) => {
+  const next = { durable: true, version: 2, appliesSince };
+
+  it.each(["a kill", "a stop"])("is in a snapshot after %s, so the next release may drop its step", async (what) => {
+    await time.settled((await pay(await start({ durable: true, version: 1 }))).stop());
+    const second = await start(next);
+    if (what === "a stop") await time.settled(second.stop());
+    else await time.pass(1_000).then(() => kill(second));
+    const third = await start({ ...next, version: 3, migration: "latest" });
+    expect([await balanceOf(third), third.warnings]).toMatchObject([{ total: 99 }, []]);
+  });
+});
+
+it("a host warns if it repeats a migration that no snapshot has", async () => {
+  await time.settled((await pay(await start({ durable: true, version: 1 }))).stop());
+  await kill(await start({ durable: true, version: 2, appliesSince: 2 }));
+  const { warnings } = await start({ durable: true, version: 3, appliesSince: 2 });
+  expect(warnings).toEqual([expect.stringContaining("repeat an earlier release's migration")]);
+});
