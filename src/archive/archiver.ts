@@ -224,6 +224,15 @@ export class Archiver {
     return this.#upkeep.requestBase(segment);
   }
 
+  /**
+   * See `Upkeep.requestState`. An archiver that is standing by writes no base, and returns true.
+   * @throws RaftError why the archiver has ended.
+   */
+  requestState(index: number): boolean {
+    this.#ended.signal.throwIfAborted();
+    return this.#isUnchanged || this.#upkeep.requestState(index);
+  }
+
   /** Ends all requests, after it has tried for a few seconds to send the rest. It never rejects. */
   async stop(sendsRest: boolean): Promise<void> {
     const deadline = this.#clock.now() + PATIENCE_MS;

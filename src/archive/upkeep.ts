@@ -21,7 +21,7 @@ export const LEADER_POLL_MS = 10;
 /** The same for whether a base or retention is due. */
 const POLL_MS = 1_000;
 const RETRY_MS: Backoff = [1_000, HOUR_MS];
-/** The longest delay after a failure while `archived()` or a purge depends on a base. */
+/** The longest delay after a failure while `archived()`, `snapshot()` or a purge depends on a base. */
 const URGENT_MS = 4_000;
 
 export interface UpkeepOptions {
@@ -63,6 +63,8 @@ export class Upkeep {
   readonly #pending = new Set<"base" | "retention">();
   /** The number of a segment from which on a base is wanted; see {@link requestBase}. */
   #requested = 0;
+  /** An entry that the state of the latest base is to include; see {@link requestState}. */
+  #requestedIndex = 0;
   /** Ends the pause before the next look at whether a base is due. */
   #pause = new AbortController();
 
@@ -103,8 +105,24 @@ export class Upkeep {
     return false;
   }
 
+  /**
+   * Requests a base whose state includes this entry, so that a restore replays none up to it. Every store must have a
+   * snapshot with that entry.
+   * @returns whether the archive has one.
+   */
+  requestState(index: number): boolean {
+    if (index > this.#requestedIndex) this.#pause.abort();
+    this.#requestedIndex = Math.max(this.#requestedIndex, index);
+    return this.#hasState(index);
+  }
+
+  #hasState(index: number): boolean {
+    return (this.#shipping.sequence.base?.manifest.header.state?.index ?? 0) >= index;
+  }
+
   get #isRequested(): boolean {
     const { head, base } = this.#shipping.sequence;
+    if (!this.#hasState(this.#requestedIndex)) return true;
     return (base?.name.after ?? 0) < this.#requested && this.#requested <= (head?.number ?? 0);
   }
 

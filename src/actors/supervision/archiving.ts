@@ -8,7 +8,7 @@ import { expendableIn } from "../../machine/expendable.ts";
 import { kindOfModule } from "../../machine/kinds.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
 import { ArchiveCell } from "../shared/archive-cell.ts";
-import type { Limits } from "./operation.ts";
+import type { Limits, Operation } from "./operation.ts";
 import { type LogSources, PeerLogs } from "./peer-logs.ts";
 
 // Only a cluster with the option `archive` loads this module.
@@ -25,19 +25,50 @@ export class Archiving {
   /** Always finite, since it is sent to attached processes as JSON. */
   readonly retainMs: number;
   readonly #cell: ArchiveCell;
+  readonly #options: Pick<ArchivingOptions, "machine" | "report">;
 
   /** Call this before any peer starts. @throws RaftError as `openArchiver` does. */
   static async open({ cell, peers, ...options }: ArchivingOptions): Promise<Archiving> {
     const shared = new ArchiveCell(cell);
     const log = new PeerLogs(shared, peers, expendableIn(kindOfModule(options.machine)));
     const archiver = await openArchiver({ ...options, log });
-    return new Archiving(archiver, shared, options.settings.retainMs);
+    return new Archiving(archiver, shared, options);
   }
 
-  private constructor(archiver: Archiver, cell: ArchiveCell, retainMs: number) {
+  private constructor(archiver: Archiver, cell: ArchiveCell, options: Omit<ArchivingOptions, "cell" | "peers">) {
     this.archiver = archiver;
-    this.retainMs = Math.min(retainMs, Number.MAX_SAFE_INTEGER);
+    this.retainMs = Math.min(options.settings.retainMs, Number.MAX_SAFE_INTEGER);
     this.#cell = cell;
+    this.#options = options;
+  }
+
+  /**
+   * Uploads the peers' snapshots of the entry at `index` as a base, and waits while that progresses. If an attempt fails or the
+   * operation times out, it only warns: the snapshots are on disk, and the upload is retried.
+   * @throws RaftError `ERR_ABORTED` or `ERR_STOPPED`.
+   */
+  async sendSnapshot(operation: Operation, index: number): Promise<void> {
+    const { archiver } = this;
+    // An earlier outage may be over.
+    const earlier = archiver.lastFailure;
+    const attempt = () => {
+      if (archiver.requestState(index)) return undefined;
+      const failure = archiver.lastFailure;
+      if (failure !== undefined && failure !== earlier) throw failure;
+      return "the upload of a base";
+    };
+    try {
+      await operation.until(attempt, () => archiver.status.bytes);
+    } catch (error) {
+      const cause = error as RaftError;
+      if (cause.code === "ERR_ABORTED" || cause.code === "ERR_STOPPED") throw cause;
+      const { machine, report } = this.#options;
+      const problem = `the snapshot is on disk, but not in the archive, so a restore would replay commands`;
+      const advice =
+        "The old rules are still needed: do not raise appliesSince until snapshot() ends without this warning";
+      const sentences = [`${problem}: ${cause.message}`, ...(kindOfModule(machine) === "own" ? [advice] : [])];
+      report("warn", new RaftError("ERR_ARCHIVE_FAILED", sentences.join(". "), { cause }));
+    }
   }
 
   // A purge polls the next four methods. They throw RaftError `ERR_ARCHIVE_FAILED` while it has to wait, and the reason for
