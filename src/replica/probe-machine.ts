@@ -8,10 +8,10 @@ import { SupervisedThread } from "../threads/supervised-thread.ts";
 import type { TaskData } from "../threads/task.ts";
 import type { Probe, ProbeResult } from "./probe-task.ts";
 
-type Question = Pick<Probe, "machine" | "stateVersion" | "stored">;
+type Question = Pick<Probe, "machine" | "stores">;
 
 /**
- * Loads and constructs a state machine in a thread, as a peer would, and compares its version with that of a state.
+ * Loads and constructs a state machine in a thread, as a peer would, and checks that it could start from the stores.
  * @throws RaftError `ERR_MACHINE_MODULE`, or `ERR_MACHINE_STUCK` if loading takes longer than `stuckMs`.
  */
 export async function probeMachine(question: Question, stuckMs: number): Promise<void> {

@@ -1,5 +1,6 @@
 import { RaftError } from "../base/errors.ts";
 import type { Declaration, VersionRun } from "../machine/versions.ts";
+import { majority } from "../raft/quorum.ts";
 import type { AppliedState } from "../storage/store.ts";
 
 // Decides, before a start changes anything, whether the state machine may apply what is stored.
@@ -14,6 +15,8 @@ export interface StoredVersions {
   readonly runs: readonly VersionRun[];
   /** Whether a leader would send it the entries that it lacks. An empty learner gets a snapshot instead. Default false. */
   readonly catchesUp?: boolean;
+  /** Whether its peer is running, so that a durable state will still be written back. Default false. */
+  readonly isRunning?: boolean;
 }
 
 export interface Admission {
@@ -41,7 +44,8 @@ export function checkVersions(machine: Declaration, stores: readonly StoredVersi
   const previous = recorded.length > 0 ? Math.max(...recorded) : oldest;
   const replayed = stores.flatMap((store) => replayedFrom(store, stores, previous));
   if (!isVersioned) return { previous, warning: warnOfOthers(version, replayed) };
-  for (const store of stores) checkState(machine, store);
+  const [unusable] = stores.flatMap((store) => refuseState(machine, store) ?? []);
+  if (unusable !== undefined) throw unusable;
   // The advice must name the newest version that is too new, or else the oldest.
   const rank = (commands: Replayed) => (commands.version > version ? -commands.version : commands.version);
   for (const commands of replayed.toSorted((one, other) => rank(one) - rank(other))) {
@@ -51,6 +55,21 @@ export function checkVersions(machine: Declaration, stores: readonly StoredVersi
   const hasEvidence = stores.some(({ state }) => state !== undefined && state.commandVersion === undefined);
   const isGuess = !hasEvidence && replayed.some(({ isAssumed }) => isAssumed);
   return { previous, warning: isGuess ? guessed(previous) : undefined };
+}
+
+/**
+ * Checks, ahead of a takeover, that a start on these stores would succeed. Without `appliesSince` the start itself is never
+ * refused, but it fails unless a majority of the voters can use their states.
+ * @throws RaftError as {@link checkVersions} does.
+ */
+export function checkTakeover(machine: Declaration, stores: readonly StoredVersions[]): void {
+  checkVersions(machine, stores);
+  if (machine.isVersioned) return;
+  const voters = stores.filter(({ catchesUp }) => catchesUp !== false);
+  const refusals = voters.flatMap(
+    (store) => refuseState(machine, machine.isDurable ? writtenBack(store) : store) ?? [],
+  );
+  if (refusals.length > 0 && voters.length - refusals.length < majority(voters.length)) throw refusals[0];
 }
 
 /**
@@ -98,13 +117,23 @@ export function warnOfOldMigration(
   );
 }
 
-function checkState({ version, appliesSince, isDurable, canMigrate }: Declaration, { name, state }: StoredVersions) {
-  if (state === undefined) return;
+/** Why a state machine cannot start from a store's state, and how to go on. Undefined if it can. */
+function refuseState(machine: Declaration, { name, state }: StoredVersions): RaftError | undefined {
+  const { version, isVersioned, appliesSince, isDurable, canMigrate } = machine;
+  if (state === undefined) return undefined;
   const problem = `the state of ${name} was written by version ${state.version} of the state machine, this is ${version}`;
   const refusal = (advice: string) => new RaftError("ERR_MACHINE_MODULE", `${problem}: ${advice}. Nothing was changed`);
-  if (state.version > version) throw refusal("run the state machine and the release that wrote it, or a later one");
-  if (isDurable && !canMigrate && state.version < appliesSince)
-    throw refusal("add a migrate method, which may be empty if the format is unchanged");
+  if (state.version > version) return refusal("run the state machine and the release that wrote it, or a later one");
+  const isOutdated = isVersioned ? state.version < appliesSince : state.index > 0 && state.version < version;
+  if (!isDurable || canMigrate || !isOutdated) return undefined;
+  return refusal("add a migrate method, which may be empty if the format is unchanged");
+}
+
+/** A running store after its next write-back, if its state machine is durable and has no `appliesSince`. */
+function writtenBack(store: StoredVersions): StoredVersions {
+  const { mark, lastCommand = 0 } = store.runs.at(-1) ?? {};
+  if (!store.isRunning || typeof mark !== "object" || lastCommand === 0) return store;
+  return { ...store, state: { index: lastCommand, version: mark.version } };
 }
 
 /** The version of the last code that is known to have run on a store. */
