@@ -9,7 +9,7 @@ import { appFlags } from "../threads/app-flags.ts";
 import { createMachineCalls, MachineCalls } from "../threads/machine-calls.ts";
 import { Preloads } from "../threads/preloads.ts";
 import { Restarter, type RestartSettings } from "../threads/restarter.ts";
-import { SupervisedThread, type ThreadExit, type ThreadReport } from "../threads/supervised-thread.ts";
+import { isRunaway, SupervisedThread, type ThreadExit, type ThreadReport } from "../threads/supervised-thread.ts";
 import type { HostData, HostSettings, PurgeRequest, ReplicaEvent } from "./settings.ts";
 
 /** How long a stopping host may make no progress on its final snapshot before its thread is killed, in milliseconds. */
@@ -184,6 +184,7 @@ export class ReplicaRunner {
     for (const settle of this.#purgeSteps.values()) settle(blockedBy(restarting()));
     this.#purgeSteps.clear();
     if (this.#isStopping) {
+      if (isRunaway(known)) this.#emitCrash(known);
       emit({ type: "down", peer });
       return;
     }
@@ -199,19 +200,19 @@ export class ReplicaRunner {
     }
     let error = known ?? new RaftError("ERR_STOPPED", `${peer} exited with code ${code}`);
     if (this.#cluster === undefined && error.code === "ERR_STOPPED") error = this.#preloads.blame(error);
-    emit({
-      type: "crash",
-      peer,
-      incarnation: this.#incarnation,
-      requested: false,
-      error: errorData(error, "ERR_STOPPED"),
-    });
+    this.#emitCrash(error);
     // On the first start the app is waiting, so report the error instead of retrying.
     const isFatal = FATAL.has(error.code) || this.#cluster === undefined;
     const isLast = this.#options.restart === false;
     if (isLast || (isFatal && (!isUp || error.code === "ERR_MACHINE_MODULE"))) this.#giveUp(error);
     else if (isUp && RELOADS.has(error.code)) this.#restarter.onBlamelessExit();
     else this.#restarter.onExit(error, call);
+  }
+
+  #emitCrash(cause: RaftError): void {
+    const { name: peer, emit } = this.#options;
+    const error = errorData(cause, "ERR_STOPPED");
+    emit({ type: "crash", peer, incarnation: this.#incarnation, requested: false, error });
   }
 
   #giveUp(error: RaftError): void {

@@ -29,6 +29,16 @@ export interface ThreadExit {
   readonly call: CurrentCall;
 }
 
+/** Whether a thread has exited because its heap was full. */
+export function isOutOfMemory(error: RaftError | undefined): boolean {
+  return (error?.cause as NodeJS.ErrnoException | undefined)?.code === "ERR_WORKER_OUT_OF_MEMORY";
+}
+
+/** Whether a thread hung or ran out of memory. That is a crash even during a stop, which cannot have caused it. */
+export function isRunaway(error: RaftError | undefined): error is RaftError {
+  return error?.code === "ERR_MACHINE_STUCK" || isOutOfMemory(error);
+}
+
 /** The wording of a thread's errors. The defaults suit a replica of a state machine. */
 interface Wording {
   /** Precedes "cannot be started". */

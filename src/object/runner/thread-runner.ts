@@ -3,7 +3,7 @@ import { RaftError } from "../../base/errors.ts";
 import { appFlags } from "../../threads/app-flags.ts";
 import { createMachineCalls, MachineCalls } from "../../threads/machine-calls.ts";
 import { Preloads } from "../../threads/preloads.ts";
-import { SupervisedThread, type ThreadExit } from "../../threads/supervised-thread.ts";
+import { isOutOfMemory, SupervisedThread, type ThreadExit } from "../../threads/supervised-thread.ts";
 import type { Cursor } from "../store/protocol.ts";
 import { hasThrown } from "./invoke.ts";
 import {
@@ -237,9 +237,8 @@ export class ThreadRunner implements Runner {
 /** Which item has killed the thread while it served this request. */
 function culpritOf(request: RunnerRequest, { call, error }: ThreadExit, hasWorked: boolean): RunnerLost["culprit"] {
   // The last allocation need not be that of the item which has filled the heap.
-  const isOutOfMemory = (error?.cause as NodeJS.ErrnoException | undefined)?.code === "ERR_WORKER_OUT_OF_MEMORY";
-  if (isForOneItem(request)) return isOutOfMemory && hasWorked ? "unknown" : 0;
-  return call.call === "apply" && !isOutOfMemory ? call.index : "unknown";
+  if (isForOneItem(request)) return isOutOfMemory(error) && hasWorked ? "unknown" : 0;
+  return call.call === "apply" && !isOutOfMemory(error) ? call.index : "unknown";
 }
 
 function isForOneItem([kind, work]: RunnerRequest): boolean {

@@ -26,11 +26,15 @@ vi.mock("../../../src/storage/gate.ts", async (original) => ({
 /** The error with which the system refuses a new thread; undefined if it does not. */
 let noThread: Error | undefined;
 
+/** The thread that was started last. */
+let lastThread: EventEmitter | undefined;
+
 // vitest.config.ts puts this module in the place of src/threads/thread.ts.
 vi.mock("../../built/thread.ts", () => ({
   startRun() {
     if (noThread !== undefined) throw noThread;
     const worker = new EventEmitter();
+    lastThread = worker;
     setImmediate(() => worker.emit("message", { kind: "up" }));
     onTestFinished(() => void worker.emit("exit", 1));
     return worker;
@@ -84,6 +88,24 @@ it("a start that waits for the old thread fails if that hangs in native code", a
   ]);
   // Later starts fail without waiting.
   expect(await raftError(peer.start())).toMatchObject({ code: "ERR_WEDGED" });
+});
+
+it("a thread that runs out of memory while it is being stopped is reported as crashed", async () => {
+  const events: EventData[] = [];
+  const peer = lifecycle((event) => void events.push(event));
+  await peer.start();
+  const stopped = peer.stop(false);
+  const thread = lastThread as EventEmitter;
+  thread.emit("error", Object.assign(new Error("out of memory"), { code: "ERR_WORKER_OUT_OF_MEMORY" }));
+  thread.emit("exit", 1);
+  thread.removeAllListeners();
+  gate(false);
+  await stopped;
+  expect(events).toMatchObject([
+    { type: "up" },
+    { type: "crash", error: { message: expect.stringContaining("out of memory") } },
+    { type: "down" },
+  ]);
 });
 
 it.each([
