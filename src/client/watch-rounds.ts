@@ -64,7 +64,10 @@ export class WatchRounds {
   add(watched: Watched): void {
     invariant(!this.#waiting.has(watched), () => "a watch waits twice");
     const { stopReason } = this.#proposer;
-    if (stopReason !== undefined) return watched.onError(stopReason);
+    if (stopReason !== undefined) {
+      watched.onError(stopReason);
+      return;
+    }
     this.#waiting.add(watched);
     if (watched.epoch === undefined) this.#ask(watched, this.#scheduleStep);
     else this.#scheduleStep();
@@ -101,8 +104,8 @@ export class WatchRounds {
   /** Starts a round or the poll, whichever is needed. */
   #step(): void {
     const [first] = this.#waiting;
-    if (first === undefined) return this.#withdraw(this.#poll);
-    if (this.#isInRound || this.#cancelPause !== undefined) return;
+    if (first === undefined) this.#withdraw(this.#poll);
+    if (first === undefined || this.#isInRound || this.#cancelPause !== undefined) return;
     const stale = [...this.#waiting].filter(({ epoch, call }) => epoch !== this.#epoch && call === undefined);
     if (stale.length > 0) this.#startRound(stale);
     else if (this.#poll === undefined && Number.isFinite(this.#index)) this.#startPoll(first.query);
