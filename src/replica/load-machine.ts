@@ -39,5 +39,10 @@ export async function loadFactory(
 
 /** Whether equal states of this machine are known to have equal bytes. A subclass of the map may add its own state. */
 export function isCanonical(machine: AnyStateMachine): boolean {
-  return isDurable(machine) || Object.getPrototypeOf(machine) === KeyValueMap.prototype;
+  return isDurable(machine) || isPlainMap(machine);
+}
+
+/** Whether the machine is the built-in map, and not a subclass of it. */
+export function isPlainMap(machine: AnyStateMachine): boolean {
+  return Object.getPrototypeOf(machine) === KeyValueMap.prototype;
 }
