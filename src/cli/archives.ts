@@ -4,6 +4,7 @@ import type { RestoreOptions } from "../actors/backups.ts";
 import { archiveUrl, isArchiveSource } from "../archive/location.ts";
 import { IDENTITY_FILE, SPARE_FILE } from "../directory/identity-file.ts";
 import { wallNow } from "../timers.ts";
+import { stderr } from "./output.ts";
 import { UsageError } from "./usage.ts";
 
 const PROGRESS_MS = 2_000;
@@ -72,8 +73,8 @@ export function reportingToStderr(): Pick<RestoreOptions, "onProgress" | "onWarn
     onProgress({ bytes, time }) {
       if (wallNow() - reportedAt < PROGRESS_MS) return;
       reportedAt = wallNow();
-      process.stderr.write(`restoring: ${(bytes / 1e6).toFixed(1)} MB read, up to ${time.toISOString()}\n`);
+      stderr.write(`restoring: ${(bytes / 1e6).toFixed(1)} MB read, up to ${time.toISOString()}\n`);
     },
-    onWarning: ({ message }) => process.stderr.write(`warning: ${message}\n`),
+    onWarning: ({ message }) => stderr.write(`warning: ${message}\n`),
   };
 }

@@ -1,12 +1,12 @@
 import { createReadStream } from "node:fs";
 import { join } from "node:path";
-import { pipeline } from "node:stream/promises";
 import { backup as writeBackup } from "../actors/backups.ts";
 import type { BackupResult } from "../backup/make-backup.ts";
 import { isUrl, refuseArchives } from "./archives.ts";
 import { ETCD_HELP, ETCD_OPTIONS, type EtcdValues, etcdOptionsOf } from "./etcd-client-flags.ts";
 import { interruptible } from "./interrupt.ts";
 import { isDirectory, withoutUnmounted } from "./is-directory.ts";
+import { printAll, stderr, stdoutStream } from "./output.ts";
 import { inTemporaryFolder } from "./temporary-folder.ts";
 import { parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
@@ -50,7 +50,7 @@ export async function backup(args: string[]): Promise<number> {
   return interruptible("flotilla backup: ended early, and there is no backup\n", async (signal) => {
     const report = await (isOnEtcd ? fromEtcd : fromDirectories)(sources, file, values, signal);
     // Not to stdout: the backup may go there.
-    process.stderr.write(report);
+    stderr.write(report);
     return 0;
   });
 }
@@ -72,7 +72,7 @@ async function fromDirectories(
   if (!directories.slice(1).every(isDirectory)) {
     throw new UsageError(`backup: expected existing directories and a file, got also "${file}"`);
   }
-  const result = await writeBackup(directories, file === "-" ? process.stdout : file, { overwrite, salvage, signal });
+  const result = await writeBackup(directories, file === "-" ? stdoutStream() : file, { overwrite, salvage, signal });
   const { cluster, peer, lastIndex, bytes } = result;
   return `cluster ${cluster} up to entry ${lastIndex}, from the store of ${peer}, in ${bytes} bytes\n${salvageInText(result)}`;
 }
@@ -88,7 +88,7 @@ async function fromEtcd(paths: readonly string[], file: string, values: Values, 
   const print = async (folder: string) => {
     const path = join(folder, "backup");
     const result = await write(path);
-    await pipeline(createReadStream(path), process.stdout, { signal, end: false });
+    await printAll(createReadStream(path), signal);
     return result;
   };
   const { cluster, lastIndex, bytes } = await (file === "-" ? inTemporaryFolder("backup", print) : write(file));

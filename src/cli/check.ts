@@ -12,6 +12,7 @@ import { explain } from "../testing/linearizability/explain.ts";
 import { keyValueModel } from "../testing/linearizability/key-value.ts";
 import { drawHistory } from "../testing/linearizability/picture.ts";
 import { interruptible } from "./interrupt.ts";
+import { isAllWritten, stderr, stdout } from "./output.ts";
 import { parseNumber, parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
 const HELP = `flotilla check <history>: checks whether a history of a key-value map is linearizable
@@ -34,7 +35,7 @@ Exit codes: 0 ok, 1 illegal, 2 undecided, 3 wrong usage or an invalid file, 130 
 `;
 
 const EXIT_CODES = { ok: 0, illegal: 1, undecided: 2 } as const;
-/** The exit code for wrong usage and invalid files. */
+/** The exit code for wrong usage, invalid files, and an "ok" that cannot be written. */
 const NO_VERDICT = 3;
 
 type Result = CheckResult<KeyValueOperation["input"], unknown>;
@@ -42,11 +43,12 @@ type Result = CheckResult<KeyValueOperation["input"], unknown>;
 /** The subcommand `check`. @returns the exit code. */
 export async function check(args: string[]): Promise<number> {
   try {
-    return await checkFile(args);
+    const code = await checkFile(args);
+    return code !== 0 || (await isAllWritten()) ? code : NO_VERDICT;
   } catch (error) {
     const isExpected = error instanceof UsageError || error instanceof RaftError || isSystemError(error);
-    process.stderr.write(`flotilla check: ${isExpected ? error.message : inspect(error)}\n`);
-    if (error instanceof UsageError) process.stderr.write("Try: flotilla check --help\n");
+    stderr.write(`flotilla check: ${isExpected ? error.message : inspect(error)}\n`);
+    if (error instanceof UsageError) stderr.write("Try: flotilla check --help\n");
     return NO_VERDICT;
   }
 }
@@ -67,14 +69,14 @@ async function checkFile(args: string[]): Promise<number> {
 
   return interruptible("flotilla check: ended early\n", async (signal) => {
     const { operations, isTimed } = readHistory(await readInput(file, signal));
-    if (operations.length === 0) process.stderr.write("flotilla check: the history has no operations\n");
+    if (operations.length === 0) stderr.write("flotilla check: the history has no operations\n");
     const result = await checkLinearizable(operations, keyValueModel, { ...limit, signal });
-    process.stdout.write(`${result.verdict}\n${values.json ? `${toJsonText(result, 2)}\n` : inText(result)}`);
+    stdout.write(`${result.verdict}\n${values.json ? `${toJsonText(result, 2)}\n` : inText(result)}`);
     if (values.html !== undefined && result.verdict === "illegal") {
       await writeFile(values.html, drawHistory(result.violations, keyValueModel));
     }
     if (!isTimed && result.verdict === "illegal") {
-      process.stderr.write("flotilla check: the file has no timestamps: the values shown in ns are line numbers\n");
+      stderr.write("flotilla check: the file has no timestamps: the values shown in ns are line numbers\n");
     }
     return EXIT_CODES[result.verdict];
   });

@@ -8,6 +8,7 @@ import { type Run, run } from "./demo/run.ts";
 import { judge } from "./demo/verdict.ts";
 import { lineView, liveView, type View } from "./demo/view.ts";
 import { listenForInterrupt } from "./interrupt.ts";
+import { stderr, stdout } from "./output.ts";
 import { parseInteger, parseNumber, parseOptions, printAnswer } from "./usage.ts";
 
 const HELP = `flotilla demo: runs five durable peers under load and faults, and checks all guarantees
@@ -74,7 +75,7 @@ export async function demo(args: string[]): Promise<number> {
     return await check(result, directory);
   } catch (error) {
     if (!early.signal.aborted) throw error;
-    process.stderr.write("flotilla demo: ended early, nothing was checked\n");
+    stderr.write("flotilla demo: ended early, nothing was checked\n");
     return interrupt.exitCode;
   } finally {
     interrupt.release();
@@ -83,7 +84,6 @@ export async function demo(args: string[]): Promise<number> {
 }
 
 function outputView(): View {
-  const { stdout } = process;
   return stdout.isTTY ? liveView(stdout, stdout.hasColors()) : lineView(stdout);
 }
 
@@ -91,6 +91,6 @@ async function check({ evidence, figures, seconds, problems }: Run, directory: s
   const ids = evidence.peers.map(({ id }) => id);
   const broken = await withLogs(directory, ids, (logs) => judge({ ...evidence, logs }));
   const found = [...problems, ...broken];
-  process.stdout.write(report(evidence, figures, seconds, found));
+  stdout.write(report(evidence, figures, seconds, found));
   return found.length === 0 ? 0 : 1;
 }

@@ -1,10 +1,11 @@
 import type { Supervisor } from "../actors/supervisor.ts";
 import type { Logger } from "../monitoring/logger.ts";
 import { majority } from "../raft/quorum.ts";
+import { stderr } from "./output.ts";
 
 /** Writes a line to stderr. */
 export function report(message: string): void {
-  process.stderr.write(`flotilla etcd: ${message}\n`);
+  stderr.write(`flotilla etcd: ${message}\n`);
 }
 
 /** Reports members that crash or fail, with the causes. As a logger, it also sees failures during startup. */

@@ -9,6 +9,7 @@ import { etcdHelp } from "./etcd-help.ts";
 import { settingsOf } from "./etcd-settings.ts";
 import { tlsOf } from "./etcd-tls.ts";
 import { listenForInterrupt } from "./interrupt.ts";
+import { stdout } from "./output.ts";
 import { parseInteger, printAnswer, UsageError } from "./usage.ts";
 
 /** The subcommand `etcd`. @returns the exit code. @throws UsageError; what `startEtcd` throws. */
@@ -52,8 +53,8 @@ async function serve(values: EtcdFlags): Promise<number> {
     logger: failureLogger,
   });
   const where = place.directories?.join(", ") ?? place.directory;
-  process.stdout.write(`etcd's v3 API is served at ${server.hosts.join(", ")}, with the keys in ${where}\n`);
-  if (metricsUrls !== undefined) process.stdout.write(`metrics are served at ${server.metricsUrls.join(", ")}\n`);
+  stdout.write(`etcd's v3 API is served at ${server.hosts.join(", ")}, with the keys in ${where}\n`);
+  if (metricsUrls !== undefined) stdout.write(`metrics are served at ${server.metricsUrls.join(", ")}\n`);
   await untilNoneIsLeft(server.supervisor, interrupt.signal);
   const hasFailed = !interrupt.signal.aborted;
   if (hasFailed) report("no member is left");

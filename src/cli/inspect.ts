@@ -9,6 +9,7 @@ import { type Entry, readEntry } from "./inspect/entries.ts";
 import { backupInText, backupToJson, type Inspected, inText, toJson } from "./inspect/report.ts";
 import { type FoundStore, type FoundStores, findStores, problemsOf } from "./inspect/stores.ts";
 import { isDirectory, isFile, withoutUnmounted } from "./is-directory.ts";
+import { stdout } from "./output.ts";
 import { parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
 const HELP = `flotilla inspect <directory>...: shows what is in the stores of a cluster, and whether they are sound
@@ -50,7 +51,7 @@ export async function inspect(args: string[]): Promise<number> {
     if (option !== undefined)
       throw new UsageError(`--${option}: ${directory} is an archive; restore it, and inspect the copy`);
     const archive = await readWholeArchive(directory);
-    process.stdout.write(values.json ? archiveToJson(archive) : archiveInText(archive));
+    stdout.write(values.json ? archiveToJson(archive) : archiveInText(archive));
     return archive.problems.length === 0 ? 0 : 1;
   }
   const stray = others.find((path) => !isDirectory(path) || !isDirectory(directory));
@@ -61,14 +62,14 @@ export async function inspect(args: string[]): Promise<number> {
   if (directory === "-" || isFile(directory)) {
     if (values.compare) throw new UsageError("--compare: a backup has only one replica");
     const backup = await readWholeBackup(directory, range);
-    process.stdout.write(values.json ? backupToJson(backup) : backupInText(backup));
+    stdout.write(values.json ? backupToJson(backup) : backupInText(backup));
     return backup.problems.length === 0 ? 0 : 1;
   }
   const { found, stores } = await inspectAll(() => findStores(directory, others), range);
   const cluster = { directory: found.directory, cluster: found.cluster, problems: found.problems };
   const compared = values.compare ? await compareReplicas(found, stores, values.machine) : undefined;
-  if (values.json) process.stdout.write(toJson({ ...cluster, ...(compared && { compared }) }, stores));
-  else process.stdout.write(inText(cluster, stores) + (compared === undefined ? "" : comparedInText(compared)));
+  if (values.json) stdout.write(toJson({ ...cluster, ...(compared && { compared }) }, stores));
+  else stdout.write(inText(cluster, stores) + (compared === undefined ? "" : comparedInText(compared)));
   const isSound = found.problems.length === 0 && stores.every(({ report }) => report.problems.length === 0);
   return isSound && compared?.equal !== false ? 0 : 1;
 }

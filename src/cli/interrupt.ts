@@ -1,7 +1,9 @@
-/** The signals with which terminals and service managers stop a program, and the exit codes that shells expect. */
-const INTERRUPTS = { SIGINT: 130, SIGTERM: 143 } as const;
+import { stderr, stdoutFailed } from "./output.ts";
 
-/** Signals a command to stop early: the user interrupted it, or its stdout was closed by the reader. */
+/** The signals with which terminals and service managers stop a program, and the exit codes that shells expect. */
+const INTERRUPTS = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const;
+
+/** Signals a command to stop early: the user interrupted it, or its stdout cannot be written. */
 export interface Interrupt {
   readonly signal: AbortSignal;
   /** The exit code for a command that ends because `signal` was aborted. */
@@ -10,14 +12,7 @@ export interface Interrupt {
   release(): void;
 }
 
-/** The running commands. All of them are aborted when stdout is closed. */
-const running = new Set<AbortController>();
-
-function endAll(): void {
-  for (const controller of running) controller.abort();
-}
-
-/** Listens for SIGINT, SIGTERM and a closed stdout. */
+/** Listens for SIGHUP, SIGINT, SIGTERM and a failure of stdout. */
 export function listenForInterrupt(): Interrupt {
   const controller = new AbortController();
   let exitCode = 1;
@@ -26,12 +21,12 @@ export function listenForInterrupt(): Interrupt {
       exitCode = code;
       controller.abort();
     };
-    process.once(signal, stop);
+    // A user who repeats a signal does not want to wait for the cleanup. A closing terminal may send SIGHUP twice.
+    process[signal === "SIGHUP" ? "on" : "once"](signal, stop);
     return () => process.off(signal, stop);
   });
-  // Never removed: a command may still write while it shuts down, and an unhandled error would crash the process.
-  if (!process.stdout.listeners("error").includes(endAll)) process.stdout.on("error", endAll);
-  running.add(controller);
+  const abort = () => controller.abort();
+  stdoutFailed.addEventListener("abort", abort);
   return {
     signal: controller.signal,
     get exitCode() {
@@ -39,7 +34,7 @@ export function listenForInterrupt(): Interrupt {
     },
     release() {
       for (const stop of stops) stop();
-      running.delete(controller);
+      stdoutFailed.removeEventListener("abort", abort);
     },
   };
 }
@@ -54,7 +49,7 @@ export async function interruptible(notice: string, run: (signal: AbortSignal) =
     return await run(interrupt.signal);
   } catch (error) {
     if (!interrupt.signal.aborted) throw error;
-    process.stderr.write(notice);
+    stderr.write(notice);
     return interrupt.exitCode;
   } finally {
     interrupt.release();

@@ -9,6 +9,7 @@ import { timeline } from "../testing/timeline.ts";
 import { interruptible } from "./interrupt.ts";
 import { select } from "./lab/select.ts";
 import { type LabRun, tableOf } from "./lab/table.ts";
+import { stderr, stdout } from "./output.ts";
 import { parseInteger, parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
 const HELP = `flotilla lab [name...]: runs the tests of MIT's 6.5840 labs 3 and 4, and prints their figures beside MIT's
@@ -104,20 +105,20 @@ export async function lab(args: string[]): Promise<number> {
   }
   const selected = select(scenarios, positionals);
 
-  const traced = values.json ? process.stderr : process.stdout;
+  const traced = values.json ? stderr : stdout;
   const trace = values.trace ? (line: string) => void traced.write(`${line.trimEnd()}\n`) : undefined;
   let kept: KeptRun | undefined;
   const keep = (run: KeptRun) => {
     if (kept === undefined || !("error" in kept.run)) kept = run;
   };
   return interruptible("flotilla lab: ended early\n", async (signal) => {
-    const print = values.json ? undefined : (line: string) => void process.stdout.write(`${line}\n`);
+    const print = values.json ? undefined : (line: string) => void stdout.write(`${line}\n`);
     const tested = await testAll(
       { selected, times, seed, trace, keep: values.page === undefined ? undefined : keep, signal },
       print,
     );
     if (values.page !== undefined && kept !== undefined) await writeFile(values.page, await pageOf(kept));
-    if (values.json) process.stdout.write(`${JSON.stringify(tested.map(asJson), undefined, 2)}\n`);
+    if (values.json) stdout.write(`${JSON.stringify(tested.map(asJson), undefined, 2)}\n`);
     return tested.every(({ runs }) => runs.every((run) => "columns" in run)) ? 0 : 1;
   });
 }
@@ -134,7 +135,7 @@ async function testAll(plan: Plan, print: ((line: string) => void) | undefined):
     const runs: LabRun[] = [];
     for (let time = 1; time <= plan.times; time++) {
       const run = await runOnce(scenario, plan);
-      if ("error" in run) process.stderr.write(`${run.error.message}\n`);
+      if ("error" in run) stderr.write(`${run.error.message}\n`);
       runs.push(run);
     }
     tested.push({ scenario, runs });

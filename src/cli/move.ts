@@ -3,6 +3,7 @@ import { refuseArchives } from "./archives.ts";
 import { ETCD_HELP, ETCD_OPTIONS, etcdOptionsOf } from "./etcd-client-flags.ts";
 import { interruptible } from "./interrupt.ts";
 import { isDirectory, withoutUnmounted } from "./is-directory.ts";
+import { stdout } from "./output.ts";
 import { parsePeers, resumedInText } from "./restore.ts";
 import { parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
@@ -44,14 +45,14 @@ export async function move(args: string[]): Promise<number> {
   return interruptible("flotilla move: ended early; run it again\n", async (signal) => {
     if (values.back) {
       const moved = await moveFromEtcd(etcd, directory, { signal, peers });
-      process.stdout.write(
+      stdout.write(
         `${directory} has cluster ${moved.cluster} up to entry ${moved.lastIndex}\n${resumedInText(moved)}` +
           (peers === undefined ? "" : `open it with the option peers: ${JSON.stringify(peers)}\n`) +
           "start it first with the code that the hosts ran, since it replays their log\n",
       );
     } else {
       const { cluster, lastIndex, bytes } = await moveToEtcd(directory, etcd, { signal });
-      process.stdout.write(
+      stdout.write(
         `${values.prefix} in etcd has state machine ${cluster} up to entry ${lastIndex}, ${bytes} bytes, read back and checked\n` +
           "to go back later: stop all hosts, and run this with --back and an empty directory\n",
       );

@@ -1,5 +1,4 @@
 import { existsSync } from "node:fs";
-import { pipeline } from "node:stream/promises";
 import { CLASS_NAME } from "../object/common/limits.ts";
 import { nameOf, SINGLETON } from "../object/common/object-names.ts";
 import type { StoredObjects } from "../object/data/stored-objects.ts";
@@ -14,6 +13,7 @@ import { QUERY_OPTIONS, type QueryValues, showQuery } from "./objects/query.ts";
 import { type Hint, showIds, showObject, showOverview } from "./objects/show.ts";
 import { inArchive, inBackup, inDirectories, type Source } from "./objects/source.ts";
 import { exportTo, importFrom } from "./objects/transfer.ts";
+import { printAll, stderr } from "./output.ts";
 import { parsePeers } from "./restore.ts";
 import { parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
@@ -122,8 +122,8 @@ export async function objects(args: string[]): Promise<number> {
   } catch (error) {
     // A message may quote the data.
     if (!signal.aborted) throw new Error(printable((error as Error).message), { cause: error });
-    if (values.import !== undefined) process.stderr.write("flotilla objects: ended early, and nothing was imported\n");
-    if (values.export !== undefined) process.stderr.write("flotilla objects: ended early, and there is no export\n");
+    if (values.import !== undefined) stderr.write("flotilla objects: ended early, and nothing was imported\n");
+    if (values.export !== undefined) stderr.write("flotilla objects: ended early, and there is no export\n");
     return interrupt.exitCode;
   } finally {
     interrupt.release();
@@ -188,6 +188,6 @@ async function show(source: Source, view: View, signal: AbortSignal) {
     return read;
   });
   const output = pieces.filter((piece) => typeof piece === "string");
-  await pipeline(output, process.stdout, { signal, end: false });
-  for (const piece of pieces) if (typeof piece !== "string") process.stderr.write(`${piece.hint}\n`);
+  await printAll(output, signal);
+  for (const piece of pieces) if (typeof piece !== "string") stderr.write(`${piece.hint}\n`);
 }

@@ -1,5 +1,6 @@
 import { rebuildPeers } from "../backup/rebuild.ts";
 import { refuseArchives } from "./archives.ts";
+import { stdout } from "./output.ts";
 import { parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
 const HELP = `flotilla rebuild <directory> <peer>...: creates new stores for peers that have lost theirs
@@ -30,7 +31,7 @@ export async function rebuild(args: string[]): Promise<number> {
   if (lost.length === 0) throw new UsageError("rebuild: name the peers that are lost");
   for (const { peer, from, lastIndex, currentTerm, aside } of await rebuildPeers([directory, ...directories], lost)) {
     const old = aside === undefined ? "" : `; what was left of it is in ${aside}`;
-    process.stdout.write(`${peer} has the log of ${from}, to entry ${lastIndex}, and term ${currentTerm}${old}\n`);
+    stdout.write(`${peer} has the log of ${from}, to entry ${lastIndex}, and term ${currentTerm}${old}\n`);
   }
   return 0;
 }

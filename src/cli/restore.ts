@@ -9,6 +9,7 @@ import { storageError } from "../storage/tables/codec.ts";
 import { isArchive, isUrl, needsArchive, reportingToStderr } from "./archives.ts";
 import { interruptible } from "./interrupt.ts";
 import { isDirectory } from "./is-directory.ts";
+import { stdout } from "./output.ts";
 import { parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
 const HELP = `flotilla restore <file> <directory>...: creates a new cluster from a backup or from a snapshot of etcd
@@ -67,7 +68,7 @@ export async function restore(args: string[]): Promise<number> {
     if (isArchived) {
       const options = { peers, at, takeOver, signal, ...reportingToStderr() };
       const restored = await restoreCluster(file, target, options);
-      process.stdout.write(archiveReport(restored, file, takeOver === true) + resumedInText(restored));
+      stdout.write(archiveReport(restored, file, takeOver === true) + resumedInText(restored));
       return 0;
     }
     const source = file === "-" ? process.stdin : file;
@@ -76,7 +77,7 @@ export async function restore(args: string[]): Promise<number> {
       const isNumbered = typeof peers === "number" && isEtcdSnapshot(backup.header);
       return restoreInto(target, backup, isNumbered ? memberNames(peers) : names, signal);
     });
-    process.stdout.write(report(restored, target) + resumedInText(restored));
+    stdout.write(report(restored, target) + resumedInText(restored));
     return 0;
   }).catch((error: unknown) => Promise.reject(storageError(`${resolve(directory)} cannot be restored`, error)));
 }

@@ -7,6 +7,7 @@ import { drawFailure } from "../testing/simulator/draw-failure.ts";
 import type { SimulationFailure } from "../testing/simulator/investigate.ts";
 import { type SimulateOptions, type SimulationReport, simulate } from "../testing/simulator/simulate.ts";
 import { listenForInterrupt } from "./interrupt.ts";
+import { type Output, stderr, stdout } from "./output.ts";
 import { parseInteger, parseOptions, printAnswer, UsageError } from "./usage.ts";
 
 const HELP = `flotilla simulate: runs clusters with faults in virtual time, one for each seed, and checks every property of Raft
@@ -81,7 +82,7 @@ export async function simulateSeeds(args: string[]): Promise<number> {
   };
   const interrupt = listenForInterrupt();
   const began = performance.now();
-  const progress = progressOn(process.stderr, count);
+  const progress = progressOn(stderr, count);
   try {
     const report = await simulate({ ...options, signal: interrupt.signal, onResult: progress.show });
     progress.end();
@@ -90,7 +91,7 @@ export async function simulateSeeds(args: string[]): Promise<number> {
     if (values.page !== undefined && failure !== undefined) {
       await writeFile(values.page, await drawFailure(failure, options, commandOf(failure, values.machine)));
     }
-    process.stdout.write(
+    stdout.write(
       values.json
         ? `${JSON.stringify({ ...report, wallSeconds }, null, 2)}\n`
         : formatReport(report, wallSeconds, values.machine),
@@ -130,7 +131,7 @@ function commandOf({ replay }: SimulationFailure, machine: string | undefined): 
 }
 
 /** Shows progress on a single line. Prints nothing if `stream` is not a terminal. */
-function progressOn(stream: NodeJS.WriteStream, count: number) {
+function progressOn(stream: Output, count: number) {
   let shown = 0;
   return {
     show: (_result: unknown, played: number): void => {

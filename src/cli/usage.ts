@@ -1,5 +1,6 @@
 import { homedir } from "node:os";
 import { type ParseArgsConfig, parseArgs } from "node:util";
+import { stdout } from "./output.ts";
 
 /** A mistake in the command line. */
 export class UsageError extends Error {
@@ -81,6 +82,6 @@ export function parseInteger(name: string, text: string, min: number, max: numbe
 
 /** Prints a text that is the whole answer, such as the help. @returns the exit code. */
 export function printAnswer(text: string): number {
-  process.stdout.write(text);
+  stdout.write(text);
   return 0;
 }

@@ -10,6 +10,7 @@ import { type Failed, type Files, LoadError, type Outcome, runAll } from "../../
 import { type GradedTest, tests } from "../../lab/grader/tests.ts";
 import { performance } from "../../timers.ts";
 import { interruptible } from "../interrupt.ts";
+import { type Output, stderr, stdout } from "../output.ts";
 import { UsageError } from "../usage.ts";
 import { gradeCommand } from "./command-line.ts";
 import { selectGraded } from "./select.ts";
@@ -54,7 +55,7 @@ export async function grade(files: Files, names: readonly string[], options: Gra
       await runTests(files, graded, options, signal);
     } catch (error) {
       if (!(error instanceof LoadError)) throw error;
-      process.stderr.write(`flotilla: ${files[error.file]} cannot be loaded as a solution. ${error.message}\n`);
+      stderr.write(`flotilla: ${files[error.file]} cannot be loaded as a solution. ${error.message}\n`);
       return 2;
     }
     const all = graded.flatMap(({ test, runs }) => runs.map((run) => ({ test, run })));
@@ -67,7 +68,7 @@ export async function grade(files: Files, names: readonly string[], options: Gra
           2,
         )
       : summaryOf(files, graded, options).join("\n");
-    process.stdout.write(`${text}\n`);
+    stdout.write(`${text}\n`);
     return all.some(({ run }) => "error" in run) ? 1 : 0;
   });
 }
@@ -79,8 +80,8 @@ async function runTests(files: Files, graded: readonly Graded[], options: GradeO
   const planned = graded.flatMap(({ test }) => seeds.map((seed) => ({ name: test.name, seed, isTraced })));
   // A debugger would show the breakpoints of several threads at once.
   const threads = process.features.inspector && (await import("node:inspector")).url() ? 1 : availableParallelism();
-  const progress = progressOn(process.stderr);
-  const print = (lines: readonly string[], stream: NodeJS.WriteStream = process.stdout) => {
+  const progress = progressOn(stderr);
+  const print = (lines: readonly string[], stream: Output = stdout) => {
     progress.clear();
     stream.write(lines.map((line) => `${line.trimEnd()}\n`).join(""));
   };
@@ -92,8 +93,7 @@ async function runTests(files: Files, graded: readonly Graded[], options: GradeO
       if (done++ === 0 && !json) print(heading);
       if ("error" in outcome) failed++;
       runs.push({ ...outcome, trace: [] });
-      if (isTraced)
-        print([`--- ${test.name}, seed ${outcome.seed}`, ...outcome.trace], json ? process.stderr : undefined);
+      if (isTraced) print([`--- ${test.name}, seed ${outcome.seed}`, ...outcome.trace], json ? stderr : undefined);
       if (!json && (runs.length === times || ("error" in outcome && outcome.error.isEndless))) {
         print([row(test, runs, runs.filter(({ verdict }) => verdict === "none").length)]);
       }
@@ -108,7 +108,7 @@ function hrefsOf({ raft, kv }: Files): Files {
   return { raft: raft && pathToFileURL(raft).href, kv: kv && pathToFileURL(kv).href };
 }
 
-function progressOn(stream: NodeJS.WriteStream) {
+function progressOn(stream: Output) {
   let shownAt = Number.NEGATIVE_INFINITY;
   return {
     clear: () => void (stream.isTTY && stream.write("\r\u001b[K")),

@@ -1,13 +1,13 @@
 import { createReadStream } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { pipeline } from "node:stream/promises";
 import { inChunks } from "../../base/chunks.ts";
 import { headerOf, textCell } from "../../base/csv.ts";
 import { nameOf } from "../../object/common/object-names.ts";
 import { objectLines } from "../../object/data/export.ts";
 import type { StoredObjects } from "../../object/data/stored-objects.ts";
 import { textLines } from "../../object/data/text-lines.ts";
+import { printAll, stderr, stdout } from "../output.ts";
 import { inTemporaryFolder } from "../temporary-folder.ts";
 import { valueCell } from "./csv-cells.ts";
 import { jsonOf, printable } from "./printable.ts";
@@ -33,10 +33,10 @@ export function writeCsv(source: Source, className: string, values: QueryValues,
       if (table.count === 0 && index === undefined) throw await noObjects(stored, className);
       return table;
     });
-    await pipeline(inChunks(linesOf(file, fields)), process.stdout, { signal, end: false });
-    if (count === 0) return void process.stderr.write(NO_MATCH);
+    await printAll(inChunks(linesOf(file, fields)), signal);
+    if (count === 0) return void stderr.write(NO_MATCH);
     for (const name of fields.filter((field) => !seen.has(field))) {
-      process.stderr.write(`no object has the field ${jsonOf(name)}. Each --select takes one whole field\n`);
+      stderr.write(`no object has the field ${jsonOf(name)}. Each --select takes one whole field\n`);
     }
   });
 }
@@ -83,7 +83,7 @@ function cellOf({ id, fields, shared }: Item, name: string): string {
 
 async function* linesOf(file: string, fields: readonly string[]): AsyncGenerator<string> {
   // CSV has no escapes, so a file or a pipe gets control characters as they are.
-  const shown = process.stdout.isTTY ? printable : String;
+  const shown = stdout.isTTY ? printable : String;
   yield `${shown(headerOf(fields))}\n`;
   for await (const [, line] of textLines(createReadStream(file))) {
     const [columns, text]: Row = JSON.parse(line);

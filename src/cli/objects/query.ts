@@ -7,6 +7,7 @@ import { type AskIndex, countAll, findPage } from "../../object/indexes/queries.
 import { parseWhole, type Whole } from "../../object/state/whole.ts";
 import { Decoder } from "../../object/values/decoder.ts";
 import { isTagged, type Json, type Tagged } from "../../object/values/format.ts";
+import { stderr } from "../output.ts";
 import { jsonOf, printable } from "./printable.ts";
 
 /** The options of `flotilla objects` that define a query. */
@@ -53,14 +54,12 @@ export async function* showQuery(
   const items = page.items.map(([id, text]) => itemOf(id, text, select));
   for (const name of select ?? []) {
     if (items.length === 0 || items.some(({ fields }) => Object.hasOwn(fields, name))) continue;
-    process.stderr.write(
-      `no object of this page has the field ${printable(name)}. --select takes whole fields, not paths\n`,
-    );
+    stderr.write(`no object of this page has the field ${printable(name)}. --select takes whole fields, not paths\n`);
   }
   if (values.json) return yield `${jsonOf({ items, next: page.next })}\n`;
   for (const item of items) yield `${printable(item.id)}\t${jsonOf(withReadableDates(item))}\n`;
-  if (page.next !== undefined) process.stderr.write(`for the next page add: --after ${page.next}\n`);
-  if (items.length === 0) process.stderr.write(NO_MATCH);
+  if (page.next !== undefined) stderr.write(`for the next page add: --after ${page.next}\n`);
+  if (items.length === 0) stderr.write(NO_MATCH);
 }
 
 /** The objects of all pages of a query, up to its limit. @throws RaftError as `find` does. */

@@ -4,6 +4,7 @@ import { isEtcdSnapshot } from "../../etcd/snapshot/as-backup.ts";
 import { withSource } from "../../etcd/snapshot/source.ts";
 import { readObjects, type StoredObjects } from "../../object/data/stored-objects.ts";
 import { reportingToStderr } from "../archives.ts";
+import { stderr } from "../output.ts";
 import { inTemporaryFolder } from "../temporary-folder.ts";
 import { printable } from "./printable.ts";
 
@@ -40,7 +41,7 @@ function inCopy(origin: string, signal: AbortSignal, restoreTo: (folder: string)
   return (read, checksAll) =>
     inTemporaryFolder("copy", async (folder) => {
       const { backup, time } = await restoreTo(folder);
-      process.stderr.write(`the state of ${time?.toISOString() ?? printable(backup.time)}\n`);
+      stderr.write(`the state of ${time?.toISOString() ?? printable(backup.time)}\n`);
       // An export names the peers of the original cluster, not that of the copy.
       const original = { peers: backup.peers, began: backup.began, time: time?.getTime() ?? Date.parse(backup.time) };
       return readObjects(folder, signal, (stored) => read({ ...stored, ...original }), checksAll, origin);

@@ -11,6 +11,7 @@ import type { Line } from "../../object/data/lines.ts";
 import type { StoredObjects } from "../../object/data/stored-objects.ts";
 import { renameSynced } from "../../storage/files/durable-files.ts";
 import { wallNow } from "../../timers.ts";
+import { printAll, stderr } from "../output.ts";
 import { inTemporaryFolder } from "../temporary-folder.ts";
 import { jsonOf } from "./printable.ts";
 import type { Source } from "./source.ts";
@@ -35,7 +36,7 @@ function exportToStdout(source: Source, signal: AbortSignal): Promise<void> {
   return inTemporaryFolder("export", async (folder) => {
     const file = join(folder, "export");
     const progress = await writeExport(source, () => createWriteStream(file), signal);
-    await pipeline(createReadStream(file), process.stdout, { signal, end: false });
+    await printAll(createReadStream(file), signal);
     progress.end();
   });
 }
@@ -109,7 +110,7 @@ class Progress {
       this.#counts,
       ([type, count]) => `${count} ${count === 1 ? type : `${type.replace(/y$/, "ie")}s`}`,
     );
-    process.stderr.write(`${label}: ${counts.join(", ")}\n`);
+    stderr.write(`${label}: ${counts.join(", ")}\n`);
     this.#reportedAt = wallNow();
   }
 }

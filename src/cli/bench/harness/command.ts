@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { messageOf } from "../../../base/thrown.ts";
 import { toText } from "../../../testing/history-file/text.ts";
 import { listenForInterrupt } from "../../interrupt.ts";
+import { stderr, stdout } from "../../output.ts";
 import { parseWithArguments, printAnswer, UsageError } from "../../usage.ts";
 import { drawCharts } from "../report/charts.ts";
 import { drawReport } from "../report/page.ts";
@@ -73,7 +74,7 @@ export async function runCommand(command: BenchCommand, args: string[]): Promise
       throw new UsageError(`--from runs nothing: it can only be combined with --report, not ${ignored[0]}`);
     const document = await readDocument(from);
     await prepareReport(report);
-    process.stdout.write(warningLines(document.machine));
+    stdout.write(warningLines(document.machine));
     await writeReport(report, document);
     return 0;
   }
@@ -97,13 +98,13 @@ export async function runCommand(command: BenchCommand, args: string[]): Promise
       script,
       directory,
       signal: interrupt.signal,
-      print: (text) => void process.stdout.write(text),
-      progress: (what) => void process.stderr.write(`${what}\n`),
+      print: (text) => void stdout.write(text),
+      progress: (what) => void stderr.write(`${what}\n`),
     });
     if (json !== undefined) await writeFile(json, `${JSON.stringify(document, undefined, 2)}\n`);
     if (report !== undefined) await writeReport(report, document);
     if (!interrupt.signal.aborted) return failed === 0 ? 0 : 1;
-    process.stderr.write("flotilla bench: ended early\n");
+    stderr.write("flotilla bench: ended early\n");
     return interrupt.exitCode;
   } finally {
     interrupt.release();
@@ -133,7 +134,7 @@ async function writeReport(folder: string, document: BenchDocument): Promise<voi
   await writeFile(join(folder, "results.json"), `${JSON.stringify(document, undefined, 2)}\n`);
   await writeFile(join(folder, "index.html"), drawReport(document));
   for (const { name, svg } of drawCharts(document.results)) await writeFile(join(folder, `${name}.svg`), svg);
-  process.stdout.write(`${join(folder, "index.html")}\n`);
+  stdout.write(`${join(folder, "index.html")}\n`);
 }
 
 /** Reads a file written by --json. @throws UsageError if it contains anything else. */
