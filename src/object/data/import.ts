@@ -13,6 +13,7 @@ import { VERSION } from "../../version.ts";
 import ObjectStore from "../store/object-store.ts";
 import { isRecord } from "../values/references.ts";
 import { checkLine } from "./check-line.ts";
+import { checkSize } from "./check-size.ts";
 import { LineRecords } from "./line-records.ts";
 import type { HeaderLine, Line } from "./lines.ts";
 import { badLine, type TextLine, textLines } from "./text-lines.ts";
@@ -82,6 +83,7 @@ async function* stateOf(
   let [bytes, count, last] = [0, 0, headerNumber];
   const add = (text: string) => {
     const line = checkLine(parse(text));
+    checkSize(line, text.length);
     for (const [key, value] of records.add(line)) {
       const row = pack([key, pack(value)]);
       rows.push(row);

@@ -9,7 +9,7 @@ import { STAND_INS } from "./stand-ins.ts";
 
 // Converts between the rows of an object and its line, which does not show how the fields are divided into rows.
 
-/** The rows may be longer than those that were exported, so their size has no limit. */
+/** The rows may be longer than those that were exported, so check-size.ts limits the data instead. */
 const RULES = { classes: STAND_INS, maxLength: Number.POSITIVE_INFINITY };
 
 export function addressOf(object: string): Address {
