@@ -3,6 +3,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { removeTree, renamePath } from "../base/busy-files.ts";
 import { RaftError } from "../base/errors.ts";
+import { isSamePath } from "../base/real-path.ts";
 import { MOVED_ADVICE, salvageAdvice, withAdvice } from "../directory/advice.ts";
 import { prepareStores } from "../directory/boot-marker.ts";
 import { copyFor, homeOf, peersIn } from "../directory/copies.ts";
@@ -82,7 +83,8 @@ function blankDirectories(
   paths: readonly string[],
   lost: readonly PeerId[],
 ): StoredCluster["present"] {
-  const isBlank = (path: string) => paths.includes(path) && existsSync(path) && readdirSync(path).every(countsAsEmpty);
+  const isBlank = (path: string) =>
+    paths.some((named) => isSamePath(named, path)) && existsSync(path) && readdirSync(path).every(countsAsEmpty);
   const blank = Object.entries(identity.directories ?? {}).filter(
     ([id, path]) => !(id in present) && peersIn(identity, id).some((peer) => lost.includes(peer)) && isBlank(path),
   );

@@ -64,11 +64,11 @@ export async function findRemains(directories: Directories): Promise<FoundCluste
 async function identityOfStores(directory: string): Promise<Identity | undefined> {
   refuseUnfinishedRestore(directory);
   const stores: StoreIdentity[] = [];
-  for (const entry of existsSync(directory) ? readdirSync(directory, { withFileTypes: true }) : []) {
-    const path = join(directory, entry.name);
-    if (!entry.isDirectory() || !existsSync(dataFile(path))) continue;
+  for (const name of existsSync(directory) ? readdirSync(directory) : []) {
+    const path = join(directory, name);
+    if (!existsSync(dataFile(path))) continue;
     const { identity } = await inspectStore(path, { depth: "ends" });
-    if (identity?.peer === entry.name) stores.push(identity);
+    if (identity?.peer === name) stores.push(identity);
   }
   const [cluster, ...others] = new Set(stores.map((store) => store.cluster));
   if (cluster === undefined || others.length > 0) return undefined;

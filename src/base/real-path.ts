@@ -13,3 +13,8 @@ export function realPathOf(path: string): string {
     return dirname(path) === path ? path : join(realPathOf(dirname(path)), basename(path));
   }
 }
+
+/** Whether two absolute paths lead to the same place. Equal paths need no access to the disk. */
+export function isSamePath(one: string, other: string): boolean {
+  return one === other || realPathOf(one) === realPathOf(other);
+}

@@ -3,6 +3,7 @@ import { join, resolve } from "node:path";
 import { inspect } from "node:util";
 import { type ErrorData, errorData } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
+import { isSamePath } from "../base/real-path.ts";
 import { Fence } from "../storage/lock/fence.ts";
 import type { HeldLock } from "../storage/lock/lock-renewer.ts";
 import type { Durability } from "../storage/store.ts";
@@ -77,7 +78,7 @@ export class OnlyDirectory implements ClusterDirectories {
   }
 
   async record(id: string, directory?: string, replaces?: Predecessor): Promise<PeerDirectory> {
-    if (directory !== undefined && resolve(directory) !== this.#path) {
+    if (directory !== undefined && !isSamePath(resolve(directory), this.#path)) {
       throw new RaftError(
         "ERR_INVALID_OPTION",
         `directory: expected ${this.#path}, got ${inspect(directory)}; start the cluster with the option directories`,

@@ -1,6 +1,7 @@
 import { existsSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { RaftError } from "../base/errors.ts";
+import { isSamePath } from "../base/real-path.ts";
 import { codeOf } from "../storage/files/sync.ts";
 import { refuseOtherBoot } from "./boot-marker.ts";
 import { absent, describeDirectory, directoryIdOf, homeOf, mergeCopies, pathsOfPeers } from "./copies.ts";
@@ -39,7 +40,9 @@ export function findCluster(directories: Directories, read = readCluster): Store
       const copy = read(path);
       const isKnown = [...copies.values()].some((other) => directoryIdOf(other) === directoryIdOf(copy));
       if (!named.includes(path) && (isKnown || copy.cluster !== identity?.cluster)) continue;
-      copies.set(path, copy);
+      // Through a symbolic link, a directory has neither moved nor become a second one.
+      const spellings = [copy.directories?.[directoryIdOf(copy)] ?? [], ...copies.keys()].flat();
+      copies.set(spellings.find((other) => isSamePath(other, path)) ?? path, copy);
     } catch (error) {
       errors.push(error);
       continue;
