@@ -12,7 +12,7 @@ import { findHolder, isElsewhere } from "../storage/lock/holder.ts";
 import { storageError } from "../storage/tables/codec.ts";
 import { wallNow } from "../timers.ts";
 import { VERSION } from "../version.ts";
-import { BackupFile } from "./backup-file.ts";
+import { AtomicFile } from "./atomic-file.ts";
 import { ClusterStores, hasGone, MAX_ATTEMPTS } from "./cluster-stores.ts";
 import { findRemains, type Salvage, salvageOf } from "./salvage.ts";
 import type { StoredLog } from "./stored-logs.ts";
@@ -179,7 +179,7 @@ interface BackupAttempt {
   readonly bytes: number;
 }
 
-class FileOutput extends BackupFile implements Output {
+class FileOutput extends AtomicFile implements Output {
   readonly canRetry = true;
 
   async take(backup: BackupOrigin, { path }: StoredLog, signal: AbortSignal | undefined): Promise<BackupAttempt> {

@@ -1,5 +1,5 @@
 import { writeFile } from "node:fs/promises";
-import { BackupFile } from "../backup/backup-file.ts";
+import { AtomicFile } from "../backup/atomic-file.ts";
 import type { BackupResult } from "../backup/make-backup.ts";
 import { RaftError } from "../base/errors.ts";
 import { BackupEncoder, type BackupHeader } from "../storage/backup/backup-format.ts";
@@ -31,9 +31,9 @@ export async function backupFromEtcd(
   target: string,
   { overwrite, signal }: { readonly overwrite: boolean; readonly signal: AbortSignal },
 ): Promise<Omit<BackupResult, "peer">> {
-  let file: BackupFile | undefined;
+  let file: AtomicFile | undefined;
   try {
-    const output = new BackupFile(target, overwrite);
+    const output = new AtomicFile(target, overwrite);
     file = output;
     const write = (place: PrefixReader) =>
       copyPrefix(place, (content) => output.write((handle) => writeFile(handle, content)));

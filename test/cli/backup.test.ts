@@ -1,5 +1,14 @@
 import { execFile, spawn } from "node:child_process";
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -85,7 +94,30 @@ describe("flotilla backup, inspect and restore", () => {
     expect(readdirSync(folder)).toEqual(["copy"]);
   });
 
-  test("leave no files when they are interrupted", async () => {
+  test.runIf(process.platform === "linux")("exit with 0 only if all output was written", async () => {
+    const folder = temporaryFolder();
+    const shell = async (line: string) => {
+      const script = `flotilla() { "${process.execPath}" "${command()}" "$@"; }; ${line}; echo "\${PIPESTATUS[0]}"`;
+      const { stdout, stderr } = await promisify(execFile)("bash", ["-c", script], { cwd: root });
+      return stderr + stdout;
+    };
+    const file = join(folder, "file");
+    expect(await shell(`flotilla backup data - > ${file} 2> /dev/full`)).toBe("0\n");
+    // The limit leaves room for all but the end of the last write.
+    truncateSync(file, (64 << 20) - statSync(file).size + 8);
+    expect(await shell(`ulimit -f ${64 << 10}; flotilla backup data - >> ${file}`)).toMatch(
+      /^flotilla: cannot write to stdout: EFBIG.*\n.*there is no backup\n1\n$/,
+    );
+    expect(await shell("flotilla --help > /dev/full")).toMatch(/^flotilla: cannot write to stdout: ENOSPC.*\n1\n$/);
+    expect(await shell("flotilla check --help > /dev/full")).toMatch(/ENOSPC.*\n3\n$/);
+    // The pipe's reader has left before the command starts.
+    expect(await shell("exec 3> >(true); wait $!; flotilla inspect data >&3")).toBe("1\n");
+  });
+
+  test.for([
+    ["SIGINT", 130],
+    ["SIGHUP", 129],
+  ] as const)("leave no files after %s", async ([signal, code]) => {
     const folder = temporaryFolder();
     const child = spawn(process.execPath, [command(), "restore", "-", join(folder, "new")], {
       stdio: ["pipe", "ignore", "ignore"],
@@ -94,8 +126,8 @@ describe("flotilla backup, inspect and restore", () => {
     await flotilla("backup", "data", join(folder, "copy"));
     child.stdin?.write(readFileSync(join(folder, "copy")).subarray(0, -1));
     await until("it has begun", () => existsSync(join(folder, "new", "p1", "data.mdb")));
-    child.kill("SIGINT");
-    expect(await exited).toBe(130);
+    child.kill(signal);
+    expect(await exited).toBe(code);
     expect(readdirSync(folder)).toEqual(["copy"]);
   });
 

@@ -1,16 +1,16 @@
-import { randomBytes } from "node:crypto";
-import { createReadStream, createWriteStream, existsSync, realpathSync, statSync, type WriteStream } from "node:fs";
-import { join, resolve } from "node:path";
+import { createReadStream, statSync } from "node:fs";
+import { type FileHandle, writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { addAbortSignal } from "node:stream";
-import { pipeline } from "node:stream/promises";
-import { removeFile } from "../../base/busy-files.ts";
+import { AtomicFile } from "../../backup/atomic-file.ts";
 import { inChunks } from "../../base/chunks.ts";
+import { ANY_FILE } from "../../base/special-files.ts";
 import { exportLines } from "../../object/data/export.ts";
 import { importLines } from "../../object/data/import.ts";
 import type { Line } from "../../object/data/lines.ts";
 import type { StoredObjects } from "../../object/data/stored-objects.ts";
-import { renameSynced } from "../../storage/files/durable-files.ts";
 import { wallNow } from "../../timers.ts";
+import { isFile } from "../is-directory.ts";
 import { printAll, stderr } from "../output.ts";
 import { inTemporaryFolder } from "../temporary-folder.ts";
 import { jsonOf } from "./printable.ts";
@@ -21,13 +21,15 @@ const PROGRESS_MS = 2_000;
 /** Writes an export to stdout, or to a file that is renamed into place once it is complete. */
 export async function exportTo(source: Source, file: string, overwrite: boolean, signal: AbortSignal) {
   if (file === "-") return exportToStdout(source, signal);
-  const part = `${checkTarget(file, overwrite)}.${randomBytes(4).toString("hex")}.part`;
+  if (isFile(file) && !statSync(file, ANY_FILE)?.isFile())
+    throw new Error(`${file} is not a regular file; for stdout give "-"`);
+  const output = new AtomicFile(file, overwrite, "--overwrite");
   try {
-    const progress = await writeExport(source, () => createWriteStream(part, { flush: true }), signal);
-    renameSynced(part, checkTarget(file, overwrite));
+    const [progress] = await source((stored) => output.write((handle) => writeExport(stored, handle, signal)), true);
+    await output.finish();
     progress.end();
   } finally {
-    removeFile(part);
+    output.discard();
   }
 }
 
@@ -35,22 +37,16 @@ export async function exportTo(source: Source, file: string, overwrite: boolean,
 function exportToStdout(source: Source, signal: AbortSignal): Promise<void> {
   return inTemporaryFolder("export", async (folder) => {
     const file = join(folder, "export");
-    const progress = await writeExport(source, () => createWriteStream(file), signal);
+    const progress = await source((stored) => writeExport(stored, file, signal), true);
     await printAll(createReadStream(file), signal);
     progress.end();
   });
 }
 
-/** @param open creates or truncates the file, once for each store that is tried. */
-function writeExport(source: Source, open: () => WriteStream, signal: AbortSignal): Promise<Progress> {
-  const write = async (stored: StoredObjects) => {
-    const progress = new Progress("exported");
-    const output = open();
-    const closed = new Promise<void>((resolve) => output.once("close", resolve));
-    await pipeline(inChunks(textOf(stored, progress)), output, { signal }).finally(() => closed);
-    return progress;
-  };
-  return source(write, true);
+async function writeExport(stored: StoredObjects, file: string | FileHandle, signal: AbortSignal): Promise<Progress> {
+  const progress = new Progress("exported");
+  await writeFile(file, inChunks(textOf(stored, progress)), { signal });
+  return progress;
 }
 
 /** Creates a cluster from the export in a file or in stdin. */
@@ -68,14 +64,6 @@ export async function importFrom(
     source.destroy();
   }
   progress.end();
-}
-
-/** @returns the real path, so that a symbolic link is preserved. */
-function checkTarget(file: string, overwrite: boolean): string {
-  if (!existsSync(file)) return resolve(file);
-  if (!statSync(file).isFile()) throw new Error(`${file} is not a regular file; for stdout give "-"`);
-  if (!overwrite) throw new Error(`${file} already exists; to replace it, add --overwrite`);
-  return realpathSync(file);
 }
 
 async function* textOf(stored: StoredObjects, progress: Progress): AsyncGenerator<string> {
