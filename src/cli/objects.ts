@@ -44,8 +44,8 @@ Options:
   --peers <n>      with --import: the number of peers, or their names: a,b,c (default: those of the old cluster)
   --help           this text
 
-Options with --index. A value is JSON, a date such as 2026-01-31T12:00Z, a bigint such as 5n, or else a string:
-  --where <value>  fixes the next leading field; may be repeated
+Options with --index. A value is JSON, a time such as 2026-01 or 2026-01-31T12:00Z, a bigint such as 5n, or else a string:
+  --where <value>  fixes the next leading field; may be repeated. As the last, a time such as 2026-01 finds its whole period
   --from <value>, --to <value>, --prefix <text>
                    bound the field after those; --to is exclusive
   --reverse        begins with the highest key

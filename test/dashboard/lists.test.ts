@@ -84,8 +84,8 @@ describe.each(["Invoice", "Plain"] as const)("the list of %s", (name) => {
       ["is", "-1.5", [11]],
       ["is", "-0", [12]],
       ["is", "2026-12-24", [8, 9, 10]],
-      ["is", "2026-12", [8, 9]],
-      ["is", "2026-12-24 10:15", [8, 9]],
+      ["is", "2026-12", [8, 9, 10]],
+      ["is", "2026-12-24 10:15", [8, 9, 10]],
       ["is", "2026-12-25", []],
       ["empty", "", [6, 7, 13]],
       ["filled", "", [0, 1, 2, 3, 4, 5, 8, 9, 10, 11, 12]],
@@ -202,7 +202,6 @@ test("a cell is that of the command line", () => {
     const [json, ...shared] = JSON.parse(serialize(value, "", NO_CLASSES));
     expect(cellOf(value)).toBe(valueCell(json, shared));
   }
-  expect(cellOf(new URL("a:1"))).toBe("a:1");
 });
 
 test("the unfiltered list has a download, which needs a user and is logged without values", async () => {

@@ -140,7 +140,7 @@ test("an index is searched by text, numbers and dates", async () => {
   expect(await find("byVisits", { from: "9" })).toBe("7,6");
   expect(await find("byVisits", { key0: "10", key1: "2001-02-03" })).toBe("6");
   expect(await find("byVisits", { key0: "10", to: "2000-01-01" })).toBe("7");
-  expect(await find("byVisits", { key0: "10", to: "2000" })).toContain("the type that born has");
+  expect(await find("byVisits", { key0: "10", to: "2000-02-30" })).toContain("born: expected a time");
   expect(await find("byVisits", { key1: "2001-02-03" })).toContain("fill in visits");
 });
 

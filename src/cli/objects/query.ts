@@ -1,10 +1,12 @@
 import { isObject } from "../../base/is-object.ts";
+import { type SearchedIndex, typedRange } from "../../base/typed-range.ts";
 import type { IndexValue, PageOptions } from "../../object/classes/index-types.ts";
 import { MAX_PAGE } from "../../object/common/limits.ts";
+import { indexesOf } from "../../object/data/export.ts";
 import { STAND_INS } from "../../object/data/stand-ins.ts";
 import type { StoredObjects } from "../../object/data/stored-objects.ts";
 import { type AskIndex, countAll, findPage } from "../../object/indexes/queries.ts";
-import { parseWhole, type Whole } from "../../object/state/whole.ts";
+import { decodeFields, parseWhole, type Whole } from "../../object/state/whole.ts";
 import { Decoder } from "../../object/values/decoder.ts";
 import { isTagged, type Json, type Tagged } from "../../object/values/format.ts";
 import { stderr } from "../output.ts";
@@ -38,8 +40,6 @@ export interface Item extends Pick<Whole, "fields" | "shared"> {
 /** The hint for a query that finds nothing. */
 export const NO_MATCH = `no objects. To give 5 or a date as a string, quote it: '"5"'\n`;
 
-const ISO_DATE = /^\d{4}-\d\d-\d\d(T[\d:.]+(Z|[+-]\d\d:\d\d))?$/;
-
 /** One page of an index, or the number of its entries. @throws RaftError as `find` does. */
 export async function* showQuery(
   stored: StoredObjects,
@@ -48,7 +48,7 @@ export async function* showQuery(
 ): AsyncGenerator<string> {
   const { index = "", select } = values;
   const ask: AskIndex = (query) => stored.ask(query);
-  const options = optionsOf(values);
+  const options = await optionsOf(stored, className, values);
   if (values.count) return yield `${await countAll(ask, className, index, options)}\n`;
   const page = await findPage(ask, className, index, options);
   const items = page.items.map(([id, text]) => itemOf(id, text, select));
@@ -65,7 +65,7 @@ export async function* showQuery(
 /** The objects of all pages of a query, up to its limit. @throws RaftError as `find` does. */
 export async function* allItems(stored: StoredObjects, className: string, values: QueryValues): AsyncGenerator<Item> {
   const { index = "", select } = values;
-  const options = optionsOf(values);
+  const options = await optionsOf(stored, className, values);
   let { after, limit: left = Number.POSITIVE_INFINITY } = options;
   do {
     const limit = Math.min(left, MAX_PAGE);
@@ -76,17 +76,17 @@ export async function* allItems(stored: StoredObjects, className: string, values
   } while (after !== undefined && left > 0);
 }
 
-function optionsOf({ where = [], from, to, prefix, reverse, limit, after, select }: QueryValues): PageOptions {
-  return {
-    prefix,
-    reverse,
-    after,
-    select,
-    where: where.map(parseValue),
-    from: from === undefined ? undefined : parseValue(from),
-    to: to === undefined ? undefined : parseValue(to),
-    limit: limit === undefined ? undefined : Number(limit),
+async function optionsOf(stored: StoredObjects, className: string, values: QueryValues): Promise<PageOptions> {
+  const { index = "", where = [], from, to, prefix, reverse, limit, after, select } = values;
+  const { fields = [] } = (await indexesOf(stored)).find((one) => one.class === className && one.name === index) ?? {};
+  const find: SearchedIndex["find"] = async (page) => {
+    const { items, next } = await findPage((query) => stored.ask(query), className, index, page);
+    const found = items.map(([, text]) => parseWhole(text));
+    return { items: found.map((whole) => ({ fields: decodeFields(whole, whole.fields, STAND_INS) })), next };
   };
+  const warn = (message: string) => stderr.write(`${printable(message)}\n`);
+  const range = await typedRange({ fields, find, keyOf: parseValue, warn }, { where, from, to, prefix });
+  return { ...range, prefix, reverse, after, select, limit: limit === undefined ? undefined : Number(limit) };
 }
 
 function itemOf(id: string, text: string, select: readonly string[] | undefined): Item {
@@ -111,9 +111,8 @@ function withReadableDates({ fields, shared = [] }: Item): Json {
   return within(fields);
 }
 
-/** A date, a bigint such as `5n`, JSON, or else the text itself. */
+/** A bigint such as `5n`, JSON, or else the text itself. */
 function parseValue(text: string): IndexValue {
-  if (ISO_DATE.test(text)) return new Date(text);
   if (/^-?\d+n$/.test(text)) return BigInt(text.slice(0, -1));
   try {
     return new Decoder(STAND_INS, () => ({})).parse(text) as IndexValue;

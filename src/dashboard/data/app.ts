@@ -25,11 +25,10 @@ export interface AnyObjects
   fields(id: string, options: ObjectCallOptions): Promise<Fields | undefined>;
   find(index: string, options: PageOptions & ObjectCallOptions): Promise<IndexPage<Fields>>;
   count(index: string, options: RangeOptions & ObjectCallOptions): Promise<number>;
-  sum(index: string, path: string, options: RangeOptions & ObjectCallOptions): Promise<number | bigint>;
   groups(
     index: string,
-    options: RangeOptions & { signal: AbortSignal; by: readonly string[]; sum?: string },
-  ): Promise<{ key: IndexValue[]; count: number; sum?: number | bigint }[]>;
+    options: RangeOptions & { signal: AbortSignal; by: readonly string[] },
+  ): Promise<{ key: IndexValue[]; count: number }[]>;
 }
 
 /** The app's public API. That of `replicate` has no classes. */

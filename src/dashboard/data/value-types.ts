@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { parseTime } from "../../base/parse-time.ts";
+import { periodOf } from "../../base/parse-time.ts";
 import { messageOf } from "../../base/thrown.ts";
 import { HttpError } from "../http/errors.ts";
 
@@ -75,13 +75,8 @@ export function parseBigInt(text: string): bigint {
 
 /** Without a zone it is in UTC, like all times on the pages. */
 export function parseDate(text: string): Date {
-  for (const missing of ["", "Z", "T00:00Z"]) {
-    try {
-      return new Date(parseTime("date", text.trim() + missing));
-    } catch {
-      // More of it is missing.
-    }
-  }
+  const period = periodOf(text);
+  if (period !== undefined) return new Date(period.from);
   throw expected("a date such as 2026-12-24 or 2026-12-24 10:15", text);
 }
 

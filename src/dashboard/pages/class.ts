@@ -1,8 +1,7 @@
 import type { IndexInfo } from "../../index.ts";
 import type { Context } from "../context.ts";
 import { classOf } from "../data/app.ts";
-import { asFilter, rangeIn } from "../data/index-search.ts";
-import { HttpError } from "../http/errors.ts";
+import { indexOf, rangeIn, scopeParams } from "../data/index-search.ts";
 import { pick } from "../http/params.ts";
 import {
   actionLink,
@@ -16,6 +15,7 @@ import {
   table,
   tabs,
 } from "../view/elements.ts";
+import { warning } from "../view/filter.ts";
 import { heading, page } from "../view/layout.ts";
 import { showValue } from "../view/value.ts";
 import { filteredList } from "./filtered-list.ts";
@@ -28,9 +28,7 @@ export async function classPage(context: Context): Promise<Response> {
   const names = app.classes().map(({ name }) => name);
   const info = classOf(app, params.get("class") ?? names[0] ?? "");
   const { name, indexes, methods } = info;
-  const index = indexes.find((one) => one.name === params.get("index"));
-  if (index === undefined && params.has("index"))
-    throw new HttpError(404, `${name} has no index "${params.get("index")}".`);
+  const index = params.has("index") ? indexOf(info, params.get("index") ?? "") : undefined;
   const list = index ? undefined : await filteredList(context, info, () => listIds(context, name));
   const response = await page(
     context,
@@ -91,7 +89,7 @@ async function listIds(context: Context, name: string): Promise<Content> {
 
 async function findByIndex(context: Context, name: string, index: IndexInfo): Promise<Content> {
   const objects = context.app.objects(name);
-  const range = await rangeIn(context.params, objects, index);
+  const { range, warnings } = await rangeIn(context.params, objects, index);
   const select = [...new Set(index.fields.map((path) => path.replace(/\..*/s, "")))];
   const { items, next } = await objects.find(index.name, {
     ...range,
@@ -104,9 +102,16 @@ async function findByIndex(context: Context, name: string, index: IndexInfo): Pr
     ...select.map((field) => showValue(fields[field], 100)),
   ]);
   return [
+    warnings.map(warning),
     rows.length === 0 ? note("No objects match.") : table(["Id", ...select], rows, "wide"),
     nextLink(context, next),
-    note(link(context, ["objects", { class: name, ...asFilter(context.params, index) }], "Count, total or download")),
+    note(
+      link(
+        context,
+        ["objects", { class: name, ...scopeParams(context.params), within: index.name }],
+        "Count, total or download",
+      ),
+    ),
   ];
 }
 

@@ -3,6 +3,7 @@ import { messageOf } from "../../base/thrown.ts";
 import { performance } from "../../timers.ts";
 import type { Context } from "../context.ts";
 import { classOf } from "../data/app.ts";
+import { scopeIn } from "../data/index-search.ts";
 import { csvLines } from "../data/lists/csv.ts";
 import { mistakesOf } from "../data/lists/doubts.ts";
 import { queryIn } from "../data/lists/query.ts";
@@ -19,7 +20,8 @@ export async function download(context: Context): Promise<Response> {
   const since = performance.now();
   const info = classOf(context.app, required(context.params, "class"));
   const objects = context.app.objects(info.name);
-  const query = queryIn(new URLSearchParams([...context.params].filter(([name]) => name !== "sum" && name !== "by")));
+  const params = new URLSearchParams([...context.params].filter(([name]) => name !== "sum" && name !== "by"));
+  const query = queryIn(params, (await scopeIn(params, objects, info)).scope);
   if (query.paths.length > 0 && !context.params.has("checked")) {
     // A mistake can have a page only before the download begins. The list's link needs no check, and its count may have read more.
     const search = { objects, info, query, sample: await sampleOf(objects), since };

@@ -1,18 +1,19 @@
 import { html } from "hono/html";
+import { valueAt } from "../../base/value-at.ts";
 import type { ClassInfo } from "../../index.ts";
 import { performance } from "../../timers.ts";
 import { type Context, urlOf } from "../context.ts";
 import type { Fields } from "../data/app.ts";
+import { scopeIn } from "../data/index-search.ts";
 import { decodeSummary, encodeSummary } from "../data/lists/continuation.ts";
 import { migrationWarning, mistakesOf, warningsOf } from "../data/lists/doubts.ts";
-import { valueAt } from "../data/lists/keys.ts";
 import { queryIn } from "../data/lists/query.ts";
 import { pathsIn, readerOf, sampleOf } from "../data/lists/read.ts";
 import { emptySummary, type Search, type Summary, summarize } from "../data/lists/summary.ts";
 import { HttpError, statusOf } from "../http/errors.ts";
 import type { Query, Target } from "../http/params.ts";
 import { type Content, card, failure, link, loadCard, note, table } from "../view/elements.ts";
-import { filterForm, groupTable, headline } from "../view/filter.ts";
+import { filterForm, groupTable, headline, warning } from "../view/filter.ts";
 import { cut, plural } from "../view/text.ts";
 import { showValue } from "../view/value.ts";
 
@@ -35,7 +36,8 @@ export async function filteredList(context: Context, info: ClassInfo, allIds: ()
   const sample = await sampleOf(objects);
   const form = filterForm(context, info.name, [...pathsIn(sample), ...info.indexes.flatMap(({ fields }) => fields)]);
   try {
-    const search = { objects, info, query: queryIn(params), sample, since };
+    const { scope, warnings } = await scopeIn(params, objects, info);
+    const search = { objects, info, query: queryIn(params, scope), sample, since };
     const counted = params.get("counted");
     const summary = await summarize(search, counted === null ? undefined : decodeSummary(app, search, counted));
     const mistakes = summary.skip === undefined ? mistakesOf(search, summary) : [];
@@ -64,7 +66,7 @@ export async function filteredList(context: Context, info: ClassInfo, allIds: ()
       content: [
         form,
         progress,
-        warning(await unmigrated),
+        [await unmigrated, ...warnings].map(warning),
         result(context, search, summary, own, mistakes),
         await loadCard("Objects", rows),
       ],
@@ -73,10 +75,6 @@ export async function filteredList(context: Context, info: ClassInfo, allIds: ()
   } catch (error) {
     return { content: [form, failure(error)], status: statusOf(error) };
   }
-}
-
-function warning(text: string | undefined): Content {
-  return text !== undefined && html`<p class="notice warning">${cut(text, 1_000)}</p>`;
 }
 
 function result(context: Context, search: Search, summary: Summary, own: Query, mistakes: readonly string[]): Content {

@@ -1,13 +1,14 @@
 import { html } from "hono/html";
 import { type Context, urlOf } from "../context.ts";
+import { scopeParams } from "../data/index-search.ts";
 import { TESTS } from "../data/lists/conditions.ts";
 import { add, formatDecimal, ZERO } from "../data/lists/decimal.ts";
 import { compare } from "../data/lists/keys.ts";
 import { type ListQuery, MAX_CONDITIONS, rowsIn } from "../data/lists/query.ts";
 import { keyOfGroup, type Summary } from "../data/lists/summary.ts";
 import { pick } from "../http/params.ts";
-import { type Content, carried, input, table } from "./elements.ts";
-import { formatCount, plural } from "./text.ts";
+import { type Content, carried, input, link, note, table } from "./elements.ts";
+import { cut, formatCount, plural } from "./text.ts";
 import { showValue } from "./value.ts";
 
 /** The conditions so far, a row for one more, and what to total. @param paths the suggestions for a field. */
@@ -26,7 +27,14 @@ export function filterForm(context: Context, className: string, paths: readonly 
   });
   const totals = html`<div class="search">${field("Total of the field", "sum", params.get("sum"))}${field("Grouped by the field", "by", params.get("by"))}<button>Filter</button></div>`;
   const suggestions = html`<datalist id="fields">${[...new Set(paths)].map((path) => html`<option value="${path}">`)}</datalist>`;
-  return html`<form method="get" action="${urlOf(context, ["objects"])}">${carried({ class: className, ...pick(params, ["prefix"]) })}${conditions}${totals}${suggestions}</form>`;
+  const { within, ...search } = scopeParams(params);
+  const back = link(context, ["objects", { class: className, index: within, ...search }], `the list of ${within}`);
+  const scope = within !== undefined && note(html`Only the objects in ${back}.`);
+  return html`${scope}<form method="get" action="${urlOf(context, ["objects"])}">${carried({ class: className, within, ...search, ...pick(params, ["prefix"]) })}${conditions}${totals}${suggestions}</form>`;
+}
+
+export function warning(text: string | undefined): Content {
+  return text !== undefined && html`<p class="notice warning">${cut(text, 1_000)}</p>`;
 }
 
 /** The count and the total. */

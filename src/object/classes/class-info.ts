@@ -1,3 +1,4 @@
+import type { CheckedCodec, ClassCodec } from "../values/codec.ts";
 import type { Description } from "./description.ts";
 
 /** An index as its class declares it; see `static indexes`. */
@@ -21,8 +22,11 @@ export interface ClassInfo {
   readonly indexes: readonly IndexInfo[];
   /** Whether it declares a history; see `static history`. */
   readonly hasHistory: boolean;
+  /** The entries of `static classes` that have `encode`. Not enumerable, so that the rest can be cloned. */
+  readonly codecs?: readonly ClassCodec[];
 }
 
-export function classInfoOf(name: string, { methods, reads, indexes, history }: Description): ClassInfo {
-  return structuredClone({ name, methods, reads, indexes, hasHistory: Boolean(history) });
+export function classInfoOf(name: string, { methods, reads, indexes, history, classes }: Description): ClassInfo {
+  const info = structuredClone({ name, methods, reads, indexes, hasHistory: Boolean(history) });
+  return Object.defineProperty(info, "codecs", { value: classes.codecs.map((one) => (one as CheckedCodec).entry) });
 }

@@ -45,6 +45,10 @@ export class Classes {
     return this.#names.size + this.#codecs.size;
   }
 
+  get codecs(): Codec[] {
+    return [...this.#codecs.values()];
+  }
+
   get hasCodecs(): boolean {
     return this.#codecs.size > 0;
   }

@@ -43,7 +43,7 @@ let nesting = 0;
 export class CheckedCodec implements Codec {
   readonly name: string;
   readonly class: ClassCodec["class"];
-  readonly #entry: ClassCodec;
+  readonly entry: ClassCodec;
   /** The text of each instance when it was last found to be decodable. */
   readonly #checked = new WeakMap<object, string>();
   /**
@@ -57,7 +57,7 @@ export class CheckedCodec implements Codec {
   constructor(name: string, entry: ClassCodec) {
     this.name = name;
     this.class = entry.class;
-    this.#entry = entry;
+    this.entry = entry;
   }
 
   encode(value: object, classes: Classes, isStored: boolean): string {
@@ -74,7 +74,7 @@ export class CheckedCodec implements Codec {
 
   decode(stored: string, classes: Classes, isStored: boolean): object {
     const encoded = deserialize(stored, classes);
-    const value = this.#run("decode", () => this.#entry.decode(encoded), encoded);
+    const value = this.#run("decode", () => this.entry.decode(encoded), encoded);
     if (!isObject(value) || Object.getPrototypeOf(value) !== this.class.prototype) {
       const expected = `expected an instance of ${this.class.name} and of no subclass`;
       throw new Misuse(`${this.#title("decode")} returned ${brief(value)}, ${expected}`);
@@ -102,7 +102,7 @@ export class CheckedCodec implements Codec {
       const problem = `returned a cycle, or more than ${MAX_NESTING} encoded values within each other`;
       throw new Misuse(`${this.#title("encode")} ${problem}; return plain data`);
     }
-    const encoded = this.#run("encode", () => this.#entry.encode(value));
+    const encoded = this.#run("encode", () => this.entry.encode(value));
     if (encoded === undefined) throw new Misuse(`${this.#title("encode")} returned undefined`);
     nesting++;
     try {

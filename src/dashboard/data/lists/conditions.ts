@@ -1,6 +1,7 @@
+import { periodOf, TIME_EXAMPLES, textsAround, timeDoubtOf, timeOfText } from "../../../base/parse-time.ts";
 import type { IndexValue } from "../../../index.ts";
 import { HttpError } from "../../http/errors.ts";
-import { parseBigInt, parseDate, parseNumber } from "../value-types.ts";
+import { parseBigInt, parseNumber } from "../value-types.ts";
 import {
   compare,
   complementOf,
@@ -37,8 +38,10 @@ export interface Condition {
   readonly text: string;
   /** The types of the values that it can be compared with. */
   readonly kinds: readonly Kind[];
-  /** The keys that pass. Undefined if they form no spans. */
+  /** The keys that pass. For a time, they include more texts than pass. Undefined if they form no spans. */
   readonly spans: readonly Span[] | undefined;
+  /** The index that has all values that pass. Set if null passes and a missing value does not, which spans cannot express. */
+  readonly index?: string | undefined;
   passes(value: unknown): boolean;
 }
 
@@ -64,12 +67,23 @@ export function conditionOf(path: string, name: string, text: string): Condition
   }
   const base = { path, test, text };
   const equal = needsText ? [spanOf(text), ...meaningsOf(text.trim())] : [spanOf(null), spanOf("")];
-  if (test === "has") return { ...base, kinds: ["string", "other"], spans: undefined, passes: contains(text, equal) };
+  const period = periodOf(text);
+  const texts = period ? [textsAround(period.from, period.to)] : [];
+  const keyAt = (value: unknown) => {
+    const key = keyOf(value);
+    const time = period && timeOfText(key);
+    return time === undefined ? key : new Date(time);
+  };
+  const isAmong = (spans: readonly Span[], value: unknown) => includes(spans, keyAt(value));
+  if (test === "has") {
+    const passes = contains(text, (element) => isAmong(equal, element));
+    return { ...base, kinds: ["string", "other"], spans: undefined, passes };
+  }
   const kindsOf = (spans: readonly Span[]) => (needsText ? spans.map(({ from }) => kindOf(from)) : KINDS);
   if (test === "is" || test === "not" || test === "empty" || test === "filled") {
     const isNegated = test === "not" || test === "filled";
-    const isEqual = (value: unknown) => includes(equal, keyOf(value)) || (!needsText && isEmptyList(value));
-    const spans = isNegated ? complementOf(equal) : equal;
+    const isEqual = (value: unknown) => isAmong(equal, value) || (!needsText && isEmptyList(value));
+    const spans = isNegated ? complementOf(equal) : [...equal, ...texts];
     // Every type has null, which a missing value equals.
     const kinds = includes(equal, null) ? KINDS : kindsOf(equal);
     return { ...base, kinds, spans, passes: (value) => isEqual(value) !== isNegated };
@@ -83,9 +97,23 @@ export function conditionOf(path: string, name: string, text: string): Condition
   return {
     ...base,
     kinds: kinds.filter((kind) => ORDERED.includes(kind)),
-    spans,
-    passes: (value) => includes(spans, keyOf(value)),
+    spans: [...spans, ...texts],
+    // An empty text is no early time.
+    passes: (value) => isAmong(spans, value) && !(period && value === ""),
   };
+}
+
+/** Why a stored value may not be compared as the user intends. */
+export function doubtOf({ path, test, text }: Condition, value: unknown): string | undefined {
+  const isOrdered = Object.hasOwn(BOUNDS, test);
+  if (!value || !(isOrdered || test === "is" || test === "not") || /^\s*("|null\s*$)/i.test(text)) return undefined;
+  if (timeOfText(value) !== undefined) {
+    const advice = `Type one such as ${TIME_EXAMPLES}`;
+    return periodOf(text) ? undefined : `${path} holds times, but ${JSON.stringify(text)} is none. ${advice}.`;
+  }
+  if (typeof value === "string" && isOrdered && Number.isFinite(Number(text)))
+    return `${path} holds texts, which sort letter by letter: "9" is more than "10".`;
+  return timeDoubtOf(path, text, value);
 }
 
 /** What a text means in each type in which it means anything. In double quotes, it is only a text. */
@@ -94,21 +122,11 @@ function meaningsOf(text: string): Span[] {
   const word = WORDS.get(text.toLowerCase());
   const keys = [text, word, attempt(parseNumber, text), attempt(parseBigInt, text)];
   const spans = keys.flatMap((key) => (key === undefined || Number.isNaN(key) ? [] : [spanOf(key)]));
-  const [from, to] = periodOf(text) ?? [];
-  if (from === undefined || to === undefined) return spans;
-  // Times are also stored as milliseconds, and as the texts of ISO 8601.
-  const times = /^\d+-\d+-\d+$/.test(text) ? [{ from: `${text}T`, to: `${text}U` }] : [];
-  return [...spans, { from: new Date(from), to: new Date(to) }, { from, to }, ...times];
-}
-
-/** The month, day, minute or moment that a text names, in milliseconds. */
-function periodOf(text: string): [from: number, to: number] | undefined {
-  const isMonth = /^\d+-\d+$/.test(text);
-  const date = attempt(parseDate, isMonth ? `${text}-01` : text);
-  if (date === undefined) return undefined;
-  const from = date.getTime();
-  if (isMonth) return [from, date.setUTCMonth(date.getUTCMonth() + 1)];
-  return [from, from + (!text.includes(":") ? 86_400_000 : /\d:\d\d:\d/.test(text) ? 1 : 60_000)];
+  const period = periodOf(text);
+  if (period === undefined) return spans;
+  const { from, to, isYear } = period;
+  // Times are also stored as milliseconds.
+  return [...spans, { from: new Date(from), to: new Date(to) }, ...(isYear ? [] : [{ from, to }])];
 }
 
 function attempt<Value>(parse: (text: string) => Value, text: string): Value | undefined {
@@ -120,11 +138,10 @@ function attempt<Value>(parse: (text: string) => Value, text: string): Value | u
 }
 
 /** Whether a text has this part, in any letter case, or a list has this element. */
-function contains(text: string, equal: readonly Span[]): (value: unknown) => boolean {
+function contains(text: string, isEqual: (element: unknown) => boolean): (value: unknown) => boolean {
   const folded = (any: string) => any.normalize().toLowerCase();
   const part = folded(text.trim());
-  const isElement = (key: IndexValue | undefined) =>
-    includes(equal, key) || (typeof key === "string" && folded(key) === part);
+  const isElement = (key: IndexValue | undefined) => isEqual(key) || (typeof key === "string" && folded(key) === part);
   return (value) => {
     if (value instanceof Set || value instanceof Map) return [...value.keys()].map(keyOf).some(isElement);
     if (Array.isArray(value)) return Object.values(value).map(keyOf).some(isElement);

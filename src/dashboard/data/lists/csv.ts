@@ -1,9 +1,9 @@
 import { DECIMAL, headerOf, Literal, MAX_REFERENCES, plainCell, textCell } from "../../../base/csv.ts";
 import { isObject } from "../../../base/is-object.ts";
-import type { ClassInfo } from "../../../index.ts";
+import { messageOf } from "../../../base/thrown.ts";
+import type { ClassCodec, ClassInfo } from "../../../index.ts";
 import { HttpError } from "../../http/errors.ts";
 import type { AnyObjects } from "../app.ts";
-import { ownText } from "./keys.ts";
 import { allIds, choosePlan, indexSteps, START } from "./plan.ts";
 import { type ListQuery, matches } from "./query.ts";
 import { type Item, readerOf } from "./read.ts";
@@ -34,7 +34,13 @@ export async function* csvLines(
   for await (const { id, fields } of allMatches()) {
     if (!Object.keys(fields).every((name) => columns.has(name)))
       throw new HttpError(409, "An object got a new field during the download.");
-    const cells = Array.from(columns, (name) => (Object.hasOwn(fields, name) ? cellOf(fields[name], fields) : ""));
+    const cells = Array.from(columns, (name) => {
+      try {
+        return Object.hasOwn(fields, name) ? cellOf(fields[name], info.codecs, fields) : "";
+      } catch (error) {
+        throw new HttpError(400, `The column ${name} of ${JSON.stringify(id)} cannot be shown: ${messageOf(error)}`);
+      }
+    });
     yield `${[textCell(id), ...cells].join()}\n`;
   }
 }
@@ -59,7 +65,7 @@ async function indexedIds(objects: AnyObjects, info: ClassInfo, query: ListQuery
 }
 
 /** The cell that `flotilla objects --csv` writes, from a decoded value. @param owner the fields that the value is one of. */
-export function cellOf(root: unknown, owner?: object): string {
+export function cellOf(root: unknown, codecs: readonly ClassCodec[] = [], owner?: object): string {
   if (typeof root === "string") return textCell(root);
   const ancestors = new Set<unknown>([owner]);
   const visited = new Set<unknown>();
@@ -72,15 +78,18 @@ export function cellOf(root: unknown, owner?: object): string {
     if (ArrayBuffer.isView(value))
       return new Literal(Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString("base64"));
     if (ancestors.has(value)) return value === owner ? "<this>" : "<cycle>";
-    const text = ownText(value);
-    if (text !== undefined) return DECIMAL.test(text) ? new Literal(text) : text;
+    const prototype = Object.getPrototypeOf(value);
+    // The placeholder of an encoded instance has only the stored text.
+    if (Object.hasOwn(prototype ?? {}, "encoded") && !Object.hasOwn(prototype, "constructor"))
+      return "<cannot be shown: `static classes` does not list its class>";
+    const codec = codecs.find((one) => one.class.prototype === prototype);
     if (visited.has(value) && ++references > MAX_REFERENCES)
-      throw new HttpError(400, "A field is too deeply linked to fit into a cell.");
+      throw new HttpError(400, "The value is too deeply linked to fit into a cell.");
     visited.add(value);
     ancestors.add(value);
-    const result = plainParts(value, plain);
+    const result = codec ? plain(codec.encode(value)) : plainParts(value, plain);
     ancestors.delete(value);
-    return result;
+    return typeof result === "string" && DECIMAL.test(result) ? new Literal(result) : result;
   };
   return plainCell(plain(root));
 }

@@ -42,23 +42,18 @@ export function mistakesOf({ info, query, sample }: Search, { seen, read }: Summ
 export function warningsOf({ query }: Search, { seen, notNumbers }: Summary): string[] {
   const objects = (count: number) => (count === 1 ? "1 object has" : `${count.toLocaleString("en-US")} objects have`);
   const warnings = query.paths.flatMap((path, place) => {
-    const { kinds, lacking, otherCase } = seen[place] as Seen;
+    const { lacking, otherCase, doubt } = seen[place] as Seen;
     const conditions = query.conditions.filter((one) => one.path === path);
     const asksForEmpty = conditions.some(({ test }) => test === "empty" || test === "filled");
-    const ordersNumbers = conditions.some(
-      ({ test, text }) => ["min", "above", "max", "below"].includes(test) && Number.isFinite(Number(text)),
-    );
     return [
       lacking > 0 && !asksForEmpty && `${objects(lacking)} no ${path}, which counts as empty.`,
       otherCase !== undefined &&
         `${path} also has the value ${JSON.stringify(otherCase)}, which differs in letter case or spaces. "contains" ignores those.`,
-      ordersNumbers &&
-        kinds.includes("string") &&
-        `${path} holds texts, which sort letter by letter: "9" is more than "10".`,
+      doubt,
     ];
   });
   const unadded = notNumbers > 0 && `${objects(notNumbers)} no number in ${query.sum}. The total leaves those out.`;
-  return [...warnings, unadded].filter((warning) => warning !== false);
+  return [...warnings, unadded].filter((warning) => typeof warning === "string");
 }
 
 /** A warning, unless the app confirms within half a second that the class's objects are migrated. It never rejects. */

@@ -1,7 +1,6 @@
 import { DECIMAL } from "../../../base/csv.ts";
 import { isObject } from "../../../base/is-object.ts";
 import type { IndexValue } from "../../../index.ts";
-import type { Fields } from "../app.ts";
 import { describe, isComposite } from "../parts.ts";
 
 // Compares values as an index does, so that a filter finds the same objects with and without one.
@@ -21,15 +20,6 @@ export interface Span {
 }
 
 export const ALL_KEYS: Span = { from: null, to: undefined };
-
-/** The value of a field, or at a path such as `address.city`. */
-export function valueAt(fields: Fields, path: string): unknown {
-  if (Object.hasOwn(fields, path)) return fields[path];
-  let value: unknown = fields;
-  for (const step of path.split("."))
-    value = isObject(value) && Object.hasOwn(value, step) ? Reflect.get(value, step) : undefined;
-  return value;
-}
 
 /** The text of an instance that describes itself, such as a URL or a Decimal. Undefined for any other value. */
 export function ownText(value: unknown): string | undefined {

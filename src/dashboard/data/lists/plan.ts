@@ -1,9 +1,10 @@
+import { periodOf } from "../../../base/parse-time.ts";
 import type { ClassInfo, IndexInfo, IndexValue, RangeOptions } from "../../../index.ts";
 import { performance } from "../../../timers.ts";
 import { type AnyObjects, READ } from "../app.ts";
 import type { Condition } from "./conditions.ts";
 import { until } from "./deadline.ts";
-import { ALL_KEYS, compare, includes, intersectionOf, spanOf } from "./keys.ts";
+import { ALL_KEYS, compare, includes, intersectionOf, spanOf, spanOfType } from "./keys.ts";
 import type { ListQuery } from "./query.ts";
 import { type Item, readerOf } from "./read.ts";
 
@@ -17,8 +18,10 @@ export interface IndexPlan {
   readonly index: IndexInfo;
   /** Disjoint ranges. */
   readonly ranges: readonly RangeOptions[];
-  /** Whether all objects in the ranges match. */
+  /** Whether all objects in the ranges match, apart from those in `inexact`. */
   readonly isExact: boolean;
+  /** The ranges of texts, if those are compared as times. */
+  readonly inexact: readonly RangeOptions[];
   /** Whether an object without the first field can match. The index omits those. */
   readonly needsAll: boolean;
 }
@@ -33,7 +36,8 @@ export const START: Position = { range: 0 };
 
 export function planOf(index: IndexInfo, { conditions }: ListQuery): IndexPlan {
   const usable = conditions.filter(
-    ({ spans, text }) => spans !== undefined && Buffer.byteLength(text) <= MAX_KEY_BYTES,
+    ({ spans, text, index: only = index.name }) =>
+      spans !== undefined && only === index.name && Buffer.byteLength(text) <= MAX_KEY_BYTES,
   );
   const leading = usable.filter(({ path }) => path === index.fields[0]);
   const spans = intersectionOf([[ALL_KEYS], ...leading.map((one) => one.spans ?? [])]);
@@ -47,7 +51,8 @@ export function planOf(index: IndexInfo, { conditions }: ListQuery): IndexPlan {
     index,
     ranges: spans.map((span) => ({ ...span, ...(filter.size > 0 && { filter: Object.fromEntries(filter) }) })),
     isExact: leading.length + filter.size === conditions.length,
-    needsAll: includes(spans, null),
+    inexact: leading.some(({ text }) => periodOf(text)) ? intersectionOf([spans, [spanOfType("")]]) : [],
+    needsAll: includes(spans, null) && leading.every((one) => one.index === undefined),
   };
 }
 

@@ -1,7 +1,7 @@
+import { valueAt } from "../../../base/value-at.ts";
 import { HttpError } from "../../http/errors.ts";
 import type { Fields } from "../app.ts";
 import { type Condition, conditionOf } from "./conditions.ts";
-import { valueAt } from "./keys.ts";
 
 export const MAX_CONDITIONS = 10;
 
@@ -30,8 +30,8 @@ export function rowsIn(params: URLSearchParams): { field: string; test: string; 
     .filter(({ field, value }) => field !== "" || value.trim() !== "");
 }
 
-/** @throws HttpError if a condition is incomplete. */
-export function queryIn(params: URLSearchParams): ListQuery {
+/** @param scope conditions beside those of the form. @throws HttpError if a condition is incomplete. */
+export function queryIn(params: URLSearchParams, scope: readonly Condition[]): ListQuery {
   const conditions = rowsIn(params).map(({ field, test, value }) => {
     if (field === "")
       throw new HttpError(400, `The value ${JSON.stringify(value)} needs a field. Fill one in, or remove it.`);
@@ -39,6 +39,7 @@ export function queryIn(params: URLSearchParams): ListQuery {
   });
   if (conditions.length > MAX_CONDITIONS)
     throw new HttpError(400, `A filter takes ${MAX_CONDITIONS} conditions, and this one has ${conditions.length}.`);
+  conditions.push(...scope);
   const [sum, by] = ["sum", "by"].map((name) => params.get(name)?.trim() || undefined);
   const paths = [...conditions.map(({ path }) => path), sum, by].filter((path) => path !== undefined);
   return { prefix: params.get("prefix") ?? undefined, conditions, sum, by, paths: [...new Set(paths)] };

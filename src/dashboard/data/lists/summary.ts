@@ -1,11 +1,13 @@
+import { valueAt } from "../../../base/value-at.ts";
 import type { ClassInfo, IndexValue } from "../../../index.ts";
 import { performance } from "../../../timers.ts";
 import { HttpError } from "../../http/errors.ts";
 import type { AnyObjects, Fields } from "../app.ts";
+import { doubtOf } from "./conditions.ts";
 import { cellOf } from "./csv.ts";
 import { until } from "./deadline.ts";
 import { add, type Decimal, decimalOf, ZERO } from "./decimal.ts";
-import { type Kind, keyOf, kindOf, valueAt } from "./keys.ts";
+import { type Kind, keyOf, kindOf } from "./keys.ts";
 import { choosePlan, type IndexPlan, idSteps, indexSteps, type Position, planOf, START } from "./plan.ts";
 import { type ListQuery, matches } from "./query.ts";
 
@@ -27,6 +29,8 @@ export interface Seen {
   lacking: number;
   /** A stored text that differs from a typed one only in letter case. */
   otherCase?: string;
+  /** The first result of {@link doubtOf}. */
+  doubt?: string | undefined;
 }
 
 /** Where a page of matches begins: after `skip` matches from a position. */
@@ -54,6 +58,8 @@ export interface Summary {
   readonly ids: string[];
   more: PageStart | undefined;
 }
+
+type Totals = Pick<Summary, "groups" | "notNumbers">;
 
 export interface Search {
   readonly objects: AnyObjects;
@@ -99,7 +105,7 @@ export async function summarize(search: Search, resumed?: Summary): Promise<Summ
       if (summary.ids.length === PAGE_SIZE) summary.more ??= { at, skip };
       else if (summary.count >= (summary.skip ?? 0)) summary.ids.push(id);
       skip++;
-      addMatch(summary, query, fields);
+      addMatch(summary, search, fields);
     }
     summary.read += items.length;
     summary.next = summary.skip !== undefined && summary.more !== undefined ? undefined : next;
@@ -120,6 +126,7 @@ function observe({ seen }: Summary, { paths, conditions }: ListQuery, fields: Fi
     if (value === undefined && !Object.hasOwn(fields, path)) continue;
     const kind = kindOf(keyOf(value));
     if (!one.kinds.includes(kind)) one.kinds.push(kind);
+    for (const condition of conditions) if (condition.path === path) one.doubt ??= doubtOf(condition, value);
     if (typeof value !== "string" || value.length > MAX_KEY_LENGTH) continue;
     for (const { text } of conditions.filter((each) => each.path === path && ["is", "not"].includes(each.test)))
       if (value !== text && value !== text.trim() && value.trim().toLowerCase() === text.trim().toLowerCase())
@@ -127,16 +134,21 @@ function observe({ seen }: Summary, { paths, conditions }: ListQuery, fields: Fi
   }
 }
 
-function addMatch(summary: Summary, { sum, by }: ListQuery, fields: Fields): void {
+function addMatch(summary: Summary, search: Search, fields: Fields): void {
+  const at = (path: string | undefined) => (path === undefined ? null : valueAt(fields, path));
   summary.count++;
-  if (summary.skip !== undefined) return;
-  const value = sum === undefined ? null : (valueAt(fields, sum) ?? null);
-  const amount = value === null ? ZERO : decimalOf(value);
-  if (amount === undefined) summary.notNumbers++;
-  const group = groupOf(by === undefined ? null : valueAt(fields, by));
+  if (summary.skip === undefined) addValues(summary, search, at(search.query.by), at(search.query.sum), 1);
+}
+
+/** The one summation, with and without an index. Adds `count` matches that have the same group and value. */
+function addValues(totals: Totals, { info, query }: Search, key: unknown, value: unknown, count: number): void {
+  const amount = decimalOf(value ?? 0);
+  if (amount === undefined) totals.notNumbers += count;
+  const group = groupOf(key, info);
   if (group.length > MAX_KEY_LENGTH)
-    throw new HttpError(400, `A value of ${by} has more than 1,000 characters. Group by a shorter field.`);
-  addTotal(summary.groups, group, { count: 1, sum: amount ?? ZERO });
+    throw new HttpError(400, `A value of ${query.by} has more than 1,000 characters. Group by a shorter field.`);
+  const [digits, scale] = amount ?? ZERO;
+  addTotal(totals.groups, group, { count, sum: [digits * BigInt(count), scale] });
 }
 
 function addTotal(groups: Map<string, Total>, group: string, { count, sum }: Total): void {
@@ -149,9 +161,9 @@ function addTotal(groups: Map<string, Total>, group: string, { count, sum }: Tot
 }
 
 /** The name of a value's group: its kind and its text. */
-function groupOf(value: unknown): string {
+function groupOf(value: unknown, { codecs }: ClassInfo): string {
   const key = keyOf(value);
-  return `${kindOf(key)} ${key === undefined ? cellOf(value) : key instanceof Date ? key.getTime() : key}`;
+  return `${kindOf(key)} ${key === undefined ? cellOf(value, codecs) : key instanceof Date ? key.getTime() : key}`;
 }
 
 /** The inverse of {@link groupOf}. A value that is no key stays a text. */
@@ -163,43 +175,34 @@ export function keyOfGroup(group: string): IndexValue {
   return kind === "number" ? Number(text) : kind === "bigint" ? BigInt(text) : text;
 }
 
-/** Completes a summary with the store's own totals, which are several times as fast as a scan, but cannot be continued. */
-async function askStore(
-  { objects, query }: Search,
-  plan: IndexPlan,
-  summary: Summary,
-  signal: AbortSignal,
-): Promise<void> {
+/**
+ * Completes a summary with the store's counts, which are several times as fast as a scan, but cannot be continued. The store
+ * counts each value of `sum`, since its own sum is one of binary fractions.
+ */
+async function askStore(search: Search, plan: IndexPlan, summary: Summary, signal: AbortSignal): Promise<void> {
+  const { objects, query } = search;
   const { sum, by, paths } = query;
   const { name } = plan.index;
-  const groups = new Map<string, Total>();
+  for (const range of plan.inexact)
+    if ((await objects.find(name, { ...range, limit: 1, select: [], signal })).items.length > 0) return;
+  const grouped = [...new Set([by, sum])].filter((path) => path !== undefined);
+  const totals: Totals = { groups: new Map(), notNumbers: 0 };
   let lacking = 0;
   for (const range of plan.ranges) {
-    const options = { ...range, signal };
     const found =
-      by === undefined
-        ? [
-            {
-              key: [null],
-              count: await objects.count(name, options),
-              sum: sum && (await objects.sum(name, sum, options)),
-            },
-          ]
-        : await objects.groups(name, { ...options, by: [by], ...(sum !== undefined && { sum }) });
-    for (const one of found.filter(({ count }) => count > 0)) {
-      // Binary fractions add up to 0.30000000000000004.
-      const isFraction = typeof one.sum === "number" && !Number.isInteger(one.sum);
-      const amount = decimalOf(isFraction ? Number(one.sum).toPrecision(15) : (one.sum ?? 0));
-      if (amount === undefined) return;
-      addTotal(groups, groupOf(one.key[0]), { count: one.count, sum: amount });
+      grouped.length === 0
+        ? [{ key: [], count: await objects.count(name, { ...range, signal }) }]
+        : await objects.groups(name, { ...range, signal, by: grouped });
+    for (const { key, count } of found.filter((one) => one.count > 0)) {
+      const value = sum === undefined ? 0 : key.at(-1);
+      if (value === null && !query.conditions.some(({ path }) => path === sum)) lacking += count;
+      addValues(totals, search, by === undefined ? null : key[0], value, count);
     }
-    if (sum !== undefined && !query.conditions.some(({ path }) => path === sum))
-      lacking += await objects.count(name, { ...options, filter: { ...range.filter, [sum]: null } });
   }
   // What the scan has counted is only a part.
   for (const [place, seen] of summary.seen.entries())
     if (paths[place] !== plan.index.fields[0]) seen.lacking = paths[place] === sum ? lacking : 0;
-  summary.count = summary.read = [...groups.values()].reduce((all, { count }) => all + count, 0);
-  summary.groups = groups;
+  summary.count = summary.read = [...totals.groups.values()].reduce((all, { count }) => all + count, 0);
+  Object.assign(summary, totals);
   summary.next = undefined;
 }
