@@ -129,3 +129,24 @@ test.each([
 ])("%s is wrong usage", async (args, message) => {
   await expect(objects(["data", ...args.split(" ")])).rejects.toThrow(message);
 });
+
+test("an object says that it is not migrated once a later version has stored another", async () => {
+  class Old {
+    count = 0;
+    add(): void {
+      this.count++;
+    }
+  }
+  class New extends Old {
+    static version = 1;
+    migrate(): void {}
+  }
+  const cluster = new MemoryCluster();
+  for (const [id, Counter] of Object.entries({ a: Old, b: New })) {
+    await using app = await cluster.openMany({ Counter });
+    await app.Counter.get(id).add();
+  }
+  const show = (id: string) => textOf(showObject(storedIn(cluster), nameOf("Counter", id), false));
+  expect(await show("a")).toContain('"a", version 0, not yet migrated to version 1\n');
+  expect(await show("b")).toContain('"b", version 1\n');
+});

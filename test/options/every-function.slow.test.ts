@@ -128,6 +128,7 @@ beforeAll(async () => {
       "ClassObjects.history(options)": (options) => app.Account.history("a", options),
       "ClassObjects.changes(options)": (options) => app.Account.changes(options),
       "ClassObjects.dropHistory(options)": (options) => app.Account.dropHistory(options),
+      "ClassObjects.pendingMigration(options)": (options) => app.Account.pendingMigration("a", options),
       "ClassObjects.lastPosition(options)": (options) => app.Account.lastPosition(options),
       "ObjectHandle.activity(options)": (options) => app.activity(options),
       "ObjectHandle.enqueue(options)": (options) => app.enqueue("mail", 1, options),

@@ -7,7 +7,13 @@ import { type Overdue, overdueWork } from "../../object/data/overdue.ts";
 import { STAND_INS } from "../../object/data/stand-ins.ts";
 import type { StoredObjects } from "../../object/data/stored-objects.ts";
 import type { HistoryStatus } from "../../object/store/history/format.ts";
-import { type Backlog, HISTORY_STATUS, needsVerification } from "../../object/store/protocol.ts";
+import {
+  type Backlog,
+  HISTORY_STATUS,
+  type Layouts,
+  type LayoutsText,
+  needsVerification,
+} from "../../object/store/protocol.ts";
 import { Decoder } from "../../object/values/decoder.ts";
 import type { Json } from "../../object/values/format.ts";
 import { wallNow } from "../../timers.ts";
@@ -139,7 +145,12 @@ export async function* showObject(stored: StoredObjects, object: string, isJson:
     for await (const timer of timerLines(stored, object)) timers.push(timer);
     return yield `${jsonOf({ ...line, timers })}\n`;
   }
-  yield `${title}, version ${line.version}\n${inText({ $: "Object", of: line.fields })}\n${sharedInText(line.shared)}`;
+  // Without the class, only the store tells that a later version exists.
+  const layouts = await stored.ask<LayoutsText | null>({ ask: "layouts", class: classIn(object) });
+  const listed = layouts === null ? [] : (JSON.parse(layouts) as Layouts).listed;
+  const latest = Math.max(...listed.map(([, { version }]) => version));
+  const awaited = latest > line.version ? `, not yet migrated to version ${latest}` : "";
+  yield `${title}, version ${line.version}${awaited}\n${inText({ $: "Object", of: line.fields })}\n${sharedInText(line.shared)}`;
   for await (const timer of timerLines(stored, object)) yield timerInText(timer);
 }
 

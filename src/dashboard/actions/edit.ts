@@ -9,6 +9,7 @@ import { editableAs, expected, VALUE_TYPES } from "../data/value-types.ts";
 import { HttpError } from "../http/errors.ts";
 import { pick, required } from "../http/params.ts";
 import { actionLink, buttons, type Content, card, link, note, table, textarea } from "../view/elements.ts";
+import { showMigration } from "../view/migration.ts";
 import { formatPath, showChanges, showValue } from "../view/value.ts";
 import type { Action } from "./action.ts";
 
@@ -27,7 +28,7 @@ export const edit: Action = {
   back: (context) => ["object", objectIn(context).address],
 
   async form(context, input) {
-    const { keys, value, digest, editable } = await readEdited(context);
+    const { keys, value, digest, editable, pending } = await readEdited(context);
     const hasParts = hasEditableParts(value);
     const typed =
       editable && input.has("type") ? { type: input.get("type"), text: input.get("value") ?? "" } : editable;
@@ -37,6 +38,7 @@ export const edit: Action = {
     return {
       title: `Edit ${formatPath(keys)} of ${objectIn(context).title}`,
       content: [
+        showMigration(pending, "Saving migrates it first, so this form has the migrated value."),
         card("Current value", hasParts ? partTable(context, value) : html`<p>${showValue(value)}</p>`),
         !editable &&
           !hasParts &&
@@ -54,7 +56,7 @@ export const edit: Action = {
 
   async preview(context, input) {
     const edited = await readUnchanged(context);
-    const { keys, value, isWithinShared } = edited;
+    const { keys, value, isWithinShared, pending } = edited;
     const { info, title } = objectIn(context);
     const record = info.hasHistory
       ? "The history records it under your name."
@@ -62,6 +64,7 @@ export const edit: Action = {
     const change = [
       html`<p>No method checks the new value. ${record}</p>`,
       isWithinShared && html`<p>This is part of a value that several places share, so it changes in all of them.</p>`,
+      showMigration(pending, "Saving stores the migration first, and then your value as you typed it."),
       card("What will change", showChanges([{ path: keys, before: value, after: valueIn(input) }], 10_000)),
     ];
     const content = isUntouched(edited, input)
@@ -81,15 +84,20 @@ export const edit: Action = {
   },
 };
 
-/** The edited value, its path, a digest of both, and its text if a form may replace it. */
+/** The edited value, its path, a digest of both, and its text if a form may replace it. A patch migrates first, so this does too. */
 async function readEdited(context: Context) {
   const { objects, id, title } = objectIn(context);
   const field = required(context.params, "field");
   const positions = context.params.get("at")?.split(".").map(Number) ?? [];
-  const fields = (await objects.fields(id, READ)) ?? {};
+  const pending = await objects.pendingMigration(id, READ);
+  const fields = pending?.migrated ?? (await objects.fields(id, READ)) ?? {};
   const whole = fields[field];
   const parts = Object.hasOwn(fields, field) ? follow(whole, positions) : undefined;
-  if (parts === undefined) throw new HttpError(409, `${title} no longer has this value of ${JSON.stringify(field)}.`);
+  if (parts === undefined)
+    throw new HttpError(
+      409,
+      `${title} no longer has this value of ${JSON.stringify(field)}${pending ? " after its migration" : ""}.`,
+    );
   const keys = [field, ...parts.map(([key]) => key)];
   const values = [whole, ...parts.map(([, part]) => part)];
   // An index may come to mean another element, so the digest covers all of the outermost one.
@@ -104,7 +112,7 @@ async function readEdited(context: Context) {
   const editable = contained.some((part) => isShared(part) || !Object.isExtensible(part))
     ? undefined
     : editableAs(value);
-  return { keys, value, digest, editable, isWithinShared: values.slice(0, -1).some(isShared) };
+  return { keys, value, digest, editable, pending, isWithinShared: values.slice(0, -1).some(isShared) };
 }
 
 function isUntouched({ editable }: Awaited<ReturnType<typeof readEdited>>, input: URLSearchParams): boolean {

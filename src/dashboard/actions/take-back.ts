@@ -1,11 +1,12 @@
 import { html } from "hono/html";
 import { invertChanges, type PatchChange } from "../../index.ts";
 import type { Context } from "../context.ts";
-import { objectIn } from "../data/app.ts";
+import { objectIn, READ } from "../data/app.ts";
 import { canTakeBack, latestEntries } from "../data/history.ts";
 import { HttpError } from "../http/errors.ts";
 import { required } from "../http/params.ts";
 import { card } from "../view/elements.ts";
+import { showMigration } from "../view/migration.ts";
 import { plural } from "../view/text.ts";
 import { formatPath, showChanges } from "../view/value.ts";
 import type { Action } from "./action.ts";
@@ -16,7 +17,7 @@ export const takeBack: Action = {
 
   async preview(context) {
     const changes = await inverseOfEntry(context);
-    const { title } = objectIn(context);
+    const { objects, id, title } = objectIn(context);
     const refusal = refusalOf(changes);
     if (refusal !== undefined)
       return {
@@ -26,6 +27,10 @@ export const takeBack: Action = {
       };
     const content = [
       html`<p>This is refused if one of the values has changed or become shared since, or the object was migrated. It leaves the call's tasks, timers and other objects alone.</p>`,
+      showMigration(
+        await objects.pendingMigration(id, READ),
+        "Taking back stores the migration first, even if it is then refused.",
+      ),
       caveatsOf(changes).map((caveat) => html`<p>${caveat}</p>`),
       card("What will change", showChanges(changes, 1_000)),
     ];
@@ -48,7 +53,15 @@ export const takeBack: Action = {
 
 function refusalOf(changes: readonly PatchChange[]): string | undefined {
   const reason = changes.find(({ takesBack }) => takesBack?.refusal)?.takesBack?.refusal;
-  return reason && `The object would not be exactly what it was: ${reason}. Edit its fields, or call a method.`;
+  const fields = fieldsIn(changes.filter(({ takesBack }) => takesBack?.refusal === reason));
+  return (
+    reason &&
+    `Taking back ${fields} would not make the object exactly what it was: ${reason}. Edit its fields, or call a method.`
+  );
+}
+
+function fieldsIn(changes: readonly PatchChange[]): string {
+  return [...new Set(changes.map(({ path }) => formatPath(path.slice(0, 1))))].join(", ");
 }
 
 /** How the result may differ from the object before the entry. */
@@ -79,6 +92,10 @@ async function inverseOfEntry(context: Context): Promise<PatchChange[]> {
   if (entry?.position !== position)
     throw new HttpError(404, `The object has no entry ${position}. It may have expired.`);
   if (!("kind" in entry)) throw entry;
-  if (!canTakeBack(entry)) throw new HttpError(409, "Only a change whose values are all recorded can be taken back.");
+  if (!canTakeBack(entry)) {
+    const omitted = fieldsIn(entry.changes.filter(({ isOmitted }) => isOmitted));
+    const cause = omitted && ` A value of ${omitted} was too large.`;
+    throw new HttpError(409, `Only a change whose values are all recorded can be taken back.${cause}`);
+  }
   return invertChanges(entry.changes);
 }

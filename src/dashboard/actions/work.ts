@@ -1,6 +1,6 @@
 import { html } from "hono/html";
 import type { Context } from "../context.ts";
-import { countWork, scanWork } from "../data/scans.ts";
+import { countMissed, countWork, scanWork } from "../data/scans.ts";
 import type { Tally } from "../data/tally.ts";
 import { filterOf, type Selection, selectionIn, type WorkKind } from "../data/work.ts";
 import type { Target } from "../http/params.ts";
@@ -32,6 +32,7 @@ export function retryWork(kind: WorkKind): Action {
       const state = statesToRetry(selection).find((state) => tally[state] > 0);
       const content = [
         html`<p>What has failed gets a new series of attempts, and what is retrying has its next attempt now. Scheduled and running ${kind.page} stay as they are.</p>`,
+        kind.noun === "timer" && (await describeMissed(context, selection, tally)),
         describeCount(context, name, selection, tally),
         state && (await example(context, kind, { ...selection, state }, total)),
       ];
@@ -55,6 +56,15 @@ function statesToRetry({ state }: Selection): readonly ("retrying" | "failed")[]
   if (state === undefined) return ["retrying", "failed"];
   if (state === "waiting" || state === "retrying") return ["retrying"];
   return state === "failed" ? [state] : [];
+}
+
+async function describeMissed({ app }: Context, selection: Selection, { asOf }: Tally): Promise<Content> {
+  // An earlier owner can select neither the retrying timers nor those of a count.
+  const states = statesToRetry(selection).filter((state) => asOf !== undefined || state === "failed");
+  const { count, isExact } = await countMissed(app, selection, states, asOf);
+  if (count === 0 && isExact) return undefined;
+  const runs = count === 0 ? "Missed runs may" : `${isExact ? "" : "At least "}${plural(count, "missed run")} will`;
+  return html`<p><b>${runs} follow.</b> Once its retry succeeds, a timer that repeats runs for each time that has passed since, unless it has skipMissed.</p>`;
 }
 
 function nothingToRetry(kind: WorkKind, { total }: Tally): Preview {

@@ -17,7 +17,7 @@ export type Fields = Record<string, unknown>;
 
 /** The objects of a class that is known only by its name. */
 export interface AnyObjects
-  extends Pick<ClassObjects<new () => Fields>, "list" | "history" | "erase" | "patch" | "exists"> {
+  extends Pick<ClassObjects<new () => Fields>, "list" | "history" | "erase" | "patch" | "exists" | "pendingMigration"> {
   get(
     id: string,
     options: ObjectCallOptions & { storeResult: false },

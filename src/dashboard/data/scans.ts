@@ -1,3 +1,4 @@
+import type { MissedRuns } from "../../index.ts";
 import { performance } from "../../timers.ts";
 import type { App } from "./app.ts";
 import { type Counted, decodeTally, NOTHING, type Tally, withFrequentErrors, withStep } from "./tally.ts";
@@ -51,6 +52,30 @@ export async function countWork(
   const seen = counted.waiting + counted.running + counted.failed;
   const exact = counted.next === undefined ? seen : await storedTotal(app, kind, selection);
   return { ...withFrequentErrors(counted, errors), total: exact ?? seen, isExact: exact !== undefined };
+}
+
+/** The missed runs that follow a retry of the timers in these states. */
+export async function countMissed(
+  app: App,
+  selection: Selection,
+  states: readonly string[],
+  asOf?: number,
+): Promise<MissedRuns> {
+  const deadline = performance.now() + BUDGET_MS;
+  const total = { count: 0, isExact: true };
+  for (const state of states) {
+    let after: string | undefined;
+    do {
+      const step = await app.scanTimers(filterOf({ ...selection, state }, asOf), { after, limit: 1_000, missed: true });
+      for (const { missed } of step.items) {
+        total.count += missed?.count ?? 0;
+        total.isExact &&= missed?.isExact === true;
+      }
+      after = step.next;
+    } while (after !== undefined && performance.now() < deadline);
+    total.isExact &&= after === undefined;
+  }
+  return total;
 }
 
 /** Each queue counts its failed tasks, so the most common selection needs no scan for its total. */

@@ -19,6 +19,7 @@ import {
   table,
 } from "../view/elements.ts";
 import { heading, page, redirect } from "../view/layout.ts";
+import { showMigration } from "../view/migration.ts";
 import { cut, plural } from "../view/text.ts";
 import { showChanges, showTime, showValue } from "../view/value.ts";
 import { workList } from "../view/work.ts";
@@ -35,11 +36,18 @@ export async function objectPage(context: Context): Promise<Response> {
   if (intended !== id) return redirect(context, ["object", { ...address, id: intended }]);
   const work = async (kind: WorkKind) =>
     workList(context, kind, address, await scanWork(context.app, kind, address, MAX_WORK));
-  const [{ status, content }, ...cards] = await Promise.all([
+  const [{ status, content }, migration, ...cards] = await Promise.all([
     objects.fields(id, READ).then(
       (fields) => ({ status: 200, content: fields && fieldTable(context, fields) }),
       (error: unknown) => ({ status: statusOf(error), content: failure(error) }),
     ),
+    objects
+      .pendingMigration(id, READ)
+      .then(
+        (pending) =>
+          showMigration(pending, "Its fields are shown as they are stored. The next call or edit migrates it."),
+        failure,
+      ),
     loadCard("Timers", work(TIMERS)),
     loadCard("Tasks", work(TASKS)),
     loadCard("History", history(context)),
@@ -52,6 +60,7 @@ export async function objectPage(context: Context): Promise<Response> {
     context,
     { title, section: "Objects", status },
     heading([link(context, ["objects", { class: info.name }], info.name), " ", id], actions),
+    status === 200 && migration,
     card("Fields", content ?? absence(context)),
     cards,
   );

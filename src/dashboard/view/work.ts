@@ -28,9 +28,13 @@ export function workList(
 function controls(context: Context, kind: WorkKind, item: WorkItem, list: Selection): Content {
   const selection = { ...selectionOf(item), list: `?${queryOf(list)}` };
   const state = stateOf(item);
+  const retry = [`retry-${kind.page}`, selection] as const;
   return buttons(
     (state === "failed" || state === "retrying") &&
-      postForm(context, [`retry-${kind.page}`, selection], html`<button>Retry</button>`),
+      // A timer that repeats may catch up on many runs, which the preview counts.
+      ("every" in item && (item.every ?? item.cron) !== undefined
+        ? actionLink(context, retry, "Retry…")
+        : postForm(context, retry, html`<button>Retry</button>`)),
     state === "scheduled" && actionLink(context, [`run-${kind.page}`, selection], "Run now…"),
     actionLink(context, [`cancel-${kind.page}`, { ...selection, state: item.state }], "Cancel…"),
   );

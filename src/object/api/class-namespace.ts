@@ -27,9 +27,10 @@ import { EVENTS } from "../events/read-events.ts";
 import type { Subscriptions } from "../events/subscriptions.ts";
 import { gated } from "../executor/archive-gate.ts";
 import type { ObjectCallOptions, ObjectReadOptions, ObjectWriteOptions } from "../executor/call-queue.ts";
-import { ask } from "../executor/store-reads.ts";
+import { ask, type Reader } from "../executor/store-reads.ts";
 import { callBuiltin, callerOf, stubMaker } from "../executor/stubs.ts";
 import type { HistoryEntry } from "../history/entry.ts";
+import { laterMigrationCheck } from "../history/later-migration.ts";
 import { CHANGES, type ChangesOptions, HISTORY, type HistoryOptions, readHistory } from "../history/read-history.ts";
 import { requireHistory } from "../history/settings.ts";
 import { removeHidden } from "../history/sweeper.ts";
@@ -45,7 +46,7 @@ import { DROP_HISTORY, type DropHistory } from "../store/history/format.ts";
 import { HEAD, type Head, type Query } from "../store/protocol.ts";
 import { readTimers, type TimerInfo } from "../timers/timer-info.ts";
 import { warnOfOptions } from "./ignored-arguments.ts";
-import { Migration, type MigrationResult } from "./migration.ts";
+import { Migration, type MigrationResult, type PendingMigration } from "./migration.ts";
 
 const READ_NAMES = { ...WAIT_NAMES, consistency: true };
 const EXISTS = lenientOptions<Omit<ObjectReadOptions, "idempotencyKey" | "by">>("exists: ", READ_NAMES);
@@ -55,6 +56,7 @@ const PATCH = strictOptions<ObjectWriteOptions>("patch: ", WRITE_NAMES);
 const DELETE = lenientOptions<ObjectWriteOptions>("delete: ", WRITE_NAMES);
 const ERASE = strictOptions<ObjectWriteOptions>("erase: ", WRITE_NAMES);
 const LAST_POSITION = strictOptions("lastPosition: ", WAIT_NAMES);
+const PENDING = strictOptions("pendingMigration: ", WAIT_NAMES);
 const DROP = strictOptions("dropHistory: ", WAIT_NAMES);
 const LIST = strictOptions<ListOptions>("list: ", { ...READ_NAMES, prefix: true, after: true, limit: true });
 const COUNT = strictOptions<CountOptions>("count: ", { ...READ_NAMES, ...RANGE_NAMES });
@@ -140,16 +142,36 @@ export class ClassObjects<Class extends Replicable> {
   }
 
   /**
+   * What the next call would store before it runs, if the object has an older version or lacks new fields; otherwise undefined.
+   * It runs the constructor and `migrate` on a copy, and stores nothing. It is ordered with calls.
+   * @throws RaftError `ERR_MACHINE_MODULE` if this class cannot load the object; as {@link fields} does.
+   */
+  async pendingMigration(
+    id: string,
+    options: Pick<ObjectCallOptions, "timeoutMs" | "signal"> = {},
+  ): Promise<PendingMigration | undefined> {
+    PENDING.check(options);
+    return this.#migration.pendingOf(this.#objectOf(id), waitOptionsOf(options));
+  }
+
+  /**
    * Gives each path its `after`, provided that all have their `before`. It is a call like any other: it migrates the object
    * first, is atomic, updates the indexes, and is recorded with the method "patch". It bypasses what the class's methods
    * check, emit and schedule. To take an entry of the history back, pass `invertChanges(entry.changes)`.
    * @throws RaftError `ERR_NO_OBJECT`; `ERR_PATCH_CONFLICT` if a path does not have its `before`, or the object's present
-   * version, order or sharing keeps an entry from being taken back; `ERR_INVALID_OPTION` for a malformed or omitted change,
+   * version, order or sharing, or a migration, keeps an entry from being taken back; `ERR_INVALID_OPTION` for a malformed or omitted change,
    * an entry that can never be taken back exactly, overlapping paths, or a path through a prototype; the errors of a call.
    */
   async patch(id: string, changes: readonly PatchChange[], options: ObjectWriteOptions = {}): Promise<void> {
     PATCH.check(options);
-    await callerOf(this.#served, this.#description, "patch", true)(this.#objectOf(id), options, [editsOf(changes)]);
+    const [object, edits, limits] = [this.#objectOf(id), editsOf(changes), waitOptionsOf(options)];
+    const check = laterMigrationCheck(object, changes, limits);
+    // The check must see the migration that the patch itself would cause.
+    const loaded = check && callBuiltin(this.#served, "load", object, limits);
+    loaded?.catch(() => {});
+    const checked =
+      check && loaded ? { ...options, precondition: (session: Reader) => loaded.then(() => check(session)) } : options;
+    await callerOf(this.#served, this.#description, "patch", true)(object, checked, [edits]);
   }
 
   /**

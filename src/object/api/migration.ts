@@ -9,7 +9,9 @@ import { idIn, nameOf } from "../common/object-names.ts";
 import { ask } from "../executor/store-reads.ts";
 import { callBuiltin } from "../executor/stubs.ts";
 import type { AskIndex } from "../indexes/queries.ts";
+import { fieldsOf } from "../methods/plan-query.ts";
 import type { Served } from "../serving/serve.ts";
+import { parseWhole } from "../state/whole.ts";
 import { UNKNOWN_LAYOUTS } from "../store/layouts.ts";
 import {
   BEGIN_PASS,
@@ -34,6 +36,16 @@ export interface MigrationResult {
   readonly objects: number;
   /** The first 1,000 objects whose constructor or `migrate` has thrown. They are unchanged. */
   readonly failed: readonly { readonly id: string; readonly error: RaftError }[];
+}
+
+/** The migration that an object awaits. */
+export interface PendingMigration {
+  /** The stored version, and that of the class. They are equal if the object only lacks new fields. */
+  readonly from: number;
+  readonly to: number;
+  /** Copies of the fields as they are stored, and as the migration would store them now. */
+  readonly stored: Record<string, unknown>;
+  readonly migrated: Record<string, unknown>;
 }
 
 /** Tells whether the stored objects of one class are migrated, and migrates them; see store/layouts.ts. */
@@ -63,6 +75,23 @@ export class Migration {
   async isPending(options: QueryOptions): Promise<boolean> {
     const text = await this.#read(options);
     return text !== undefined && this.#isBehind(JSON.parse(text));
+  }
+
+  /** Implements `pendingMigration`. */
+  async pendingOf(object: string, options: QueryOptions): Promise<PendingMigration | undefined> {
+    const read = (...args: string[]) => callBuiltin<string | undefined>(this.#served, "fields", object, options, args);
+    const { version: to, classes } = this.#class;
+    const [before, after] = await Promise.all([read(), read("migrated")]);
+    if (before === undefined || after === undefined) return undefined;
+    const [old, next] = [parseWhole(before), parseWhole(after)];
+    if (old.version >= to && Object.keys(next.fields).every((field) => Object.hasOwn(old.fields, field)))
+      return undefined;
+    return {
+      from: old.version,
+      to,
+      stored: fieldsOf(before, undefined, classes),
+      migrated: fieldsOf(after, undefined, classes),
+    };
   }
 
   /** Loads each object, which stores its migration and its new fields. */

@@ -6,6 +6,7 @@ import type { FeatureHost } from "../executor/feature-host.ts";
 import type { KeyedTimer, Task } from "../store/protocol.ts";
 import { errorOf, originOf, stackOf, stateOf } from "../store/work-filter.ts";
 import type { WorkOrigin, WorkState } from "../store/work-protocol.ts";
+import type { MissedRuns } from "../timers/missed-runs.ts";
 import { type TimerInfo, timerInfoOf } from "../timers/timer-info.ts";
 import type { Classes } from "../values/classes.ts";
 import { deserialize } from "../values/copy.ts";
@@ -41,6 +42,8 @@ export interface TaskInfo extends WorkInfo {
 export interface ListedTimer extends WorkInfo, TimerInfo {
   /** Its object. */
   readonly origin: WorkOrigin;
+  /** Present with the option `missed` of `scanTimers`. The count is 0 for a timer that does not repeat, or has `skipMissed`. */
+  readonly missed?: MissedRuns;
 }
 
 type Descriptions = FeatureHost["descriptions"];

@@ -9,6 +9,7 @@ import type { Served } from "../serving/serve.ts";
 import { oldOwner } from "../store/format-errors.ts";
 import { HEAD, type Head, type Query, SINCE_FORMAT, type TimerPage, WORK_FORMAT } from "../store/protocol.ts";
 import { needsSinceFormat, type WorkCount, type WorkFilter, type WorkScan } from "../store/work-protocol.ts";
+import { missedRunsAt } from "../timers/missed-runs.ts";
 import { parseFilter, type WorkConditions, type WorkKind } from "./work-filters.ts";
 import { listedTask, listedTimer } from "./work-items.ts";
 
@@ -24,6 +25,8 @@ export interface WorkCountOptions extends Pick<WaitOptions, "signal" | "timeoutM
 export interface WorkScanOptions extends Omit<WorkCountOptions, "details"> {
   /** The most items, from 1 to 1,000. Default 100. */
   readonly limit?: number | undefined;
+  /** Whether each timer has `missed`: how many runs would follow if it succeeded now. Default false. */
+  readonly missed?: boolean | undefined;
 }
 
 /** The tasks or timers that one step of a scan has found. It can be short or empty although more follow. */
@@ -39,7 +42,7 @@ const FILTERS = "filters of tasks and timers";
 const DEFAULT_LIMIT = 100;
 const MAX_CURSOR_BYTES = MAX_NAME_BYTES + MAX_ID_BYTES + MAX_KEY_BYTES + "/\0".length;
 const COUNT = strictOptions<WorkCountOptions>("", { ...WAIT_NAMES, after: true, details: true });
-const SCAN = strictOptions<WorkScanOptions>("", { ...WAIT_NAMES, after: true, limit: true });
+const SCAN = strictOptions<WorkScanOptions>("", { ...WAIT_NAMES, after: true, limit: true, missed: true });
 const LISTED = { task: listedTask, timer: listedTimer };
 
 type Listed<Kind extends WorkKind> = ReturnType<(typeof LISTED)[Kind]>;
@@ -66,11 +69,16 @@ export async function scanStep<Kind extends WorkKind>(
   options: WorkScanOptions,
 ): Promise<WorkPage<Listed<Kind>>> {
   SCAN.check(options);
-  const { after, limit = DEFAULT_LIMIT, ...limits } = options;
+  const { after, limit = DEFAULT_LIMIT, missed = false, ...limits } = options;
+  if (typeof missed !== "boolean") throw invalidOption("missed", "true or false", missed);
   checkLimit(limit);
   const step = { filter: parseFilter(kind, filter), from: nameIn(after), now: served.backend.clock.wall() };
   const { timers, next } = await read<TimerPage>(served, { ask: "list work", ...step, limit }, limits);
-  const items = timers.map((work) => LISTED[kind](work, served.descriptions, step.now) as Listed<Kind>);
+  const missedBy = missed && kind === "timer" && missedRunsAt(step.now);
+  const items = timers.map((work) => ({
+    ...(LISTED[kind](work, served.descriptions, step.now) as Listed<Kind>),
+    ...(missedBy && { missed: missedBy(work[2]) }),
+  }));
   return { items, next: cursorOf(next) };
 }
 

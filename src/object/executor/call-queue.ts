@@ -14,6 +14,7 @@ import type { Classes } from "../values/classes.ts";
 import type { ArchiveGate } from "./archive-gate.ts";
 import { FAILURE, type Failure, type Observe } from "./feature-host.ts";
 import type { Timeouts } from "./store-client.ts";
+import type { Reader } from "./store-reads.ts";
 
 /**
  * The options of a method call. Without `timeoutMs`, a call fails once the cluster has made no progress for 5 seconds;
@@ -42,6 +43,9 @@ export interface ObjectWriteOptions extends ObjectCallOptions {
 /** The options of a call to a method listed in `reads`. */
 export type ObjectReadOptions = ObjectCallOptions & Pick<QueryOptions, "consistency">;
 
+/** Runs once all earlier calls are settled, while the later ones wait. Its call fails with what it throws. */
+export type Precondition = (session: Reader) => Promise<void>;
+
 /** The maximum number of calls in a batch. */
 export const BATCH_CALLS = 1_024;
 /** The overhead charged for a call on top of its arguments, in bytes. */
@@ -68,7 +72,10 @@ export class QueuedCall implements Invocation {
   readonly by: string | undefined;
   context: Invocation["context"];
   /** `patienceMs` replaces the default time that the cluster may make no progress. */
-  readonly options: ObjectReadOptions & ObjectWriteOptions & { readonly patienceMs?: number };
+  readonly options: ObjectReadOptions &
+    ObjectWriteOptions & { readonly patienceMs?: number; readonly precondition?: Precondition };
+  /** Undefined once it has run. */
+  precondition: Precondition | undefined;
   /** The classes for decoding its result. */
   readonly classes: Classes;
   readonly bytes: number;
@@ -96,6 +103,7 @@ export class QueuedCall implements Invocation {
     this.idempotency = invocation.idempotency;
     this.by = options.by;
     this.options = options;
+    this.precondition = options.precondition;
     this.classes = classes;
     this.bytes = bytes;
     this.resolve = resolve;
@@ -190,7 +198,13 @@ export class CallQueue {
     this.#checkAt(call.submittedAt + timeoutOf(call));
   }
 
-  /** Takes the first unsettled calls, up to the one with the number `last`. They stay taken until `putBack`. */
+  /** Runs the precondition of the first call. */
+  async admit(call: QueuedCall, session: Reader): Promise<void> {
+    await call.precondition?.(session).catch((error: unknown) => this.reject(call, error));
+    call.precondition = undefined;
+  }
+
+  /** Takes the first unsettled calls, up to the number `last` or a precondition. They stay taken until `putBack`. */
   take(count: number, last: number): readonly QueuedCall[] {
     invariant(
       this.#taken.every(({ isSettled }) => isSettled),
@@ -198,7 +212,8 @@ export class CallQueue {
     );
     const waiting = this.#waiting;
     let end = 0;
-    while (end < count && end < waiting.length && (waiting[end] as QueuedCall).number <= last) end++;
+    const isReady = (call: QueuedCall) => call.number <= last && (call.precondition === undefined || call.isSettled);
+    while (end < count && end < waiting.length && isReady(waiting[end] as QueuedCall)) end++;
     this.#taken = waiting.splice(0, end).filter(isOpen);
     return this.#taken;
   }

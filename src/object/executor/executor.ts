@@ -266,6 +266,8 @@ export class Executor {
 
   async #cycle(): Promise<void> {
     this.#enter("preparing");
+    const { first } = this.#queue;
+    if (first?.precondition !== undefined) await this.#queue.admit(first, this.#options.session);
     const prepared = await this.#sync.prepare();
     if (this.#stop !== undefined && this.#queue.isEmpty) return;
     const batch = await this.#process(this.#takeWork(prepared));

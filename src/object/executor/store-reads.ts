@@ -3,7 +3,7 @@ import type { Backlog, KeyedTimer, Query, TimerPage } from "../store/protocol.ts
 import { gated } from "./archive-gate.ts";
 import type { WatchedSession } from "./store-watch.ts";
 
-type Reader = Pick<Session, "read">;
+export type Reader = Pick<Session, "read">;
 
 /** The store's answer to a query, which is linearizable by default. @throws RaftError as `Session.read` does. */
 export async function ask<Answer>(

@@ -109,7 +109,7 @@ export function callBuiltin<Result>(
 export function callerOf(target: Target, { reads, classes }: Description, method: string, isBuiltin = false) {
   const isRead = !isBuiltin && reads.includes(method);
   const name = isBuiltin ? builtinInReceipts(method) : method;
-  const call = (object: string, options: ObjectReadOptions, values: readonly unknown[]) =>
+  const call = (object: string, options: QueuedCall["options"], values: readonly unknown[]) =>
     new Promise((resolve, reject) => {
       if (options !== NO_OPTIONS) checkOptions(options);
       const { args, bytes } = copyArguments(method, values, classes, target.maxCommandBytes);
@@ -126,7 +126,7 @@ export function callerOf(target: Target, { reads, classes }: Description, method
     tracePromise({ kind: "call", class: classIn(object), id: idIn(object), method }, () =>
       call(object, options, values),
     );
-  return (object: string, options: ObjectReadOptions, values: readonly unknown[]) =>
+  return (object: string, options: QueuedCall["options"], values: readonly unknown[]) =>
     (isTraced() ? traced : call)(object, options, values);
 }
 

@@ -59,7 +59,8 @@ export function decodeEntry(
   const reason = kind !== "changed" ? "existence" : method === "migrate" ? "migration" : obstacle;
   const decode = (change: StoredChange) => {
     // Decoding consumes the JSON.
-    const reversal: Reversal = { version, refusal: reason === undefined ? lossIn(change) : REFUSALS[reason] };
+    const refusal = reason === undefined ? lossIn(change) : REFUSALS[reason];
+    const reversal: Reversal = { version, refusal, ...(Boolean(version) && { position }) };
     return Object.defineProperty(decodeChange(change, classes), "reversal", { value: reversal });
   };
   try {

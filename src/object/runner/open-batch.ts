@@ -501,7 +501,7 @@ export class OpenBatch implements TransactionHost, KeySource {
       case "exists":
         return transaction.use(object).exists;
       case "fields":
-        return transaction.use(object).wholeText();
+        return key === undefined ? transaction.use(object).wholeText() : transaction.migratedText(object);
       case "patch":
         return transaction.patch(object, args);
       case "load":

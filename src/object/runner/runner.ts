@@ -19,7 +19,8 @@ import type { Idempotency } from "./idempotency.ts";
  * - `create` stores the object as its constructor makes it, unless it exists.
  * - `load` migrates the object, if it exists and needs that. `collect` also removes its unreachable rows.
  * - `exists`, `delete` and `erase` return whether it exists, or existed.
- * - `fields` returns its text of state/whole.ts, if it exists. `patch` takes a list of `Edit`s.
+ * - `fields` returns its text of state/whole.ts, if it exists; with an argument, the text that `load` would store.
+ * - `patch` takes a list of `Edit`s.
  * - `cancel` takes the key of one of its timers, and `retry` and `discard` that of one which has failed permanently.
  * - `enqueue` takes a `TaskPlan` as JSON, and returns the task's key. `cancel task` and `retry task` take that key.
  * - `bulk step` takes a `BulkStep` as JSON. `pause` and `resume` apply to a queue, and return true.

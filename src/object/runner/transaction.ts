@@ -13,7 +13,7 @@ import { callbacksOf } from "../store/tasks.ts";
 import { serialize } from "../values/copy.ts";
 import { Misuse } from "../values/refusal.ts";
 import type { BatchIndexes, IndexKeys } from "./batch-indexes.ts";
-import type { CachedObject, Loader } from "./cached-object.ts";
+import { CachedObject, type Loader } from "./cached-object.ts";
 import type { Override } from "./find-in-method.ts";
 import { CallRecord, type Origin } from "./history/call-record.ts";
 import { argumentsOf, invoke, outcomeOf } from "./invoke.ts";
@@ -207,6 +207,16 @@ export class Transaction {
   load(name: string): void {
     const object = this.use(name);
     if (object.exists) this.#ready(object);
+  }
+
+  /** The text that an object would have after `load`. A copy is migrated, and its effects are dropped. */
+  migratedText(name: string): string | undefined {
+    const object = this.use(name);
+    const text = object.wholeText();
+    if (text === undefined) return undefined;
+    const copy = new CachedObject(name, object.class, text);
+    this.#instantiate(copy);
+    return copy.wholeText();
   }
 
   /** Deletes an object, now or when its running method returns. @returns whether it exists. */

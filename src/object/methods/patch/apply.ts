@@ -1,14 +1,12 @@
 import { types } from "node:util";
-import { RaftError } from "../../../base/errors.ts";
 import type { ObjectClass } from "../../classes/class-definition.ts";
 import { whyMissing } from "../../classes/class-fields.ts";
-import { quote } from "../../common/limits.ts";
 import type { State } from "../../state/state.ts";
 import { exactText } from "../../values/canonical.ts";
 import type { Classes } from "../../values/classes.ts";
 import { serialize } from "../../values/copy.ts";
 import { Misuse } from "../../values/refusal.ts";
-import { checkDisjoint, type Edit, invalidChange, type Optional } from "./changes.ts";
+import { checkDisjoint, conflictOf, type Edit, invalidChange, type Optional } from "./changes.ts";
 import { type Location, locationIn, type Refuse } from "./locations.ts";
 import { checkTakenBack, type Write } from "./take-back.ts";
 
@@ -22,13 +20,12 @@ export function applyEdits(state: State, edits: readonly Edit[], loaded: ObjectC
   const { classes } = loaded;
   const planned = edits.map(([path, before, given, version], at) => {
     const refuse: Refuse = (problem) => invalidChange(at, problem);
-    const conflict = (problem: string) => {
-      const subject = `${path.length > 1 ? "the path in " : ""}the field ${quote(path[0])} of ${title}`;
-      const advice = "Nothing was changed; read the fields again";
-      return new RaftError("ERR_PATCH_CONFLICT", `patch: changes[${at}]: ${subject} ${problem}. ${advice}`);
-    };
-    if (version !== undefined && version !== state.version)
-      throw conflict(`was recorded in version ${version}, and has been migrated to version ${state.version} since`);
+    const conflict = (problem: string) => conflictOf(at, path, title, problem, "read the fields again");
+    if (version !== undefined && version !== state.version) {
+      const since = version < (state.version ?? 0) ? "has been migrated" : "an older release has lowered the object";
+      const problem = `was recorded in version ${version}, and ${since} to version ${state.version} since`;
+      throw conflictOf(at, path, title, problem, "call a method");
+    }
     const find = () => locate(state.instance, path, loaded, refuse);
     const { location, keys } = find();
     if (location === undefined) throw conflict("leads through a value that is absent or a primitive");

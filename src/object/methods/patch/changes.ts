@@ -1,6 +1,7 @@
 import { RaftError } from "../../../base/errors.ts";
 import { isObject } from "../../../base/is-object.ts";
 import { strictOptions } from "../../../base/option-names.ts";
+import { quote } from "../../common/limits.ts";
 import { primitiveText } from "../../values/encoder.ts";
 import type { Reversal } from "./reversal.ts";
 
@@ -65,7 +66,7 @@ export function editsOf(changes: readonly PatchChange[]): Edit[] {
   if (!Array.isArray(changes)) {
     throw new RaftError("ERR_INVALID_OPTION", "patch: changes: expected an array such as [{ path, before, after }]");
   }
-  const edits = Array.from(changes, editOf);
+  const edits = Array.from(changes, (change, at) => editOf(change, at, changes));
   checkDisjoint(edits.map(([path]) => path));
   return edits;
 }
@@ -75,7 +76,16 @@ export function invalidChange(at: number, problem: string): RaftError {
   return new RaftError("ERR_INVALID_OPTION", `patch: changes[${at}]: ${problem}`);
 }
 
-function editOf(change: PatchChange, at: number): Edit {
+/** The error for the change at an index, which does not fit the object as it is. @param title the object's name. */
+export function conflictOf(at: number, path: Edit[0], title: string, problem: string, advice: string): RaftError {
+  const subject = `${path.length > 1 ? "the path in " : ""}the field ${quote(path[0])} of ${title}`;
+  return new RaftError(
+    "ERR_PATCH_CONFLICT",
+    `patch: changes[${at}]: ${subject} ${problem}. Nothing was changed; ${advice}`,
+  );
+}
+
+function editOf(change: PatchChange, at: number, all: readonly PatchChange[]): Edit {
   if (!isObject(change) || Array.isArray(change)) throw invalidChange(at, "expected { path, before, after }");
   CHANGE.check(change);
   const [field, ...keys] = Array.isArray(change.path) ? change.path : [];
@@ -88,14 +98,17 @@ function editOf(change: PatchChange, at: number): Edit {
   if (change.isOmitted) {
     throw invalidChange(
       at,
-      "the history has omitted a value for its size; take it from a backup, and leave out isOmitted",
+      `the history has omitted a value of the field ${quote(field)} for its size; take it from a backup, and leave out isOmitted`,
     );
   }
   if (!("before" in change || "after" in change)) throw invalidChange(at, "expected `before`, `after` or both");
   const { version, refusal } = change.takesBack ?? {};
   if (refusal !== undefined) {
     const advice = "call a method, or write a patch of your own";
-    throw invalidChange(at, `the entry cannot be taken back exactly: ${refusal}; ${advice}`);
+    // An entry does not record which of its changes is the obstacle.
+    const refused = all.filter((other) => other?.takesBack?.refusal === refusal);
+    const fields = [...new Set(refused.map(({ path }) => quote(String(path?.[0]))))].join(", ");
+    throw invalidChange(at, `the change to ${fields} cannot be taken back exactly: ${refusal}; ${advice}`);
   }
   const edit: Edit = [
     [field, ...keys],

@@ -8,6 +8,8 @@ import type { Json } from "../../values/format.ts";
 export interface Reversal {
   /** The `version` of the object. Absent if the entry is from before flotilla recorded it, and checked sharing and order. */
   readonly version?: number | undefined;
+  /** That of the entry, if `version` is above 0. The later entries then tell whether an older release has made the change. */
+  readonly position?: number | undefined;
   /** Why the change cannot be taken back exactly, if that is known from its entry. */
   readonly refusal?: string | undefined;
 }
