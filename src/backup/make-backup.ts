@@ -13,7 +13,7 @@ import { storageError } from "../storage/tables/codec.ts";
 import { wallNow } from "../timers.ts";
 import { VERSION } from "../version.ts";
 import { AtomicFile } from "./atomic-file.ts";
-import { ClusterStores, hasGone, MAX_ATTEMPTS } from "./cluster-stores.ts";
+import { ClusterStores, hasGone, MAX_ATTEMPTS, type UnusableStore } from "./cluster-stores.ts";
 import { findRemains, type Salvage, salvageOf } from "./salvage.ts";
 import type { StoredLog } from "./stored-logs.ts";
 
@@ -43,6 +43,11 @@ export interface BackupResult {
   readonly lastIndex: number;
   /** The size of the backup in bytes. */
   readonly bytes: number;
+  /**
+   * The stores that were passed over because they could not be used. Present only if there are any. Of a store that is
+   * not copied, only the ends are read; `flotilla inspect` checks all of it.
+   */
+  readonly skipped?: readonly UnusableStore[];
   /** What the backup may lack. Present only with the option `salvage`. */
   readonly salvage?: Salvage;
 }
@@ -132,7 +137,9 @@ async function write(
     if (problem === undefined) {
       await output.finish();
       const lastIndex = report.log?.lastIndex ?? best.lastIndex;
-      return { cluster, peer: best.id, lastIndex, bytes, ...(salvage && { salvage: salvageOf(choice, report) }) };
+      const skipped = choice.unusable.filter(({ peer }) => peer !== best.id);
+      const result = { cluster, peer: best.id, lastIndex, bytes, ...(skipped.length > 0 && { skipped }) };
+      return { ...result, ...(salvage && { salvage: salvageOf(choice, report) }) };
     }
     if (isReplaced()) continue;
     // If nothing was output, the problem may be transient: the store may have changed too fast. Otherwise, or if the

@@ -166,10 +166,10 @@ function checkNames({ peers }: Identity, lost: readonly PeerId[]): void {
 }
 
 /**
- * The error if too many peers are lost.
+ * The error if too many peers are lost to be rebuilt.
  * @param hasFailures whether further stores are unreadable.
  */
-function refusalOf(
+export function refusalOf(
   { peers, leaving = [] }: Identity,
   voters: readonly PeerId[],
   lost: readonly PeerId[],

@@ -8,6 +8,9 @@ import { compareLogs } from "../raft/log-end.ts";
 import type { PeerId } from "../raft/message.ts";
 import { inspectStore, type StoreInspection } from "../storage/inspection/inspect-store.ts";
 import type { StoreReader } from "../storage/inspection/read-store.ts";
+import type { StoreReport } from "../storage/inspection/store-report.ts";
+import type { StoreIdentity } from "../storage/store.ts";
+import { describeLaterFormat, describeOtherStore } from "../storage/tables/opening.ts";
 import { describeOlderCopy, type Watermark } from "../storage/watermark.ts";
 
 /** How long {@link readEnds} waits for a disk. The work does not grow with the store. */
@@ -43,6 +46,23 @@ export async function withWatermarks(peers: readonly StoredPeer[]): Promise<Mark
 }
 
 /**
+ * Applies the checks with which a peer opens its store to a report on it.
+ * @param expected the identity that the store must have, if that is known.
+ * @returns why the store cannot be used, and the `doubt` of a {@link StoredLog}. A peer refuses it for either.
+ */
+export function judgeStore(
+  { problems, format, identity, incarnation, hardState, log }: StoreReport,
+  expected: StoreIdentity | undefined,
+  watermark: Watermark | undefined,
+): { readonly problems: readonly string[]; readonly doubt?: string | undefined } {
+  const refusal = describeLaterFormat(format) ?? (identity && expected && describeOtherStore(identity, expected));
+  if (refusal !== undefined) return { problems: [...problems, refusal] };
+  if (problems.length > 0 || !identity || incarnation === undefined || !hardState || !log) return { problems };
+  const reached = { incarnation, currentTerm: hardState.currentTerm, lastIndex: log.lastIndex };
+  return { problems, doubt: describeOlderCopy(identity.peer, reached, watermark) };
+}
+
+/**
  * Reads the store of a peer, which may be running.
  * @param options `depth` says how much of the store must be intact. Default: all of it.
  * @throws RaftError `ERR_STORAGE_CORRUPT` if the store is damaged or belongs to another peer; and as `inspectStore`
@@ -53,23 +73,31 @@ export async function readStoredLog(
   { id, path, store, watermark }: MarkedPeer,
   options: Pick<StoreInspection, "depth" | "signal" | "reader"> = {},
 ): Promise<StoredLog> {
-  const { problems, hardState, incarnation, identity, log, configuration } = await inspectStore(path, options);
+  const report = await inspectStore(path, options);
+  const { problems, doubt } = judgeStore(report, { cluster, peer: id, store }, watermark);
   const unsound = (why: string) =>
     new RaftError("ERR_STORAGE_CORRUPT", `the store of ${id} at ${path} cannot be used: ${why}`);
   const [problem] = problems;
   if (problem !== undefined) throw unsound(problem);
-  if (identity?.cluster !== cluster || identity.peer !== id || identity.store !== store) {
-    throw unsound("it belongs to another peer");
-  }
+  const { hardState, incarnation, log, configuration } = report;
   const last = log?.terms.at(-1);
   if (!hardState || incarnation === undefined || !log || !last || !configuration) {
     throw unsound("it cannot be read");
   }
   const { currentTerm } = hardState;
-  const reached = { incarnation, currentTerm, lastIndex: log.lastIndex };
-  const doubt = describeOlderCopy(id, reached, watermark);
-  const { firstIndex, terms } = log;
-  return { id, path, ...reached, firstIndex, terms, lastTerm: last.term, configuration, doubt };
+  const { firstIndex, lastIndex, terms } = log;
+  return {
+    id,
+    path,
+    incarnation,
+    currentTerm,
+    firstIndex,
+    lastIndex,
+    terms,
+    lastTerm: last.term,
+    configuration,
+    doubt,
+  };
 }
 
 /**

@@ -2,6 +2,7 @@ import { createReadStream } from "node:fs";
 import { join } from "node:path";
 import { backup as writeBackup } from "../actors/backups.ts";
 import type { BackupResult } from "../backup/make-backup.ts";
+import { shellWord } from "../directory/etcd-directory.ts";
 import { isUrl, refuseArchives } from "./archives.ts";
 import { ETCD_HELP, ETCD_OPTIONS, type EtcdValues, etcdOptionsOf } from "./etcd-client-flags.ts";
 import { interruptible } from "./interrupt.ts";
@@ -74,7 +75,7 @@ async function fromDirectories(
   }
   const result = await writeBackup(directories, file === "-" ? stdoutStream() : file, { overwrite, salvage, signal });
   const { cluster, peer, lastIndex, bytes } = result;
-  return `cluster ${cluster} up to entry ${lastIndex}, from the store of ${peer}, in ${bytes} bytes\n${salvageInText(result)}`;
+  return `cluster ${cluster} up to entry ${lastIndex}, from the store of ${peer}, in ${bytes} bytes\n${salvage ? salvageInText(result) : skippedInText(result, directories)}`;
 }
 
 /** @returns the report. */
@@ -93,6 +94,12 @@ async function fromEtcd(paths: readonly string[], file: string, values: Values, 
   };
   const { cluster, lastIndex, bytes } = await (file === "-" ? inTemporaryFolder("backup", print) : write(file));
   return `cluster ${cluster} up to entry ${lastIndex}, from ${etcd.prefix} in etcd, in ${bytes} bytes\n`;
+}
+
+function skippedInText({ skipped }: BackupResult, directories: readonly string[]): string {
+  if (skipped === undefined) return "";
+  const warnings = skipped.map(({ peer, problem }) => `warning: ${peer} was skipped: ${problem}\n`).join("");
+  return `${warnings}the backup is complete. To see what needs repair: flotilla inspect ${directories.map(shellWord).join(" ")}\n`;
 }
 
 function salvageInText({ peer, lastIndex, salvage }: BackupResult): string {

@@ -1,6 +1,7 @@
 import type { Supervisor } from "../actors/supervisor.ts";
 import type { Logger } from "../monitoring/logger.ts";
 import { majority } from "../raft/quorum.ts";
+import { withFlags } from "./flag-advice.ts";
 import { stderr } from "./output.ts";
 
 /** Writes a line to stderr. */
@@ -16,8 +17,7 @@ function reportWithCauses(message: string, fields: { readonly error?: Error } = 
   for (let cause = fields.error?.cause; cause instanceof Error; cause = cause.cause) {
     if (!line.includes(cause.message)) line += `: ${cause.message}`;
   }
-  // The original advice is meant for API users.
-  report(line.replace("start the peer with start()", "run this command again"));
+  report(withFlags("etcd", line));
 }
 
 /** Resolves when the signal is aborted, all members have failed permanently, or the cluster has shut itself down. */

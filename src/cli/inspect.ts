@@ -1,5 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
-import { inspectStore } from "../storage/inspection/inspect-store.ts";
+import { judgeStore } from "../backup/stored-logs.ts";
+import { messageOf } from "../base/thrown.ts";
+import { loadWatermarks, type Watermarks } from "../directory/watermark-file.ts";
+import { inspectStore, isStore } from "../storage/inspection/inspect-store.ts";
 import { EMPTY_REPORT } from "../storage/inspection/store-report.ts";
 import { isArchive } from "./archives.ts";
 import { archiveInText, archiveToJson, readWholeArchive } from "./inspect/archive.ts";
@@ -7,7 +10,8 @@ import { readWholeBackup } from "./inspect/backup.ts";
 import { comparedInText, compareReplicas } from "./inspect/compare.ts";
 import { type Entry, readEntry } from "./inspect/entries.ts";
 import { backupInText, backupToJson, type Inspected, inText, toJson } from "./inspect/report.ts";
-import { type FoundStore, type FoundStores, findStores, problemsOf } from "./inspect/stores.ts";
+import { type FoundStore, type FoundStores, findStores } from "./inspect/stores.ts";
+import { verdictInText, verdictOf } from "./inspect/verdict.ts";
 import { isDirectory, isFile, withoutUnmounted } from "./is-directory.ts";
 import { stdout } from "./output.ts";
 import { parseWithArguments, printAnswer, UsageError } from "./usage.ts";
@@ -18,7 +22,8 @@ flotilla inspect <archive>: checks every file of an archive, and lists the times
 
 The directory is that of a cluster, or of a single peer's store. The cluster may be running. Its data is not changed. Each
 store is read in a separate process, so that a broken store cannot crash the command. If the cluster has several
-directories, one is enough, unless they have moved since it last ran.
+directories, one is enough, unless they have moved since it last ran. The report ends with a verdict: whether these stores let
+the cluster start, and the commands that repair them.
 
 An archive is s3://bucket/prefix, or its folder. An empty one counts as broken. Of the options, only --json applies.
 
@@ -67,9 +72,17 @@ export async function inspect(args: string[]): Promise<number> {
   }
   const { found, stores } = await inspectAll(() => findStores(directory, others), range);
   const cluster = { directory: found.directory, cluster: found.cluster, problems: found.problems };
-  const compared = values.compare ? await compareReplicas(found, stores, values.machine) : undefined;
-  if (values.json) stdout.write(toJson({ ...cluster, ...(compared && { compared }) }, stores));
-  else stdout.write(inText(cluster, stores) + (compared === undefined ? "" : comparedInText(compared)));
+  const verdict = verdictOf(found, stores);
+  // The comparison needs a copy that starts.
+  const compared =
+    values.compare && (verdict?.starts || found.stored === undefined)
+      ? await compareReplicas(found, stores, values.machine)
+      : undefined;
+  if (values.json) stdout.write(toJson(cluster, stores, { compared, verdict }));
+  else
+    stdout.write(
+      inText(cluster, stores) + (compared === undefined ? "" : comparedInText(compared)) + verdictInText(verdict),
+    );
   const isSound = found.problems.length === 0 && stores.every(({ report }) => report.problems.length === 0);
   return isSound && compared?.equal !== false ? 0 : 1;
 }
@@ -78,30 +91,39 @@ export async function inspect(args: string[]): Promise<number> {
 async function inspectAll(find: () => FoundStores, range: readonly [number, number] | undefined) {
   for (;;) {
     const found = find();
+    // They come first, since the stores of a running cluster advance.
+    const watermarks = await loadWatermarks(found.folders);
     const stores: Inspected[] = [];
-    for (const store of found.stores) stores.push(await inspectOne(store, range));
+    for (const store of found.stores) stores.push(await inspectOne(store, watermarks, range));
     const isSound = stores.every(({ report }) => report.problems.length === 0);
     if (isSound || isDeepStrictEqual(found.stores, find().stores)) return { found, stores };
   }
 }
 
-async function inspectOne(store: FoundStore, range: readonly [number, number] | undefined): Promise<Inspected> {
-  const { peer, path } = store;
+async function inspectOne(
+  store: FoundStore,
+  watermarks: Watermarks,
+  range: readonly [number, number] | undefined,
+): Promise<Inspected> {
+  const { peer, path, isNew } = store;
   if (store.absence !== undefined)
     return { peer, path, report: { ...EMPTY_REPORT, problems: [store.absence] }, entries: [] };
-  if (store.isUninitialized)
-    return { peer, path, report: { ...EMPTY_REPORT, remarks: ["it was never started"] }, entries: [] };
   const entries: Entry[] = [];
   const onEntries = (read: readonly Parameters<typeof readEntry>[0][]) => {
     for (const entry of read) entries.push(readEntry(entry));
   };
   try {
-    const report = await inspectStore(path, { entries: range, onEntries });
-    const problems = [...report.problems, ...problemsOf(store, report)];
-    return { peer, path, report: { ...report, problems }, entries: range === undefined ? undefined : entries };
+    const read =
+      isNew && !isStore(path) ? EMPTY_REPORT : await inspectStore(path, { isNew, entries: range, onEntries });
+    const { problems: damage, doubt } = judgeStore(read, store.expected, watermarks[read.identity?.store ?? ""]);
+    const problems = [...damage, doubt, store.refusal].filter((problem) => problem !== undefined);
+    const isBlank = read.format === undefined && damage.length === 0;
+    const remarks = isBlank ? ["it was never started"] : read.remarks.filter((remark) => !problems.includes(remark));
+    const isIntact = !isBlank && damage.length === 0;
+    return { peer, path, report: { ...read, problems, remarks }, entries: range && entries, isIntact };
   } catch (error) {
-    const problems = [error instanceof Error ? error.message : String(error)];
-    return { peer, path, report: { ...EMPTY_REPORT, problems }, entries: undefined };
+    const problems = [messageOf(error)];
+    return { peer, path, report: { ...EMPTY_REPORT, problems }, entries: undefined, isUnread: true };
   }
 }
 

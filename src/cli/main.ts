@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 import { checkRuntime } from "../base/runtime.ts";
 import { flotilla } from "./commands.ts";
+import { withFlags } from "./flag-advice.ts";
 import { checkOutput, stderr } from "./output.ts";
 import { UsageError } from "./usage.ts";
 
@@ -10,7 +11,8 @@ try {
   process.exitCode = await flotilla(process.argv.slice(2));
 } catch (error) {
   const isUsage = error instanceof UsageError;
-  stderr.write(`flotilla: ${error instanceof Error ? error.message : String(error)}\n`);
+  const message = error instanceof Error ? error.message : String(error);
+  stderr.write(`flotilla: ${isUsage ? message : withFlags(process.argv[2] ?? "", message)}\n`);
   if (isUsage) stderr.write("Try: flotilla --help\n");
   process.exitCode = isUsage ? 2 : 1;
 }

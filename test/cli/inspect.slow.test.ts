@@ -143,7 +143,7 @@ describe("flotilla inspect", () => {
     });
     const { code, printed } = await runJson(swapped);
     expect(code).toBe(1);
-    expect(printed.stores[0]?.problems.join()).toContain('it belongs to peer "p2", expected "p1"');
+    expect(printed.stores[0]?.problems.join()).toMatch(/expected the store of peer "p1".* found that of peer "p2"/);
     expect(printed.stores[2]?.problems).toEqual(["there is no data file (data.mdb)"]);
 
     const unborn = copied((copy) => {

@@ -112,17 +112,10 @@ export class FirstStart {
     this.#outcome.resolve();
   }
 
-  /**
-   * The voters according to the most up-to-date log of a peer that may campaign. A learner's log may end with a change
-   * that no voter has, and that will be overwritten. Undefined while a peer that has not failed may have a later log.
-   */
+  /** Undefined while a peer that has not failed may have a later log. */
   #latestVoters(): readonly PeerId[] | undefined {
     if (this.#peers.some((peer) => !this.#reports.has(peer) && !this.#failed.has(peer))) return undefined;
-    const reports = [...this.#reports].sort(([, one], [, other]) => compareLogs(other, one));
-    const eligible = reports.find(([peer, { latest, committed }]) =>
-      [...latest.voters, ...committed.voters].includes(peer),
-    );
-    return (eligible ?? reports[0])?.[1].latest.voters ?? this.#peers;
+    return latestVoters(this.#reports) ?? this.#peers;
   }
 
   #die(peer: PeerId, reason: ErrorData): void {
@@ -138,6 +131,18 @@ export class FirstStart {
     this.#up.delete(peer);
     this.#failed.set(peer, reason);
   }
+}
+
+/**
+ * The voters according to the most up-to-date log of a peer that may campaign. A learner's log may end with a change
+ * that no voter has, and that will be overwritten. Undefined if there are no logs.
+ */
+export function latestVoters(logs: Iterable<readonly [PeerId, ConfigurationReport]>): readonly PeerId[] | undefined {
+  const reports = [...logs].sort(([, one], [, other]) => compareLogs(other, one));
+  const eligible = reports.find(([peer, { latest, committed }]) =>
+    [...latest.voters, ...committed.voters].includes(peer),
+  );
+  return (eligible ?? reports[0])?.[1].latest.voters;
 }
 
 /** If a directory is absent, the message gives all reasons, since bringing back any of them may restore a majority. */

@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Supervisor } from "../../actors/supervisor.ts";
 import { removeTree } from "../../base/busy-files.ts";
+import { RaftError } from "../../base/errors.ts";
 import { writeIdentity } from "../../directory/identity-file.ts";
 import type { StoredCluster } from "../../directory/stored-cluster.ts";
 import { ownModule } from "../../home.ts";
@@ -57,7 +58,7 @@ export async function compareReplicas(
       machine: moduleOf(machine),
       scrub: { compare: true },
       snapshotEvery: 0,
-    });
+    }).catch((error: RaftError) => Promise.reject(withMachineFlag(error, copy, found, stores)));
     interrupt.signal.addEventListener("abort", () => supervisor.stop().catch(() => {}));
     try {
       await catchUp(supervisor, interrupt.signal);
@@ -97,6 +98,18 @@ async function checkComparable(found: FoundStores, stores: readonly Inspected[],
       `--compare: this cluster has a durable state machine. Pass --machine: ${names}, or its module`,
     );
   }
+}
+
+/** The advice of a start with the wrong state machine is for an app, and its paths are those of the copy. */
+function withMachineFlag(error: RaftError, copy: string, { directory }: FoundStores, stores: readonly Inspected[]) {
+  if (error.code !== "ERR_MACHINE_MODULE") return error;
+  const [problem] = error.message
+    .replaceAll(copy, () => directory)
+    .split(/\. Its data is unchanged|: it holds objects/);
+  const [kind = "own"] = stores.flatMap(({ report }) => report.machineKinds ?? []);
+  const machine = BUILT_IN.has(kind) ? kind : "with the path of the app's state machine";
+  const advice = kind === "map" ? "Leave out --machine" : `Pass --machine ${machine}`;
+  return new RaftError(error.code, `--compare: ${problem}. ${advice}`, { cause: error });
 }
 
 /** Copies the cluster into one directory, even if it has several. */

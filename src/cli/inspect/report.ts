@@ -14,12 +14,16 @@ export interface Inspected {
   readonly report: StoreReport;
   /** The requested entries; undefined if none were requested. */
   readonly entries: readonly Entry[] | undefined;
+  /** Whether `backup --salvage` can copy it, as it can one that is only outdated. */
+  readonly isIntact?: boolean;
+  /** Whether the system kept it from being read, which says nothing about its content. */
+  readonly isUnread?: boolean;
 }
 
-type Cluster = Omit<FoundStores, "stores">;
+type Cluster = Pick<FoundStores, "directory" | "cluster" | "problems">;
 
 /** Writes the report on stores as JSON. {@link StoreReport} describes its fields. */
-export function toJson(cluster: Cluster, stores: readonly Inspected[]): string {
+export function toJson(cluster: Cluster, stores: readonly Inspected[], conclusions: object): string {
   const document = {
     ...cluster,
     stores: stores.map(({ peer, path, report, entries }) => ({
@@ -29,6 +33,7 @@ export function toJson(cluster: Cluster, stores: readonly Inspected[]): string {
       ...report,
       ...(entries === undefined ? {} : { entries }),
     })),
+    ...conclusions,
   };
   return stringify(document);
 }

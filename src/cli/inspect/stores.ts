@@ -1,10 +1,13 @@
 import { existsSync, readdirSync, statSync } from "node:fs";
-import { basename, join, resolve } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
+import { isSamePath, realPathOf } from "../../base/real-path.ts";
+import { messageOf, unlessThrown } from "../../base/thrown.ts";
+import { refuseOtherBoot } from "../../directory/boot-marker.ts";
 import { describeSpareUse, findIdentity, readIdentity } from "../../directory/identity-file.ts";
-import type { StoredCluster } from "../../directory/stored-cluster.ts";
-import { findCluster, storedPeersOf } from "../../directory/stored-cluster.ts";
+import { findCluster, type StoredCluster, storedPeersOf } from "../../directory/stored-cluster.ts";
+import { refuseUnfinishedRestore } from "../../directory/unfinished-restore.ts";
 import { isStore } from "../../storage/inspection/inspect-store.ts";
-import type { StoreReport } from "../../storage/inspection/store-report.ts";
+import type { StoreIdentity } from "../../storage/store.ts";
 import { UsageError } from "../usage.ts";
 
 /** A store to inspect. */
@@ -12,11 +15,13 @@ export interface FoundStore {
   readonly peer: string;
   readonly path: string;
   /** The identity that cluster.json gives the store; undefined when cluster.json is missing or broken. */
-  readonly expected: { readonly cluster: string; readonly peer: string; readonly store: string } | undefined;
-  /** Whether the peer has never started, so that it has no store yet. */
-  readonly isUninitialized: boolean;
+  readonly expected: StoreIdentity | undefined;
+  /** Whether the peer has never started, so that it needs no store yet. */
+  readonly isNew: boolean;
   /** Why its directory is absent, if it is. */
   readonly absence?: string | undefined;
+  /** Why a start refuses its directory, although that is present. */
+  readonly refusal?: string | undefined;
 }
 
 /** The stores in a directory. */
@@ -29,6 +34,10 @@ export interface FoundStores {
   readonly stores: readonly FoundStore[];
   /** What is wrong with the directory itself. */
   readonly problems: readonly string[];
+  /** The code of the error with which no cluster was found. `ERR_STORAGE_CORRUPT` if only the stores are left. */
+  readonly code?: string | undefined;
+  /** The folders whose watermarks apply to the stores. */
+  readonly folders: readonly string[];
 }
 
 /**
@@ -42,38 +51,50 @@ export function findStores(argument: string, others: readonly string[] = []): Fo
     throw new UsageError(`inspect: there is no directory ${directory}`);
   }
   if (isStore(directory)) {
-    return { directory, cluster: undefined, stores: [unknownStore(directory)], problems: [] };
+    const siblings = unlessThrown(() => storesOf(findCluster(dirname(realPathOf(directory)), readIdentity))) ?? [];
+    const store = siblings.find(({ path }) => isSamePath(path, directory)) ?? unknownStore(directory);
+    return { directory, cluster: undefined, stores: [store], problems: [], folders: foldersOf([store, ...siblings]) };
   }
-  let found: StoredCluster | undefined;
-  const problems: string[] = [];
+  let problem = "there are stores, but no cluster.json";
+  let code: string | undefined = "ERR_STORAGE_CORRUPT";
   try {
-    if (others.length > 0 || findIdentity(directory) !== undefined)
-      found = findCluster([directory, ...others], readIdentity);
-    problems.push(...Object.values(found?.present ?? {}).flatMap((path) => describeSpareUse(path) ?? []));
+    if (others.length > 0 || findIdentity(directory) !== undefined) {
+      const stored = findCluster([directory, ...others], readIdentity);
+      const problems = Object.values(stored.present).flatMap((path) => describeSpareUse(path) ?? []);
+      const stores = storesOf(stored);
+      return { directory, cluster: stored.identity.cluster, stored, stores, problems, folders: foldersOf(stores) };
+    }
+    refuseUnfinishedRestore(directory);
+    if (storesWithoutIdentity(directory).length === 0)
+      throw new UsageError(`inspect: ${directory} is neither a cluster's directory nor a store`);
   } catch (error) {
-    problems.push(error instanceof Error ? error.message : String(error));
+    if (error instanceof UsageError) throw error;
+    problem = messageOf(error);
+    code = (error as { code?: string }).code;
   }
-  const stores = found === undefined ? storesWithoutIdentity(directory) : storesOf(found);
-  if (found === undefined && problems.length === 0) {
-    if (stores.length === 0) throw new UsageError(`inspect: ${directory} is neither a cluster's directory nor a store`);
-    problems.push("there are stores, but no cluster.json");
-  }
-  return { directory, cluster: found?.identity.cluster, stored: found, stores, problems };
-}
-
-/** Compares a store's identity with that in cluster.json. @returns a problem for each difference. */
-export function problemsOf({ expected }: FoundStore, { identity }: StoreReport): string[] {
-  if (expected === undefined || identity === undefined) return [];
-  const differs = (["cluster", "peer", "store"] as const).filter((field) => identity[field] !== expected[field]);
-  return differs.map((field) => `it belongs to ${field} "${identity[field]}", expected "${expected[field]}"`);
+  const stores = storesWithoutIdentity(directory);
+  return { directory, cluster: undefined, stores, problems: [problem], code, folders: foldersOf(stores) };
 }
 
 function storesOf(found: StoredCluster): FoundStore[] {
   const { cluster } = found.identity;
   return storedPeersOf(found).map(({ id: peer, path, store, born, absence }) => {
-    const isUninitialized = !born && !isStore(path);
-    return { peer, path, expected: { cluster, peer, store }, isUninitialized, absence: absence?.message };
+    const refusal = absence === undefined ? refusalOf(dirname(path)) : undefined;
+    return { peer, path, expected: { cluster, peer, store }, isNew: !born, absence: absence?.message, refusal };
   });
+}
+
+function refusalOf(directory: string): string | undefined {
+  try {
+    refuseOtherBoot(directory, readIdentity(directory));
+    return undefined;
+  } catch (error) {
+    return messageOf(error);
+  }
+}
+
+function foldersOf(stores: readonly FoundStore[]): string[] {
+  return stores.flatMap(({ path, absence }) => (absence === undefined ? path : []));
 }
 
 /** The stores in a directory whose cluster.json is missing or broken. */
@@ -86,5 +107,5 @@ function storesWithoutIdentity(directory: string): FoundStore[] {
 }
 
 function unknownStore(path: string): FoundStore {
-  return { peer: basename(path), path, expected: undefined, isUninitialized: false };
+  return { peer: basename(path), path, expected: undefined, isNew: false };
 }

@@ -12,7 +12,7 @@ import type { ReadingOptions, ReadingTask } from "./reading-task.ts";
 import type { StoreReport } from "./store-report.ts";
 
 /** How much of the store to read (by default everything), and what to return in addition to the report. */
-export type StoreInspection = Partial<Pick<ReadingTask, "depth" | "entries" | "backup" | "answerer">> &
+export type StoreInspection = Partial<Pick<ReadingTask, "depth" | "isNew" | "entries" | "backup" | "answerer">> &
   ReadingOptions & {
     /** Shares the process with other inspections. Only for one that needs nothing but the report. */
     readonly reader?: StoreReader | undefined;
@@ -26,11 +26,11 @@ export type StoreInspection = Partial<Pick<ReadingTask, "depth" | "entries" | "b
  */
 export async function inspectStore(
   path: string,
-  { depth = "all", entries, backup, answerer, reader, ...options }: StoreInspection = {},
+  { depth = "all", isNew, entries, backup, answerer, reader, ...options }: StoreInspection = {},
 ): Promise<StoreReport> {
-  const task = { depth, entries, backup, answerer };
+  const task = { depth, isNew, entries, backup, answerer };
   const read = (path: string) =>
-    reader ? reader.read({ path, depth }, options) : readStore({ ...task, path }, options);
+    reader ? reader.read({ path, depth, isNew }, options) : readStore({ ...task, path }, options);
   let obstacle = `its readers need write access to ${lockFile(path)}`;
   if (!isStore(path) || canLock(path)) {
     try {

@@ -12,7 +12,7 @@ import {
 } from "../tables/layout.ts";
 import { termAt } from "../tables/log-records.ts";
 import { rangeOf, SIDES } from "../tables/machine-records.ts";
-import { FORMAT, openLog } from "../tables/opening.ts";
+import { describeLaterFormat, openLog } from "../tables/opening.ts";
 import type { KeyedRecord, NumberedTable, Table } from "../tables/records.ts";
 import { chunkAt, describeLack, lacksState } from "../tables/snapshot-records.ts";
 import type { RecordReader } from "./lmdb-reader.ts";
@@ -67,8 +67,8 @@ class Inspection {
   *run(): Generator<number, void> {
     const format = this.#meta("format");
     this.#set({ format });
-    if (format !== undefined && format > FORMAT) {
-      const remark = `written by a newer version, in format ${format}, which this version cannot read`;
+    const remark = describeLaterFormat(format);
+    if (remark !== undefined) {
       this.#set({ remarks: [...this.#report.remarks, remark] });
       return;
     }

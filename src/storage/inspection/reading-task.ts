@@ -14,7 +14,7 @@ export interface ReadingTask {
    * rewritten with this durability, to test that writing works. Without this option nothing is written.
    */
   readonly write?: Durability | undefined;
-  /** With `write`: whether the peer has never run. Its store may then be partially created, which is not corruption. */
+  /** Whether the peer has never run. Its store may then be partially created, which is not corruption. */
   readonly isNew?: boolean | undefined;
   /**
    * Whether the process throttles itself by sleeping for as long as it has worked, to leave the CPU and the disk to a

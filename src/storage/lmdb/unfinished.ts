@@ -12,17 +12,19 @@ import { parseMeta } from "./page-format.ts";
 const SYSTEM_PAGE_SIZES = [12, 13, 14, 15, 16].map((bits) => 1 << bits);
 const MAX_BYTES = 3 * Math.max(...SYSTEM_PAGE_SIZES);
 
-/**
- * Removes the data file in the folder `path` if the power failed while it was created. LMDB could not open such a file.
- * Call this only for a peer that has never had a store. Any other file is kept, even a damaged one.
- */
-export function removeUnfinished(path: string): void {
-  if (!hasDataFile(path) || statSync(dataFile(path)).size > MAX_BYTES) return;
+/** Whether the power failed while the data file in the folder `path` was created. LMDB could not open such a file. */
+export function isUnfinished(path: string): boolean {
+  if (!hasDataFile(path) || statSync(dataFile(path)).size > MAX_BYTES) return false;
   const bytes = readFileSync(dataFile(path));
-  if (SYSTEM_PAGE_SIZES.some((pageBytes) => isUnfinished(bytes, pageBytes))) rmSync(dataFile(path));
+  return SYSTEM_PAGE_SIZES.some((pageBytes) => hasNoCommit(bytes, pageBytes));
 }
 
-function isUnfinished(bytes: Buffer, pageBytes: number): boolean {
+/** Removes an unfinished data file, and keeps any other, even a damaged one. Only for a peer that has never had a store. */
+export function removeUnfinished(path: string): void {
+  if (isUnfinished(path)) rmSync(dataFile(path));
+}
+
+function hasNoCommit(bytes: Buffer, pageBytes: number): boolean {
   if (bytes.byteLength > 3 * pageBytes) return false;
   const metas = [0, pageBytes].map((at) => bytes.subarray(at, at + pageBytes));
   return metas.every((page) => parseMeta(page)?.transaction === 0 || page.every((byte) => byte === 0));

@@ -38,8 +38,7 @@ export function openRecords(records: Records, options: StoreOptions, watermark?:
   const used = records.get("meta", "format") !== undefined;
   if (!used) create(records, options);
   const format = readMeta(records, "format");
-  checkFormat(format);
-  checkIdentity(readMeta(records, "identity"), options.identity);
+  refuse(describeLaterFormat(format) ?? describeOtherStore(readMeta(records, "identity"), options.identity));
   const configuration = readMeta(records, "configuration");
   checkConfiguration(configuration, options.configuration);
   const { currentTerm, votedFor } = readMeta(records, "hardState");
@@ -54,8 +53,7 @@ export function openRecords(records: Records, options: StoreOptions, watermark?:
   if (lacksState(snapshot, machine?.applied)) throw corrupt(describeLack(snapshot, machine?.applied));
   const found = { incarnation: incarnation - 1, currentTerm, lastIndex: log.lastIndex };
   // Before the incarnation is saved, so that failed starts do not bring an older copy up to its watermark.
-  const older = describeOlderCopy(options.identity.peer, found, watermark);
-  if (older !== undefined) throw new RaftError("ERR_STORAGE_LOST", older);
+  refuse(describeOlderCopy(options.identity.peer, found, watermark));
   if (used) records.commit([metaWrite("incarnation", incarnation)]);
   const { firstIndex, lastIndex, terms, firstPosition, endPosition } = log;
   const state: StoredState = {
@@ -100,20 +98,21 @@ function create(records: Records, { identity, configuration, born }: StoreOption
   ]);
 }
 
-function checkFormat(format: number): void {
-  if (format <= FORMAT) return;
-  throw new RaftError(
-    "ERR_STORAGE_LOST",
-    `the store was written by a newer version, in format ${format}; this version supports ${FORMAT}`,
-  );
+function refuse(why: string | undefined): void {
+  if (why !== undefined) throw new RaftError("ERR_STORAGE_LOST", why);
 }
 
-function checkIdentity(stored: StoreIdentity, wanted: StoreIdentity): void {
-  if (stored.cluster === wanted.cluster && stored.peer === wanted.peer && stored.store === wanted.store) return;
-  throw new RaftError(
-    "ERR_STORAGE_LOST",
-    `expected the store of ${describe(wanted)}, found that of ${describe(stored)}`,
-  );
+/** The message for a store whose format this version cannot read. Undefined if it can. */
+export function describeLaterFormat(format: number | undefined): string | undefined {
+  if (format === undefined || format <= FORMAT) return undefined;
+  return `the store was written by a newer version, in format ${format}; this version supports ${FORMAT}`;
+}
+
+/** The message for a store that is not the wanted one. Undefined if it is. */
+export function describeOtherStore(stored: StoreIdentity, wanted: StoreIdentity): string | undefined {
+  if (stored.cluster === wanted.cluster && stored.peer === wanted.peer && stored.store === wanted.store)
+    return undefined;
+  return `expected the store of ${describe(wanted)}, found that of ${describe(stored)}`;
 }
 
 function describe({ cluster, peer, store }: StoreIdentity): string {
