@@ -172,8 +172,11 @@ export class Archiver {
     if (refusal !== undefined) throw refusal;
   }
 
-  /** Starts archiving. If a base is due, it waits briefly, so that the base precedes the app's first command. */
-  async begin(): Promise<void> {
+  /**
+   * Starts archiving. If a base is due, it waits briefly, so that the base precedes the app's first command.
+   * @param hasMigrated whether this start has migrated the state. Like the first base, this one is then awaited briefly.
+   */
+  async begin(hasMigrated = false): Promise<void> {
     if (this.#isStandingBy) return void this.#tasks.push(this.#standBy());
     const isEmpty = this.#sequence.isConnected && this.#sequence.head === undefined;
     const deadline = this.#clock.now() + this.#patienceMs;
@@ -185,7 +188,7 @@ export class Archiver {
     const [connecting] = this.#tasks;
     const ship = () => this.#ship();
     this.#tasks.push(connecting?.then(ship) ?? ship(), this.#upkeep.run(isEmpty));
-    if (isEmpty) await this.#within(deadline - this.#clock.now(), (signal) => this.archived(signal));
+    if (isEmpty || hasMigrated) await this.#within(deadline - this.#clock.now(), (signal) => this.archived(signal));
   }
 
   /**

@@ -1,4 +1,5 @@
-import { rmSync, writeFileSync } from "node:fs";
+import { readdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, test } from "vitest";
 import { inspectArchive } from "../../src/archive/inspect-archive.ts";
 import { PATIENT, raftError, temporaryFolder } from "../actors/fixtures/cluster.ts";
@@ -63,3 +64,15 @@ test.each([undefined, 2])(
     expect([await balanceOf(third), third.warnings]).toMatchObject([{ total: 99 }, []]);
   },
 );
+
+test("a start that has migrated waits for its base, so that a kill cannot leave the old state in the archive", async () => {
+  const [directory, url] = [temporaryFolder(), temporaryFolder()];
+  const options = { ...ONE, archive: { url } };
+  await (await deploy(directory, { durable: true, version: 1, appliesSince: 1 }, options)).stop();
+  const bases = () => readdirSync(join(url, "bases")).filter((name) => /^\d+-\d+-/.test(name));
+  const [before, began] = [bases(), performance.now()];
+  await deploy(directory, { durable: true, version: 2, appliesSince: 2 }, options);
+  const hasBase = bases().some((name) => !before.includes(name));
+  // On a slow machine the start gives up waiting instead.
+  expect(hasBase || performance.now() - began >= 4_000).toBe(true);
+});
