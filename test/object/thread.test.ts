@@ -61,3 +61,12 @@ test("errors arrive with their names, stacks, causes and data", async () => {
   expect(error.cause).toMatchObject({ name: "AggregateError", message: "all" });
   expect(error.cause.errors[0]).toBeInstanceOf(TypeError);
 });
+
+test("the run time and the errors of a call in the thread are known", async () => {
+  await thing.object.count();
+  await expect(thing.object.end("exit")).rejects.toThrow("exited");
+  expect((await thing.recentCalls("count")).ran?.p50Ms).toBeGreaterThan(0);
+  expect((await thing.recentCalls("end")).errors).toContainEqual(
+    expect.objectContaining({ isFault: true, text: expect.stringContaining("exited with code 3") }),
+  );
+});

@@ -131,6 +131,7 @@ beforeAll(async () => {
       "ClassObjects.pendingMigration(options)": (options) => app.Account.pendingMigration("a", options),
       "ClassObjects.lastPosition(options)": (options) => app.Account.lastPosition(options),
       "ObjectHandle.activity(options)": (options) => app.activity(options),
+      "ObjectHandle.recentCalls(options)": (options) => app.recentCalls("Account.add", options),
       "ObjectHandle.enqueue(options)": (options) => app.enqueue("mail", 1, options),
       "ObjectHandle.work(options)": (options) => app.work("mail", () => {}, options),
       "ObjectHandle.listTasks(filter)": (options) => app.listTasks(options).next(),

@@ -16,9 +16,10 @@ import {
   slowdownOf,
   spanOf,
 } from "../data/activity.ts";
+import { READ } from "../data/app.ts";
 import { HttpError } from "../http/errors.ts";
 import { required } from "../http/params.ts";
-import { explainTurnedOff, subjectCharts, totalCharts, unitOf } from "../view/activity.ts";
+import { explainTurnedOff, recentCallTables, subjectCharts, totalCharts, unitOf } from "../view/activity.ts";
 import { badge, type Content, card, link, note, table, tabs } from "../view/elements.ts";
 import { heading, page } from "../view/layout.ts";
 import { cut, formatCount, formatLatency, formatRounded, formatShare, formatTimeOfDay } from "../view/text.ts";
@@ -36,11 +37,13 @@ export async function activityPage(context: Context): Promise<Response> {
   const periods = Object.entries(PERIODS).map(
     ([name, { label }]) => [label, ["activity", { ...subject, period: name }], name === period] as const,
   );
-  const content = await Promise.all([readComparisons(app, span), chartCard(context, span, subject)]).then(
-    ([all, charts]) => [
+  const recent = subject?.kind === "call" && app.recentCalls(subject.name, READ).then(recentCallTables);
+  const content = await Promise.all([readComparisons(app, span), chartCard(context, span, subject), recent]).then(
+    ([all, charts, calls]) => [
       tabs(context, periods),
       verdict(context, span, all),
       charts,
+      card("Run time and errors", calls),
       card("Slowest first", comparisonTable(context, span, all)),
     ],
     explainTurnedOff,

@@ -68,7 +68,8 @@ function problemItem(context: Context, problem: HealthProblem, all: readonly Hea
   return html`<article><header>${text}${actions}</header></article>`;
 }
 
-function targetOf({ code, queue, class: name }: HealthProblem): Target | undefined {
+function targetOf({ code, queue, class: name, method }: HealthProblem): Target | undefined {
+  if (method !== undefined) return ["activity", { kind: "call", name: method }];
   if (code === "tasks-failing") return ["tasks", { queue, state: "retrying" }];
   if (code === "timers-failing") return ["timers", { class: name, state: "retrying" }];
   const state = code.endsWith("-failed") ? "failed" : "waiting";

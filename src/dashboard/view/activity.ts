@@ -1,9 +1,9 @@
 import { html } from "hono/html";
-import type { ActivityRow } from "../../index.ts";
+import type { ActivityRow, RecentCalls } from "../../index.ts";
 import { HOUR_MS, isTurnedOff, type Span, type Step, type Subject } from "../data/activity.ts";
 import { type Bar, barChart } from "./chart.ts";
-import { type Content, note } from "./elements.ts";
-import { formatCount, formatLatency, formatRounded } from "./text.ts";
+import { badge, type Content, note, table } from "./elements.ts";
+import { formatCount, formatLatency, formatRounded, formatTimeOfDay } from "./text.ts";
 
 const COUNTS = { minTop: 10, format: formatCount, formatTick: formatRounded };
 const LATENCIES = { minTop: 10, format: formatLatency, formatTick: formatLatency };
@@ -52,6 +52,24 @@ export function subjectCharts(
     ],
     before.some(Boolean) && html`<span class="key before">p99 the day before</span>`,
   );
+}
+
+export function recentCallTables({ waited, ran, errors }: RecentCalls): Content {
+  const times = Object.entries({ "The method ran": ran, "Its callers waited": waited }).flatMap(([label, ms]) =>
+    ms === undefined ? [] : [[label, formatLatency(ms.p50Ms), formatLatency(ms.p99Ms)]],
+  );
+  const rows = errors.map(({ text, at, count, isFault }) => [
+    [isFault && [badge("fault", "warning"), " "], text],
+    formatCount(count),
+    `${formatTimeOfDay(at.getTime())} UTC`,
+  ]);
+  return [
+    times.length > 0 ? table(["", "Median", "p99"], times, "figures") : note("This process has made no calls."),
+    rows.length > 0 && table(["Most frequent errors", "Calls", "Latest"], rows),
+    note(
+      "These are the last hour's calls in this process's memory. Callers also wait for other methods and for the commit. An erasure or a purge drops the errors.",
+    ),
+  ];
 }
 
 function charts(span: Span, figures: Content, remark: Content): Content {

@@ -26,7 +26,7 @@ const STOP_MS = 800;
 /** The length of JSON from which a command takes no further step. With its largest step, it stays within a command's limit. */
 const COMMAND_LENGTH = 64 << 10;
 
-type Limits = Pick<WaitOptions, "signal" | "timeoutMs">;
+export type Limits = Pick<WaitOptions, "signal" | "timeoutMs">;
 export type StepsQuery = Omit<ActivityQuery, "ask" | "writer">;
 
 /**
@@ -39,7 +39,7 @@ export type StepsQuery = Omit<ActivityQuery, "ask" | "writer">;
  */
 export class Activity {
   readonly meter = new ActivityMeter();
-  readonly errors = new RecentErrors();
+  readonly errors = new RecentErrors(() => this.#session.commitFeed?.()?.erasureEpoch);
   readonly #session: FeatureHost["session"];
   readonly #clock: Clock;
   readonly #writer = randomId();
@@ -57,10 +57,12 @@ export class Activity {
     if (isReadOnly) this.#ended.abort();
   }
 
-  readonly observe: Observe = (kind, name, ms, failure) => {
+  readonly observe: Observe = (kind, name, ms, failure, runMs) => {
     const now = this.#clock.wall();
-    this.meter.add(kind, name, ms, failure, now);
-    if (failure?.fault !== undefined) this.errors.add(failure.fault.source, failure.fault.error, now);
+    this.meter.add(kind, name, ms, failure, now, runMs);
+    const seen = failure?.fault ?? failure?.refusal;
+    if (seen !== undefined && !failure?.mayBeErased)
+      this.errors.add(seen.source, seen.error, seen === failure?.fault, now);
     if (this.#cancelTimer === undefined) this.#storeLater();
   };
 
@@ -84,6 +86,13 @@ export class Activity {
         .map(([resolution, at, figures]): Step => [resolution, at, matching(figures, query)]);
       return [...pages.flatMap(({ steps }) => steps), ...own];
     }
+  }
+
+  /** See `RecentErrors.of`. It first learns of other processes' erasures. @throws RaftError as `Session.query` does. */
+  async errorsOf(source: string, limits: Limits) {
+    const feed = this.#session.commitFeed?.();
+    if (!feed?.isComplete) feed?.sawErasures((await ask<Head>(this.#session, HEAD, limits)).history?.erasures);
+    return this.errors.of(source, this.#clock.wall());
   }
 
   /** Stores the rest, unless that takes too long. It never rejects. */

@@ -37,6 +37,8 @@ export class Counts {
 interface Current {
   readonly counts: Counts;
   readonly total: Counts;
+  /** The run times of a method's calls, which are not stored. */
+  readonly runs: Counts;
   faults: number;
   items: number;
 }
@@ -54,23 +56,31 @@ export class ActivityMeter {
   #minute = 0;
   /** The earlier minutes and their hours, by resolution and start. */
   readonly #steps = new Map<string, Step>();
+  /** The calls of the last hour before `#current`, each with the start of its minute. */
+  #earlierCalls: (readonly [at: number, calls: Map<string, Current>])[] = [];
 
   /** @param now on the wall clock. */
-  add(kind: ActivityKind, name: string, ms: number, failure: Failure | undefined, now: number): void {
+  add(kind: ActivityKind, name: string, ms: number, failure: Failure | undefined, now: number, runMs?: number): void {
     if (now < this.#minute || now >= this.#minute + MINUTE_MS) this.endMinute(now);
     const current = this.#current[kind].get(name) ?? this.#begin(kind, name);
     const bucket = bucketOf(ms);
     current.counts.add(ms, bucket, failure !== undefined);
     current.total.add(ms, bucket, failure !== undefined);
+    if (runMs !== undefined) current.runs.add(runMs, bucketOf(runMs), false);
     if (failure?.fault === undefined) return;
-    current.faults++;
-    const { item } = failure.fault;
+    const { item, isRetry } = failure.fault;
+    if (!isRetry) current.faults++;
     if (item !== undefined) current.items |= 1 << (crc32(item) % ITEM_BITS);
   }
 
   /** All that has not been taken. A step may be listed twice, each time with a part of its figures. */
   get steps(): Step[] {
     return [...this.#steps.values(), ...this.#currentSteps()];
+  }
+
+  /** The counts of a method's calls in the last hour. */
+  callsOf(name: string, now: number): Current[] {
+    return this.#callsSince(now - HOUR_MS).flatMap(([, calls]) => calls.get(name) ?? []);
   }
 
   /** Makes the counts so far available to {@link take}. */
@@ -80,6 +90,7 @@ export class ActivityMeter {
       this.#steps.set(key, [resolution, at, bounded([...(this.#steps.get(key)?.[2] ?? []), ...figures])]);
     }
     for (const [key, [resolution, at]] of this.#steps) if (at < oldestKept(resolution, now)) this.#steps.delete(key);
+    this.#earlierCalls = this.#callsSince(now - HOUR_MS);
     this.#current = byName();
     this.#minute = stepAt(now, MINUTE_MS);
   }
@@ -97,11 +108,16 @@ export class ActivityMeter {
     return taken;
   }
 
+  #callsSince(from: number) {
+    const all = [...this.#earlierCalls, [this.#minute, this.#current.call] as const];
+    return all.filter(([at, calls]) => at >= from && calls.size > 0);
+  }
+
   #begin(kind: ActivityKind, name: string): Current {
     const totals = this.totals[kind];
     const totalName = totals.has(name) || totals.size < MAX_NAMES ? name : OTHER_NAME;
     const total = totals.get(totalName) ?? new Counts();
-    const current = { counts: new Counts(), total, faults: 0, items: 0 };
+    const current = { counts: new Counts(), total, runs: new Counts(), faults: 0, items: 0 };
     totals.set(totalName, total);
     this.#current[kind].set(name, current);
     return current;
@@ -109,14 +125,30 @@ export class ActivityMeter {
 
   #currentSteps(): Step[] {
     const figures = Object.entries(this.#current).flatMap(([kind, names]) =>
-      Array.from(names, ([name, { counts, faults, items }]): Figures => {
-        const pairs = counts.durations.flatMap((count, bucket) => [bucket, count]);
-        return [kind as ActivityKind, name, counts.count, counts.failed, faults, items, pairs];
-      }),
+      Array.from(
+        names,
+        ([name, { counts, faults, items }]): Figures => [
+          kind as ActivityKind,
+          name,
+          counts.count,
+          counts.failed,
+          faults,
+          items,
+          pairsOf([counts]),
+        ],
+      ),
     );
     if (figures.length === 0) return [];
     return ([MINUTE_MS, HOUR_MS] as const).map((resolution) => [resolution, stepAt(this.#minute, resolution), figures]);
   }
+}
+
+/** The durations of all of them, as in `Figures`. */
+export function pairsOf(all: readonly Counts[]): number[] {
+  const sums: number[] = [];
+  for (const { durations } of all)
+    durations.forEach((count, bucket) => void (sums[bucket] = (sums[bucket] ?? 0) + count));
+  return sums.flatMap((count, bucket) => [bucket, count]);
 }
 
 function byName<Value>(): ByName<Value> {

@@ -8,6 +8,8 @@ import type { PurgeOptions, PurgeResult } from "../../client/purge.ts";
 import { type Logger, logText } from "../../monitoring/logger.ts";
 import type { Metric } from "../../monitoring/metrics.ts";
 import { MAX_TIMER_MS } from "../../timers.ts";
+import type { Activity } from "../activity/activity.ts";
+import { type RecentCalls, readRecentCalls } from "../activity/recent-calls.ts";
 import { type ActivityOptions, type ActivityRow, readRows } from "../activity/rows.ts";
 import { checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES } from "../common/limits.ts";
 import { nameOf, SINGLETON } from "../common/object-names.ts";
@@ -67,6 +69,7 @@ import {
 const LEASE_MS = 5_000;
 const LEVELS: readonly (keyof Logger)[] = ["debug", "info", "warn", "error"];
 const CONSUMERS = strictOptions("consumers: ", WAIT_NAMES);
+const RECENT_CALLS = strictOptions("recentCalls: ", WAIT_NAMES);
 const CONSUME = lenientOptions<ConsumeOptions>("consume: ", { leaseMs: true, from: true });
 const ENQUEUE = strictOptions<TaskOptions & ObjectCallOptions>("enqueue: ", {
   ...TASK_NAMES,
@@ -386,10 +389,25 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
    * @throws RaftError `ERR_INVALID_OPTION`, also with the option `activity: false`; as `Session.query` does.
    */
   async activity(options: ActivityOptions = {}): Promise<ActivityRow[]> {
+    return this.#readActivity(options, (activity, now) => readRows(activity, options, now));
+  }
+
+  /**
+   * The errors and the run times of a method's calls in the last hour, from this process's memory.
+   * @param name the class and method, as in "Invoice.collect".
+   * @throws RaftError as {@link activity} does.
+   */
+  async recentCalls(name: string, options: Pick<ObjectCallOptions, "timeoutMs" | "signal"> = {}): Promise<RecentCalls> {
+    RECENT_CALLS.check(options);
+    if (typeof name !== "string") throw invalidOption("recentCalls: name", 'a name such as "Invoice.collect"', name);
+    return this.#readActivity(options, (activity, now) => readRecentCalls(activity, name, options, now));
+  }
+
+  #readActivity<Result>(options: ActivityOptions, from: (activity: Activity, now: number) => Promise<Result>) {
     const read = ({ activity, backend }: Served) =>
       activity === undefined
         ? Promise.reject(invalidOption("activity", "true for this app to have figures", false))
-        : readRows(activity, options, backend.clock.wall());
+        : from(activity, backend.clock.wall());
     return this.#served.forwarder?.repeatable(options, read) ?? read(this.#served);
   }
 

@@ -1,6 +1,7 @@
 import { errorGroupOf } from "../common/error-group.ts";
 import { QUEUE_MARK } from "../common/object-names.ts";
 import { ask } from "../executor/store-reads.ts";
+import { type Outage, RECENT_MS } from "../health/outages.ts";
 import type { Served } from "../serving/serve.ts";
 import type { Query } from "../store/protocol.ts";
 import type { WorkCount, WorkFilter } from "../store/work-protocol.ts";
@@ -10,13 +11,15 @@ import type { Limits } from "./work-scans.ts";
 const MAX_STEPS = 8;
 
 /**
- * An error of the most frequent group, in this process's latest attempts, or else in the first retrying or failed work.
- * @param source the class of the timers, or of a queue's pseudo-object.
+ * An error of the most frequent group, in this process's latest calls or attempts, or else in the first retrying or failed work.
+ * @param source see `findOutages`.
  */
-export async function frequentError(served: Served, source: string, limits: Limits): Promise<string | undefined> {
+export async function frequentError(served: Served, source: string, { method }: Outage, limits: Limits) {
   const kind = source.startsWith(QUEUE_MARK) ? "task" : "timer";
+  const faults = (await served.activity?.errorsOf(source, limits))?.filter(({ isFault }) => isFault) ?? [];
+  const own = faults.find(({ at }) => at >= served.backend.clock.wall() - RECENT_MS) ?? faults[0];
+  if (own !== undefined || method !== undefined) return own?.text;
   return (
-    served.activity?.errors.mostFrequent(source, served.backend.clock.wall()) ??
     (await storedError(served, { kind, class: source, state: "retrying" }, limits)) ??
     (await storedError(served, { kind, class: source, state: "failed" }, limits))
   );

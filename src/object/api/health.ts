@@ -12,12 +12,12 @@ import { ask, fetchBacklog } from "../executor/store-reads.ts";
 import { callBuiltin } from "../executor/stubs.ts";
 import { clusterProblems } from "../health/cluster-problems.ts";
 import { ConsumerWatch } from "../health/consumer-watch.ts";
-import { findOutages, type Outage, RECENT_MS, SERIES_MS } from "../health/outages.ts";
+import { findOutages, type Outage, SERIES_MS } from "../health/outages.ts";
 import { type Health, type HealthOptions, type HealthProblem, warning } from "../health/report.ts";
 import { type ExplainedOutage, workProblems } from "../health/work-problems.ts";
 import type { HandleTarget } from "../serving/forwarder.ts";
 import type { Served } from "../serving/serve.ts";
-import { MINUTE_MS } from "../store/activity/format.ts";
+import { HOUR_MS, MINUTE_MS, type Resolution, stepAt } from "../store/activity/format.ts";
 import { HEAD } from "../store/protocol.ts";
 import { frequentError } from "./frequent-error.ts";
 import { Migration } from "./migration.ts";
@@ -177,7 +177,7 @@ async function checkWork(served: Served, { overdueMs, timeoutMs }: Limits): Prom
     problems: [...workProblems(backlog, outages, backend.clock.wall(), overdueMs)],
     unseen:
       activity === undefined
-        ? ["The recent attempts of tasks and timers are not checked, since `activity` is off."]
+        ? ["The recent calls, and the attempts of tasks and timers, are not checked, since `activity` is off."]
         : [],
   };
 }
@@ -185,14 +185,16 @@ async function checkWork(served: Served, { overdueMs, timeoutMs }: Limits): Prom
 async function readOutages(served: Served, timeoutMs: number): Promise<Map<string, ExplainedOutage>> {
   const now = served.backend.clock.wall();
   // The clocks of other processes may be a little ahead.
-  const read = async (ms: number) =>
-    (await served.activity?.read({ resolution: MINUTE_MS, from: now - ms, to: now + MINUTE_MS }, { timeoutMs })) ?? [];
-  const recent = await read(RECENT_MS);
-  const hasFaults = recent.some(([, , figures]) => figures.some(([, , , , faults]) => faults > 0));
-  const steps = hasFaults ? await read(SERIES_MS) : [];
+  const read = async (resolution: Resolution) =>
+    (await served.activity?.read(
+      { resolution, from: stepAt(now - SERIES_MS, resolution), to: now + MINUTE_MS },
+      { timeoutMs },
+    )) ?? [];
+  const hasFaults = (await read(HOUR_MS)).some(([, , figures]) => figures.some(([, , , , faults]) => faults > 0));
+  const steps = hasFaults ? await read(MINUTE_MS) : [];
   const outages = new Map<string, ExplainedOutage>(findOutages(steps, !served.descriptions.has(SINGLETON), now));
   const explain = async ([source, outage]: [string, Outage]) =>
-    outages.set(source, { ...outage, error: await frequentError(served, source, { timeoutMs }) });
+    outages.set(source, { ...outage, error: await frequentError(served, source, outage, { timeoutMs }) });
   await Promise.all([...outages].slice(0, MAX_EXPLAINED).map(explain));
   return outages;
 }

@@ -49,6 +49,7 @@ export const OBSOLETE_DATA: Readonly<Record<string, Removal>> = {
   // A live executor repeats its commit. The command also acknowledges the results of those above.
   "staged parts of commits": ({ session }, limits) => session.propose([RELEASE, "", true], limits),
   "results that sessions have cached, such as leased tasks": dropResults,
+  "the errors that this process remembers": async ({ activity }) => activity?.errors.clear(),
 };
 
 const POLL_MS = 50;

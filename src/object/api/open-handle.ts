@@ -75,6 +75,7 @@ const YIELDING: readonly string[] = [
   "skipEvent",
   "health",
   "activity",
+  "recentCalls",
   "consumers",
   "classes",
   "log",

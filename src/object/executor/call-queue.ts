@@ -7,12 +7,10 @@ import { aborted, callError, late, restated, verdict } from "../../client/call-e
 import type { QueryOptions, WaitOptions } from "../../client/call-options.ts";
 import type { StallCause } from "../../client/stall-cause.ts";
 import { currentContext } from "../common/async-context.ts";
-import { methodName } from "../common/object-names.ts";
 import { hasThrown, resultOf } from "../runner/invoke.ts";
 import type { Invocation, Outcome, Peeked } from "../runner/runner.ts";
 import type { Classes } from "../values/classes.ts";
 import type { ArchiveGate } from "./archive-gate.ts";
-import { FAILURE, type Failure, type Observe } from "./feature-host.ts";
 import type { Timeouts } from "./store-client.ts";
 import type { Reader } from "./store-reads.ts";
 
@@ -84,6 +82,10 @@ export class QueuedCall implements Invocation {
   /** The call's sequence number within its executor. */
   number = 0;
   submittedAt = 0;
+  /** See `CommitFeed.erasureEpoch`; that of its submission. */
+  erasureEpoch: object | undefined;
+  /** How long its method has run, the last time. */
+  runMs: number | undefined;
   isSettled = false;
   onAbort: (() => void) | undefined;
 
@@ -111,6 +113,9 @@ export class QueuedCall implements Invocation {
   }
 }
 
+/** Is told of each call of a method that has ended after this many milliseconds. */
+type OnEnd = (call: QueuedCall, ms: number, failure?: { readonly thrown: unknown }) => void;
+
 /** The queued and running calls, with their deadlines and signals. */
 export class CallQueue {
   readonly #clock: Clock;
@@ -118,7 +123,7 @@ export class CallQueue {
   readonly #stallCause: () => StallCause;
   /** Undefined unless outcomes wait for the archive. */
   readonly #gate: ArchiveGate | undefined;
-  readonly #observe: Observe | undefined;
+  readonly #onEnd: OnEnd | undefined;
   #waiting: QueuedCall[] = [];
   /** The calls that were taken from the queue. Their changes may have been committed. */
   #taken: readonly QueuedCall[] = [];
@@ -140,9 +145,9 @@ export class CallQueue {
     maxBytes: number,
     stallCause: () => StallCause = () => undefined,
     gate?: ArchiveGate,
-    observe?: Observe,
+    onEnd?: OnEnd,
   ) {
-    this.#observe = observe;
+    this.#onEnd = onEnd;
     this.#gate = gate?.holdsOutput ? gate : undefined;
     this.#stallCause = stallCause;
     this.#clock = clock;
@@ -182,9 +187,10 @@ export class CallQueue {
     if (signal?.aborted) throw aborted(signal);
     call.submittedAt = this.#clock.now();
     if (this.#bytes + call.bytes > this.#maxBytes) {
-      this.#count(call, FAILURE);
       const message = `${this.#bytes} bytes of calls are waiting already, of ${this.#maxBytes} allowed`;
-      throw callError("ERR_OVERLOADED", message);
+      const thrown = callError("ERR_OVERLOADED", message);
+      this.#count(call, { thrown });
+      throw thrown;
     }
     if (signal !== undefined) {
       call.onAbort = () => this.#abandon(call, aborted(signal));
@@ -232,7 +238,7 @@ export class CallQueue {
   }
 
   releasePeeked(calls: readonly QueuedCall[], peeked: Peeked): void {
-    for (const [at, outcome] of peeked) this.settle(calls[at] as QueuedCall, outcome);
+    for (const [at, outcome, runMs] of peeked) this.settle(Object.assign(calls[at] as QueuedCall, { runMs }), outcome);
   }
 
   /** With `archive.wait: "all"`, the caller gets the outcome later, and the executor does not wait for that. */
@@ -341,13 +347,13 @@ export class CallQueue {
 
   #deliverError(call: QueuedCall, error: unknown): void {
     this.settled.failed++;
-    this.#count(call, FAILURE);
+    this.#count(call, { thrown: error });
     call.reject(error);
   }
 
   /** Only the calls of methods are activity, so that looking at an app is none. */
-  #count({ isBuiltin, object, method, submittedAt }: QueuedCall, failure?: Failure): void {
-    if (!isBuiltin) this.#observe?.("call", methodName(object, method), this.#clock.now() - submittedAt, failure);
+  #count(call: QueuedCall, failure?: Parameters<OnEnd>[2]): void {
+    if (!call.isBuiltin) this.#onEnd?.(call, this.#clock.now() - call.submittedAt, failure);
   }
 
   /** @returns false if the call was settled before. */

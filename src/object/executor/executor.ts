@@ -27,12 +27,13 @@ import {
 } from "../store/protocol.ts";
 import { NO_CLASSES } from "../values/classes.ts";
 import { CacheSync, type Prepared } from "./cache-sync.ts";
+import { reportCallError } from "./call-failure.ts";
 import { BATCH_CALLS, CallQueue, isLocal, type QueuedCall } from "./call-queue.ts";
 import { CommitFeed } from "./commit-feed.ts";
 import { Committer } from "./committer.ts";
 import { Culprits, type Items } from "./culprits.ts";
 import { DirectLeases } from "./direct-leases.ts";
-import type { Observe } from "./feature-host.ts";
+import type { FeatureHost, Observe } from "./feature-host.ts";
 import { LocalReads } from "./local-reads.ts";
 import { isRefusal, notApplied, type StoreClient, type Timeouts, type Writes } from "./store-client.ts";
 import type { WatchedSession } from "./store-watch.ts";
@@ -87,6 +88,8 @@ export interface ExecutorOptions {
   readonly onTimerFailure?: (timer: KeyedTimer) => void;
   /** Counts each call, and each attempt of a timer that this executor has committed. */
   readonly observe?: Observe | undefined;
+  /** Logs the faults of calls. */
+  readonly warn?: FeatureHost["warn"];
   /** Called with the runner's warnings for the logger. */
   readonly onWarning?: (warning: RaftError, subject: string) => void;
   readonly maxPendingBytes: number;
@@ -143,7 +146,7 @@ export class Executor {
       options.maxPendingBytes,
       options.stallCause,
       options.session.gate,
-      options.observe,
+      (options.observe ?? options.warn) && ((call, ms, failure) => this.#countCall(call, ms, failure)),
     );
     const timers = new TimerWatch(timerClasses, clock, onTimerFailure);
     const commitFeed = new CommitFeed(isAlone !== undefined, clock);
@@ -183,6 +186,7 @@ export class Executor {
   /** Adds a call. @throws RaftError `ERR_STOPPED`, and as `CallQueue.add` does. */
   submit(call: QueuedCall): void {
     if (this.#stop !== undefined) throw this.#stop.reason;
+    call.erasureEpoch = this.commitFeed.erasureEpoch;
     this.#queue.add(call);
     this.#wake?.();
     if (call.isRead) this.#peekSoon();
@@ -285,6 +289,7 @@ export class Executor {
     if (batch === undefined) return undefined;
     const { outcomes, effects, unanswered } = batch;
     const calls = work.calls.slice(0, outcomes.length);
+    for (let at = 0; at < calls.length; at++) (calls[at] as QueuedCall).runMs = batch.runMs[at];
     const timeouts = queue.timeoutsOf(work.calls, work.timers.length > 0);
     this.#sync.ran(batch);
 
@@ -314,9 +319,18 @@ export class Executor {
     return batch;
   }
 
-  #count([object, key, method, ms, error, isFinal]: TimerAttempt): void {
+  #countCall({ object, method, runMs, erasureEpoch }: QueuedCall, ms: number, failed?: { thrown: unknown }): void {
+    const name = methodName(object, method);
+    const failure = failed && {
+      ...reportCallError(name, failed.thrown, this.#options.warn),
+      mayBeErased: erasureEpoch !== this.commitFeed.erasureEpoch,
+    };
+    this.#options.observe?.("call", name, ms, failure, runMs);
+  }
+
+  #count([object, key, method, ms, error, isFinal, isRetry]: TimerAttempt): void {
     const item = error === undefined || isFinal ? undefined : timerName(object, key);
-    const failure = error === undefined ? undefined : { fault: { source: classIn(object), item, error } };
+    const failure = error === undefined ? undefined : { fault: { source: classIn(object), item, error, isRetry } };
     this.#options.observe?.("timer", methodName(object, method), ms, failure);
   }
 

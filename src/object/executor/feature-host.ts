@@ -11,21 +11,32 @@ export interface FailureKind {
   /** Names a queue, a class and its method, or a consumer. */
   readonly source: string;
   readonly text: string;
+  /** Whether a caller gets the error too. Without a logger, it is then not printed. */
+  readonly isAwaited?: boolean;
 }
 
 /** That a call or an attempt has failed. */
 export interface Failure {
   /**
-   * Present if it may indicate an outage. `source` is the class of a timer or of a queue's pseudo-object. `item` names the work,
-   * unless that is now kept as failed work, which the store reports by itself.
+   * Present if it may indicate an outage. `source` is a `callSource`, or the class of a timer or of a queue's pseudo-object. `item`
+   * names the work, unless that is now kept as failed work, which the store reports by itself. `isRetry`: it has failed before.
    */
-  readonly fault?: { readonly source: string; readonly item: string | undefined; readonly error: string };
+  readonly fault?: {
+    readonly source: string;
+    readonly item: string | undefined;
+    readonly error: string;
+    readonly isRetry?: boolean;
+  };
+  /** Any other error of a call. */
+  readonly refusal?: { readonly source: string; readonly error: string };
+  /** Whether an object was erased during the call, so that its error must not be remembered. */
+  readonly mayBeErased?: boolean;
 }
 
 export const FAILURE: Failure = {};
 
-/** Counts a call or an attempt that has ended after this many milliseconds. */
-export type Observe = (kind: ActivityKind, name: string, ms: number, failure?: Failure) => void;
+/** Counts a call or an attempt that has ended after this many milliseconds. @param runMs how long a call's method has run. */
+export type Observe = (kind: ActivityKind, name: string, ms: number, failure?: Failure, runMs?: number) => void;
 
 /** What indexes, timers, tasks and events need of the objects that a process has opened. */
 export interface FeatureHost {

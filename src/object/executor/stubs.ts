@@ -5,21 +5,23 @@ import { messageOf } from "../../base/thrown.ts";
 import { invalidFreshness, invalidTimeout, WAIT_NAMES } from "../../client/call-options.ts";
 import type { Description } from "../classes/description.ts";
 import { checkName, MAX_KEY_BYTES } from "../common/limits.ts";
-import { classIn, idIn, SINGLETON } from "../common/object-names.ts";
+import { classIn, idIn, methodName, SINGLETON } from "../common/object-names.ts";
 import { isTraced, tracePromise } from "../common/tracing.ts";
 import { idempotencyOf, receiptKeyOf, withoutResult } from "../runner/idempotency.ts";
 import { isCopied } from "../runner/invoke.ts";
 import type { Builtin } from "../runner/runner.ts";
 import { type Classes, NO_CLASSES } from "../values/classes.ts";
 import { serializeSized } from "../values/copy.ts";
+import { reportCallError } from "./call-failure.ts";
 import { type ObjectReadOptions, type ObjectWriteOptions, QueuedCall } from "./call-queue.ts";
 import type { Executor } from "./executor.ts";
+import type { FeatureHost } from "./feature-host.ts";
 
 // Turns the app's method calls into calls of an executor. No function here is async: that would add two promises to
 // each.
 
 /** The target to which calls on objects are submitted. */
-export interface Target {
+export interface Target extends Pick<FeatureHost, "observe" | "warn"> {
   readonly executor: Executor;
   /** By class name. */
   readonly descriptions: ReadonlyMap<string, Description>;
@@ -109,10 +111,19 @@ export function callBuiltin<Result>(
 export function callerOf(target: Target, { reads, classes }: Description, method: string, isBuiltin = false) {
   const isRead = !isBuiltin && reads.includes(method);
   const name = isBuiltin ? builtinInReceipts(method) : method;
+  const copy = (object: string, values: readonly unknown[]) => {
+    try {
+      return copyArguments(method, values, classes, target.maxCommandBytes);
+    } catch (thrown) {
+      const failure = isBuiltin ? undefined : reportCallError(methodName(object, method), thrown, target.warn);
+      if (failure !== undefined) target.observe?.("call", methodName(object, method), 0, failure);
+      throw thrown;
+    }
+  };
   const call = (object: string, options: QueuedCall["options"], values: readonly unknown[]) =>
     new Promise((resolve, reject) => {
       if (options !== NO_OPTIONS) checkOptions(options);
-      const { args, bytes } = copyArguments(method, values, classes, target.maxCommandBytes);
+      const { args, bytes } = copy(object, values);
       const key = isRead ? undefined : options.idempotencyKey;
       const receiptKey = key === undefined ? key : receiptKeyOf(nameInReceipts(target, object), name, key);
       const idempotency =

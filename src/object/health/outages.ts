@@ -1,76 +1,97 @@
 import { classIn, queueObject, SINGLETON } from "../common/object-names.ts";
-import { MINUTE_MS, type Step } from "../store/activity/format.ts";
+import { callSource } from "../executor/call-failure.ts";
+import { type ActivityKind, MINUTE_MS, OTHER_NAME, type Step } from "../store/activity/format.ts";
 
-/** How far back attempts count. */
+/** For how long an outage lasts after its latest fault, at least. */
 export const RECENT_MS = 5 * MINUTE_MS;
-/** How far back an unbroken series of faults counts. A quiet queue has too few recent attempts. */
+/** How far back outcomes count. A quiet method or queue has too few recent ones. */
 export const SERIES_MS = 60 * MINUTE_MS;
-/** Whole minutes are taken, from the latest back, until they have this many attempts. So the verdict follows a change quickly. */
+/** Whole minutes are taken, from the latest back, until they have this many outcomes. So the verdict follows a change quickly. */
 const SAMPLE = 20;
-/** Fewer faults are no outage. As many successes without a fault end one. */
+/** This many faults are an outage if nothing has succeeded. As many more successes than faults end one. */
 const FEW = 3;
 
-/** The recent attempts of a queue, or of a class's timers, most of which have failed. */
+/**
+ * An outage is a lead of the faults by `lead`, where a success counts `success` times against it, and another failure `other` times.
+ * Work has a fault only in its first failure, so if one task in ten always fails, the chance of a lead of 4 is (1/9)^4.
+ */
+const WORK = { lead: 4, success: 1, other: 0 };
+const CALLS = { lead: 5, success: 4, other: 1 / 3 };
+
+/** The recent calls of a method, or the recent attempts of a queue or of a class's timers, most of which have failed. */
 export interface Outage {
+  /** The method's name, if it is one of calls. */
+  readonly method: string | undefined;
   readonly attempts: number;
-  readonly faults: number;
+  readonly failed: number;
   /** Whether several items have failed that are not among the failed work now: they are retrying, or have ended with `onFailure`. */
   readonly isWidespread: boolean;
 }
 
-interface Minute {
-  readonly at: number;
-  attempts: number;
-  faults: number;
-  items: number;
-}
+type Minute = { readonly at: number } & Record<"attempts" | "failed" | "faults" | "items", number>;
 
 /**
- * The outages that have had a fault within {@link RECENT_MS} before `now`.
+ * The outages that last at `now`.
  * @param steps minutes, for up to {@link SERIES_MS}.
  * @param hasClasses false for the object of `replicate`.
- * @returns by the class of the timers, or of the queue's pseudo-object.
+ * @returns by the class of the timers or of the queue's pseudo-object, or by `callSource`.
  */
 export function findOutages(steps: readonly Step[], hasClasses: boolean, now: number): Map<string, Outage> {
-  const bySource = new Map<string, Map<number, Minute>>();
+  const bySource = new Map<string, { method: string | undefined; minutes: Map<number, Minute> }>();
   for (const [, at, figures] of steps) {
-    for (const [kind, name, count, , faults, items] of figures) {
-      if (kind !== "task" && kind !== "timer") continue;
-      const source =
-        kind === "task" ? classIn(queueObject(name)) : hasClasses ? (name.split(".")[0] as string) : SINGLETON;
-      const minutes = bySource.get(source) ?? new Map<number, Minute>();
-      const minute = minutes.get(at) ?? { at, attempts: 0, faults: 0, items: 0 };
-      bySource.set(source, minutes.set(at, minute));
-      minute.attempts += count;
-      minute.faults += faults;
-      minute.items |= items;
+    for (const [kind, name, count, failed, faults, items] of figures) {
+      const source = sourceOf(kind, name, hasClasses);
+      if (source === undefined) continue;
+      const own = bySource.get(source) ?? { method: kind === "call" ? name : undefined, minutes: new Map() };
+      const minute: Minute = own.minutes.get(at) ?? { at, attempts: 0, failed: 0, faults: 0, items: 0 };
+      bySource.set(source, own);
+      own.minutes.set(at, add(minute, { at, attempts: count, failed, faults, items }));
     }
   }
   const outages = new Map<string, Outage>();
-  for (const [source, minutes] of bySource) {
+  for (const [source, { method, minutes }] of bySource) {
     const all = [...minutes.values()].sort((one, other) => other.at - one.at);
-    const recent = all.filter(({ at }) => at >= now - RECENT_MS);
-    const broken = all.findIndex(({ attempts, faults }) => faults < attempts);
-    const series = broken < 0 ? all : all.slice(0, broken);
-    const outage = recent.length === 0 ? undefined : outageIn(series.length > recent.length ? series : recent);
+    const outage = outageIn(all, method, now);
     if (outage !== undefined) outages.set(source, outage);
   }
   return outages;
 }
 
+function sourceOf(kind: ActivityKind, name: string, hasClasses: boolean): string | undefined {
+  if (kind === "task") return classIn(queueObject(name));
+  if (kind === "timer") return hasClasses ? name.split(".")[0] : SINGLETON;
+  return kind === "call" && name !== OTHER_NAME ? callSource(name) : undefined;
+}
+
+function add(one: Minute, { at, attempts, failed, faults, items }: Minute): Minute {
+  const counts = { attempts: one.attempts + attempts, failed: one.failed + failed, faults: one.faults + faults };
+  return { at, ...counts, items: one.items | items };
+}
+
 /** @param minutes the latest first. */
-function outageIn(minutes: readonly Minute[]): Outage | undefined {
-  let [attempts, faults] = [0, 0];
-  for (const minute of minutes) {
-    if (attempts >= (faults === 0 ? FEW : SAMPLE)) break;
-    attempts += minute.attempts;
-    faults += minute.faults;
+function outageIn(minutes: readonly Minute[], method: string | undefined, now: number): Outage | undefined {
+  const rule = method === undefined ? WORK : CALLS;
+  let sum: Minute = { at: now, attempts: 0, failed: 0, faults: 0, items: 0 };
+  for (const [index, minute] of minutes.entries()) {
+    sum = add(sum, minute);
+    const { attempts, failed, faults, items } = sum;
+    const [successes, earlier] = [attempts - failed, minutes[index + 1]];
+    const isSample = (rule === CALLS ? attempts : faults + successes) >= SAMPLE;
+    // A few calls in a row may fail by chance, so they are judged with the other recent ones.
+    const isEarly = rule === CALLS && !isSample && earlier !== undefined && earlier.at >= now - RECENT_MS;
+    const lead = faults - rule.success * successes - rule.other * (failed - faults);
+    if (!isEarly && lead >= (earlier === undefined && successes === 0 ? FEW : rule.lead)) {
+      const isWidespread = (items & (items - 1)) !== 0;
+      return lasts(minutes.slice(0, index + 1), now) ? { method, attempts, failed, isWidespread } : undefined;
+    }
+    if (isSample || successes - faults >= FEW) break;
   }
-  if (faults < FEW || 2 * faults <= attempts) return undefined;
-  // The bits are a lower bound. While others succeed, two items are one that keeps failing and a rare mishap.
-  const items = minutes
-    .reduce((all, minute) => all | minute.items, 0)
-    .toString(2)
-    .replaceAll("0", "").length;
-  return { attempts, faults, isWidespread: items >= (faults === attempts ? 2 : FEW) };
+  return undefined;
+}
+
+/** Whether the latest fault is recent, or no older than two of the usual gaps, so that the warning of a quiet source is steady. */
+function lasts(minutes: readonly Minute[], now: number): boolean {
+  const times = minutes.filter(({ faults, items }) => faults > 0 || items !== 0).map(({ at }) => at);
+  const gapMs = (Math.max(...times) - Math.min(...times)) / Math.max(1, times.length - 1);
+  return now - Math.max(...times) <= Math.max(RECENT_MS, 2 * gapMs);
 }

@@ -18,6 +18,7 @@ export type ProblemCode =
   | "disk-low"
   | "archive-lag"
   | "archive-failed"
+  | "method-failing"
   | "tasks-failing"
   | "tasks-failed"
   | "tasks-overdue"
@@ -40,6 +41,8 @@ export interface HealthProblem {
   readonly queue?: string;
   /** The name of the class that it concerns, if any. */
   readonly class?: string;
+  /** The method that it concerns, if any, as in "Invoice.collect". */
+  readonly method?: string;
   /** The name of the consumer that it concerns, if any. */
   readonly consumer?: string;
 }

@@ -9,6 +9,8 @@ import { type HealthProblem, warning } from "./report.ts";
 const FAILED_ADVICE = "Failed work stays until you act. Look at its error, fix the cause, and then retry or cancel it.";
 const PAUSE_ADVICE = "If a provider is down, pause the queue, so that its tasks keep their attempts.";
 const TIMER_ADVICE = "Timers cannot pause, so fix the cause before they have used up their attempts.";
+const METHOD_ADVICE =
+  "This is a bug, or flotilla refuses the code or the data. If it began with a deploy, look at what that has changed.";
 
 /** An outage, with its most frequent error if that is known. */
 export type ExplainedOutage = Outage & { readonly error?: string | undefined };
@@ -18,7 +20,7 @@ type Queue = Pick<Backlog["queues"][number], "pending" | "failed" | "isPaused" |
 const EMPTY_QUEUE: Queue = { pending: 0, failed: 0, nextDue: null };
 
 /**
- * The problems of tasks and timers.
+ * The problems of methods, tasks and timers.
  * @param outages see `findOutages`.
  * @param now milliseconds since 1970.
  */
@@ -28,6 +30,12 @@ export function* workProblems(
   now: number,
   overdueMs: number,
 ): Generator<HealthProblem> {
+  for (const outage of outages.values()) {
+    const { method, failed, attempts } = outage;
+    if (method === undefined) continue;
+    const message = `${failed} of the last ${attempts} calls of ${method}() have failed`;
+    yield { ...warning("method-failing", message, METHOD_ADVICE + causeOf(outage)), method };
+  }
   const delayOf = (due: number | null) => (due !== null && now - due > overdueMs ? durationOf(now - due) : undefined);
   const queues = new Map<string, Queue>(backlog.queues.map((queue) => [classIn(queue.object), queue]));
   // A queue whose tasks end with `onFailure` may be empty during an outage.
@@ -40,11 +48,12 @@ export function* workProblems(
   }
   // An earlier owner reports only the totals of all classes.
   const { timers = [{ class: SINGLETON, failed: backlog.failedTimers, nextDue: backlog.nextDue }] } = backlog;
-  for (const { class: name, failed, nextDue } of timers) {
-    // A timer that is retrying was first due in the past. Without any, the outage has ended.
-    const outage = outages.get(name);
-    const ongoing = outage && { ...outage, isWidespread: outage.isWidespread && nextDue !== null && nextDue <= now };
-    for (const problem of timerProblems(name, failed, ongoing, delayOf(nextDue))) {
+  // As that of a queue, an outage of timers outlasts its work.
+  const emptied = [...outages]
+    .filter(([name, { method }]) => !method && !queues.has(name) && !timers.some((one) => one.class === name))
+    .map(([name]) => ({ class: name, failed: 0, nextDue: null }));
+  for (const { class: name, failed, nextDue } of [...timers, ...emptied]) {
+    for (const problem of timerProblems(name, failed, outages.get(name), delayOf(nextDue))) {
       yield name === SINGLETON ? problem : { ...problem, class: name };
     }
   }
@@ -82,11 +91,14 @@ function* timerProblems(
   yield warning("timers-overdue", `A timer${owner} is overdue by ${delay}`, advice);
 }
 
+function causeOf(outage: ExplainedOutage | undefined): string {
+  return outage?.error === undefined ? "" : ` The most frequent error: ${outage.error.replace(/^Error: /, "")}`;
+}
+
 /** An outage that has left only failed work is a part of that problem, and so ends when the work is dealt with. */
 function* failureProblems(noun: "task" | "timer", owner: string, failed: number, outage: ExplainedOutage | undefined) {
-  const share = outage && `${outage.faults} of the last ${outage.attempts} attempts`;
-  const cause = outage?.error === undefined ? "" : ` The most frequent error: ${outage.error.replace(/^Error: /, "")}`;
-  const advice = (noun === "task" ? PAUSE_ADVICE : TIMER_ADVICE) + cause;
+  const share = outage && `${outage.failed} of the last ${outage.attempts} attempts`;
+  const advice = (noun === "task" ? PAUSE_ADVICE : TIMER_ADVICE) + causeOf(outage);
   if (outage?.isWidespread) {
     const subject = noun === "task" ? owner : ` of the timers${owner}`;
     yield warning(`${noun}s-failing`, `${share}${subject} have failed`, advice);

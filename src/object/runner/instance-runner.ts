@@ -95,6 +95,7 @@ export class InstanceRunner implements Runner {
     const missing = this.#areTimersFirst ? forTimers.concat(forCalls) : forCalls.concat(forTimers);
     return {
       outcomes,
+      runMs: batch.runMs,
       independent,
       effects,
       layouts,

@@ -128,6 +128,8 @@ export class OpenBatch implements TransactionHost, KeySource {
   isDeferred = false;
   /** See `Batch.attempts`. */
   readonly attempts: TimerAttempt[] = [];
+  /** See `Batch.runMs`. */
+  readonly runMs: number[] = [];
   /** See `Batch.independent`. */
   readonly independent: number[] = [];
   /** The running or latest call. */
@@ -201,8 +203,10 @@ export class OpenBatch implements TransactionHost, KeySource {
   runCalls(outcomes: Outcome[]): Cursor[] {
     const { timers, calls } = this.#work;
     this.#lane = "calls";
+    // One reading of the clock after each call serves both its run time and the batch's limit.
+    let now = timers.length === 0 ? this.#began : this.#environment.now();
     for (const call of calls) {
-      if (outcomes.length > 0 && this.#isFull(1)) break;
+      if (outcomes.length > 0 && this.#isFull(1, now)) break;
       this.#position = timers.length + outcomes.length;
       this.#isFirst = outcomes.length === 0;
       const outcome = this.#isWaiting() ? STALLED : this.#runCall(call);
@@ -212,6 +216,9 @@ export class OpenBatch implements TransactionHost, KeySource {
       }
       if (this.#isIndependent(call)) this.independent.push(outcomes.length);
       outcomes.push(outcome);
+      const began = now;
+      now = this.#environment.now();
+      this.runMs.push(now - began);
       this.#completed++;
     }
     return [];
@@ -222,10 +229,12 @@ export class OpenBatch implements TransactionHost, KeySource {
     const peeked: Peeked[number][] = [];
     this.#lane = "calls";
     for (const [position, call] of this.#work.calls.entries()) {
-      if (peeked.length > 0 && this.#isFull(1)) break;
+      const began = this.#environment.now();
+      if (peeked.length > 0 && this.#isFull(1, began)) break;
       this.#position = position;
       const outcome = this.#runCall(call);
-      if (outcome !== STALLED && this.#hasPeeked(call)) peeked.push([position, outcome]);
+      if (outcome !== STALLED && this.#hasPeeked(call))
+        peeked.push([position, outcome, this.#environment.now() - began]);
       else if (this.#mode.visibility === "unchanged") break;
     }
     return peeked;
@@ -368,11 +377,11 @@ export class OpenBatch implements TransactionHost, KeySource {
     return this.#work.strategy === "optimistic";
   }
 
-  #isFull(share: number): boolean {
+  #isFull(share: number, now = this.#environment.now()): boolean {
     if (this.#hasAssumed && !this.#isOptimistic) return true;
     if (this.assumed.length >= share * BATCH_ASSUMED) return true;
     if (this.#length >= share * BATCH_LENGTH || this.#events >= share * BATCH_EVENTS) return true;
-    return this.#environment.now() - this.#began >= share * BATCH_MS;
+    return now - this.#began >= share * BATCH_MS;
   }
 
   /**
@@ -413,9 +422,10 @@ export class OpenBatch implements TransactionHost, KeySource {
       const after = hasThrown(outcome) ? afterFailure(ran, outcome.thrown, now) : successorOf(ran[2], now);
       this.addEffects([[TIMER, object, key, after]]);
       const error = hasFailed && after !== null ? errorOf(object, after) : undefined;
+      const [isFinal, isRetry] = [after?.due === null, Boolean(ran[2].failures)];
       // A timer that waits for code which can run it has an error, but no further failure.
       if (error === undefined || after?.failures !== ran[2].failures)
-        this.attempts.push([object, key, method, this.#environment.now() - began, error, after?.due === null]);
+        this.attempts.push([object, key, method, this.#environment.now() - began, error, isFinal, isRetry]);
     }
     if (!hasFailed) this.#keepEffects();
     return true;

@@ -95,7 +95,7 @@ function serve(runner: InstanceRunner, catalog: Catalog, request: RunnerRequest,
     case "uncached":
       return runner.uncached(request[1]);
     case "peek":
-      return runner.peek(request[1], request[2]).map(([position, outcome]) => [position, sendOutcome(outcome)]);
+      return runner.peek(request[1], request[2]).map(([at, outcome, ms]) => [at, sendOutcome(outcome), ms]);
     case "runAside": {
       const aside = runner.runAside(request[1], { readNow });
       return { ...aside, outcomes: aside.outcomes.map(sendOutcome) };

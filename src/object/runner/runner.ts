@@ -135,6 +135,8 @@ export interface Batch {
    * not loaded. The other calls have had no effect.
    */
   readonly outcomes: readonly Outcome[];
+  /** For each outcome, how many milliseconds its call has run. */
+  readonly runMs: readonly number[];
   /** How many timers have run. */
   readonly timers: number;
   /** Those of them that have made an attempt. */
@@ -163,7 +165,7 @@ export interface Batch {
   readonly warnings: readonly Warning[];
 }
 
-/** A run of a timer, with its duration in milliseconds and, if it has failed, its error and whether that is for good. */
+/** A run of a timer, with its duration in milliseconds and, if it has failed, its error, whether that is for good, and whether it had failed before. */
 export type TimerAttempt = readonly [
   object: string,
   key: string,
@@ -171,6 +173,7 @@ export type TimerAttempt = readonly [
   ms: number,
   error: string | undefined,
   isFinal: boolean,
+  isRetry: boolean,
 ];
 
 /** The result of `Runner.runAside`. */
@@ -179,8 +182,8 @@ export type Aside = Pick<Batch, "outcomes" | "missing" | "unanswered">;
 /** The input of `Runner.runAside`: reads, and all that they may use of the store. */
 export type AsideWork = Pick<Work, "calls" | "version" | "format" | "indexes"> & Pick<View, "pages">;
 
-/** The outcomes of those reads that had all they needed, with their positions. */
-export type Peeked = readonly (readonly [position: number, outcome: Outcome])[];
+/** The outcomes of those reads that had all they needed, with their positions and run times. */
+export type Peeked = readonly (readonly [position: number, outcome: Outcome, runMs: number])[];
 
 /** The fields of a `RaftError`, which itself cannot cross threads, and what it is about. */
 export type Warning = readonly [code: RaftErrorCode, message: string, subject: string];

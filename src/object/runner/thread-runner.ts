@@ -115,7 +115,7 @@ export class ThreadRunner implements Runner {
   async peek(calls: readonly Invocation[], visibility: Visibility): Promise<Peeked> {
     if (this.#thread === undefined) return [];
     const peeked = await this.#request<Peeked>(["peek", calls.map(invocationOf), visibility]);
-    return peeked.map(([position, outcome]) => [position, receiveOutcome(outcome)]);
+    return peeked.map(([position, outcome, ms]) => [position, receiveOutcome(outcome), ms]);
   }
 
   async runAside(work: AsideWork, source?: Source): Promise<Aside> {

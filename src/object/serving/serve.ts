@@ -168,7 +168,7 @@ export async function serve(
     : undefined;
   const shared = { ...withCommitFeed(session, () => executor.commitFeed), gate };
   const store = new StoreClient(session, randomId(), commandBytes);
-  const activity = settings.activity ? new Activity(session, clock, isReadOnly) : undefined;
+  const activity = settings.activity ? new Activity(shared, clock, isReadOnly) : undefined;
   const executor: Executor = new Executor({
     runner,
     session: shared,
@@ -179,6 +179,7 @@ export async function serve(
     store,
     timerClasses: runTimers ? [...descriptions.keys()] : [],
     onTimerFailure: (timer) => warn(...timerFailureOf(timer)),
+    warn,
     onWarning: warnOnce,
     observe: activity?.observe,
     stallCause: () => backend.session.stallCause,
@@ -295,6 +296,7 @@ export async function stopServing(
 function warnerOf(logger: Logger | undefined, clock: Clock, failures: FailureLog): Served["warn"] {
   let quietUntil = 0;
   return (error, kind) => {
+    if (kind?.isAwaited && logger === undefined) return;
     if (kind !== undefined) return failures.add(error, kind);
     if (logger !== undefined) return logWarning(logger, error);
     if (clock.now() < quietUntil) return;

@@ -57,6 +57,8 @@ export class Attempt {
   readonly #began: number;
   #isOver = false;
   #isHandling = true;
+  /** Whether the handler has returned. A later error is flotilla's, and not the app's. */
+  #hasReturned = false;
 
   constructor(host: AttemptHost, key: string, lease: string, task: Task) {
     this.#host = host;
@@ -96,6 +98,7 @@ export class Attempt {
         handler(input as never, context),
       );
       this.#isHandling = false;
+      this.#hasReturned = true;
       if (!this.#isOver) return this.#end([key, this.lease, "succeeded", this.#textOf(result)]);
     } catch (thrown) {
       this.#isHandling = false;
@@ -129,13 +132,14 @@ export class Attempt {
     observe("task", queue, clock.now() - this.#began, failure);
   }
 
-  /** A `PermanentError` that reaches `onFailure` is an outcome that the app expects, such as a declined card. */
+  /** A `PermanentError` that the handler throws for `onFailure` is an outcome that the app expects, such as a declined card. */
   #failureOf(report: Report, thrown: unknown): Failure | undefined {
     if (report[2] !== "failed" && report[2] !== "failed for good") return undefined;
-    if (isPermanent(thrown) && this.#task.onFailure !== undefined) return FAILURE;
+    if (isPermanent(thrown) && !this.#hasReturned && this.#task.onFailure !== undefined) return FAILURE;
     const error = withDetails(`${report[3].name}: ${report[3].message}`, detailsOf(report[3]));
     const isKept = this.#task.onFailure === undefined && (report[2] === "failed for good" || this.#isLast);
-    return { fault: { source: classIn(queueObject(this.#host.queue)), item: isKept ? undefined : this.key, error } };
+    const source = classIn(queueObject(this.#host.queue));
+    return { fault: { source, item: isKept ? undefined : this.key, error, isRetry: this.number > 1 } };
   }
 
   /** Whether the retry policy allows no attempt after this one. */

@@ -20,9 +20,9 @@ export const MAX_NAMES = 200;
 export const OTHER_NAME = "(other)";
 
 /**
- * The figures of one name. `faults` are those of the failures that may indicate an outage. `items` has one of 30 bits set for each
- * task or timer with such a fault that is not kept as failed work, so it tells one from many. `durations` has pairs of a bucket and its count, by bucket; see
- * activity/durations.ts.
+ * The figures of one name. `faults` are those of the failures that may indicate an outage, without those of retries. `items` has one of
+ * 30 bits set for each task or timer with such a failure, in any attempt, that is not kept as failed work, so it tells one from many.
+ * `durations` has pairs of a bucket and its count, by bucket; see activity/durations.ts.
  */
 export type Figures = readonly [
   kind: ActivityKind,

@@ -87,6 +87,7 @@ export class App {
     this.#runner = runner;
     const isAlone = plan.isAlone ? () => true : undefined;
     this.#target = {
+      warn: () => {},
       executor: new Executor({
         runner,
         store,
