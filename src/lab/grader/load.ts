@@ -7,7 +7,7 @@ import type { SolutionClass } from "../../testing/lab-solution.ts";
 import { asModule } from "../../threads/loader.ts";
 import type { SolutionFile } from "./failure.ts";
 import type { ServiceClasses } from "./kv/servers.ts";
-import { type Sandbox, withLines } from "./sandbox.ts";
+import { type Actor, type Sandbox, withLines } from "./sandbox.ts";
 
 /** A module hook that passes the query of a solution's URL on to its own files, so that these are evaluated again too. */
 const HOOK = `export async function resolve(specifier, context, next) {
@@ -38,9 +38,9 @@ export async function loadSolution(href: string, sandbox: Sandbox): Promise<Solu
   throw new Error("Its default export is not a class. Write `export default class Raft`, or `module.exports = Raft`.");
 }
 
-/** Like {@link loadSolution}, for the service of lab 4. */
-export async function loadService(href: string, sandbox: Sandbox): Promise<ServiceClasses> {
-  const exports = await loadModule(href, sandbox, "kv");
+/** Like {@link loadSolution}, for the service of lab 4. @param actor the server or clerk that gets this load to itself. */
+export async function loadService(href: string, sandbox: Sandbox, actor?: Actor): Promise<ServiceClasses> {
+  const exports = await loadModule(href, sandbox, "kv", actor);
   const [Server, Clerk] = ["Server", "Clerk"].map((name) => {
     const found: unknown = exports[name] ?? Object(exports.default)[name];
     if (isClass(found)) return found;
@@ -54,11 +54,12 @@ function isClass(value: unknown): boolean {
   return typeof value === "function" && value.prototype !== undefined;
 }
 
-async function loadModule(href: string, sandbox: Sandbox, file: SolutionFile): Promise<Exports> {
+async function loadModule(href: string, sandbox: Sandbox, file: SolutionFile, actor?: Actor): Promise<Exports> {
   const load = async () => {
     if (loads === 0) register(asModule(HOOK));
     for (const path of Object.keys(cache)) if (!path.includes("node_modules")) delete cache[path];
-    const exports: Exports = await sandbox.load(() => import(/* @vite-ignore */ `${href}?lab-run=${++loads}`), file);
+    const url = `${href}?lab-run=${++loads}`;
+    const exports: Exports = await sandbox.load(() => import(/* @vite-ignore */ url), file, actor);
     return { default: { exports } };
   };
   // The first import registers tsx, if the file is TypeScript and tsx is installed. Node.js alone fails on `export` in a

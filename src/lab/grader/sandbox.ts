@@ -88,6 +88,8 @@ export class Sandbox {
   readonly attempt: number;
   /** Why the run has no verdict, if it has none. */
   spoiltBy: string | undefined;
+  /** How many timers have fired, including the tester's. It measures the cost of a run on any machine. */
+  steps = 0;
   /** For the test's own choices. */
   readonly random: Random;
   /** Carries a peer's request. Resolves with the reply, or with undefined for a loss. By default all are lost. */
@@ -158,8 +160,12 @@ export class Sandbox {
     return this.#isOver;
   }
 
-  /** Evaluates the solution's modules, whose own timers and random numbers are virtual too. */
-  load<Loaded>(load: () => Loaded, file: SolutionFile = "raft"): Loaded {
+  /**
+   * Evaluates the solution's modules, whose own timers and random numbers are virtual too.
+   * @param actor has the modules to itself, so their timers end with it. By default they end at the file's next load.
+   */
+  load<Loaded>(load: () => Loaded, file: SolutionFile = "raft", actor?: Actor): Loaded {
+    if (actor !== undefined) return hosts.run(Object.create(actor, { realWork: { value: undefined } }), load);
     const previous = this.#modules.get(file);
     if (previous !== undefined) previous.isAlive = false;
     const self = Object.assign(this.spawn({ ...raftOf(undefined), file }), { realWork: undefined });
@@ -169,10 +175,18 @@ export class Sandbox {
 
   /** Evaluates the solution afresh for the peers that start from now on, as a new process would. It takes no virtual time. */
   async reload(): Promise<void> {
-    const loading = this.#loadAgain?.();
-    this.#loading = loading?.catch(() => {});
-    this.#class = (await loading) ?? this.#class;
-    this.#loading = undefined;
+    if (this.#loadAgain !== undefined) this.#class = await this.whileTimeStands(this.#loadAgain);
+  }
+
+  /** Runs a load while virtual time stands still. Loads run one at a time, so that they end in the same order in every run. */
+  whileTimeStands<Loaded>(load: () => Promise<Loaded>): Promise<Loaded> {
+    const result = this.#loading?.then(load) ?? load();
+    const end = () => {
+      if (this.#loading === loading) this.#loading = undefined;
+    };
+    const loading = result.then(end, end);
+    this.#loading = loading;
+    return result;
   }
 
   /**
@@ -197,11 +211,12 @@ export class Sandbox {
     for (;;) {
       // All promises that can run do so before the next event.
       await nextIteration();
-      while (this.#loading !== undefined && !this.#isOver) await this.#loading.then(() => nextIteration());
+      while (this.#loading !== undefined) await this.#loading.then(() => nextIteration());
       this.onStep();
       for (const peer of this.#entered) this.stateOf(peer);
       this.#entered.clear();
       if (isDone || this.#isOver) break;
+      this.steps++;
       if (!this.#queue.step(maxMs)) this.fail(new Failure(`The test did not finish in ${maxMs / 1_000} seconds.`));
     }
     this.#isOver = true;

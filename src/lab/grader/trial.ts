@@ -2,7 +2,7 @@ import type { Totals } from "../../testing/lab-helpers.ts";
 import type { SolutionClass } from "../../testing/lab-solution.ts";
 import type { Failure } from "./failure.ts";
 import type { ServiceClasses } from "./kv/servers.ts";
-import { Sandbox, type Test } from "./sandbox.ts";
+import { type Actor, Sandbox, type Test } from "./sandbox.ts";
 
 /** How often a script is played before it is left without a verdict. */
 const ATTEMPTS = 6;
@@ -22,6 +22,8 @@ export type Play = (
 export interface Loaded {
   readonly Raft?: SolutionClass | undefined;
   readonly service?: ServiceClasses | undefined;
+  /** Evaluates the service afresh for one server or clerk. */
+  readonly reloadService?: ((actor: Actor) => Promise<ServiceClasses | undefined>) | undefined;
 }
 
 /** The run that decides a test. A test may take many, and this one is shown. */

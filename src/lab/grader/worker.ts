@@ -6,7 +6,7 @@ import { endlessLoop, raftOf, type SolutionFile } from "./failure.ts";
 import { serviceTests } from "./kv/tests.ts";
 import { serviceTimelineOf } from "./kv/timeline.ts";
 import { loadService, loadSolution } from "./load.ts";
-import type { Sandbox } from "./sandbox.ts";
+import type { Actor, Sandbox } from "./sandbox.ts";
 import {
   ENTRIES,
   EXITING,
@@ -70,6 +70,7 @@ function playerOf(task: Task): Play {
       const href = hrefs[file];
       if (href === undefined) return undefined;
       Atomics.store(pulse, LOADING, LOADS[file]);
+      Atomics.store(pulse, MICROTASKS, 0);
       const result = await loader(href, sandbox).catch((error: unknown) => {
         throw new LoadFailure({ unloadable: messageOf(error), file });
       });
@@ -80,7 +81,8 @@ function playerOf(task: Task): Play {
       // A load has its own random numbers, so the sandbox must count one either way.
       for (const file of ["raft", "kv"] as const) if (hrefs[file] !== undefined) sandbox.load(() => {}, file);
     } else loaded = { Raft: await load("raft", loadSolution), service: await load("kv", loadService) };
-    const Class = prepare(loaded);
+    const reloadService = (actor: Actor) => load("kv", (href) => loadService(href, sandbox, actor));
+    const Class = prepare({ ...loaded, reloadService });
     const watch = watchMicrotasks(task, sandbox).enable();
     const failure = await sandbox.run(Class, async () => (await load("raft", loadSolution)) ?? Class);
     watch.disable();

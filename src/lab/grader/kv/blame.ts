@@ -4,6 +4,10 @@ import { Failure } from "../failure.ts";
 import type { Network } from "../network.ts";
 import type { Sandbox } from "../sandbox.ts";
 import { diagnose, ELECTION } from "../stall.ts";
+import { HOP_MS } from "./clerks.ts";
+import { failureOf, type Operation } from "./operation.ts";
+import { RULES } from "./rules.ts";
+import { handledOf } from "./stalled.ts";
 
 // Whether a lack of progress is the fault of the student's Raft. Its other faults break a check of lab 3.
 
@@ -15,7 +19,7 @@ const STALLED_MS = 3_000;
 const MIN_SAMPLES = 30;
 
 /** A failure if Raft has no lasting leader, or that leader does not commit, or always too late for a handler's timeout. */
-export function stalledRaft(sandbox: Sandbox, network: Network): Failure | undefined {
+export function stalledRaft(sandbox: Sandbox, network: Network, operation?: Operation): Failure | undefined {
   const { now } = sandbox;
   const events = sandbox.events.filter(({ kind }) => kind !== "service");
   const peers = Array.from({ length: sandbox.peers }, (_, peer) => peer);
@@ -36,7 +40,8 @@ export function stalledRaft(sandbox: Sandbox, network: Network): Failure | undef
   const { peer, term } = elected;
   const latencies = latenciesOf(events).sort((one, other) => one - other);
   const [leastMs = 0] = latencies;
-  if (latencies.length >= MIN_SAMPLES && leastMs > MAX_MS_PER_COMMAND) {
+  const isTooLate = operation === undefined || handledOf(sandbox, operation).every(({ ms }) => ms < leastMs);
+  if (latencies.length >= MIN_SAMPLES && leastMs > MAX_MS_PER_COMMAND && isTooLate) {
     return failure(`Raft always takes ${Math.floor(leastMs)} ms or more from start() to apply()`, PROMPT, peer);
   }
   const started = events
@@ -50,12 +55,14 @@ export function stalledRaft(sandbox: Sandbox, network: Network): Failure | undef
   );
 }
 
-/** A failure if Raft alone takes most of the time that an operation may take. */
-export function slowRaft({ events }: Sandbox, headline: string): Failure | undefined {
+/** The failure for operations that are too slow. It is Raft's only if a service that adds no delay would be too slow as well. */
+export function blameSlowness({ events }: Sandbox, headline: string, last: readonly Operation[]): Failure {
   const latencies = latenciesOf(events);
   const meanMs = latencies.reduce((sum, ms) => sum + ms, 0) / Math.max(1, latencies.length);
-  if (meanMs <= MAX_MS_PER_COMMAND / 2) return undefined;
-  return new Failure(`${headline}\nRaft takes ${meanMs.toFixed(1)} ms from start() to apply().`, { rule: PROMPT });
+  const took = `Raft takes ${meanMs.toFixed(1)} ms from start() to apply()`;
+  // A clerk's request and its reply take up to three hops.
+  if (meanMs + 3 * HOP_MS > MAX_MS_PER_COMMAND) return new Failure(`${headline}\n${took}.`, { rule: PROMPT });
+  return failureOf(RULES.speed, [headline, `${took}, which is within the limit. The service adds the rest.`], last);
 }
 
 /** The milliseconds from each `start` to the apply of its index on that peer. */

@@ -4,9 +4,9 @@ import type { ServiceHappening } from "../events.ts";
 import { Failure } from "../failure.ts";
 import type { Actor, Sandbox } from "../sandbox.ts";
 import { jsonOf } from "./json.ts";
-import { callOf, failureOf, type Input, type Moment, nameOf, type Operation, quoted } from "./operation.ts";
+import { callOf, failureOf, type Input, momentOf, nameOf, type Operation, quoted } from "./operation.ts";
 import { RULES } from "./rules.ts";
-import { guardOf, type Servers, type ServiceClasses } from "./servers.ts";
+import { type ClassesFor, guardOf, type Servers } from "./servers.ts";
 
 /** The least time that a message takes. */
 export const HOP_MS = 0.25;
@@ -32,6 +32,10 @@ interface Running {
   clerk?: KvClerk;
   /** Its latest one. */
   operation?: Operation;
+  /** How many of its calls have no answer yet. */
+  inFlight: number;
+  /** When the last of its timers is due. */
+  wakesAt: number;
 }
 
 /** The student's clerks, their calls of the servers, and the history of their operations. */
@@ -41,19 +45,19 @@ export class Clerks {
   readonly open = new Set<Operation>();
   readonly totals = { rpcs: 0, bytes: 0 };
   readonly #sandbox: Sandbox;
-  readonly #class: ServiceClasses["Clerk"];
+  readonly #classesFor: ClassesFor;
   readonly #servers: Servers;
   readonly #route: (clerk: number, server: number) => Trip;
   readonly #running = new Map<number, Running>();
 
   constructor(
     sandbox: Sandbox,
-    { Clerk }: ServiceClasses,
+    classesFor: ClassesFor,
     servers: Servers,
     route: (clerk: number, server: number) => Trip,
   ) {
     this.#sandbox = sandbox;
-    this.#class = Clerk;
+    this.#classesFor = classesFor;
     this.#servers = servers;
     this.#route = route;
   }
@@ -62,11 +66,12 @@ export class Clerks {
    * Runs an operation on the clerk with this id, which is constructed at its first. The clerk must be idle.
    * @returns the result of a get, and "" otherwise. It never settles if the run fails.
    */
-  perform(id: number, input: Input): Promise<string> {
+  async perform(id: number, input: Input): Promise<string> {
     const sandbox = this.#sandbox;
-    const self = this.#running.get(id) ?? this.#create(id);
+    const self = this.#running.get(id) ?? (await this.#create(id));
+    const committed = this.#servers.log.length;
     const number = this.history.length;
-    const operation: Operation = { ...input, number, clerk: id, began: this.#moment(), calls: 0, waitingAt: [] };
+    const operation: Operation = { ...input, number, clerk: id, began: momentOf(sandbox), calls: 0 };
     this.history.push(operation);
     this.open.add(operation);
     self.operation = operation;
@@ -80,7 +85,8 @@ export class Clerks {
             ? clerk?.get(input.key)
             : clerk?.[input.op](input.key, input.value));
           if (sandbox.isOver) return;
-          operation.ended = this.#moment();
+          operation.ended = momentOf(sandbox);
+          operation.sawCommit = this.#servers.log.length > committed;
           this.open.delete(operation);
           if (input.op === "get") operation.output = stringOf(result, operation);
           const { output } = operation;
@@ -97,24 +103,32 @@ export class Clerks {
     });
   }
 
-  #moment(): Moment {
-    return { at: this.#sandbox.now, position: this.#sandbox.events.length };
+  /** Whether nothing can wake the clerk any more: it has no call in flight, and no timer. */
+  isIdle(id: number): boolean {
+    const self = this.#running.get(id);
+    return self?.inFlight === 0 && self.wakesAt < this.#sandbox.now;
   }
 
-  #create(id: number): Running {
+  async #create(id: number): Promise<Running> {
     const sandbox = this.#sandbox;
     const actor = sandbox.spawn({ subject: `Clerk ${id}`, file: "kv" });
-    const self: Running = { id, actor };
+    const self: Running = { id, actor, inFlight: 0, wakesAt: 0 };
     this.#running.set(id, self);
     actor.log = (text) =>
       sandbox.record({ kind: "service", step: "log", clerk: id, operation: self.operation?.number, text });
+    const { after } = actor;
+    actor.after = (ms, task) => {
+      self.wakesAt = Math.max(self.wakesAt, sandbox.now + ms);
+      return after(ms, task);
+    };
+    const { Clerk } = await this.#classesFor(actor);
     const guard = guardOf(sandbox, actor);
     const call = (server: number, request: unknown) => {
       actor.spend();
       return guard("call()", () => this.#call(self, server, request)) ?? new Promise(() => {});
     };
     sandbox.enter(actor, "its constructor", () => {
-      const clerk = new this.#class({ id, servers: sandbox.peers, call });
+      const clerk = new Clerk({ id, servers: sandbox.peers, call });
       const missing = (["get", "put", "append"] as const).find((name) => typeof clerk[name] !== "function");
       if (missing !== undefined) throw new Failure(`The class Clerk has no method ${missing}().`, actor.owner);
       self.clerk = clerk;
@@ -122,7 +136,8 @@ export class Clerks {
     return self;
   }
 
-  #call({ id, actor, operation }: Running, server: number, request: unknown): Promise<unknown> {
+  #call(self: Running, server: number, request: unknown): Promise<unknown> {
+    const { id, actor, operation } = self;
     const [sandbox, servers] = [this.#sandbox, this.#servers];
     if (!Number.isInteger(server) || server < 0 || server >= sandbox.peers) {
       const wanted = `a server from 0 to ${sandbox.peers - 1}`;
@@ -140,33 +155,28 @@ export class Clerks {
 
     return new Promise((resolve) => {
       let isAnswered = false;
+      self.inFlight++;
       const answer = (ms: number, reply?: Operation["reply"]) =>
         sandbox.after(ms, () => {
           if (isAnswered) return;
           isAnswered = true;
+          self.inFlight--;
           record("answer", reply?.text ?? "");
           if (reply !== undefined && operation !== undefined && operation.ended === undefined) operation.reply = reply;
           const value = reply === undefined || reply.text === "undefined" ? undefined : JSON.parse(reply.text);
           sandbox.enter(actor, "the code that awaits call()", () => resolve(value));
         });
-      const leave = () => operation?.waitingAt.splice(operation.waitingAt.indexOf(server), 1);
       const onReply = (text = "undefined") => {
-        leave();
         record("reply", text);
         this.totals.bytes += text.length;
         if (failureMs !== undefined) return;
         answer(replyMs, losesReply ? undefined : { server, text, applied: servers.progressOf(server).applied });
       };
-      const onCrash = () => {
-        leave();
-        answer(REFUSAL_MS);
-      };
       if (failureMs !== undefined) answer(failureMs + congestionMs);
       if (requestMs === undefined) return;
       sandbox.after(requestMs + congestionMs, () => {
         if (servers.isUp(server)) record("arrival", json);
-        operation?.waitingAt.push(server);
-        servers.handle(server, json, onReply, onCrash);
+        servers.handle(server, json, onReply, () => answer(REFUSAL_MS));
       });
     });
   }

@@ -2,8 +2,10 @@ import { checkLinearizable } from "../../../testing/linearizability/check.ts";
 import { type KeyValueInput, keyValueModel } from "../../../testing/linearizability/key-value.ts";
 import type { LabEvent } from "../events.ts";
 import type { Failure } from "../failure.ts";
-import type { Operation } from "./operation.ts";
-import { explainGet } from "./wrong-get.ts";
+import { endOf, failureOf, nameOf, type Operation } from "./operation.ts";
+import { RULES } from "./rules.ts";
+import type { Restoration } from "./servers.ts";
+import { explainGet, UNANSWERED } from "./wrong-get.ts";
 
 /** For each key. A count instead of a time, so that a grade does not depend on the machine. */
 const MAX_STEPS = 100_000;
@@ -15,6 +17,7 @@ const MAX_STEPS = 100_000;
 export async function checkHistory(
   history: readonly Operation[],
   events: readonly LabEvent[],
+  restorations: readonly Restoration[],
 ): Promise<{ failure: Failure; position: number } | undefined> {
   const operations = history.map((operation) => {
     const { number, began, ended, output } = operation;
@@ -33,7 +36,16 @@ export async function checkHistory(
   const get = result.verdict === "illegal" ? history[Number(result.violations[0]?.culprit.client)] : undefined;
   if (get?.ended === undefined) return undefined;
   const { position } = get.ended;
-  return { failure: explainGet(get, history, events.slice(0, position)), position };
+  return { failure: explainGet(get, history, events.slice(0, position), restorations), position };
+}
+
+/** Like {@link checkHistory}, for a write that cannot be in the log. No get shows that if its clerk remembers the value. */
+export function checkCommits(history: readonly Operation[]): { failure: Failure; position: number } | undefined {
+  const write = history.find(({ op, sawCommit }) => op !== "get" && sawCommit === false);
+  if (write === undefined) return undefined;
+  const headline = `${nameOf(write)} was acknowledged while it was in no log: no command was committed while it ran.`;
+  const cause = write.calls === 0 ? ["The clerk called no server."] : write.reply === undefined ? [UNANSWERED] : [];
+  return { failure: failureOf(RULES.committed, [headline, ...cause], [write]), position: endOf(write) };
 }
 
 /** The lab's absent key is "", and the model's is null. */

@@ -7,13 +7,12 @@ import { Failure } from "../failure.ts";
 import { Network } from "../network.ts";
 import type { Sandbox } from "../sandbox.ts";
 import type { Loaded } from "../trial.ts";
-import { slowRaft, stalledRaft } from "./blame.ts";
+import { blameSlowness, stalledRaft } from "./blame.ts";
 import { HOP_MS, type Trip } from "./clerks.ts";
 import { failureOf } from "./operation.ts";
 import { ownRaft } from "./own-raft.ts";
 import { MAX_RAFT_STATE } from "./plan.ts";
 import { RULES } from "./rules.ts";
-import type { ServiceClasses } from "./servers.ts";
 import { ServiceRun } from "./service-run.ts";
 
 /** The lab's limit for a test. */
@@ -34,7 +33,8 @@ export class ServiceLab implements KvLab {
   #clerks = 0;
   #step = "start";
 
-  constructor(sandbox: Sandbox, scenario: Scenario<KvLab>, { Raft, service }: Loaded) {
+  constructor(sandbox: Sandbox, scenario: Scenario<KvLab>, loaded: Loaded) {
+    const { Raft } = loaded;
     this.#sandbox = sandbox;
     this.#scenario = scenario;
     this.ids = Array.from({ length: sandbox.peers }, (_, peer) => String(peer));
@@ -45,10 +45,10 @@ export class ServiceLab implements KvLab {
     const beneath = Raft === undefined ? ownRaft(sandbox, this.#network) : { Raft, stateBytes };
     const maxRaftState = scenario.part === "4B" ? MAX_RAFT_STATE : undefined;
     const route = (clerk: number, server: number) => this.#route(clerk, server);
-    this.service = new ServiceRun(sandbox, service as ServiceClasses, beneath, maxRaftState, route);
+    this.service = new ServiceRun(sandbox, loaded, beneath, maxRaftState, route);
     if (Raft === undefined) return;
     sandbox.monitor();
-    this.service.blameStall = () => stalledRaft(sandbox, this.#network);
+    this.service.blameStall = (operation) => stalledRaft(sandbox, this.#network, operation);
   }
 
   get totals(): Totals {
@@ -133,7 +133,7 @@ export class ServiceLab implements KvLab {
   }
 
   async restart(...ids: readonly string[]): Promise<void> {
-    for (const id of ids) this.service.servers.start(Number(id));
+    for (const id of ids) await this.service.servers.start(Number(id));
   }
 
   async expectShortLogs(maxBytes: number): Promise<void> {
@@ -179,8 +179,8 @@ export class ServiceLab implements KvLab {
     const { history, open } = this.service.clerks;
     const lines = [message.length > 300 ? `${message.slice(0, 300)}...` : message, `The test's step: ${this.#step}.`];
     if (name.startsWith("Speed")) {
-      const slow = this.#hasStudentsRaft ? slowRaft(this.#sandbox, message) : undefined;
-      return slow ?? failureOf(RULES.speed, lines, history.slice(-2));
+      const last = history.slice(-2);
+      return this.#hasStudentsRaft ? blameSlowness(this.#sandbox, message, last) : failureOf(RULES.speed, lines, last);
     }
     if (name.startsWith("SnapshotSize")) return failureOf(RULES.smallSnapshot, lines, []);
     if (!name.startsWith("OnePartition")) return failureOf(RULES.order, lines, history.slice(-2));

@@ -1,5 +1,6 @@
 import { Failure } from "../failure.ts";
 import { seconds } from "../rows.ts";
+import type { Sandbox } from "../sandbox.ts";
 
 /** What a clerk is asked to do. */
 export type Input =
@@ -10,6 +11,10 @@ export type Input =
 export interface Moment {
   readonly at: number;
   readonly position: number;
+}
+
+export function momentOf({ now, events }: Sandbox): Moment {
+  return { at: now, position: events.length };
 }
 
 /** An operation of a clerk. */
@@ -23,8 +28,8 @@ export type Operation = Input & {
   output?: string;
   /** How many calls the clerk has made for it. */
   calls: number;
-  /** The servers whose handlers have not returned, once for each call. */
-  readonly waitingAt: number[];
+  /** Whether any command was committed while it ran. Undefined until it has ended. */
+  sawCommit?: boolean;
   /** The last reply that has reached the clerk before the end, and the last index that its server had applied. */
   reply?: { readonly server: number; readonly text: string; readonly applied: number };
 };

@@ -39,7 +39,14 @@ export interface Plan {
   readonly down?: number | undefined;
   /** Replaces the steps with many operations of one clerk on one key, for the lab's limits on speed and size. */
   readonly steady?: "mixed" | "gets" | undefined;
+  /** Replaces the steps with a long time in which nothing can be committed, and no operation may end. */
+  readonly outage?: "all servers were down" | "no server was the leader" | "the leader was cut off";
 }
+
+/** A clerk may count only one kind of failure: lost calls, refusals, or a handler's timeouts. So each has its outage. */
+export const OUTAGES = (["all servers were down", "no server was the leader", "the leader was cut off"] as const).map(
+  (outage): Plan => ({ peers: 3, maxRaftState: undefined, gapMs: 100, loss: 0, steps: [], outage }),
+);
 
 /** The runs without faults, by their number. */
 const STEADY: Readonly<Record<number, Plan["steady"]>> = { 20: "mixed", 21: "gets" };

@@ -7,6 +7,7 @@ export const RULES = {
   values: 'The lab: a get returns its key\'s last put and the appends since, and an absent key is ""',
   order: "§8, linearizability: all clerks see the operations in one order",
   ends: "The lab: an operation ends once a majority is connected. A started index may never be applied",
+  retry: "The lab: a clerk keeps trying until its operation has taken effect, however long that takes",
   minority: "§8: only a majority serves operations, and all are served again once a partition has healed",
   speed: "The lab: at least three operations in a heartbeat interval of 100 ms",
   shortLog: "§7: every server takes a snapshot when Raft's state reaches maxRaftState",

@@ -2,15 +2,15 @@ import { hashSeed, seededRandom } from "../../../base/random.ts";
 import { MAX_LOG_BYTES } from "../../scenarios/kv-generic.ts";
 import { MAX_MS_PER_COMMAND, MAX_SNAPSHOT_BYTES, tooLarge, tooSlow } from "../../scenarios/kv-scenarios.ts";
 import { Failure } from "../failure.ts";
+import { seconds } from "../rows.ts";
 import { Sandbox, type Test } from "../sandbox.ts";
-import type { Play, Trial } from "../trial.ts";
+import type { Loaded, Play, Trial } from "../trial.ts";
 import { HOP_MS, type Trip } from "./clerks.ts";
 import { Model } from "./model.ts";
 import { Noise } from "./noise.ts";
-import { failureOf, type Input } from "./operation.ts";
-import { drawPlan, type Plan, type Step, shrinkPlan } from "./plan.ts";
+import { failureOf, type Input, nameOf } from "./operation.ts";
+import { drawPlan, OUTAGES, type Plan, type Step, shrinkPlan } from "./plan.ts";
 import { RULES } from "./rules.ts";
-import type { ServiceClasses } from "./servers.ts";
 import { ServiceRun } from "./service-run.ts";
 
 /** A random search for a run in which a service fails on a model of Raft. */
@@ -21,6 +21,12 @@ export interface ServiceSearch extends Pick<Test, "name" | "title" | "part" | "p
 
 /** Shrinking ends after this many runs, or events in all of them. */
 const SHRINKING = { runs: 500, events: 500_000 };
+/** In one of this many runs, each server and clerk has a load of its own. A load costs as much as a short run. */
+const ISOLATED_EVERY = 25;
+/** The length of an outage, as a number of timers, which bounds its cost. It gives each clerk thousands of tries. */
+const OUTAGE_STEPS = 50_000;
+/** A call takes this long to fail while all servers are down, so that this outage lasts about an hour. */
+const UNREACHABLE_MS = 300;
 const HEARTBEAT_MS = 100;
 const STEADY_OPERATIONS = 300;
 /** How many operations a clerk may have before it, including its current one. */
@@ -33,48 +39,58 @@ interface SearchRun extends Trial {
   readonly service: ServiceRun;
 }
 
+type RunWith = (plan: Plan, sharesLoad: boolean) => Promise<SearchRun>;
+
 /**
- * Runs a search. As in lab 3, its runs share a load of the solution, but a failure counts only if it recurs on a fresh one.
- * @returns its first failure, shrunk, or else its last run with the totals of all.
+ * Runs a search. Most runs share one load of the solution, but a failure counts only if it recurs when each server and
+ * clerk has its own. If it does not, the service keeps state in its module, and no further run shares a load.
+ * @returns its first failure, shrunk, or else its last random run with the totals of all.
  */
 export async function runServiceSearch(search: ServiceSearch, seed: number, play: Play): Promise<Trial> {
   const totals = { rpcs: 0, bytes: 0, commands: 0, seconds: 0 };
-  let sharesLoad = true;
-  for (let attempt = 0; ; attempt++) {
-    const runWith = async (plan: Plan, reusesLoad: boolean): Promise<SearchRun> => {
+  const outages = search.part === "4A" ? OUTAGES : [];
+  let mayShare = true;
+  let shown: Sandbox | undefined;
+  for (let attempt = 0; attempt < search.runs + outages.length; attempt++) {
+    const runWith: RunWith = async (plan, sharesLoad) => {
       let player: Player | undefined;
       const test = { ...search, peers: plan.peers, maxMs: Number.POSITIVE_INFINITY, run: async () => player?.run() };
       const sandbox = new Sandbox(test, seed, attempt);
-      const failure = await play(sandbox, reusesLoad, ({ service }) => {
-        player = new Player(sandbox, service as ServiceClasses, plan);
+      const failure = await play(sandbox, true, (loaded) => {
+        player = new Player(sandbox, sharesLoad ? { service: loaded.service } : loaded, plan);
         return player.model.Raft;
       });
       const { service } = player as Player;
       return { sandbox, plan, service, failure: await service.judge(failure) };
     };
-    const plan = drawPlan(seededRandom(hashSeed(seed, search.name, "plan", attempt)), attempt, search.part === "4B");
+    const random = seededRandom(hashSeed(seed, search.name, "plan", attempt));
+    const plan = outages[attempt - search.runs] ?? drawPlan(random, attempt, search.part === "4B");
+    const sharesLoad: boolean = mayShare && attempt % ISOLATED_EVERY !== 0;
     let run = await runWith(plan, sharesLoad);
-    if (sharesLoad && run.failure?.isEndless === false) {
-      sharesLoad = false;
-      run = await runWith(plan, sharesLoad);
+    if (mayShare && run.failure?.isEndless === false) {
+      const other = await runWith(plan, !sharesLoad);
+      mayShare = other.failure?.message === run.failure.message;
+      if (sharesLoad) run = other;
     }
-    if (run.failure !== undefined) return explained(await shrunk(run, runWith), attempt);
+    if (run.failure !== undefined) return explained(await shrunk(run, runWith, mayShare), attempt);
+    if (plan.outage !== undefined) continue;
     const { clerks } = run.service;
     totals.rpcs += clerks.totals.rpcs;
     totals.bytes += clerks.totals.bytes;
     totals.commands += clerks.history.length;
     totals.seconds += run.sandbox.now / 1_000;
-    if (attempt === search.runs - 1) return { sandbox: run.sandbox, failure: undefined, totals };
+    shown = run.sandbox;
   }
+  return { sandbox: shown as Sandbox, failure: undefined, totals };
 }
 
 /** The simplest run that is found to break the same rule. An endless loop ends the shrinking, and is the result. */
-async function shrunk(failed: SearchRun, runWith: (plan: Plan, reusesLoad: boolean) => Promise<SearchRun>) {
+async function shrunk(failed: SearchRun, runWith: RunWith, sharesLoad: boolean) {
   let best = failed;
   let [runs, events] = [0, 0];
   await shrinkPlan(failed.plan, async (plan) => {
     if (best.failure?.isEndless || runs++ >= SHRINKING.runs || events >= SHRINKING.events) return false;
-    const run = await runWith(plan, true);
+    const run = await runWith(plan, sharesLoad);
     events += run.sandbox.events.length;
     const rule = best.failure?.rule;
     // Any other failure says more than that no order fits.
@@ -104,38 +120,41 @@ class Player {
   readonly #queues = new Map<number, { length: number; done: Promise<unknown> }>();
   #isCalm = false;
 
-  constructor(sandbox: Sandbox, classes: ServiceClasses, plan: Plan) {
+  constructor(sandbox: Sandbox, loaded: Loaded, plan: Plan) {
     this.#sandbox = sandbox;
     this.#plan = plan;
     this.#noise = new Noise(plan.gapMs, plan.loss);
     this.#peers = Array.from({ length: plan.peers }, (_, peer) => peer);
     this.model = new Model(sandbox, this.#noise);
-    this.service = new ServiceRun(sandbox, classes, this.model, plan.maxRaftState, (_, server) => this.#route(server));
+    this.service = new ServiceRun(sandbox, loaded, this.model, plan.maxRaftState, (_, server) => this.#route(server));
   }
 
   async run(): Promise<void> {
-    const { steps, down, steady } = this.#plan;
+    const { steps, down, steady, outage } = this.#plan;
     const sandbox = this.#sandbox;
     this.service.calmSince = Number.POSITIVE_INFINITY;
-    this.#heal();
+    await this.#heal();
+    if (outage !== undefined) return this.#endure(outage);
     this.#beat();
     for (const step of steps) {
       this.#noise.seed(step.noise);
-      this.#take(step);
+      await this.#take(step);
       await sandbox.sleep(step.pauseMs);
     }
     this.#noise.seed(0);
     this.#isCalm = true;
     this.service.calmSince = sandbox.now;
-    this.#heal();
+    await this.#heal();
     if (down !== undefined) this.#crash(down);
     await Promise.all([...this.#queues.values()].map(({ done }) => done));
-    this.#heal();
+    await this.#heal();
     if (steady !== undefined) await this.#runSteadily(steady);
     await this.#audit();
   }
 
   #route(server: number): Trip {
+    if (this.#plan.outage !== undefined && !this.service.servers.isUp(server))
+      return { requestMs: undefined, replyMs: 0, failureMs: UNREACHABLE_MS };
     const isAvoided = this.model.isDeposed(server) && this.#noise.chance(this.#plan.avoidance ?? 0);
     return isAvoided ? { requestMs: undefined, replyMs: 0, failureMs: HOP_MS } : this.#noise.trip();
   }
@@ -146,14 +165,14 @@ class Player {
     this.#sandbox.after(this.#isCalm ? HEARTBEAT_MS : Math.min(HEARTBEAT_MS, this.#plan.gapMs), () => this.#beat());
   }
 
-  #take(step: Step): void {
+  async #take(step: Step): Promise<void> {
     const { model } = this;
     const { servers } = this.service;
     if (step.kind === "operation") this.#enqueue(step.clerk, step.input);
-    else if (step.kind === "heal") this.#heal();
+    else if (step.kind === "heal") await this.#heal();
     else if (step.kind === "elect") model.elect(step.peer === "follower" ? model.bestFollower : step.peer, step.among);
     else if (step.kind === "restartAll") {
-      for (const peer of this.#peers) servers.start(peer);
+      for (const peer of this.#peers) await servers.start(peer);
       model.ensureLeader();
     } else {
       const peer = step.peer === "leader" ? model.leader : step.peer;
@@ -163,7 +182,7 @@ class Player {
       else if (step.kind === "comeback") model.comeback(model.leader ?? peer);
       else if (step.kind === "isolate") model.isolate(peer);
       else if (step.kind === "crash" && servers.isUp(peer)) this.#crash(peer);
-      else servers.start(peer);
+      else await servers.start(peer);
     }
   }
 
@@ -183,11 +202,34 @@ class Player {
     this.model.crashed(peer);
   }
 
-  #heal(): void {
+  async #heal(): Promise<void> {
     const { servers } = this.service;
-    for (const peer of this.#peers) if (!servers.isUp(peer)) servers.start(peer);
+    for (const peer of this.#peers) if (!servers.isUp(peer)) await servers.start(peer);
     this.model.heal();
     this.model.ensureLeader();
+  }
+
+  /** The run ends with the outage, since a clerk that backs off may rightly sleep for as long again. */
+  async #endure(outage: NonNullable<Plan["outage"]>): Promise<void> {
+    const sandbox = this.#sandbox;
+    const { clerks } = this.service;
+    for (const peer of this.#peers) {
+      if (outage === "all servers were down") this.#crash(peer);
+      else if (outage === "no server was the leader") this.model.campaign(peer);
+      else this.model.isolate(peer);
+    }
+    this.#enqueue(1, { op: "append", key: "a", value: "x1;" });
+    this.#enqueue(2, { op: "put", key: "b", value: "x2;" });
+    this.#enqueue(3, { op: "get", key: "c" });
+    while (sandbox.steps < OUTAGE_STEPS) {
+      await sandbox.sleep(1_000);
+      const quit = clerks.history.find(({ ended, clerk }) => ended !== undefined || clerks.isIdle(clerk));
+      if (quit === undefined) continue;
+      const { ended, began, calls } = quit;
+      const did = ended === undefined ? "stopped trying" : `returned after ${seconds(ended.at - began.at)} seconds`;
+      const headline = `${nameOf(quit)} ${did}, with ${calls} calls made, while ${outage} and nothing could be committed.`;
+      throw failureOf(RULES.retry, [headline, "Does the clerk give up, or take a refusal for success?"], [quit]);
+    }
   }
 
   async #runSteadily(steady: Plan["steady"]): Promise<void> {

@@ -6,6 +6,7 @@ import { endlessLoop, Failure } from "../failure.ts";
 import type { Actor, Sandbox } from "../sandbox.ts";
 import { copyOf } from "../shapes.ts";
 import { jsonOf } from "./json.ts";
+import { type Moment, momentOf } from "./operation.ts";
 import { RULES } from "./rules.ts";
 
 /** More calls of Raft while time stands still are an endless loop. */
@@ -17,6 +18,18 @@ const SERIAL_BYTES = 4;
 export interface ServiceClasses {
   readonly Server: new (env: KvServerEnvironment) => KvServer;
   readonly Clerk: new (env: KvClerkEnvironment) => KvClerk;
+}
+
+/** Gives the classes for a server that starts, or for a new clerk. It takes no virtual time. */
+export type ClassesFor = (actor: Actor) => Promise<ServiceClasses>;
+
+/** A server has taken its state from a snapshot. */
+export interface Restoration extends Moment {
+  readonly peer: number;
+  readonly index: number;
+  readonly data: Uint8Array;
+  /** Otherwise the leader has sent it. */
+  readonly isRestart: boolean;
 }
 
 /** What lies beneath the servers: the student's Raft, flotilla's, or the model. */
@@ -44,17 +57,18 @@ interface Running {
 export class Servers {
   /** All that servers have taken, by serial number. */
   readonly snapshots: { readonly peer: number; readonly index: number; readonly data: Uint8Array }[] = [];
+  readonly restorations: Restoration[] = [];
   /** The committed commands, from index 1. */
   readonly log: unknown[] = [];
   readonly beneath: Beneath;
   readonly #sandbox: Sandbox;
-  readonly #class: ServiceClasses["Server"];
+  readonly #classesFor: ClassesFor;
   readonly #maxRaftState: number | undefined;
   readonly #running = new Map<number, Running>();
 
-  constructor(sandbox: Sandbox, { Server }: ServiceClasses, beneath: Beneath, maxRaftState: number | undefined) {
+  constructor(sandbox: Sandbox, classesFor: ClassesFor, beneath: Beneath, maxRaftState: number | undefined) {
     this.#sandbox = sandbox;
-    this.#class = Server;
+    this.#classesFor = classesFor;
     this.beneath = beneath;
     this.#maxRaftState = maxRaftState;
     sandbox.snapshotIndex = (bytes) => this.#open(bytes)?.index;
@@ -72,17 +86,19 @@ export class Servers {
   }
 
   /** Starts a peer and then its server, after a crash if they are running. */
-  start(peer: number): void {
+  async start(peer: number): Promise<void> {
     const sandbox = this.#sandbox;
     this.crash(peer);
     const actor = sandbox.spawn({ subject: `Server ${peer}`, file: "kv", peer });
-    const index = this.#savedBy(peer)?.index ?? 0;
+    const { Server } = await this.#classesFor(actor);
+    const { index = 0, data } = this.#savedBy(peer) ?? {};
     const self: Running = { actor, inbox: [], applied: index, covered: index, handling: new Set() };
     this.#running.set(peer, self);
     sandbox.start(peer);
     if (index > 0) sandbox.note(`has a snapshot to ${index}`, peer);
+    if (data !== undefined) this.restorations.push({ ...momentOf(sandbox), peer, index, data, isRestart: true });
     sandbox.enter(actor, "its constructor", () => {
-      const server = new this.#class(this.#environment(peer, self));
+      const server = new Server(this.#environment(peer, self));
       const missing = (["apply", "handle"] as const).find((name) => typeof server[name] !== "function");
       if (missing !== undefined) throw new Failure(`The class Server has no method ${missing}().`, actor.owner);
       self.server = server;
@@ -128,6 +144,7 @@ export class Servers {
     const data = snapshot && this.#open(snapshot)?.data;
     if (data !== undefined) self.covered = Math.max(self.covered, index);
     else if (index > this.log.length) this.log.push(copyOf(command));
+    if (data !== undefined) this.restorations.push({ ...momentOf(this.#sandbox), peer, index, data, isRestart: false });
     const copy =
       data === undefined ? { index, command: copyOf(command) } : { index, term: term ?? 0, snapshot: copyOf(data) };
     if (self.inbox.push(copy) === 1) void Promise.resolve().then(() => this.#deliver(self));

@@ -1,10 +1,13 @@
+import { messageOf } from "../../../base/thrown.ts";
 import { Failure } from "../failure.ts";
 import type { Sandbox } from "../sandbox.ts";
+import type { Loaded } from "../trial.ts";
 import { Clerks, type Trip } from "./clerks.ts";
-import { checkHistory } from "./history.ts";
+import { checkCommits, checkHistory } from "./history.ts";
 import { failureOf, nameOf, type Operation } from "./operation.ts";
 import { RULES } from "./rules.ts";
-import { type Beneath, Servers, type ServiceClasses } from "./servers.ts";
+import { type Beneath, type ClassesFor, Servers, type ServiceClasses } from "./servers.ts";
+import { explainCalls } from "./stalled.ts";
 
 /** How long an operation may take while a majority is connected. */
 const PATIENCE_MS = 30_000;
@@ -19,19 +22,27 @@ export class ServiceRun {
   /** Operations must end within a limit from this time on. */
   calmSince = 0;
   /** Finds the fault in the student's Raft, if it is there, when an operation does not end. */
-  blameStall: () => Failure | undefined = () => undefined;
+  blameStall: (operation?: Operation) => Failure | undefined = () => undefined;
   readonly #sandbox: Sandbox;
 
+  /** Each start of a server, and each clerk, gets a load of its own. Without `reloadService` they share one. */
   constructor(
     sandbox: Sandbox,
-    classes: ServiceClasses,
+    { service, reloadService }: Loaded,
     beneath: Beneath,
     maxRaftState: number | undefined,
     route: (clerk: number, server: number) => Trip,
   ) {
     this.#sandbox = sandbox;
-    this.servers = new Servers(sandbox, classes, beneath, maxRaftState);
-    this.clerks = new Clerks(sandbox, classes, this.servers, route);
+    const classesFor: ClassesFor = async (actor) => {
+      const loading = reloadService && sandbox.whileTimeStands(() => reloadService(actor));
+      const own = await loading?.catch((error: unknown) => {
+        sandbox.fail(new Failure(`${actor.owner.subject} cannot load the file: ${messageOf(error)}`, actor.owner));
+      });
+      return (own ?? service) as ServiceClasses;
+    };
+    this.servers = new Servers(sandbox, classesFor, beneath, maxRaftState);
+    this.clerks = new Clerks(sandbox, classesFor, this.servers, route);
     const look = () => {
       const [oldest] = this.clerks.open;
       if (oldest !== undefined && sandbox.now - Math.max(oldest.began.at, this.calmSince) >= PATIENCE_MS) {
@@ -46,24 +57,9 @@ export class ServiceRun {
 
   /** The failure for an operation that has not ended. @param did such as "never ended". */
   stalled(operation: Operation, did: string): Failure {
-    const { calls, waitingAt, reply } = operation;
-    const [server] = waitingAt;
-    const replied =
-      reply === undefined
-        ? "got no reply"
-        : `its last reply was ${reply.text.slice(0, 200)} from server ${reply.server}`;
-    const lines = [
-      `${nameOf(operation)} ${did}.`,
-      ...(server === undefined
-        ? []
-        : [
-            `Server ${server}'s handle() has not returned. A handler needs a timeout, or must watch the term in getState().`,
-          ]),
-      calls === 0
-        ? "The clerk has made no call for it."
-        : `The clerk has made ${calls === 1 ? "1 call" : `${calls} calls`} for it, and ${replied}.`,
-    ];
-    return this.blameStall() ?? failureOf(RULES.ends, lines, [operation], server);
+    const { lines, server } = explainCalls(this.#sandbox, operation);
+    const headline = `${nameOf(operation)} ${did}.`;
+    return this.blameStall(operation) ?? failureOf(RULES.ends, [headline, ...lines], [operation], server);
   }
 
   /**
@@ -103,7 +99,10 @@ export class ServiceRun {
   async judge(failure: Failure | undefined): Promise<Failure | undefined> {
     if (failure?.isEndless || failure?.file === "raft") return failure;
     const { events } = this.#sandbox;
-    const wrong = await checkHistory(this.clerks.history, events);
+    const { history } = this.clerks;
+    const wrong =
+      (await checkHistory(history, events, this.servers.restorations)) ??
+      (failure === undefined ? checkCommits(history) : undefined);
     if (wrong === undefined) return failure;
     events.length = wrong.position + 1;
     return wrong.failure;

@@ -26,8 +26,8 @@ export function serviceTimelineOf(events: readonly LabEvent[], peers: number, in
   if (involved === undefined) return [header, ...rows.flatMap(linesOf)];
   const all = summarize(rows);
   const shown = all.length <= MAX_ROWS || involved.length === 0 ? all : summarize(concerning(rows, involved));
-  const lines =
-    shown === all ? [header] : [header, "(only the operations above, and the faults; --trace shows everything)"];
+  const only = "(only the operations above, the faults, and console.log at those moments; --trace shows everything)";
+  const lines = shown === all ? [header] : [header, only];
   const first = involved.length === 0 || shown.length <= MAX_ROWS ? 0 : FIRST_ROWS;
   const omitted = Math.max(0, shown.length - MAX_ROWS);
   const gap = omitted === 0 ? [] : [`(${omitted} lines omitted; --trace shows everything)`];
@@ -48,16 +48,20 @@ function linesOf({ event, server, clerk, text }: ServiceRow): string[] {
     );
 }
 
-/** The rows of some operations, what is applied at their indexes, and the faults since the first of them began. */
+/** The rows of some operations, what is applied at their indexes, the faults since the first of them began, and what a server logs at these moments. */
 function concerning(rows: readonly ServiceRow[], involved: readonly number[]): ServiceRow[] {
   const belongs = ({ operations }: ServiceRow) => operations.some((number) => involved.includes(number));
   const indexes = new Set(rows.flatMap((row) => (row.event.kind === "start" && belongs(row) ? [row.event.index] : [])));
-  return rows.slice(Math.max(0, rows.findIndex(belongs))).filter((row) => {
+  const since = rows.slice(Math.max(0, rows.findIndex(belongs)));
+  const isShown = (row: ServiceRow) => {
     const { event } = row;
     if (event.kind === "apply") return event.isSnapshot || indexes.has(event.index);
     if (event.kind === "note") return !event.text.startsWith("snapshot(");
     return event.kind === "state" || belongs(row);
-  });
+  };
+  const momentOf = ({ server, event }: ServiceRow) => `${server} ${event.at}`;
+  const moments = new Set(since.filter(isShown).map(momentOf));
+  return since.filter((row) => (row.event.kind === "log" ? moments.has(momentOf(row)) : isShown(row)));
 }
 
 /** A request that is answered at once, such as by a follower, shares a row with its reply. */

@@ -5,11 +5,14 @@ import { seconds } from "../rows.ts";
 import { CommittedWrites } from "./committed-writes.ts";
 import { endOf, failureOf, nameOf, type Operation, quoted, type Write } from "./operation.ts";
 import { RULES } from "./rules.ts";
+import type { Restoration } from "./servers.ts";
 
 // The checker decides that a history is wrong. These functions only name the reason.
 
-const EXECUTED_AGAIN =
-  "So that one copy was executed again. Only apply() may execute it, and servers must share no state, as at the top of a module.";
+const EXECUTED_AGAIN = "So that one copy was executed again. Only apply() may execute it, and only once.";
+export const UNANSWERED = "The clerk had got no reply from any server. Does it await its call?";
+/** How much of a snapshot a failure shows. */
+const SHOWN_BYTES = 120;
 
 interface Evidence {
   readonly get: Operation;
@@ -23,6 +26,7 @@ interface Evidence {
   readonly parts: readonly Write[];
   readonly log: CommittedWrites;
   readonly events: readonly LabEvent[];
+  readonly restorations: readonly Restoration[];
 }
 
 /**
@@ -30,7 +34,12 @@ interface Evidence {
  * @param culprit the first get that no order of the operations explains.
  * @param events those before it returned.
  */
-export function explainGet(culprit: Operation, all: readonly Operation[], events: readonly LabEvent[]): Failure {
+export function explainGet(
+  culprit: Operation,
+  all: readonly Operation[],
+  events: readonly LabEvent[],
+  restorations: readonly Restoration[],
+): Failure {
   const history = all.filter(({ key }) => key === culprit.key);
   const log = new CommittedWrites(writesBefore(culprit, history), events);
   const gets = history.filter((one) => one.output !== undefined && endOf(one) <= endOf(culprit));
@@ -38,7 +47,7 @@ export function explainGet(culprit: Operation, all: readonly Operation[], events
   const writes = writesBefore(get, history);
   const returned = `${nameOf(get)} returned ${quoted(get.output ?? "")}`;
   const { parts, rest } = split(get.output ?? "", writes);
-  const evidence = { get, returned, history, writes, parts, log, events: events.slice(0, endOf(get)) };
+  const evidence = { get, returned, history, writes, parts, log, restorations, events: events.slice(0, endOf(get)) };
   if (rest !== "") return foreign(evidence, rest, writesBefore(get, all));
   return (
     repeated(evidence) ??
@@ -81,20 +90,23 @@ function placesOf({ log }: Evidence, write: Write): string[] {
 }
 
 /** Says so if the server of the get has taken its state from a snapshot that covers a write. */
-function restoration({ get, events, log }: Evidence, write: Write): string[] {
-  const event = events.slice(write.began.position).findLast((one) => {
-    if (one.kind === "note") return one.peer === get.reply?.server && one.text.startsWith("has a snapshot");
-    return (
-      one.kind === "apply" &&
-      one.peer === get.reply?.server &&
-      one.isSnapshot &&
-      (!log.isLegible || one.index >= log.firstOf(write))
-    );
-  });
-  if (event === undefined) return [];
-  const did = event.kind === "apply" ? "received a snapshot in apply()" : "restarted from a snapshot";
+function restoration({ get, restorations, log }: Evidence, write: Write): string[] {
+  const found = restorations.findLast(
+    ({ peer, position, index }) =>
+      peer === get.reply?.server &&
+      position > write.began.position &&
+      position <= endOf(get) &&
+      (!log.isLegible || index >= log.firstOf(write)),
+  );
+  if (found === undefined) return [];
+  const { peer, at, index, data, isRestart } = found;
+  const did = isRestart ? "restarted from a snapshot" : "received a snapshot in apply()";
+  const shown = Buffer.from(data.subarray(0, SHOWN_BYTES))
+    .toString("latin1")
+    .replace(/[^ -~]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
   return [
-    `Server ${get.reply?.server} ${did} at ${seconds(event.at)}. That must restore the keys, and what detects duplicates.`,
+    `Server ${peer} ${did} at ${seconds(at)}. That must restore the keys, and what detects duplicates.`,
+    `The snapshot covers index ${index} and has ${data.length} bytes: ${shown}${data.length > SHOWN_BYTES ? "..." : ""}`,
   ];
 }
 
@@ -130,11 +142,7 @@ function unawaited({ get, returned, writes, parts, log }: Evidence): Failure | u
   );
   if (write === undefined) return undefined;
   const headline = `${nameOf(write)} was acknowledged while it was in no log: ${returned}.`;
-  return failureOf(
-    RULES.committed,
-    [headline, "The clerk had got no reply from any server. Does it await its call?"],
-    [write, get],
-  );
+  return failureOf(RULES.committed, [headline, UNANSWERED], [write, get]);
 }
 
 function misplacedPut(evidence: Evidence): Failure | undefined {

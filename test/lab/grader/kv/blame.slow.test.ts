@@ -1,7 +1,17 @@
 import { describe, expect, inject, it } from "vitest";
 import { edited } from "../fixtures/edited.ts";
 import { editedKv } from "../fixtures/kv/edited.ts";
-import { ACCEPT, COMMAND, COMPACT, before as insert, polls, START, WAIT, without } from "../fixtures/kv/edits.ts";
+import {
+  ACCEPT,
+  COMMAND,
+  COMPACT,
+  before as insert,
+  NOTIFY,
+  polls,
+  START,
+  WAIT,
+  without,
+} from "../fixtures/kv/edits.ts";
 import type { Edit } from "../fixtures/mutants.ts";
 import { grade } from "./grade.ts";
 
@@ -75,6 +85,15 @@ describe("on a student's Raft", { timeout: 120_000 }, () => {
     ],
   ])("the service is at fault if it %s", async (_, name, edits, message) => {
     const { failure } = await grade(name, editedKv(edits), inject("seed"), edited([])());
+    expect(failure).toMatchObject({ file: "kv", message: expect.stringMatching(message) });
+  });
+
+  it.each<[...Case, raftMs: number]>([
+    ["polls slowly", "Speed4A", polls(100), /too slow.*\nRaft takes 2\d.* within the limit/, 20],
+    ["never wakes a handler", "Basic4A", [without(NOTIFY)], /never ended/, 50],
+  ])("the service is at fault if it %s, although Raft is not fast", async (_, name, edits, message, raftMs) => {
+    const Raft = edited([["this.commit(stored);", `setTimeout(() => this.commit(stored), ${raftMs});`]])();
+    const { failure } = await grade(name, editedKv(edits), inject("seed"), Raft);
     expect(failure).toMatchObject({ file: "kv", message: expect.stringMatching(message) });
   });
 

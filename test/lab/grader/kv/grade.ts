@@ -8,7 +8,9 @@ import type { SolutionClass } from "../../../../src/testing/lab-solution.ts";
 export function playOf(load: () => ServiceClasses, Raft?: SolutionClass): Play {
   return (sandbox, _, prepare) => {
     assert(prepare !== undefined);
-    return sandbox.run(prepare({ service: load(), Raft }));
+    return sandbox.run(
+      prepare({ service: load(), Raft, reloadService: async (actor) => sandbox.load(load, "kv", actor) }),
+    );
   };
 }
 

@@ -37,14 +37,6 @@ describe("the search finds and names the mistake of a service that", { timeout: 
       [['await this.perform("put"', 'void this.perform("put"']],
       /in no log.*Does it await its call/s,
     ],
-    [
-      "keeps its keys at the top of the module",
-      [
-        ["private values = new Map<string, string>();", "private values = SHARED;"],
-        ["const TIMEOUT_MS", "const SHARED = new Map<string, string>();\nconst TIMEOUT_MS"],
-      ],
-      /applied twice.*share no state/s,
-    ],
   ])("%s", async (_, edits, expected) => {
     // Each of these can also show in another way, so it gets several searches.
     const messages: unknown[] = [];
