@@ -17,6 +17,8 @@ import { ServiceRun } from "./service-run.ts";
 export interface ServiceSearch extends Pick<Test, "name" | "title" | "part" | "peers"> {
   /** A count instead of a time, so that a grade does not depend on the machine. */
   readonly runs: number;
+  /** Whether the long outages follow those runs. Default: false. */
+  readonly hasOutages?: boolean;
 }
 
 /** Shrinking ends after this many runs, or events in all of them. */
@@ -48,7 +50,7 @@ type RunWith = (plan: Plan, sharesLoad: boolean) => Promise<SearchRun>;
  */
 export async function runServiceSearch(search: ServiceSearch, seed: number, play: Play): Promise<Trial> {
   const totals = { rpcs: 0, bytes: 0, commands: 0, seconds: 0 };
-  const outages = search.part === "4A" ? OUTAGES : [];
+  const outages = search.hasOutages ? OUTAGES : [];
   let mayShare = true;
   let shown: Sandbox | undefined;
   for (let attempt = 0; attempt < search.runs + outages.length; attempt++) {
@@ -220,7 +222,8 @@ class Player {
     }
     this.#enqueue(1, { op: "append", key: "a", value: "x1;" });
     this.#enqueue(2, { op: "put", key: "b", value: "x2;" });
-    this.#enqueue(3, { op: "get", key: "c" });
+    // The get comes later, since one that gives up may fail for its result, which says less.
+    sandbox.after(2_000, () => this.#enqueue(3, { op: "get", key: "c" }));
     while (sandbox.steps < OUTAGE_STEPS) {
       await sandbox.sleep(1_000);
       const quit = clerks.history.find(({ ended, clerk }) => ended !== undefined || clerks.isIdle(clerk));

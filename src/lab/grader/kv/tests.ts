@@ -8,7 +8,7 @@ import { ServiceLab } from "./lab.ts";
 import { runServiceSearch, type ServiceSearch } from "./search.ts";
 
 const SEARCHES: readonly ServiceSearch[] = [
-  { name: "Search4A", title: "random faults, on a model of Raft", part: "4A", peers: 3, runs: 500 },
+  { name: "Search4A", title: "random faults, on a model of Raft", part: "4A", peers: 3, runs: 500, hasOutages: true },
   { name: "Search4B", title: "random faults with snapshots, on a model of Raft", part: "4B", peers: 3, runs: 500 },
 ];
 

@@ -4,6 +4,7 @@ import { serviceTimelineOf } from "../../../../src/lab/grader/kv/timeline.ts";
 import { editedKv, editedKvText } from "../fixtures/kv/edited.ts";
 import { ACCEPT, after, before, COMMAND, NEXT_SERVER, NOTIFY, WAIT, without } from "../fixtures/kv/edits.ts";
 import { CALLS_NO_SERVER, EMPTY_SNAPSHOTS } from "../fixtures/kv/mutants.ts";
+import { KV_STYLES } from "../fixtures/kv/styles.ts";
 import type { Edit } from "../fixtures/mutants.ts";
 import { project } from "../project.ts";
 import { grade, playOf } from "./grade.ts";
@@ -25,7 +26,7 @@ describe("module state", { timeout: 120_000 }, () => {
 
 describe("in a long outage, a clerk", { timeout: 120_000 }, () => {
   const search = async (edits: readonly Edit[]) => {
-    const short = { name: "Search4A", title: "", part: "4A", peers: 3, runs: 1 } as const;
+    const short = { name: "Search4A", title: "", part: "4A", peers: 3, runs: 1, hasOutages: true } as const;
     return (await runServiceSearch(short, inject("seed"), playOf(editedKv(edits)))).failure?.message;
   };
   const quits = (condition: string, how = 'return ""'): Edit[] => [
@@ -49,6 +50,14 @@ describe("in a long outage, a clerk", { timeout: 120_000 }, () => {
   ])("fails if it gives up %s", async (_, edits, expected) => {
     expect(await search(edits)).toMatch(expected);
   });
+
+  it.each(["has no timeout, and watches its term", "times out in the clerk alone, and overlaps calls"])(
+    "passes in a service that %s",
+    async (style) => {
+      expect(KV_STYLES).toHaveProperty([style]);
+      expect(await search(KV_STYLES[style] ?? [])).toBeUndefined();
+    },
+  );
 
   it("may back off without a limit", async () => {
     const backsOff = before(NEXT_SERVER, "if (tries > 1_000) await sleep(2 ** (tries - 1_000));");
