@@ -18,6 +18,7 @@ const NUMBERS = { from: -Number.MAX_VALUE, to: Number.MAX_VALUE };
 
 export interface SearchedIndex {
   readonly fields: readonly string[];
+  /** Is called once at a time, as a store that the command line reads requires. */
   find(page: Page): Promise<{ items: readonly { fields: Record<string, unknown> }[]; next?: string | undefined }>;
   /** The key of a text that is not compared as a time. */
   keyOf(text: string, where: readonly Key[], isBound: boolean): Key | Promise<Key>;
@@ -62,12 +63,10 @@ export async function typedRange(
 async function timesOf(index: SearchedIndex, where: Key[], text: string, isValue: boolean) {
   const [path, period] = [index.fields[where.length], periodOf(text)];
   if (path === undefined || /^\s*(["{]|(null|true|false)?\s*$)/.test(text)) return undefined;
-  const [[date], [number], [string]] = await Promise.all([
-    keysIn(index, { where, ...DATES }, 1),
-    // The largest, since 0 often stands for no time.
-    keysIn(index, { where, ...NUMBERS }, 1, true),
-    keysIn(index, { where, from: "0", to: "\uffff" }, 1),
-  ]);
+  const [date] = await keysIn(index, { where, ...DATES }, 1);
+  // The largest, since 0 often stands for no time.
+  const [number] = await keysIn(index, { where, ...NUMBERS }, 1, true);
+  const [string] = await keysIn(index, { where, from: "0", to: "\uffff" }, 1);
   const timeText = timeOfText(string) === undefined ? undefined : string;
   const [first, other] = [date, timeText, number].filter((key) => key !== undefined);
   const doubt = timeDoubtOf(path, text, first ?? string);

@@ -62,7 +62,16 @@ async function openWith(rows: readonly Row[], names: readonly ("Invoice" | "Plai
   const send = senderOf(dashboard(app));
   const go = (query: Record<string, string>) =>
     visit(send, `/objects?${new URLSearchParams({ class: "Invoice", ...query })}`);
-  const stored = storedIn(cluster);
+  const inMemory = storedIn(cluster);
+  let inFlight = 0;
+  // A store on disk answers one request at a time.
+  const stored: typeof inMemory = {
+    ...inMemory,
+    ask<Answer>(query: Parameters<typeof inMemory.ask>[0]) {
+      expect(++inFlight).toBe(1);
+      return inMemory.ask<Answer>(query).finally(() => inFlight--);
+    },
+  };
   const count = async (values: QueryValues) =>
     Number(await all(showQuery(stored, "Invoice", { index: "byDue", count: true, ...values })));
   return { go, count, stored };
