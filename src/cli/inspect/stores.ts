@@ -99,9 +99,8 @@ function foldersOf(stores: readonly FoundStore[]): string[] {
 
 /** The stores in a directory whose cluster.json is missing or broken. */
 function storesWithoutIdentity(directory: string): FoundStore[] {
-  const folders = readdirSync(directory, { withFileTypes: true }).filter((entry) => entry.isDirectory());
-  return folders
-    .map(({ name }) => join(directory, name))
+  return readdirSync(directory)
+    .map((name) => join(directory, name))
     .filter(isStore)
     .map(unknownStore);
 }

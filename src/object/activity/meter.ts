@@ -146,8 +146,11 @@ export class ActivityMeter {
 /** The durations of all of them, as in `Figures`. */
 export function pairsOf(all: readonly Counts[]): number[] {
   const sums: number[] = [];
-  for (const { durations } of all)
-    durations.forEach((count, bucket) => void (sums[bucket] = (sums[bucket] ?? 0) + count));
+  for (const { durations } of all) {
+    durations.forEach((count, bucket) => {
+      sums[bucket] = (sums[bucket] ?? 0) + count;
+    });
+  }
   return sums.flatMap((count, bucket) => [bucket, count]);
 }
 

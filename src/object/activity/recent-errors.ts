@@ -6,7 +6,7 @@ import { HOUR_MS } from "../store/activity/format.ts";
 const MAX_GROUPS = 1_000;
 const TEXT_LENGTH = 300;
 
-interface Seen {
+export interface Seen {
   readonly source: string;
   readonly text: string;
   readonly isFault: boolean;

@@ -2,7 +2,16 @@ import { describe, expect, inject, it } from "vitest";
 import { runServiceSearch } from "../../../../src/lab/grader/kv/search.ts";
 import { serviceTimelineOf } from "../../../../src/lab/grader/kv/timeline.ts";
 import { editedKv, editedKvText } from "../fixtures/kv/edited.ts";
-import { ACCEPT, after, before, COMMAND, NEXT_SERVER, NOTIFY, WAIT, without } from "../fixtures/kv/edits.ts";
+import {
+  ACCEPT,
+  after,
+  COMMAND,
+  before as insertBefore,
+  NEXT_SERVER,
+  NOTIFY,
+  WAIT,
+  without,
+} from "../fixtures/kv/edits.ts";
 import { CALLS_NO_SERVER, EMPTY_SNAPSHOTS } from "../fixtures/kv/mutants.ts";
 import { KV_STYLES } from "../fixtures/kv/styles.ts";
 import type { Edit } from "../fixtures/mutants.ts";
@@ -30,7 +39,7 @@ describe("in a long outage, a clerk", { timeout: 120_000 }, () => {
     return (await runServiceSearch(short, inject("seed"), playOf(editedKv(edits)))).failure?.message;
   };
   const quits = (condition: string, how = 'return ""'): Edit[] => [
-    before("for (let tries", "const began = Date.now(); let count = 0;"),
+    insertBefore("for (let tries", "const began = Date.now(); let count = 0;"),
     after(ACCEPT, `if (${condition}) ${how};`),
   ];
 
@@ -60,7 +69,7 @@ describe("in a long outage, a clerk", { timeout: 120_000 }, () => {
   );
 
   it("may back off without a limit", async () => {
-    const backsOff = before(NEXT_SERVER, "if (tries > 1_000) await sleep(2 ** (tries - 1_000));");
+    const backsOff = insertBefore(NEXT_SERVER, "if (tries > 1_000) await sleep(2 ** (tries - 1_000));");
     expect(await search([backsOff])).toBeUndefined();
   });
 });
@@ -81,13 +90,15 @@ describe("a failure says", { timeout: 120_000 }, () => {
   });
 
   it("that no call has reached the leader", async () => {
-    expect(await messageOf("Basic4A", [before("const reply =", "await sleep(60_000);")])).toContain("made no call");
+    expect(await messageOf("Basic4A", [insertBefore("const reply =", "await sleep(60_000);")])).toContain(
+      "made no call",
+    );
     const avoids = [without(NEXT_SERVER)];
     expect(await messageOf("Search4A", avoids)).toMatch(/none has reached server \d since it leads/);
   });
 
   it("what the servers logged at the operations that it shows", async () => {
-    const edits = [...EMPTY_SNAPSHOTS, before(COMMAND, 'console.log("applying", message.index);')];
+    const edits = [...EMPTY_SNAPSHOTS, insertBefore(COMMAND, 'console.log("applying", message.index);')];
     const { sandbox, failure } = await grade("SnapshotRecover4B", editedKv(edits), inject("seed"));
     const timeline = serviceTimelineOf(sandbox.events, sandbox.peers, failure?.operations).join("\n");
     expect(timeline).toMatch(/only the operations above.*applies (\d+): .*> applying \1\n/s);
