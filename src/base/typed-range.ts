@@ -79,8 +79,8 @@ async function timesOf(index: SearchedIndex, where: Key[], text: string, isValue
   }
   const { from, to } = period;
   const held = (isValue && other !== undefined && (await keysIn(index, { where, from, to }, 1))[0]) || first;
-  if (other !== undefined)
-    index.warn(`${path} holds several types, and only values like ${JSON.stringify(held)} are compared as times.`);
+  const type = typeof held === "string" ? "texts" : typeof held === "number" ? "numbers" : "Dates";
+  if (other !== undefined) index.warn(`${path} holds several types, and only its ${type} are compared as times.`);
   if (typeof held === "string") return { at: (side: Side) => textAt(index, where, period[side]), end: ":" };
   if (typeof held === "number") return { at: (side: Side) => period[side], end: NUMBERS.to };
   return { at: (side: Side) => new Date(period[side]), end: DATES.to };

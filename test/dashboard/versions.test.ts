@@ -53,6 +53,24 @@ test.each([0, 3_000])("an edit before the migration stores what its preview show
   expect(migration.text).toMatch(/Taking back discount, price would not.*it is a migration/);
 });
 
+test("the page offers an edit of exactly the fields that the migration leaves", async () => {
+  class Renamed {
+    static version = 1;
+    cents = 0;
+    migrate(): void {
+      this.cents = 500;
+    }
+  }
+  const old = await openInMemory({ Invoice: InEuros });
+  await old.Invoice.get("a").set({ price: 5 });
+  await old.stop();
+  const app = await openInMemory({ Invoice: Renamed }, { ...QUIET, from: old });
+  onTestFinished(() => app.stop());
+  const page = await visit(senderOf(dashboard(app)), "/object?class=Invoice&id=a");
+  expect((await page.click("Edit", 0)).html).toMatch(/<textarea[^>]*>\s*500</);
+  expect(page.html.match(/field=\w+/g)).toEqual(["field=cents"]);
+});
+
 test("the page tells of a migration that changes no field, and of one that fails", async () => {
   expect((await openMigrating({ padding: "x" })).page.text).toMatch(/awaits its migration.*No field/s);
   const { page } = await openMigrating({ price: -1 });

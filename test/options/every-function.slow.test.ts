@@ -283,7 +283,9 @@ test.each(cases)("%s refuses another unknown name, or warns once", async (title,
   const options = { [unknown]: 1, [one.names[0]?.toUpperCase() ?? ""]: 1 };
   const messages = [await refusalOf(one, options), await refusalOf(one, options)];
   const isAbout = (message: unknown) => String(message).includes(`${unknown}: no such option`);
-  const warnings = [...logged, ...emitted.mock.calls.map(([message]) => message)].filter(isAbout);
+  // A refusal within a method fails the call, and that failure is logged.
+  const lines = logged.filter((line) => !/a call of \S+ has failed/.test(line));
+  const warnings = [...lines, ...emitted.mock.calls.map(([message]) => message)].filter(isAbout);
   expect(messages.map(isAbout)).toEqual([isStrict(one), isStrict(one)]);
   expect(warnings).toHaveLength(isStrict(one) || title === "Raft(options)" ? 0 : 1);
 });

@@ -36,18 +36,16 @@ export async function objectPage(context: Context): Promise<Response> {
   if (intended !== id) return redirect(context, ["object", { ...address, id: intended }]);
   const work = async (kind: WorkKind) =>
     workList(context, kind, address, await scanWork(context.app, kind, address, MAX_WORK));
+  const pending = objects.pendingMigration(id, READ);
   const [{ status, content }, migration, ...cards] = await Promise.all([
-    objects.fields(id, READ).then(
-      (fields) => ({ status: 200, content: fields && fieldTable(context, fields) }),
+    Promise.all([objects.fields(id, READ), pending.catch(() => undefined)]).then(
+      ([fields, found]) => ({ status: 200, content: fields && fieldTable(context, fields, found?.migrated ?? fields) }),
       (error: unknown) => ({ status: statusOf(error), content: failure(error) }),
     ),
-    objects
-      .pendingMigration(id, READ)
-      .then(
-        (pending) =>
-          showMigration(pending, "Its fields are shown as they are stored. The next call or edit migrates it."),
-        failure,
-      ),
+    pending.then(
+      (found) => showMigration(found, "Its fields are shown as they are stored. The next call or edit migrates it."),
+      failure,
+    ),
     loadCard("Timers", work(TIMERS)),
     loadCard("Tasks", work(TASKS)),
     loadCard("History", history(context)),
@@ -76,15 +74,16 @@ function absence(context: Context): Content {
   return note(["No object with this id exists. ", similar]);
 }
 
-function fieldTable(context: Context, fields: Fields): Content {
+/** @param migrated the fields after the object's pending migration. An edit migrates first, so only those have a button. */
+function fieldTable(context: Context, fields: Fields, migrated: Fields): Content {
   const { address } = objectIn(context);
-  const all = Object.entries(fields);
+  const all = Object.keys({ ...fields, ...migrated });
   const rows = all
     .slice(0, MAX_FIELDS)
-    .map(([field, value]) => [
+    .map((field) => [
       cut(field, 80),
-      showValue(value),
-      buttons(actionLink(context, ["edit", { ...address, field }], "Edit")),
+      Object.hasOwn(fields, field) ? showValue(fields[field]) : note("The migration adds it."),
+      Object.hasOwn(migrated, field) && buttons(actionLink(context, ["edit", { ...address, field }], "Edit")),
     ]);
   if (rows.length === 0) return note("No fields.");
   return [
