@@ -160,7 +160,7 @@ describe("a state machine that ends its thread at one command", () => {
 
     const gaveUp = await recorder.wait("given-up");
     expect(gaveUp.error).toMatchObject({ code: "ERR_GIVEN_UP" });
-    expect(gaveUp.error.message).toContain(`index ${index + 1}.`);
+    expect(gaveUp.error.message).toContain(`index ${index + 1}, in apply().`);
     expect((await peer.status()).state).toBe("given-up");
     const deaths = recorder.all("crash");
     expect(deaths).toHaveLength(3);
