@@ -10,7 +10,7 @@ import { type MachineCalls, Method } from "../threads/machine-calls.ts";
  * Loads a cluster's state machine into this thread and creates an instance.
  * @param leftOut the app's flags whose preloads did not run in this thread.
  * @param cluster the cluster's id. It seeds the machine's random numbers, together with the ids in `former`.
- * @param calls is told when the module is loaded and the constructor begins.
+ * @param calls is notified when the module is loaded and the constructor begins.
  * @throws RaftError `ERR_MACHINE_MODULE`; see {@link importFactory}.
  */
 export async function loadMachine(

@@ -113,7 +113,7 @@ export class QueuedCall implements Invocation {
   }
 }
 
-/** Is told of each call of a method that has ended after this many milliseconds. */
+/** Called when a call of a method has ended, with its duration in milliseconds. */
 type OnEnd = (call: QueuedCall, ms: number, failure?: { readonly thrown: unknown }) => void;
 
 /** The queued and running calls, with their deadlines and signals. */
