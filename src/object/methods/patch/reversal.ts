@@ -26,19 +26,17 @@ export const REFUSALS = {
 
 /** The refusal for a change whose values would lose something as the arguments of a patch. */
 export function lossIn([, before, after]: StoredChange): string | undefined {
-  return lossOf(before) ?? (lossOf(after) === REFUSALS.reference ? REFUSALS.reference : undefined);
+  const [loss] = lossesOf(before);
+  // `after` is compared but not stored, so only a lost reference matters.
+  return loss ?? [...lossesOf(after)].find((other) => other === REFUSALS.reference);
 }
 
-function lossOf(json: Json): string | undefined {
-  if (!isObject(json)) return undefined;
+function* lossesOf(json: Json): Generator<string> {
+  if (!isObject(json)) return;
   const { $: kind, of, lock, length = 0 } = tagOf(json);
-  if (kind === "ref" && of === INSTANCE_ID) return REFUSALS.reference;
-  if (lock !== undefined) return REFUSALS.lock;
+  if (kind === "ref" && of === INSTANCE_ID) yield REFUSALS.reference;
+  if (lock !== undefined) yield REFUSALS.lock;
   const parts = isObject(of) ? Object.values(of) : [];
-  if (kind === "sparse" && parts.length > length) return REFUSALS.properties;
-  for (const part of parts) {
-    const loss = lossOf(part);
-    if (loss !== undefined) return loss;
-  }
-  return undefined;
+  if (kind === "sparse" && parts.length > length) yield REFUSALS.properties;
+  for (const part of parts) if (isObject(part)) yield* lossesOf(part);
 }
