@@ -88,6 +88,7 @@ test("the calls of a process that cannot take over say why", async () => {
   await setImmediate();
   await expect(guest.Account.get("a").total()).rejects.toMatchObject({
     code: "ERR_STOPPED",
-    cause: { message: expect.stringContaining("no longer holds the cluster") },
+    // The owner may notice the loss before it stops. Otherwise the guest does, when it tries to take over.
+    cause: { message: expect.stringMatching(/was deleted, moved, unmounted or replaced.*\. Bring it back/) },
   });
 });

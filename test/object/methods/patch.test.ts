@@ -33,7 +33,8 @@ class Patient {
   toggle(key: unknown, value: unknown): void {
     if (!this.tags.delete(key)) this.tags.add(key);
     if (value === null) this.visits.delete(key);
-    else this.visits.set(key, value);
+    // A key that both collections shared could not be taken back; take-back.test.ts has those cases.
+    else this.visits.set(structuredClone(key), value);
   }
   entangle(): void {
     this.other = {
