@@ -6,6 +6,7 @@ import type { Cursor, Needs, View } from "../store/protocol.ts";
 import { BATCH_CALLS, type CallQueue, isLocal, type QueuedCall } from "./call-queue.ts";
 import type { CommitFeed } from "./commit-feed.ts";
 import type { Committer } from "./committer.ts";
+import { ReceiptFilter } from "./receipt-filter.ts";
 import type { Hold, StoreClient, Timeouts } from "./store-client.ts";
 import type { TimerWatch } from "./timer-watch.ts";
 
@@ -25,8 +26,6 @@ export interface Prepared extends Pick<Work, "timers" | "dueBy" | "receipts"> {
   /** The number of the last call that it may run. */
   readonly lastCall: number;
 }
-
-const NO_RECEIPTS: Prepared["receipts"] = new Map();
 
 export interface CacheSyncParts {
   readonly runner: Runner;
@@ -60,6 +59,8 @@ export class CacheSync {
   #wasInterrupted = false;
   /** The calls up to this number were made before the last snapshot, and run on it. */
   #lastInSnapshot = 0;
+  /** Only the sole owner has one, from its first call with an idempotency key on. */
+  #filter: ReceiptFilter | undefined;
 
   constructor(parts: CacheSyncParts) {
     this.#parts = parts;
@@ -73,16 +74,20 @@ export class CacheSync {
     const keys = calls.flatMap(({ idempotency }) => idempotency?.[0] ?? []);
     if (freshness === "certain") {
       this.#current = queue.last;
-      if (timers.dueBy === undefined && this.missing.length + keys.length === 0)
-        return { lastCall: queue.last, timers: [], dueBy: 0, receipts: NO_RECEIPTS };
+      if (timers.dueBy === undefined && this.missing.length + keys.length === 0) return this.#withoutRead(keys);
     }
     const objects = await this.#objectsFor(calls);
     const { refreshes, dueBy, classes } = timers;
+    const filter = freshness === "certain" && keys.length > 0 ? this.#receiptFilter() : undefined;
+    if (filter && dueBy === undefined && objects.length === 0 && keys.every((key) => filter.lacks(key)))
+      return this.#withoutRead(keys);
+    const scan = filter?.scanFrom !== undefined && { receiptKeysFrom: filter.scanFrom };
     const consistency = freshness === "read-first" && !queue.isEmpty ? "linearizable" : "local";
     const timeouts = queue.timeoutsOf(queue.waiting, dueBy !== undefined);
     const { last } = queue;
     const hold = freshness === "snapshot" ? "same" : this.#needsSnapshot ? "new" : undefined;
-    const view = await this.#catchUp({ objects, receipts: keys, classes, dueBy }, consistency, timeouts, hold);
+    const view = await this.#catchUp({ objects, receipts: keys, classes, dueBy, ...scan }, consistency, timeouts, hold);
+    if (view.receiptKeys !== undefined) filter?.addPage(view.receiptKeys);
     if (hold === "new") this.#lastInSnapshot = last;
     this.missing = [];
     timers.refreshed(refreshes);
@@ -94,8 +99,9 @@ export class CacheSync {
     };
   }
 
-  /** Records what a batch has lacked. */
-  ran({ missing, unanswered }: Batch): void {
+  /** Records what a batch has lacked, and the receipts that its commit will store. */
+  ran({ missing, unanswered, effects }: Batch): void {
+    this.#filter?.addEffects(effects);
     this.missing = missing;
     this.#wasInterrupted = missing.length > 0 || unanswered !== undefined;
   }
@@ -120,6 +126,16 @@ export class CacheSync {
     if (!isLatest) await this.#follow(view);
     this.#current = Math.max(this.#current, last);
     return isLatest;
+  }
+
+  /** @param keys idempotency keys that have no receipt. */
+  #withoutRead(keys: readonly string[]): Prepared {
+    return { lastCall: this.#current, timers: [], dueBy: 0, receipts: new Map(keys.map((key) => [key, null])) };
+  }
+
+  #receiptFilter(): ReceiptFilter {
+    if (this.#filter === undefined || this.#filter.isFull) this.#filter = new ReceiptFilter();
+    return this.#filter;
   }
 
   /** What the last batch has lacked, and then the objects of these calls, as far as the runner lacks them. */
@@ -169,7 +185,10 @@ export class CacheSync {
   /** Passes a view on to the timers and the runner. */
   async #follow(view: View): Promise<void> {
     const { store, queue, timers, runner, commitFeed } = this.#parts;
-    if (view.version !== store.version && commitFeed.isComplete) commitFeed.committed(undefined);
+    if (view.version !== store.version) {
+      this.#filter = undefined;
+      if (commitFeed.isComplete) commitFeed.committed(undefined);
+    }
     store.moveTo(view);
     timers.read(view);
     for (const [, , rows, next] of view.pages) if (rows !== "" && next === null) this.loads++;

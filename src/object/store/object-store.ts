@@ -91,7 +91,7 @@ import {
 import { QueueChanges } from "./queue-changes.ts";
 import { splitQueueSizes } from "./queue-sizes.ts";
 import { rateOf } from "./rates.ts";
-import { readReceipts } from "./receipts.ts";
+import { readReceiptKeys, readReceipts } from "./receipts.ts";
 import { RecentChanges } from "./recent-changes.ts";
 import { readRecords } from "./records.ts";
 import { beginTimeline, timelineToBegin } from "./restore-gaps.ts";
@@ -362,7 +362,8 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
     return toBegin === undefined ? head : { ...head, toBegin };
   }
 
-  #view({ since, format = 0, objects, receipts, classes, dueBy }: Query & { ask: "view" }, state: StateReader): View {
+  #view(query: Query & { ask: "view" }, state: StateReader): View {
+    const { since, format = 0, objects, receipts, receiptKeysFrom, classes, dueBy } = query;
     // The executor tells by its own measure whether the page is full.
     const measure = format < FULL_SIZE_FORMAT ? argumentLength : bytesOf;
     const head = this.#head(state, classes);
@@ -372,6 +373,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
       turn: currentCommitLease(state),
       pages: readPages(state, objects),
       receipts: readReceipts(state, receipts),
+      ...(receiptKeysFrom !== undefined && { receiptKeys: readReceiptKeys(state, receiptKeysFrom) }),
       timers: dueBy === undefined ? [] : dueTimers(state, classes, this.#floors.of(head.version), dueBy, measure),
     };
   }

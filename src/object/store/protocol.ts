@@ -455,6 +455,8 @@ export interface Needs {
   readonly objects: readonly Cursor[];
   /** The keys of receipts. */
   readonly receipts: readonly string[];
+  /** Asks for `View.receiptKeys`, from this key on. */
+  readonly receiptKeysFrom?: string;
   /** The classes whose timers it runs. */
   readonly classes: readonly string[];
   /** The time up to which timers are wanted; undefined for none. */
@@ -652,6 +654,8 @@ export interface View extends Head {
   readonly pages: readonly RowPage[];
   /** Null for a key that has none. */
   readonly receipts: readonly (Receipt | null)[];
+  /** A page of the keys of all receipts, in order. It is empty after the last one. */
+  readonly receiptKeys?: readonly string[];
   /** The timers that are due, earliest first. */
   readonly timers: readonly KeyedTimer[];
 }

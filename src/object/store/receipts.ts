@@ -2,9 +2,12 @@ import { blindDelete } from "../../machine/built-in-writer.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { EXPIRY_PREFIX, integerAt, RECEIPT_PREFIX, sortable } from "./keys.ts";
 import type { Receipt, Version } from "./protocol.ts";
+import { readRecords } from "./records.ts";
 
 /** About how many characters of results an answer has. It has at least one receipt. */
 const PAGE_LENGTH = 1 << 20;
+/** A page of keys is short, since a call waits for it. */
+const PAGE_KEYS = 64;
 
 export function putReceipt(state: StateWriter, key: string, receipt: Receipt): void {
   const before = state.get(RECEIPT_PREFIX + key) as Receipt | undefined;
@@ -54,6 +57,12 @@ export function readReceipts(state: StateReader, keys: readonly string[]): (Rece
     length += receipt?.[2].length ?? 0;
   }
   return receipts;
+}
+
+/** The first keys of receipts from this one on, expired ones included. */
+export function readReceiptKeys(state: StateReader, from: string): string[] {
+  const records = readRecords(state, RECEIPT_PREFIX, RECEIPT_PREFIX + from, PAGE_KEYS);
+  return records.map(([key]) => key.slice(RECEIPT_PREFIX.length));
 }
 
 /** The key of a receipt in the index by expiry. */

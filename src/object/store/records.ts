@@ -7,13 +7,13 @@ const PAGE_RECORDS = 4_096;
 const PAGE_LENGTH = 1 << 20;
 
 /** The first records from the key `from` on whose keys begin with `prefix`, as they are stored. */
-export function readRecords(state: StateReader, prefix: string, from: string): StateRecord[] {
+export function readRecords(state: StateReader, prefix: string, from: string, limit = PAGE_RECORDS): StateRecord[] {
   const records: StateRecord[] = [];
   let length = 0;
   for (const record of state.entries({ prefix, from })) {
     const [key, value] = record;
     length += key.length + (typeof value === "string" ? value : JSON.stringify(value)).length;
-    if (records.push(record) >= PAGE_RECORDS || length >= PAGE_LENGTH) break;
+    if (records.push(record) >= limit || length >= PAGE_LENGTH) break;
   }
   return records;
 }
