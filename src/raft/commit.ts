@@ -1,3 +1,4 @@
+import { extendDeferral } from "./deferral.ts";
 import { quorumValue } from "./quorum.ts";
 import { confirmReads } from "./reads.ts";
 import { currentTerm, matchIndexOf, type State, votersOf } from "./state.ts";
@@ -10,6 +11,8 @@ export function advanceCommit(state: State, now: number): void {
   const index = quorumValue(votersOf(state), (voter) => matchIndexOf(state, voter));
   if (index <= state.commitIndex || state.log.termAt(index) !== currentTerm(state)) return;
   state.commitIndex = index;
-  state.deferredAt = Math.min(state.deferredAt, now + state.options.commitNewsMs);
+  const newsAt = now + state.options.commitNewsMs;
+  state.deferredAt = Math.min(state.deferredAt, newsAt);
+  extendDeferral(state, newsAt);
   confirmReads(state);
 }

@@ -84,6 +84,8 @@ export function initialState(
     unforwarded: [],
     forwarded: [],
     nextToken: (options.incarnation ?? 0) * 2 ** 32,
+    isWaiting: false,
+    hasReportedWaiting: false,
     incarnations: new Map(),
     before: [],
     after: [],

@@ -87,6 +87,8 @@ export interface AppendEntriesReply {
   readonly conflictIndex: number;
   /** On failure, the term of the follower's entry at `prevLogIndex`, or -1 if it has no such entry. */
   readonly conflictTerm: number;
+  /** Whether clients wait at the follower for further entries; see `Raft.setWaiting`. Absent for false. */
+  readonly isWaiting?: boolean;
 }
 
 /**

@@ -37,6 +37,13 @@ export interface RaftOptions {
    * to all followers immediately.
    */
   readonly majorityFirstMs?: number | undefined;
+  /**
+   * Lets those entries, and the commit index, wait for the next heartbeat while commands follow one another closely: each
+   * is committed within `majorityFirstMs`, and the next is proposed within `commitNewsMs` after that. The two delays apply
+   * as usual once a follower lacks this many bytes or `snapshotTail` entries, or while clients wait at one. The caller
+   * should use `Raft.setWaiting`, and the transport should carry `AppendEntriesReply.isWaiting`. Default 0: off.
+   */
+  readonly maxDeferredBytes?: number | undefined;
   /** The number of entries before a snapshot's index that stay in the log, for followers that are slightly behind. */
   readonly snapshotTail: number;
   /**
@@ -109,6 +116,7 @@ export const RAFT_OPTIONS = lenientOptions<RaftOptions>("Raft: ", {
   maxInflightBytes: true,
   commitNewsMs: true,
   majorityFirstMs: true,
+  maxDeferredBytes: true,
   snapshotTail: true,
   snapshotTailMax: true,
   snapshotTailBytes: true,

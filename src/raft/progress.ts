@@ -58,6 +58,8 @@ export class Progress {
   ackedAt = Number.NEGATIVE_INFINITY;
   /** The `leaderCommit` of the last AppendEntries sent. */
   sentCommit = 0;
+  /** Whether its last reply said that clients wait there. */
+  isWaiting = false;
   /**
    * Catching up is measured in laps (the rounds of dissertation 4.2.1). Each ends when the follower has what the leader
    * had when it began.

@@ -1,8 +1,8 @@
 import { invariant } from "../base/errors.ts";
-import { type AppendEntries, type AppendEntriesReply, NO_ROUND } from "./message.ts";
+import type { AppendEntries, AppendEntriesReply } from "./message.ts";
 import type { Progress } from "./progress.ts";
 import { isQuorum } from "./quorum.ts";
-import { currentTerm, resetElectionTimer, type State, sendAfterSave, votersOf } from "./state.ts";
+import { notifyLeader, resetElectionTimer, type State, votersOf } from "./state.ts";
 
 /*
  * Quiescence lets an idle cluster sleep; see `RaftOptions.probeMs`.
@@ -35,14 +35,7 @@ export function wake(state: State): void {
   }
   resetElectionTimer(state, state.clock);
   invariant(leader !== undefined, () => "a follower is quiescent without a leader");
-  // A rejection that refers to no request and no round. It changes nothing at the leader but its quiescence.
-  const rejection = { round: NO_ROUND, success: false, prevLogIndex: 0, matchIndex: 0, conflictIndex: 0 };
-  sendAfterSave(state, leader, {
-    type: "AppendEntriesReply",
-    term: currentTerm(state),
-    ...rejection,
-    conflictTerm: -1,
-  });
+  notifyLeader(state, leader);
 }
 
 // ---- the leader's side

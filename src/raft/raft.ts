@@ -1,5 +1,6 @@
 import { invariant } from "../base/errors.ts";
 import { advanceCommit } from "./commit.ts";
+import { extendDeferral, setWaiting } from "./deferral.ts";
 import type { Effects, HardState, Save } from "./effects.ts";
 import {
   campaign,
@@ -297,6 +298,8 @@ export class Raft {
     invariant(!isConfiguration(packed), () => "a configuration cannot be proposed: call changeMembership");
     if (!acceptsCommands(state)) return undefined;
     stayAwake(state);
+    // `replicate` sets the timer again, by which time the clock is current.
+    extendDeferral(state, Number.POSITIVE_INFINITY);
     const batch = stampBatch(packed, {
       firstIndex: state.log.lastIndex + 1,
       term: currentTerm(state),
@@ -443,6 +446,21 @@ export class Raft {
   resumed(now: number): void {
     this.#assertSaved();
     this.#state.backoff.resumed(now);
+  }
+
+  /**
+   * Reports whether clients wait at this peer for further entries to be applied, as a watch does. Its leader then does not
+   * hold them back until the next heartbeat. Does nothing without `maxDeferredBytes`.
+   */
+  setWaiting(isWaiting: boolean): void {
+    this.#assertSaved();
+    setWaiting(this.#state, isWaiting);
+  }
+
+  /** Makes a leader send the entries and the commit index that it has deferred. Does nothing without `maxDeferredBytes`. */
+  sendDeferred(): void {
+    this.#assertSaved();
+    if (this.#state.options.maxDeferredBytes) sendDeferred(this.#state);
   }
 
   /** Reports that messages to a peer were lost. */

@@ -1,6 +1,7 @@
 import { invariant } from "../base/errors.ts";
 import { advanceCommit } from "./commit.ts";
 import { membersOf } from "./configurations.ts";
+import { isSpare } from "./deferral.ts";
 import { type Batch, sliceBatch } from "./entry.ts";
 import type { AppendEntries, AppendEntriesReply, PeerId } from "./message.ts";
 import { Progress } from "./progress.ts";
@@ -9,7 +10,7 @@ import { isQuorum } from "./quorum.ts";
 import { acknowledgeRound, beginRound, knowsCommit, resendForwarded } from "./reads.ts";
 import { becomeFollower } from "./role.ts";
 import { sendChunks } from "./snapshot.ts";
-import { currentTerm, resetElectionTimer, type State, sendAfterSave, votersOf } from "./state.ts";
+import { currentTerm, replyToAppend, resetElectionTimer, type State, votersOf } from "./state.ts";
 
 // ---- the leader's side
 
@@ -111,22 +112,6 @@ export function replicate(state: State): void {
     hasDeferred ||= needsCommitIndex(state, progress);
   }
   if (!hasDeferred) state.deferredAt = Number.POSITIVE_INFINITY;
-}
-
-/**
- * Whether the voters ahead of this follower form a majority without it (§5.3). If they are slow, it is sent the entries
- * after `majorityFirstMs` and overtakes them by replying. Ties are broken in the order of `campaignSoon`, so that when
- * the leader dies, the first candidate is likely to have every committed entry.
- */
-function isSpare({ configurations, options, progress, handover }: State, follower: Progress): boolean {
-  if (follower.state !== "replicate" || follower.id === handover?.to) return false;
-  const { voters } = configurations.latest;
-  return isQuorum(voters, (voter) => {
-    const other = progress.get(voter);
-    if (other?.state !== "replicate") return voter === options.id;
-    if (other.matchIndex !== follower.matchIndex) return other.matchIndex > follower.matchIndex;
-    return voters.indexOf(voter) < voters.indexOf(follower.id);
-  });
 }
 
 /** Sends the deferred entries, and the commit index to followers that no other message has carried it to. */
@@ -232,6 +217,9 @@ export function onAppendEntriesReply(state: State, from: PeerId, message: Append
   } else if (isCurrentRejection(progress, message)) {
     progress.probe(backtrack(state, message));
   }
+  // A client that has just begun to wait may need entries that were deferred for long.
+  if (message.isWaiting && !progress.isWaiting && progress.nextIndex <= state.commitIndex) sendEntries(state, progress);
+  progress.isWaiting = message.isWaiting === true;
   afterReply(state, message, now);
 }
 
@@ -284,7 +272,7 @@ export function onAppendEntries(state: State, from: PeerId, message: AppendEntri
   state.commitIndex = Math.max(state.commitIndex, Math.min(message.leaderCommit, matchIndex));
   followQuiescence(state, message);
   if (message.isQuiet) return;
-  sendAfterSave(state, from, {
+  replyToAppend(state, from, {
     type: "AppendEntriesReply",
     term: currentTerm(state),
     round: message.round,
@@ -304,7 +292,7 @@ export function rejectAppend(
   conflictIndex: number,
   conflictTerm: number,
 ): void {
-  sendAfterSave(state, from, {
+  replyToAppend(state, from, {
     type: "AppendEntriesReply",
     term: currentTerm(state),
     round,

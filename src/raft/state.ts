@@ -3,7 +3,7 @@ import type { Configurations } from "./configurations.ts";
 import type { HardState, Outgoing, ReleasedRead, SnapshotChunk } from "./effects.ts";
 import type { ElectionBackoff } from "./election-backoff.ts";
 import type { Log } from "./log.ts";
-import type { Message, PeerId } from "./message.ts";
+import { type AppendEntriesReply, type Message, NO_ROUND, type PeerId } from "./message.ts";
 import type { RaftOptions } from "./options.ts";
 import type { Progress } from "./progress.ts";
 import type { SnapshotInfo } from "./snapshot-info.ts";
@@ -114,7 +114,7 @@ export interface State {
   progress: Map<PeerId, Progress>;
   /** Leaders: when the next heartbeat is due. */
   heartbeatAt: number;
-  /** Leaders: when to send deferred entries and commit indexes; see `commitNewsMs` and `majorityFirstMs`. */
+  /** Leaders: when to send deferred entries and commit indexes; see deferral.ts. */
   deferredAt: number;
   /** Leaders: the number of the latest round. See `AppendEntries.round`. */
   round: number;
@@ -135,6 +135,9 @@ export interface State {
   /** Followers: forwarded reads that the leader has not replied to. */
   forwarded: ForwardedReads[];
   nextToken: number;
+  /** Followers: whether clients wait here for further entries, and whether the last AppendEntriesReply said so. */
+  isWaiting: boolean;
+  hasReportedWaiting: boolean;
 
   /** The latest incarnation seen of each peer. */
   readonly incarnations: Map<PeerId, number>;
@@ -177,6 +180,24 @@ export function matchIndexOf(state: State, voter: PeerId): number {
 /** Queues a message that must not be sent until the next save is durable. */
 export function sendAfterSave(state: State, to: PeerId, message: Message): void {
   state.after.push({ to, message });
+}
+
+/** Queues an AppendEntriesReply, which also says whether clients wait at this peer. */
+export function replyToAppend(state: State, to: PeerId, reply: AppendEntriesReply): void {
+  const { isWaiting } = state;
+  state.hasReportedWaiting = isWaiting;
+  sendAfterSave(state, to, isWaiting ? { ...reply, isWaiting } : reply);
+}
+
+/** Sends a rejection that refers to no request and no round. It only wakes the leader, and carries `isWaiting`. */
+export function notifyLeader(state: State, leader: PeerId): void {
+  const rejection = { round: NO_ROUND, success: false, prevLogIndex: 0, matchIndex: 0, conflictIndex: 0 };
+  replyToAppend(state, leader, {
+    type: "AppendEntriesReply",
+    term: currentTerm(state),
+    ...rejection,
+    conflictTerm: -1,
+  });
 }
 
 /** Sets a new random election timeout, so that peers rarely time out together (§5.2). */

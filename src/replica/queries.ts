@@ -62,6 +62,11 @@ export class Queries {
     return this.#bytes;
   }
 
+  /** Whether a query waits for a later entry than this one. */
+  waitsBeyond(index: number): boolean {
+    return (this.#released.at(-1)?.index ?? 0) > index;
+  }
+
   /** Adds queries that need a read index. @returns the id to pass to `Raft.read`. */
   add(batch: QueryBatch): number {
     const readId = this.#nextReadId++;

@@ -18,6 +18,9 @@ export function handleAdminRequest(driver: Driver, request: AdminRequest, term: 
   switch (request.type) {
     case "transfer":
       return driver.transferLeadership(request.to);
+    case "send-deferred":
+      driver.sendDeferred();
+      return undefined;
     case "caught-up":
       return raft.isCaughtUp(request.peer, now) ? undefined : "lagging";
     case "settled":

@@ -7,6 +7,9 @@ import type { RaftOptions } from "../../raft/options.ts";
  */
 const PIGGYBACK_FRACTION = 0.1;
 
+/** How many bytes a spare follower may lack until the next heartbeat. It can save as many with one write to its journal. */
+const MAX_DEFERRED_BYTES = 64 << 10;
+
 /** The fraction of the entries between two snapshots that stays in the log, for followers that missed a few rounds. */
 const SNAPSHOT_TAIL_FRACTION = 0.1;
 
@@ -49,6 +52,7 @@ export function timingOf({
     probeMs: quiesce ? PROBE_ELECTIONS * electionMs[1] : 0,
     commitNewsMs: heartbeatMs * PIGGYBACK_FRACTION,
     majorityFirstMs: heartbeatMs * PIGGYBACK_FRACTION,
+    maxDeferredBytes: MAX_DEFERRED_BYTES,
     snapshotTail: Math.floor(snapshotEvery * SNAPSHOT_TAIL_FRACTION),
     snapshotTailMax: snapshotEvery,
     snapshotTailBytes: SNAPSHOT_TAIL_BYTES,

@@ -29,7 +29,8 @@ export interface RecordTargets {
  * The algorithm with a record of each call: its arguments, the random numbers and store reads that it requested, its
  * result, and what it changed. The algorithm depends on nothing else, so the same input reproduces the same record.
  *
- * It ignores `probeMs`, and so is never quiescent: the reference that checks records knows only the ordinary timers.
+ * It ignores `probeMs` and `maxDeferredBytes`, so it is never quiescent: records and the reference that checks them know
+ * only the ordinary timers.
  */
 export class RecordedRaft extends TracedRaft {
   readonly #sink: RecordSink;
@@ -55,14 +56,14 @@ export class RecordedRaft extends TracedRaft {
       began ??= time;
       return time;
     };
+    const { random: _random, probeMs: _probeMs, maxDeferredBytes: _maxDeferredBytes, ...plain } = options;
     environment.begin();
-    super({ ...options, probeMs: 0, random: environment.random }, stored, environment.reader, { now }, tell);
+    super({ ...plain, random: environment.random }, stored, environment.reader, { now }, tell);
     const asked = environment.end();
     this.#sink = sink;
     this.#digests = digests;
     this.#environment = environment;
     this.#before = stateOf(this);
-    const { random: _random, probeMs: _probeMs, ...plain } = options;
     const scanned = asked?.read.flat().flatMap((bytes) => configurationIn(parseBatch(bytes)) ?? []);
     sink.start({
       format: 1,

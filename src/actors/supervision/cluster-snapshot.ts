@@ -12,7 +12,7 @@ export interface SnapshottedCluster {
   /** The voters and learners. They may change meanwhile. */
   readonly members: () => readonly PeerId[];
   readonly statusTable: Pick<StatusTable, "status">;
-  readonly leadership: Pick<Leadership, "leader" | "isAvailable">;
+  readonly leadership: Pick<Leadership, "leader" | "isAvailable" | "catchUpFollowers">;
   /** See `Peer.snapshot`. */
   readonly snapshot: (id: PeerId) => Promise<number>;
   /** A number that changes while a peer receives or applies entries, or receives, restores or writes a snapshot. */
@@ -84,6 +84,7 @@ async function snapshotMembers(operation: Operation, cluster: SnapshottedCluster
     if (lagging.length > 0) return `${namesOf(lagging)} to apply entry ${index}`;
     return peers.length > 0 ? `the snapshot of ${namesOf(peers)}` : undefined;
   };
+  await operation.wait(cluster.leadership.catchUpFollowers());
   await operation.until(attempt, () => progressOf(cluster, unfinished()));
   return Math.max(index, Math.min(...cluster.members().map(coveredBy)));
 }

@@ -14,6 +14,9 @@ import type { PeerLifecycle } from "./peer-lifecycle.ts";
 /** The longest that a peer's stop is delayed by each step of a leadership transfer, whatever the election timeout. */
 const MAX_HANDOVER_MS = 1_000;
 
+/** How long followers are given to store deferred entries. One that is cut off never does. */
+const CATCH_UP_MS = 50;
+
 export interface LeadershipOptions {
   /** The peers that the supervisor runs now. */
   readonly peers: ReadonlyMap<PeerId, Pick<PeerLifecycle, "isUp" | "isStarting" | "electionTimeoutMs" | "administer">>;
@@ -154,6 +157,19 @@ export class Leadership {
     await this.#briefly(() => !this.isUp(id) || statusTable.status(id).lastApplied >= lastIndex);
   }
 
+  /** Has the leader send what it has deferred, and waits briefly until the running followers know of all its commits. */
+  async catchUpFollowers(): Promise<void> {
+    const { peers, statusTable } = this.#options;
+    const { leader } = this;
+    if (leader === undefined) return;
+    const { commitIndex } = statusTable.status(leader);
+    const isDone = () =>
+      [...peers.keys()].every((id) => !this.isUp(id) || statusTable.status(id).commitIndex >= commitIndex);
+    if (isDone()) return;
+    await this.#askLeader(leader, { type: "send-deferred" }, CATCH_UP_MS);
+    await this.#briefly(isDone, CATCH_UP_MS);
+  }
+
   /** How long the leader may take to answer. A late answer is dropped, so this grows with the peers' backoff. */
   get #answerMs(): number {
     const { settings, peers } = this.#options;
@@ -165,8 +181,8 @@ export class Leadership {
     return Math.min(this.#answerMs, MAX_HANDOVER_MS);
   }
 
-  async #briefly(isDone: () => boolean): Promise<void> {
-    const deadline = this.#clock.now() + this.#patienceMs;
+  async #briefly(isDone: () => boolean, limitMs = this.#patienceMs): Promise<void> {
+    const deadline = this.#clock.now() + limitMs;
     while (!isDone() && this.#clock.now() < deadline) await sleep(this.#clock, 1);
   }
 

@@ -106,6 +106,10 @@ const MAX_FRAME_BYTES = 2 ** 32 - 1;
 const QUIET = 1;
 const QUIESCENT = 2;
 const BACKOFF_SHIFT = 2;
+
+/** The flags of an AppendEntriesReply. */
+const SUCCESS = 1;
+const WAITING = 2;
 const NOTHING = new Uint8Array();
 
 /** The code of each message type in a frame. */
@@ -277,7 +281,7 @@ function writeFields(message: Message): void {
     case "AppendEntriesReply":
       cursor.putNumber(message.term);
       cursor.putNumber(message.round);
-      cursor.putFlag(message.success);
+      cursor.putChoice((message.success ? SUCCESS : 0) | (message.isWaiting ? WAITING : 0));
       cursor.putNumber(message.prevLogIndex);
       cursor.putNumber(message.matchIndex);
       cursor.putNumber(message.conflictIndex);
@@ -356,17 +360,21 @@ export function decodeFrame(bytes: Uint8Array, type: MessageType, start: number,
       if (isQuiescent && request.isQuiet) throw new InvariantError("a heartbeat is both quiet and quiescent");
       return { ...request, ...(isQuiescent && { isQuiescent }), ...(backoff > 0 && { backoff }) };
     }
-    case "AppendEntriesReply":
-      return {
+    case "AppendEntriesReply": {
+      const [term, round, bits] = [cursor.number(), cursor.number(), cursor.byte()];
+      if (bits > (SUCCESS | WAITING)) throw new InvariantError(`a reply has the unknown flags ${bits}`);
+      const reply = {
         type,
-        term: cursor.number(),
-        round: cursor.number(),
-        success: cursor.flag(),
+        term,
+        round,
+        success: (bits & SUCCESS) !== 0,
         prevLogIndex: cursor.number(),
         matchIndex: cursor.number(),
         conflictIndex: cursor.number(),
         conflictTerm: cursor.number(),
       };
+      return bits & WAITING ? { ...reply, isWaiting: true } : reply;
+    }
     case "InstallSnapshot": {
       const fields = {
         term: cursor.number(),

@@ -108,7 +108,7 @@ export class Process implements Subject {
         ...plan.limits,
         ...timing,
         leaseMs: plan.leases ? timing.leaseMs : 0,
-        majorityFirstMs: plan.majorityFirst ? timing.majorityFirstMs : 0,
+        ...(!plan.majorityFirst && { majorityFirstMs: 0, maxDeferredBytes: 0 }),
         id,
         coldStart,
         incarnation,

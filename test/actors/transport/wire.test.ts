@@ -223,6 +223,13 @@ describe("bytes that are no frames", () => {
     expect(decodeFrames(encodeFrames(sent))).toEqual(sent);
   });
 
+  test.each([true, false])("keep `isWaiting` of a reply whose success is %s", (success) => {
+    const fields = { term: 1, round: 2, success, prevLogIndex: 3, matchIndex: 4, conflictIndex: 0, conflictTerm: -1 };
+    const plain: Message = { type: "AppendEntriesReply", ...fields };
+    const sent = [{ ...plain, isWaiting: true }, plain];
+    expect(decodeFrames(encodeFrames(sent))).toStrictEqual(sent);
+  });
+
   test("are refused if a boolean is neither 0 nor 1", () => {
     const bytes = encodeFrames([{ type: "RequestVoteReply", term: 1, voteGranted: true }]);
     bytes[bytes.byteLength - 1] = 2;
