@@ -50,8 +50,9 @@ await runScript({
       for (const [at, figures] of totals.entries()) {
         const relative = figures["calls/s"] / (totals[0]?.["calls/s"] ?? Number.NaN);
         const counts = { "p50 ms": figures.calls, "p99 ms": figures.calls };
+        const incidents = (await clusters[at]?.incidents()) ?? [];
         context.report({ series: `${clones[at]}`, parameters }, [
-          { figures: { ...figures, "× the first": relative }, counts },
+          { figures: { ...figures, "× the first": relative }, counts, incidents },
         ]);
       }
     }

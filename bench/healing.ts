@@ -2,6 +2,7 @@ import type { BenchContext } from "../src/cli/bench/harness/bench.ts";
 import { forEachIndex } from "../src/cli/bench/harness/clients.ts";
 import { anyFollower, snapshotAll } from "../src/cli/bench/harness/cluster.ts";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
+import { watchIncidents } from "../src/cli/bench/harness/incidents.ts";
 import { LONG_TIMEOUT, puts } from "../src/cli/bench/harness/key-value.ts";
 import { closedLoop, openLoop } from "../src/cli/bench/harness/loops.ts";
 import { number, option, RUNS, someOf, type Values } from "../src/cli/bench/harness/options.ts";
@@ -46,11 +47,13 @@ async function replace(context: BenchContext, supervisor: Supervisor, setting: S
     session.propose({ op: "put", key: `large ${at}`, value }, LONG_TIMEOUT),
   );
   await snapshotAll(supervisor.peers);
+  const incidents = await watchIncidents(supervisor);
   const sample = async (length: number, during?: () => Promise<unknown>) => {
     const loop = { rate: 1_000, warmUpSeconds: 0, seconds: length, during, signal: context.signal };
-    const { latencies, failures, failure } = await openLoop(puts(supervisor, 256, { keys: KEYS }), loop);
-    const figures = { ...latencies.percentiles(50, 99, 100), calls: latencies.count + failures, failed: failures };
-    return { figures, latencies, failure };
+    const run = await openLoop(puts(supervisor, 256, { keys: KEYS }), loop);
+    const { latencies, lateness, failures, failure } = run;
+    const figures = { ...latencies.percentiles(50, 99, 100), calls: lateness.count, failed: failures };
+    return { figures, latencies, failure, incidents: incidents.take(run.incidents) };
   };
   await sample(warmUpSeconds);
   const parameters = { part: "replace", megabytes };
@@ -68,6 +71,7 @@ async function replace(context: BenchContext, supervisor: Supervisor, setting: S
 /** Throughput during a pass of scrubbing, and then for as long without one. */
 async function scrub(context: BenchContext, supervisor: Supervisor, { runs, warmUpSeconds }: Setting): Promise<void> {
   const put = puts(supervisor.session(), 256, { keys: KEYS });
+  const incidents = await watchIncidents(supervisor);
   let made = 0;
   const rateOf = async (seconds: number, during?: () => Promise<unknown>) => {
     const loop = { outstanding: 64, warmUpSeconds: 0, seconds, during, signal: context.signal };
@@ -78,6 +82,7 @@ async function scrub(context: BenchContext, supervisor: Supervisor, { runs, warm
   await rateOf(warmUpSeconds);
   await measure(context, { parameters: { part: "scrub" }, runs }, async () => {
     const { rate, seconds } = await rateOf(0, () => scrubOrThrow(supervisor));
-    return { figures: { "commits/s meanwhile": rate, "commits/s without": (await rateOf(seconds)).rate, seconds } };
+    const figures = { "commits/s meanwhile": rate, "commits/s without": (await rateOf(seconds)).rate, seconds };
+    return { figures, incidents: incidents.take() };
   });
 }

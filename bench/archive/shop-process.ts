@@ -54,9 +54,11 @@ async function openSubject({ series, path, directory, orders, textBytes, env }: 
     write: (count: number) => forEachIndex(count, textBytes === 0 ? 256 : 64, () => workload.request(WRITES)),
     /** @returns the number of writes. */
     async writeAt(pace: { readonly rate: number; readonly seconds: number }) {
-      const { done, failure } = await openLoop(() => workload.request(WRITES), { ...pace, warmUpSeconds: 0 });
+      let writes = 0;
+      const write = () => workload.request(WRITES).then(() => writes++);
+      const { failure } = await openLoop(write, { ...pace, warmUpSeconds: 0 });
       if (failure !== undefined) throw new Error(failure);
-      return done;
+      return writes;
     },
     measure: (loop: ClosedLoop) => workload.measure(LOADS.mix, loop),
     archived: async () => void (await service().archived?.()),

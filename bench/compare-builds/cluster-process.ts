@@ -1,4 +1,5 @@
 import type { MakeCall } from "../../src/cli/bench/harness/clients.ts";
+import { watchIncidents } from "../../src/cli/bench/harness/incidents.ts";
 import { KEYS, keyOf, puts } from "../../src/cli/bench/harness/key-value.ts";
 import { Latencies } from "../../src/cli/bench/harness/latencies.ts";
 import { closedLoop } from "../../src/cli/bench/harness/loops.ts";
@@ -20,7 +21,7 @@ export type Cluster = Awaited<ReturnType<typeof openCluster>>;
 async function openCluster({ build, directory, load, ...round }: Setup) {
   const supervisor = await (await loadBuild(build)).Supervisor.start({ directory });
   await Promise.all(supervisor.peers.map((peer) => peer.start()));
-  await supervisor.leader();
+  const incidents = await watchIncidents(supervisor);
   const put = puts(load === "session" ? supervisor.session() : supervisor, 256);
   const get: MakeCall = (client, at) => supervisor.query({ op: "get", key: keyOf(client, at) });
   const mixed: MakeCall = (client, at) => (at % 10 === 0 ? put : get)(client, at);
@@ -34,7 +35,8 @@ async function openCluster({ build, directory, load, ...round }: Setup) {
     async measure() {
       const run = await runRound();
       latencies.histogram.add(run.latencies.histogram);
-      seconds += run.span.seconds;
+      for (const incident of run.incidents) incidents.add(incident);
+      if (!Number.isNaN(run.done)) seconds += run.span.seconds;
       failed += run.failures;
     },
     totals: async () => ({
@@ -43,6 +45,7 @@ async function openCluster({ build, directory, load, ...round }: Setup) {
       calls: latencies.count,
       failed,
     }),
+    incidents: async () => incidents.take(),
     stop: () => supervisor.stop(),
   };
 }

@@ -7,7 +7,7 @@ import { UsageError } from "../usage.ts";
 import { defineBench, type RunContext } from "./harness/bench.ts";
 import { forEachIndex } from "./harness/clients.ts";
 import { type Load, type LoadRun, runLoad, sampleOf } from "./harness/load.ts";
-import { type ClosedLoop, isMachineError } from "./harness/loops.ts";
+import type { ClosedLoop } from "./harness/loops.ts";
 import {
   CLIENT_COUNT,
   combinations,
@@ -19,6 +19,7 @@ import {
   TIMES,
 } from "./harness/options.ts";
 import { measure } from "./harness/rounds.ts";
+import { isMachineError } from "./harness/tally.ts";
 import { json, loadWorkload, moduleFile } from "./own-machine/modules.ts";
 
 type Calls = "commands" | "queries";

@@ -45,7 +45,7 @@ export const sequential = defineBench({
           "CPU µs an append": (span.cpuSeconds * 1e6) / appends,
           "app's thread %": (100 * span.clientCpuSeconds) / span.cpuSeconds,
         };
-        return { figures, latencies };
+        return { figures, latencies, incidents: cluster.incidents.take() };
       });
       const mit = { figures: { "MIT ms": snapshotEvery > 0 ? MIT_MS.snapshots : MIT_MS.plain } };
       context.report({ parameters, notes: [NOTE] }, [...samples, mit]);

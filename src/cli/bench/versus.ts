@@ -67,7 +67,7 @@ export const versus = defineBench({
         const contestants = [FLOTILLA, ...able].map(({ name, differs, run }) => ({
           series: name,
           notes: differs === undefined ? [] : [differs],
-          run: async () => contestSample(await run(context, { ...parameters, ...times })),
+          run: async () => contestSample(await run(context, { ...parameters, ...times }), outstanding),
         }));
         await compare(context, { parameters, notes: [NOTE], runs }, contestants, (own, ours) => ({
           "flotilla's throughput ×": ratio("operations/s", ours, own),
@@ -97,8 +97,14 @@ async function findRivals(context: BenchContext, names: readonly string[]): Prom
   return found;
 }
 
-function contestSample(run: ContestRun): Sample {
+/** A rival counts results in a fixed period, which may be off by one for each client. */
+const MIN_LAPS = 10;
+const SHORT_RUN = { kind: "short run", count: 1, detail: "the rate may be off by over 10 %. Raise --seconds." };
+
+function contestSample(run: ContestRun, outstanding: number): Sample {
   const { done, seconds, latencies, cpuSeconds, clientCpuSeconds = Number.NaN, failures = 0, failure } = run;
+  // Only flotilla's loop reports incidents, and measures whole laps.
+  const { incidents = done < MIN_LAPS * outstanding ? [SHORT_RUN] : [] } = run;
   const figures = {
     "operations/s": done / seconds,
     ...latencies.percentiles(50, 99),
@@ -107,5 +113,5 @@ function contestSample(run: ContestRun): Sample {
     "client busy %": (100 * clientCpuSeconds) / seconds,
     failed: failures,
   };
-  return { figures, latencies, failure };
+  return { figures, latencies, failure, incidents };
 }

@@ -1,5 +1,6 @@
-import type { BenchResult } from "./document.ts";
+import type { BenchResult, Incident } from "./document.ts";
 import type { Sample } from "./figures.ts";
+import { describeIncident } from "./incidents.ts";
 import { flagOf, type Options, type Values } from "./options.ts";
 
 /** Names a line of a benchmark's table. */
@@ -31,6 +32,15 @@ export interface BenchContext extends RunContext {
 /** A benchmark cannot run on this machine. The message says what is missing. */
 export class CannotRun extends Error {
   override readonly name = "CannotRun";
+}
+
+/** A row cannot be measured. The benchmark fails, but continues with its other rows. */
+export class Unmeasurable extends Error {
+  override readonly name = "Unmeasurable";
+
+  constructor(reason: string, incidents: readonly Incident[] = []) {
+    super([reason, ...incidents.map(describeIncident)].join("; "));
+  }
 }
 
 export interface BenchDefinition<Declared extends Options> {

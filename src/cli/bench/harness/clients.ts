@@ -8,9 +8,9 @@ export interface Clients {
   readonly outstanding: number;
   /** Asked before each call, with `performance.now()`. */
   isOver(now: number): boolean;
-  onDone(latencyMs: number): void;
+  onDone(latencyMs: number, client: number): void;
   /** The client continues when this resolves. Without it, the first failure rejects the run. */
-  onFailure?(error: unknown): Promise<void>;
+  onFailure?(error: unknown, client: number): Promise<void>;
 }
 
 /** Runs `outstanding` clients, each making one call at a time. Resolves when the last call has completed. */
@@ -21,10 +21,10 @@ export async function runClients(call: MakeCall, { outstanding, isOver, onDone, 
       try {
         await call(id, round);
         now = performance.now();
-        onDone(now - from);
+        onDone(now - from, id);
       } catch (error) {
         if (onFailure === undefined) throw error;
-        await onFailure(error);
+        await onFailure(error, id);
         now = performance.now();
       }
     }

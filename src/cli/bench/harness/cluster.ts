@@ -12,10 +12,12 @@ import { delay } from "../../../timers.ts";
 import { sum } from "../../quantiles.ts";
 import type { RunContext } from "./bench.ts";
 import { subfolder } from "./folder.ts";
+import { type Incidents, watchIncidents } from "./incidents.ts";
 
 /** A running cluster to measure. Disposing of it stops it and removes its folder. */
 export interface BenchCluster extends AsyncDisposable {
   readonly supervisor: Supervisor;
+  readonly incidents: Incidents;
   /**
    * The number of writes by all peers so far: journal records and LMDB transactions. With durability "disk", each one
    * was synced. NaN if a peer kept changing a file while it was being read.
@@ -25,7 +27,11 @@ export interface BenchCluster extends AsyncDisposable {
 }
 
 /** Starts a cluster in a new subfolder of the benchmark's. Resolves once all peers are up and a leader is elected. */
-export async function startCluster(context: RunContext, options: SupervisorOptions): Promise<BenchCluster> {
+export async function startCluster(
+  context: RunContext,
+  options: SupervisorOptions,
+  isPlannedElection?: () => boolean,
+): Promise<BenchCluster> {
   context.signal.throwIfAborted();
   const folder = await subfolder(context);
   let supervisor: Supervisor | undefined;
@@ -37,17 +43,18 @@ export async function startCluster(context: RunContext, options: SupervisorOptio
     supervisor = await Supervisor.start({ ...options, directory: folder.path });
     await Promise.all(supervisor.peers.map((peer) => peer.start()));
     await supervisor.leader({ signal: context.signal });
+    const paths = supervisor.peers.map(({ id }) => join(folder.path, id));
+    return {
+      supervisor,
+      incidents: await watchIncidents(supervisor, isPlannedElection),
+      writes: () => sum(paths.map(writesOf)),
+      diskMb: () => sum(paths.map(diskBytesOf)) / 2 ** 20,
+      [Symbol.asyncDispose]: dispose,
+    };
   } catch (error) {
     await dispose();
     throw error;
   }
-  const paths = supervisor.peers.map(({ id }) => join(folder.path, id));
-  return {
-    supervisor,
-    writes: () => sum(paths.map(writesOf)),
-    diskMb: () => sum(paths.map(diskBytesOf)) / 2 ** 20,
-    [Symbol.asyncDispose]: dispose,
-  };
 }
 
 function diskBytesOf(path: string): number {

@@ -16,6 +16,15 @@ export interface Distribution {
   readonly quantiles: readonly (readonly [part: number, value: number])[];
 }
 
+/** Something that has spoiled a run. */
+export interface Incident {
+  /** Its name in a table: "overloaded", "crash", "election", ... */
+  readonly kind: string;
+  readonly count: number;
+  /** Describes the first occurrence. */
+  readonly detail: string;
+}
+
 /** One line of a benchmark's table. */
 export interface BenchResult {
   readonly bench: string;
@@ -27,6 +36,8 @@ export interface BenchResult {
   readonly figures: Readonly<Record<string, Figure>>;
   /** The latencies of all runs. */
   readonly distribution?: Distribution;
+  /** The incidents of all runs, one of each kind. Absent if there were none. */
+  readonly incidents?: readonly Incident[];
   /** What a reader must know to understand the figures. */
   readonly notes?: readonly string[];
 }

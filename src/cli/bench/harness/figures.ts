@@ -1,5 +1,6 @@
 import { median, quantile } from "../../quantiles.ts";
-import type { BenchResult, Figure } from "./document.ts";
+import type { BenchResult, Figure, Incident } from "./document.ts";
+import { describeIncident, Incidents } from "./incidents.ts";
 import { type Latencies, together } from "./latencies.ts";
 import { partIn } from "./percentiles.ts";
 
@@ -12,18 +13,23 @@ export interface Sample {
   readonly counts?: Readonly<Record<string, number>>;
   /** The error of the first call that failed. */
   readonly failure?: string | undefined;
+  readonly incidents?: readonly Incident[];
 }
 
-/** Summarizes the runs of one row: their figures, all of their latencies, and a note if calls have failed. */
+/** Summarizes the runs of one row: their figures, all of their latencies, and what has gone wrong. */
 export function summarize(
   samples: readonly Sample[],
-): Pick<BenchResult, "figures" | "distribution"> & { notes: string[] } {
+): Pick<BenchResult, "figures" | "distribution" | "incidents"> & { notes: string[] } {
   const latencies = samples.flatMap((sample) => sample.latencies ?? []);
   const failure = samples.find((sample) => sample.failure !== undefined)?.failure;
+  const incidents = new Incidents().take(samples.flatMap((sample) => sample.incidents ?? []));
+  const notes = incidents.map(describeIncident);
+  if (failure) notes.push(`Some calls failed. They are excluded from the latencies. The first failed with ${failure}`);
   return {
     figures: withCounts(figures(samples.map((sample) => sample.figures)), samples),
     ...(latencies.length > 0 && { distribution: together(latencies).distribution() }),
-    notes: failure ? [`Some calls failed. They are excluded from the latencies. The first failed with ${failure}`] : [],
+    ...(incidents.length > 0 && { incidents }),
+    notes,
   };
 }
 

@@ -30,7 +30,8 @@ export async function runLoad(context: RunContext, load: Load, loop: ClosedLoop)
   await using cluster = await startCluster(context, load.cluster);
   const call = await load.prepare(cluster.supervisor);
   const counter = () => load.counter?.(cluster) ?? Number.NaN;
-  return { ...(await closedLoop(call, { ...loop, signal, counter })), generatorMicros };
+  const run = await closedLoop(call, { ...loop, signal, counter });
+  return { ...run, generatorMicros, incidents: cluster.incidents.take(run.incidents) };
 }
 
 /**
@@ -41,20 +42,29 @@ export async function runLoad(context: RunContext, load: Load, loop: ClosedLoop)
  * @param names what the table calls the rate, and a single call.
  */
 export function sampleOf(
-  { span, done, latencies, failures, failure, generatorMicros = Number.NaN }: Omit<LoadRun, "counted">,
+  {
+    span,
+    done,
+    applied,
+    latencies,
+    failures,
+    failure,
+    incidents,
+    generatorMicros = Number.NaN,
+  }: Omit<LoadRun, "counted">,
   more: Sample["figures"] = {},
   names = { rate: "commits/s", call: "a command" },
 ): LoadSample {
   const figures = {
     [names.rate]: done / span.seconds,
     ...latencies.percentiles(50, 99, 99.9),
-    [`CPU µs ${names.call}`]: (span.cpuSeconds * 1e6) / done,
+    [`CPU µs ${names.call}`]: (span.cpuSeconds * 1e6) / applied,
     "cores busy": span.cpuSeconds / span.seconds,
     "app's thread busy %": (100 * span.clientCpuSeconds) / span.seconds,
     "app's thread %": (100 * span.clientCpuSeconds) / span.cpuSeconds,
-    "generator %": (100 * generatorMicros * done) / 1e6 / span.cpuSeconds,
+    "generator %": (100 * generatorMicros * applied) / 1e6 / span.cpuSeconds,
     "RSS MB": span.rssMb,
     failed: failures,
   };
-  return { figures: { ...figures, ...more }, latencies, failure };
+  return { figures: { ...figures, ...more }, latencies, failure, incidents };
 }

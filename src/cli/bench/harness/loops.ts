@@ -1,29 +1,20 @@
-import { RaftError } from "../../../base/errors.ts";
-import { clearInterval, delay, setInterval } from "../../../timers.ts";
+import { EventEmitter, once } from "node:events";
+import { clearInterval, delay, nextIteration, setInterval } from "../../../timers.ts";
 import { sum } from "../../quantiles.ts";
 import { type MakeCall, runClients } from "./clients.ts";
-import { Latencies, together } from "./latencies.ts";
+import type { Incident } from "./document.ts";
+import { OVERLOADED } from "./incidents.ts";
+import { together } from "./latencies.ts";
 import { type Span, startSpan } from "./meter.ts";
-
-/** The outcomes of the calls in a period of time. */
-class Tally {
-  readonly latencies = new Latencies();
-  /** An open loop's own lag: the time from when a call was due until it was made. It is included in the latencies. */
-  readonly lateness = new Latencies();
-  failures = 0;
-  /** The error of the first call that failed. */
-  failure: string | undefined;
-
-  fail(error: unknown): void {
-    this.failures++;
-    this.failure ??= String(error);
-  }
-}
+import { isMachineError, Tally } from "./tally.ts";
 
 export interface LoopRun extends Readonly<Pick<Tally, "latencies" | "failures" | "failure">> {
   readonly span: Span;
-  /** The number of calls that succeeded during the measurement. */
+  /** The number of calls that succeeded during the measurement. NaN if any timed out. */
   readonly done: number;
+  /** Like `done`, with the calls for which the state machine threw. */
+  readonly applied: number;
+  readonly incidents: readonly Incident[];
   /** By how much `counter` grew during the measurement; NaN without one. */
   readonly counted: number;
 }
@@ -31,7 +22,7 @@ export interface LoopRun extends Readonly<Pick<Tally, "latencies" | "failures" |
 export interface LoopTimes {
   /** How long the loop runs before it is measured: V8 optimizes a cluster's code during its first seconds. */
   readonly warmUpSeconds: number;
-  /** How long the loop is measured after that. */
+  /** How long the loop is measured after that, at least. */
   readonly seconds: number;
 }
 
@@ -53,42 +44,45 @@ interface LoopOptions extends LoopTimes {
 /** How long a client backs off after a failed call, so that a flood of calls does not slow down an election. */
 const BACKOFF_MS = 10;
 
-/** Whether a call has failed because the state machine threw. The cluster is healthy then. */
-export function isMachineError(error: unknown): boolean {
-  return error instanceof RaftError && error.code === "ERR_MACHINE_THREW";
-}
-
 /**
  * Measures throughput with `outstanding` clients, each making one call at a time.
  *
  * Latency is measured from the call, and only calls that complete during the measurement count. A waiting client makes
  * no further calls, so a stall shows up as just one slow call per client. Use an open loop to see how long users would
  * wait.
+ *
+ * The measurement consists of whole laps. A lap ends when every client has completed a call in it, so a stall is never
+ * cut short, and the first calls, which meet an empty queue, are never measured.
  */
 export async function closedLoop(call: MakeCall, options: LoopOptions & ClosedLoop): Promise<LoopRun> {
   let isOver = false;
-  let tally = new Tally();
+  const loop: RunningLoop = { tally: new Tally(), events: new EventEmitter() };
+  const laps = new Uint32Array(options.outstanding);
+  let [lap, arrived] = [1, 0];
+  const arrive = (client: number) => {
+    if (laps[client] === lap) return;
+    laps[client] = lap;
+    if (++arrived % laps.length > 0) return;
+    lap++;
+    loop.events.emit("boundary");
+  };
   const clients = runClients(call, {
     outstanding: options.outstanding,
     isOver: () => isOver,
-    onDone: (ms) => tally.latencies.record(ms),
-    async onFailure(error) {
-      tally.fail(error);
+    onDone(ms, client) {
+      loop.tally.succeed(ms);
+      arrive(client);
+    },
+    async onFailure(error, client) {
+      loop.tally.fail(error);
+      arrive(client);
       if (!isMachineError(error)) await delay(BACKOFF_MS);
     },
   });
-  const [measured, afterwards] = [new Tally(), new Tally()];
   try {
-    const run = await measure(options, {
-      begin: () => {
-        tally = measured;
-      },
-      isEmpty: () => measured.latencies.count + measured.failures === 0,
-      end: () => {
-        tally = afterwards;
-      },
-    });
-    return { ...run, ...measured, done: measured.latencies.count };
+    await delay(options.warmUpSeconds * 1_000, undefined, { signal: options.signal });
+    const { completed, ...run } = await measure(options, loop);
+    return { ...run, ...outcomeOf(completed, [completed], "Use fewer clients.") };
   } finally {
     isOver = true;
     await clients;
@@ -117,7 +111,7 @@ export async function openLoop(call: MakeCall, options: LoopOptions & { readonly
   // A call belongs to the phase in which it was due, however late it is made or completes.
   let phase = new Tally();
   const phases: Tally[] = [];
-  let [answers, done] = [0, 0];
+  const loop: RunningLoop = { tally: new Tally(), events: new EventEmitter() };
   let made = 0;
   const waiting = new Set<Promise<void>>();
   const begunAt = performance.now();
@@ -130,13 +124,19 @@ export async function openLoop(call: MakeCall, options: LoopOptions & { readonly
       ownPhase.lateness.record(performance.now() - due);
       const answered = call(0, made).then(
         () => {
-          ownPhase.latencies.record(performance.now() - due);
-          answers++;
+          ownPhase.succeed(performance.now() - due);
+          loop.tally.done++;
         },
-        (error: unknown) => ownPhase.fail(error),
+        (error: unknown) => {
+          ownPhase.fail(error);
+          loop.tally.fail(error);
+        },
       );
       waiting.add(answered);
-      answered.finally(() => waiting.delete(answered));
+      answered.finally(() => {
+        waiting.delete(answered);
+        loop.events.emit("boundary");
+      });
     }
   };
   const timer = setInterval(() => makeDueCalls(MAX_CALLS_PER_ITERATION), 1);
@@ -150,60 +150,83 @@ export async function openLoop(call: MakeCall, options: LoopOptions & { readonly
     phases.push(phase);
   };
   try {
-    const run = await measure(options, {
-      begin() {
-        nextPhase();
-        answers = 0;
-      },
-      nextPhase,
-      end() {
-        // The loop keeps running briefly. Calls that are due from now on belong to a phase that is not reported.
-        beginPhase();
-        done = answers;
-      },
+    await delay(options.warmUpSeconds * 1_000, undefined, { signal: options.signal });
+    nextPhase();
+    const period = waitOut(options, nextPhase).then(() => {
+      // The loop keeps running briefly. Calls that are due from now on belong to a phase that is not reported.
+      beginPhase();
+      return waiting.size;
     });
+    const measuring = measure({ ...options, during: options.during && (() => period) }, loop);
+    await Promise.allSettled([period, measuring]);
     clearInterval(timer);
-    const unanswered = waiting.size;
-    await Promise.all(waiting);
-    return { ...run, done, unanswered, phases, ...total(phases) };
+    const [unanswered, { completed, ...run }] = await Promise.all([period, measuring, Promise.all(waiting)]);
+    const lateness = together(phases.map((one) => one.lateness));
+    const outcome = outcomeOf(completed, phases, "Use a lower rate.", options.rate * run.span.seconds);
+    return { ...run, ...outcome, unanswered, phases, lateness };
   } finally {
     clearInterval(timer);
     await Promise.all(waiting);
   }
 }
 
-function total(phases: readonly Tally[]) {
+/** An open loop is overloaded if it completes less than this share of the calls that were due. */
+const MIN_COMPLETED = 0.9;
+
+/**
+ * @param completed the calls that completed during the measurement, which give the rate.
+ * @param phases the calls that give the latencies.
+ * @param due how many calls an open loop had to complete.
+ */
+function outcomeOf(completed: Tally, phases: readonly Tally[], advice: string, due = 0) {
+  // A command that has timed out may still be applied, so the work that was done is unknown.
+  const isUnknown = [completed, ...phases].some(({ timeouts }) => timeouts > 0);
+  const isBehind = completed.done + completed.failures < Math.floor(MIN_COMPLETED * due);
+  const overload = [
+    isUnknown && "calls timed out, so the rate, the latencies and the CPU time a call of such a run are left out",
+    phases.some(({ refused }) => refused > 0) && "calls were refused, so the figures are those of the others",
+    isBehind && "calls were due faster than they completed, so the latencies depend on the length of the run",
+  ].find(Boolean);
+  const done = isUnknown ? Number.NaN : completed.done;
   return {
-    latencies: together(phases.map(({ latencies }) => latencies)),
-    lateness: together(phases.map(({ lateness }) => lateness)),
+    done,
+    applied: done + completed.thrown,
+    latencies: together(isUnknown ? [] : phases.map(({ latencies }) => latencies)),
     failures: sum(phases.map(({ failures }) => failures)),
     failure: phases.find(({ failure }) => failure !== undefined)?.failure,
+    incidents: overload ? [{ kind: OVERLOADED, count: 1, detail: `${overload}. ${advice}` }] : [],
   };
 }
 
-/** A running loop, which is notified when its measurement begins and ends. */
 interface RunningLoop {
-  begin(): void;
-  nextPhase?(): void;
-  /** Whether no call has completed yet. If so the measurement is extended, since there would be no figures. */
-  isEmpty?(): boolean;
-  end(): void;
+  /** Counts calls as they complete. */
+  tally: Tally;
+  /** Emits "boundary" with each result after which a measurement may begin or end. */
+  readonly events: EventEmitter;
 }
 
-/** Waits out the warm-up, then measures a running loop. */
-async function measure(
-  { seconds, warmUpSeconds, during, signal, counter = () => Number.NaN }: LoopOptions,
-  { begin, nextPhase = () => {}, isEmpty, end }: RunningLoop,
-): Promise<Pick<LoopRun, "span" | "counted">> {
-  await delay(warmUpSeconds * 1_000, undefined, { signal });
-  const before = await counter();
-  begin();
-  const stop = startSpan();
-  await (during === undefined ? delay(seconds * 1_000, undefined, { signal }) : during(nextPhase));
-  while (isEmpty?.()) await delay(1, undefined, { signal });
-  const span = stop();
-  end();
-  return { span, counted: (await counter()) - before };
+/**
+ * Measures a running loop from one boundary to another. Results arrive in bursts, so a period that the clock alone
+ * chose would count work that was done before it, or miss some of its own.
+ */
+async function measure(options: LoopOptions, loop: RunningLoop) {
+  const { signal, counter = () => Number.NaN } = options;
+  const switchAtBoundary = async (next: Tally) => {
+    await once(loop.events, "boundary", { signal });
+    // The rest of the burst.
+    await nextIteration();
+    loop.tally = next;
+  };
+  const completed = new Tally();
+  await switchAtBoundary(completed);
+  const [counting, stop] = [counter(), startSpan()];
+  const [before] = await Promise.all([counting, waitOut(options)]);
+  await switchAtBoundary(new Tally());
+  return { completed, span: stop(), counted: (await counter()) - before };
+}
+
+function waitOut({ seconds, during, signal }: LoopOptions, nextPhase = () => {}): Promise<unknown> {
+  return during === undefined ? delay(seconds * 1_000, undefined, { signal }) : during(nextPhase);
 }
 
 /** How long a loop runs to measure the load generator's own cost. */

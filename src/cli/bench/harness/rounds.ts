@@ -1,5 +1,5 @@
 import { messageOf } from "../../../base/thrown.ts";
-import type { BenchContext, Row } from "./bench.ts";
+import { type BenchContext, type Row, Unmeasurable } from "./bench.ts";
 import type { Sample } from "./figures.ts";
 
 /** What the rounds measure, and how many there are. */
@@ -8,8 +8,18 @@ export interface Rounds extends Row {
 }
 
 /** Measures one row: calls `once` for each run, and reports the samples. */
-export async function measure(context: BenchContext, rounds: Rounds, once: () => Promise<Sample>): Promise<void> {
-  context.report(rounds, await repeat(context, rounds, once));
+export function measure(context: BenchContext, rounds: Rounds, once: () => Promise<Sample>): Promise<void> {
+  return reportRow(context, rounds, repeat(context, rounds, once));
+}
+
+/** Reports the samples of a row, or why it is unmeasurable. */
+export async function reportRow(context: BenchContext, row: Row, samples: Promise<Sample[]>): Promise<void> {
+  try {
+    context.report(row, await samples);
+  } catch (error) {
+    if (!(error instanceof Unmeasurable)) throw error;
+    context.fail(`${titleOf(row.parameters)}: ${error.message}`);
+  }
 }
 
 /** Calls `once` for each run, sequentially, and reports progress. `run` counts from 1. */

@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { join } from "node:path";
 import { wake } from "../../../actors/transport/wakeup.ts";
 import { encode } from "../../../machine/codec.ts";
@@ -65,7 +66,7 @@ class Client {
   readonly #sent: { count: number; readonly at: number }[] = [];
   #next = 0;
   #latencies = new Latencies();
-  #isOver = false;
+  readonly #stopping = new AbortController();
 
   constructor({ bytes, outstanding }: PutLoad, port: Port, wakeLeader: () => void) {
     this.#port = port;
@@ -77,22 +78,26 @@ class Client {
     );
   }
 
-  async run(signal: AbortSignal, { warmUpSeconds, seconds }: LoopTimes): Promise<Sample> {
+  async run(interrupt: AbortSignal, { warmUpSeconds, seconds }: LoopTimes): Promise<Sample> {
+    const signal = AbortSignal.any([interrupt, this.#stopping.signal]);
     this.#port.on("message", (reply: PipelineReply) => {
       if (reply === "ready") this.#send(this.#outstanding);
       else this.#onCommitted(reply);
     });
     await delay(warmUpSeconds * 1_000, undefined, { signal });
-    while (this.#latencies.count === 0 && !this.#isOver) await delay(10, undefined, { signal });
+    // As in the closed loop, the measurement begins and ends with a burst of results.
+    do await once(this.#port, "message", { signal });
+    while (this.#latencies.count === 0);
     this.#latencies = new Latencies();
     const stop = startSpan();
     await delay(seconds * 1_000, undefined, { signal });
-    const [span, latencies] = [stop(), this.#latencies];
-    return sampleOf({ span, latencies, done: latencies.count, failures: 0, failure: undefined });
+    await once(this.#port, "message", { signal });
+    const [span, latencies, done] = [stop(), this.#latencies, this.#latencies.count];
+    return sampleOf({ span, latencies, done, applied: done, failures: 0, failure: undefined, incidents: [] });
   }
 
   stop(): void {
-    this.#isOver = true;
+    this.#stopping.abort();
     this.#port.close();
   }
 
@@ -107,7 +112,7 @@ class Client {
       first.count -= answered;
       if (first.count === 0) this.#sent.shift();
     }
-    if (!this.#isOver) this.#send(count);
+    if (!this.#stopping.signal.aborted) this.#send(count);
   }
 
   #send(count: number): void {

@@ -28,14 +28,16 @@ export function measureBackup(context: BenchContext, setting: Setting): Promise<
     const put = puts(supervisor, bytes);
     const alone = await closedLoop(put, loop);
     const file = join(folder.path, "backup");
-    let mb = 0;
+    let [mb, backupMs] = [0, 0];
     const during = async () => {
+      const from = performance.now();
       mb = (await supervisor.backup(file, { signal })).bytes / 1e6;
+      backupMs = performance.now() - from;
     };
     const meanwhile = await closedLoop(put, { ...loop, during });
     const tails = percentilesOf({ "p99 alone ms": alone.latencies, "p99 meanwhile ms": meanwhile.latencies });
     const figures = {
-      "backup s": meanwhile.span.seconds,
+      "backup s": backupMs / 1_000,
       "backup MB": mb,
       "restore s": (await timed(() => restore(file, join(folder.path, "restored"), { signal }))) / 1_000,
       "commits/s alone": alone.done / alone.span.seconds,
@@ -43,6 +45,7 @@ export function measureBackup(context: BenchContext, setting: Setting): Promise<
       ...tails.figures,
       failed: alone.failures + meanwhile.failures,
     };
-    return { figures, counts: tails.counts };
+    const incidents = cluster.incidents.take([...alone.incidents, ...meanwhile.incidents]);
+    return { figures, counts: tails.counts, failure: alone.failure ?? meanwhile.failure, incidents };
   });
 }

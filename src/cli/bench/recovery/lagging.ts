@@ -2,7 +2,7 @@ import type { Peer } from "../../../actors/peer-handle.ts";
 import type { Supervisor } from "../../../actors/supervisor.ts";
 import { delay } from "../../../timers.ts";
 import { sum } from "../../quantiles.ts";
-import type { BenchContext, Row } from "../harness/bench.ts";
+import { type BenchContext, type Row, Unmeasurable } from "../harness/bench.ts";
 import { anyFollower, snapshotAll, until } from "../harness/cluster.ts";
 import { percentilesOf, type Sample } from "../harness/figures.ts";
 import { fill, KEYS, keysIn, LONG_TIMEOUT, puts } from "../harness/key-value.ts";
@@ -77,6 +77,7 @@ function measureReturn(context: BenchContext, setting: Setting, away: Away, scen
     // would never catch up.
     const full = setting.rate === 0 ? await closedLoop(put, { ...times, outstanding: FULL_LOAD }) : undefined;
     const rate = full === undefined ? setting.rate : Math.max(1, Math.round(full.done / full.span.seconds / 2));
+    if (Number.isNaN(rate)) throw new Unmeasurable("calls timed out under full load: choose a load with --rate");
     await delay(100, undefined, { signal: context.signal });
     const all = await openLoop(put, { ...times, rate });
     const follower = await anyFollower(supervisor);
@@ -100,7 +101,8 @@ function measureReturn(context: BenchContext, setting: Setting, away: Away, scen
     await untilCaughtUp(context, supervisor, follower);
     const afterwards = await openLoop(put, { ...times, rate });
     const clients = clientSample({ all, without, returning, afterwards });
-    return { ...clients, figures: { ...seen, "others/s": rate, ...clients.figures } };
+    const incidents = cluster.incidents.take([all, without, returning, afterwards].flatMap((run) => run.incidents));
+    return { ...clients, incidents, figures: { ...seen, "others/s": rate, ...clients.figures } };
   });
 }
 

@@ -14,6 +14,7 @@ th,td{padding:3px 9px;text-align:right;border-bottom:1px solid #eee;white-space:
 td:first-child,th:first-child{text-align:left}code{font:13px ui-monospace,monospace}.spread{color:#777}
 .warning{padding:10px 14px;border-left:4px solid #d55e00;background:#fdf0e6}`;
 
+const SPOILED = 'Some runs were spoiled, which the charts do not show: see "incidents" in the tables.';
 const SEVERAL_RUNS = "A figure with a spread, in grey or as a bar, is the median of several runs.";
 
 /** Renders the report as one self-contained HTML file: the charts, then all figures with their spread. */
@@ -28,7 +29,7 @@ export function drawReport(document: BenchDocument): string {
 <title>flotilla bench</title><style>${STYLE}</style></head><body>
 <h1>flotilla bench</h1>
 <p>${escapeText(at)}: <code>${escapeText(command)}</code><br>${escapeText(machineLine(machine))}<br>${escapeText(versions.join(", "))}</p>
-${warningsAbout(machine)
+${[...warningsAbout(machine), ...(results.some(({ incidents }) => incidents) ? [SPOILED] : [])]
   .map((text) => `<p class="warning"><strong>Warning.</strong> ${escapeText(text)}</p>`)
   .join("\n")}
 <p>${isSingleRun(results) ? SINGLE_RUN : SEVERAL_RUNS} Figures of one machine say little about another.</p>
@@ -43,12 +44,12 @@ ${[...notes, ...missing].map((note) => `<p>${escapeText(note)}</p>`).join("\n")}
 }
 
 function tables(results: readonly BenchResult[]): string[] {
-  return tablesOf(results).map(({ results: group, parameters, figures }) => {
-    const heading = ["", ...parameters, ...figures].map((name) => `<th>${escapeText(name)}</th>`).join("");
+  return tablesOf(results).map(({ results: group, labels, figures }) => {
+    const heading = [...labels.map(([name]) => name), ...figures]
+      .map((name) => `<th>${escapeText(name)}</th>`)
+      .join("");
     const rows = group.map((result) => {
-      const cells = [result.series, ...parameters.map((name) => String(result.parameters[name] ?? ""))].map(
-        (text) => `<td>${escapeText(text)}</td>`,
-      );
+      const cells = labels.map(([, cell]) => `<td>${escapeText(cell(result))}</td>`);
       return `<tr>${cells.join("")}${figures.map((name) => figureCell(result.figures[name])).join("")}</tr>`;
     });
     return `<h3>${escapeText(group[0]?.bench ?? "")}</h3>\n<table><tr>${heading}</tr>\n${rows.join("\n")}</table>`;

@@ -1,5 +1,6 @@
 import type { BenchResult, Figure } from "../harness/document.ts";
 import { short } from "../harness/figures.ts";
+import { OVERLOADED } from "../harness/incidents.ts";
 import { groupBy } from "./group.ts";
 
 /** Formats rows as text with aligned columns. The first row is the heading. */
@@ -11,19 +12,36 @@ function table(rows: readonly (readonly string[])[]): string {
 /** The results that belong in one table, and its columns. */
 export interface ResultTable {
   readonly results: readonly BenchResult[];
-  readonly parameters: readonly string[];
+  /** The columns before the figures. */
+  readonly labels: readonly (readonly [heading: string, cell: (result: BenchResult) => string])[];
   readonly figures: readonly string[];
 }
 
 /** Divides results into tables: one for each benchmark, set of parameters and first figure. */
 export function tablesOf(all: readonly BenchResult[]): ResultTable[] {
-  const kindOf = ({ bench, parameters, figures }: BenchResult) =>
-    [bench, Object.keys(parameters), Object.keys(figures)[0]].join("\n");
+  const latest = new Map<string, string | undefined>();
+  const kindOf = ({ bench, parameters, figures, incidents }: BenchResult) => {
+    const shape = [bench, Object.keys(parameters)].join("\n");
+    // An overloaded row may lack its first figure, and stays with the row above.
+    if (!incidents?.some(({ kind }) => kind === OVERLOADED)) latest.set(shape, Object.keys(figures)[0]);
+    return `${shape}\n${latest.get(shape)}`;
+  };
   return groupBy(all, kindOf).map(([, results]) => ({
     results,
-    parameters: Object.keys(results[0]?.parameters ?? {}),
+    labels: labelsOf(results),
     figures: figureNames(results),
   }));
+}
+
+function labelsOf(results: readonly BenchResult[]): ResultTable["labels"] {
+  const parameter = (name: string) => [name, ({ parameters }: BenchResult) => String(parameters[name] ?? "")] as const;
+  const incidentsOf = ({ incidents = [] }: BenchResult) =>
+    incidents.map(({ kind, count }) => (count > 1 ? `${kind} ×${count}` : kind)).join(", ");
+  return [
+    ["", ({ series }) => series],
+    ...Object.keys(results[0]?.parameters ?? {}).map(parameter),
+    ...(results.some(incidentsOf) ? [["incidents", incidentsOf] as const] : []),
+  ];
 }
 
 /** The names of all figures. One that the first results lack keeps its place, so that p99 follows p50. */
@@ -52,17 +70,16 @@ export function resultTables(results: readonly BenchResult[], maxWidth = Number.
   return tablesOf(results).map(cellsOf).map(format).join("\n\n");
 }
 
-function cellsOf({ results, parameters, figures }: ResultTable): string[][] {
-  const heading = ["", ...parameters, ...figures.flatMap((name, at) => (at === 0 ? [name, "spread"] : [name]))];
+function cellsOf({ results, labels, figures }: ResultTable): string[][] {
+  const heading = figures.flatMap((name, at) => (at === 0 ? [name, "spread"] : [name]));
   const rows = results.map((result) => [
-    result.series,
-    ...parameters.map((name) => String(result.parameters[name] ?? "")),
+    ...labels.map(([, cell]) => cell(result)),
     ...figures.flatMap((name, at) => {
       const found = result.figures[name];
       return at === 0 ? [medianOf(found), spreadOf(found)] : [medianOf(found)];
     }),
   ]);
-  return [heading, ...rows];
+  return [[...labels.map(([name]) => name), ...heading], ...rows];
 }
 
 function medianOf(figure: Figure | undefined): string {

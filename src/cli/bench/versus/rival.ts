@@ -1,4 +1,5 @@
 import type { RunContext } from "../harness/bench.ts";
+import type { Sample } from "../harness/figures.ts";
 import type { Latencies } from "../harness/latencies.ts";
 import type { ClosedLoop } from "../harness/loops.ts";
 
@@ -12,12 +13,10 @@ export interface Contest extends ClosedLoop {
   readonly bytes: number;
 }
 
-export interface ContestRun {
+export interface ContestRun extends Pick<Sample, "failure" | "incidents"> {
   readonly done: number;
   readonly seconds: number;
   readonly failures?: number;
-  /** The error of the first operation that failed. */
-  readonly failure?: string | undefined;
   readonly latencies: Latencies;
   /** The CPU time of all processes of the run, including the client's. NaN if unknown. */
   readonly cpuSeconds: number;

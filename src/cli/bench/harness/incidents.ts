@@ -1,0 +1,57 @@
+import type { Supervisor } from "../../../actors/supervisor.ts";
+import type { ClusterEvent } from "../../../monitoring/cluster-event.ts";
+import type { Incident } from "./document.ts";
+
+export const OVERLOADED = "overloaded";
+
+/** Counts incidents by kind. */
+export class Incidents {
+  readonly #byKind = new Map<string, Incident>();
+
+  add(incident: Incident): void {
+    const first = this.#byKind.get(incident.kind);
+    this.#byKind.set(incident.kind, first ? { ...first, count: first.count + incident.count } : incident);
+  }
+
+  /** Returns the incidents since the last call, together with `others`. */
+  take(others: readonly Incident[] = []): Incident[] {
+    for (const incident of others) this.add(incident);
+    const all = [...this.#byKind.values()];
+    this.#byKind.clear();
+    return all;
+  }
+}
+
+/**
+ * Collects the incidents of a cluster from its present leader on, until it stops.
+ * @param isPlanned whether the benchmark has caused the election that has just ended.
+ */
+export async function watchIncidents(supervisor: Supervisor, isPlanned = () => false): Promise<Incidents> {
+  const incidents = new Incidents();
+  const { currentTerm } = await (await supervisor.leader()).status();
+  const collect = async () => {
+    for await (const event of supervisor.events()) {
+      const kind = KINDS[event.type];
+      if (kind === undefined || (event.type === "crash" && event.requested)) continue;
+      if (event.type === "leader" && (event.term <= currentTerm || isPlanned())) continue;
+      const reason = "error" in event && event.error ? `: ${event.error.message}` : "";
+      incidents.add({ kind, count: 1, detail: `${event.peer}${event.type === "leader" ? ELECTED : reason}` });
+    }
+  };
+  collect().catch((error: unknown) => incidents.add({ kind: "lost events", count: 1, detail: String(error) }));
+  return incidents;
+}
+
+const ELECTED = " won an election that the benchmark did not cause";
+const KINDS: Partial<Record<ClusterEvent["type"], string>> = {
+  leader: "election",
+  crash: "crash",
+  "snapshot-failed": "failed snapshot",
+  "given-up": "failed peer",
+  wedged: "hung peer",
+  "disk-full": "full disk",
+};
+
+export function describeIncident({ kind, detail }: Incident): string {
+  return `${kind}: ${detail}`;
+}
