@@ -34,7 +34,7 @@ async function openCluster({ build, directory, load, ...round }: Setup) {
     warmUp: async () => void (await runRound()),
     async measure() {
       const run = await runRound();
-      latencies.histogram.add(run.latencies.histogram);
+      latencies.add(run.latencies);
       for (const incident of run.incidents) incidents.add(incident);
       if (!Number.isNaN(run.done)) seconds += run.span.seconds;
       failed += run.failures;

@@ -1,7 +1,8 @@
 import { delay } from "../../timers.ts";
-import { type BenchContext, defineBench } from "./harness/bench.ts";
+import { type BenchContext, defineBench, type ProgressContext } from "./harness/bench.ts";
 import { type BenchCluster, startCluster } from "./harness/cluster.ts";
-import { ratio, type Sample } from "./harness/figures.ts";
+import { ratio } from "./harness/figures.ts";
+import { isolated } from "./harness/isolated.ts";
 import { fill, KEYS, MAP_KINDS, type MapKind, mapOptions, puts } from "./harness/key-value.ts";
 import { sampleOf } from "./harness/load.ts";
 import { closedLoop, closedLoopMicros } from "./harness/loops.ts";
@@ -18,7 +19,7 @@ import {
   TIMES,
   type Values,
 } from "./harness/options.ts";
-import { interleave, measure } from "./harness/rounds.ts";
+import { interleave, type Rounds, repeat, reportRow } from "./harness/rounds.ts";
 
 const PARTS = ["log", "state", "peers", "clients", "idle"] as const;
 const NOTE =
@@ -63,7 +64,10 @@ export const growth = defineBench({
     for (const part of ["peers", "clients"] as const) {
       for (const size of sizesOf(part, setting[part])) await cost(context, setting, { part, size, machine: "memory" });
     }
-    for (const peers of sizesOf("idle", setting.peers)) await idle(context, setting, peers);
+    for (const peers of sizesOf("idle", setting.peers)) {
+      const rounds = { parameters: { part: "idle", peers }, runs: setting.runs };
+      await reportRow(context, rounds, isolated(context, "growth", runIdle, setting, peers, rounds));
+    }
   },
 });
 
@@ -78,13 +82,22 @@ interface Point {
  * Measures commands at one size, on a new cluster, since a measurement grows the log far beyond the small sizes.
  * @param smallest the size of a second cluster, which is measured in interleaved rounds as a baseline.
  */
-async function cost(context: BenchContext, setting: Setting, point: Point, smallest = point.size): Promise<void> {
-  const { durability, bytes, snapshotEvery, runs, seconds, warmUpSeconds } = setting;
+function cost(context: BenchContext, setting: Setting, point: Point, smallest = point.size): Promise<void> {
+  const { durability, bytes, runs } = setting;
+  const { part, size, machine } = point;
+  const outstanding = part === "clients" ? size : setting.outstanding;
+  const series = machine === "durable" ? "flotilla, durable map" : "flotilla";
+  const rounds = { series, parameters: { part, size, durability, outstanding, bytes }, notes: [NOTE], runs };
+  const samples = isolated(context, "growth", runCost, { ...setting, outstanding }, point, smallest, rounds);
+  return reportRow(context, rounds, samples);
+}
+
+export async function runCost(context: ProgressContext, setting: Setting, point: Point, smallest: number, row: Rounds) {
+  const { durability, bytes, snapshotEvery, outstanding, seconds, warmUpSeconds } = setting;
   const { part, size, machine } = point;
   const { signal } = context;
-  const outstanding = part === "clients" ? size : setting.outstanding;
   const options = { peers: part === "peers" ? size : 3, durability, snapshotEvery, ...mapOptions(machine) };
-  const grow = async ({ supervisor, diskMb }: BenchCluster, commands: number): Promise<() => Promise<Sample>> => {
+  const grow = async ({ supervisor, diskMb, incidents }: BenchCluster, commands: number) => {
     const keys = part === "state" ? commands : KEYS;
     if (part === "log" || part === "state") {
       context.progress(`${part} grows to ${commands}, ${machine} map`);
@@ -94,17 +107,17 @@ async function cost(context: BenchContext, setting: Setting, point: Point, small
     return async () => {
       const run = await closedLoop(puts(supervisor, bytes, { keys }), { outstanding, seconds, warmUpSeconds, signal });
       const { lastIndex } = await (await supervisor.leader()).status();
-      return sampleOf({ ...run, generatorMicros }, { "disk MB": diskMb(), "last index": lastIndex });
+      const sizes = { "disk MB": diskMb(), "last index": lastIndex };
+      return sampleOf({ ...run, generatorMicros, incidents: incidents.take(run.incidents) }, sizes);
     };
   };
   await using cluster = await startCluster(context, options);
   const contestants = [await grow(cluster, size)];
   await using small = smallest < size ? await startCluster(context, options) : undefined;
   if (small !== undefined) contestants.push(await grow(small, smallest));
-  const series = machine === "durable" ? "flotilla, durable map" : "flotilla";
-  const rounds = { series, parameters: { part, size, durability, outstanding, bytes }, notes: [NOTE], runs };
-  const samples = (await interleave(context, rounds, contestants)).map(([own, baseline]) => ({
+  return (await interleave(context, row, contestants)).map(([own, baseline]) => ({
     ...own,
+    incidents: [own, baseline].flatMap((sample) => sample?.incidents ?? []),
     figures: {
       "CPU µs a command": own?.figures["CPU µs a command"],
       [`CPU × that of ${smallest}`]: ratio("CPU µs a command", own, baseline),
@@ -112,14 +125,13 @@ async function cost(context: BenchContext, setting: Setting, point: Point, small
       ...own?.figures,
     },
   }));
-  context.report(rounds, samples);
 }
 
-async function idle(context: BenchContext, setting: Setting, peers: number): Promise<void> {
-  const { durability, snapshotEvery, runs } = setting;
+export async function runIdle(context: ProgressContext, setting: Setting, peers: number, rounds: Rounds) {
+  const { durability, snapshotEvery } = setting;
   await using cluster = await startCluster(context, { peers, durability, snapshotEvery });
   await delay(500, undefined, { signal: context.signal });
-  await measure(context, { parameters: { part: "idle", peers }, runs }, async () => {
+  return await repeat(context, rounds, async () => {
     const [stop, before] = [startSpan(), countWakeUps()];
     await delay(setting.seconds * 1_000, undefined, { signal: context.signal });
     const { cpuSeconds, seconds, rssMb } = stop();
@@ -129,6 +141,6 @@ async function idle(context: BenchContext, setting: Setting, peers: number): Pro
       "RSS MB": rssMb,
       "disk MB": cluster.diskMb(),
     };
-    return { figures };
+    return { figures, incidents: cluster.incidents.take() };
   });
 }

@@ -5,6 +5,7 @@ import { sum } from "../quantiles.ts";
 import { type BenchContext, defineBench, type RunContext } from "./harness/bench.ts";
 import { ratio, type Sample } from "./harness/figures.ts";
 import { subfolder } from "./harness/folder.ts";
+import { isolated } from "./harness/isolated.ts";
 import {
   CLIENT_COUNT,
   combinations,
@@ -20,8 +21,8 @@ import { interleave, measure } from "./harness/rounds.ts";
 import type { DiskFigures, DiskTask } from "./limit/disk-task.ts";
 import type { HopTask } from "./limit/hop-task.ts";
 import { runPipeline } from "./limit/pipeline.ts";
-import { type LoadThread, startLoadThread } from "./throughput/load-thread.ts";
-import type { PutLoad } from "./throughput/put-load.ts";
+import type { PipelineWrites } from "./limit/pipeline-protocol.ts";
+import { type PutLoad, runPuts } from "./throughput/put-load.ts";
 
 /** The approximate size of a command, excluding its value. */
 const COMMAND_BYTES = 24;
@@ -45,7 +46,6 @@ export const limit = defineBench({
   async run(context, { peers, outstanding: clientCounts, bytes: sizes, durability: durabilities, ...times }) {
     const { runs, seconds } = times;
     const writerCounts = [...new Set([1, peers])];
-    await using thread = startLoadThread();
     for (const writers of durabilities.includes("disk") ? writerCounts : []) {
       const rounds = { series: "fdatasync", parameters: { bytes: SYNC.bytes, writers }, runs };
       await measure(context, rounds, () => writeAtOnce(context, writers, { ...SYNC, seconds }));
@@ -63,7 +63,7 @@ export const limit = defineBench({
         });
       }
       for (const outstanding of clientCounts) {
-        await besidePipelines(context, thread, { peers, bytes, outstanding, durability }, times);
+        await besidePipelines(context, { peers, bytes, outstanding, durability }, times);
       }
     }
   },
@@ -103,13 +103,14 @@ async function hops(way: HopTask["way"], seconds: number): Promise<Sample> {
 }
 
 /** Measures the cluster and the pipelines in interleaved rounds. */
-async function besidePipelines(context: BenchContext, thread: LoadThread, load: PutLoad, times: Times): Promise<void> {
+async function besidePipelines(context: BenchContext, load: PutLoad, times: Times): Promise<void> {
   const parameters = { ...load };
+  const pipeline = (writes: PipelineWrites) => isolated(context, "limit/pipeline", runPipeline, load, times, writes);
   const all = await interleave<Sample | undefined>(context, { parameters, runs: times.runs }, [
-    () => runPipeline(context, load, times, "transactions"),
+    () => pipeline("transactions"),
     // Only stores with durability "disk" have a journal.
-    async () => (load.durability === "disk" ? runPipeline(context, load, times, "journal") : undefined),
-    () => thread.run(context, load, times),
+    async () => (load.durability === "disk" ? pipeline("journal") : undefined),
+    () => isolated(context, "throughput/put-load", runPuts, load, times),
   ]);
   for (const [at, series] of ["bare pipeline", "bare pipeline, journal"].entries()) {
     const samples = all.flatMap((round) => round[at] ?? []);

@@ -124,7 +124,7 @@ async function runWorkload(
   };
   const load: Load = {
     cluster,
-    async prepare(supervisor) {
+    async prepare({ supervisor }) {
       const propose = callOf(
         "command(random, count)",
         () => workload.command(random, ++count, earlier),

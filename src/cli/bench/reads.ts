@@ -1,10 +1,13 @@
 import type { Supervisor } from "../../actors/supervisor.ts";
-import { defineBench } from "./harness/bench.ts";
+import { defineBench, type RunContext } from "./harness/bench.ts";
 import type { MakeCall } from "./harness/clients.ts";
+import { isolated } from "./harness/isolated.ts";
 import { fill, KEYS, keyOf, puts } from "./harness/key-value.ts";
 import { type Load, runLoad, sampleOf } from "./harness/load.ts";
+import type { LoopTimes } from "./harness/loops.ts";
 import { BYTES, CLIENT_COUNT, DURABILITY, listOf, option, PEERS, someOf, TIMES } from "./harness/options.ts";
 import { measure } from "./harness/rounds.ts";
+import type { PutLoad } from "./throughput/put-load.ts";
 
 const WAYS = ["leader", "followers", "lease", "local", "mixed"] as const;
 /** In the mixed load, how many reads there are for each command. */
@@ -29,28 +32,32 @@ export const reads = defineBench({
         context.skip("followers: one peer has none");
         continue;
       }
-      const load: Load = {
-        cluster: { peers, durability },
-        async prepare(supervisor) {
-          await fill(context, supervisor, { keys: KEYS, bytes });
-          return (await readCalls(supervisor, bytes))[way];
-        },
-        counter: async ({ supervisor }) => (await supervisor.counters()).byType.AppendEntries,
-      };
-      // Only then are all AppendEntries sent to confirm leadership, so that counting them gives the number of rounds.
-      const hasRounds = way === "leader" || way === "followers";
-      const names = { rate: way === "mixed" ? "calls/s" : "reads/s", call: "a call" };
       for (const outstanding of clientCounts) {
         const parameters = { way, outstanding, peers, bytes, durability };
-        await measure(context, { parameters, notes: [NOTE], runs }, async () => {
-          const run = await runLoad(context, load, { ...times, outstanding });
-          const rounds = run.counted / Math.max(1, peers - 1);
-          return sampleOf(run, { "reads a round": hasRounds ? run.done / rounds : undefined }, names);
-        });
+        const once = () => isolated(context, "reads", runReads, parameters, times);
+        await measure(context, { parameters, notes: [NOTE], runs }, once);
       }
     }
   },
 });
+
+export async function runReads(context: RunContext, row: PutLoad & { way: (typeof WAYS)[number] }, times: LoopTimes) {
+  const { way, outstanding, peers, bytes, durability } = row;
+  const load: Load = {
+    cluster: { peers, durability },
+    async prepare({ supervisor }) {
+      await fill(context, supervisor, { keys: KEYS, bytes });
+      return (await readCalls(supervisor, bytes))[way];
+    },
+    counter: async ({ supervisor }) => (await supervisor.counters()).byType.AppendEntries,
+  };
+  const run = await runLoad(context, load, { ...times, outstanding });
+  // Only then are all AppendEntries sent to confirm leadership, so that counting them gives the number of rounds.
+  const hasRounds = way === "leader" || way === "followers";
+  const rounds = run.counted / Math.max(1, peers - 1);
+  const names = { rate: way === "mixed" ? "calls/s" : "reads/s", call: "a call" };
+  return sampleOf(run, { "reads a round": hasRounds ? run.done / rounds : undefined }, names);
+}
 
 /** The call for each way to read. */
 export async function readCalls(

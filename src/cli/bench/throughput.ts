@@ -1,4 +1,5 @@
 import { defineBench } from "./harness/bench.ts";
+import { isolated } from "./harness/isolated.ts";
 import {
   CLIENT_COUNT,
   combinations,
@@ -11,8 +12,7 @@ import {
   VALUE_SIZE,
 } from "./harness/options.ts";
 import { measure } from "./harness/rounds.ts";
-import { startLoadThread } from "./throughput/load-thread.ts";
-import { type PutLoad, WAYS } from "./throughput/put-load.ts";
+import { type PutLoad, runPuts, WAYS } from "./throughput/put-load.ts";
 
 type Load = Required<PutLoad>;
 type Lists = { readonly [Axis in keyof Load]: readonly Load[Axis][] };
@@ -37,12 +37,13 @@ export const throughput = defineBench({
     ...TIMES,
   },
   async run(context, { runs, seconds, warmUpSeconds, ...lists }, specified) {
-    await using thread = startLoadThread();
     for (const load of loads(lists, specified)) {
       const { by, peers, bytes, outstanding, durability } = load;
       const series = by === "supervisor" ? "flotilla" : `flotilla, by ${by}`;
       const parameters = { peers, bytes, outstanding, durability };
-      await measure(context, { series, parameters, runs }, () => thread.run(context, load, { seconds, warmUpSeconds }));
+      await measure(context, { series, parameters, runs }, () =>
+        isolated(context, "throughput/put-load", runPuts, load, { seconds, warmUpSeconds }),
+      );
     }
   },
 });

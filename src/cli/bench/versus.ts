@@ -29,7 +29,7 @@ const FLOTILLA: Rival = {
     const { operation, bytes } = contest;
     const load: Load = {
       cluster: { peers: 3, durability: "disk", ...roomFor(contest) },
-      async prepare(supervisor) {
+      async prepare({ supervisor }) {
         if (operation === "put") return puts(supervisor, bytes);
         await fill(context, supervisor, { keys: KEYS, bytes });
         return (await readCalls(supervisor, bytes)).leader;

@@ -16,11 +16,14 @@ export interface RunContext {
   readonly signal: AbortSignal;
 }
 
-export interface BenchContext extends RunContext {
-  /** The arguments of a script that are not options. */
-  readonly positionals: readonly string[];
+export interface ProgressContext extends RunContext {
   /** Reports what is being measured. */
   progress(what: string): void;
+}
+
+export interface BenchContext extends ProgressContext {
+  /** The arguments of a script that are not options. */
+  readonly positionals: readonly string[];
   /** Adds a result, which summarizes a sample from each run. It is kept even if the benchmark fails later. */
   report(row: Row, samples: readonly Sample[]): void;
   /** Reports that a part cannot run on this machine, and what is missing. */

@@ -1,8 +1,10 @@
-import { createHistogram, type RecordableHistogram } from "node:perf_hooks";
 import type { Distribution } from "./document.ts";
 
 const NANOS_PER_MS = 1e6;
 const MAX_NANOS = 3_600_000 * NANOS_PER_MS;
+/** Bucket `n` counts the latencies around e^(n / RESOLUTION) nanoseconds, so it is 0.05 % wide. */
+const RESOLUTION = 2_000;
+const bucketOf = (nanos: number) => Math.round(RESOLUTION * Math.log(Math.min(MAX_NANOS, Math.max(1, nanos))));
 /** The percentiles of a distribution. They are densest near 100, to show the tail. */
 const PERCENTS = [
   ...Array.from({ length: 20 }, (_, at) => at * 5),
@@ -10,38 +12,35 @@ const PERCENTS = [
 ];
 
 /**
- * Latencies in an HDR histogram: three significant digits at any size, in a fixed amount of memory. To avoid
+ * Latencies in a log histogram: three significant digits at any size, in a fixed amount of memory. To avoid
  * coordinated omission, the caller must count each latency from when the command was due.
  */
 export class Latencies {
-  readonly #histogram: RecordableHistogram = createHistogram({ lowest: 1, highest: MAX_NANOS, figures: 3 });
-
-  /** Wraps a histogram that another thread recorded. */
-  static of(histogram: RecordableHistogram): Latencies {
-    const latencies = new Latencies();
-    latencies.#histogram.add(histogram);
-    return latencies;
-  }
-
-  /** The histogram, which can be posted to another thread. */
-  get histogram(): RecordableHistogram {
-    return this.#histogram;
-  }
-
-  get count(): number {
-    return this.#histogram.count;
-  }
+  // Plain data, since Node's histograms cannot be sent to another process.
+  readonly buckets = new Uint32Array(bucketOf(MAX_NANOS) + 1);
+  count = 0;
 
   record(ms: number): void {
-    this.#histogram.record(Math.min(MAX_NANOS, Math.max(1, Math.round(ms * NANOS_PER_MS))));
+    this.#put(bucketOf(ms * NANOS_PER_MS), 1);
+  }
+
+  add({ buckets }: Pick<Latencies, "buckets">): void {
+    for (let at = 0; at < buckets.length; at++) this.#put(at, buckets[at] ?? 0);
+  }
+
+  #put(bucket: number, count: number): void {
+    this.buckets[bucket] = (this.buckets[bucket] ?? 0) + count;
+    this.count += count;
   }
 
   /** The quantile `part` (0 to 1), in ms; NaN if there are no latencies. */
   quantile(part: number): number {
-    if (this.count === 0) return Number.NaN;
-    if (part >= 1) return this.#histogram.max / NANOS_PER_MS;
-    // Node does not accept 0 as a percentile.
-    return part <= 0 ? this.#histogram.min / NANOS_PER_MS : this.#histogram.percentile(part * 100) / NANOS_PER_MS;
+    let rank = Math.max(1, Math.round(part * this.count));
+    for (let at = 0; at < this.buckets.length; at++) {
+      rank -= this.buckets[at] ?? 0;
+      if (rank <= 0) return Math.exp(at / RESOLUTION) / NANOS_PER_MS;
+    }
+    return Number.NaN;
   }
 
   /** The percentiles by their names in the tables, such as "p99 ms". 100 is "max ms". */
@@ -59,6 +58,6 @@ export class Latencies {
 /** Merges the latencies of several runs. */
 export function together(all: readonly Latencies[]): Latencies {
   const merged = new Latencies();
-  for (const one of all) merged.histogram.add(one.histogram);
+  for (const one of all) merged.add(one);
   return merged;
 }

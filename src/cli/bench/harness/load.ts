@@ -1,4 +1,3 @@
-import type { Supervisor } from "../../../actors/supervisor.ts";
 import type { SupervisorOptions } from "../../../options/supervisor-options.ts";
 import type { RunContext } from "./bench.ts";
 import type { MakeCall } from "./clients.ts";
@@ -10,7 +9,7 @@ import { type ClosedLoop, closedLoop, closedLoopMicros, type LoopRun } from "./l
 export interface Load {
   readonly cluster: SupervisorOptions;
   /** Writes the initial state, if there is one. @returns the call that the clients repeat. */
-  prepare(supervisor: Supervisor): MakeCall | Promise<MakeCall>;
+  prepare(cluster: BenchCluster): MakeCall | Promise<MakeCall>;
   /** Reads a counter. The run reports by how much it grew during the measurement. */
   counter?(cluster: BenchCluster): number | Promise<number>;
 }
@@ -20,15 +19,12 @@ export interface LoadRun extends LoopRun {
   readonly generatorMicros?: number;
 }
 
-/** A sample whose percentiles are all of its `latencies`. */
-export type LoadSample = Required<Omit<Sample, "counts">>;
-
 /** Starts a cluster, runs a load on it in a closed loop, and stops it. The clients run in the calling thread. */
 export async function runLoad(context: RunContext, load: Load, loop: ClosedLoop): Promise<LoadRun> {
   const { signal } = context;
   const generatorMicros = await closedLoopMicros(loop.outstanding, signal);
   await using cluster = await startCluster(context, load.cluster);
-  const call = await load.prepare(cluster.supervisor);
+  const call = await load.prepare(cluster);
   const counter = () => load.counter?.(cluster) ?? Number.NaN;
   const run = await closedLoop(call, { ...loop, signal, counter });
   return { ...run, generatorMicros, incidents: cluster.incidents.take(run.incidents) };
@@ -54,7 +50,7 @@ export function sampleOf(
   }: Omit<LoadRun, "counted">,
   more: Sample["figures"] = {},
   names = { rate: "commits/s", call: "a command" },
-): LoadSample {
+): Sample {
   const figures = {
     [names.rate]: done / span.seconds,
     ...latencies.percentiles(50, 99, 99.9),

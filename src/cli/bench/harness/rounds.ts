@@ -1,5 +1,5 @@
 import { messageOf } from "../../../base/thrown.ts";
-import { type BenchContext, type Row, Unmeasurable } from "./bench.ts";
+import { type BenchContext, type ProgressContext, type Row, Unmeasurable } from "./bench.ts";
 import type { Sample } from "./figures.ts";
 
 /** What the rounds measure, and how many there are. */
@@ -24,7 +24,7 @@ export async function reportRow(context: BenchContext, row: Row, samples: Promis
 
 /** Calls `once` for each run, sequentially, and reports progress. `run` counts from 1. */
 export async function repeat<Run>(
-  { progress, signal }: BenchContext,
+  { progress, signal }: ProgressContext,
   { parameters, runs }: Rounds,
   once: (run: number) => Promise<Run>,
 ): Promise<Run[]> {
@@ -44,7 +44,7 @@ export async function repeat<Run>(
  * @returns the results of each round, in the order of the contestants.
  */
 export function interleave<Run>(
-  context: BenchContext,
+  context: ProgressContext,
   rounds: Rounds,
   contestants: readonly (() => Promise<Run>)[],
 ): Promise<Run[][]> {

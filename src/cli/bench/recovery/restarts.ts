@@ -1,10 +1,11 @@
 import type { Peer } from "../../../actors/peer-handle.ts";
 import type { Supervisor } from "../../../actors/supervisor.ts";
 import type { ClusterEvents } from "../../../monitoring/event-feed.ts";
-import type { BenchContext } from "../harness/bench.ts";
+import type { BenchContext, ProgressContext } from "../harness/bench.ts";
 import { anyFollower, snapshotAll, until } from "../harness/cluster.ts";
-import { fill, KEYS } from "../harness/key-value.ts";
-import { measure } from "../harness/rounds.ts";
+import { isolated } from "../harness/isolated.ts";
+import { type Filling, fill, KEYS } from "../harness/key-value.ts";
+import { type Rounds, repeat, reportRow } from "../harness/rounds.ts";
 import { MAX_WAIT_MS, type Setting, startRecoverable } from "./setting.ts";
 
 /** Values in the log are small, since that part measures the number of entries. */
@@ -18,29 +19,34 @@ const NOTE =
  */
 export async function measureRestarts(context: BenchContext, setting: Setting, part: "log" | "state"): Promise<void> {
   const { machine, durability, runs } = setting;
-  await using cluster = await startRecoverable(context, setting);
-  const { supervisor } = cluster;
   const isLog = part === "log";
-  let previous = 0;
   for (const size of (isLog ? setting.entries : setting.keys).toSorted((a, b) => a - b)) {
     context.progress(`${part} grows to ${size}, ${machine} map`);
     const data = isLog
       ? { entries: size, keys: KEYS, bytes: LOG_VALUE_BYTES }
       : { entries: 0, keys: size, bytes: setting.bytes };
-    await fill(context, supervisor, { ...data, commands: isLog ? size - previous : size });
-    if (!isLog) await snapshotAll(supervisor.peers);
-    previous = size;
-    await measure(context, { parameters: { part, machine, durability, ...data }, notes: [NOTE], runs }, async () => {
-      const follower = await anyFollower(supervisor);
-      const times = await restart(context, supervisor, follower);
-      const { logBytes } = await follower.status();
-      return { figures: { ...times, "log MB": logBytes / 1e6, "RSS MB": process.memoryUsage.rss() / 2 ** 20 } };
-    });
+    const rounds = { parameters: { part, machine, durability, ...data }, notes: [NOTE], runs };
+    const filling = { ...data, commands: size };
+    await reportRow(context, rounds, isolated(context, "recovery/restarts", runRestarts, setting, filling, rounds));
   }
 }
 
+export async function runRestarts(context: ProgressContext, setting: Setting, filling: Filling, rounds: Rounds) {
+  await using cluster = await startRecoverable(context, setting);
+  const { supervisor } = cluster;
+  await fill(context, supervisor, filling);
+  if (rounds.parameters["part"] === "state") await snapshotAll(supervisor.peers);
+  return await repeat(context, rounds, async () => {
+    const follower = await anyFollower(supervisor);
+    const times = await restart(context, supervisor, follower);
+    const { logBytes } = await follower.status();
+    const figures = { ...times, "log MB": logBytes / 1e6, "RSS MB": process.memoryUsage.rss() / 2 ** 20 };
+    return { figures, incidents: cluster.incidents.take() };
+  });
+}
+
 /** Kills a peer and waits until it has recovered. */
-async function restart(context: BenchContext, supervisor: Supervisor, peer: Peer) {
+async function restart(context: ProgressContext, supervisor: Supervisor, peer: Peer) {
   const { commitIndex, incarnation } = await peer.status();
   const controller = new AbortController();
   const events = supervisor.events({ signal: AbortSignal.any([context.signal, controller.signal]) });

@@ -1,4 +1,4 @@
-import type { BenchContext } from "../harness/bench.ts";
+import type { RunContext } from "../harness/bench.ts";
 import { type BenchCluster, startCluster } from "../harness/cluster.ts";
 import { MAP_KINDS, type MapKind, mapOptions } from "../harness/key-value.ts";
 import { BYTES, DURABILITY, integer, listOf, number, option, someOf, TIMES, type Values } from "../harness/options.ts";
@@ -31,7 +31,7 @@ export const MAX_WAIT_MS = 600_000;
 export const FULL_LOAD = 1_000;
 
 /** Starts a cluster that takes snapshots only on request, and always restarts a crashed peer at once. */
-export function startRecoverable(context: BenchContext, { machine, durability }: Setting): Promise<BenchCluster> {
+export function startRecoverable(context: RunContext, { machine, durability }: Setting): Promise<BenchCluster> {
   const restart = { intensity: Number.POSITIVE_INFINITY, periodMs: 100, backoffMs: [1, 1] } as const;
   return startCluster(context, { durability, snapshotEvery: 0, restart, ...mapOptions(machine) });
 }

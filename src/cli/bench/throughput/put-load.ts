@@ -3,8 +3,9 @@ import { KvClient } from "../../../kv/client.ts";
 import type { Durability } from "../../../storage/store.ts";
 import type { RunContext } from "../harness/bench.ts";
 import type { MakeCall } from "../harness/clients.ts";
+import type { Sample } from "../harness/figures.ts";
 import { keyOf, puts, roomFor } from "../harness/key-value.ts";
-import { type Load, type LoadSample, runLoad, sampleOf } from "../harness/load.ts";
+import { type Load, runLoad, sampleOf } from "../harness/load.ts";
 import type { LoopTimes } from "../harness/loops.ts";
 
 /** How commands are sent: with the supervisor's `propose`, in a session, or through the key-value client. */
@@ -22,11 +23,11 @@ export interface PutLoad {
 }
 
 /** Runs the puts on a new cluster. */
-export async function runPuts(context: RunContext, putLoad: PutLoad, times: LoopTimes): Promise<LoadSample> {
+export async function runPuts(context: RunContext, putLoad: PutLoad, times: LoopTimes): Promise<Sample> {
   const { peers, outstanding, durability } = putLoad;
   const load: Load = {
     cluster: { peers, durability, ...roomFor(putLoad) },
-    prepare: (supervisor) => callOf(supervisor, putLoad),
+    prepare: ({ supervisor }) => callOf(supervisor, putLoad),
     counter: (cluster) => cluster.writes(),
   };
   const run = await runLoad(context, load, { ...times, outstanding });

@@ -1,0 +1,29 @@
+import { inspect } from "node:util";
+import { ownModule } from "../../../home.ts";
+import { listenForInterrupt } from "../../interrupt.ts";
+import type { Sample } from "./figures.ts";
+
+// The process that `isolated` starts. When its parent disconnects, it ends the run, cleans up and exits.
+
+export type Request = Readonly<{ module: string; name: string; folder: string; args: unknown[] }>;
+export type Reply = Readonly<{ result: Sample | Sample[] } | { name: string; message: string; printed: string }>;
+
+const released = new AbortController();
+process.once("disconnect", () => released.abort());
+// Ctrl-C reaches the parent too, which then disconnects.
+listenForInterrupt();
+
+process.once("message", async ({ module, name, folder, args }: Request) => {
+  if (!process.connected) return;
+  const send = (reply: Reply | string) => void process.send?.(reply, () => {});
+  try {
+    const { [name]: run } = await import(ownModule(`cli/bench/${module}`).href);
+    send({ result: await run({ folder, signal: released.signal, progress: send }, ...args) });
+  } catch (error) {
+    const { name, message } = Object(error);
+    send({ name, message, printed: inspect(error) });
+  }
+  // The user's modules may have left timers behind.
+  if (released.signal.aborted) process.exit();
+  process.once("disconnect", () => process.exit());
+});
