@@ -1,7 +1,7 @@
 import { BENCHES } from "./bench/benches.ts";
 import type { Bench } from "./bench/harness/bench.ts";
 import { runCommand } from "./bench/harness/command.ts";
-import { MAPS } from "./bench/harness/key-value.ts";
+import { namesMaps } from "./bench/own-machine/modules.ts";
 import { ownMachine } from "./bench/own-machine.ts";
 import { UsageError } from "./usage.ts";
 
@@ -9,7 +9,8 @@ const USAGE = `flotilla bench [name...]: measures flotilla and the limits of thi
 
 Without a name all benchmarks run, which takes hours, or minutes with --quick.
 With a module it measures your own state machine instead:
-  flotilla bench --machine ./machine.ts --commands ./commands.ts`;
+  flotilla bench --machine ./machine.ts --commands ./commands.ts
+  flotilla bench latency failover --machine ./machine.ts --commands ./commands.ts`;
 
 const ALL = [...BENCHES, ownMachine];
 
@@ -18,18 +19,17 @@ export function bench(args: string[]): Promise<number> {
   return runCommand({ usage: USAGE, benches: ALL, select: (...chosen) => ({ benches: select(...chosen) }) }, args);
 }
 
-/** Whether the flags name a module. For the other benchmarks, `--machine` lists built-in maps. */
-function namesModule({ machine, commands }: Readonly<Record<string, unknown>>): boolean {
-  const isMap = (name: string) => MAPS.some((map) => map === name.trim());
-  return commands !== undefined || (typeof machine === "string" && !machine.split(",").every(isMap));
-}
-
 /** The benchmarks with these names, or else all that need no module, or the one for `--machine`. @throws UsageError for an unknown name. */
 function select(names: readonly string[], flags: Readonly<Record<string, unknown>>): readonly Bench[] {
-  if (names.length === 0) return namesModule(flags) ? [ownMachine] : BENCHES;
   for (const name of names) {
     if (ALL.some((bench) => bench.name === name)) continue;
     throw new UsageError(`there is no benchmark "${name}"; there are ${ALL.map((one) => one.name).join(", ")}`);
   }
-  return ALL.filter(({ name }) => names.includes(name));
+  const hasModule = typeof flags["machine"] === "string" && !namesMaps(flags["machine"]);
+  const usual = hasModule || "commands" in flags ? [ownMachine] : BENCHES;
+  const chosen = names.length === 0 ? usual : ALL.filter(({ name }) => names.includes(name));
+  const stray = ["commands", "machine-options", "fill"].find((flag) => flag in flags);
+  if (stray === undefined || hasModule || chosen.includes(ownMachine)) return chosen;
+  const advice = "it needs a module in --machine, and the benchmark machine, latency or failover";
+  throw new UsageError(`--${stray} is not an option of ${chosen.map(({ name }) => name).join(", ")} here: ${advice}`);
 }

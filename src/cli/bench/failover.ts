@@ -1,14 +1,19 @@
 import { setMaxListeners } from "node:events";
 import type { Supervisor } from "../../actors/supervisor.ts";
 import { deferred } from "../../base/deferred.ts";
+import { messageOf } from "../../base/thrown.ts";
 import { clearInterval, delay, setInterval } from "../../timers.ts";
-import { defineBench, type RunContext } from "./harness/bench.ts";
-import { startCluster, until } from "./harness/cluster.ts";
+import { defineBench, type ProgressContext, type RunContext, Unmeasurable } from "./harness/bench.ts";
+import { type BenchCluster, startCluster, until } from "./harness/cluster.ts";
 import { percentilesOf } from "./harness/figures.ts";
+import { type MapKind, mapOptions } from "./harness/key-value.ts";
 import { Latencies, together } from "./harness/latencies.ts";
 import { timed } from "./harness/meter.ts";
-import { integer, option, PEERS, someOf } from "./harness/options.ts";
-import { repeat } from "./harness/rounds.ts";
+import { combinations, integer, option, PEERS, someOf } from "./harness/options.ts";
+import { type Rounds, repeat, reportRow } from "./harness/rounds.ts";
+import { isMachineError } from "./harness/tally.ts";
+import { type OwnCalls, withOwnCalls } from "./own-machine/calls.ts";
+import { ANY_MACHINE, MODULE_OPTIONS, nameOf, type OwnMachine, ownMachineOf } from "./own-machine/modules.ts";
 
 /** The interval between the probe commands that detect the next commit. */
 const PROBE_MS = 1;
@@ -18,7 +23,7 @@ const MAX_GROUPS = 5;
 /** The p50 of fewer trials is biased towards the fastest. */
 const MIN_GROUP_SIZE = 10;
 const NOTE =
-  'Times are measured from the call that injects the fault until a client receives the result of a command that a new leader committed. "strike" is the part of that until the fault has taken effect: the thread has exited, its loop is paused, its links are cut, or the transfer is complete. From then on the client sends a command every millisecond. With 20 trials or more, each p50 is that of up to five groups of them; all other figures are of all trials.';
+  'Times are measured from the call that injects the fault until a client receives the result of a command that a new leader committed. "strike" is the part of that until the fault has taken effect: the thread has exited, its loop is paused, its links are cut, or the transfer is complete. From then on the client sends a command every millisecond; with your own state machine, one command as soon as there is a new leader. With 20 trials or more, each p50 is that of up to five groups of them; all other figures are of all trials.';
 
 /** How a fault is injected into the leader, and how it is undone. */
 interface Fault {
@@ -49,43 +54,63 @@ export const failover = defineBench({
     trials: option(integer(1, 1e6), "number of trials for each fault", "300", "10"),
     peers: { ...PEERS, parse: integer(3, 64) },
     electionMs: option(integer(20, 60_000), "the shortest election timeout; the longest is twice that", "150"),
+    machine: { ...ANY_MACHINE, default: "memory" },
+    ...MODULE_OPTIONS,
   },
-  async run(context, { faults, trials, peers, electionMs }) {
-    for (const fault of faults) {
-      await using cluster = await startCluster(context, {
-        peers,
-        electionMs: [electionMs, 2 * electionMs],
-        heartbeatMs: Math.min(50, electionMs / 3),
-        restart: { intensity: Number.POSITIVE_INFINITY, periodMs: 100, backoffMs: [10, 10] },
-      });
-      const parameters = { fault, peers, "election ms": `${electionMs}–${electionMs * 2}`, trials };
-      const runs = Math.max(1, Math.min(MAX_GROUPS, Math.floor(trials / MIN_GROUP_SIZE)));
-      let splits = 0;
-      const groups = await repeat(context, { parameters, runs }, async (group) => {
-        const [latencies, elections, strikes] = [new Latencies(), new Latencies(), new Latencies()];
-        for (let trial = group; trial <= trials; trial += runs) {
-          const { commitMs, electedMs, strikeMs, terms } = await runTrial(
-            context,
-            cluster.supervisor,
-            FAULTS[fault],
-            electionMs,
-          );
-          latencies.record(commitMs);
-          elections.record(electedMs);
-          strikes.record(strikeMs);
-          if (terms > 1) splits++;
-        }
-        const parts = { "elected p50 ms": elections.quantile(0.5), "strike p50 ms": strikes.quantile(0.5) };
-        return { latencies, figures: { ...latencies.percentiles(50), ...parts } };
-      });
-      // Computed over all trials: a single group has too few for these percentiles.
-      const all = together(groups.map(({ latencies }) => latencies));
-      const { figures, counts } = percentilesOf({ "p90 ms": all, "p99 ms": all });
-      const tail = { figures: { ...figures, ...all.percentiles(100), "took more than one term": splits }, counts };
-      context.report({ parameters, notes: [NOTE] }, [...groups, tail]);
+  async run(context, { faults, trials, peers, electionMs, machine: named, ...values }, specified) {
+    const machines: Setting["machine"][] = typeof named === "string" ? [ownMachineOf(named, values, specified)] : named;
+    const runs = Math.max(1, Math.min(MAX_GROUPS, Math.floor(trials / MIN_GROUP_SIZE)));
+    for (const { machine, fault } of combinations({ machine: machines, fault: faults })) {
+      const name = specified.has("machine") && { machine: nameOf(machine) };
+      const parameters = { fault, peers, "election ms": `${electionMs}–${electionMs * 2}`, trials, ...name };
+      const setting = { parameters, runs, machine, fault: FAULTS[fault], trials, peers, electionMs };
+      const run = (context: ProgressContext, own?: OwnCalls) => runTrials(context, { ...setting, own });
+      const samples = typeof machine === "string" ? run(context) : withOwnCalls(context, machine, run);
+      await reportRow(context, { parameters, notes: [NOTE] }, samples);
     }
   },
 });
+
+interface Setting extends Rounds, Readonly<Record<"trials" | "peers" | "electionMs", number>> {
+  readonly machine: MapKind | OwnMachine;
+  readonly own: OwnCalls | undefined;
+  readonly fault: Fault;
+}
+
+async function runTrials(context: ProgressContext, setting: Setting) {
+  const { machine, own, trials, runs, peers, electionMs } = setting;
+  await using cluster = await startCluster(context, {
+    peers,
+    electionMs: [electionMs, 2 * electionMs],
+    heartbeatMs: Math.min(50, electionMs / 3),
+    restart: { intensity: Number.POSITIVE_INFINITY, periodMs: 100, backoffMs: [10, 10] },
+    ...(typeof machine === "string" ? mapOptions(machine) : { machine: own?.machine }),
+  });
+  await own?.fill(cluster);
+  // Otherwise each restart would apply those commands again. A failure is reported as an incident.
+  if (own) await Promise.allSettled(cluster.supervisor.peers.map((peer) => peer.snapshot()));
+  let splits = 0;
+  const groups = await repeat(context, setting, async (group) => {
+    const [latencies, elections, strikes] = [new Latencies(), new Latencies(), new Latencies()];
+    for (let trial = group; trial <= trials; trial += runs) {
+      const { commitMs, electedMs, strikeMs, terms } = await runTrial(context, cluster, setting);
+      latencies.record(commitMs);
+      elections.record(electedMs);
+      strikes.record(strikeMs);
+      if (terms > 1) splits++;
+    }
+    const parts = { "elected p50 ms": elections.quantile(0.5), "strike p50 ms": strikes.quantile(0.5) };
+    return { latencies, figures: { ...latencies.percentiles(50), ...parts } };
+  }).catch((error: unknown) => {
+    context.signal.throwIfAborted();
+    throw new Unmeasurable(messageOf(error), cluster.incidents.take());
+  });
+  // Computed over all trials: a single group has too few for these percentiles.
+  const all = together(groups.map(({ latencies }) => latencies));
+  const { figures, counts } = percentilesOf({ "p90 ms": all, "p99 ms": all });
+  const tail = { ...figures, ...all.percentiles(100), "took more than one term": splits };
+  return [...groups, { figures: tail, counts, incidents: cluster.incidents.take() }];
+}
 
 /** One fault of the leader. Times are measured from the call that injects it. */
 interface Trial {
@@ -99,17 +124,23 @@ interface Trial {
   readonly terms: number;
 }
 
-async function runTrial(context: RunContext, supervisor: Supervisor, fault: Fault, electionMs: number): Promise<Trial> {
+async function runTrial(
+  context: RunContext,
+  { supervisor, incidents }: BenchCluster,
+  setting: Setting,
+): Promise<Trial> {
+  const { fault, electionMs, own } = setting;
   await until(context, "all peers are up and have all entries", () => isSettled(supervisor));
   // A restarted peer grants no vote for the minimum election timeout. The jitter spreads the faults evenly over the
   // heartbeat interval.
   await delay(electionMs + Math.random() * 100, undefined, { signal: context.signal });
   const { id } = await supervisor.leader();
   const { currentTerm } = await supervisor.peer(id).status();
+  incidents.isElectionPlanned = true;
   const from = performance.now();
   const strikeMs = await timed(() => fault.inject(supervisor, id));
   try {
-    return { ...(await nextCommit(supervisor, id, currentTerm, from)), strikeMs };
+    return { ...(await nextCommit(context, supervisor, { oldLeader: id, term: currentTerm, from }, own)), strikeMs };
   } finally {
     await fault.undo?.(supervisor, id);
   }
@@ -118,38 +149,48 @@ async function runTrial(context: RunContext, supervisor: Supervisor, fault: Faul
 /** Whether all peers are up, follow the same leader, and have applied every committed entry. */
 async function isSettled({ peers }: Supervisor): Promise<boolean> {
   const statuses = await Promise.all(peers.map((peer) => peer.status()));
+  if (statuses.some(({ state }) => state === "given-up")) throw new Error("a peer is no longer restarted");
   const leaders = new Set(statuses.map(({ leader }) => leader));
   const most = Math.max(...statuses.map(({ commitIndex }) => commitIndex));
   const areCurrent = statuses.every(({ state, lastApplied }) => state === "up" && lastApplied >= most);
   return areCurrent && leaders.size === 1 && !leaders.has(undefined);
 }
 
-/**
- * Proposes commands until one is committed in a term later than `term`.
- * @param from when the fault of `oldLeader` was injected.
- */
-function nextCommit(supervisor: Supervisor, oldLeader: string, term: number, from: number) {
+/** The fault of `oldLeader` was injected in `term`, at the time `from`. */
+type Loss = Readonly<{ oldLeader: string; term: number; from: number }>;
+
+/** Proposes commands until one is committed in a later term. */
+function nextCommit({ signal }: RunContext, supervisor: Supervisor, { oldLeader, term, from }: Loss, own?: OwnCalls) {
   const { promise, resolve, reject } = deferred<Omit<Trial, "strikeMs">>();
   const probing = new AbortController();
   // Every command listens to this signal.
   setMaxListeners(0, probing.signal);
   let electedMs: number | undefined;
+  const options = { timeoutMs: MAX_FAILOVER_MS, signal: probing.signal };
+  const onCommit = (newTerm: number) => {
+    const commitMs = performance.now() - from;
+    resolve({ electedMs: electedMs ?? commitMs, commitMs, terms: newTerm - term });
+  };
+  // The user's commands may be slow, and a queue of them would delay the first result. Each new leader gets one.
+  let probedTerm = term;
   const lookForLeader = async () => {
-    for (const peer of supervisor.peers.filter(({ id }) => id !== oldLeader)) {
+    for (const peer of supervisor.peers.filter(({ id }) => own || id !== oldLeader)) {
       const { role, currentTerm } = await peer.status();
-      if (role === "leader" && currentTerm > term) electedMs ??= performance.now() - from;
+      if (role !== "leader" || currentTerm <= probedTerm) continue;
+      electedMs ??= performance.now() - from;
+      probedTerm = currentTerm;
+      if (await own?.propose(peer, options).then(() => true, isMachineError)) onCommit(currentTerm);
     }
   };
   const probe = async () => {
-    if (electedMs === undefined) lookForLeader().catch(reject);
+    if (own || electedMs === undefined) lookForLeader().catch(reject);
+    if (signal.aborted) reject(signal.reason);
     if (performance.now() - from > MAX_FAILOVER_MS)
       reject(new Error(`nothing was committed for ${MAX_FAILOVER_MS} ms`));
-    const options = { timeoutMs: MAX_FAILOVER_MS, signal: probing.signal };
+    if (own) return;
     const done = await supervisor.propose({ op: "put", key: "failover", value: 1 }, options).catch(() => undefined);
     // Results of commands that the old leader committed may arrive late.
-    if (done === undefined || done.term <= term) return;
-    const commitMs = performance.now() - from;
-    resolve({ electedMs: electedMs ?? commitMs, commitMs, terms: done.term - term });
+    if (done !== undefined && done.term > term) onCommit(done.term);
   };
   const timer = setInterval(probe, PROBE_MS);
   void probe();

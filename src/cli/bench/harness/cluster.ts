@@ -27,11 +27,7 @@ export interface BenchCluster extends AsyncDisposable {
 }
 
 /** Starts a cluster in a new subfolder of the benchmark's. Resolves once all peers are up and a leader is elected. */
-export async function startCluster(
-  context: RunContext,
-  options: SupervisorOptions,
-  isPlannedElection?: () => boolean,
-): Promise<BenchCluster> {
+export async function startCluster(context: RunContext, options: SupervisorOptions): Promise<BenchCluster> {
   context.signal.throwIfAborted();
   const folder = await subfolder(context);
   let supervisor: Supervisor | undefined;
@@ -46,7 +42,7 @@ export async function startCluster(
     const paths = supervisor.peers.map(({ id }) => join(folder.path, id));
     return {
       supervisor,
-      incidents: await watchIncidents(supervisor, isPlannedElection),
+      incidents: await watchIncidents(supervisor),
       writes: () => sum(paths.map(writesOf)),
       diskMb: () => sum(paths.map(diskBytesOf)) / 2 ** 20,
       [Symbol.asyncDispose]: dispose,

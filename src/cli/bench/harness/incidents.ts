@@ -7,10 +7,16 @@ export const OVERLOADED = "overloaded";
 /** Counts incidents by kind. */
 export class Incidents {
   readonly #byKind = new Map<string, Incident>();
+  /** Whether the benchmark is causing the next election. */
+  isElectionPlanned = false;
 
   add(incident: Incident): void {
     const first = this.#byKind.get(incident.kind);
     this.#byKind.set(incident.kind, first ? { ...first, count: first.count + incident.count } : incident);
+  }
+
+  has(kind: string): boolean {
+    return this.#byKind.has(kind);
   }
 
   /** Returns the incidents since the last call, together with `others`. */
@@ -22,18 +28,19 @@ export class Incidents {
   }
 }
 
-/**
- * Collects the incidents of a cluster from its present leader on, until it stops.
- * @param isPlanned whether the benchmark has caused the election that has just ended.
- */
-export async function watchIncidents(supervisor: Supervisor, isPlanned = () => false): Promise<Incidents> {
+/** Collects the incidents of a cluster from its present leader on, until it stops. */
+export async function watchIncidents(supervisor: Supervisor): Promise<Incidents> {
   const incidents = new Incidents();
   const { currentTerm } = await (await supervisor.leader()).status();
   const collect = async () => {
     for await (const event of supervisor.events()) {
       const kind = KINDS[event.type];
       if (kind === undefined || (event.type === "crash" && event.requested)) continue;
-      if (event.type === "leader" && (event.term <= currentTerm || isPlanned())) continue;
+      if (event.type === "leader" && event.term <= currentTerm) continue;
+      if (event.type === "leader" && incidents.isElectionPlanned) {
+        incidents.isElectionPlanned = false;
+        continue;
+      }
       const reason = "error" in event && event.error ? `: ${event.error.message}` : "";
       incidents.add({ kind, count: 1, detail: `${event.peer}${event.type === "leader" ? ELECTED : reason}` });
     }

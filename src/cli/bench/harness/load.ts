@@ -1,5 +1,5 @@
 import type { SupervisorOptions } from "../../../options/supervisor-options.ts";
-import type { RunContext } from "./bench.ts";
+import { type RunContext, Unmeasurable } from "./bench.ts";
 import type { MakeCall } from "./clients.ts";
 import { type BenchCluster, startCluster } from "./cluster.ts";
 import type { Sample } from "./figures.ts";
@@ -28,6 +28,13 @@ export async function runLoad(context: RunContext, load: Load, loop: ClosedLoop)
   const counter = () => load.counter?.(cluster) ?? Number.NaN;
   const run = await closedLoop(call, { ...loop, signal, counter });
   return { ...run, generatorMicros, incidents: cluster.incidents.take(run.incidents) };
+}
+
+/** @throws Unmeasurable if no call has succeeded, unless overload is the reason. */
+export function checkSuccess({ done, latencies, failure, incidents }: LoopRun, calls: string): void {
+  if (done > 0 || latencies.count > 0) return;
+  if (Number.isNaN(done) && !incidents.some(({ kind }) => kind === "crash")) return;
+  throw new Unmeasurable(`${done === 0 ? "all " : ""}${calls} failed, the first with ${failure}`, incidents);
 }
 
 /**

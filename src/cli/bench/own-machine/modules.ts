@@ -1,22 +1,23 @@
 import { statSync } from "node:fs";
-import { resolve } from "node:path";
+import { basename, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { messageOf, unlessThrown } from "../../../base/thrown.ts";
 import { importDefault, importDefaultClass } from "../../../machine/load.ts";
 import { isWorkload, type Workload } from "../../../testing/simulator/workload.ts";
 import { UsageError } from "../../usage.ts";
-import type { Parser } from "../harness/options.ts";
+import { MAP_KINDS, MAPS, type MapKind } from "../harness/key-value.ts";
+import { integer, option, type Parser, type Values } from "../harness/options.ts";
 
-/** The path or URL of an existing module; undefined without one. */
-export const moduleFile: Parser<URL | undefined> = (flag, text) => {
+/** The URL of an existing module, given as a path or a URL; undefined without one. */
+export const moduleFile: Parser<string | undefined> = (flag, text) => {
   if (text === "") return undefined;
   const path = resolve(unlessThrown(() => fileURLToPath(text)) ?? text);
   if (!unlessThrown(() => statSync(path).isFile())) throw new UsageError(`--${flag}: there is no file "${text}"`);
-  return pathToFileURL(path);
+  return pathToFileURL(path).href;
 };
 
 /** Any JSON value; undefined without one. */
-export const json: Parser<unknown> = (flag, text) => {
+const json: Parser<unknown> = (flag, text) => {
   try {
     return text === "" ? undefined : JSON.parse(text);
   } catch {
@@ -24,17 +25,54 @@ export const json: Parser<unknown> = (flag, text) => {
   }
 };
 
+/** Whether `--machine` lists built-in maps, rather than naming a module. */
+export function namesMaps(text: string): boolean {
+  return text.split(",").every((name) => MAPS.some((map) => map === name.trim()));
+}
+
+const mapsOrModule: Parser<MapKind[] | string> = (flag, text) => {
+  const found = namesMaps(text) ? MAP_KINDS.parse(flag, text) : unlessThrown(() => moduleFile(flag, text));
+  if (found !== undefined) return found;
+  throw new UsageError(`--${flag}: expected some of ${MAPS.join(", ")}, or the file of a module, got "${text}"`);
+};
+
+export const ANY_MACHINE = { ...MAP_KINDS, parse: mapsOrModule, help: "memory, durable, both, or your own module" };
+
+/** The options that go with a module in `--machine`. */
+export const MODULE_OPTIONS = {
+  commands: option(
+    moduleFile,
+    'a module that exports command(random, count), and perhaps query(random); default: the machine\'s "simulation"',
+  ),
+  machineOptions: option(json, "the argument of your machine's constructor, as JSON"),
+  fill: option(integer(0), "commands that fill your machine first; by default for 10 s at most", "10000", "1000"),
+};
+
+/** The user's state machine and its workload, as plain data. */
+export interface OwnMachine extends Values<typeof MODULE_OPTIONS> {
+  readonly module: string;
+  readonly maxFillMs: number;
+}
+
+export function ownMachineOf(module: string, values: Values<typeof MODULE_OPTIONS>, specified: ReadonlySet<string>) {
+  return { ...values, module, maxFillMs: specified.has("fill") ? Number.POSITIVE_INFINITY : 10_000 };
+}
+
+/** A machine's name in a table. */
+export function nameOf(machine: MapKind | OwnMachine): string {
+  return typeof machine === "string" ? machine : basename(fileURLToPath(machine.module));
+}
+
 /**
  * Checks that the machine's module exports a class, and finds the workload. A module provides that as the simulator
  * expects it, as the export `simulation`, or else as its default export or as exported functions.
- * @param commands the workload's module. Default: the machine's.
  * @throws UsageError
  */
-export async function loadWorkload(machine: URL, commands: URL | undefined): Promise<Workload> {
-  await importDefaultClass(machine.href, []).catch((error: unknown) => {
+export async function loadWorkload({ module, commands }: OwnMachine): Promise<Workload> {
+  await importDefaultClass(module, []).catch((error: unknown) => {
     throw new UsageError(`--machine: ${messageOf(error)}`);
   });
-  const { href } = commands ?? machine;
+  const href = commands ?? module;
   // This also prepares the thread for a module in TypeScript.
   const main = await importDefault(href, []).catch((error: unknown) => {
     throw new UsageError(`--commands: ${messageOf(error).replace("the state machine's module", "the module")}`);
