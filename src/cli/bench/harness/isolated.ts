@@ -1,8 +1,6 @@
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { ownModule } from "../../../home.ts";
-import { isTsxFlag } from "../../../machine/tsx.ts";
-import { asModule, loaderForThreads } from "../../../threads/loader.ts";
 import { UsageError } from "../../usage.ts";
 import { type ProgressContext, Unmeasurable } from "./bench.ts";
 import type { Sample } from "./figures.ts";
@@ -22,9 +20,7 @@ export async function isolated<Args extends unknown[], Result extends Sample | S
   ...args: Args
 ): Promise<Result> {
   signal.throwIfAborted();
-  const loader = process.execArgv.some(isTsxFlag) ? undefined : loaderForThreads();
-  const execArgv = loader === undefined ? process.execArgv : [...process.execArgv, "--import", asModule(loader).href];
-  const child = fork(ownModule("cli/bench/harness/isolated-task"), { execArgv, serialization: "advanced" });
+  const child = fork(ownModule("cli/bench/harness/isolated-task"), { serialization: "advanced" });
   const release = () => child.connected && child.disconnect();
   let reply: Reply | undefined;
   child.on("message", (message: Reply | string) => {
