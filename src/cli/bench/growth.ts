@@ -92,6 +92,7 @@ function cost(context: BenchContext, setting: Setting, point: Point, smallest = 
   return reportRow(context, rounds, samples);
 }
 
+/** @public Imported by name in the process that `isolated` starts. */
 export async function runCost(context: ProgressContext, setting: Setting, point: Point, smallest: number, row: Rounds) {
   const { durability, bytes, snapshotEvery, outstanding, seconds, warmUpSeconds } = setting;
   const { part, size, machine } = point;
@@ -127,6 +128,7 @@ export async function runCost(context: ProgressContext, setting: Setting, point:
   }));
 }
 
+/** @public Imported by name in the process that `isolated` starts. */
 export async function runIdle(context: ProgressContext, setting: Setting, peers: number, rounds: Rounds) {
   const { durability, snapshotEvery } = setting;
   await using cluster = await startCluster(context, { peers, durability, snapshotEvery });

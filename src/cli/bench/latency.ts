@@ -65,6 +65,7 @@ interface Setting extends LoopTimes, Readonly<Record<"rate" | "peers" | "bytes" 
   readonly snapshots: "none" | "all the time";
 }
 
+/** @public Imported by name in the process that `isolated` starts. */
 export function runLatency(context: ProgressContext, setting: Setting): Promise<Sample> {
   const { machine, stateMb, bytes } = setting;
   if (typeof machine !== "string") {

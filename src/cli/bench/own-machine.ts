@@ -41,7 +41,7 @@ export const ownMachine = defineBench({
 
 type OwnLoad = Omit<PutLoad, "bytes"> & { readonly calls: Calls };
 
-/** One run on a new cluster. */
+/** @public Imported by name in the process that `isolated` starts. */
 export function runWorkload(context: ProgressContext, own: OwnMachine, row: OwnLoad, times: LoopTimes) {
   const { calls, peers, durability, outstanding } = row;
   return withOwnCalls(context, own, async (context, { machine, propose, query, fill }) => {

@@ -41,6 +41,7 @@ export const reads = defineBench({
   },
 });
 
+/** @public Imported by name in the process that `isolated` starts. */
 export async function runReads(context: RunContext, row: PutLoad & { way: (typeof WAYS)[number] }, times: LoopTimes) {
   const { way, outstanding, peers, bytes, durability } = row;
   const load: Load = {

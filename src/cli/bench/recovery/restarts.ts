@@ -31,6 +31,7 @@ export async function measureRestarts(context: BenchContext, setting: Setting, p
   }
 }
 
+/** @public Imported by name in the process that `isolated` starts. */
 export async function runRestarts(context: ProgressContext, setting: Setting, filling: Filling, rounds: Rounds) {
   await using cluster = await startRecoverable(context, setting);
   const { supervisor } = cluster;
