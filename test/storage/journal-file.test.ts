@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { constants, existsSync, fdatasyncSync, mkdtempSync, openSync, rmSync, writeSync } from "node:fs";
+import { constants, existsSync, fdatasyncSync, mkdtempSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, it, onTestFinished, vi } from "vitest";
@@ -9,8 +9,8 @@ import { mountExfat } from "../actors/fixtures/exfat.ts";
 
 vi.mock("node:fs", async (original) => {
   const fs = await original<typeof import("node:fs")>();
-  const { openSync, writeSync, fdatasyncSync } = fs;
-  return { ...fs, openSync: vi.fn(openSync), writeSync: vi.fn(writeSync), fdatasyncSync: vi.fn(fdatasyncSync) };
+  const spied = ["openSync", "readFileSync", "writeSync", "fdatasyncSync"] as const;
+  return { ...fs, ...Object.fromEntries(spied.map((name) => [name, vi.fn(fs[name])])) };
 });
 const actual = await vi.importActual<typeof import("node:fs")>("node:fs");
 
@@ -45,16 +45,18 @@ function openJournal(parent = tmpdir()) {
 function writeBesideReader(parent: string): void {
   const { path, write } = openJournal(parent);
   for (const block of [0, 2, 254, 1]) write(block, () => execFileSync("cat", [journalFile(path)]));
+  write(5);
 }
 
 describe.runIf(process.platform === "linux")("the journal's file", () => {
-  it("is written directly, from memory that is aligned for it", (context) => {
+  it("is written and read directly, from memory that is aligned for it", (context) => {
     const { write } = openJournal();
     const { calls, results } = vi.mocked(openSync).mock;
     const opened = results[calls.findIndex(([, flags]) => isDirect(flags))];
     if (opened?.type === "throw") return context.skip("the temporary folder has no direct I/O");
     write(3);
     expect(fdatasyncSync).toHaveBeenCalledWith(opened?.value);
+    expect(readFileSync).not.toHaveBeenCalled();
   });
 
   it("shows each write to another process", () => writeBesideReader(tmpdir()));
@@ -87,8 +89,9 @@ describe.runIf(process.platform === "linux")("the journal's file", () => {
     ])("uses the page cache after a direct write was %s", (_, outcome) => {
       const { write } = openAccepted();
       vi.mocked(writeSync).mockImplementationOnce(outcome);
+      vi.mocked(openSync).mockClear();
       for (const block of [3, 5]) write(block);
-      expect(vi.mocked(openSync).mock.lastCall?.[1]).toBe("r+");
+      expect(vi.mocked(openSync).mock.calls.filter(([, flags]) => flags === "r+")).toHaveLength(1);
     });
 
     it.each(["EIO", "ENOSPC"])("reports %s", (code) => {

@@ -1,4 +1,4 @@
-import { closeSync, constants, fdatasyncSync, openSync, readFileSync, statSync, writeSync } from "node:fs";
+import { closeSync, constants, fdatasyncSync, openSync, readFileSync, readSync, statSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { invariant } from "../../base/errors.ts";
 import { platform } from "../../base/platform.ts";
@@ -20,8 +20,9 @@ export function journalFile(path: string): string {
  */
 export function journalBytes(path: string): Uint8Array | undefined {
   const file = journalFile(path);
-  if (statSync(file, { throwIfNoEntry: false }) === undefined) return undefined;
-  const bytes = readFileSync(file);
+  const size = statSync(file, { throwIfNoEntry: false })?.size;
+  if (size === undefined) return undefined;
+  const bytes = (size === JOURNAL_BYTES && readDirect(file)) || readFileSync(file);
   return bytes.byteLength === JOURNAL_BYTES ? bytes : undefined;
 }
 
@@ -45,7 +46,7 @@ export class JournalFile {
     // An existing file is flushed too, since the process that created it may have died before it did so.
     syncFile(file);
     syncFolder(path);
-    const direct = platform.isLinux ? unlessThrown(() => openDirect(file)) : undefined;
+    const direct = openDirect(file, constants.O_RDWR);
     this.#file = file;
     this.#descriptor = direct?.descriptor ?? openSync(file, "r+");
     this.#aligned = direct?.aligned;
@@ -85,10 +86,28 @@ export class JournalFile {
   }
 }
 
-/** Direct I/O needs aligned memory. V8 maps a resizable buffer in whole pages, which take no memory until they are used. */
-function openDirect(file: string) {
-  const aligned = new Uint8Array(new ArrayBuffer(JOURNAL_BYTES, { maxByteLength: JOURNAL_BYTES }));
-  return { aligned, descriptor: openSync(file, constants.O_RDWR | constants.O_DIRECT) };
+/**
+ * Opens a file for direct I/O, if that is possible, with the aligned memory that it needs. V8 maps a resizable buffer in
+ * whole pages, which take no memory until they are used.
+ */
+function openDirect(file: string, access: number): { aligned: Uint8Array; descriptor: number } | undefined {
+  if (!platform.isLinux) return undefined;
+  return unlessThrown(() => ({
+    aligned: new Uint8Array(new ArrayBuffer(JOURNAL_BYTES, { maxByteLength: JOURNAL_BYTES })),
+    descriptor: openSync(file, access | constants.O_DIRECT),
+  }));
+}
+
+/**
+ * Reads the file without the page cache, if that is possible. Linux does not guarantee that a direct write invalidates a
+ * page that another process is reading.
+ */
+function readDirect(file: string): Uint8Array | undefined {
+  const direct = openDirect(file, constants.O_RDONLY);
+  if (direct === undefined) return undefined;
+  const length = unlessThrown(() => readSync(direct.descriptor, direct.aligned, 0, JOURNAL_BYTES, 0));
+  closeSync(direct.descriptor);
+  return length === JOURNAL_BYTES ? Buffer.from(direct.aligned) : undefined;
 }
 
 function hasFullSize(file: string): boolean {
