@@ -124,11 +124,8 @@ interface Trial {
   readonly terms: number;
 }
 
-async function runTrial(
-  context: RunContext,
-  { supervisor, incidents }: BenchCluster,
-  setting: Setting,
-): Promise<Trial> {
+async function runTrial(context: RunContext, cluster: BenchCluster, setting: Setting): Promise<Trial> {
+  const { supervisor, incidents } = cluster;
   const { fault, electionMs, own } = setting;
   await until(context, "all peers are up and have all entries", () => isSettled(supervisor));
   // A restarted peer grants no vote for the minimum election timeout. The jitter spreads the faults evenly over the
@@ -140,7 +137,7 @@ async function runTrial(
   const from = performance.now();
   const strikeMs = await timed(() => fault.inject(supervisor, id));
   try {
-    return { ...(await nextCommit(context, supervisor, { oldLeader: id, term: currentTerm, from }, own)), strikeMs };
+    return { ...(await nextCommit(context, cluster, { oldLeader: id, term: currentTerm, from }, own)), strikeMs };
   } finally {
     await fault.undo?.(supervisor, id);
   }
@@ -160,7 +157,8 @@ async function isSettled({ peers }: Supervisor): Promise<boolean> {
 type Loss = Readonly<{ oldLeader: string; term: number; from: number }>;
 
 /** Proposes commands until one is committed in a later term. */
-function nextCommit({ signal }: RunContext, supervisor: Supervisor, { oldLeader, term, from }: Loss, own?: OwnCalls) {
+function nextCommit({ signal }: RunContext, cluster: BenchCluster, { oldLeader, term, from }: Loss, own?: OwnCalls) {
+  const { supervisor, incidents } = cluster;
   const { promise, resolve, reject } = deferred<Omit<Trial, "strikeMs">>();
   const probing = new AbortController();
   // Every command listens to this signal.
@@ -171,6 +169,11 @@ function nextCommit({ signal }: RunContext, supervisor: Supervisor, { oldLeader,
     const commitMs = performance.now() - from;
     resolve({ electedMs: electedMs ?? commitMs, commitMs, terms: newTerm - term });
   };
+  /** A command for which the state machine throws was committed too. */
+  const wasApplied = (error: unknown) => {
+    if (isMachineError(error)) incidents.add({ kind: "failed command", count: 1, detail: messageOf(error) });
+    return isMachineError(error);
+  };
   // The user's commands may be slow, and a queue of them would delay the first result. Each new leader gets one.
   let probedTerm = term;
   const lookForLeader = async () => {
@@ -179,7 +182,7 @@ function nextCommit({ signal }: RunContext, supervisor: Supervisor, { oldLeader,
       if (role !== "leader" || currentTerm <= probedTerm) continue;
       electedMs ??= performance.now() - from;
       probedTerm = currentTerm;
-      if (await own?.propose(peer, options).then(() => true, isMachineError)) onCommit(currentTerm);
+      if (await own?.propose(peer, options).then(() => true, wasApplied)) onCommit(currentTerm);
     }
   };
   const probe = async () => {

@@ -4,7 +4,9 @@ import type { Supervisor } from "../../../src/actors/supervisor.ts";
 import type { BenchDocument } from "../../../src/cli/bench/harness/document.ts";
 import { type Sample, summarize } from "../../../src/cli/bench/harness/figures.ts";
 import { watchIncidents } from "../../../src/cli/bench/harness/incidents.ts";
+import { Latencies } from "../../../src/cli/bench/harness/latencies.ts";
 import { describeMachine } from "../../../src/cli/bench/harness/machine.ts";
+import { drawCharts } from "../../../src/cli/bench/report/charts.ts";
 import { drawReport } from "../../../src/cli/bench/report/page.ts";
 import { resultTables } from "../../../src/cli/bench/report/table.ts";
 
@@ -48,7 +50,17 @@ test("incidents stand in their rows, on the terminal and in the report", () => {
     "s  1    crash ×2   100  100–100  100",
     "s  2  overloaded                 100",
   ]);
+  expect(resultTables(results.toReversed()).split("\n")[0]).toBe("   n   incidents  rate   spread   MB");
   const machine = describeMachine(".");
   const document: BenchDocument = { format: 1, at: "", command: "", machine, results, skipped: [] };
   expect(drawReport(document)).toMatch(/runs were spoiled.*<td>2<.td><td>overloaded<.td>.*crash: &\S+why/s);
+});
+
+test("the legend of each chart names the incidents of its lines", () => {
+  const latencies = new Latencies();
+  for (const ms of [1, 2, 3]) latencies.record(ms);
+  const incidents = [{ kind: "crash", count: 1, detail: "" }];
+  const summary = summarize([{ figures: { "commits/s": 100, "p50 ms": 2 }, latencies, incidents }]);
+  const charts = drawCharts([{ bench: "machine", series: "s", parameters: { outstanding: 1 }, ...summary }]);
+  expect(charts.map(({ svg }) => svg.includes("(crash)</text>"))).toEqual([true, true, true]);
 });

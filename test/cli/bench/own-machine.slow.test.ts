@@ -26,7 +26,9 @@ test("failover measures a module, even one that refuses every command", () => {
   expect(status, output).toBe(0);
   expect(results[0]?.distribution?.count).toBe(1);
   expect(results[0]?.incidents).toContainEqual(FAILED_SNAPSHOT);
-  expect(results[0]?.incidents?.map(({ kind }) => kind)).not.toContain("crash");
+  const kinds = results[0]?.incidents?.map(({ kind }) => kind);
+  expect(kinds).toEqual(expect.arrayContaining(["failed in fill", "failed command"]));
+  expect(kinds).not.toContain("crash");
 });
 
 test("each row has its own process, so that it inherits no memory, and one that fails spares the next", () => {

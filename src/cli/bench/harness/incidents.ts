@@ -1,6 +1,6 @@
 import type { Supervisor } from "../../../actors/supervisor.ts";
 import type { ClusterEvent } from "../../../monitoring/cluster-event.ts";
-import type { Incident } from "./document.ts";
+import type { BenchResult, Incident } from "./document.ts";
 
 export const OVERLOADED = "overloaded";
 
@@ -61,4 +61,9 @@ const KINDS: Partial<Record<ClusterEvent["type"], string>> = {
 
 export function describeIncident({ kind, detail }: Incident): string {
   return `${kind}: ${detail}`;
+}
+
+/** The kinds of incident in these rows, as a list in words. Empty if there were none. */
+export function incidentKinds(rows: readonly BenchResult[]): string {
+  return [...new Set(rows.flatMap(({ incidents = [] }) => incidents.map(({ kind }) => kind)))].join(", ");
 }

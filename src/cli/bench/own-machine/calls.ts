@@ -88,6 +88,7 @@ export async function withOwnCalls<Result>(
         onDone() {},
         async onFailure(error) {
           signal.throwIfAborted();
+          if (isMachineError(error)) incidents.add({ kind: "failed in fill", count: 1, detail: messageOf(error) });
           // A crash or an election cuts calls short, and is reported as an incident.
           if (isMachineError(error) || isCutShort(error)) return;
           throw unfilled(headlineOf(error));

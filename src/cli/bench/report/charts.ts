@@ -1,4 +1,5 @@
 import type { BenchResult, Figure } from "../harness/document.ts";
+import { incidentKinds } from "../harness/incidents.ts";
 import { distributions } from "./distributions.ts";
 import { groupBy } from "./group.ts";
 import type { Axis } from "./scale.ts";
@@ -146,6 +147,7 @@ function restarts(results: readonly BenchResult[]): Chart[] {
       lines: groupBy(found, ({ parameters }) => `${parameters["machine"]} map`).flatMap(([name, own]) =>
         ["takes part ms", "applied all ms"].map((figure) => ({
           name: `${name}: ${figure.replace(" ms", "")}`,
+          remark: incidentKinds(own),
           isDashed: figure === "takes part ms",
           points: pointsOf(own, by, [figure]),
         })),
@@ -162,7 +164,12 @@ function linesOf(
   figures: readonly string[],
   isDashed = false,
 ): Line[] {
-  return groupBy(results, nameOf).map(([name, own]) => ({ name, isDashed, points: pointsOf(own, parameter, figures) }));
+  return groupBy(results, nameOf).map(([name, own]) => ({
+    name,
+    remark: incidentKinds(own),
+    isDashed,
+    points: pointsOf(own, parameter, figures),
+  }));
 }
 
 /** The first figure of `names` that a result has, over one of its parameters. */

@@ -1,4 +1,5 @@
 import type { BenchResult, Distribution } from "../harness/document.ts";
+import { incidentKinds } from "../harness/incidents.ts";
 import { samplesNeededFor } from "../harness/percentiles.ts";
 import type { Axis } from "./scale.ts";
 import type { Chart, Line } from "./svg.ts";
@@ -34,6 +35,7 @@ export function distributions(results: readonly BenchResult[], title: string, sa
       y: { label: "ms", scale: "log" },
       lines: some.map((result) => ({
         name: nameOf(result),
+        remark: incidentKinds([result]),
         points: [...percentilesOf(result.distribution), ...slowestOf(result.distribution, end.at)],
       })),
     };

@@ -14,7 +14,7 @@ th,td{padding:3px 9px;text-align:right;border-bottom:1px solid #eee;white-space:
 td:first-child,th:first-child{text-align:left}code{font:13px ui-monospace,monospace}.spread{color:#777}
 .warning{padding:10px 14px;border-left:4px solid #d55e00;background:#fdf0e6}`;
 
-const SPOILED = 'Some runs were spoiled, which the charts do not show: see "incidents" in the tables.';
+const SPOILED = 'Some runs were spoiled: see "incidents" in the tables.';
 const SEVERAL_RUNS = "A figure with a spread, in grey or as a bar, is the median of several runs.";
 
 /** Renders the report as one self-contained HTML file: the charts, then all figures with their spread. */

@@ -2,6 +2,8 @@ import { type Axis, scaleOf, tickText } from "./scale.ts";
 
 export interface Line {
   readonly name: string;
+  /** Follows the name in the legend. */
+  readonly remark?: string;
   /** The points, ascending in x. */
   readonly points: readonly Point[];
   /** Dashed lines show a baseline: a limit, or a rival. */
@@ -101,7 +103,7 @@ function drawLine(
   return `<polyline fill="none" stroke="${color}" stroke-width="2"${dashes} points="${path}"/>${spreads.join("")}${dots.join("")}`;
 }
 
-function legend({ name, isDashed = false }: Line, color: string, y: number): string {
+function legend({ name, remark, isDashed = false }: Line, color: string, y: number): string {
   const dashes = isDashed ? ' stroke-dasharray="6 4"' : "";
-  return `<line stroke="${color}" stroke-width="2"${dashes} x1="${LEFT}" x2="${LEFT + 26}" y1="${y}" y2="${y}"/><text x="${LEFT + 34}" y="${y + 4}">${escapeText(name)}</text>`;
+  return `<line stroke="${color}" stroke-width="2"${dashes} x1="${LEFT}" x2="${LEFT + 26}" y1="${y}" y2="${y}"/><text x="${LEFT + 34}" y="${y + 4}">${escapeText(remark ? `${name} (${remark})` : name)}</text>`;
 }

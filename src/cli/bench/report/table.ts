@@ -19,12 +19,13 @@ export interface ResultTable {
 
 /** Divides results into tables: one for each benchmark, set of parameters and first figure. */
 export function tablesOf(all: readonly BenchResult[]): ResultTable[] {
-  const latest = new Map<string, string | undefined>();
-  const kindOf = ({ bench, parameters, figures, incidents }: BenchResult) => {
-    const shape = [bench, Object.keys(parameters)].join("\n");
-    // An overloaded row may lack its first figure, and stays with the row above.
-    if (!incidents?.some(({ kind }) => kind === OVERLOADED)) latest.set(shape, Object.keys(figures)[0]);
-    return `${shape}\n${latest.get(shape)}`;
+  const shapeOf = ({ bench, parameters }: BenchResult) => [bench, Object.keys(parameters)].join("\n");
+  const kindOf = (result: BenchResult) => {
+    const isModel = (other: BenchResult) =>
+      shapeOf(other) === shapeOf(result) && !other.incidents?.some(({ kind }) => kind === OVERLOADED);
+    // An overloaded row may lack its first figure, and joins the table of the row above, or else of the one below.
+    const model = all.slice(0, all.indexOf(result) + 1).findLast(isModel) ?? all.find(isModel);
+    return `${shapeOf(result)}\n${Object.keys(model?.figures ?? {})[0]}`;
   };
   return groupBy(all, kindOf).map(([, results]) => ({
     results,
