@@ -2,7 +2,7 @@ import { describe, expect, it, vi } from "vitest";
 import { KvClient } from "../../src/kv/client.ts";
 import type { KvChange } from "../../src/kv/watch.ts";
 import { delay } from "../../src/timers.ts";
-import { allFollow, allUp, PATIENT, raftError, startCluster } from "../actors/fixtures/cluster.ts";
+import { allFollow, allUp, applied, PATIENT, raftError, startCluster } from "../actors/fixtures/cluster.ts";
 
 /** Reads the next changes of a watch. */
 async function take(watch: AsyncGenerator<KvChange, void>, count: number): Promise<KvChange[]> {
@@ -210,7 +210,8 @@ describe("a key-value client", () => {
     const supervisor = await startCluster();
     const kv = new KvClient(supervisor);
     for (let at = 0; at < 10; at++) await kv.put("k", at, PATIENT);
-    await allFollow(supervisor);
+    const { commitIndex } = await (await allFollow(supervisor)).status();
+    await Promise.all(supervisor.peers.map((peer) => applied(peer, commitIndex)));
     const snapshots = await Promise.all(supervisor.peers.map((peer) => peer.snapshot()));
     await Promise.all(supervisor.peers.map((peer) => peer.crash()));
     await allUp(supervisor);

@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { handleAdminRequest } from "../../src/actors/peer/admin-requests.ts";
 import type { Outgoing } from "../../src/raft/effects.ts";
 import type { RaftOptions } from "../../src/raft/options.ts";
 import { Disk } from "./disk.ts";
@@ -15,7 +16,7 @@ const OPTIONS = {
 };
 
 /** Three peers whose messages take no time, just after a heartbeat. "a" leads, and "c" is spare. */
-function cluster(options: Partial<RaftOptions> = {}) {
+function cluster(options: Partial<RaftOptions> = {}, sinceElectionMs = HEARTBEAT_MS) {
   const ids = ["a", "b", "c"];
   const peers = ids.map((id) => new Peer(id, Disk.holding(ids, []), { ...OPTIONS, ...options }));
   const [leader, , spare] = peers as [Peer, Peer, Peer];
@@ -43,7 +44,7 @@ function cluster(options: Partial<RaftOptions> = {}) {
     return sent;
   };
   deliver("a", elect(leader, "b"));
-  tick(HEARTBEAT_MS);
+  tick(sinceElectionMs);
   return { leader, spare, peers, deaf, deliver, tick, lag, write, setWaiting };
 }
 
@@ -119,4 +120,19 @@ it("without `maxDeferredBytes`, `majorityFirstMs` limits the delay, and a follow
   const { write, setWaiting } = cluster({ maxDeferredBytes: undefined });
   expect(write(100)).toBe(DELAY_MS);
   expect(setWaiting(true)).toEqual([]);
+});
+
+it.each([
+  { type: "transfer", to: "c" },
+  { type: "caught-up", peer: "c" },
+] as const)("a new leader grants the request $type for its spare follower before the first heartbeat", (request) => {
+  const { leader, write } = cluster({}, 0);
+  const { raft } = leader;
+  const transferLeadership = (to: string) => raft.transferLeadership(to, leader.now);
+  const driver = { raft, wake() {}, sendDeferred: () => raft.sendDeferred(), transferLeadership };
+  const answers = [1, 2].map(() => {
+    write(3);
+    return handleAdminRequest(driver as never, request, raft.currentTerm, leader.now);
+  });
+  expect(answers).toEqual(["lagging", undefined]);
 });

@@ -15,11 +15,12 @@ export function handleAdminRequest(driver: Driver, request: AdminRequest, term: 
   if (raft.role !== "leader" || raft.currentTerm !== term) return "not-leader";
   // A sleeping leader has no recent replies by which to judge its followers. It has some when the request is retried.
   driver.wake();
+  // Likewise, a spare follower can show that it keeps up only if it is sent entries.
+  driver.sendDeferred();
   switch (request.type) {
     case "transfer":
       return driver.transferLeadership(request.to);
     case "send-deferred":
-      driver.sendDeferred();
       return undefined;
     case "caught-up":
       return raft.isCaughtUp(request.peer, now) ? undefined : "lagging";

@@ -157,14 +157,13 @@ export class Leadership {
     await this.#briefly(() => !this.isUp(id) || statusTable.status(id).lastApplied >= lastIndex);
   }
 
-  /** Has the leader send what it has deferred, and waits briefly until the running followers know of all its commits. */
-  async catchUpFollowers(): Promise<void> {
-    const { peers, statusTable } = this.#options;
+  /** Has the leader send what it has deferred, and waits briefly until these peers know of all its commits, or are down. */
+  async catchUpFollowers(ids = [...this.#options.peers.keys()]): Promise<void> {
+    const { statusTable } = this.#options;
     const { leader } = this;
     if (leader === undefined) return;
     const { commitIndex } = statusTable.status(leader);
-    const isDone = () =>
-      [...peers.keys()].every((id) => !this.isUp(id) || statusTable.status(id).commitIndex >= commitIndex);
+    const isDone = () => ids.every((id) => !this.isUp(id) || statusTable.status(id).commitIndex >= commitIndex);
     if (isDone()) return;
     await this.#askLeader(leader, { type: "send-deferred" }, CATCH_UP_MS);
     await this.#briefly(isDone, CATCH_UP_MS);

@@ -43,3 +43,8 @@ test("nor does a snapshot", async () => {
   const { cluster, writeUntil } = await busyCluster();
   expect(await writeUntil(cluster.snapshot())).toBeLessThan(DELAY_MS);
 });
+
+test("the snapshot of a spare follower covers what was deferred", async () => {
+  const { spare, index } = await busyCluster();
+  expect(await spare.snapshot()).toBeGreaterThanOrEqual(index);
+});
