@@ -1,5 +1,5 @@
 import { forgetAbort, whenAborted } from "../../base/abort.ts";
-import { NODE_CLOCK, sleep } from "../../base/clock.ts";
+import { type Clock, NODE_CLOCK, sleep } from "../../base/clock.ts";
 import type { RaftError } from "../../base/errors.ts";
 import type { Session } from "../../client/session.ts";
 import { emptyContext } from "../common/async-context.ts";
@@ -29,6 +29,8 @@ export const NEW_ENTRIES = "entries";
 export interface WatchedSession extends Pick<Session, "read">, Partial<Pick<Session, "restarts">> {
   /** That of the executor that uses the session at present. */
   readonly commitFeed?: () => CommitFeed | undefined;
+  /** Paces the retries of a session without a feed. Default: real time. */
+  readonly clock?: Clock;
   /** Aborted when the session stops before its executor. */
   readonly stopped?: AbortSignal;
   /** Undefined unless something waits for the archive. */
@@ -134,7 +136,7 @@ class StoreWatch {
         if (reason.code === "ERR_TIMEOUT" || reason.code === "ERR_ABORTED") continue;
         if (reason.code === "ERR_STOPPED") this.#stop = { reason };
         // A poll may fail at once, and a check need not read the store, so the two could starve the event loop.
-        else await sleep(this.#session.commitFeed?.()?.clock ?? NODE_CLOCK, POLL_INTERVAL_MS);
+        else await sleep(this.#session.commitFeed?.()?.clock ?? this.#session.clock ?? NODE_CLOCK, POLL_INTERVAL_MS);
         break;
       }
     }

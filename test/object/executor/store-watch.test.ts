@@ -1,5 +1,6 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
+import { NODE_CLOCK } from "../../../src/base/clock.ts";
 import { RaftError, type RaftErrorCode } from "../../../src/base/errors.ts";
 import { watchOf } from "../../../src/object/executor/store-watch.ts";
 
@@ -19,5 +20,21 @@ test("a poll that keeps failing lets the event loop turn", async () => {
   await turn();
   expect(counts.checks).toBeLessThan(100);
   counts.checks = 100;
+  await ended;
+});
+
+test("a failed poll is retried by the session's clock, which may be simulated", async () => {
+  const timers: (() => void)[] = [];
+  const after = (_ms: number, task: () => void) => {
+    timers.push(task);
+    return () => {};
+  };
+  const read = () => Promise.reject(new RaftError("ERR_NOT_LEADER", "no"));
+  let checks = 0;
+  const watch = watchOf({ read, clock: { ...NODE_CLOCK, after } });
+  const ended = watch.until("topic", undefined, async () => ++checks > 1 || undefined);
+  await turn();
+  expect([checks, timers.length]).toEqual([1, 1]);
+  timers[0]?.();
   await ended;
 });

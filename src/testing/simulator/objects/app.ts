@@ -223,6 +223,7 @@ export class App {
   #watchedSession(): ExecutorOptions["session"] {
     const { session } = this.#options.channel;
     return {
+      clock: this.#shared.scheduler.clock((event) => this.#deliver(event)),
       read: <Answer>(query: unknown, options: QueryOptions = {}) =>
         new Promise<{ answer: Answer; index: number }>((resolve, reject) => {
           const answered = (answer: Answer, index: number) => this.#deliver(() => resolve({ answer, index }));

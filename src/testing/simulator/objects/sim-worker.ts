@@ -39,7 +39,9 @@ export class SimWorker {
     this.#shared = shared;
     this.#process = process;
     this.#queue = queue;
+    const clock = scheduler.clock((event) => this.#deliver(event));
     const session = {
+      clock,
       propose: (command: Exchange, options: QueryOptions) => this.#propose(command, options),
       read: (query: unknown, options: QueryOptions) =>
         this.#request<unknown>(options, (callOptions, resolve, reject) =>
@@ -57,7 +59,6 @@ export class SimWorker {
       refresh: process.refresh,
       warn: () => {},
     };
-    const clock = scheduler.clock((event) => this.#deliver(event));
     const handler = (input: unknown, context: TaskContext) => this.#handle(input, context);
     scheduler.wake();
     this.#worker = new RunningWorker(host, clock, queue, handler, taskPlan.settings, name);
