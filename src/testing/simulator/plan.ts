@@ -45,6 +45,8 @@ export interface Plan {
   readonly idle: readonly (readonly [fromMs: number, untilMs: number])[];
   /** Whether leaders send entries to a majority first. */
   readonly majorityFirst: boolean;
+  /** Whether spare followers may wait for the next heartbeat. */
+  readonly defersToHeartbeat: boolean;
   /** Whether the key-value map is the durable one, which keeps its entries in the stores. */
   readonly durable: boolean;
   /** Whether the snapshots that two peers take of the same state differ in their bytes. */
@@ -135,6 +137,8 @@ export function drawPlan(
     quiesce,
     idle: quiesce ? drawIdle(new Draw(seed, "idle"), forMs, timing.electionMs[1]) : [],
     majorityFirst: new Draw(seed, "majority first").chance(0.5),
+    // Recording turns it off, but must not change a run. A run with `quiesce` is never recorded.
+    defersToHeartbeat: quiesce,
     durable: new Draw(seed, "durable").chance(0.3),
     ownBytes: new Draw(seed, "own bytes").chance(0.4),
     replaceBytes: new Draw(seed, "replacements").pick([1, 1, 300, 1 << 20]),

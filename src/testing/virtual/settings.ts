@@ -89,6 +89,7 @@ export function planOf(settings: ClusterSettings): Plan {
     clockRates: peers.map(() => 1),
     leases: true,
     majorityFirst: true,
+    defersToHeartbeat: true,
     durable: false,
     ownBytes: false,
     replaceBytes: 1 << 20,
