@@ -1,5 +1,4 @@
-import { expect, test, vi } from "vitest";
-import { NODE_CLOCK } from "../../src/base/clock.ts";
+import { expect, test } from "vitest";
 import type { RunResult } from "../../src/testing/simulator/run.ts";
 import { type SimulateOptions, simulate } from "../../src/testing/simulator/simulate.ts";
 
