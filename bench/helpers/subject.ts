@@ -1,5 +1,6 @@
 import { fork } from "node:child_process";
 import { once } from "node:events";
+import { enclose, onlyOwn } from "../../src/base/own-messages.ts";
 
 // A subject is what is measured, in a process of its own. The benchmark calls its methods, one at a time.
 
@@ -31,16 +32,19 @@ export async function forkSubject<Subject>(
     // An error rejects the call in flight, if there is one.
     child.on("error", () => {}).once("exit", (code, name) => resolve(name ?? code));
   });
+  const waiting: ((result: unknown) => void)[] = [];
+  const onReply = ({ result }: { result: unknown }) => waiting.shift()?.(result);
+  child.on("message", onlyOwn(onReply));
   const reply = async () => {
     const failed = exited.then((how) => Promise.reject(new Error(`its process ended with ${how}`)));
-    const [{ result }] = await Promise.race([once(child, "message"), failed]);
-    return result;
+    const answered = new Promise((resolve) => waiting.push(resolve));
+    return Promise.race([answered, failed]);
   };
   const remote = (method: string) => (argument?: unknown) => {
-    child.send({ method, argument });
+    child.send(enclose({ method, argument }));
     return reply();
   };
-  const methods: string[] = await reply();
+  const methods = (await reply()) as string[];
   return {
     ...(Object.fromEntries(methods.map((method) => [method, remote(method)])) as Subject),
     kill: () => void child.kill("SIGKILL"),
@@ -73,11 +77,12 @@ export async function serveSubject<Setup>(
 ): Promise<void> {
   const disconnected = once(process, "disconnect");
   const subject = await open(JSON.parse(process.argv[2] ?? ""));
-  const send = (result: unknown) => process.connected && process.send?.({ result });
+  const send = (result: unknown) => process.connected && process.send?.(enclose({ result }));
   // Errors are left unhandled: they are printed and crash the process, which the parent reports.
-  process.on("message", async ({ method, argument }: { method: string; argument: never }) => {
+  const onCall = async ({ method, argument }: { method: string; argument: never }) => {
     send(await (subject as Methods)[method]?.(argument));
-  });
+  };
+  process.on("message", onlyOwn(onCall));
   send(Object.keys(subject));
   await disconnected;
   await subject.stop();

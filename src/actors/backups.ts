@@ -58,9 +58,10 @@ export interface RestoreOptions {
  * - `ERR_INVALID_OPTION` if the file exists and `overwrite` is not set,
  * - `ERR_STORAGE_LOST` if there is no cluster in the directory, or its stores are lost,
  * - `ERR_DIRECTORY_IN_USE` if the cluster is running on another machine; take the backup there,
- * - `ERR_STORAGE_CORRUPT` if a majority of the voters' stores cannot be read (with `salvage`: if none can), or no
+ * - `ERR_STORAGE_CORRUPT` if a majority of the voters' stores are damaged or absent (with `salvage`: if all are), or no
  *   peer has ever run,
- * - `ERR_STORAGE_FULL` or `ERR_STORAGE_FAILED` if the file cannot be written,
+ * - `ERR_STORAGE_FULL` or `ERR_STORAGE_FAILED` if the file cannot be written, or the system keeps the stores from being read,
+ * - `ERR_BUNDLED` in a single executable application,
  * - `ERR_ABORTED` if the signal is aborted.
  */
 export async function backup(

@@ -4,6 +4,7 @@ import { ClusterStores } from "../backup/cluster-stores.ts";
 import { RaftError } from "../base/errors.ts";
 import { withTimeout } from "../base/with-timeout.ts";
 import type { StoredCluster } from "../directory/stored-cluster.ts";
+import { skipStore } from "../storage/inspection/reading-child.ts";
 import { flushFolder, writeDurably } from "./async-files.ts";
 import { DISK_MS, WRITERS_FILE } from "./has-writers.ts";
 import { type WriterStorage, Writers } from "./writers.ts";
@@ -12,7 +13,7 @@ import { type WriterStorage, Writers } from "./writers.ts";
 export async function openWriters(stored: () => Promise<StoredCluster>): Promise<Writers> {
   const files = writerFiles(async () => Object.values((await stored()).present));
   // Only a majority of the stores is sure to have every committed entry. Without one, the start says what is wrong.
-  const choose = () => new ClusterStores(stored, undefined).choose(false).catch(() => undefined);
+  const choose = () => new ClusterStores(stored, undefined).choose(false).catch(skipStore);
   return Writers.open((await stored()).identity.cluster, files, async () => (await choose())?.best);
 }
 

@@ -10,6 +10,7 @@ import type { PeerId } from "../raft/message.ts";
 import { majority } from "../raft/quorum.ts";
 import { isStore } from "../storage/inspection/inspect-store.ts";
 import { StoreReader } from "../storage/inspection/read-store.ts";
+import { ReaderFailure } from "../storage/inspection/reading-child.ts";
 import { delay } from "../timers.ts";
 import { mostUpToDate, readEnds, type StoredLog, withWatermarks } from "./stored-logs.ts";
 
@@ -74,7 +75,8 @@ export class ClusterStores {
   /**
    * Finds the store that has every acknowledged command.
    * @param salvage whether the best store is acceptable if there is no majority. One with a `doubt` is the last choice.
-   * @throws RaftError `ERR_STORAGE_CORRUPT` if there is none.
+   * @throws RaftError `ERR_STORAGE_CORRUPT` if there is none; `ERR_STORAGE_FAILED` if that is only because the system
+   * kept stores from being read; or a `ReaderFailure`.
    */
   async choose(salvage: boolean): Promise<Choice> {
     for (let attempt = 1; ; ) {
@@ -82,7 +84,7 @@ export class ClusterStores {
       const { identity } = cluster;
       const peers = storedPeersOf(cluster);
       const reader = new StoreReader();
-      const { logs, unusable } = await this.#read(cluster, peers, reader).finally(() => reader.close());
+      const { logs, unusable, unread } = await this.#read(cluster, peers, reader).finally(() => reader.close());
       const sound = logs.filter(({ doubt }) => doubt === undefined);
       const best = mostUpToDate(sound) ?? mostUpToDate(logs);
       if (best === undefined && unusable.length === 0) {
@@ -117,16 +119,20 @@ export class ClusterStores {
             ? "No store is left to salvage. Make one readable, or restore a backup or the archive"
             : `A majority of ${voters.join(", ")} is needed. ${salvageAdvice(Object.values(cluster.present))}`;
         const text = `${unusable.length} of ${peers.length} stores cannot be read: ${problems}. ${moved}${advice}`;
-        throw new RaftError("ERR_STORAGE_CORRUPT", text);
+        throw new RaftError(
+          unread > 0 && unread === unusable.length ? "ERR_STORAGE_FAILED" : "ERR_STORAGE_CORRUPT",
+          text,
+        );
       }
       await delay(PAUSE_MS);
     }
   }
 
-  /** A log with a `doubt` is in both lists. */
+  /** A log with a `doubt` is in both lists. `unread` counts the unusable stores of whose content nothing is known. */
   async #read({ identity, doubts }: FoundCluster, peers: readonly StoredPeer[], reader: StoreReader) {
     const logs: StoredLog[] = [];
     const unusable: UnusableStore[] = [];
+    let unread = 0;
     for (const peer of await withWatermarks(peers)) {
       let problem = peer.absence?.message ?? this.#broken.get(peer.id);
       try {
@@ -136,11 +142,12 @@ export class ClusterStores {
           logs.push({ ...log, doubt: problem });
         }
       } catch (error) {
-        if (this.#signal?.aborted) throw error;
+        if (this.#signal?.aborted || error instanceof ReaderFailure) throw error;
+        if ((error as RaftError).code !== "ERR_STORAGE_CORRUPT") unread++;
         problem = (error as Error).message;
       }
       if (problem !== undefined) unusable.push({ peer: peer.id, problem });
     }
-    return { logs, unusable };
+    return { logs, unusable, unread };
   }
 }

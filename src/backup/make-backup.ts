@@ -6,6 +6,7 @@ import { type Directories, findCluster, pathsOf } from "../directory/stored-clus
 import type { PeerId } from "../raft/message.ts";
 import type { BackupOrigin } from "../storage/backup/write-backup.ts";
 import { inspectStore } from "../storage/inspection/inspect-store.ts";
+import { ReaderFailure } from "../storage/inspection/reading-child.ts";
 import type { StoreReport } from "../storage/inspection/store-report.ts";
 import { type DirectoryLock, lockDirectory } from "../storage/lock/directory-lock.ts";
 import { findHolder, isElsewhere } from "../storage/lock/holder.ts";
@@ -163,7 +164,7 @@ async function findDamage(
   try {
     return (await inspectStore(path, { depth: "ends", backup, signal })).problems[0];
   } catch (error) {
-    if (signal?.aborted) throw error;
+    if (signal?.aborted || error instanceof ReaderFailure) throw error;
     return (error as Error).message;
   }
 }

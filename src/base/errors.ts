@@ -81,7 +81,7 @@ export type RaftErrorCode =
   | "ERR_ARCHIVE_MISMATCH"
   /** The archive cannot be reached, read or written; see `cause`. */
   | "ERR_ARCHIVE_FAILED"
-  /** flotilla was bundled, and cannot find the files that its threads start from. */
+  /** flotilla was bundled, and cannot find the files that its threads start from, or start a child process. */
   | "ERR_BUNDLED"
   /** A history of calls is invalid; the message says where. */
   | "ERR_INVALID_HISTORY";

@@ -1,11 +1,11 @@
 import { MessageChannel, type MessagePort } from "node:worker_threads";
+import { appFlags } from "../base/app-flags.ts";
 import { deferred } from "../base/deferred.ts";
 import { type ErrorData, errorData, fromErrorData } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
 import { Numbered } from "../base/numbered.ts";
 import { blockedBy, type PurgeAnswer, type PurgeState } from "../client/purge.ts";
 import type { EventData } from "../monitoring/cluster-event.ts";
-import { appFlags } from "../threads/app-flags.ts";
 import { createMachineCalls, MachineCalls } from "../threads/machine-calls.ts";
 import { Preloads } from "../threads/preloads.ts";
 import { Restarter, type RestartSettings } from "../threads/restarter.ts";

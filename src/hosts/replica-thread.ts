@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { type MessagePort, parentPort, workerData } from "node:worker_threads";
+import { parentPort, workerData } from "node:worker_threads";
 import { type Clock, NODE_CLOCK } from "../base/clock.ts";
 import { errorData } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
@@ -14,6 +14,7 @@ import { loadMachine } from "../replica/load-machine.ts";
 import { endWhenFailed } from "../threads/end-when-failed.ts";
 import { MachineCalls } from "../threads/machine-calls.ts";
 import { flushOutput } from "../threads/output.ts";
+import { Parent } from "../threads/parent.ts";
 import { delay, setImmediate } from "../timers.ts";
 import { type Etcd, isRefusal, refusalOf, timeoutOf } from "./etcd.ts";
 import { Failover } from "./failover.ts";
@@ -36,9 +37,9 @@ const CLOCK: Clock = { ...NODE_CLOCK, now: monotonicNow };
 
 async function main(
   { settings, name, cluster, calls: memory, leftOut, channel }: HostData,
-  app: MessagePort,
+  app: Parent,
 ): Promise<void> {
-  const emit = (event: ReplicaEvent) => app.postMessage(event);
+  const emit = (event: ReplicaEvent) => app.send(event);
   const calls = new MachineCalls(memory, 0);
   watchProgress(() => calls.progress());
   calls.enter("load", 0);
@@ -81,7 +82,7 @@ async function main(
     onFailed: (error) => fail(app, error),
     onSnapshot: ({ index, bytes, installed }) => emit({ kind: "snapshot", index, bytes, installed }),
   });
-  app.on("message", async (request: PurgeRequest | { readonly kind: "stop" }) => {
+  app.listen(async (request: PurgeRequest | { readonly kind: "stop" }) => {
     if (request.kind === "purge") {
       const outcome = await host.purgeStep(request.state).catch((error) => errorData(error, "ERR_STORAGE_FAILED"));
       return emit({ kind: "purge", id: request.id, outcome });
@@ -123,8 +124,8 @@ async function reach(etcd: Etcd, { addresses, prefix }: EtcdSettings): Promise<v
 }
 
 /** Reports the error to the app, and terminates the thread. */
-function fail(app: MessagePort, error: unknown): void {
-  app.postMessage({
+function fail(app: Parent, error: unknown): void {
+  app.send({
     kind: "failed",
     error: errorData(isRefusal(error) ? refusalOf(error) : error, "ERR_STORAGE_FAILED"),
   } satisfies ReplicaEvent);
@@ -135,6 +136,6 @@ function fail(app: MessagePort, error: unknown): void {
 
 if (parentPort !== null) {
   endWhenFailed();
-  const app = parentPort;
+  const app = new Parent(parentPort);
   main(workerData as HostData, app).catch((error: unknown) => fail(app, error));
 }

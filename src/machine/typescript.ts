@@ -1,5 +1,6 @@
 import { existsSync } from "node:fs";
 import { Worker, workerData } from "node:worker_threads";
+import { appFlags, onlyWith } from "../base/app-flags.ts";
 import { describeThrown, isError, isInstance } from "../base/thrown.ts";
 import { findTsx, isTsxFlag } from "./tsx.ts";
 
@@ -50,9 +51,8 @@ export async function tsxFor(href: string, leftOut: readonly string[]): Promise<
 async function failsToLink(href: string, mode: string): Promise<boolean> {
   const asModule = (code: string) => `data:text/javascript,${encodeURIComponent(code)}`;
   const imports = [asModule("throw 'linked'"), href].map((url) => `import ${JSON.stringify(url)};`);
-  const { NODE_OPTIONS: _, ...env } = process.env;
-  const execArgv = [`--experimental-${mode}-types`, "--no-warnings"];
-  const worker = new Worker(new URL(asModule(imports.join(""))), { execArgv, env, name: "flotilla probe" });
+  const flags = [...appFlags().common, `--experimental-${mode}-types`, "--no-warnings"];
+  const worker = new Worker(new URL(asModule(imports.join(""))), { ...onlyWith(flags), name: "flotilla probe" });
   let hasFailed = false;
   worker.on("error", (thrown: unknown) => {
     hasFailed = thrown !== "linked";

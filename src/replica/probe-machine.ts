@@ -1,7 +1,7 @@
+import { appFlags } from "../base/app-flags.ts";
 import { deferred } from "../base/deferred.ts";
 import { fromErrorData } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
-import { appFlags } from "../threads/app-flags.ts";
 import { createMachineCalls, MachineCalls } from "../threads/machine-calls.ts";
 import { Preloads } from "../threads/preloads.ts";
 import { SupervisedThread } from "../threads/supervised-thread.ts";

@@ -7,6 +7,7 @@ import {
   type WorkerOptions,
 } from "node:worker_threads";
 import { deferred } from "../base/deferred.ts";
+import { enclose, onlyOwn } from "../base/own-messages.ts";
 import { withTimeout } from "../base/with-timeout.ts";
 import type { RunReport, RunRequest } from "./runs.ts";
 
@@ -90,6 +91,7 @@ class PooledRun extends EventEmitter implements Run {
   readonly postMessage: Run["postMessage"];
   isTerminating = false;
   readonly #ended = deferred();
+  readonly #receive = onlyOwn((message) => this.emit("message", message));
   #worker: Worker | undefined;
   #port: MessagePort | undefined;
 
@@ -98,9 +100,9 @@ class PooledRun extends EventEmitter implements Run {
     this.#worker = worker;
     this.#port = port;
     this.threadId = worker.threadId;
-    this.postMessage = port.postMessage.bind(port);
+    this.postMessage = (message, transfer) => port.postMessage(enclose(message), transfer);
     // It is the worker that keeps the parent alive.
-    port.on("message", (message) => this.emit("message", message)).unref();
+    port.on("message", this.#receive).unref();
   }
 
   unref(): void {
@@ -132,7 +134,7 @@ class PooledRun extends EventEmitter implements Run {
     if (port === undefined) return;
     this.#port = undefined;
     for (let next = receiveMessageOnPort(port); next !== undefined; next = receiveMessageOnPort(port)) {
-      this.emit("message", next.message);
+      this.#receive(next.message);
     }
     port.close();
   }

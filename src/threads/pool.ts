@@ -1,9 +1,9 @@
 import { fileURLToPath } from "node:url";
 import { Piscina } from "piscina";
 import { forgetAbort, whenAborted } from "../base/abort.ts";
+import { appFlags, onlyWith } from "../base/app-flags.ts";
 import { checkHome, ownModule } from "../home.ts";
 import type { LoaderData } from "../machine/typescript.ts";
-import { appFlags, onlyWith } from "./app-flags.ts";
 import { asModule, loaderForThreads } from "./loader.ts";
 
 /** A pool of threads that run tasks. */

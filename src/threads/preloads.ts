@@ -1,7 +1,7 @@
+import { appFlags } from "../base/app-flags.ts";
 import { RaftError } from "../base/errors.ts";
 import { needsLoader } from "../machine/load.ts";
 import type { LoaderData } from "../machine/typescript.ts";
-import { appFlags } from "./app-flags.ts";
 
 /** What has worked for each module and preloads with `reuseThreads`, so that no new thread must fail to find that out. */
 const learned = new Map<string, { readonly reason: RaftError | undefined; readonly needsLoader: boolean }>();

@@ -2,6 +2,7 @@ import { createHook } from "node:async_hooks";
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import { clearTimeout, delay, nextIteration, setTimeout } from "../timers.ts";
 import { flushOutput } from "./output.ts";
+import { Parent } from "./parent.ts";
 
 // A run is what a thread does for one cluster. Usually a thread has one run, and is then terminated. A reusable thread
 // has one after another; this is its side of the protocol, and idle-threads.ts is the parent's.
@@ -31,25 +32,26 @@ export type EndRun = () => boolean;
 
 /**
  * Serves the runs of this thread.
- * @param begin receives what would be `workerData` and `parentPort` in a new thread.
+ * @param begin receives what would be `workerData` in a new thread, and the channel to the parent.
  */
-export function serveRuns<Data>(begin: (data: Data, parent: MessagePort) => EndRun): void {
-  const parent = parentPort;
-  if (parent === null) return;
+export function serveRuns<Data>(begin: (data: Data, parent: Parent) => EndRun): void {
+  const threadPort = parentPort;
+  if (threadPort === null) return;
+  const parent = new Parent(threadPort);
   if (workerData.isReusable !== true) return void begin(workerData, parent);
-  const report = (message: RunReport) => parent.postMessage(message);
+  const report = (message: RunReport) => parent.send(message);
   const resources = trackResources();
   let runs = 0;
   let expiry: NodeJS.Timeout | undefined;
-  parent.on("message", ({ data, port, env }: RunRequest) => {
+  parent.listen(({ data, port, env }: RunRequest) => {
     clearTimeout(expiry);
     replaceEnvironment(env);
-    const end = begin(data as Data, port);
+    const end = begin(data as Data, new Parent(port));
     port.once("close", async () => {
       // An unreferenced port does not count as an active resource.
-      parent.unref();
+      threadPort.unref();
       const isClean = end() && ++runs < MAX_RUNS && (await isDrained(resources));
-      parent.ref();
+      threadPort.ref();
       report(isClean ? "clean" : "unclean");
       expiry = setTimeout(() => report("expired"), IDLE_MS);
     });

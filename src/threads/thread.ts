@@ -1,9 +1,10 @@
 import { statSync } from "node:fs";
-import { Worker, type WorkerOptions } from "node:worker_threads";
+import { type TransferListItem, Worker, type WorkerOptions } from "node:worker_threads";
+import { appFlags, onlyWith } from "../base/app-flags.ts";
 import { heapLimits } from "../base/memory-limit.ts";
+import { enclose, isOwn } from "../base/own-messages.ts";
 import { unlessThrown } from "../base/thrown.ts";
 import { ownModule } from "../home.ts";
-import { appFlags, onlyWith } from "./app-flags.ts";
 import { type Run, runInPool } from "./idle-threads.ts";
 import { asModule, loaderForThreads } from "./loader.ts";
 import { forwardOutput } from "./output.ts";
@@ -19,6 +20,18 @@ export type ThreadModule =
   | "hosts/replica-thread"
   | "object/runner/runner-thread";
 
+/** A worker that exchanges only flotilla's own messages with its thread, whose end of the channel is a `Parent`. */
+class OwnWorker extends Worker {
+  override postMessage(message: unknown, transfer?: readonly TransferListItem[]): void {
+    super.postMessage(enclose(message), transfer);
+  }
+
+  override emit(event: string | symbol, ...args: unknown[]): boolean {
+    if (event !== "message") return super.emit(event, ...args);
+    return isOwn(args[0]) && super.emit(event, args[0].flotilla);
+  }
+}
+
 /**
  * Starts a module as a thread. In the built package it runs the `.js` file. Under tsx and vitest it runs
  * the `.ts` file, after registering tsx.
@@ -32,7 +45,7 @@ export function spawnThread(
   const url = ownModule(module);
   const loader = loaderForThreads();
   const program = loader === undefined ? url : asModule(`${loader} await import(${JSON.stringify(url.href)});`);
-  return forwardOutput(new Worker(program, withLimits(options, flags)));
+  return forwardOutput(new OwnWorker(program, withLimits(options, flags)));
 }
 
 export interface RunOptions extends Pick<WorkerOptions, "name" | "workerData" | "transferList" | "resourceLimits"> {

@@ -20,8 +20,8 @@ const UNITS = {
   storage: `changed-in-use checked-backups checked-commits codec contradictions damaged-pages flush
     journal machine-keys malformed-backups memory ordered-keys packed-table permanent-errors
     replacement short-checksum torn-writes`,
-  threads: `app-flags machine-calls restarter watchdog`,
-  base: `abort async-queue backoff clock error-data fifo monotonic sorted-keys thrown warn-once
+  threads: `app-flags foreign-messages machine-calls restarter watchdog`,
+  base: `abort async-queue backoff clock error-data fifo monotonic node-config sorted-keys thrown warn-once
     without-stack`,
   built: "core",
 };

@@ -1,6 +1,7 @@
 import { EventEmitter } from "node:events";
 import { PassThrough } from "node:stream";
 import { expect, test, vi } from "vitest";
+import { enclose } from "../../src/base/own-messages.ts";
 import { readStore } from "../../src/storage/inspection/read-store.ts";
 import { imitate } from "./fixtures/imitation.ts";
 
@@ -12,7 +13,7 @@ function readUntil(exitCode: number, printed = "") {
   const stderr = new PassThrough();
   const child = Object.assign(new EventEmitter(), { pid: 1, exitCode, signalCode: null, stderr, kill() {}, send });
   function send() {
-    child.emit("message", { kind: "begun" });
+    child.emit("message", enclose({ kind: "begun" }));
     stderr.on("end", () => child.emit("close")).end(printed);
   }
   fork.mockReturnValue(child);
@@ -35,7 +36,8 @@ test("on Windows, an access violation or an uncaught error blames the store", as
   expect(await readUntil(1, "RangeError: out of bounds\n")).toMatchObject(BLAMED);
 });
 
-test("on Linux, any exit without a signal blames the store", async () => {
+test("on Linux, a failure without a signal blames the store, and a clean exit does not", async () => {
   await imitate("linux");
+  await expect(readUntil(0)).rejects.toThrow("exited without a result");
   expect(await readUntil(1)).toMatchObject(BLAMED);
 });

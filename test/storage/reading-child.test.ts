@@ -2,8 +2,10 @@ import { type ChildProcess, fork } from "node:child_process";
 import { EventEmitter } from "node:events";
 import { PassThrough } from "node:stream";
 import { expect, it, vi } from "vitest";
+import { enclose } from "../../src/base/own-messages.ts";
 import { questionStore } from "../../src/storage/inspection/question-store.ts";
 import { readStore } from "../../src/storage/inspection/read-store.ts";
+import { EMPTY_REPORT } from "../../src/storage/inspection/store-report.ts";
 import { nextIteration } from "../../src/timers.ts";
 
 // A store that counts as damaged is replaced, so a failure of the process that reads it must not pass for damage.
@@ -40,7 +42,7 @@ it("a crash counts as damage only if the process has turned to the store, and la
   function crash(hasBegun: boolean, stderr?: string) {
     const { child, die } = nextChild();
     const reading = readStore(TASK);
-    if (hasBegun) child.emit("message", { kind: "begun" });
+    if (hasBegun) child.emit("message", enclose({ kind: "begun" }));
     die("SIGSEGV", stderr);
     return reading;
   }
@@ -57,6 +59,28 @@ it("a question is rejected if the process has died since the last answer", async
     await nextIteration();
     return ask("a question");
   });
-  child.emit("message", { kind: "answer", answer: undefined });
+  child.emit("message", enclose({ kind: "answer", answer: undefined }));
   await expect(questioned).rejects.toMatchObject(failure("was terminated (SIGKILL)"));
 });
+
+it("the messages of Node.js and of agents are not taken for the result", async () => {
+  const { child, die } = nextChild();
+  const reading = readStore(TASK);
+  const foreign = [{ "watch:import": ["file:///a.js"] }, { kind: "done" }, { kind: "begun" }, "online", null, 0];
+  for (const message of foreign) child.emit("message", message);
+  child.emit("message", enclose({ kind: "done", report: EMPTY_REPORT }));
+  die("SIGKILL");
+  expect(await reading).toBe(EMPTY_REPORT);
+});
+
+it.each([null, "done", { kind: "finished" }, { kind: "done" }, { kind: "found", report: {} }])(
+  "the answer %j is a failure of the process",
+  async (nonsense) => {
+    const { child, die } = nextChild();
+    const reading = readStore(TASK);
+    child.emit("message", enclose({ kind: "begun" }));
+    child.emit("message", enclose(nonsense));
+    die("SIGSEGV");
+    await expect(reading).rejects.toMatchObject(failure("sent an invalid message"));
+  },
+);

@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { beforeAll, beforeEach, expect, it, onTestFinished, vi } from "vitest";
 import { deferred } from "../../src/base/deferred.ts";
+import { type Envelope, enclose } from "../../src/base/own-messages.ts";
 import { markDiverged } from "../../src/storage/files/divergence.ts";
 import { LmdbStore, noGate } from "../../src/storage/index.ts";
 import type { ReadingEvent, ReadingRequest, ReadingTask } from "../../src/storage/inspection/reading-task.ts";
@@ -15,7 +16,7 @@ import { withTables } from "./fixtures/tables.ts";
 
 vi.mock("../../src/storage/lmdb/lmdb-records.ts", { spy: true });
 
-let receive: (request: ReadingRequest) => void;
+let receive: (request: Envelope<ReadingRequest>) => void;
 beforeAll(async () => {
   using on = vi.spyOn(process, "on").mockReturnThis();
   await import("../../src/storage/inspection/reading-process.ts");
@@ -37,13 +38,13 @@ beforeEach(async () => {
 async function perform(task: Partial<ReadingTask> = {}) {
   const [end, entries] = [deferred<ReadingEvent>(), [] as number[][]];
   using _ = vi.spyOn(process as Required<typeof process>, "send").mockImplementation((...args: unknown[]) => {
-    const event = args[0] as ReadingEvent;
+    const event = (args[0] as Envelope<ReadingEvent>).flotilla;
     if (event.kind === "entries") entries.push(event.entries.map(({ index }) => index));
     if (event.kind === "done" || event.kind === "failed") end.resolve(event);
     (args.at(-1) as () => void)();
     return true;
   });
-  receive({ task: { path, depth: "all", ...task } });
+  receive(enclose({ task: { path, depth: "all", ...task } }));
   return { end: await end.promise, entries };
 }
 

@@ -6,6 +6,7 @@ import type { ParsedOptions } from "../../options/supervisor-options.ts";
 import { probeMachine } from "../../replica/probe-machine.ts";
 import { isStore } from "../../storage/inspection/inspect-store.ts";
 import { questionStore } from "../../storage/inspection/question-store.ts";
+import { skipStore } from "../../storage/inspection/reading-child.ts";
 import type { VersionReport } from "../shared/protocol.ts";
 import type { Welcome } from "./messages.ts";
 import { surveyAll } from "./survey.ts";
@@ -28,7 +29,7 @@ export async function checkRelease(
   const present = await surveyAll(directories);
   const describe = async (name: string) => {
     const path = present.map(({ directory }) => join(directory, name)).find(isStore);
-    const versions = path && (await readVersions(path).catch(() => undefined));
+    const versions = path && (await readVersions(path).catch(skipStore));
     return versions ? [{ ...versions, name, catchesUp: voters.includes(name), isRunning: true }] : [];
   };
   const stores = (await Promise.all(peers.map(describe))).flat();

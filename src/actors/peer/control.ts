@@ -1,6 +1,6 @@
-import type { MessagePort } from "node:worker_threads";
 import { deferred } from "../../base/deferred.ts";
 import type { LogEnd } from "../../raft/log-end.ts";
+import type { Parent } from "../../threads/parent.ts";
 import type { PeerControl } from "../shared/protocol.ts";
 
 /** The control messages that only a running peer acts on. */
@@ -19,8 +19,8 @@ export class Control {
   /** Set when the peer runs. Earlier orders are dropped. */
   onOrder: ((order: PeerOrder) => void) | undefined;
 
-  constructor(supervisor: MessagePort) {
-    supervisor.on("message", (message: PeerControl) => this.handle(message));
+  constructor(supervisor: Parent) {
+    supervisor.listen((message: PeerControl) => this.handle(message));
   }
 
   handle(message: PeerControl): void {

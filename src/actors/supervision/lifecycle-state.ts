@@ -72,6 +72,7 @@ const FATAL: ReadonlySet<string> = new Set([
   "ERR_INVALID_OPTION",
   "ERR_MACHINE_MODULE",
   "ERR_MACHINE_THREW",
+  "ERR_BUNDLED",
 ] satisfies RaftError["code"][]);
 
 export function transition(state: LifecycleState, input: Exit): WithoutThread;

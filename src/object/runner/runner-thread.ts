@@ -1,9 +1,10 @@
-import { type MessagePort, receiveMessageOnPort } from "node:worker_threads";
+import { receiveMessageOnPort } from "node:worker_threads";
 import { beginCommand, endCommand } from "../../machine/command-clock.ts";
 import { mayLoadOnRetry } from "../../machine/load.ts";
 import { replaceTime } from "../../machine/replace-clocks.ts";
 import { MachineCalls } from "../../threads/machine-calls.ts";
 import { flushOutput } from "../../threads/output.ts";
+import type { Parent } from "../../threads/parent.ts";
 import { serveRuns } from "../../threads/runs.ts";
 import type { ThreadReport } from "../../threads/supervised-thread.ts";
 import { performance, wallNow } from "../../timers.ts";
@@ -25,10 +26,10 @@ import { sendThrown } from "./thrown.ts";
 
 // The thread for classes that were passed as a module: loads them, then serves a `ThreadRunner`.
 
-async function main(data: RunnerData, app: MessagePort): Promise<void> {
+async function main(data: RunnerData, app: Parent): Promise<void> {
   const { module, isMany, argument, cacheBytes, calls: memory, answers, leftOut } = data;
   const calls = new MachineCalls(memory, 0);
-  const reply = (message: RunnerReply) => app.postMessage(message);
+  const reply = (message: RunnerReply) => app.send(message);
   let catalog: Catalog;
   try {
     replaceTime();
@@ -57,15 +58,14 @@ async function main(data: RunnerData, app: MessagePort): Promise<void> {
     const { call, index } = calls.current;
     calls.leave();
     Atomics.store(answers.word, 0, 0);
-    app.postMessage({ query } satisfies Lookup);
+    app.send({ query } satisfies Lookup);
     while (Atomics.load(answers.word, 0) === 0) Atomics.wait(answers.word, 0, 0);
     calls.enter(call, index);
     return receiveMessageOnPort(answers.port)?.message;
   };
   const runner = new InstanceRunner({ catalog, argument, cacheBytes, now: performance.now, wallNow, enter });
-  app.on("message", (request: RunnerRequest | { readonly kind: "stop" }) => {
-    if ("kind" in request)
-      return void flushOutput().then(() => app.postMessage({ kind: "stopped" } satisfies ThreadReport));
+  app.listen((request: RunnerRequest | { readonly kind: "stop" }) => {
+    if ("kind" in request) return void flushOutput().then(() => app.send({ kind: "stopped" } satisfies ThreadReport));
     try {
       calls.enter("none", NO_ITEM);
       const result = serve(runner, catalog, request, readNow);

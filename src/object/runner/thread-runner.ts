@@ -1,6 +1,6 @@
 import { MessageChannel } from "node:worker_threads";
+import { appFlags } from "../../base/app-flags.ts";
 import { RaftError } from "../../base/errors.ts";
-import { appFlags } from "../../threads/app-flags.ts";
 import { createMachineCalls, MachineCalls } from "../../threads/machine-calls.ts";
 import { Preloads } from "../../threads/preloads.ts";
 import { isOutOfMemory, SupervisedThread, type ThreadExit } from "../../threads/supervised-thread.ts";

@@ -1,4 +1,5 @@
 import { on } from "node:events";
+import { isOwn } from "../../base/own-messages.ts";
 import { ownModule } from "../../home.ts";
 import type { ReadableRecords } from "../tables/records.ts";
 
@@ -29,7 +30,9 @@ export async function answerQuestions(
   await send(undefined);
   const answerer = await open(records, options);
   try {
-    for await (const [{ question }] of messages) {
+    for await (const [received] of messages) {
+      if (!isOwn(received)) continue;
+      const { question } = received.flotilla as { readonly question: unknown };
       if (question === undefined) return;
       await send(answerer.answer(question));
     }

@@ -2,13 +2,26 @@ import { type ChildProcess, fork } from "node:child_process";
 import { dirname } from "node:path";
 import { deferred } from "../../base/deferred.ts";
 import { RaftError } from "../../base/errors.ts";
+import { enclose, onlyOwn } from "../../base/own-messages.ts";
 import { wasTerminated } from "../../base/platform.ts";
+import { printed } from "../../base/thrown.ts";
 import { performance } from "../../timers.ts";
 import { tellsOfShortage } from "../files/shortage.ts";
 import { findHolder } from "../lock/holder.ts";
 import { readingProgram } from "./reading-program.ts";
 import type { ReadingEvent, ReadingOptions, ReadingRequest, ReadingTask } from "./reading-task.ts";
 import { EMPTY_REPORT, type StoreReport } from "./store-report.ts";
+
+/**
+ * The process that reads stores did not begin, or broke the protocol. That says nothing about the store, and would
+ * happen with any other, so no caller may skip or repair a store because of it.
+ */
+export class ReaderFailure extends RaftError {}
+
+/** The error handler of a caller that can do without a store. @throws the error if it is a {@link ReaderFailure}. */
+export function skipStore(error: unknown): undefined {
+  if (error instanceof ReaderFailure) throw error;
+}
 
 /** The parent's side of a process that runs reading-process.ts. It takes one task at a time. */
 export class ReadingChild {
@@ -22,7 +35,7 @@ export class ReadingChild {
 
   /**
    * @param task the first task, for the error's message.
-   * @throws RaftError `ERR_STORAGE_FAILED` if the process cannot be started.
+   * @throws ReaderFailure `ERR_STORAGE_FAILED` if the process cannot be started; `ERR_BUNDLED` in a single executable.
    */
   constructor(task: ReadingTask, output?: ReadingOptions["output"]) {
     const child = start(task, output);
@@ -47,10 +60,11 @@ export class ReadingChild {
   /** Runs a task, with the result and the errors of `readStore`. Afterwards the process has closed the store. */
   async read(task: ReadingTask, options: ReadingOptions): Promise<StoreReport> {
     const { signal } = options;
-    const { promise: ended, resolve: onEnd } = deferred<ReadingEvent & { kind: "done" | "failed" }>();
+    const { promise: ended, resolve: onEnd } = deferred<(ReadingEvent & { kind: "done" | "failed" }) | ReaderFailure>();
     let hasBegun = false;
     let report = EMPTY_REPORT;
-    const onEvent = (event: ReadingEvent) => {
+    const onEvent = onlyOwn((event: ReadingEvent) => {
+      if (!isEvent(event)) return onEnd(readerFailed(task, `sent an invalid message: ${printed(event, 200)}`));
       switch (event.kind) {
         case "begun":
           hasBegun = true;
@@ -69,7 +83,7 @@ export class ReadingChild {
         default:
           return onEnd(event);
       }
-    };
+    });
     const kill = () => void this.end();
     signal?.addEventListener("abort", kill, { once: true });
     this.#child.on("message", onEvent);
@@ -78,6 +92,7 @@ export class ReadingChild {
     this.#child.off("message", onEvent);
     signal?.removeEventListener("abort", kill);
     checkNotAborted(task, signal);
+    if (end instanceof ReaderFailure) throw end;
     if (end instanceof Error) throw notStarted(task, end);
     if (end === undefined) return this.#afterDeath(task, hasBegun ? report : undefined);
     if (end.kind === "failed") throw errorOf(task, end);
@@ -92,7 +107,7 @@ export class ReadingChild {
 
   #send(request: ReadingRequest): void {
     // If the process is gone, `#closed` reports that.
-    if (this.#child.pid !== undefined) this.#child.send(request, () => {});
+    if (this.#child.pid !== undefined) this.#child.send(enclose(request), () => {});
   }
 
   /** @param report the findings so far. Undefined if the process died before it turned to the store. */
@@ -100,9 +115,12 @@ export class ReadingChild {
     const { exitCode, signalCode } = this.#child;
     const how = signalCode ?? `exit code ${exitCode}`;
     const stderr = this.#stderr;
-    if (tellsOfShortage(stderr)) throw failed(task, `the process that reads it failed: ${stderr.trim()}`);
-    if (report === undefined || wasTerminated(this.#child, errorLine(stderr) !== "")) {
-      throw failed(task, `the process that reads it was terminated (${how}) ${errorLine(stderr)}`);
+    const line = errorLine(stderr);
+    if (tellsOfShortage(stderr)) throw readerFailed(task, `failed: ${stderr.trim()}`);
+    if (report === undefined) throw readerFailed(task, `was terminated (${how}) before it began. ${line}`.trim());
+    if (exitCode === 0) throw readerFailed(task, "exited without a result");
+    if (wasTerminated(this.#child, line !== "")) {
+      throw failed(task, `the process that reads it was terminated (${how}) ${line}`);
     }
     return { ...report, problems: [...report.problems, `the store crashed the process that was reading it (${how})`] };
   }
@@ -113,7 +131,16 @@ export function checkNotAborted({ path }: ReadingTask, signal: AbortSignal | und
   if (signal?.aborted) throw new RaftError("ERR_ABORTED", `reading the store at ${path} was aborted`);
 }
 
+/** Whether a message has the kind of an event, and the report that belongs to that kind. */
+function isEvent(message: unknown): boolean {
+  const { kind, report } = Object(message);
+  if (["found", "progress", "done"].includes(kind)) return Array.isArray(report?.problems);
+  return ["begun", "entries", "answer", "failed"].includes(kind);
+}
+
 function start(task: ReadingTask, output: ReadingOptions["output"]): ChildProcess {
+  // `fork` would run the app's own code, whichever module it is given.
+  if (process.getBuiltinModule?.("node:sea")?.isSea()) throw inSingleExecutable(task);
   const { module, execArgv } = readingProgram();
   // The child inherits none of this process's options, such as preloaded modules or the debugger's port. It
   // connects to nothing, and loading extra certificates can triple the time that Node takes to start.
@@ -162,5 +189,19 @@ function full({ path }: ReadingTask, why: string): RaftError {
 }
 
 function notStarted(task: ReadingTask, cause: Error): RaftError {
-  return failed(task, `the process that reads it cannot be started: ${cause.message}`, cause);
+  return readerFailed(task, `cannot be started: ${cause.message}`, { cause });
+}
+
+function readerFailed({ path }: ReadingTask, what: string, info?: { cause: Error }): ReaderFailure {
+  const message = `the store at ${path} cannot be read: the process that reads it ${what}`;
+  return new ReaderFailure("ERR_STORAGE_FAILED", message, info);
+}
+
+function inSingleExecutable({ path }: ReadingTask): ReaderFailure {
+  return new ReaderFailure(
+    "ERR_BUNDLED",
+    `the store at ${path} cannot be read: that needs a child process, which a single executable application cannot ` +
+      "start. Run the app with node; or set verify: false and scrub: false, do without attach and archive, " +
+      "and take backups with `npx flotilla backup`",
+  );
 }

@@ -1,5 +1,6 @@
 import { availableParallelism } from "node:os";
 import * as v from "valibot";
+import { appFlags } from "../../base/app-flags.ts";
 import { RaftError } from "../../base/errors.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { lenientOptions } from "../../base/option-names.ts";
@@ -7,7 +8,6 @@ import { processWarning } from "../../base/process-warning.ts";
 import type { MachineSpec } from "../../machine/load.ts";
 import { parseStrictly } from "../../options/parse-strictly.ts";
 import { isUrl, machineModule } from "../../options/schema.ts";
-import { appFlags } from "../../threads/app-flags.ts";
 import type { Pool } from "../../threads/pool.ts";
 import type { SimulationFailure } from "./investigate.ts";
 import type { RunResult } from "./run.ts";

@@ -1,4 +1,5 @@
 import { inspect } from "node:util";
+import { enclose, onlyOwn } from "../../../base/own-messages.ts";
 import { ownModule } from "../../../home.ts";
 import { listenForInterrupt } from "../../interrupt.ts";
 import type { Sample } from "./figures.ts";
@@ -13,9 +14,9 @@ process.once("disconnect", () => released.abort());
 // Ctrl-C reaches the parent too, which then disconnects.
 listenForInterrupt();
 
-process.once("message", async ({ module, name, folder, args }: Request) => {
+async function perform({ module, name, folder, args }: Request): Promise<void> {
   if (!process.connected) return;
-  const send = (reply: Reply | string) => void process.send?.(reply, () => {});
+  const send = (reply: Reply | string) => void process.send?.(enclose(reply), () => {});
   try {
     const { [name]: run } = await import(ownModule(`cli/bench/${module}`).href);
     send({ result: await run({ folder, signal: released.signal, progress: send }, ...args) });
@@ -26,4 +27,6 @@ process.once("message", async ({ module, name, folder, args }: Request) => {
   // The user's modules may have left timers behind.
   if (released.signal.aborted) process.exit();
   process.once("disconnect", () => process.exit());
-});
+}
+
+process.on("message", onlyOwn(perform));

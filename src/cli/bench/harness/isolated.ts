@@ -1,5 +1,6 @@
 import { fork } from "node:child_process";
 import { once } from "node:events";
+import { enclose, onlyOwn } from "../../../base/own-messages.ts";
 import { ownModule } from "../../../home.ts";
 import { UsageError } from "../../usage.ts";
 import { type ProgressContext, Unmeasurable } from "./bench.ts";
@@ -23,13 +24,14 @@ export async function isolated<Args extends unknown[], Result extends Sample | S
   const child = fork(ownModule("cli/bench/harness/isolated-task"), { serialization: "advanced" });
   const release = () => child.connected && child.disconnect();
   let reply: Reply | undefined;
-  child.on("message", (message: Reply | string) => {
+  const onMessage = (message: Reply | string) => {
     if (typeof message === "string") return progress(message);
     reply = message;
     release();
-  });
+  };
+  child.on("message", onlyOwn(onMessage));
   // If this fails, the process has exited, which is reported below.
-  child.send({ module, name: run.name, folder, args } satisfies Request, () => {});
+  child.send(enclose<Request>({ module, name: run.name, folder, args }), () => {});
   signal.addEventListener("abort", release);
   const [code, killedBy] = await once(child, "exit").finally(() => signal.removeEventListener("abort", release));
   signal.throwIfAborted();
