@@ -58,7 +58,7 @@ describe("the example", () => {
     ],
     ["history/report.ts", /^\[ \[ 'Lyon', 1300 \], \[ 'Oslo', 500 \] \]\n$/],
     ["tasks.ts", /^paid with receipt for 4000\n$/],
-    ["own-machine.ts", /^5\n$/],
+    ["first-app/app.ts", /^5\n$/],
     ["crash-and-partition.ts", / pass 1\n.* fail 0\n/],
     ["test-a-deploy.ts", / pass 1\n.* fail 0\n/],
     ["many-objects.ts", /^ada has 70 left\n$/],

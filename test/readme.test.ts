@@ -47,8 +47,8 @@ function anchorsOf(markdown: string): string[] {
   );
 }
 
-test("the README shows three examples, which other tests run", async () => {
-  const examples = ["own-machine.ts", "crash-and-partition.ts", "quickstart.ts"];
+test("the README shows four examples, which other tests run", async () => {
+  const examples = ["first-app/counter.ts", "first-app/app.ts", "crash-and-partition.ts", "quickstart.ts"];
   const shown = await Promise.all(examples.map((example) => read(`examples/${example}`)));
   expect(codeBlocks(await read("README.md"))).toEqual(shown);
 });
