@@ -4,16 +4,17 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs, promisify } from "node:util";
+import { APP_KINDS, checkLauncher, launchersOf } from "./launchers.ts";
 
 /*
  * Packs the package, installs it as a user would, and runs the README's programs under several versions of Node, which
- * npm installs. Each also runs the tests of loading TypeScript, which differs between them. It needs a registry, so it
- * is not part of the test suite. Exits with code 1 if any step fails.
+ * npm installs. Each also runs all launchers, including those that need a package, and the tests of flags and of loading
+ * TypeScript. It needs a registry, so it is not part of the test suite. Exits with code 1 if any step fails.
  *
- *     npx tsx test/package/nodes.ts [--node 20.20,22,24]
+ *     npx tsx test/package/nodes.ts [--node 20.20,22,24,26]
  */
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-const { values: args } = parseArgs({ options: { node: { type: "string", default: "20.20,22,24" } } });
+const { values: args } = parseArgs({ options: { node: { type: "string", default: "20.20,22,24,26" } } });
 const run = promisify(execFile);
 
 const { devDependencies } = JSON.parse(await readFile(join(ROOT, "package.json"), "utf8"));
@@ -34,7 +35,8 @@ async function check(version: string, tarball: string): Promise<void> {
   // The package "node" would fetch this one in an install script, which npm may not allow.
   const binary = `node-${process.platform}-${process.arch}`;
   const packages = [tarball, `${binary}@${version}`, `tsx@${devDependencies.tsx}`];
-  await run("npm", ["install", "--no-audit", "--no-fund", ...packages], { cwd: project });
+  const install = (names: string[]) => run("npm", ["install", "--no-audit", "--no-fund", ...names], { cwd: project });
+  await install(packages);
   for (const [example, name] of [
     ["quickstart.js", "quickstart.js"],
     ["leader-lost.ts", "leader-lost.js"],
@@ -60,6 +62,13 @@ async function check(version: string, tarball: string): Promise<void> {
     const { stdout } = await run(node, program, { cwd: project });
     console.log(`Node ${version}: ${program.join(" ")}: ${stdout.trim().split("\n").at(-1)}`);
   }
-  await run(node, ["node_modules/vitest/vitest.mjs", "run", "test/package/typescript.slow.test.ts"], { cwd: ROOT });
-  console.log(`Node ${version}: the tests of loading TypeScript pass`);
+  const launchers = launchersOf((await run(node, ["--version"])).stdout.trim());
+  await install([...new Set(launchers.flatMap(({ needs }) => needs ?? []))]);
+  for (const launcher of launchers) {
+    for (const kind of APP_KINDS) await checkLauncher(node, project, launcher, kind);
+    console.log(`Node ${version}: both apps run under ${launcher.name}`);
+  }
+  const tests = ["flags", "typescript"].map((name) => `test/package/${name}.slow.test.ts`);
+  await run(node, ["node_modules/vitest/vitest.mjs", "run", ...tests], { cwd: ROOT });
+  console.log(`Node ${version}: the tests of flags and of loading TypeScript pass`);
 }

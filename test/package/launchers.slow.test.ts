@@ -1,0 +1,53 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { cp } from "node:fs/promises";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { stripVTControlCharacters } from "node:util";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { APP_KINDS, checkLauncher, edit, launchersOf } from "./launchers.ts";
+import { makeProject, type Project } from "./project.ts";
+
+let project: Project;
+beforeAll(async () => {
+  project = await makeProject();
+});
+afterAll(() => project[Symbol.asyncDispose]());
+
+const LAUNCHERS = launchersOf(process.version).filter(({ needs }) => needs === undefined);
+
+describe.each(LAUNCHERS)("under $name", (launcher) => {
+  it.each(APP_KINDS)("an app with %s starts, starts again, backs up, scrubs and attaches", (kind) =>
+    checkLauncher(process.execPath, project.folder, launcher, kind),
+  );
+});
+
+it("the README's first app runs under --watch through edits of both its files", async () => {
+  const cwd = join(project.folder, "first-app");
+  await cp(new URL("../../examples/first-app", import.meta.url), cwd, { recursive: true });
+  const args = ["--watch", "--import", "tsx", "app.ts"];
+  const child = spawn(process.execPath, args, { cwd, stdio: ["ignore", "pipe", "inherit"] });
+  const exited = once(child, "exit");
+  onTestFinished(async () => {
+    child.kill();
+    await exited;
+  });
+  const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
+  /** What the app prints until its run ends. */
+  async function nextRun(): Promise<string[]> {
+    const printed: string[] = [];
+    for (let next = await lines.next(); !next.done; next = await lines.next()) {
+      const line = stripVTControlCharacters(next.value);
+      if (line.includes("Completed running")) break;
+      expect(line).not.toContain("Failed running");
+      if (!/Restarting|Change detected/.test(line)) printed.push(line);
+    }
+    return printed;
+  }
+
+  expect(await nextRun()).toEqual(["5"]);
+  await edit(join(cwd, "app.ts"), "propose(5)", "propose(7)");
+  expect(await nextRun()).toEqual(["12"]);
+  await edit(join(cwd, "counter.ts"), "return this.total", 'return "total: " + this.total');
+  expect(await nextRun()).toEqual(["total: 19"]);
+});
