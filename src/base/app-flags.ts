@@ -1,3 +1,4 @@
+import { resolve } from "node:path";
 import { resourceLimits } from "node:worker_threads";
 import { RaftError } from "./errors.ts";
 import { configFileOf, flagsInConfig } from "./node-config.ts";
@@ -23,7 +24,7 @@ const COMMON: ReadonlySet<string> = new Set(
     "C conditions global-search-paths package-map preserve-symlinks specifier-resolution",
     "addon-modules default-type detect-module import-meta-resolve import-text json-modules network-imports",
     "require-module sqlite stream-iter strip-private-modules strip-types transform-types vfs vm-modules wasm-modules",
-    "addons ffi force-context-aware permission permission-audit",
+    "addons fetch ffi force-context-aware permission permission-audit websocket",
     "deprecation disable-warning enable-source-maps pending-deprecation redirect-warnings throw-deprecation",
     "trace-deprecation trace-warnings warnings",
     "cpu-prof cpu-prof-dir cpu-prof-interval diagnostic-dir heap-prof heap-prof-dir heap-prof-interval",
@@ -34,8 +35,9 @@ const PRELOADS: ReadonlySet<string> = new Set(["import", "require", "r", "loader
 /** Whether this thread runs under Node's permission model. */
 const IS_RESTRICTED = process.permission !== undefined;
 
-/** Read when flotilla is imported, since the app may change its working directory or the file later. */
+// Both are read when flotilla is imported, since the app may change its working directory or the file later.
 const CONFIG = readConfig();
+const START_DIRECTORY = IS_RESTRICTED ? process.cwd() : undefined;
 
 const warnOfFlags = warnOnce(processWarning);
 
@@ -46,7 +48,7 @@ const warnOfFlags = warnOnce(processWarning);
  */
 export function appFlags(): AppFlags {
   const words = [...CONFIG.flags, ...wordsOf(process.env["NODE_OPTIONS"] ?? ""), ...process.execArgv];
-  const flags = classifyFlags(words);
+  const flags = classifyFlags(words.map(withAbsolutePath));
   if (IS_RESTRICTED && !flags.common.some((word) => nameOf(word).startsWith("permission"))) {
     const why = CONFIG.problem ?? "NODE_OPTIONS or Node's configuration file has changed since the start";
     const message = `flotilla's threads would run without --permission: ${why}. Give its flags on the command line`;
@@ -57,6 +59,13 @@ export function appFlags(): AppFlags {
     warn("--frozen-intrinsics does not apply to flotilla's threads, which replace Date and Math.random");
   }
   return flags;
+}
+
+/** A thread resolves the paths that it may access against the current working directory, which could widen them. */
+function withAbsolutePath(word: string, at: number, words: readonly string[]): string {
+  const isValue = /^--allow-fs-(read|write)$/.test(words[at - 1] ?? "");
+  const [, flag = "", path = isValue ? word : "*"] = /^(--allow-fs-(?:read|write)=)(.+)$/s.exec(word) ?? [];
+  return path === "*" || START_DIRECTORY === undefined ? word : flag + resolve(START_DIRECTORY, path);
 }
 
 function readConfig(): { readonly flags: readonly string[]; readonly problem?: string } {

@@ -52,4 +52,14 @@ it("a single executable is refused by name, and starts no copy of itself", async
   const failure = { code: "ERR_BUNDLED", message: expect.stringMatching(/single executable.*verify: false/) };
   await expect(backup(directory, target)).rejects.toMatchObject(failure);
   expect(fork).not.toHaveBeenCalled();
+  const logger = { debug() {}, info() {}, warn: vi.fn(), error() {} };
+  await (await Supervisor.start({ directory: join(folder.path, "new"), peers: 1, logger })).stop();
+  expect(JSON.stringify(logger.warn.mock.calls)).toMatch(/verification.*single executable/);
+});
+
+it("a process that may start no child is told which flag it lacks", async () => {
+  using _ = { [Symbol.dispose]: () => Reflect.deleteProperty(process, "permission") };
+  Object.assign(process, { permission: { has: (scope: string) => scope !== "child" } });
+  const failure = { code: "ERR_INVALID_OPTION", message: expect.stringContaining("--allow-child-process") };
+  await expect(backup(directory, target)).rejects.toMatchObject(failure);
 });

@@ -1,5 +1,5 @@
 import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { afterEach, expect, it, onTestFinished, vi } from "vitest";
 import { configFileOf, flagsInConfig } from "../../src/base/node-config.ts";
 import { temporaryFolder } from "../storage/fixtures/stores.ts";
@@ -59,6 +59,14 @@ it("the command line overrides the file", async () => {
   const { appFlags, warnings } = await startedWith([`--config-file=${path}`, "-C", "b"]);
   expect(appFlags()).toEqual({ common: ["--conditions=a", "-C", "b"], preloads: ["--import=tsx"] });
   expect(warnings()).toEqual([]);
+});
+
+it("the paths that a thread may access do not move with the working directory", async () => {
+  const flags = ["--permission", "--allow-fs-read=*", "--allow-fs-write=./data/*", "--allow-fs-read", "lib", "-C", "x"];
+  const [data, lib] = [resolve("data/*"), resolve("lib")];
+  const { appFlags } = await startedWith(flags, {});
+  process.cwd = () => "/";
+  expect(appFlags().common).toEqual([...flags.slice(0, 2), `--allow-fs-write=${data}`, flags[3], lib, "-C", "x"]);
 });
 
 it.each([

@@ -172,6 +172,6 @@ it("--cpu-prof writes a profile of each thread", async () => {
 
 it("--disallow-code-generation-from-strings fails the start, as the manual says", async () => {
   await expect(run("the command line", { "disallow-code-generation-from-strings": true })).rejects.toThrow(
-    "Code generation from strings disallowed",
+    "start Node.js without --disallow-code-generation-from-strings",
   );
 });

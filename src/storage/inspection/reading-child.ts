@@ -2,6 +2,7 @@ import { type ChildProcess, fork } from "node:child_process";
 import { dirname } from "node:path";
 import { deferred } from "../../base/deferred.ts";
 import { RaftError } from "../../base/errors.ts";
+import { obstacleToFork } from "../../base/fork-obstacle.ts";
 import { enclose, onlyOwn } from "../../base/own-messages.ts";
 import { wasTerminated } from "../../base/platform.ts";
 import { printed } from "../../base/thrown.ts";
@@ -35,7 +36,7 @@ export class ReadingChild {
 
   /**
    * @param task the first task, for the error's message.
-   * @throws ReaderFailure `ERR_STORAGE_FAILED` if the process cannot be started; `ERR_BUNDLED` in a single executable.
+   * @throws ReaderFailure `ERR_STORAGE_FAILED` if the process cannot be started; or as `obstacleToFork` says.
    */
   constructor(task: ReadingTask, output?: ReadingOptions["output"]) {
     const child = start(task, output);
@@ -139,8 +140,8 @@ function isEvent(message: unknown): boolean {
 }
 
 function start(task: ReadingTask, output: ReadingOptions["output"]): ChildProcess {
-  // `fork` would run the app's own code, whichever module it is given.
-  if (process.getBuiltinModule?.("node:sea")?.isSea()) throw inSingleExecutable(task);
+  const obstacle = obstacleToFork();
+  if (obstacle) throw new ReaderFailure(obstacle.code, `the store at ${task.path} cannot be read: ${obstacle.message}`);
   const { module, execArgv } = readingProgram();
   // The child inherits none of this process's options, such as preloaded modules or the debugger's port. It
   // connects to nothing, and loading extra certificates can triple the time that Node takes to start.
@@ -195,13 +196,4 @@ function notStarted(task: ReadingTask, cause: Error): RaftError {
 function readerFailed({ path }: ReadingTask, what: string, info?: { cause: Error }): ReaderFailure {
   const message = `the store at ${path} cannot be read: the process that reads it ${what}`;
   return new ReaderFailure("ERR_STORAGE_FAILED", message, info);
-}
-
-function inSingleExecutable({ path }: ReadingTask): ReaderFailure {
-  return new ReaderFailure(
-    "ERR_BUNDLED",
-    `the store at ${path} cannot be read: that needs a child process, which a single executable application cannot ` +
-      "start. Run the app with node; or set verify: false and scrub: false, do without attach and archive, " +
-      "and take backups with `npx flotilla backup`",
-  );
 }
