@@ -176,6 +176,20 @@ int rename(const char *from, const char *to) {
   }
 REMOVER(unlink)
 REMOVER(rmdir)
+/* From Node.js 23 on, `rmSync` calls the C++ library, which uses these two. */
+REMOVER(remove)
+
+int unlinkat(int folder, const char *name, int flags) {
+  REAL(unlinkat);
+  char link[64], path[2 * PATH_MAX];
+  snprintf(link, sizeof link, "/proc/self/fd/%d", folder);
+  ssize_t length = name[0] == '/' ? -1 : readlink(link, path, PATH_MAX - 1);
+  if (length < 0) snprintf(path, PATH_MAX, "%s", name);
+  else snprintf(path + length, PATH_MAX, "/%s", name);
+  int result = real(folder, name, flags);
+  if (result == 0 && is_below(path)) tell_name(REMOVE, path, 0);
+  return result;
+}
 
 /* ---- content */
 
