@@ -1,8 +1,9 @@
-import { createRequire, register } from "node:module";
+import Module, { createRequire, register } from "node:module";
 import { RaftError } from "../../base/errors.ts";
 import { isObject } from "../../base/is-object.ts";
 import { messageOf } from "../../base/thrown.ts";
 import { importDefault } from "../../machine/load.ts";
+import { hosts } from "../../testing/globals/host.ts";
 import type { SolutionClass } from "../../testing/lab-solution.ts";
 import { asModule } from "../../threads/loader.ts";
 import type { SolutionFile } from "./failure.ts";
@@ -55,8 +56,10 @@ function isClass(value: unknown): boolean {
 }
 
 async function loadModule(href: string, sandbox: Sandbox, file: SolutionFile, actor?: Actor): Promise<Exports> {
+  const isFirst = !known.has(href);
   const load = async () => {
     if (loads === 0) register(asModule(HOOK));
+    if (isFirst) keepLoadersOutside();
     for (const path of Object.keys(cache)) if (!path.includes("node_modules")) delete cache[path];
     const url = `${href}?lab-run=${++loads}`;
     const exports: Exports = await sandbox.load(() => import(/* @vite-ignore */ url), file, actor);
@@ -64,12 +67,23 @@ async function loadModule(href: string, sandbox: Sandbox, file: SolutionFile, ac
   };
   // The first import registers tsx, if the file is TypeScript and tsx is installed. Node.js alone fails on `export` in a
   // CommonJS package.
-  const loading = known.has(href) ? load().then((one) => one.default) : importDefault(href, ["--import=tsx"], load);
+  const loading = isFirst ? importDefault(href, ["--import=tsx"], load) : load().then((one) => one.default);
   known.add(href);
   const loaded = await loading.catch((error: unknown) => {
     throw new Error(explain(error));
   });
   return (loaded as { exports: Exports }).exports;
+}
+
+type LoadHook = (url: string, context: object, next: (url: string, context: object) => unknown) => unknown;
+
+/**
+ * Runs the synchronous loaders that are registered so far outside the sandbox. tsx sets a timer when it misses its cache,
+ * which would otherwise count as the solution's, and make two runs with one seed differ.
+ */
+function keepLoadersOutside(): void {
+  const { registerHooks } = Module as { registerHooks?: (hooks: { load: LoadHook }) => unknown };
+  registerHooks?.({ load: (url, context, next) => hosts.run(undefined, () => next(url, context)) });
 }
 
 /** Node's own error, with advice. `importDefault` wraps it in one that speaks of a state machine. */
