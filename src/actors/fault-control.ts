@@ -24,7 +24,9 @@ export interface Faults {
   all(rule: LinkRule): Promise<void>;
   /**
    * Sets the peers that a client can reach, or a rule for its messages to and from all peers. `[]` cuts it off, and
-   * `{}` removes the rule. Applies to calls made with the option `client: name`.
+   * `{}` removes the rule. Applies to calls made with the option `client: name`. A delayed request still arrives after
+   * its call has timed out or was aborted. `duplicate` copies queries and the commands of sessions, but not a plain
+   * `propose`, which is applied at most once; the first such call causes a warning.
    */
   client(name: string, reach: readonly PeerId[] | LinkRule): Promise<void>;
   /** Emulates the unreliable network of MIT's Raft lab. `undefined` turns the emulation off. */

@@ -2,12 +2,13 @@ import { whenAborted } from "../base/abort.ts";
 import { backoff } from "../base/backoff.ts";
 import { type Clock, NODE_CLOCK } from "../base/clock.ts";
 import { invariant, type RaftError, type RaftErrorCode } from "../base/errors.ts";
+import type { Warn } from "../base/option-names.ts";
 import type { Applied } from "../machine/apply.ts";
 import type { PeerDebugState } from "../monitoring/debug-state.ts";
 import type { AppliedEntry, TraceStep } from "../monitoring/trace.ts";
-import { wholeOf } from "../raft/entry.ts";
+import { type ByteRange, wholeOf } from "../raft/entry.ts";
 import type { PeerId } from "../raft/message.ts";
-import type { Call, CallOptions } from "./call.ts";
+import { type Call, type CallOptions, strayOf } from "./call.ts";
 import { abandoned, aborted, callError, peerEnded, suspected, timedOut, withUnknownOutcome } from "./call-errors.ts";
 import { invalidTimeout } from "./call-options.ts";
 import { Channel, type ChannelOwner, type PeerReport, type Port } from "./channel.ts";
@@ -66,6 +67,8 @@ export interface ClientFaults {
   isBlocked(client: string | undefined, peer: PeerId): boolean;
   /** Draws the delay of the next message in milliseconds; undefined if it is lost. */
   delay(client: string | undefined, peer: PeerId): number | undefined;
+  /** Draws the delay of a second copy of a request; undefined if there is none. Only an idempotent one is copied. */
+  delayOfCopy(client: string, peer: PeerId, isIdempotent: boolean, warn: Warn): number | undefined;
 }
 
 /**
@@ -92,18 +95,26 @@ export class Proposer implements ChannelOwner {
   readonly #maxPendingBytes: number;
   readonly #network: ClientFaults;
   readonly #events: ProposerEvents;
+  readonly #warn: Warn;
   readonly #timer: DeadlineTimer;
   /** Cancels the delayed messages. */
   readonly #delays = new Set<() => void>();
   #ended: RaftError | undefined;
 
-  constructor(maxPendingBytes: number, network: ClientFaults, events: ProposerEvents, clock = CLIENT_CLOCK) {
+  constructor(
+    maxPendingBytes: number,
+    network: ClientFaults,
+    events: ProposerEvents,
+    warn: Warn,
+    clock = CLIENT_CLOCK,
+  ) {
     this.pending = new PendingCalls(maxPendingBytes);
     this.#sleepers = new Sleepers(this.pending);
     this.clock = clock;
     this.#maxPendingBytes = maxPendingBytes;
     this.#network = network;
     this.#events = events;
+    this.#warn = warn;
     this.#timer = new DeadlineTimer(clock, (now) => this.#onTimer(now));
   }
 
@@ -193,6 +204,7 @@ export class Proposer implements ChannelOwner {
       call.indeterminate++;
       this.#lost(call);
     }
+    if (route.client !== undefined && delayMs !== undefined) this.#duplicate(call, channel, route.client);
   }
 
   /** Sends the calls that wait for a suitable peer, and moves idempotent ones to a better peer: theirs may hang. */
@@ -295,13 +307,41 @@ export class Proposer implements ChannelOwner {
     whenAborted(signal, call.onAbort);
   }
 
+  /** Delays a request. It is on its way, so it arrives whatever becomes of its call. */
   #enqueueLater(call: Call, channel: Channel, delayMs: number): void {
+    const { data } = call;
+    call.indeterminate++;
     this.#delay(delayMs, () => {
-      // A later attempt may have superseded this one, or the best peer may have changed.
-      if (call.state !== "sent" || call.channel !== undefined) return;
+      const needsAttempt = call.state === "sent" && call.channel === undefined;
+      // A session replaces the data of a command that its caller has abandoned.
+      if (needsAttempt && call.data === data) call.indeterminate--;
+      else this.#deliverStray(call, data, channel);
+      if (!needsAttempt) return;
       if (this.#channelFor(call) === channel) this.#enqueue(call, channel);
       else this.send(call);
     });
+  }
+
+  /** Sends a second copy of a request, if a fault says so. */
+  #duplicate(call: Call, channel: Channel, client: string): void {
+    if (call.state !== "sent") return;
+    const { data, isCommand, options } = call;
+    const isIdempotent = !isCommand || options.pipeline !== undefined;
+    const delayMs = this.#network.delayOfCopy(client, channel.peer, isIdempotent, this.#warn);
+    if (delayMs === undefined) return;
+    // The copy may be applied even if the original is refused.
+    call.indeterminate++;
+    if (delayMs === 0) this.#deliverStray(call, data, channel);
+    else this.#delay(delayMs, () => this.#deliverStray(call, data, channel));
+  }
+
+  /** Delivers a request whose reply nobody awaits, unless its peer's thread has ended or its link is blocked by now. */
+  #deliverStray(call: Call, data: ByteRange, channel: Channel): void {
+    if (this.#channels.get(channel.peer) !== channel || !this.#reaches(call, channel.peer)) return;
+    const stray = strayOf(call, data, channel.peer, this.clock.now());
+    // A query may wait in the peer indefinitely, so it needs a deadline that cancels it.
+    if (!stray.isCommand) this.submit(stray);
+    else if (this.#hasRoom(channel, stray)) channel.add(stray);
   }
 
   /** Delays a message, for an injected fault. */
@@ -317,8 +357,12 @@ export class Proposer implements ChannelOwner {
   #enqueue(call: Call, channel: Channel): void {
     invariant(call.indeterminate === 0 || !call.isCommand || mayMove(call), () => "a plain command is sent twice");
     const { peer, inFlightBytes } = channel;
-    if (inFlightBytes === 0 || inFlightBytes + call.bytes <= this.#maxPendingBytes) channel.add(call);
+    if (this.#hasRoom(channel, call)) channel.add(call);
     else this.#refused(call, callError("ERR_OVERLOADED", `${peer} has not answered ${inFlightBytes} bytes of calls`));
+  }
+
+  #hasRoom({ inFlightBytes }: Channel, call: Call): boolean {
+    return inFlightBytes === 0 || inFlightBytes + call.bytes <= this.#maxPendingBytes;
   }
 
   /** @param leader undefined unless it is new. */

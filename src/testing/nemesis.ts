@@ -1,5 +1,5 @@
 import type { Supervisor } from "../actors/supervisor.ts";
-import type { LinkRule } from "../actors/transport/faults.ts";
+import { DRAWN_RULES, type LinkRule } from "../actors/transport/faults.ts";
 import { NODE_CLOCK, sleep } from "../base/clock.ts";
 import { RaftError } from "../base/errors.ts";
 import { lenientOptions } from "../base/option-names.ts";
@@ -219,6 +219,7 @@ function drawFault(
       const client = clients[Math.floor(random() * clients.length)];
       if (client === undefined) return undefined;
       const rule = { drop: random() * 0.3, delayMs: [0, random() * 100], duplicate: random() * 0.5 } as const;
+      DRAWN_RULES.add(rule);
       return { kind, client, reach: random() < 0.5 ? shuffled.slice(0, Math.floor(random() * peers.length)) : rule };
     }
     case "heal":

@@ -246,6 +246,21 @@ describe("a proposer", () => {
     expect([(await query).result, p1.requests]).toEqual([42, []]);
   });
 
+  it("sends a duplicated query twice, and counts it once", async () => {
+    const { proposer, start, submit, faults } = setUp();
+    const p1 = start("p1");
+    p1.leads(1, "p1");
+    await proposer.waitForLeader(undefined);
+    faults.client("c", { duplicate: 1 });
+    const query = submit("linearizable", { client: "c" });
+    await vi.waitUntil(() => p1.requests.length > 0, 60_000);
+    expect([p1.requests, proposer.pending.count]).toMatchObject([[{ kind: "query", count: 2 }], 1]);
+    p1.answers(1, 42);
+    p1.answers(2, 42);
+    expect((await query).result).toBe(42);
+    await expect.poll(() => proposer.pending.all(), { timeout: 60_000 }).toEqual([]);
+  });
+
   it("cancels its timers when it ends, also those of delayed messages", async () => {
     const { proposer, start, submit, faults } = setUp();
     start("p1").leads(1, "p1");

@@ -30,6 +30,8 @@ const RULE = strictOptions<LinkRule>("rule.", {
   reorder: true,
   blocked: true,
 });
+/** The rules of `drawNemesis`. Nobody chose their faults, so one that cannot apply to a call causes no warning. */
+export const DRAWN_RULES = new WeakSet<LinkRule>();
 const BLOCKED: LinkRule = { blocked: true };
 
 /** The faults between a client and the peers: either the only peers it can reach, or a rule for all of them. */
@@ -146,6 +148,7 @@ export class FaultTable {
       return;
     }
     const rule = checkRule(reach);
+    if (DRAWN_RULES.has(reach)) DRAWN_RULES.add(rule);
     if (isEmpty(rule)) this.#clients.delete(name);
     else this.#clients.set(name, { rule });
   }
