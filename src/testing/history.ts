@@ -1,6 +1,7 @@
 import { RaftError } from "../base/errors.ts";
 import { performance } from "../timers.ts";
 import { currentHost } from "./globals/host.ts";
+import { copyForHistory } from "./history-copy.ts";
 import { inspectShort } from "./inspect-short.ts";
 
 /** The name of a client. A client makes one call at a time. */
@@ -43,6 +44,9 @@ export type Completion<Output> =
 /**
  * Records clients' calls and their results, for `checkLinearizable`. A call that is never completed has an unknown
  * outcome. Times are in nanoseconds since the history was created.
+ *
+ * Inputs and outputs are copied with their prototypes, so callers may change them afterwards. What cannot be copied,
+ * such as a function or an instance with private fields, is recorded by reference.
  */
 export class History<Input, Output> implements Iterable<Operation<Input, Output>> {
   readonly #clock: () => bigint;
@@ -79,7 +83,7 @@ export class History<Input, Output> implements Iterable<Operation<Input, Output>
     const invocation = { client };
     this.#busy.add(client);
     this.#open.set(invocation, this.#operations.length);
-    this.#operations.push({ client, input, call: this.#now(), outcome: "unknown" });
+    this.#operations.push({ client, input: copyForHistory(input), call: this.#now(), outcome: "unknown" });
     return invocation;
   }
 
@@ -94,7 +98,7 @@ export class History<Input, Output> implements Iterable<Operation<Input, Output>
     this.#open.delete(invocation);
     this.#busy.delete(invocation.client);
     const { client, input, call } = operation;
-    const output = completion.outcome === "ok" ? completion.output : undefined;
+    const output = completion.outcome === "ok" ? copyForHistory(completion.output) : undefined;
     this.#operations[at] = { client, input, output, call, return: this.#now(), outcome: completion.outcome };
   }
 

@@ -50,3 +50,50 @@ test("accepts one call per client at a time, and completes each once", () => {
   );
   history.invoke(1, "b");
 });
+
+class Cart {
+  items = ["bolt"];
+}
+
+test("records values as they were at the time, with their classes and cycles", async () => {
+  const make = () => {
+    const value = {
+      list: [{ n: 1 }],
+      frozen: Object.freeze([{ n: 1 }] as const),
+      bytes: Buffer.from("ab"),
+      map: new Map([["k", [1]]]),
+      set: new Set([1]),
+      date: new Date(5),
+      cart: new Cart(),
+    };
+    return Object.assign(value, { self: value });
+  };
+  const history = new History<unknown, unknown>();
+  const value = make();
+  expect(await history.record(1, value, async () => value)).toBe(value);
+  value.list.push({ n: 2 });
+  Object.assign(value.frozen[0], { n: 2 });
+  value.bytes.fill(0);
+  value.map.get("k")?.push(2);
+  value.set.clear();
+  value.date.setTime(6);
+  value.cart.items.push("nut");
+  expect(history.operations[0]?.input).toStrictEqual(make());
+  expect(history.operations[0]?.output).toStrictEqual(make());
+});
+
+test("records by reference what it cannot copy", () => {
+  class Secret {
+    readonly #value = 1;
+    get value() {
+      return this.#value;
+    }
+  }
+  const { proxy, revoke } = Proxy.revocable({}, {});
+  revoke();
+  const parts = [() => 1, Symbol("s"), new Secret(), new WeakMap(), Promise.resolve(), new URL("a:b"), proxy];
+  const history = new History<unknown[], unknown>();
+  history.invoke(1, parts);
+  expect(history.operations[0]?.input === parts).toBe(false);
+  expect(history.operations[0]?.input.map((part, at) => part === parts[at])).toEqual(parts.map(() => true));
+});
