@@ -6,6 +6,8 @@ import { processWarning } from "../../base/process-warning.ts";
 import { nextIteration } from "../../timers.ts";
 import type { Operation } from "../history.ts";
 import { inspectShort } from "../inspect-short.ts";
+import { forSearch, warnOfMistakenStates } from "./custom-model.ts";
+import { checkSupported } from "./missing-operation.ts";
 import type { Model } from "./model.ts";
 import { isBuiltIn } from "./models.ts";
 import { checkPartition, type Exhausted, type Limits, now, type PartitionResult } from "./partition.ts";
@@ -100,8 +102,8 @@ const SLICE_MS = 10;
  * set a limit if anything waits for the verdict. "Undecided" in docs/guides/checking.md says what makes a history
  * easier to decide.
  *
- * @throws RaftError `ERR_INVALID_HISTORY` for a malformed operation, `ERR_INVALID_OPTION` for an invalid option; and
- * whatever the model throws.
+ * @throws RaftError `ERR_INVALID_HISTORY` for a malformed operation, or one that a built-in model lacks, whatever its
+ * outcome; `ERR_INVALID_OPTION` for an invalid option; and whatever the model throws.
  */
 export async function checkLinearizable<State, Input, Output>(
   history: Iterable<Operation<Input, Output>>,
@@ -119,7 +121,11 @@ export async function checkLinearizable<State, Input, Output>(
   const threads = threadsFor(model, options.threads);
   const aloneMs = threads === 0 ? Number.POSITIVE_INFINITY : options.threads === undefined ? ALONE_MS : 0;
   const untypedModel = model as Model<unknown, Input, Output>;
-  const results = await checkHere(partitions, untypedModel, limits, { signal, until: now() + aloneMs });
+  const returned = new Set<unknown>();
+  const searched = isBuiltIn(model as Model<never, never, never>) ? untypedModel : forSearch(untypedModel, returned);
+  const results = await checkHere(partitions, searched, limits, { signal, until: now() + aloneMs }).finally(() =>
+    warnOfMistakenStates(untypedModel, returned),
+  );
   const rest = partitions.slice(results.length);
   if (rest.length > 0) results.push(...(await checkInPool(rest, model.name, limits, threads, signal)));
   return conclude(partitions, results);
@@ -144,9 +150,13 @@ function split<State, Input, Output>(
   model: Model<State, Input, Output>,
 ): readonly Partition<Input, Output>[] {
   const partitions = new Map<string | undefined, Partition<Input, Output>>();
+  const tried = new Set<unknown>();
   let at = 0;
   for (const operation of history) {
     checkOperation(operation, at++);
+    const op = (operation.input as { readonly op?: unknown } | undefined)?.op;
+    if (!tried.has(op)) checkSupported(model, operation.input);
+    tried.add(op);
     if (operation.outcome === "failed") continue;
     const name = model.partition?.(operation.input);
     const known = partitions.get(name);

@@ -1,3 +1,4 @@
+import { MissingOperation } from "./missing-operation.ts";
 import { type Model, UNKNOWN } from "./model.ts";
 
 /** An operation on a counter. */
@@ -8,12 +9,14 @@ export const counterModel: Model<number, CounterInput, number | undefined> = {
   name: "counter",
   init: () => 0,
   step(state, input, output) {
+    if (input.op !== "add" && input.op !== "get") throw new MissingOperation("counter", input);
     const next = input.op === "add" ? state + input.by : state;
     if (output === UNKNOWN) return next;
     const hasNoOutput = input.op === "add" && output === undefined;
     return hasNoOutput || output === next ? next : undefined;
   },
-  stateKey: String,
+  // Not `String` itself, which a custom model may use without being derived from this one.
+  stateKey: (state) => String(state),
   describe(input, output) {
     const text = input.op === "add" ? `add ${input.by}` : "get";
     return output === UNKNOWN || output === undefined ? text : `${text} → ${output}`;

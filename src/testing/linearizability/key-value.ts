@@ -3,6 +3,7 @@ import { RaftError } from "../../base/errors.ts";
 import { isObject } from "../../base/is-object.ts";
 import type { KeyValueWrite } from "../../kv/map/key-value-types.ts";
 import { inspectShort } from "../inspect-short.ts";
+import { MissingOperation } from "./missing-operation.ts";
 import { type Model, type ModelOperation, type NarrowModel, type OrUnknown, UNKNOWN } from "./model.ts";
 import { valueKey } from "./value-key.ts";
 
@@ -139,7 +140,7 @@ function stepCell(cell: Cell, input: KeyValueInput, output: OrUnknown<KeyValueOu
       return swaps || instead === undefined || isSame(value, instead) ? next : undefined;
     }
     default:
-      throw new RaftError("ERR_INVALID_HISTORY", `the model key-value has no operation ${inspectShort(input)}`);
+      throw new MissingOperation("key-value", input);
   }
 }
 

@@ -12,7 +12,10 @@ export interface ModelOperation<Input, Output> {
 
 /**
  * The sequential specification of an object, against which `checkLinearizable` checks a history. States are immutable,
- * and never `undefined`.
+ * and never `undefined`; `null` and `false` are states like any other.
+ *
+ * A model may be derived from a built-in one, as in `{ ...keyValueModel, step }`. If it replaces `init` or `step`, the
+ * `narrow` and `stateKey` that it inherits are not used.
  */
 export interface Model<State, Input, Output> {
   readonly name: string;

@@ -1,5 +1,6 @@
 import type { KeyValueInput } from "./key-value.ts";
 import { keyValueModel } from "./key-value.ts";
+import { MissingOperation } from "./missing-operation.ts";
 import type { Model } from "./model.ts";
 
 /** An operation on a register. */
@@ -48,7 +49,9 @@ function asCommand(input: RegisterInput): KeyValueInput {
       return { op: "get", key: "register" };
     case "write":
       return { op: "put", key: "register", value: input.value };
-    default:
+    case "cas":
       return { ...input, key: "register" };
+    default:
+      throw new MissingOperation("register", input);
   }
 }
