@@ -61,6 +61,8 @@ describe("the example", () => {
     ["first-app/app.ts", /^5\n$/],
     ["crash-and-partition.ts", / pass 1\n.* fail 0\n/],
     ["test-a-deploy.ts", / pass 1\n.* fail 0\n/],
+    ["figure-8.ts", /^\(a\) .*\n\(b\) .*\n\(c\) .*3 of 5 peers.*committed: false\n\(d\) .*k = old\n$/],
+    ["lost-reply.ts", /^unknown\n1\n$/],
     ["many-objects.ts", /^ada has 70 left\n$/],
     ["raft-by-hand.ts", /^(?=.*a applies)(?=.*b applies)(?=.*c applies)([abc] applies hello\n){3}$/s],
     ["check-history.ts", /^120 calls: ok\n$/],

@@ -82,7 +82,7 @@ test("every state machine in the README, the guides and the examples declares it
   for (const code of machines) expect(code).toMatch(/ version = \d.* appliesSince = \d/s);
 });
 
-test.each(["leader-lost.ts", "test-a-deploy.ts"])(
+test.each(["leader-lost.ts", "lost-reply.ts", "test-a-deploy.ts"])(
   "docs/guides/testing.md shows %s, which a test runs",
   async (file) => {
     expect(codeBlocks(await read("docs/guides/testing.md"))).toContain(await read(`examples/${file}`));

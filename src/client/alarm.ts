@@ -40,6 +40,7 @@ export class Alarm {
   #attempts = 0;
   /** When the backoff ends, by `Clock.now`. Undefined without one. */
   #retryAt: number | undefined;
+  #isWaitingForTime = false;
   /** The failures that were logged during these attempts. */
   readonly #logged = new Set<RaftErrorCode | "stuck">();
 
@@ -52,6 +53,11 @@ export class Alarm {
   /** Whether its time has come, and it is not backing off. */
   get isRinging(): boolean {
     return this.#retryAt === undefined && this.#due <= this.#host.clock.wall();
+  }
+
+  /** Looks at the wall clock again, if it is waiting for its time. */
+  onClockSet(): void {
+    if (this.#isWaitingForTime) this.#watch.interrupt();
   }
 
   /** Waits for the first answer. @throws RaftError if the query fails, or its answer is no time. */
@@ -92,7 +98,11 @@ export class Alarm {
   /** Waits for another answer, and at most until the backoff ends or the time comes. */
   async #wait(): Promise<void> {
     const cancel = this.#setTimer();
-    const found = await this.#watch.next().finally(cancel);
+    this.#isWaitingForTime = this.#retryAt === undefined;
+    const found = await this.#watch.next().finally(() => {
+      cancel?.();
+      this.#isWaitingForTime = false;
+    });
     if (found !== undefined) return this.#onAnswer(found.answer);
     if (this.#retryAt === undefined) return;
     this.#retryAt = undefined;

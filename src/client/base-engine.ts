@@ -33,6 +33,11 @@ export abstract class BaseEngine {
     return this.#client.query(query, options);
   }
 
+  /** @internal See `Backend.wallOffsetMs`. */
+  get wallOffsetMs(): number {
+    return this.#client.wallOffsetMs;
+  }
+
   /**
    * Yields the answer to a query now, and whenever it differs. The first answer is linearizable. Later ones never go
    * back, and never equal the one before. States may be skipped: a slow reader gets the latest answer.

@@ -1,4 +1,4 @@
-import type { Faults } from "../actors/fault-control.ts";
+import type { ScriptedFaults } from "../actors/fault-control.ts";
 import type { Peer } from "../actors/peer-handle.ts";
 import type { Supervisor } from "../actors/supervisor.ts";
 import type { ClusterEvents } from "../monitoring/event-feed.ts";
@@ -108,7 +108,7 @@ export class Etcd {
   }
 
   /** Injects faults between the peers. A request to a peer's port can reach only the peers that this peer can reach. */
-  get faults(): Faults {
+  get faults(): ScriptedFaults {
     return this.supervisor.faults;
   }
 

@@ -20,7 +20,7 @@ import type { Durability, MachineChange, StoreOptions } from "./store.ts";
 import { corrupt, storageError } from "./tables/codec.ts";
 import { openRecords, storeLost } from "./tables/opening.ts";
 import { RecordStore } from "./tables/record-store.ts";
-import type { Records } from "./tables/records.ts";
+import type { Records, RecordWrite } from "./tables/records.ts";
 import type { Watermark } from "./watermark.ts";
 
 const OPEN = lenientOptions<LmdbStoreOptions>("LmdbStore.open: ", {
@@ -32,6 +32,7 @@ const OPEN = lenientOptions<LmdbStoreOptions>("LmdbStore.open: ", {
   flushesAtClose: true,
   gate: true,
   watermark: true,
+  beforeWrite: true,
 });
 
 /** The options of {@link LmdbStore.open}: where the store is, and how durable its saves are. */
@@ -55,6 +56,8 @@ export interface LmdbStoreOptions extends StoreOptions {
   readonly gate: Gate;
   /** @internal A store that is behind this watermark is refused. */
   readonly watermark?: Watermark | undefined;
+  /** @internal Injects a fault. It is called before opening and before each commit, and what it throws is the disk's error. */
+  readonly beforeWrite?: ((isOpen: boolean) => void) | undefined;
 }
 
 /** A save checks that the store's files are still in place if the last check is older than this. */
@@ -98,6 +101,7 @@ export class LmdbStore extends RecordStore {
         throw new RaftError("ERR_DIVERGED", `the store at ${path} cannot be used: ${divergence}. Replace the peer`);
       }
       if (!born) removeUnfinished(path);
+      options.beforeWrite?.(false);
       prepareFolder(path);
       if (isBlank(path)) rmSync(bookmarkFile(path), { force: true });
       else {
@@ -154,6 +158,12 @@ export class LmdbStore extends RecordStore {
         }
       });
     return this.#closed;
+  }
+
+  /** @internal */
+  protected override commit(writes: readonly RecordWrite[]): void {
+    this.#folder?.options.beforeWrite?.(true);
+    super.commit(writes);
   }
 
   #checkFiles(): void {

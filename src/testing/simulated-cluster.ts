@@ -34,7 +34,7 @@ export interface SimulatedClusterOptions<
 
 /** The virtual clock of a simulated cluster. It moves while a call to the cluster or a timer of `run` is pending, and stands still otherwise. */
 export interface ClusterClock {
-  /** Milliseconds since 1970. Every run begins on 1 January 2026. */
+  /** Milliseconds since 1970, with the offset of `faults.clock`. Every run begins on 1 January 2026. */
   now(): number;
   /**
    * Lets time pass. Of a long span, the first and the last ten seconds are simulated, and all clocks move over the rest.

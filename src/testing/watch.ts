@@ -1,3 +1,4 @@
+import { isInjected } from "../actors/shared/disk-faults.ts";
 import { type Clock, NODE_CLOCK } from "../base/clock.ts";
 import type { ClusterEvent } from "../monitoring/cluster-event.ts";
 import type { PeerId } from "../raft/message.ts";
@@ -163,7 +164,7 @@ export class ClusterWatch {
         this.leads(event.peer, event.term);
         break;
       case "crash":
-        if (event.requested || this.#mayCrash) break;
+        if (event.requested || this.#mayCrash || isInjected(event.error)) break;
         throw new LabError(`${event.peer} crashed unexpectedly: ${event.error?.message ?? "unknown reason"}`, {
           cause: event.error,
         });

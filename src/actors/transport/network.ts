@@ -2,6 +2,7 @@ import { invariant } from "../../base/errors.ts";
 import { hashSeed, type Random, seededRandom } from "../../base/random.ts";
 import type { MessageType, PeerId } from "../../raft/message.ts";
 import { type FaultTable, type LinkRule, REORDER_MS } from "./faults.ts";
+import { HeldPackets, type HoldReport, type HoldRequest } from "./held-packets.ts";
 import { type LabrpcProfile, labrpcFailureMs, labrpcPlan } from "./labrpc.ts";
 import type { LinkTable } from "./link-memory.ts";
 import { type Delivery, forEachFrame, isRequest, type Packet, TYPE_CODES, TYPES } from "./wire.ts";
@@ -23,6 +24,8 @@ export interface NetworkOptions {
   readonly direct?: LinkTable;
   /** Puts a delivery into a peer's inbox. The network may call this before `send` or `down` has returned. */
   readonly deliver: (to: PeerId, delivery: Delivery) => void;
+  /** Receives what the holds take. */
+  readonly onHold?: (report: HoldReport) => void;
 }
 
 /** What a peer has sent and received since the cluster was started. */
@@ -61,7 +64,7 @@ type Range = readonly [start: number, end: number];
 
 /**
  * Relays packets between peers, and applies the injected faults; see outbox.ts for which packets come here. A packet is
- * lost if its sender or receiver dies before it arrives. On a link without a rule it is forwarded whole and at once;
+ * lost if its sender or receiver dies before it arrives. On a link without a rule or a hold it is forwarded whole and at once;
  * otherwise the faults apply to each message in it.
  */
 export class Network {
@@ -86,6 +89,11 @@ export class Network {
   readonly #inFlight = new Set<() => void>();
   /** The traffic of the peers that were removed. */
   readonly #removed = { rpcs: 0, bytes: 0 };
+  readonly #held = new HeldPackets({
+    report: (report) => this.#options.onHold?.(report),
+    deliver: (packet) => this.#arrive(packet),
+    drop: (packet) => this.#lose(packet),
+  });
   #closed = false;
 
   constructor(options: NetworkOptions) {
@@ -147,7 +155,8 @@ export class Network {
       for (const [to, receiver] of this.#ends) {
         const link = direct.link(from, to);
         const rule = from === to ? undefined : faults.rule(from, to);
-        const isFaulty = from !== to && (faults.profile !== undefined || rule !== undefined);
+        const isFaulty =
+          from !== to && (faults.profile !== undefined || rule !== undefined || this.#held.covers(from, to));
         const isOpen = sender.isUp && receiver.isUp && !isFaulty;
         direct.setReceiver(link, isOpen ? receiver.incarnation : 0);
         direct.setFault(link, rule?.blocked ? "blocked" : isFaulty ? "disturbed" : "none");
@@ -194,12 +203,16 @@ export class Network {
       return;
     }
     const { faults } = this.#options;
-    if (faults.rule(from, to) === undefined && !disturbs(faults.profile)) {
+    if (faults.rule(from, to) === undefined && !disturbs(faults.profile) && !this.#held.covers(from, to)) {
       this.#pass(packet);
       return;
     }
     const parts = new Map<number, Range[]>();
     forEachFrame(bytes, (type, start, end) => {
+      const hold = this.#held.find(from, to, type);
+      // A quiet packet would not wake its receiver.
+      if (hold !== undefined)
+        return this.#held.keep(hold, { ...packet, isQuiet: false, bytes: bytes.slice(start, end) });
       const { arrivals, lostAfter } = this.#fate(isRequest(type) ? "request" : "reply", from, to);
       for (const delay of arrivals) {
         const part = parts.get(delay);
@@ -215,6 +228,13 @@ export class Network {
       const part = { ...packet, bytes: gather(bytes, ranges) };
       this.#after(delay, () => this.#arrive(part));
     }
+  }
+
+  /** Starts or ends a hold, or decides one of its messages. */
+  hold(request: HoldRequest): void {
+    if (this.#closed) return;
+    this.#held.handle(request);
+    if (!("held" in request)) this.updateLinks();
   }
 
   /** Returns a copy of the counters. */
@@ -299,11 +319,12 @@ export class Network {
 
   /** Delivers a packet after its delay, unless the link was blocked or one of the peers has died since. */
   #arrive(packet: Packet): void {
+    if (this.#isPassable(packet)) this.#pass(packet);
+    else this.#lose(packet);
+  }
+
+  #lose(packet: Packet): void {
     if (!this.#ends.has(packet.from) || !this.#ends.has(packet.to)) return;
-    if (this.#isPassable(packet)) {
-      this.#pass(packet);
-      return;
-    }
     this.#countLost(packet);
     this.#failAll(packet, () => 0);
   }

@@ -26,18 +26,20 @@ export interface LoadedClasses {
 
 /**
  * Validates classes, or starts a thread that loads them.
+ * @param wallOffsetMs see `Backend.wallOffsetMs`.
  * @throws RaftError `ERR_MACHINE_MODULE`, in which case nothing is left running.
  */
 export async function loadClasses(
   { source, isMany, argument }: Code,
   cacheBytes: number,
   { stuckMs, logger, reuseThreads }: Pick<ParsedOptions, "stuckMs" | "logger" | "reuseThreads">,
+  wallOffsetMs = () => 0,
 ): Promise<LoadedClasses> {
   if (typeof source !== "string") {
     const catalog = readCatalog(source, isMany);
-    const { now, wall: wallNow } = NODE_CLOCK;
+    const { now, wall } = NODE_CLOCK;
     return {
-      runner: new InstanceRunner({ catalog, argument, cacheBytes, now, wallNow }),
+      runner: new InstanceRunner({ catalog, argument, cacheBytes, now, wallNow: () => wall() + wallOffsetMs() }),
       descriptions: describe(catalog),
     };
   }
@@ -49,6 +51,7 @@ export async function loadClasses(
     cacheBytes,
     stuckMs,
     reuseThreads,
+    wallOffsetMs,
     onLost: (error) => logger && logWarning(logger, error),
   });
   try {

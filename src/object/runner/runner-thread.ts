@@ -7,7 +7,7 @@ import { flushOutput } from "../../threads/output.ts";
 import type { Parent } from "../../threads/parent.ts";
 import { serveRuns } from "../../threads/runs.ts";
 import type { ThreadReport } from "../../threads/supervised-thread.ts";
-import { performance, wallNow } from "../../timers.ts";
+import { performance, wallNow as systemTime } from "../../timers.ts";
 import { type Catalog, describeClass } from "../classes/catalog.ts";
 import { importCatalog } from "./class-module.ts";
 import { InstanceRunner } from "./instance-runner.ts";
@@ -41,6 +41,7 @@ async function main(data: RunnerData, app: Parent): Promise<void> {
   } finally {
     calls.leave();
   }
+  const wallNow = () => systemTime() + (data.wallOffset[0] as number);
   let time = 0;
   const enter = <Result>(position: number, code: () => Result, isSpeculative: boolean): Result => {
     time = Math.max(time, wallNow());

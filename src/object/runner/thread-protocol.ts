@@ -15,6 +15,8 @@ export interface RunnerData {
   readonly calls: SharedArrayBuffer;
   /** The answer to each {@link Lookup} arrives on this port. The word is then set to 1, and notified. */
   readonly answers: { readonly port: MessagePort; readonly word: Int32Array };
+  /** One shared number: the milliseconds to add to the wall clock, as of the latest request. */
+  readonly wallOffset: Float64Array;
   /** The app's flags whose preloads do not run in this thread. */
   readonly leftOut: readonly string[];
 }

@@ -40,6 +40,8 @@ export interface ThreadRunnerOptions extends Pick<RunnerData, "module" | "isMany
   /** How long the user's code may run at a time; 0 for no limit. */
   readonly stuckMs: number;
   readonly reuseThreads?: boolean | undefined;
+  /** See `Backend.wallOffsetMs`. Default: 0. */
+  readonly wallOffsetMs?: () => number;
   /** Called when the thread exits unexpectedly. */
   readonly onLost: (error: RaftError) => void;
 }
@@ -57,6 +59,7 @@ export class ThreadRunner implements Runner {
   readonly #preloads: Preloads;
   /** In order, so the thread serves the first. */
   readonly #waiting: Pending[] = [];
+  readonly #wallOffset = new Float64Array(new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT));
   #stuckMs: number;
   #thread: SupervisedThread<RunnerReply | Lookup, RunnerRequest> | undefined;
   #source: Source | undefined;
@@ -166,6 +169,7 @@ export class ThreadRunner implements Runner {
     return new Promise((resolve, reject) => {
       if (this.#thread === undefined) throw new RunnerLost("unknown", stopped());
       this.#waiting.push({ request, resolve, reject });
+      this.#wallOffset[0] = this.#options.wallOffsetMs?.() ?? 0;
       this.#thread.send(request);
     });
   }
@@ -189,10 +193,15 @@ export class ThreadRunner implements Runner {
       name: "object",
       calls,
       stuckMs: this.#stuckMs,
-      data: { module, isMany, argument, cacheBytes, calls: memory, answers: { port, word } } satisfies Omit<
-        RunnerData,
-        "leftOut"
-      >,
+      data: {
+        module,
+        isMany,
+        argument,
+        cacheBytes,
+        calls: memory,
+        answers: { port, word },
+        wallOffset: this.#wallOffset,
+      } satisfies Omit<RunnerData, "leftOut">,
       transferList: [port],
       reuseThreads,
       imports: module,

@@ -51,13 +51,14 @@ export async function serveInDirectory(
     const startOwner = (own: SupervisorOptions) => startCluster(own, onTakeover);
     // Attaching would create the directory.
     if (attach) await readOnly?.findDirectories(parsed);
-    const loaded = await loadClasses(code, settings.cacheBytes, parsed);
+    let engine: Supervisor | SharedCluster | undefined;
+    const loaded = await loadClasses(code, settings.cacheBytes, parsed, () => engine?.wallOffsetMs ?? 0);
     try {
       checkNames?.([...loaded.descriptions.keys()]);
-      const engine = await (attach
+      engine = await (attach
         ? new SharedCluster({ ...storeOptions, attach }, startOwner).open()
         : startOwner(storeOptions));
-      const isAlone = engine instanceof Supervisor ? () => ownsDirectory(engine) : undefined;
+      const isAlone = engine instanceof Supervisor ? ownsDirectory.bind(undefined, engine) : undefined;
       const hasArchive = attach ? undefined : parsed.archive !== undefined;
       const storage = { storage: "directory", hasArchive, compactsEtcd: false } as const;
       const served = await serve({ ...backendOf(engine, isAlone), storage }, loaded, {

@@ -106,7 +106,7 @@ export interface Served extends Target, FeatureHost {
 
 export function backendOf(
   engine: Engine &
-    Pick<BaseEngine, "closed"> & {
+    Pick<BaseEngine, "closed" | "wallOffsetMs"> & {
       readonly requestArchived?: Backend["archived"];
       readonly purgeStep: PurgeStep;
       condition(timeoutMs: number): Promise<ClusterCondition>;
@@ -116,7 +116,7 @@ export function backendOf(
 ): Backend {
   return {
     session: engine.session(),
-    clock: NODE_CLOCK,
+    clock: { ...NODE_CLOCK, wall: () => NODE_CLOCK.wall() + engine.wallOffsetMs },
     isAlone,
     ended: engine.closed(),
     archived: engine.requestArchived?.bind(engine),

@@ -95,7 +95,7 @@ export class RecordStore implements PeerStore {
       if (writes.length === 0) return;
       this.#configurations = planConfigurations(writes, this.#configurations, save);
       const swept = this.#planSweep(writes);
-      this.#records.commit([...writes, ...swept.writes]);
+      this.commit([...writes, ...swept.writes]);
       this.#unswept = swept.tables;
       for (const table of tablesWithUnused(this.#bounds, bounds)) swept.tables.add(table);
       this.#bounds = bounds;
@@ -105,10 +105,15 @@ export class RecordStore implements PeerStore {
   sweep(): boolean {
     return this.#write(() => {
       const { writes, tables } = this.#planSweep([]);
-      if (writes.length > 0) this.#records.commit(writes);
+      if (writes.length > 0) this.commit(writes);
       this.#unswept = tables;
       return tables.size > 0;
     });
+  }
+
+  /** @internal Every write passes through here. */
+  protected commit(writes: readonly RecordWrite[]): void {
+    this.#records.commit(writes);
   }
 
   read(from: number, maxBytes: number): Batch[] {
@@ -139,13 +144,13 @@ export class RecordStore implements PeerStore {
 
   /** @internal @throws RaftError as `save` does. */
   saveMachineKinds(kinds: readonly StateMachineKind[]): void {
-    this.#write(() => this.#records.commit([metaWrite("machineKinds", kinds)]));
+    this.#write(() => this.commit([metaWrite("machineKinds", kinds)]));
   }
 
   /** @internal Makes the releases that pass no `context.version` refuse this store. @throws RaftError as `save` does. */
   requireVersions(): void {
     if (this.#format >= VERSIONED_FORMAT) return;
-    this.#write(() => this.#records.commit([metaWrite("format", VERSIONED_FORMAT)]));
+    this.#write(() => this.commit([metaWrite("format", VERSIONED_FORMAT)]));
     this.#format = VERSIONED_FORMAT;
   }
 
@@ -177,7 +182,7 @@ export class RecordStore implements PeerStore {
 
   #beginReplacement(): Replacement {
     const { machine } = this.#bounds;
-    const commit = (writes: readonly RecordWrite[]) => this.#write(() => this.#records.commit(writes));
+    const commit = (writes: readonly RecordWrite[]) => this.#write(() => this.commit(writes));
     // An earlier replacement, or the state before the current one, may have left records on the other side.
     const removal = () => planSideRemoval(this.#records, otherSide(sideOf(machine)));
     for (let writes = removal(); writes.length > 0; writes = removal()) commit(writes);

@@ -32,8 +32,8 @@ export interface ArmedCrash {
 export interface Reports extends Pick<DriverOptions, "trace" | "onSnapshot" | "onSnapshotFailed"> {
   /** See `DriverOptions.publish`. */
   publish(process: Process): void;
-  /** The state machine has ended the process, or prevented its start. */
-  onMachineFailed(error: RaftError): void;
+  /** The state machine or the disk has ended the process, or prevented its start. */
+  onFailed(error: RaftError): void;
 }
 
 /** The environment of a process. */

@@ -1,5 +1,6 @@
 import { timingOf } from "../../actors/peer/timing.ts";
 import type { RaftFactory } from "../../actors/recording/traced-raft.ts";
+import { type DiskFault, diskError, isInjected } from "../../actors/shared/disk-faults.ts";
 import type { Packet } from "../../actors/transport/wire.ts";
 import { InvariantError, RaftError } from "../../base/errors.ts";
 import type { ChannelReply } from "../../client/protocol.ts";
@@ -73,6 +74,8 @@ export class SimPeer {
   isGivenUp = false;
   /** Whether the disk is full. */
   isFull = false;
+  /** See `DiskFault.fail`. Unlike `isFull`, it fails in the disk, so that the store reports it as it does a real one. */
+  diskFailure: DiskFault["fail"];
   /** How much longer than usual writes take. */
   slowMs = 0;
   /** How long it takes to apply a command. */
@@ -86,6 +89,8 @@ export class SimPeer {
   /** The extra delay before the other peers are notified of the next death. */
   newsLateMs = 0;
   starts = 0;
+  /** That of the latest start that has opened the store. */
+  incarnation = 0;
   /** Whether, at some time since the last start, no process of any peer was running. */
   isCold = true;
   /** Whether the store was ever opened. It was not if the disk failed at the first attempt. */
@@ -134,6 +139,7 @@ export class SimPeer {
       at("before opening");
       let commits = 0;
       const onDelay = () => {
+        if (this.diskFailure !== undefined) throw diskError(this.diskFailure);
         at("before commit");
         if (commits++ > 0) at("between commits");
       };
@@ -148,6 +154,7 @@ export class SimPeer {
         replaceBytes: plan.replaceBytes,
       });
       this.#wasOpened = true;
+      this.incarnation = store.state.incarnation;
       this.image.checkFound(store.state);
       at("after opening");
       const wall = () => this.clock.wallAt(queue.now + this.#elapsed);
@@ -338,7 +345,10 @@ export class SimPeer {
     const { checker, onDeath, reports } = this.#options;
     const isKilled = (thrown: unknown): thrown is Killed => thrown instanceof Killed;
     const cause = error instanceof RaftError && isKilled(error.cause) ? error.cause : error;
-    const isReported = reports !== undefined && cause instanceof RaftError && cause.code.startsWith("ERR_MACHINE_");
+    const isReported =
+      reports !== undefined &&
+      cause instanceof RaftError &&
+      (cause.code.startsWith("ERR_MACHINE_") || isInjected(cause));
     if (!isKilled(cause) && !isReported && !this.#isExpected(cause)) {
       checker.broken(process ?? { id: this.id, incarnation: this.starts }, cause);
     }
@@ -349,7 +359,7 @@ export class SimPeer {
     this.process = undefined;
     if (process !== undefined) this.#markDead(process);
     onDeath({ process, role: process?.role ?? "follower", point: isKilled(cause) ? cause.point : "disk" });
-    if (isReported) reports.onMachineFailed(cause);
+    if (isReported) reports.onFailed(cause);
   }
 
   /** Whether a fault of this peer's disk explains the error. */

@@ -1,4 +1,4 @@
-import type { Faults } from "../../actors/fault-control.ts";
+import type { ScriptedFaults } from "../../actors/fault-control.ts";
 import type { ChangeOptions } from "../../actors/membership-options.ts";
 import { Peer } from "../../actors/peer-handle.ts";
 import { collectMetrics } from "../../actors/peer-metrics.ts";
@@ -48,7 +48,7 @@ class VirtualCluster extends BaseEngine {
   readonly seed: number;
   readonly cluster: string;
   readonly peers: readonly Peer[];
-  readonly faults: Faults;
+  readonly faults: ScriptedFaults;
   readonly clock: ClusterClock;
   readonly #backend: SimulatedPeers;
   readonly #watch: ClusterWatch;

@@ -1,4 +1,5 @@
 import { handleAdminRequest } from "../../actors/peer/admin-requests.ts";
+import { type DiskFault, isInjected } from "../../actors/shared/disk-faults.ts";
 import type { AdminAnswer, AdminRequest } from "../../actors/shared/protocol.ts";
 import type { PeerState, StatusTable } from "../../actors/shared/status-table.ts";
 import {
@@ -107,7 +108,7 @@ export class SimulatedPeer {
   async stop(): Promise<void> {
     this.#isWanted = false;
     this.#restarter.cancel();
-    if (this.isUp) this.#environment.inWorld(() => this.#peer.process?.driver.writeBack());
+    if (this.isUp) this.#environment.inWorld(() => this.#writeBack());
     this.#terminate("stop");
   }
 
@@ -150,6 +151,12 @@ export class SimulatedPeer {
     });
   }
 
+  /** See `ScriptedFaults.disk`. */
+  setDisk({ delayMs = 0, fail }: DiskFault): void {
+    this.#peer.slowMs = delayMs;
+    this.#peer.diskFailure = fail;
+  }
+
   /** See `Driver.watch`. It applies to later processes too. */
   watch(isWanted: boolean): void {
     this.#isWatched = isWanted;
@@ -170,11 +177,11 @@ export class SimulatedPeer {
   /** The process has ended, or could not start. @param thrown undefined if that was requested. */
   onExit(thrown?: RaftError): void {
     const { network, emit, settings } = this.#environment;
-    const { id: peer, starts } = this.#peer;
+    const { id: peer } = this.#peer;
     const error = thrown && asReceived(thrown);
     // Each start opens the store, but a thread reports its incarnation only once it has loaded the state machine.
     const isOpening = "phase" in this.#state && this.#state.phase === "opening";
-    const incarnation = isOpening && error?.code !== "ERR_MACHINE_THREW" ? 0 : starts;
+    const incarnation = isOpening && error?.code !== "ERR_MACHINE_THREW" ? 0 : this.#peer.incarnation;
     const state = transition(this.#state, { kind: "exit", peer, code: 1, error, blame: (reason) => reason });
     this.#state = state;
     this.#peer.isPaused = false;
@@ -182,13 +189,8 @@ export class SimulatedPeer {
     network.down(peer, incarnation);
     this.#setStatus("down");
     if (state.kind === "crashed" || state.kind === "failed") {
-      emit({
-        type: "crash",
-        peer,
-        incarnation,
-        requested: state.requested,
-        error: error && errorData(error, error.code),
-      });
+      const crash = { peer, incarnation, requested: state.requested, error: error && errorData(error, error.code) };
+      if (!this.#restarter.isStillWaiting(error)) emit({ type: "crash", ...crash });
       if (state.kind === "failed") this.#giveUp(state.error);
       else this.#restarter.onExit(error, undefined);
     } else emit({ type: "down", peer });
@@ -200,6 +202,15 @@ export class SimulatedPeer {
   /** Runs a task between slices, after all that the client has been told so far. */
   tell(task: () => void, at = this.#environment.world.queue.now): void {
     this.#toClient(at, () => this.#environment.time.emit(task));
+  }
+
+  /** If the disk fails, the next start replays these changes from the log. */
+  #writeBack(): void {
+    try {
+      this.#peer.process?.driver.writeBack();
+    } catch (error) {
+      if (!isInjected(error as Error)) throw error;
+    }
   }
 
   #spawn(): void {
@@ -228,6 +239,7 @@ export class SimulatedPeer {
 
   #onUp({ id, incarnation }: Process): void {
     this.#step({ kind: "progress", phase: "up" });
+    this.#restarter.onUp();
     this.#setStatus("up");
     this.#environment.emit({ type: "up", peer: id, incarnation });
     this.#up.resolve();

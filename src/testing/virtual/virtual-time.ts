@@ -52,6 +52,8 @@ export class VirtualTime {
   readonly clock: Clock;
   /** The same clock, with timers that fire only while something else keeps time moving. */
   readonly background: Clock;
+  /** What `faults.clock` adds to the wall clock, in milliseconds. */
+  wallOffsetMs = 0;
   readonly #options: VirtualTimeOptions;
   readonly #timers = new Set<Timer>();
   readonly #userTimers = new Set<Timer>();
@@ -204,7 +206,7 @@ export class VirtualTime {
   #clockWith(set: Clock["after"]): Clock {
     return {
       now: () => this.now,
-      wall: () => Math.floor(BEGIN_MS + this.now),
+      wall: () => Math.floor(BEGIN_MS + this.now) + this.wallOffsetMs,
       // As in Node.js, a timer takes at least a millisecond, so a loop that waits for a deadline reaches it.
       after: (ms, task) => set(Math.max(1, ms), task),
       immediate: (task) => void set(0, task),

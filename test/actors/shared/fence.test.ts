@@ -37,6 +37,8 @@ test("a peer behind a closed fence opens no store, saves nothing, and answers no
     watchers: words(),
     writeBackLock: words(),
     archive: new SharedArrayBuffer(24),
+    diskFaults: words(),
+    wallOffset: new SharedArrayBuffer(8),
   };
   const [rpc, channel] = [new MessageChannel(), new MessageChannel()];
   const settings: Settings = {
