@@ -221,24 +221,30 @@ export class Proposer implements ChannelOwner {
     this.#reject(call, call.isCommand && call.indeterminate > 0 ? withUnknownOutcome(error) : error);
   }
 
-  /** Rejects all calls, now and later, with this error. */
-  end(error: RaftError): void {
+  /**
+   * Rejects all calls, now and later, with this error.
+   * @param keepsChannels whether the peers' steps are still received, until {@link endChannels}.
+   */
+  end(error: RaftError, keepsChannels = false): void {
     if (this.#ended !== undefined) return;
     this.#ended = error;
     this.#timer.stop();
     for (const cancel of this.#delays) cancel();
     for (const call of this.pending.all()) this.fail(call, abandoned(call, error));
     this.#leaders.end(error);
-    for (const channel of [...this.#channels.values()]) channel.end();
+    if (!keepsChannels) this.endChannels();
     this.onDisconnect?.();
   }
 
+  endChannels(): void {
+    for (const channel of [...this.#channels.values()]) channel.end();
+  }
+
   onReport(channel: Channel, report: PeerReport): void {
-    if (this.#ended !== undefined) return;
     if (report.kind === "applied") this.#events.onApplied?.(channel.peer, report.incarnation, report.entries);
     else if (report.kind === "trace") this.#events.onTrace?.(channel.peer, report.incarnation, report.steps);
     else if (report.kind === "debug-state") this.#events.onDebugState?.(channel.peer, report.debugState);
-    else {
+    else if (this.#ended === undefined) {
       this.#sleepers.onReport(channel, report.quiescentAt);
       this.#follow(this.#leaders.onView(channel, report.term, report.leader));
     }
@@ -249,6 +255,7 @@ export class Proposer implements ChannelOwner {
   }
 
   onResult(channel: Channel, call: Call, id: number, applied: Applied, index: number, term: number): void {
+    if (this.#ended !== undefined) return;
     const { threw } = applied;
     if (threw?.refusal !== undefined) {
       // The session table refuses a command by way of its result.

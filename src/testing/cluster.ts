@@ -46,11 +46,11 @@ export async function spawnCluster(options: ClusterOptions = {}): Promise<Cluste
   const supervisor = await Supervisor.start({ restart: false, ...rest, trace, quiesce });
   const watch = new ClusterWatch(options.restart !== undefined && options.restart !== false, compareResults);
   const following = watch.follow(supervisor.events({ maxUnread: Number.POSITIVE_INFINITY }));
-  const ending = clusterEnding(watch, supervisor.peers, async () => {
+  const ending = clusterEnding(watch, supervisor, async () => {
     await Supervisor.prototype.stop.call(supervisor);
     await following;
   });
-  const cluster = Object.assign(supervisor, labHelpers(supervisor, watch), ending);
+  const cluster = Object.assign(supervisor, labHelpers(supervisor, watch, supervisor.connectedPeers), ending);
   try {
     // For a peer that is already up, `start()` resolves at once.
     await Promise.all(supervisor.peers.map((peer) => peer.start()));

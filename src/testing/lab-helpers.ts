@@ -34,7 +34,7 @@ export interface Began {
 
 /** What is known of the entry at an index. */
 export interface Committed {
-  /** How many peers have applied the entry, in any incarnation. */
+  /** How many of the current peers have applied the entry, in any incarnation. */
   readonly count: number;
   /** The command. Undefined if no peer has applied the entry, or if it is an internal entry such as a no-op. */
   readonly command: unknown;
@@ -53,9 +53,9 @@ export interface Totals {
 }
 
 /**
- * The functions of the 6.5840 lab's tester, with the lab's time limits. A peer is "connected" unless `disconnect` or
- * `crash` has isolated it. The lab's tester polls; these functions wait for events, so they return as soon as their
- * condition holds.
+ * The functions of the 6.5840 lab's tester, with the lab's time limits. A peer is "connected" if it is a member
+ * that `disconnect`, `crash` or `faults.isolate` has not isolated; a partition does not change that. The lab's tester
+ * polls; these functions wait for events, so they return as soon as their condition holds.
  *
  * Every entry that a peer applies is compared with what the others have applied. The cluster has failed if two peers
  * diverge, a peer applies entries out of order, two peers lead in one term, or a thread crashes unexpectedly. From then
@@ -66,7 +66,7 @@ export interface Totals {
  * commands are therefore consecutive only within a term.
  */
 export interface LabHelpers {
-  /** The peers that are not isolated. */
+  /** The peers that are not isolated. The set changes with the membership and with `faults`. */
   readonly connected: ReadonlySet<PeerId>;
   /**
    * Returns the leader among the connected peers. If a stale leader has not yet stepped down, returns the leader of the
@@ -83,7 +83,7 @@ export interface LabHelpers {
   checkNoLeader(): Promise<void>;
   /** Returns how many peers have applied the entry at `index`, with its command. The lab calls this nCommitted. */
   committed(index: number): Promise<Committed>;
-  /** Returns the peers that have applied a command equal to this one, at any index. */
+  /** Returns the current peers that have applied a command equal to this one, at any index. */
   appliedBy(command: unknown): Promise<readonly PeerId[]>;
   /**
    * Waits until `count` peers have applied the entry at `index`. With `startTerm`, resolves with undefined as soon as a
@@ -114,12 +114,13 @@ export interface LabHelpers {
   crash(id: PeerId): Promise<void>;
   /** Restarts a peer from its store, crashing it first if it is running. It stays isolated until `connect`. */
   restart(id: PeerId): Promise<void>;
-  /** Returns how many requests were delivered to a peer since the cluster started; without `id`, to all peers. */
+  /** Returns how many requests were delivered to a peer since the cluster started; without `id`, to all peers, including removed ones. */
   rpcCount(id?: PeerId): Promise<number>;
   /** Returns the cluster's totals since it started. */
   totals(): Promise<Totals>;
   /**
-   * Stops the cluster. So does `await using`, which throws the failure only if no call has thrown it yet.
+   * Stops the cluster, after the followers that the leader reaches have applied what is committed. So does `await using`,
+   * which throws the failure only if no call has thrown it yet.
    * @throws LabError if the cluster has failed.
    */
   stop(): Promise<void>;
@@ -141,7 +142,9 @@ interface LabCluster<Handle extends LabPeer> {
   readonly warn: Warn;
   peer(id: PeerId): Handle;
   counters(): Promise<
-    Pick<Counters, "rpcs" | "bytes"> & { readonly byPeer: Record<PeerId, { readonly received: number }> }
+    Pick<Counters, "rpcs" | "bytes" | "receivedByRemoved"> & {
+      readonly byPeer: Record<PeerId, { readonly received: number }>;
+    }
   >;
   /** A peer's status without delay, for a cluster in which the peer's own `status` takes time. */
   status?(id: PeerId): Standing;
@@ -149,21 +152,26 @@ interface LabCluster<Handle extends LabPeer> {
   readonly isStrict?: boolean;
 }
 
-/** Creates all helpers except `stop`, for a cluster that `watch` monitors. They go by the watch's clock. */
+/**
+ * Creates all helpers except `stop`, for a cluster that `watch` monitors. They go by the watch's clock.
+ * @param connected the peers that are not isolated, which the cluster keeps up to date.
+ */
 export function labHelpers<Handle extends LabPeer>(
   cluster: LabCluster<Handle>,
   watch: ClusterWatch,
+  connected: ReadonlySet<PeerId>,
 ): Omit<LabHelpers, "stop" | "checkOneLeader"> & { checkOneLeader(): Promise<Handle> } {
   const { log, clock } = watch;
-  const connected = new Set(cluster.peers.map(({ id }) => id));
   let lastTried = 0;
 
+  const isMember = (id: PeerId) => cluster.peers.some((peer) => peer.id === id);
+  const peersAt = (index: number) => log.peersAt(index).filter(isMember);
   const connectedPeers = () => cluster.peers.filter(({ id }) => connected.has(id));
   const statuses = () => Promise.all(connectedPeers().map((peer) => cluster.status?.(peer.id) ?? peer.status()));
 
   function committedAt(index: number): Committed {
     const entry = log.at(index);
-    return { count: log.peersAt(index).length, command: entry?.command, term: entry?.term };
+    return { count: peersAt(index).length, command: entry?.command, term: entry?.term };
   }
 
   async function begin(id: PeerId, command: unknown): Promise<Began | undefined> {
@@ -196,12 +204,11 @@ export function labHelpers<Handle extends LabPeer>(
     const entry = log.at(index);
     if (entry === undefined) return undefined;
     if (!isDeepStrictEqual(entry.command, asApplied(command))) return cluster.isStrict ? undefined : "lost";
-    return log.peersAt(index).length >= expectedPeers ? "agreed" : undefined;
+    return peersAt(index).length >= expectedPeers ? "agreed" : undefined;
   }
 
   async function disconnect(id: PeerId): Promise<void> {
     watch.check();
-    connected.delete(id);
     await cluster.faults.isolate(id);
   }
 
@@ -257,7 +264,7 @@ export function labHelpers<Handle extends LabPeer>(
 
     async appliedBy(command) {
       watch.check();
-      return log.peersThatApplied(command);
+      return log.peersThatApplied(command).filter(isMember);
     },
 
     async wait(index, count, startTerm) {
@@ -272,7 +279,7 @@ export function labHelpers<Handle extends LabPeer>(
         const left = deadline - clock.now();
         if (left <= 0) {
           throw watch.error(
-            `Index ${index} should have been applied by ${count} peers within ${MAX_WAIT_MS} ms, but was applied by ${names(log.peersAt(index))}.`,
+            `Index ${index} should have been applied by ${count} peers within ${MAX_WAIT_MS} ms, but was applied by ${names(peersAt(index))}.`,
           );
         }
         await watch.next(left);
@@ -297,7 +304,7 @@ export function labHelpers<Handle extends LabPeer>(
         if (retry) continue;
         const at = `index ${index} of term ${term}`;
         if (seen === "lost") throw watch.error(`${what()} at ${at}, but another entry was applied there.`);
-        const by = names(log.peersAt(index));
+        const by = names(peersAt(index));
         throw watch.error(`${what()} at ${at} within ${MAX_AGREEMENT_MS} ms, but was applied by ${by}.`);
       }
       throw watch.error(`${what()} within ${MAX_ONE_MS} ms. Connected peers: ${names(connected)}.`);
@@ -309,7 +316,6 @@ export function labHelpers<Handle extends LabPeer>(
     async connect(id) {
       watch.check();
       await cluster.faults.connect(id);
-      connected.add(id);
     },
 
     async restart(id) {
@@ -319,9 +325,9 @@ export function labHelpers<Handle extends LabPeer>(
 
     async rpcCount(id) {
       watch.check();
-      const { byPeer } = await cluster.counters();
-      const peers = id === undefined ? cluster.peers : [cluster.peer(id)];
-      return peers.reduce((sum, peer) => sum + (byPeer[peer.id]?.received ?? 0), 0);
+      const { byPeer, receivedByRemoved = 0 } = await cluster.counters();
+      if (id !== undefined) return byPeer[cluster.peer(id).id]?.received ?? 0;
+      return Object.values(byPeer).reduce((sum, { received }) => sum + received, receivedByRemoved);
     },
 
     async totals() {

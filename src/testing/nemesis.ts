@@ -2,6 +2,7 @@ import type { Supervisor } from "../actors/supervisor.ts";
 import { DRAWN_RULES, type LinkRule } from "../actors/transport/faults.ts";
 import { NODE_CLOCK, sleep } from "../base/clock.ts";
 import { RaftError } from "../base/errors.ts";
+import { invalidOption } from "../base/invalid-option.ts";
 import { lenientOptions } from "../base/option-names.ts";
 import { processWarning } from "../base/process-warning.ts";
 import { type Random, seededRandom } from "../base/random.ts";
@@ -89,11 +90,13 @@ type DrawnKind = keyof typeof WEIGHTS;
 
 /**
  * Generates a random schedule of faults of all kinds, sorted by time. Faults overlap: network faults last until a
- * `heal`.
+ * `heal`. Without a number as `forMs`, the schedule is empty, and the process gets a warning.
+ * @throws RaftError `ERR_INVALID_OPTION` for a misspelt option, or if the schedule would have no end.
  */
 export function drawNemesis(options: NemesisOptions): readonly NemesisStep[] {
   DRAW.check(options, processWarning);
   const { seed, peers, clients = [], forMs, gapMs = [50, 800] } = options;
+  checkLength(forMs, gapMs);
   const random = seededRandom(seed);
   const steps: NemesisStep[] = [];
   for (let atMs = between(random, gapMs); atMs < forMs; atMs += between(random, gapMs)) {
@@ -107,17 +110,27 @@ export function drawNemesis(options: NemesisOptions): readonly NemesisStep[] {
   return steps.sort((one, other) => one.atMs - other.atMs);
 }
 
+function checkLength(forMs: number, gapMs: readonly [min: number, max: number]): void {
+  const invalid = (advice = "") =>
+    invalidOption("drawNemesis: forMs", `a finite number of milliseconds${advice}`, forMs);
+  if (forMs === Number.POSITIVE_INFINITY) throw invalid();
+  if (forMs === null || !(forMs >= 0)) processWarning(invalid(" (the schedule is empty without one)"));
+  else if (forMs > 0 && gapMs[0] + gapMs[1] <= 0) {
+    throw invalidOption("drawNemesis: gapMs", "[min, max] in milliseconds, with a max above 0", gapMs);
+  }
+}
+
 /**
  * Injects the faults of a schedule into a cluster. Each is injected at its time, or as soon as the previous one is in
  * effect. At the end, even after an error, the network is healed and all peers are resumed. In a simulated
  * cluster the times are virtual.
  *
  * Crashed peers are restarted only by the cluster's restart policy. The option `signal` ends the schedule early, and
- * `onFault` is called with each fault as soon as it is in effect.
+ * `onFault` is called with each fault as soon as it is in effect. Peers that have been removed are left out of a fault.
  * @throws whatever the supervisor's methods throw. Pausing a peer that is down is not an error.
  */
 export async function runNemesis(
-  supervisor: Pick<Supervisor, "faults" | "peer" | "peers">,
+  supervisor: Pick<Supervisor, "faults" | "peer" | "peers"> & Partial<Pick<Supervisor, "configuration">>,
   steps: readonly NemesisStep[],
   options: { readonly signal?: AbortSignal; readonly onFault?: (fault: NemesisFault) => void } = {},
 ): Promise<void> {
@@ -130,13 +143,24 @@ export async function runNemesis(
       const wait = atMs - (clock.now() - from);
       if (wait > 0) await sleep(clock, wait, signal);
       if (signal?.aborted) break;
-      await inflict(supervisor, fault);
-      onFault?.(fault);
+      const current = without(supervisor.configuration?.removed ?? [], fault);
+      await inflict(supervisor, current);
+      onFault?.(current);
     }
   } finally {
     await supervisor.faults.heal();
     await Promise.all(supervisor.peers.map((peer) => peer.resume()));
   }
+}
+
+/** The same fault without these peers. */
+function without(removed: readonly PeerId[], fault: NemesisFault): NemesisFault {
+  if (removed.length === 0) return fault;
+  const rest = (ids: readonly PeerId[]) => ids.filter((id) => !removed.includes(id));
+  if ("groups" in fault) return { ...fault, groups: fault.groups.map(rest) };
+  if ("from" in fault) return { ...fault, from: rest(fault.from), to: rest(fault.to) };
+  if ("peers" in fault) return { ...fault, peers: rest(fault.peers) };
+  return "reach" in fault && Array.isArray(fault.reach) ? { ...fault, reach: rest(fault.reach) } : fault;
 }
 
 async function inflict(supervisor: Pick<Supervisor, "faults" | "peer">, fault: NemesisFault): Promise<void> {

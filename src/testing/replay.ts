@@ -29,7 +29,8 @@ export function replay(record: RaftRecord): void {
   environment.answer(start.asked);
   const raft = orReplayError(-1, "the start", () => {
     const options = { ...start.options, random: environment.random };
-    return new RecordedRaft(options, start.stored, environment, { now: () => start.now }, { sink, digests });
+    const targets = { sink, digests, cluster: start.cluster };
+    return new RecordedRaft(options, start.stored, environment, { now: () => start.now }, targets);
   });
   compare(-1, "the start", start, sink.record.start);
   steps.forEach((step, at) => {

@@ -27,7 +27,8 @@ interface Line {
  * starts, and which peers each peer can reach. It omits messages, which are in the `trace` events.
  *
  * The first lines show the current state of the peers. Times are in seconds since this call, which are virtual for
- * a simulated cluster. A step is listed at the time when the peer performed it.
+ * a simulated cluster. A step is listed at the time when the peer performed it. A peer that is added gets a new column,
+ * and the heading is repeated before its first line.
  *
  * @param cluster a cluster that was started with the option `trace: true`.
  * @param write called with each line, without a line break.
@@ -42,17 +43,22 @@ export async function timeline(
   let waiting: Line[] = [];
 
   const add = (peer: PeerId, text: string, at = now()) => waiting.push({ at, peer, text });
+  const writeHeading = () => write("seconds".padEnd(TIME_WIDTH) + ids.map((id) => id.padEnd(COLUMN_WIDTH)).join(""));
   const writeUntil = (until: number) => {
     // The sort is stable, so the events of one peer stay in order.
     const due = waiting.filter(({ at }) => at <= until).sort((one, other) => one.at - other.at);
     waiting = waiting.filter(({ at }) => at > until);
     for (const { at, peer, text } of due) {
+      if (!ids.includes(peer)) {
+        ids.push(peer);
+        writeHeading();
+      }
       const time = `${(Math.max(0, at - begin) / 1_000).toFixed(3)} `.padEnd(TIME_WIDTH);
-      write(time + " ".repeat(Math.max(0, ids.indexOf(peer)) * COLUMN_WIDTH) + text);
+      write(time + " ".repeat(ids.indexOf(peer) * COLUMN_WIDTH) + text);
     }
   };
 
-  write("seconds".padEnd(TIME_WIDTH) + ids.map((id) => id.padEnd(COLUMN_WIDTH)).join(""));
+  writeHeading();
   const events = cluster.events({ maxUnread: Number.POSITIVE_INFINITY });
   for (const { id, role, currentTerm } of await Promise.all(cluster.peers.map((peer) => peer.status()))) {
     add(id, `${role}, term ${currentTerm}`, begin);
@@ -66,7 +72,7 @@ export async function timeline(
           if (text !== undefined) add(event.peer, text, step.at);
         }
       } else {
-        const text = describe(event, ids.length - 1);
+        const text = describe(event, cluster.peers);
         if (text !== undefined) add(event.peer, text);
       }
     }
@@ -109,7 +115,7 @@ export function describeStep(step: TraceStep): string | undefined {
   }
 }
 
-function describe(event: ClusterEvent, others: number): string | undefined {
+function describe(event: ClusterEvent, members: readonly { readonly id: PeerId }[]): string | undefined {
   switch (event.type) {
     case "up":
       return `** up, incarnation ${event.incarnation}`;
@@ -132,7 +138,9 @@ function describe(event: ClusterEvent, others: number): string | undefined {
       return `** ${event.type}`;
     case "reach":
       if (event.peers.length === 0) return "-- cut off";
-      return event.peers.length === others ? "-- reaches all" : `-- reaches ${event.peers.join(" ")}`;
+      return members.every(({ id }) => id === event.peer || event.peers.includes(id))
+        ? "-- reaches all"
+        : `-- reaches ${event.peers.join(" ")}`;
     case "snapshot":
       return event.installed ? `installs snapshot ${event.index}` : `snapshot ${event.index}, ${event.bytes} B`;
     case "scrub":

@@ -26,6 +26,8 @@ interface WatchOptions {
 export class ClusterWatch {
   readonly log: AppliedLog;
   readonly clock: Clock;
+  /** Called with each event, before it is checked. */
+  onEvent: ((event: ClusterEvent) => void) | undefined;
   readonly #options: WatchOptions;
   readonly #mayCrash: boolean;
   readonly #leaders = new Map<number, PeerId>();
@@ -46,6 +48,7 @@ export class ClusterWatch {
   async follow(events: AsyncIterable<ClusterEvent>): Promise<void> {
     for await (const event of events) {
       try {
+        this.onEvent?.(event);
         this.#take(event);
       } catch (error) {
         this.fail(error instanceof LabError ? error : new LabError(String(error), { cause: error }));

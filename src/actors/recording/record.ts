@@ -147,6 +147,8 @@ export interface RecordedStep {
 /** The arguments with which the algorithm started, and its first state. */
 export interface RecordStart {
   readonly format: 1;
+  /** The id of the peer's cluster, if the recorder was given one. */
+  readonly cluster?: string | undefined;
   readonly options: Omit<RaftOptions, "random">;
   readonly stored: Stored;
   /** The configurations that the algorithm found by reading the log, if the store does not index them. */

@@ -14,7 +14,12 @@ import { Digests, type RecordedCall, type RecordedState, type RecordSink } from 
 import { plainStored, RecordingEnvironment } from "./recording-environment.ts";
 import { TracedRaft } from "./traced-raft.ts";
 
-const TARGETS = lenientOptions<RecordTargets>("RecordedRaft: ", { sink: true, tell: true, digests: true });
+const TARGETS = lenientOptions<RecordTargets>("RecordedRaft: ", {
+  sink: true,
+  tell: true,
+  digests: true,
+  cluster: true,
+});
 
 /** Where a {@link RecordedRaft} writes its record. */
 export interface RecordTargets {
@@ -23,6 +28,8 @@ export interface RecordTargets {
   readonly tell?: ((step: TraceStep) => void) | undefined;
   /** The digests to use. A replay knows the digests of some bytes, but not the bytes. */
   readonly digests?: Digests | undefined;
+  /** The id of the cluster, by which `checkConformance` tells the records of several clusters apart. Default: none. */
+  readonly cluster?: string | undefined;
 }
 
 /**
@@ -47,7 +54,7 @@ export class RecordedRaft extends TracedRaft {
   ) {
     RAFT_OPTIONS.check(options, processWarning);
     TARGETS.check(targets, processWarning);
-    const { sink, tell, digests = new Digests() } = targets;
+    const { sink, tell, cluster, digests = new Digests() } = targets;
     const environment = new RecordingEnvironment(options, reader, digests);
     // The algorithm starts at the time of the first reading.
     let began: number | undefined;
@@ -67,6 +74,7 @@ export class RecordedRaft extends TracedRaft {
     const scanned = asked?.read.flat().flatMap((bytes) => configurationIn(parseBatch(bytes)) ?? []);
     sink.start({
       format: 1,
+      ...(cluster !== undefined && { cluster }),
       options: plain,
       stored: plainStored(stored),
       now: began ?? 0,

@@ -14,6 +14,9 @@ import type { PeerLifecycle } from "./peer-lifecycle.ts";
 /** The longest that a peer's stop is delayed by each step of a leadership transfer, whatever the election timeout. */
 const MAX_HANDOVER_MS = 1_000;
 
+/** How long a traced cluster's stop waits for the leader's answer, and then for the followers to apply its commits. */
+const APPLY_MS = 1_000;
+
 /** How long followers are given to store deferred entries. One that is cut off never does. */
 const CATCH_UP_MS = 50;
 
@@ -167,6 +170,19 @@ export class Leadership {
     if (isDone()) return;
     await this.#askLeader(leader, { type: "send-deferred" }, CATCH_UP_MS);
     await this.#briefly(isDone, CATCH_UP_MS);
+  }
+
+  /** Waits until the running peers that the leader `reaches` have applied all its commits, or for a limited time. */
+  async awaitApplied(reaches: (leader: PeerId, follower: PeerId) => boolean): Promise<void> {
+    const { statusTable, peers } = this.#options;
+    const { leader } = this;
+    // A command's result may precede the status that shows its commit, but this answer follows it.
+    await this.#askLeader(leader, { type: "send-deferred" }, APPLY_MS);
+    if (leader === undefined || !this.isUp(leader)) return;
+    const { commitIndex } = statusTable.status(leader);
+    const lags = (id: PeerId) => this.isUp(id) && statusTable.status(id).lastApplied < commitIndex;
+    const isDone = () => !this.isUp(leader) || ![...peers.keys()].some((id) => lags(id) && reaches(leader, id));
+    await this.#briefly(isDone, APPLY_MS);
   }
 
   /** How long the leader may take to answer. A late answer is dropped, so this grows with the peers' backoff. */

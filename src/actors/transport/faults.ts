@@ -47,7 +47,7 @@ export class FaultTable {
   #peers: readonly PeerId[];
   /** Two peers reach each other if some group contains both. The last has those that were not named. Undefined if there is no partition. */
   #groups: readonly Set<PeerId>[] | undefined;
-  readonly #isolated = new Set<PeerId>();
+  readonly #connected: Set<PeerId>;
   #all: LinkRule | undefined;
   readonly #links = new Map<PeerId, Map<PeerId, LinkRule>>();
   readonly #clients = new Map<string, Reach>();
@@ -55,13 +55,22 @@ export class FaultTable {
 
   constructor(peers: readonly PeerId[]) {
     this.#peers = [...peers];
+    this.#connected = new Set(peers);
+  }
+
+  /** The peers that are not isolated. It is always the same set, which changes with the peers and the faults. */
+  get connected(): ReadonlySet<PeerId> {
+    return this.#connected;
   }
 
   /** Follows a change of the peers. In a partition, a new peer is among those that were not named. */
   setPeers(peers: readonly PeerId[]): void {
-    for (const peer of peers) if (!this.#peers.includes(peer)) this.#groups?.at(-1)?.add(peer);
+    for (const peer of peers.filter((given) => !this.#peers.includes(given))) {
+      this.#connected.add(peer);
+      this.#groups?.at(-1)?.add(peer);
+    }
     for (const peer of this.#peers.filter((known) => !peers.includes(known))) {
-      this.#isolated.delete(peer);
+      this.#connected.delete(peer);
       this.#links.delete(peer);
       for (const others of [...(this.#groups ?? []), ...this.#links.values()]) others.delete(peer);
     }
@@ -89,7 +98,7 @@ export class FaultTable {
    * @throws RaftError `ERR_UNKNOWN_PEER`
    */
   isolate(id: PeerId): void {
-    this.#isolated.add(this.#checkPeer(id));
+    this.#connected.delete(this.#checkPeer(id));
   }
 
   /**
@@ -97,13 +106,13 @@ export class FaultTable {
    * @throws RaftError `ERR_UNKNOWN_PEER`
    */
   connect(id: PeerId): void {
-    this.#isolated.delete(this.#checkPeer(id));
+    this.#connected.add(this.#checkPeer(id));
   }
 
   /** Removes the partition, all isolations and all rules, including those of clients. The `labrpc` profile stays. */
   heal(): void {
     this.#groups = undefined;
-    this.#isolated.clear();
+    for (const peer of this.#peers) this.#connected.add(peer);
     this.#all = undefined;
     this.#links.clear();
     this.#clients.clear();
@@ -179,7 +188,8 @@ export class FaultTable {
   }
 
   #isCut(from: PeerId, to: PeerId): boolean {
-    if (this.#isolated.size > 0 && (this.#isolated.has(from) || this.#isolated.has(to))) return true;
+    const connected = this.#connected;
+    if (connected.size < this.#peers.length && !(connected.has(from) && connected.has(to))) return true;
     return this.#groups !== undefined && !this.#groups.some((group) => group.has(from) && group.has(to));
   }
 

@@ -1,5 +1,5 @@
 import { invalidOption } from "../../base/invalid-option.ts";
-import { strictOptions } from "../../base/option-names.ts";
+import { strictOptions, type Warn } from "../../base/option-names.ts";
 import type { Random } from "../../base/random.ts";
 
 /**
@@ -22,6 +22,7 @@ interface LabrpcPlan {
 }
 
 const PROFILE = strictOptions<LabrpcProfile>("labrpc: ", { unreliable: true, longDelays: true, longReordering: true });
+const EXPECTED = "a profile such as { unreliable: true }, or undefined to end the emulation";
 const AT_ONCE: LabrpcPlan = { delayMs: 0, drop: false };
 
 function below(limit: number, random: Random): number {
@@ -46,11 +47,19 @@ export function labrpcFailureMs(random: Random, profile: LabrpcProfile): number 
   return below(profile.longDelays ? 7000 : 100, random);
 }
 
+/** Warns of a boolean or a number in place of a profile. It counts as `{}`, which loses and delays no message. */
+export function warnUnlessProfile(profile: unknown, warn: Warn): void {
+  if (typeof profile !== "boolean" && typeof profile !== "number") return;
+  warn(invalidOption("labrpc", `${EXPECTED} (anything else emulates a reliable network)`, profile));
+}
+
 /**
  * Copies a profile.
- * @throws RaftError `ERR_INVALID_OPTION` for a misspelt option or a value that is not a boolean.
+ * @throws RaftError `ERR_INVALID_OPTION` for null, a string, a misspelt option or a value that is not a boolean.
  */
 export function checkLabrpcProfile(profile: LabrpcProfile): LabrpcProfile {
+  if (profile === null || (typeof profile === "string" && profile !== ""))
+    throw invalidOption("labrpc", EXPECTED, profile);
   PROFILE.check({ ...profile });
   for (const [name, value] of Object.entries(profile)) {
     if (value !== undefined && typeof value !== "boolean") throw invalidOption(name, "a boolean", value);

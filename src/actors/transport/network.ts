@@ -49,6 +49,8 @@ export interface Counters {
   readonly bytes: number;
   readonly byType: Readonly<Record<MessageType, number>>;
   readonly byPeer: Readonly<Record<PeerId, PeerCounters>>;
+  /** The number of requests that were delivered to removed peers, which `byPeer` no longer lists. Absent if it is 0. */
+  readonly receivedByRemoved?: number;
 }
 
 type Writable<T> = { -readonly [K in keyof T]: T[K] };
@@ -88,7 +90,7 @@ export class Network {
   /** Each function cancels one delayed delivery. */
   readonly #inFlight = new Set<() => void>();
   /** The traffic of the peers that were removed. */
-  readonly #removed = { rpcs: 0, bytes: 0 };
+  readonly #removed = { rpcs: 0, bytes: 0, received: 0 };
   readonly #held = new HeldPackets({
     report: (report) => this.#options.onHold?.(report),
     deliver: (packet) => this.#arrive(packet),
@@ -119,6 +121,7 @@ export class Network {
     this.#clearLinks(peer);
     this.#removed.rpcs += end.counters.rpcs;
     this.#removed.bytes += end.counters.bytes;
+    this.#removed.received += end.counters.received;
     this.#ends.delete(peer);
     for (const link of this.#randoms.keys()) if (link.split("\0").includes(peer)) this.#randoms.delete(link);
   }
@@ -243,12 +246,12 @@ export class Network {
     const byPeer: Record<PeerId, Writable<PeerCounters>> = {};
     for (const [peer, { counters }] of this.#ends) byPeer[peer] = { ...counters };
     this.#countDirect(byType, byPeer);
-    const total = { ...this.#removed };
+    const { received, ...total } = this.#removed;
     for (const { rpcs, bytes } of Object.values(byPeer)) {
       total.rpcs += rpcs;
       total.bytes += bytes;
     }
-    return { ...total, byType, byPeer };
+    return { ...total, byType, byPeer, ...(received > 0 && { receivedByRemoved: received }) };
   }
 
   /** Adds the traffic of the direct links, or of those from and to `only`. */

@@ -41,10 +41,12 @@ export function startLabCluster(sandbox: Sandbox): RaftCluster {
     }
   };
 
+  const connected = new Set(peers.map(({ id }) => id));
   const link = (isIsolated: boolean) => async (id: string) => {
     const { number } = peer(id);
     if (network.isolated.has(number) === isIsolated) return;
     network.isolated[isIsolated ? "add" : "delete"](number);
+    connected[isIsolated ? "delete" : "add"](id);
     sandbox.note(isIsolated ? "is cut off" : "is connected", number);
   };
   const helpers = labHelpers(
@@ -61,6 +63,7 @@ export function startLabCluster(sandbox: Sandbox): RaftCluster {
       }),
     },
     watch,
+    connected,
   );
 
   /** The scenario has waited before the first look. */

@@ -1,3 +1,5 @@
+import { RaftError } from "../../base/errors.ts";
+import { processWarning } from "../../base/process-warning.ts";
 import { ClusterSafety } from "./cluster-safety.ts";
 import { describeConfiguration, isSameConfiguration } from "./configuration.ts";
 import { write } from "./disk.ts";
@@ -39,16 +41,24 @@ export type Conformance =
  *
  * @param records the records of all incarnations of all peers, in any order. Some may be omitted; the messages that
  * others received from them are then trusted. The cluster must have stopped: otherwise one record may contain messages
- * that are still missing from another, which was read earlier.
+ * that are still missing from another, which was read earlier. The records of several clusters are checked separately.
+ * The process gets a warning if there are no records, or if they are of several clusters.
  */
 export function checkConformance(records: readonly IncarnationRecord[]): Conformance {
-  const checker = new ClusterChecker();
-  try {
-    checker.check(records);
-  } catch (error) {
-    if (!(error instanceof Forbidden)) throw error;
-    const { rule, message: reason } = error;
-    return { accepted: false, rejection: { ...checker.place, rule, section: RULES[rule], reason } };
+  const clusters = new Set(records.map(({ start }) => start.cluster));
+  const named = [...clusters].filter((cluster) => cluster !== undefined);
+  if (records.length === 0)
+    warn("got no records, so nothing was checked; read the folder that the option record names");
+  if (named.length > 1) warn(`got records of the clusters ${named.join(", ")}; give each cluster its own folder`);
+  for (const cluster of clusters) {
+    const checker = new ClusterChecker();
+    try {
+      checker.check(records.filter(({ start }) => start.cluster === cluster));
+    } catch (error) {
+      if (!(error instanceof Forbidden)) throw error;
+      const { rule, message: reason } = error;
+      return { accepted: false, rejection: { ...checker.place, rule, section: RULES[rule], reason } };
+    }
   }
   return { accepted: true, lives: records.length, steps: records.reduce((sum, { steps }) => sum + steps.length, 0) };
 }
@@ -57,6 +67,10 @@ export function checkConformance(records: readonly IncarnationRecord[]): Conform
 export function explainRejection({ peer, incarnation, step, rule, section, reason }: Rejection): string {
   const where = step === undefined ? "" : `, step ${step}`;
   return `${peer}, incarnation ${incarnation}${where}: ${reason}\n${rule}: ${section}`;
+}
+
+function warn(problem: string): void {
+  processWarning(new RaftError("ERR_INVALID_OPTION", `checkConformance: ${problem}`));
 }
 
 function incarnationOf({ options }: Start): number {

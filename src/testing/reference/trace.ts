@@ -235,6 +235,8 @@ export interface Step {
 
 /** The state with which an incarnation started. */
 export interface Start {
+  /** The id of the cluster, if it is known. */
+  readonly cluster?: string | undefined;
   readonly options: {
     readonly id: string;
     readonly incarnation?: number | undefined;

@@ -97,7 +97,7 @@ class VirtualCluster extends BaseEngine {
       postscript: `The seed is ${seed}. To repeat the run, set FLOTILLA_SEED=${seed}, or pass it as the option seed.`,
     });
     const following = this.#watch.follow(this.events({ maxUnread: Number.POSITIVE_INFINITY }));
-    this.#ending = clusterEnding(this.#watch, this.peers, async () => {
+    this.#ending = clusterEnding(this.#watch, this, async () => {
       backend.checkAtEnd();
       await backend.client.stop(new RaftError("ERR_STOPPED", "the supervisor was stopped"));
       await following;
@@ -153,6 +153,7 @@ class VirtualCluster extends BaseEngine {
         status: (id) => backend.status(id),
       },
       this.#watch,
+      backend.connected,
     );
     const look =
       <Arguments extends unknown[], Seen>(read: (...values: Arguments) => Promise<Seen>) =>

@@ -157,6 +157,11 @@ export class SimulatedPeer {
     this.#peer.diskFailure = fail;
   }
 
+  /** See `Driver.sendDeferred`. */
+  sendDeferred(): void {
+    this.#order(({ driver }) => driver.raft.role === "leader" && driver.sendDeferred());
+  }
+
   /** See `Driver.watch`. It applies to later processes too. */
   watch(isWanted: boolean): void {
     this.#isWatched = isWanted;

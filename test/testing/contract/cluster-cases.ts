@@ -121,6 +121,14 @@ export const CLUSTER: Cases<TestCluster> = {
   async connected({ cluster }) {
     await cluster.disconnect("p2");
     expect(cluster.connected).toEqual(new Set(["p1", "p3"]));
+    const { connected } = cluster;
+    await cluster.faults.isolate("p1");
+    expect(connected).toEqual(new Set(["p3"]));
+    await cluster.faults.connect("p2");
+    expect(connected).toEqual(new Set(["p2", "p3"]));
+    await cluster.faults.heal();
+    await cluster.faults.partition(["p1"]);
+    expect(connected).toEqual(new Set(IDS));
   },
   async checkOneLeader({ cluster, leader }) {
     await cluster.disconnect(leader.id);
