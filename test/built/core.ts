@@ -12,6 +12,7 @@ const UNITS = {
     trace-sampler unused-buffers write-back-schedule write-back-steps`,
   "actors/transport": `faults inbox labrpc links network wakeup wire`,
   "actors/shared": "status-table",
+  testing: "verdicts scripted/simulated",
   "actors/supervision": `backoff-warning first-election first-start leadership lifecycle-state membership
     peer-lifecycle scrubber shortage verdict verify-once`,
   client: `alarm channel leaders numbered proposer watch`,

@@ -574,12 +574,12 @@ const READS: readonly Mutant[] = [
 
 const STORAGE: readonly Mutant[] = [
   mutant("storage/tables/record-store.ts", "a save is split into several transactions", [
-    "this.#records.commit([...writes, ...swept.writes]);",
-    "for (const write of [...writes, ...swept.writes]) this.#records.commit([write]);",
+    "this.commit([...writes, ...swept.writes]);",
+    "for (const write of [...writes, ...swept.writes]) this.commit([write]);",
   ]),
   mutant("storage/tables/record-store.ts", "the term is written before the vote, in a transaction of its own", [
-    "this.#records.commit([...writes, ...swept.writes]);",
-    'if (save.hardState !== undefined) this.#records.commit([metaWrite("hardState", { ...save.hardState, votedFor: undefined })]); this.#records.commit([...writes, ...swept.writes]);',
+    "this.commit([...writes, ...swept.writes]);",
+    'if (save.hardState !== undefined) this.commit([metaWrite("hardState", { ...save.hardState, votedFor: undefined })]); this.commit([...writes, ...swept.writes]);',
   ]),
   mutant("storage/tables/record-store.ts", "the term is not saved if there are entries to save", [
     "if (save.hardState !== undefined) writes.push(",
@@ -612,8 +612,8 @@ const STORAGE: readonly Mutant[] = [
     'if (table === "log") return [[0, log.firstIndex + log.shift]];',
   ]),
   mutant("storage/tables/record-store.ts", "a durable machine's state is written separately from its index", [
-    "this.#records.commit([...writes, ...swept.writes]);",
-    'const state = writes.filter(({ table }) => table === "machine"); if (state.length > 0) this.#records.commit(state); this.#records.commit([...writes, ...swept.writes]);',
+    "this.commit([...writes, ...swept.writes]);",
+    'const state = writes.filter(({ table }) => table === "machine"); if (state.length > 0) this.commit(state); this.commit([...writes, ...swept.writes]);',
   ]),
   mutant("storage/tables/opening.ts", "a corrupt last entry is treated as an incomplete write", [
     'const lastKey = records.floor("log", Number.MAX_SAFE_INTEGER) ?? 0;',
