@@ -2,6 +2,7 @@ import type { ClusterEvent } from "../monitoring/cluster-event.ts";
 import type { MessageType } from "../raft/message.ts";
 import type { Flight, Flow } from "./frame.ts";
 import { isHeartbeat } from "./moments.ts";
+import { isRefusal } from "./refusal.ts";
 
 /** The kind of each type of message. */
 export const FLOWS: Readonly<Record<MessageType, Flow>> = {
@@ -23,7 +24,8 @@ export function flightsOf(event: ClusterEvent): Flight[] {
   if (event.type !== "trace") return [];
   return event.steps.flatMap((step) => {
     if (step.kind !== "send") return [];
-    const { type } = step.message;
-    return [{ at: step.at, from: event.peer, to: step.to, flow: FLOWS[type], label: isHeartbeat(step) ? "" : type }];
+    const { at, to, message } = step;
+    const label = isHeartbeat(step) ? "" : message.type;
+    return [{ at, from: event.peer, to, flow: FLOWS[message.type], label, isRefusal: isRefusal(message) }];
   });
 }

@@ -26,6 +26,7 @@ export interface Flight {
   readonly flow: Flow;
   /** The type of the message. Empty for a heartbeat and the reply to one. */
   readonly label: string;
+  readonly isRefusal: boolean;
 }
 
 /** What the options of the page enable. It is sent once to each browser. */

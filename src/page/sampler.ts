@@ -25,8 +25,10 @@ export class Sampler {
 
   /** @param news what happened since the previous frame. @throws RaftError `ERR_STOPPED` */
   async sample(news: Pick<Frame, "moments" | "flights" | "repairing">): Promise<Frame> {
+    const began = monotonicNow();
+    if (this.#durations === undefined || began - this.#durations.at >= LATENCY_MS) await this.#measure(began);
+    // The browser replays the steps after this time on top of the statuses, so nothing slow may come in between.
     const at = monotonicNow();
-    if (this.#durations === undefined || at - this.#durations.at >= LATENCY_MS) await this.#measure(at);
     const peers = await Promise.all(this.#supervisor.peers.map((peer) => peer.status()));
     const commitIndex = Math.max(...peers.map((peer) => peer.commitIndex));
     const links = this.#supervisor.links();

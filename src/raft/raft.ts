@@ -121,6 +121,11 @@ export class Raft {
     return this.#state.configurations.at(this.#state.commitIndex);
   }
 
+  /** @internal A leader's view of each follower. Empty for other peers. */
+  get followers(): { readonly id: PeerId; readonly nextIndex: number; readonly matchIndex: number }[] {
+    return Array.from(this.#state.progress.values(), ({ id, nextIndex, matchIndex }) => ({ id, nextIndex, matchIndex }));
+  }
+
   /** The last entry that a leader knows all its followers to have. Infinity for other peers. */
   get replicatedIndex(): number {
     return Math.min(...Array.from(this.#state.progress.values(), ({ matchIndex }) => matchIndex));

@@ -5,8 +5,8 @@ import type { Raft } from "../../raft/raft.ts";
 
 /** The time between two samples, in milliseconds. */
 const EVERY_MS = 100;
-/** How many runs of terms a debug state has at most. The page shows no more entries than this. */
-const MAX_RUNS = 24;
+/** How many runs of terms a debug state has at most. The page shows fewer entries than this. */
+const MAX_RUNS = 25;
 
 /** Takes debug states of a watched peer at a fixed rate. */
 export class DebugStateSampler {
@@ -24,10 +24,10 @@ export class DebugStateSampler {
   take(now: number): PeerDebugState | undefined {
     if (now < this.wakeAt) return undefined;
     this.wakeAt = now + EVERY_MS;
-    const { log, electionDeadline, electionMs, transferTarget, configuration } = this.#raft;
+    const { log, electionDeadline, electionMs, transferTarget, configuration, commitIndex, followers } = this.#raft;
     const hasTimer = electionDeadline !== undefined && configuration.voters.includes(this.#id);
     const timer = hasTimer ? { leftMs: Math.max(0, electionDeadline - now), maxMs: electionMs[1] } : undefined;
-    return { terms: lastRuns(log), lastIndex: log.lastIndex, timer, transferTarget };
+    return { terms: lastRuns(log), lastIndex: log.lastIndex, commitIndex, followers, timer, transferTarget };
   }
 }
 

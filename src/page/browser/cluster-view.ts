@@ -45,6 +45,8 @@ function afterStep(peer: PeerStatus, step: TraceStep): PeerStatus {
       return { ...peer, votedFor: step.votedFor };
     case "follow":
       return { ...peer, leader: step.leader };
+    case "peer-died":
+      return step.peer === peer.leader ? { ...peer, leader: undefined } : peer;
     case "commit":
       return { ...peer, commitIndex: step.commitIndex };
     case "truncate":

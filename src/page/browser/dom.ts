@@ -44,8 +44,9 @@ export function byId<Type extends Element = HTMLElement>(id: string): Type {
   return element as Element as Type;
 }
 
-/** Abbreviates a number: 1234567 becomes 1.2M. */
+/** Abbreviates a number: 1234567 becomes 1.2M, and less than 0.001 becomes 0. */
 export function short(value: number): string {
+  if (value < 1e-3) return "0";
   if (value >= 1e6) return `${Number((value / 1e6).toPrecision(2))}M`;
   if (value >= 1e4) return `${Math.round(value / 1e3)}k`;
   if (value >= 1e3) return `${Number((value / 1e3).toPrecision(2))}k`;

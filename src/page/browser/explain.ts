@@ -1,6 +1,9 @@
 import type { PeerStatus } from "../../actors/shared/status-table.ts";
 import type { TracedMessage, TraceStep } from "../../monitoring/trace.ts";
+import { type AppendEntriesReply, NO_ROUND } from "../../raft/message.ts";
 import type { Moment, PlainEvent } from "../frame.ts";
+import { isRefusal } from "../refusal.ts";
+import { type Ballot, whyNoVote } from "./votes.ts";
 
 /** A description of a moment, and the reason for it. */
 export interface Explanation {
@@ -20,6 +23,8 @@ export interface Background {
   readonly peer: PeerStatus;
   /** The last message that the peer received. */
   readonly received: { readonly from: string; readonly message: TracedMessage } | undefined;
+  /** If the moment sends or receives the refusal of a vote: what led to it. */
+  readonly ballot?: Ballot | undefined;
   /** The size of a majority. */
   readonly majority: number;
 }
@@ -112,8 +117,14 @@ function ofStep(id: string, step: TraceStep, background: Background): Explanatio
           };
     case "send":
       return ofMessage((what) => `sends ${what} to ${step.to}`, step.message, background, true);
-    case "receive":
-      return ofMessage((what) => `receives ${what} from ${step.from}`, step.message, background, false);
+    case "receive": {
+      const { type, term } = step.message;
+      const usual = ofMessage((what) => `receives ${what} from ${step.from}`, step.message, background, false);
+      if (term >= peer.currentTerm || type.startsWith("PreVote")) return usual;
+      const fate = type.endsWith("Reply") || type === "TimeoutNow" ? "ignores" : "rejects";
+      const why = `The message is from term ${term}, but this peer is in term ${peer.currentTerm}, so it ${fate} it.`;
+      return { text: usual.text, why, rule: "§5.1" };
+    }
   }
 }
 
@@ -192,10 +203,14 @@ function ofVote(id: string, votedFor: string, term: number, { peer, received }: 
 function ofMessage(
   phrase: (what: string) => string,
   message: TracedMessage,
-  { peer }: Background,
+  { peer, ballot }: Background,
   isSent: boolean,
 ): Explanation {
   const { term } = message;
+  if (isRefusal(message)) {
+    const [why, rule] = whyRefused(message, ballot);
+    return { text: phrase(`${message.type} (rejected) in term ${term}`), why, rule };
+  }
   switch (message.type) {
     case "PreVote":
       return {
@@ -204,17 +219,11 @@ function ofMessage(
         rule: "thesis 9.6",
       };
     case "PreVoteReply":
-      return message.voteGranted
-        ? {
-            text: phrase("PreVoteReply (granted)"),
-            why: "The voter has no contact with a leader either.",
-            rule: "thesis 9.6",
-          }
-        : {
-            text: phrase("PreVoteReply (rejected)"),
-            why: "The voter is in contact with a leader, has already voted, or has a more up-to-date log.",
-            rule: "thesis 9.6",
-          };
+      return {
+        text: phrase("PreVoteReply (granted)"),
+        why: "The voter has no contact with a leader either.",
+        rule: "thesis 9.6",
+      };
     case "RequestVote":
       return {
         text: phrase(`RequestVote for term ${term}`),
@@ -228,17 +237,11 @@ function ofMessage(
         rule: "thesis 3.10",
       };
     case "RequestVoteReply":
-      return message.voteGranted
-        ? {
-            text: phrase(`RequestVoteReply (granted) for term ${term}`),
-            why: "The vote is on disk before it is sent.",
-            rule: "§5.2",
-          }
-        : {
-            text: phrase(`RequestVoteReply (rejected) for term ${term}`),
-            why: "The voter has voted for another candidate, is in contact with a leader, or has a more up-to-date log.",
-            rule: "§5.4.1",
-          };
+      return {
+        text: phrase(`RequestVoteReply (granted) for term ${term}`),
+        why: "The vote is on disk before it is sent.",
+        rule: "§5.2",
+      };
     case "AppendEntries": {
       const { prevLogIndex, prevLogTerm, lastIndex, leaderCommit } = message;
       if (lastIndex === prevLogIndex) {
@@ -264,9 +267,9 @@ function ofMessage(
             rule: "§5.3",
           }
         : {
-            text: phrase(`AppendEntriesReply (rejected at entry ${message.prevLogIndex})`),
-            why: `The logs differ. The leader retries with earlier entries, starting at ${message.conflictIndex}.`,
-            rule: "§5.3",
+            text: phrase("AppendEntriesReply (unrequested)"),
+            why: "It answers no request. The follower wakes the leader, or tells it that clients wait for entries.",
+            rule: "flotilla",
           };
     case "InstallSnapshot":
       return {
@@ -290,11 +293,28 @@ function ofMessage(
       };
     case "ReadIndexReply":
       return {
-        text: phrase(`ReadIndexReply (${message.granted ? `read at entry ${message.index}` : "no longer the leader"})`),
+        text: phrase(`ReadIndexReply (read at entry ${message.index})`),
         why: "The peer applies its log up to that index before it reads, so the read sees every write that was acknowledged earlier.",
         rule: "§8, thesis 6.4",
       };
   }
+}
+
+function whyRefused(message: TracedMessage, ballot: Ballot | undefined): [why: string, rule: string] {
+  if (ballot !== undefined) return whyNoVote(ballot);
+  if ("voteGranted" in message) {
+    return ["The voter is in a later term, has already voted, is in contact with a leader, or has a more up-to-date log.", "§5.2, §5.4.1"];
+  }
+  if (message.type === "ReadIndexReply") {
+    return ["The request is from an earlier term, or its receiver is not the leader, so the read must be retried.", "§8"];
+  }
+  if (message.type === "AppendEntriesReply" && message.round !== NO_ROUND) return [whyLogsDiffer(message), "§5.3"];
+  return [`The request is from an earlier term than ${message.term}. A leader that learns of a later term steps down.`, "§5.1"];
+}
+
+function whyLogsDiffer({ prevLogIndex, conflictIndex, conflictTerm }: AppendEntriesReply): string {
+  const has = conflictTerm < 0 ? `ends at entry ${conflictIndex - 1}` : `has an entry of term ${conflictTerm} there`;
+  return `The logs differ at entry ${prevLogIndex}: the follower's ${has}. The leader retries with earlier entries.`;
 }
 
 const MEMBERSHIP = {

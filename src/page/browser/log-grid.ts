@@ -1,6 +1,8 @@
+import type { PeerDebugState } from "../../monitoring/debug-state.ts";
 import { html, set, write } from "./dom.ts";
 import { type Cell, cellOf, lastIndexes } from "./log-cells.ts";
 import type { ClusterView } from "./moments.ts";
+import { leaderOf } from "./summary.ts";
 
 /** The maximum number of entries shown per log, and the minimum width of an entry in px. */
 const MAX_ENTRIES = 24;
@@ -26,9 +28,11 @@ export class LogGrid {
     this.#container = container;
   }
 
-  show({ peers, debugStates }: ClusterView): void {
+  show({ peers, debugStates, moment }: ClusterView): void {
     const fitting = Math.floor((this.#container.clientWidth - MARGINS) / CELL);
-    const indexes = lastIndexes(peers, Math.max(4, Math.min(MAX_ENTRIES, fitting)));
+    const indexes = lastIndexes(peers, Math.max(4, Math.min(MAX_ENTRIES, fitting)) - 1);
+    // The `nextIndex` of a follower that has the whole log.
+    indexes.push((indexes.at(-1) ?? 0) + 1);
     this.#arrange(
       peers.map(({ id }) => id),
       indexes.length,
@@ -38,12 +42,15 @@ export class LogGrid {
       // A longer number needs the room of several columns.
       write(head, index < 1_000 || at % 4 === 0 ? String(index) : "");
     }
+    const leader = moment === undefined ? leaderOf(peers) : undefined;
+    const followers = debugStates.get(leader?.id ?? "")?.followers;
     for (const peer of peers) {
+      const progress = followers?.find(({ id }) => id === peer.id);
       const drawn = this.#rows.get(peer.id);
       if (drawn === undefined) continue;
       set(drawn.row, { class: peer.state === "up" ? peer.role : "down" });
       for (const [at, cell] of drawn.cells.entries())
-        showCell(cell, cellOf(peer, debugStates.get(peer.id), indexes[at] ?? 0));
+        showCell(cell, cellOf(peer, debugStates.get(peer.id), indexes[at] ?? 0), progress);
       const isBehind = peer.lastIndex < (indexes[0] ?? 0);
       write(drawn.note, isBehind ? `ends at ${peer.lastIndex}` : peer.isLearner ? "learner" : "");
     }
@@ -73,11 +80,15 @@ const MEANINGS: Readonly<Record<Cell["state"], string>> = {
   uncommitted: "is not known to be committed",
 };
 
-function showCell(element: HTMLElement, { index, state, term }: Cell): void {
-  const ofTerm = term === undefined ? "" : ` of term ${term}`;
+/** @param progress the leader's view of this log. */
+function showCell(element: HTMLElement, cell: Cell, progress: PeerDebugState["followers"][number] | undefined): void {
+  const { index, state, term, isNoop } = cell;
+  const ofTerm = term === undefined ? "" : ` of term ${term}${isNoop ? ", its leader's no-op," : ""}`;
+  const marks = (["matchIndex", "nextIndex"] as const).filter((name) => progress?.[name] === index);
+  const colour = term === undefined ? [] : [`term${term % COLOURS}`];
   set(element, {
-    class: `cell is-${state}${term === undefined ? "" : ` term${term % COLOURS}`}`,
-    title: `Entry ${index}${ofTerm} ${MEANINGS[state]}.`,
+    class: ["cell", `is-${state}`, ...colour, ...(isNoop ? ["noop"] : []), ...marks].join(" "),
+    title: `Entry ${index}${ofTerm} ${MEANINGS[state]}.${marks.map((name) => ` It is the leader's ${name} for this peer.`).join("")}`,
   });
   write(element, term === undefined ? "" : String(term));
 }

@@ -3,20 +3,26 @@ import type { PeerDebugState } from "../../monitoring/debug-state.ts";
 import type { Frame, LinkFrame, Moment } from "../frame.ts";
 import { after, blankPeer } from "./cluster-view.ts";
 import { type Explanation, explain } from "./explain.ts";
+import { cellOf, debugStatesOf } from "./log-cells.ts";
+import { type Ballot, type Tally, tallyOf } from "./votes.ts";
 
 /** The minimum numbers of moments and frames that are kept. Older ones are dropped at 1.5 times these numbers. */
 const KEPT_MOMENTS = 20_000;
 const KEPT_FRAMES = 3_000;
 /** How many preceding moments are searched for the message that caused a moment. */
 const MAX_LOOK_BACK = 200;
+/** How many are searched for the request and the reply of a vote, which may have been delayed. */
+const MAX_VOTE_LOOK_BACK = 5_000;
 
 /** The cluster as the ring shows it. */
 export interface ClusterView {
   readonly peers: readonly PeerStatus[];
   readonly links: readonly LinkFrame[];
-  /** For each peer, a debug state whose terms are those of its log. Its timer is current only in the present. */
+  /** For each peer, a debug state whose terms are those of its log. Its timer and followers are current only in the present. */
   readonly debugStates: ReadonlyMap<string, PeerDebugState>;
   readonly repairing: readonly string[];
+  /** The votes of each peer that campaigns. */
+  readonly tallies: ReadonlyMap<string, Tally>;
   /** The moment that is shown. Undefined: the present. */
   readonly moment: Moment | undefined;
 }
@@ -44,9 +50,10 @@ export class Moments {
 
   /** The latest state. */
   get present(): ClusterView {
-    const { peers, links, debugStates } = this.#frames.at(-1) ?? { peers: this.#first, links: [], debugStates: [] };
-    const repairing = this.#frames.at(-1)?.repairing ?? [];
-    return { peers, links, repairing, debugStates: new Map(debugStates), moment: undefined };
+    const frame = this.#frames.at(-1);
+    const { peers = this.#first, links = [], repairing = [] } = frame ?? {};
+    const tallies = this.#talliesAt(this.#moments.length - 1, peers);
+    return { peers, links, repairing, tallies, debugStates: new Map(frame && debugStatesOf(frame)), moment: undefined };
   }
 
   addFrame(frame: Frame): void {
@@ -72,23 +79,32 @@ export class Moments {
     const place = this.#moments.lastIndexOf(moment);
     const peers = this.#peersAfter(place, frame);
     const links = frame === undefined ? this.#linksAfter(place) : frame.links.filter(({ fault }) => fault !== "none");
-    return { peers, links, debugStates: this.#debugStatesAt(place, frame), repairing: frame?.repairing ?? [], moment };
+    const [debugStates, tallies] = [this.#debugStatesAt(place, frame), this.#talliesAt(place, peers)];
+    return { peers, links, debugStates, tallies, repairing: frame?.repairing ?? [], moment };
+  }
+
+  #talliesAt(place: number, peers: readonly PeerStatus[]): Map<string, Tally> {
+    const voters = peers.filter(({ isLearner }) => !isLearner).map(({ id }) => id);
+    const candidates = peers.filter(({ state, role }) => state === "up" && role.endsWith("candidate"));
+    return new Map(candidates.map((peer) => [peer.id, tallyOf(peer, voters, this.#moments, place)]));
   }
 
   /**
    * The terms of the logs after the moment at `place`. A log only grows between truncations, so the next frame has
-   * them, unless the log is truncated before that frame.
+   * them, unless the log is truncated or replaced by a snapshot before that frame.
    */
   #debugStatesAt(place: number, frame: Frame | undefined): Map<string, PeerDebugState> {
     const next = this.#frames[frame === undefined ? 0 : this.#frames.lastIndexOf(frame) + 1];
-    if (next === undefined) return new Map(frame?.debugStates);
+    const earlier = frame === undefined ? [] : debugStatesOf(frame);
+    if (next === undefined) return new Map(earlier);
     const truncated = new Set<string>();
     for (let at = place + 1; ; at++) {
       const moment = this.#moments[at];
       if (moment === undefined || moment.at > next.at) break;
-      if ("step" in moment && moment.step.kind === "truncate") truncated.add(moment.peer);
+      const step = "step" in moment ? moment.step : undefined;
+      if (step?.kind === "truncate" || (step?.kind === "snapshot" && step.installed)) truncated.add(moment.peer);
     }
-    return new Map([...(frame?.debugStates ?? []), ...next.debugStates.filter(([id]) => !truncated.has(id))]);
+    return new Map([...earlier, ...debugStatesOf(next).filter(([id]) => !truncated.has(id))]);
   }
 
   /** The links that are cut after the moment at `place`, according to the events. */
@@ -126,6 +142,30 @@ export class Moments {
     return peers;
   }
 
+  /** What led to the refusal of a vote that is sent or received at `place`. Undefined if that was not recorded. */
+  #ballotOf(moment: Moment, place: number): Ballot | undefined {
+    if (!("step" in moment) || !("message" in moment.step)) return undefined;
+    const { step } = moment;
+    if (!("voteGranted" in step.message) || step.message.voteGranted) return undefined;
+    const [id, candidate] = step.kind === "send" ? [moment.peer, step.to] : [step.from, moment.peer];
+    const earlier = this.#moments.slice(Math.max(0, place - MAX_VOTE_LOOK_BACK), place + 1);
+    const own = earlier.flatMap((one) => (one.peer === id && "step" in one ? [one] : []));
+    const json = JSON.stringify(step.message);
+    const sentAt = own.findLastIndex(({ step: one }) => one.kind === "send" && one.to === candidate && JSON.stringify(one.message) === json);
+    const sent = own[sentAt];
+    if (sent === undefined) return undefined;
+    const { peers, debugStates } = this.viewAt(sent);
+    const voter = peers.find((peer) => peer.id === id);
+    const steps = own.slice(0, sentAt).map((one) => one.step);
+    const request = steps
+      .flatMap((one) => (one.kind === "receive" && one.from === candidate && "lastLogIndex" in one.message ? [one.message] : []))
+      .findLast(({ type }) => `${type}Reply` === step.message.type);
+    if (voter === undefined || request === undefined) return undefined;
+    const news = steps.findLast(({ kind }) => kind === "peer-died" || kind === "follow" || kind === "start");
+    const lastTerm = cellOf(voter, debugStates.get(id), voter.lastIndex).term;
+    return { candidate, request, voter, lastTerm, isLeaderDead: news?.kind === "peer-died" };
+  }
+
   /** Describes a moment and the reason for it. */
   explain(moment: Moment): Explanation {
     const place = this.#moments.lastIndexOf(moment);
@@ -140,6 +180,7 @@ export class Moments {
     return explain(moment, {
       peer,
       received: step?.kind === "receive" ? step : undefined,
+      ballot: this.#ballotOf(moment, place),
       majority:
         Math.floor((peers.length > 0 ? peers : this.present.peers).filter(({ isLearner }) => !isLearner).length / 2) +
         1,

@@ -2,9 +2,11 @@ import type { PeerStatus } from "../../actors/shared/status-table.ts";
 import type { PeerDebugState } from "../../monitoring/debug-state.ts";
 import type { Flight, Flow, LinkFrame } from "../frame.ts";
 import type { ManualFault } from "../manual-fault.ts";
+import { isRefusal } from "../refusal.ts";
 import { set, short, svg, write } from "./dom.ts";
 import { isLeftOf, type Layout, layoutOf, lineBetween, type Point } from "./geometry.ts";
 import type { ClusterView } from "./moments.ts";
+import type { Tally } from "./votes.ts";
 
 /** Below this width, in px, the ring uses the phone layout. */
 const NARROW = 560;
@@ -42,6 +44,7 @@ interface DrawnPeer {
   readonly role: SVGTextElement;
   readonly term: SVGTextElement;
   readonly log: SVGTextElement;
+  readonly tally: SVGTextElement;
   readonly bars: readonly SVGRectElement[];
   readonly timer: SVGGElement;
   readonly title: SVGTitleElement;
@@ -68,7 +71,7 @@ export class Ring {
   }
 
   /** @param broken the peers involved in a violation. */
-  show({ peers, links, debugStates, repairing, moment }: ClusterView, broken: readonly string[] = []): void {
+  show({ peers, links, debugStates, repairing, tallies, moment }: ClusterView, broken: readonly string[] = []): void {
     this.#arrange(peers.map(({ id }) => id));
     const first = Math.min(...peers.map(({ snapshotIndex }) => snapshotIndex));
     const last = Math.max(...peers.map(({ lastIndex }) => lastIndex));
@@ -76,6 +79,7 @@ export class Ring {
       const marks = `${moment?.peer === peer.id ? " current" : ""}${broken.includes(peer.id) ? " broken" : ""}`;
       const target = moment === undefined ? debugStates.get(peer.id)?.transferTarget : undefined;
       this.#showPeer(peer, first, last, marks, repairing.includes(peer.id) ? "⟳ repair" : labelOf(peer, target));
+      this.#showTally(peer.id, tallies.get(peer.id));
       this.#showTimer(
         peer.id,
         moment === undefined && peer.state === "up" ? debugStates.get(peer.id)?.timer : undefined,
@@ -103,11 +107,11 @@ export class Ring {
    * @param ageMs how long ago it was sent.
    * @param delayMs how long it takes.
    */
-  fly({ from, to, flow, label }: Flight, ageMs: number, delayMs: number): void {
+  fly({ from, to, flow, label, isRefusal: isRefused }: Flight, ageMs: number, delayMs: number): void {
     const line = this.#lineOf(from, to);
     if (line === undefined || ageMs >= delayMs) return;
-    const dot = svg("g", { class: `flight ${flow}` }, svg("circle", { r: label === "" ? 4 : 8 }));
-    dot.append(svg("text", { y: -12, "text-anchor": "middle" }, label));
+    const dot = svg("g", { class: `flight ${flow}${isRefused ? " refusal" : ""}` }, svg("circle", { r: label === "" ? 4 : 8 }));
+    dot.append(svg("text", { y: -12, "text-anchor": "middle" }, isRefused ? `✕ ${label}` : label));
     this.#flights.append(dot);
     const places = line.map(({ x, y }) => ({ transform: `translate(${x}px, ${y}px)` }));
     const iterations = this.#links.get(nameOf(from, to))?.isBlocked ? 0.5 : 1;
@@ -119,6 +123,15 @@ export class Ring {
     const ids = [...this.#peers.keys()];
     const [start, end] = [this.#layout.places[ids.indexOf(from)], this.#layout.places[ids.indexOf(to)]];
     return start === undefined || end === undefined ? undefined : lineBetween(start, end, this.#layout);
+  }
+
+  /** A mark for each voter: granted, refused, or no answer yet. */
+  #showTally(id: string, tally: Tally | undefined): void {
+    const answers = [...(tally?.values() ?? [])];
+    const marks = answers.map((answer) => (answer === undefined ? "○" : answer ? "●" : "✕")).join("");
+    const count = `${answers.filter(Boolean).length} of ${answers.length}`;
+    const drawn = this.#peers.get(id)?.tally;
+    if (drawn !== undefined) write(drawn, tally === undefined ? "" : this.#layout?.hasDetails ? `${marks} ${count}` : count);
   }
 
   #showTimer(id: string, timer: PeerDebugState["timer"]): void {
@@ -240,6 +253,7 @@ export class Ring {
     const line = this.#lineOf(from, to);
     if (line === undefined) return;
     const [begin, tip] = line;
+    this.#step.classList.toggle("refusal", isRefusal(step.message));
     const angle = (Math.atan2(tip.y - begin.y, tip.x - begin.x) * 180) / Math.PI;
     this.#step.append(
       svg("line", { x1: begin.x, y1: begin.y, x2: tip.x, y2: tip.y }),
@@ -247,7 +261,7 @@ export class Ring {
       svg(
         "text",
         { x: (begin.x + tip.x) / 2, y: (begin.y + tip.y) / 2 - 8, "text-anchor": "middle" },
-        step.message.type,
+        `${isRefusal(step.message) ? "✕ " : ""}${step.message.type}`,
       ),
     );
   }
@@ -339,6 +353,7 @@ function drawPeer(id: string, { x, y }: Point, { card, hasDetails }: Layout): Dr
   if (hasDetails) set(role, { "text-anchor": "end" });
   const term = svg("text", { x: 10, y: 43 });
   const log = svg("text", { x: 10, y: 61 });
+  const tally = svg("text", { class: "tally", x: width / 2, y: height + 4, "text-anchor": "middle" });
   const bars = ["snapshot", "applied", "committed", "rest"].map((part) =>
     svg("rect", { class: part, y: height - 19, height: 9, x: 10, width: 0 }),
   );
@@ -360,7 +375,8 @@ function drawPeer(id: string, { x, y }: Point, { card, hasDetails }: Layout): Dr
       ...bars,
     );
   }
-  return { group, role, term, log, bars, timer, title };
+  group.append(tally);
+  return { group, role, term, log, tally, bars, timer, title };
 }
 
 function nameOf(from: string, to: string): string {
