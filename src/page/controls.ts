@@ -2,8 +2,10 @@ import { Supervisor } from "../actors/supervisor.ts";
 import { RaftError } from "../base/errors.ts";
 import type { PeerId } from "../raft/message.ts";
 import { destroyDisk } from "./destroy-disk.ts";
-import type { Setup } from "./frame.ts";
-import type { ManualFault } from "./manual-fault.ts";
+import { codeOf } from "./fault-code.ts";
+import type { ActiveFaults, Setup } from "./frame.ts";
+import type { HoldAction, ManualFault } from "./manual-fault.ts";
+import { ManualHold } from "./manual-hold.ts";
 import type { PageOptions } from "./options.ts";
 
 /** Executes the requests of the page's buttons on a cluster. */
@@ -13,7 +15,9 @@ export class Controls {
   readonly destroyed = new Set<PeerId>();
   readonly #supervisor: Supervisor;
   readonly #options: PageOptions;
-  readonly #inProgress = new Set<Promise<void>>();
+  readonly #inProgress = new Set<Promise<unknown>>();
+  #hold: ManualHold | undefined;
+  #holdCount = 0;
   #isDestroying = false;
   #isLocked = false;
 
@@ -28,28 +32,52 @@ export class Controls {
   }
 
   /**
-   * Injects a fault, as the code from `codeOf` would. Resolves once it is in effect.
+   * Injects a fault. Resolves with the equivalent code once it is in effect.
    * @throws RaftError as the supervisor's methods do, and `ERR_INVALID_OPTION` for what the options do not allow.
    */
-  async inflict(fault: ManualFault): Promise<void> {
+  async inflict(fault: ManualFault): Promise<string> {
     if (this.#isLocked) throw new RaftError("ERR_STOPPED", "the run is over, and the page only shows its end");
-    const done = this.#inflict(fault);
+    const done = fault.kind === "hold" ? this.#actOnHold(fault) : this.#inflict(fault).then(() => codeOf(fault));
     this.#inProgress.add(done);
-    await done.finally(() => this.#inProgress.delete(done));
+    return done.finally(() => this.#inProgress.delete(done));
   }
 
-  /** Refuses all further requests, and resolves once those in progress have settled. */
-  async lock(): Promise<void> {
+  /** @throws RaftError `ERR_STOPPED` */
+  async activeFaults(): Promise<ActiveFaults> {
+    return { rule: await this.#supervisor.ruleOfAllLinks(), hold: this.#hold?.view };
+  }
+
+  /** Refuses all further requests, and releases the hold. Never rejects. */
+  async close(): Promise<void> {
     this.#isLocked = true;
-    await Promise.allSettled(this.#inProgress);
+    await this.#hold?.end("release").catch(() => {});
   }
 
-  async #inflict(fault: ManualFault): Promise<void> {
+  /** Closes, and resolves once the requests in progress have settled. */
+  async lock(): Promise<void> {
+    await Promise.allSettled([this.close(), ...this.#inProgress]);
+  }
+
+  async #actOnHold(fault: HoldAction): Promise<string> {
+    if (fault.action !== "start") {
+      if (this.#hold === undefined) throw new RaftError("ERR_INVALID_OPTION", "the hold has ended");
+      return "message" in fault ? this.#hold.decide(fault) : this.#hold.end(fault.action);
+    }
+    if (this.#hold !== undefined) throw new RaftError("ERR_INVALID_OPTION", "the page has a hold: end that first");
+    this.#hold = new ManualHold(this.#supervisor.faults, fault.match, ++this.#holdCount, () => {
+      this.#hold = undefined;
+    });
+    return this.#hold.started;
+  }
+
+  async #inflict(fault: Exclude<ManualFault, HoldAction>): Promise<void> {
     const supervisor = this.#supervisor;
     const { faults } = supervisor;
     switch (fault.kind) {
       case "link":
-        return faults.link(fault.from, fault.to, fault.blocked ? { blocked: true } : {});
+        return fault.blocked
+          ? faults.link(fault.from, fault.to, { blocked: true })
+          : this.#restore(fault.from, fault.to);
       case "partition":
         return faults.partition(...fault.groups);
       case "all":
@@ -74,6 +102,16 @@ export class Controls {
       default:
         return supervisor.peer(fault.peer)[fault.kind]();
     }
+  }
+
+  /** Removes the rule of a link. @throws RaftError `ERR_INVALID_OPTION` if something else still blocks it. */
+  async #restore(from: PeerId, to: PeerId): Promise<void> {
+    const supervisor = this.#supervisor;
+    await supervisor.faults.link(from, to, {});
+    if (supervisor.links().find((link) => link.from === from && link.to === to)?.fault !== "blocked") return;
+    const cause = (await supervisor.ruleOfAllLinks()).blocked ? "the rule of all links" : "a partition or an isolation";
+    const message = `The link from ${from} to ${to} stays cut by ${cause}. "Heal the network" ends that.`;
+    throw new RaftError("ERR_INVALID_OPTION", message);
   }
 
   /** Applies the option `delayMs`. */

@@ -1,7 +1,7 @@
-import type { ManualFault } from "./manual-fault.ts";
+import type { HoldAction, ManualFault } from "./manual-fault.ts";
 
 /** The line of code that injects a fault, for a test with a `supervisor`. */
-export function codeOf(fault: ManualFault): string {
+export function codeOf(fault: Exclude<ManualFault, HoldAction>): string {
   switch (fault.kind) {
     case "link": {
       const rule = fault.blocked ? "{ blocked: true }" : "{}";
@@ -9,12 +9,8 @@ export function codeOf(fault: ManualFault): string {
     }
     case "partition":
       return `await supervisor.faults.partition(${fault.groups.map((group) => `[${group.map(quoted).join(", ")}]`).join(", ")});`;
-    case "all": {
-      const fields = Object.entries(fault.rule).map(([name, value]) => {
-        return `${name}: ${Array.isArray(value) ? `[${value.join(", ")}]` : value}`;
-      });
-      return `await supervisor.faults.all(${fields.length === 0 ? "{}" : `{ ${fields.join(", ")} }`});`;
-    }
+    case "all":
+      return `await supervisor.faults.all(${objectCode(fault.rule)});`;
     case "heal":
       return "await supervisor.faults.heal();";
     case "command":
@@ -35,6 +31,14 @@ export function codeOf(fault: ManualFault): string {
     default:
       return `await supervisor.peer(${quoted(fault.peer)}).${fault.kind}();`;
   }
+}
+
+/** The literal of an object whose fields are strings, numbers or lists of numbers. */
+export function objectCode(object: object): string {
+  const fields = Object.entries(object).map(([name, value]) => {
+    return `${name}: ${Array.isArray(value) ? `[${value.join(", ")}]` : JSON.stringify(value)}`;
+  });
+  return fields.length === 0 ? "{}" : `{ ${fields.join(", ")} }`;
 }
 
 function quoted(text: string): string {

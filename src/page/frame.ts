@@ -1,9 +1,10 @@
+import type { Faults, HeldFields } from "../actors/fault-control.ts";
 import type { LinkStatus } from "../actors/link-status.ts";
 import type { PeerStatus } from "../actors/shared/status-table.ts";
 import type { ClusterEvent } from "../monitoring/cluster-event.ts";
 import type { PeerDebugState } from "../monitoring/debug-state.ts";
 import type { TraceStep } from "../monitoring/trace.ts";
-import type { PeerId } from "../raft/message.ts";
+import type { Message, PeerId } from "../raft/message.ts";
 
 // The data that the page's server sends to the browser. All of it is plain JSON.
 
@@ -35,6 +36,24 @@ export interface Setup {
   readonly delayMs: number;
   readonly canSendCommands: boolean;
   readonly canDestroyDisks: boolean;
+}
+
+/** The hold that was started on the page. */
+export interface HoldView {
+  readonly id: number;
+  /** An omitted end matches every peer. */
+  readonly match: { readonly from?: PeerId | undefined; readonly to?: PeerId | undefined };
+  /** How many messages it has. */
+  readonly count: number;
+  /** The oldest of them, each with its number. */
+  readonly messages: readonly (readonly [number, HeldFields<Message> & Pick<Flight, "from" | "to">])[];
+}
+
+/** The faults that the page's controls show. They are sent to a new browser, and whenever they change. */
+export interface ActiveFaults {
+  /** The rule of all links, whoever has set it. Its delay includes that of slow motion. */
+  readonly rule: Parameters<Faults["all"]>[0];
+  readonly hold: HoldView | undefined;
 }
 
 /**

@@ -4,8 +4,9 @@ import { deferred } from "../base/deferred.ts";
 import { monotonicNow } from "../base/monotonic.ts";
 import type { PeerId } from "../raft/message.ts";
 import { clearTimeout, setTimeout } from "../timers.ts";
+import type { Controls } from "./controls.ts";
 import { flightsOf } from "./flows.ts";
-import type { Flight, Moment, Setup } from "./frame.ts";
+import type { Flight, Moment } from "./frame.ts";
 import { Moments } from "./moments.ts";
 import { Sampler } from "./sampler.ts";
 
@@ -29,8 +30,10 @@ export class LiveFeed {
   /** Resolves when the supervisor has stopped or `end` was called. */
   readonly ended: Promise<void>;
   readonly #supervisor: Supervisor;
-  readonly #setup: Setup;
+  readonly #controls: Controls;
   readonly #viewers = new Set<ServerResponse>();
+  /** The last message about the active faults that each browser was sent. */
+  readonly #sentFaults = new WeakMap<ServerResponse, string>();
   readonly #over = new AbortController();
   #recent: Moment[] = [];
   /** What happened since the last frame. */
@@ -41,8 +44,8 @@ export class LiveFeed {
   #takenAt = Number.POSITIVE_INFINITY;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(supervisor: Supervisor, setup: Setup) {
-    this.#setup = setup;
+  constructor(supervisor: Supervisor, controls: Controls) {
+    this.#controls = controls;
     this.#supervisor = supervisor;
     this.ended = this.#follow();
   }
@@ -56,7 +59,7 @@ export class LiveFeed {
     // Later events are part of the next frame.
     const recent = this.#recent.filter(({ at }) => at < this.#takenAt);
     viewer.write(messageOf("recent", recent));
-    viewer.write(messageOf("setup", this.#setup));
+    viewer.write(messageOf("setup", this.#controls.setup));
     this.#viewers.add(viewer);
     viewer.on("close", () => this.#viewers.delete(viewer));
     // A connection may break while a frame is written to it.
@@ -102,15 +105,21 @@ export class LiveFeed {
         this.#takenAt = monotonicNow();
         const news = { moments: this.#pending.take(), flights: this.#flights.splice(0).slice(0, MAX_FLIGHTS) };
         const frame = await sampler.sample({ ...news, repairing: [...this.#repairing] }).catch(() => undefined);
-        if (frame === undefined || this.#over.signal.aborted) return;
-        const message = messageOf("frame", frame);
-        for (const viewer of this.#viewers) {
-          if (viewer.writableLength < MAX_UNSENT_BYTES) viewer.write(message);
-        }
+        const faults = await this.#controls.activeFaults().catch(() => undefined);
+        if (frame === undefined || faults === undefined || this.#over.signal.aborted) return;
+        this.#send(messageOf("frame", frame), messageOf("faults", faults));
         next();
       }, FRAME_MS);
     };
     next();
+  }
+
+  #send(frame: string, faults: string): void {
+    for (const viewer of this.#viewers) {
+      if (viewer.writableLength >= MAX_UNSENT_BYTES) continue;
+      viewer.write(this.#sentFaults.get(viewer) === faults ? frame : faults + frame);
+      this.#sentFaults.set(viewer, faults);
+    }
   }
 
   /** Collects all events, including the peers' steps, until the signal aborts. */
@@ -121,7 +130,8 @@ export class LiveFeed {
     this.#supervisor.debugStates.clear();
     for await (const event of this.#supervisor.events({ signal, trace: true })) {
       this.#pending.add(event, monotonicNow());
-      if (this.#setup.delayMs > 0 && this.#flights.length < MAX_FLIGHTS) this.#flights.push(...flightsOf(event));
+      if (this.#controls.setup.delayMs > 0 && this.#flights.length < MAX_FLIGHTS)
+        this.#flights.push(...flightsOf(event));
     }
   }
 }

@@ -2,6 +2,8 @@ import * as v from "valibot";
 import { RaftError } from "../base/errors.ts";
 
 const peer = v.string();
+const hold = v.literal("hold");
+const match = v.strictObject({ from: v.optional(peer), to: v.optional(peer) });
 const chance = v.optional(v.number());
 
 const schema = v.variant("kind", [
@@ -20,10 +22,16 @@ const schema = v.variant("kind", [
     }),
   }),
   v.strictObject({ kind: v.picklist(["heal", "command"]) }),
+  v.strictObject({ kind: hold, action: v.literal("start"), match }),
+  v.strictObject({ kind: hold, action: v.picklist(["release", "discard"]) }),
+  v.strictObject({ kind: hold, action: v.picklist(["deliver", "drop"]), hold: v.number(), message: v.number() }),
 ]);
 
 /** A request from the page to inject or remove a fault, to change the members, or to send a command. */
 export type ManualFault = v.InferOutput<typeof schema>;
+
+/** Starts or ends the page's hold, or decides on a message. Its code depends on the earlier actions. */
+export type HoldAction = Extract<ManualFault, { kind: "hold" }>;
 
 /** Reads a fault from JSON. @throws RaftError `ERR_INVALID_OPTION` */
 export function parseFault(json: string): ManualFault {

@@ -5,7 +5,6 @@ import { invalidOption } from "../base/invalid-option.ts";
 import { admitted, closeServer, listenLocally, newToken } from "../base/secret-url.ts";
 import { Controls } from "./controls.ts";
 import { type PageDocument, pageHtml, withPolicy } from "./document.ts";
-import { codeOf } from "./fault-code.ts";
 import { LiveFeed } from "./live-feed.ts";
 import { parseFault } from "./manual-fault.ts";
 import { checkPageOptions, type PageOptions } from "./options.ts";
@@ -22,11 +21,11 @@ export interface Page extends AsyncDisposable {
   readonly url: string;
   /** Resolves when the first browser connects, or when the page is closed. */
   readonly opened: Promise<void>;
-  /** Closes the port and all connections. Injected faults stay in effect. Later calls return the same promise. */
+  /** Closes the port and all connections, and releases the page's hold. Other faults stay in effect. Later calls return the same promise. */
   close(): Promise<void>;
   /** @internal The peers whose disks were destroyed on the page. */
   readonly destroyed: ReadonlySet<string>;
-  /** @internal Makes the page read-only. Resolves once the requests in flight have settled. */
+  /** @internal Makes the page read-only, and releases its hold. Resolves once the requests in flight have settled. */
   lock(): Promise<void>;
 }
 
@@ -44,7 +43,7 @@ export async function openPage(supervisor: Supervisor, options: PageOptions = {}
   checkPageOptions(options, supervisor.warn);
   const document = withPolicy(await pageHtml());
   const controls = new Controls(supervisor, { ...options });
-  const feed = new LiveFeed(supervisor, controls.setup);
+  const feed = new LiveFeed(supervisor, controls);
   const token = newToken();
   const server = createServer((request, response) => {
     serve({ controls, document, feed, token }, request, response).catch((error: unknown) => {
@@ -64,7 +63,7 @@ export async function openPage(supervisor: Supervisor, options: PageOptions = {}
   let closed: Promise<void> | undefined;
   const close = () => {
     if (closed === undefined) feed.end();
-    closed ??= closeServer(server);
+    closed ??= closeServer(server).finally(() => controls.close());
     return closed;
   };
   feed.ended.then(close);
@@ -113,12 +112,9 @@ async function serve(served: Served, request: IncomingMessage, response: ServerR
       response.writeHead(200, { "Content-Type": "text/event-stream" });
       feed.add(response);
       return;
-    case "POST /faults": {
-      const fault = parseFault(await textOf(request));
-      await controls.inflict(fault);
-      respond(response, 200, { code: codeOf(fault) });
+    case "POST /faults":
+      respond(response, 200, { code: await controls.inflict(parseFault(await textOf(request))) });
       return;
-    }
     default:
       respond(response, 404, { error: "not found" });
   }

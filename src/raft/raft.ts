@@ -122,8 +122,8 @@ export class Raft {
   }
 
   /** @internal A leader's view of each follower. Empty for other peers. */
-  get followers(): { readonly id: PeerId; readonly nextIndex: number; readonly matchIndex: number }[] {
-    return Array.from(this.#state.progress.values(), ({ id, nextIndex, matchIndex }) => ({ id, nextIndex, matchIndex }));
+  get followers(): readonly { readonly id: PeerId; readonly nextIndex: number; readonly matchIndex: number }[] {
+    return [...this.#state.progress].map(([id, { nextIndex, matchIndex }]) => ({ id, nextIndex, matchIndex }));
   }
 
   /** The last entry that a leader knows all its followers to have. Infinity for other peers. */

@@ -117,6 +117,41 @@ describe.skipIf(CHROMIUM === undefined)("the page in a browser", () => {
     expect(tab.problems).toEqual([]);
   });
 
+  test("shows the rule of all links on the sliders of a new tab, and follows it", async () => {
+    const { supervisor, tab } = await look({ peers: 3 });
+    const values = `[...document.querySelectorAll("#network input")].map(({ value }) => value).join()`;
+    await supervisor.faults.all({ drop: 0.1, delayMs: [0, 20] });
+    const other = await browser.open(await tab.evaluate<string>("location.href"));
+    await other.until(`${values} === "0.1,20,0,0"`);
+    await supervisor.faults.heal();
+    await other.until(`${values} === "0,0,0,0"`);
+  });
+
+  test("holds messages, and shows the votes of a candidate that waits for them", async () => {
+    const { supervisor, tab } = await look({ peers: 3 });
+    const { id } = await supervisor.leader();
+    await tab.until(`document.querySelectorAll("#grid .nextIndex").length === 2`);
+    await tab.until(`document.querySelectorAll("#grid .noop.matchIndex").length === 2`);
+    await tab.click("#hold");
+    await tab.until(`document.querySelector('[data-peer="${id}"] .tally').textContent.includes("1 of 3")`);
+    await tab.until(`document.querySelector("#held pre")?.textContent.includes("term: ")`);
+    await tab.click('#held [name="drop"]');
+    await tab.until(`document.querySelector("#code pre").textContent.endsWith("await message1_1.drop();")`);
+    await tab.click("#release");
+    await tab.until(`!document.querySelector("#held li") && document.querySelector(".peer.leader")`);
+    expect(tab.problems).toEqual([]);
+  });
+
+  test("never shows a rate with an exponent", async () => {
+    const { supervisor, tab } = await look({ peers: 3 });
+    const title = `document.querySelector('[data-from="p1"][data-to="p2"] title').textContent`;
+    await supervisor.faults.all({ blocked: true });
+    await tab.until(`/, [1-9][\\d.]* lost/.test(${title})`);
+    await supervisor.peer("p1").stop();
+    await tab.until(`/, (0|\\S+e-\\d+) lost/.test(${title})`);
+    expect(await tab.evaluate(title)).toContain(", 0 lost");
+  });
+
   test("shows the slow demo, in which a single command can be followed", async () => {
     const directory = await mkdtemp(join(tmpdir(), "flotilla-page-test-"));
     onTestFinished(() => rm(directory, { recursive: true }));

@@ -125,7 +125,7 @@ describe("the grid of logs", () => {
   const peer = { ...blankPeer("p1"), currentTerm: 3, firstIndex: 3, commitIndex: 4, lastIndex: 7 };
   const glimpseOf = (lastIndex: number, ...runs: [firstIndex: number, term: number][]) => {
     const terms = runs.map(([firstIndex, term]) => ({ firstIndex, term }));
-    return { terms, lastIndex, timer: undefined, transferTarget: undefined };
+    return { terms, lastIndex, commitIndex: 4, followers: [], timer: undefined, transferTarget: undefined };
   };
 
   test("ends with the longest log", () => {

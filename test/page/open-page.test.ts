@@ -149,6 +149,48 @@ function send(page: Page, fault: unknown): Promise<Answer> {
   return ask(`${page.url}faults`, {}, "POST", JSON.stringify(fault));
 }
 
+test("says why a link stays cut", async () => {
+  const { page, supervisor } = await startPage();
+  const restore = () => send(page, { kind: "link", from: "p1", to: "p2", blocked: false });
+  await supervisor.faults.link("p1", "p2", { blocked: true });
+  expect((await restore()).status).toBe(200);
+  await supervisor.faults.partition(["p1"]);
+  expect((await restore()).text).toContain("stays cut by a partition");
+  await supervisor.faults.all({ blocked: true });
+  expect((await restore()).text).toContain("stays cut by the rule of all links");
+});
+
+test.each(["close", "lock"] as const)("holds messages, and leaves no hold behind after %s()", async (end) => {
+  const { page, supervisor } = await startPage();
+  const act = async (action: object) => JSON.parse((await send(page, { kind: "hold", ...action })).text);
+  const held = () => supervisor.links().filter(({ fault }) => fault === "disturbed").length;
+  const { id } = await supervisor.leader();
+  expect((await act({ action: "start", match: { to: "p9" } })).error).toContain("p9");
+  expect(await act({ action: "start", match: { from: id } })).toEqual({
+    code: `const hold2 = await supervisor.faults.hold({ from: "${id}" });`,
+  });
+  expect(held()).toBe(2);
+  const codeOf = async (action: string, message: number) => (await act({ action, hold: 2, message })).code;
+  await expect
+    .poll(() => codeOf("deliver", 2), { timeout: 20_000 })
+    .toMatch(/^const message2_1 = await hold2\.next\(\);.*\nconst message2_2 = .*\nawait message2_2\.deliver\(\);$/);
+  for (const [action, error] of [
+    [{ action: "deliver", hold: 2, message: 2 }, "is not in hold 2"],
+    [{ action: "deliver", hold: 1, message: 1 }, "is not in hold 1"],
+    [{ action: "start", match: {} }, "end that first"],
+    [{ action: "start" }, "no such fault"],
+  ] as const) {
+    expect((await act(action)).error).toContain(error);
+  }
+  expect(await codeOf("drop", 1)).toBe("await message2_1.drop();");
+  await supervisor.faults.heal();
+  expect((await act({ action: "discard" })).error).toContain("has ended");
+  await act({ action: "start", match: {} });
+  expect(held()).toBe(6);
+  await page[end]();
+  expect(held()).toBe(0);
+});
+
 test("changes the members, and transfers the leadership", async () => {
   const { page, supervisor } = await startPage(STEADY);
   const codeOf = async (fault: unknown) => JSON.parse((await send(page, fault)).text).code;

@@ -77,6 +77,11 @@ export class FaultTable {
     this.#peers = [...peers];
   }
 
+  /** The rule that `all` has set. Empty if there is none. */
+  get ruleOfAllLinks(): LinkRule {
+    return this.#all ?? {};
+  }
+
   /** How the lab's network is emulated. Undefined if it is not. */
   get profile(): LabrpcProfile | undefined {
     return this.#profile;

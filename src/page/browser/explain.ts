@@ -1,8 +1,7 @@
 import type { PeerStatus } from "../../actors/shared/status-table.ts";
 import type { TracedMessage, TraceStep } from "../../monitoring/trace.ts";
-import { type AppendEntriesReply, NO_ROUND } from "../../raft/message.ts";
 import type { Moment, PlainEvent } from "../frame.ts";
-import { isRefusal } from "../refusal.ts";
+import { answersCurrentTerm, isRefusal } from "../refusal.ts";
 import { type Ballot, whyNoVote } from "./votes.ts";
 
 /** A description of a moment, and the reason for it. */
@@ -302,19 +301,18 @@ function ofMessage(
 
 function whyRefused(message: TracedMessage, ballot: Ballot | undefined): [why: string, rule: string] {
   if (ballot !== undefined) return whyNoVote(ballot);
-  if ("voteGranted" in message) {
-    return ["The voter is in a later term, has already voted, is in contact with a leader, or has a more up-to-date log.", "§5.2, §5.4.1"];
+  if (message.type === "AppendEntriesReply" && answersCurrentTerm(message)) {
+    const { prevLogIndex, conflictIndex, conflictTerm } = message;
+    const has = conflictTerm < 0 ? `ends at entry ${conflictIndex - 1}` : `has an entry of term ${conflictTerm} there`;
+    return [
+      `The logs differ at entry ${prevLogIndex}: the follower's ${has}. The leader retries further back.`,
+      "§5.3",
+    ];
   }
-  if (message.type === "ReadIndexReply") {
-    return ["The request is from an earlier term, or its receiver is not the leader, so the read must be retried.", "§8"];
-  }
-  if (message.type === "AppendEntriesReply" && message.round !== NO_ROUND) return [whyLogsDiffer(message), "§5.3"];
-  return [`The request is from an earlier term than ${message.term}. A leader that learns of a later term steps down.`, "§5.1"];
-}
-
-function whyLogsDiffer({ prevLogIndex, conflictIndex, conflictTerm }: AppendEntriesReply): string {
-  const has = conflictTerm < 0 ? `ends at entry ${conflictIndex - 1}` : `has an entry of term ${conflictTerm} there`;
-  return `The logs differ at entry ${prevLogIndex}: the follower's ${has}. The leader retries with earlier entries.`;
+  const stale = `The request is from an earlier term than ${message.term}`;
+  if ("voteGranted" in message) return [`${stale}, or the voter has voted, has a leader, or has a newer log.`, "§5.2"];
+  if (message.type === "ReadIndexReply") return [`${stale}, or its receiver is not the leader.`, "§8"];
+  return [`${stale}. A leader that learns of a later term steps down.`, "§5.1"];
 }
 
 const MEMBERSHIP = {

@@ -1,11 +1,11 @@
 import type { PeerStatus } from "../../actors/shared/status-table.ts";
 import { codeOf } from "../fault-code.ts";
-import type { Setup } from "../frame.ts";
+import type { ActiveFaults, Setup } from "../frame.ts";
 import type { ManualFault } from "../manual-fault.ts";
 import { byId, html, set, write } from "./dom.ts";
 
-/** How many lines of code are shown. */
-const MAX_LINES = 12;
+/** For how many actions the code is kept. Later ones may use the variables of earlier ones. */
+const MAX_ACTIONS = 1_000;
 /** Debounce time of the sliders, in milliseconds: they emit many values while they are dragged. */
 const DEBOUNCE_MS = 150;
 
@@ -21,6 +21,8 @@ export class FaultPanel {
   readonly #rows = new Map<string, Row>();
   readonly #lines: string[] = [];
   readonly #problem = byId("problem");
+  /** The timer of a slider's move. Undefined once the cluster has answered it. */
+  #moving: number | undefined;
 
   constructor() {
     byId("heal").addEventListener("click", () => {
@@ -30,12 +32,15 @@ export class FaultPanel {
     });
     byId("send").addEventListener("click", () => this.inject({ kind: "command" }));
     byId("copy").addEventListener("click", () => this.#copy());
-    let timer = 0;
     for (const input of sliders()) {
       input.addEventListener("input", () => {
         showSliders();
-        clearTimeout(timer);
-        timer = window.setTimeout(() => this.inject({ kind: "all", rule: ruleOfSliders() }), DEBOUNCE_MS);
+        clearTimeout(this.#moving);
+        const timer = window.setTimeout(async () => {
+          await this.inject({ kind: "all", rule: ruleOfSliders() });
+          if (this.#moving === timer) this.#moving = undefined;
+        }, DEBOUNCE_MS);
+        this.#moving = timer;
       });
     }
     showSliders();
@@ -46,15 +51,25 @@ export class FaultPanel {
     byId("send").hidden = !canSendCommands;
   }
 
+  /** Moves the sliders to the rule of all links, unless the user is moving one. @param slowMs the delay of slow motion. */
+  showRule({ drop = 0, duplicate = 0, reorder = 0, delayMs }: ActiveFaults["rule"], slowMs: number): void {
+    if (this.#moving !== undefined) return;
+    const delay = Math.max(0, (delayMs?.[1] ?? 0) - slowMs);
+    const values: Record<string, number> = { drop, duplicate, reorder, delay };
+    for (const input of sliders()) input.value = String(values[input.name]);
+    // A program may have set a value that a slider cannot take.
+    showSliders(values);
+  }
+
   /** Injects a fault, and shows the equivalent code. */
   async inject(fault: ManualFault): Promise<void> {
     write(this.#problem, "");
-    this.#addLine(codeOf(fault));
+    if (fault.kind !== "hold") this.#addLine(codeOf(fault));
     try {
       const response = await fetch("faults", { method: "POST", body: JSON.stringify(fault) });
-      if (response.ok) return;
-      const { error } = (await response.json()) as { readonly error: string };
-      write(this.#problem, error);
+      const { code = "", error = "" } = (await response.json()) as { readonly code?: string; readonly error?: string };
+      if (!response.ok) write(this.#problem, error);
+      else if (fault.kind === "hold") this.#addLine(code);
     } catch {
       write(this.#problem, "The cluster is no longer responding.");
     }
@@ -136,7 +151,7 @@ export class FaultPanel {
 
   #addLine(line: string): void {
     this.#lines.push(line);
-    if (this.#lines.length > MAX_LINES) this.#lines.shift();
+    if (this.#lines.length > MAX_ACTIONS) this.#lines.shift();
     const code = byId("code");
     code.hidden = false;
     const text = code.querySelector("pre");
@@ -178,9 +193,10 @@ function ruleOfSliders(): Extract<ManualFault, { kind: "all" }>["rule"] {
   };
 }
 
-function showSliders(): void {
+function showSliders(values: Readonly<Record<string, number>> = {}): void {
   for (const input of sliders()) {
-    const text = input.name === "delay" ? `${input.value} ms` : `${Math.round(Number(input.value) * 100)} %`;
+    const value = values[input.name] ?? Number(input.value);
+    const text = input.name === "delay" ? `${Math.round(value)} ms` : `${Number((value * 100).toFixed(1))} %`;
     const output = input.parentElement?.querySelector("output");
     if (output) write(output, text);
     set(input, { "aria-valuetext": text });

@@ -1,7 +1,8 @@
-import type { Frame, Moment, Setup } from "../frame.ts";
+import type { ActiveFaults, Frame, Moment, Setup } from "../frame.ts";
 import { Chart } from "./chart.ts";
 import { byId, write } from "./dom.ts";
 import { FaultPanel } from "./fault-panel.ts";
+import { HoldPanel } from "./hold-panel.ts";
 import { LogGrid } from "./log-grid.ts";
 import { MemberPanel } from "./member-panel.ts";
 import { Moments } from "./moments.ts";
@@ -44,6 +45,7 @@ export function showLive(): void {
   };
   const panel = new FaultPanel();
   const members = new MemberPanel((fault) => panel.inject(fault));
+  const holds = new HoldPanel((action) => panel.inject(action));
   const ring = new Ring(byId("ring"), (fault) => panel.inject(fault));
   const grid = new LogGrid(byId("grid"));
   let delayMs = 0;
@@ -56,13 +58,15 @@ export function showLive(): void {
 
   function show(): void {
     const { current } = timeline;
-    const view = current === undefined ? history.present : history.viewAt(current);
+    const { present } = history;
+    const view = current === undefined ? present : history.viewAt(current);
     write(byId("status"), `${current === undefined ? "" : `Paused at ${timeOf(current.at)}. `}${summary(view)}`);
     ring.show(view);
     grid.show(view);
     // Faults always apply to the live cluster, wherever the timeline is.
-    panel.show(history.present.peers);
-    members.show(history.present.peers);
+    panel.show(present.peers);
+    members.show(present.peers);
+    holds.offer(present.peers.map(({ id }) => id));
     timeline.show();
     const elections = history.moments.filter((moment) => "event" in moment && moment.event.type === "leader");
     const marks = elections.map(({ at }) => at);
@@ -107,6 +111,12 @@ export function showLive(): void {
     document.body.classList.toggle("slow", delayMs > 0);
     panel.enable(setup);
     members.canDestroyDisks = setup.canDestroyDisks;
+  });
+  stream.addEventListener("faults", (event) => {
+    const faults = read<ActiveFaults>(event);
+    panel.showRule(faults.rule, delayMs);
+    holds.show(faults.hold);
+    ring.held = faults.hold?.match;
   });
   stream.addEventListener("frame", (event) => {
     const frame = read<Frame>(event);

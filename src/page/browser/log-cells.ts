@@ -26,7 +26,7 @@ export function lastIndexes(peers: readonly PeerStatus[], count: number): number
 export function debugStatesOf({ peers, debugStates }: Frame): [string, PeerDebugState][] {
   return debugStates.map(([id, state]) => {
     const peer = peers.find((one) => one.id === id && one.currentTerm === state.terms.at(-1)?.term);
-    return [id, peer !== undefined && peer.commitIndex > state.commitIndex ? { ...state, commitIndex: peer.commitIndex } : state];
+    return [id, { ...state, commitIndex: Math.max(state.commitIndex, peer?.commitIndex ?? 0) }];
   });
 }
 
@@ -39,7 +39,7 @@ export function cellOf(peer: PeerStatus, debugState: PeerDebugState | undefined,
   const { terms, lastIndex, commitIndex } = debugState;
   const run = terms.findLast(({ firstIndex }) => firstIndex <= index);
   // Terms never decrease along a log, so whatever follows an entry of the current term has that term too.
-  if (run === undefined || (index > lastIndex && run.term !== peer.currentTerm)) return { index, state, term: undefined };
+  if (!run || (index > lastIndex && run.term !== peer.currentTerm)) return { index, state, term: undefined };
   // The first run may have begun earlier than it says.
   const isNoop = index === run.firstIndex && run !== terms[0];
   // The status is from another time than the terms, so it may have committed an entry that replaces this one.

@@ -151,14 +151,18 @@ export class Moments {
     const earlier = this.#moments.slice(Math.max(0, place - MAX_VOTE_LOOK_BACK), place + 1);
     const own = earlier.flatMap((one) => (one.peer === id && "step" in one ? [one] : []));
     const json = JSON.stringify(step.message);
-    const sentAt = own.findLastIndex(({ step: one }) => one.kind === "send" && one.to === candidate && JSON.stringify(one.message) === json);
+    const sentAt = own.findLastIndex(
+      ({ step: one }) => one.kind === "send" && one.to === candidate && JSON.stringify(one.message) === json,
+    );
     const sent = own[sentAt];
     if (sent === undefined) return undefined;
     const { peers, debugStates } = this.viewAt(sent);
     const voter = peers.find((peer) => peer.id === id);
     const steps = own.slice(0, sentAt).map((one) => one.step);
     const request = steps
-      .flatMap((one) => (one.kind === "receive" && one.from === candidate && "lastLogIndex" in one.message ? [one.message] : []))
+      .flatMap((one) =>
+        one.kind === "receive" && one.from === candidate && "lastLogIndex" in one.message ? [one.message] : [],
+      )
       .findLast(({ type }) => `${type}Reply` === step.message.type);
     if (voter === undefined || request === undefined) return undefined;
     const news = steps.findLast(({ kind }) => kind === "peer-died" || kind === "follow" || kind === "start");

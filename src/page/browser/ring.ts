@@ -1,12 +1,12 @@
 import type { PeerStatus } from "../../actors/shared/status-table.ts";
 import type { PeerDebugState } from "../../monitoring/debug-state.ts";
-import type { Flight, Flow, LinkFrame } from "../frame.ts";
+import type { Flight, Flow, HoldView, LinkFrame } from "../frame.ts";
 import type { ManualFault } from "../manual-fault.ts";
 import { isRefusal } from "../refusal.ts";
 import { set, short, svg, write } from "./dom.ts";
 import { isLeftOf, type Layout, layoutOf, lineBetween, type Point } from "./geometry.ts";
 import type { ClusterView } from "./moments.ts";
-import type { Tally } from "./votes.ts";
+import { tallyText } from "./votes.ts";
 
 /** Below this width, in px, the ring uses the phone layout. */
 const NARROW = 560;
@@ -52,6 +52,8 @@ interface DrawnPeer {
 
 /** Draws the peers in a ring, with the messages between them. Dragging a line across the ring partitions it. */
 export class Ring {
+  /** The links whose messages are held. */
+  held: HoldView["match"] | undefined;
   readonly #root = svg("svg", { class: "ring", role: "group", "aria-label": "The peers in a ring" });
   readonly #inject: ((fault: ManualFault) => void) | undefined;
   #layout: Layout | undefined;
@@ -79,7 +81,7 @@ export class Ring {
       const marks = `${moment?.peer === peer.id ? " current" : ""}${broken.includes(peer.id) ? " broken" : ""}`;
       const target = moment === undefined ? debugStates.get(peer.id)?.transferTarget : undefined;
       this.#showPeer(peer, first, last, marks, repairing.includes(peer.id) ? "⟳ repair" : labelOf(peer, target));
-      this.#showTally(peer.id, tallies.get(peer.id));
+      write(this.#peers.get(peer.id)?.tally as Element, tallyText(tallies.get(peer.id) ?? []));
       this.#showTimer(
         peer.id,
         moment === undefined && peer.state === "up" ? debugStates.get(peer.id)?.timer : undefined,
@@ -103,18 +105,19 @@ export class Ring {
   }
 
   /**
-   * Moves a message along its link. On a link that is cut, it gets only halfway.
+   * Moves a message along its link. On a link that is cut or held, it gets only halfway.
    * @param ageMs how long ago it was sent.
    * @param delayMs how long it takes.
    */
   fly({ from, to, flow, label, isRefusal: isRefused }: Flight, ageMs: number, delayMs: number): void {
     const line = this.#lineOf(from, to);
     if (line === undefined || ageMs >= delayMs) return;
-    const dot = svg("g", { class: `flight ${flow}${isRefused ? " refusal" : ""}` }, svg("circle", { r: label === "" ? 4 : 8 }));
+    const dot = svg("g", { class: `flight ${isRefused ? "refusal" : flow}` }, svg("circle", { r: label ? 8 : 4 }));
     dot.append(svg("text", { y: -12, "text-anchor": "middle" }, isRefused ? `✕ ${label}` : label));
     this.#flights.append(dot);
     const places = line.map(({ x, y }) => ({ transform: `translate(${x}px, ${y}px)` }));
-    const iterations = this.#links.get(nameOf(from, to))?.isBlocked ? 0.5 : 1;
+    const isHeld = this.held !== undefined && (this.held.from ?? from) === from && (this.held.to ?? to) === to;
+    const iterations = isHeld || this.#links.get(nameOf(from, to))?.isBlocked ? 0.5 : 1;
     dot.animate(places, { duration: delayMs, delay: -ageMs, iterations, fill: "both" }).onfinish = () => dot.remove();
   }
 
@@ -123,15 +126,6 @@ export class Ring {
     const ids = [...this.#peers.keys()];
     const [start, end] = [this.#layout.places[ids.indexOf(from)], this.#layout.places[ids.indexOf(to)]];
     return start === undefined || end === undefined ? undefined : lineBetween(start, end, this.#layout);
-  }
-
-  /** A mark for each voter: granted, refused, or no answer yet. */
-  #showTally(id: string, tally: Tally | undefined): void {
-    const answers = [...(tally?.values() ?? [])];
-    const marks = answers.map((answer) => (answer === undefined ? "○" : answer ? "●" : "✕")).join("");
-    const count = `${answers.filter(Boolean).length} of ${answers.length}`;
-    const drawn = this.#peers.get(id)?.tally;
-    if (drawn !== undefined) write(drawn, tally === undefined ? "" : this.#layout?.hasDetails ? `${marks} ${count}` : count);
   }
 
   #showTimer(id: string, timer: PeerDebugState["timer"]): void {
@@ -253,7 +247,6 @@ export class Ring {
     const line = this.#lineOf(from, to);
     if (line === undefined) return;
     const [begin, tip] = line;
-    this.#step.classList.toggle("refusal", isRefusal(step.message));
     const angle = (Math.atan2(tip.y - begin.y, tip.x - begin.x) * 180) / Math.PI;
     this.#step.append(
       svg("line", { x1: begin.x, y1: begin.y, x2: tip.x, y2: tip.y }),
@@ -353,7 +346,7 @@ function drawPeer(id: string, { x, y }: Point, { card, hasDetails }: Layout): Dr
   if (hasDetails) set(role, { "text-anchor": "end" });
   const term = svg("text", { x: 10, y: 43 });
   const log = svg("text", { x: 10, y: 61 });
-  const tally = svg("text", { class: "tally", x: width / 2, y: height + 4, "text-anchor": "middle" });
+  const tally = svg("text", { class: "tally", x: width / 2, y: height + 16, "text-anchor": "middle" });
   const bars = ["snapshot", "applied", "committed", "rest"].map((part) =>
     svg("rect", { class: part, y: height - 19, height: 9, x: 10, width: 0 }),
   );

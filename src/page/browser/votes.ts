@@ -1,13 +1,19 @@
 import type { PeerStatus } from "../../actors/shared/status-table.ts";
-import type { PreVote, RequestVote } from "../../raft/message.ts";
+import type { TracedMessage } from "../../monitoring/trace.ts";
 import type { Moment } from "../frame.ts";
 
 /** What each voter has answered a candidate. Undefined: nothing yet. */
-export type Tally = ReadonlyMap<string, boolean | undefined>;
+export type Tally = readonly (boolean | undefined)[];
+
+/** A mark for each voter, and the count. Empty without voters. */
+export function tallyText(tally: Tally): string {
+  const marks = tally.map((answer) => (answer === undefined ? "○" : answer ? "●" : "✕")).join("");
+  return marks && `${marks} ${tally.filter(Boolean).length} of ${tally.length}`;
+}
 
 /** The votes, or pre-votes, of a peer's campaign after the moment at `place`. The trace omits none of them. */
 export function tallyOf(peer: PeerStatus, voters: readonly string[], moments: readonly Moment[], place: number): Tally {
-  const tally = new Map(voters.map((id) => [id, id === peer.id ? true : undefined] as [string, boolean | undefined]));
+  const tally = new Map([[peer.id, true]]);
   // A voter is asked again only if its vote is missing, so the replies before the last request do not count.
   const open = new Set(voters.filter((id) => id !== peer.id));
   for (let at = place; at >= 0 && open.size > 0; at--) {
@@ -24,13 +30,13 @@ export function tallyOf(peer: PeerStatus, voters: readonly string[], moments: re
         : peer.role === "candidate" && message.term === peer.currentTerm;
     if (isCurrent) tally.set(step.from, tally.get(step.from) || message.voteGranted);
   }
-  return tally;
+  return voters.map((id) => tally.get(id));
 }
 
 /** A vote request, and the state of the voter when it replied. */
 export interface Ballot {
   readonly candidate: string;
-  readonly request: PreVote | RequestVote;
+  readonly request: Extract<TracedMessage, { type: "PreVote" | "RequestVote" }>;
   readonly voter: PeerStatus;
   /** The term of the voter's last entry. Undefined if it was not reported. */
   readonly lastTerm: number | undefined;
