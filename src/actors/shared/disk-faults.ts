@@ -38,10 +38,17 @@ export class DiskFaults {
     this.#words = new Int32Array(buffer);
   }
 
-  /** Replaces a fault. A write that waits continues at once. */
+  /** Replaces a fault. A write that has begun keeps its delay. */
   set(position: number, { delayMs = 0, fail }: DiskFault): void {
     Atomics.store(this.#words, position, Math.round(delayMs * 1_000) * 4 + FAILURES.indexOf(fail));
-    Atomics.notify(this.#words, position);
+  }
+
+  /** Ends all faults, and the delays of the writes that have begun. */
+  clear(): void {
+    for (const position of this.#words.keys()) {
+      this.set(position, {});
+      Atomics.notify(this.#words, position);
+    }
   }
 
   /**

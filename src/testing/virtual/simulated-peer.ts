@@ -280,10 +280,14 @@ export class SimulatedPeer {
   #connect(process: Process, add: (port: Port) => void): void {
     const { world } = this.#environment;
     let onReply: ((reply: ChannelReply) => void) | undefined;
+    const afterWrite = orderedStream(world.queue, () => 0);
     const client = world.attach(process, (replies, at) => {
-      this.tell(() => {
+      const receive = () => {
         for (const reply of replies) onReply?.(reply);
-      }, at);
+      };
+      // A crash during a slow write loses the replies that follow it, and is reported without waiting for them.
+      if (this.#peer.slowMs > 0) afterWrite(at, () => process.isDead || this.tell(receive));
+      else this.tell(receive, at);
     });
     const port: Port = {
       listen: (listener) => {

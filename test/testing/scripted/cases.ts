@@ -181,6 +181,19 @@ export function scriptedFaults(start: (options?: ClusterOptions) => Promise<Clus
       expect(events.map(({ type }) => type)).toEqual(["crash", "restart", "crash", "given-up"]);
     });
 
+    it("that is slow delays neither a crash in its write nor the next incarnation", async () => {
+      await using cluster = await start();
+      const { leader } = await rolesOf(cluster);
+      await cluster.faults.disk(leader, { delayMs: 60_000 });
+      const outcome = cluster.propose(put(1), PATIENT).catch((error) => error.outcome);
+      await until(cluster, async () => (await cluster.leader()).id !== leader);
+      await cluster.faults.disk(leader, {});
+      await cluster.peer(leader).crash();
+      expect(await outcome).toBe("unknown");
+      await cluster.peer(leader).start();
+      await cluster.one(put(2), 3, { retry: true });
+    });
+
     it("that is slow keeps a quorum from acknowledging in time", async () => {
       await using cluster = await start();
       const { a, b } = await rolesOf(cluster);
