@@ -139,6 +139,9 @@ export class Holds {
     MATCH.check(match);
     const filter = { from: listOf(match.from), to: listOf(match.to), type: listOf(match.type) };
     for (const id of [...(filter.from ?? []), ...(filter.to ?? [])]) this.#backend.checkPeer(id);
+    if (filter.from?.length === 1 && filter.from.join() === filter.to?.join()) {
+      throw invalidOption("hold: to", "another peer than the sender", match.to);
+    }
     for (const type of filter.type ?? []) {
       if (!Object.hasOwn(TYPE_CODES, type))
         throw invalidOption("hold: type", `one of ${Object.keys(TYPE_CODES).join(", ")}`, type);

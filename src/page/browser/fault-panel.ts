@@ -64,15 +64,20 @@ export class FaultPanel {
   /** Injects a fault, and shows the equivalent code. */
   async inject(fault: ManualFault): Promise<void> {
     write(this.#problem, "");
-    if (fault.kind !== "hold") this.#addLine(codeOf(fault));
     try {
       const response = await fetch("faults", { method: "POST", body: JSON.stringify(fault) });
       const { code = "", error = "" } = (await response.json()) as { readonly code?: string; readonly error?: string };
       if (!response.ok) write(this.#problem, error);
-      else if (fault.kind === "hold") this.#addLine(code);
+      else this.#addLine(fault.kind === "hold" ? this.#runnable(code) : codeOf(fault));
     } catch {
       write(this.#problem, "The cluster is no longer responding.");
     }
+  }
+
+  /** Comments out the code for a hold whose variable is not in the box, as after a reload. */
+  #runnable(code: string): string {
+    const declaration = `const hold${/(?:hold|message)(\d+)/.exec(code)?.[1]} =`;
+    return [code, ...this.#lines].some((line) => line.startsWith(declaration)) ? code : code.replace(/^/gm, "// ");
   }
 
   /** Updates the buttons to match the current state of the peers. */

@@ -231,8 +231,12 @@ export class Ring {
     const rates = [perSecond < IDLE ? "" : `${short(perSecond)}/s`, isLossy ? `${short(lostPerSecond)}/s lost` : ""];
     write(rate, rates.filter((text) => text !== "").join(", "));
     const { from, to } = group.dataset;
-    const state = { none: "", disturbed: " It has injected faults.", blocked: " It is cut." }[fault];
-    const hint = this.#inject === undefined ? "" : ` Click to ${isBlocked ? "restore" : "cut"} this direction.`;
+    const state = {
+      none: "",
+      disturbed: " It has a fault, a hold or the delay of slow motion.",
+      blocked: " It is cut.",
+    }[fault];
+    const hint = this.#inject === undefined ? "" : ` Click to ${isBlocked ? "undo a cut of" : "cut"} this direction.`;
     const messages = `${short(perSecond)} messages per second, ${short(lostPerSecond)} lost.`;
     write(title, `${from} to ${to}: ${messages}${state}${hint}`);
   }

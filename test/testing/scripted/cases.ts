@@ -235,6 +235,7 @@ export function scriptedFaults(start: (options?: ClusterOptions) => Promise<Clus
       [faults.hold({ to: "p9" }), "p9"],
       [faults.hold({ from: ["p1", "p8"] }), "p8"],
       [faults.hold({ type: "appendEntries" }), "one of PreVote"],
+      [faults.hold({ from: "p2", to: "p2" }), "another peer"],
       [faults.hold({ form: "p1" }), "form"],
       [faults.hold("p1"), "p1"],
       [faults.disk("p9", {}), "p9"],
