@@ -1,4 +1,5 @@
 import { RaftError } from "../base/errors.ts";
+import { unlessThrown } from "../base/thrown.ts";
 import type { Declaration, VersionRun } from "../machine/versions.ts";
 import { majority } from "../raft/quorum.ts";
 import type { AppliedState } from "../storage/store.ts";
@@ -45,7 +46,7 @@ export function checkVersions(machine: Declaration, stores: readonly StoredVersi
   const replayed = stores.flatMap((store) => replayedFrom(store, stores, previous));
   if (!isVersioned) return { previous, warning: warnOfOthers(version, replayed) };
   const [unusable] = stores.flatMap((store) => refuseState(machine, store) ?? []);
-  if (unusable !== undefined) throw unusable;
+  if (unusable !== undefined) throw withWayBack(unusable, machine, stores);
   // The advice must name the newest version that is too new, or else the oldest.
   const rank = (commands: Replayed) => (commands.version > version ? -commands.version : commands.version);
   for (const commands of replayed.toSorted((one, other) => rank(one) - rank(other))) {
@@ -55,6 +56,26 @@ export function checkVersions(machine: Declaration, stores: readonly StoredVersi
   const hasEvidence = stores.some(({ state }) => state !== undefined && state.commandVersion === undefined);
   const isGuess = !hasEvidence && replayed.some(({ isAssumed }) => isAssumed);
   return { previous, warning: isGuess ? guessed(previous) : undefined };
+}
+
+/** How to return to a release after a minority of the peers has migrated. */
+export function returnAdvice(migrated: readonly string[], release: string): string {
+  const names = migrated.join(" and ");
+  return `Only ${names} migrated. To return to ${release}, move the folder of ${names} away, start, and call replacePeer for each`;
+}
+
+/** Adds {@link returnAdvice} if the start would succeed without the stores whose states are too new. */
+function withWayBack(refusal: RaftError, machine: Declaration, stores: readonly StoredVersions[]): RaftError {
+  const newer = stores.filter(({ state }) => state !== undefined && state.version > machine.version);
+  const others = stores.filter((store) => !newer.includes(store));
+  const voters = (among: readonly StoredVersions[]) => among.filter(({ catchesUp }) => catchesUp).length;
+  if (newer.length === 0 || voters(others) < majority(voters(stores))) return refusal;
+  if (unlessThrown(() => checkVersions(machine, others)) === undefined) return refusal;
+  const advice = returnAdvice(
+    newer.map(({ name }) => name),
+    "this release",
+  );
+  return new RaftError(refusal.code, `${refusal.message}. ${advice}`);
 }
 
 /**
@@ -101,14 +122,14 @@ export function refuseCommands(
 
 /**
  * Warns if a migration includes the step of an earlier release from below `appliesSince`, which the state machine may
- * have dropped together with the rules of that version.
+ * have dropped together with the rules of that version. Only the step from the version before is surely this release's.
  */
 export function warnOfOldMigration(
   { version, appliesSince }: Declaration,
   from: number,
   to: number,
 ): RaftError | undefined {
-  if (from >= appliesSince || Math.min(to, appliesSince) === version) return undefined;
+  if (from >= appliesSince || from + 1 >= version) return undefined;
   return new RaftError(
     "ERR_MACHINE_MODULE",
     `version ${version} of the state machine has appliesSince = ${appliesSince}, but a replica must repeat an earlier release's ` +

@@ -150,6 +150,40 @@ describe("with appliesSince", () => {
     expect((await deploy(copy, next)).warnings).toEqual([expect.stringMatching(/from version 1 to 3/)]);
   });
 
+  test.each([1, 2, 3])(
+    "a copy that is two versions old is warned of if it is below appliesSince = %i",
+    async (appliesSince) => {
+      const directory = temporaryFolder();
+      const first = await deploy(directory, { durable: true, version: 1, appliesSince: 1 }, ONE);
+      await pay(first, 100);
+      await first.snapshot(PATIENT);
+      await first.stop();
+      const { warnings } = await deploy(directory, { durable: true, version: 3, appliesSince }, ONE);
+      expect(warnings).toEqual(appliesSince === 1 ? [] : [expect.stringMatching(/from version 1 to 3/)]);
+    },
+  );
+
+  test.each([false, true])(
+    "both releases name the way out if a minority has migrated (members changed: %s)",
+    async (hasChanged) => {
+      const [directory, old] = [temporaryFolder(), { durable: true, version: 1, appliesSince: 1 }];
+      const first = await deploy(directory, old);
+      await pay(first, 100);
+      if (hasChanged) await first.replacePeer("p3");
+      await first.stop();
+      const token = join(temporaryFolder(), "token");
+      // With restarts, the peer that survives has the time to store its migration.
+      const restart = { intensity: 2, periodMs: 60_000 };
+      const failed = await raftError(deploy(directory, { ...old, version: 2, token }, { restart }));
+      const [, peer = ""] = /Only (\w+) migrated/.exec(failed.message) ?? expect.unreachable(failed.message);
+      expect((await raftError(deploy(directory, old))).message).toContain(`move the folder of ${peer} away`);
+      rmSync(join(directory, peer), { recursive: true });
+      const back = await startCluster({ directory, machine: walletOf(old), durability: "process" });
+      await back.replacePeer(peer);
+      expect((await balanceOf(back)).total).toBe(99);
+    },
+  );
+
   test("a durable machine without migrate changes its rules, and can be rolled back until it has a command", async () => {
     const old = { durable: true, version: 1, migration: "missing" } as const;
     const next = { ...old, version: 2, appliesSince: 1 };

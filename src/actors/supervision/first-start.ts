@@ -6,11 +6,15 @@ import type { EventData } from "../../monitoring/cluster-event.ts";
 import { compareLogs } from "../../raft/log-end.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { isQuorum } from "../../raft/quorum.ts";
+import { returnAdvice } from "../../replica/version-check.ts";
 import type { RestartSettings } from "../../threads/restarter.ts";
 import type { ConfigurationReport } from "../shared/protocol.ts";
 
 /** How many times a peer may die during the first start if the restart policy sets no limit. */
 const MAX_DEATHS = 10;
+
+/** Resolves when none of these peers is still starting, or they make no progress. Never rejects. */
+type Outwait = (peers: () => readonly PeerId[]) => Promise<void>;
 
 /**
  * Derives the outcome of a cluster's first start from its events.
@@ -25,8 +29,15 @@ export class FirstStart {
   readonly #peers: readonly PeerId[];
   /** What each peer's log says about the members. */
   readonly #reports = new Map<PeerId, ConfigurationReport>();
-  readonly #confirm: (() => Promise<void>) | undefined;
+  readonly #confirm: (() => Promise<readonly PeerId[]>) | undefined;
   #isConfirming = false;
+  /** Undefined until they are confirmed. */
+  #voters: readonly PeerId[] | undefined;
+  /** The peers that have stored a migration. */
+  readonly #migrated = new Set<PeerId>();
+  /** The wait for the other peers' migrations. */
+  #wait: "not begun" | "pending" | "over" = "not begun";
+  readonly #outwait: Outwait | undefined;
   #isOver = false;
   /**
    * How many times in a row a peer may die before it is up. One more than the restart policy tolerates, so that the
@@ -41,9 +52,16 @@ export class FirstStart {
   /**
    * @param peers the recorded peers.
    * @param confirm given if the members may have changed. Then only a leader can tell who the voters are: it is called
-   * when the first peer is up, and the start succeeds when it resolves.
+   * when the first peer is up, and resolves with them.
    */
-  constructor(peers: readonly PeerId[], restart: RestartSettings | false, confirm?: () => Promise<void>) {
+  constructor(
+    peers: readonly PeerId[],
+    restart: RestartSettings | false,
+    confirm?: () => Promise<readonly PeerId[]>,
+    outwait?: Outwait,
+  ) {
+    this.#voters = confirm === undefined ? peers : undefined;
+    this.#outwait = outwait;
     this.#peers = peers;
     this.#confirm = confirm;
     this.#maxDeaths = restart === false ? 0 : 1 + (Number.isFinite(restart.intensity) ? restart.intensity : MAX_DEATHS);
@@ -52,6 +70,15 @@ export class FirstStart {
   /** Call this before the peer's `up` event. */
   report(peer: PeerId, report: ConfigurationReport): void {
     if (!this.#isOver) this.#reports.set(peer, report);
+  }
+
+  /** Call this when a peer has stored a migration, before its `up` event. */
+  onMigrated(peer: PeerId): void {
+    this.#migrated.add(peer);
+  }
+
+  get hasMigrated(): boolean {
+    return this.#migrated.size > 0;
   }
 
   take(event: EventData): void {
@@ -86,16 +113,19 @@ export class FirstStart {
   }
 
   #decide(): void {
-    const confirm = this.#confirm;
-    if (confirm === undefined && isQuorum(this.#peers, (peer) => this.#up.has(peer))) {
-      this.#succeed();
+    if (this.#isOver) return;
+    if (this.#confirm !== undefined && this.#up.size > 0 && !this.#isConfirming) {
+      this.#isConfirming = true;
+      this.#confirm().then((voters) => {
+        this.#voters = voters;
+        this.#decide();
+      }, this.#outcome.reject);
+    }
+    if (this.#voters !== undefined && isQuorum(this.#voters, (peer) => this.#up.has(peer))) {
+      this.#succeedOrWait();
       return;
     }
-    if (confirm !== undefined && this.#up.size > 0 && !this.#isConfirming) {
-      this.#isConfirming = true;
-      confirm().then(() => this.#succeed(), this.#outcome.reject);
-    }
-    const voters = confirm === undefined ? this.#peers : this.#latestVoters();
+    const voters = this.#voters ?? this.#latestVoters();
     const isPossible = (peer: PeerId) => this.#peers.includes(peer) && !this.#failed.has(peer);
     if (voters === undefined || isQuorum(voters, isPossible)) return;
     const reasons = [...this.#failed].flatMap(([peer, reason]) => (voters.includes(peer) ? [reason] : []));
@@ -104,12 +134,26 @@ export class FirstStart {
       "ERR_STORAGE_LOST",
       `the voters are ${voters.join(", ")}, but most of them have no store here`,
     );
-    this.#outcome.reject(fromErrorData(withLastResort(withAbsences(reason ?? lost, [...this.#failed.values()]))));
+    const error = withLastResort(withAbsences(reason ?? lost, [...this.#failed.values()]));
+    this.#outcome.reject(fromErrorData(withWayBack(error, [...this.#migrated], voters)));
   }
 
-  #succeed(): void {
-    this.#isOver = true;
-    this.#outcome.resolve();
+  /**
+   * A majority is up. A peer that has not stored its migration would have to repeat it under the next release, so the
+   * others get time for that, unless they have died.
+   */
+  #succeedOrWait(): void {
+    if (this.#outwait === undefined || !this.hasMigrated || this.#wait === "over") {
+      this.#isOver = true;
+      this.#outcome.resolve();
+    } else if (this.#wait === "not begun") {
+      this.#wait = "pending";
+      const others = () => this.#peers.filter((peer) => !this.#failed.has(peer) && !this.#deaths.has(peer));
+      void this.#outwait(others).then(() => {
+        this.#wait = "over";
+        this.#decide();
+      });
+    }
   }
 
   /** Undefined while a peer that has not failed may have a later log. */
@@ -157,6 +201,13 @@ function withAbsences(error: ErrorData, reasons: readonly ErrorData[]): ErrorDat
 function withLastResort(error: ErrorData): ErrorData {
   const mayBeLost = ["ERR_STORAGE_LOST", "ERR_STORAGE_CORRUPT", "ERR_DIRECTORY_ABSENT"].includes(error.code);
   return mayBeLost ? { ...error, message: `${error.message.replace(/\.$/, "")}. ${salvageAdvice()}` } : error;
+}
+
+/** Adds the way out if a minority has migrated: this release does not start, and the previous one refuses their states. */
+function withWayBack(error: ErrorData, migrated: readonly PeerId[], voters: readonly PeerId[]): ErrorData {
+  if (migrated.length === 0 || !isQuorum(voters, (peer) => !migrated.includes(peer))) return error;
+  const advice = `Remove the cause, and start this release again. ${returnAdvice(migrated, "the previous release")}`;
+  return { ...error, message: `${error.message.replace(/\.$/, "")}. ${advice}` };
 }
 
 function failure(code: ErrorData["code"], message: string): ErrorData {

@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
 import { FirstStart } from "../../../src/actors/supervision/first-start.ts";
+import { deferred } from "../../../src/base/deferred.ts";
 import type { ErrorData } from "../../../src/base/error-data.ts";
 import type { EventData } from "../../../src/monitoring/cluster-event.ts";
 import type { RestartSettings } from "../../../src/threads/restarter.ts";
@@ -70,7 +71,7 @@ it("fails with the first death if there are no restarts, and says why", async ()
 });
 
 it("leaves it to a leader once the members have changed, and fails only if the latest log's voters have no majority", async () => {
-  const begin = (confirm: () => Promise<void>) => {
+  const begin = (confirm: () => Promise<string[]>) => {
     const start = new FirstStart(["a", "b", "c", "d", "e"], false, confirm);
     const join = (peer: string, lastIndex: number, voters: string[]) => {
       start.report(peer, { latest: { voters }, committed: { voters }, lastTerm: 1, lastIndex });
@@ -81,7 +82,7 @@ it("leaves it to a leader once the members have changed, and fails only if the l
     join("d", 9, ["a", "d", "e"]);
     return start;
   };
-  expect(await outcome(begin(async () => {}))).toBe("up");
+  expect(await outcome(begin(async () => ["a", "d", "e"]))).toBe("up");
   const start = begin(() => new Promise(() => {}));
   start.take(crash("e"));
   expect(await outcome(start)).toBeUndefined();
@@ -102,4 +103,30 @@ it.each([
     start.take(absent.includes(peer) ? crash(peer) : up(peer));
   }
   expect(await outcome(start)).toEqual(expected);
+});
+
+it("needs a majority that is up even after a leader has confirmed the voters, and names the way back", async () => {
+  const start = new FirstStart(["a", "b", "c"], false, async () => ["a", "b", "c"]);
+  start.onMigrated("a");
+  start.take(up("a"));
+  expect(await outcome(start)).toBeUndefined();
+  for (const peer of ["b", "c"]) start.take(crash(peer));
+  expect((await raftError(start.settled)).message).toMatch(/the disk hums.*Only a migrated.*replacePeer/);
+});
+
+it("after a migration, waits for the other peers that have not died, and then needs its majority still", async () => {
+  const waited = deferred();
+  let awaited = (): readonly string[] => [];
+  const start = new FirstStart([..."abcde"], RESTART, undefined, (others) => {
+    awaited = others;
+    return waited.promise;
+  });
+  start.onMigrated("a");
+  for (const event of [up("a"), up("b"), up("c"), crash("d")]) start.take(event);
+  expect([await outcome(start), awaited()]).toEqual([undefined, [..."abce"]]);
+  start.take(crash("c"));
+  waited.resolve();
+  expect(await outcome(start)).toBeUndefined();
+  start.take(up("e"));
+  expect(await outcome(start)).toBe("up");
 });
