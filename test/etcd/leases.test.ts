@@ -7,6 +7,7 @@ import type { EtcdCommand, EtcdQuery } from "../../src/etcd/machine.ts";
 import { Alarms } from "../../src/etcd/member/alarms.ts";
 import { Lessor } from "../../src/etcd/member/lessor.ts";
 import type { Member } from "../../src/etcd/member/member.ts";
+import { Renewals } from "../../src/etcd/member/renewals.ts";
 import { TimerWheel } from "../../src/etcd/member/timer-wheel.ts";
 import { decode, encode } from "../../src/etcd/proto/protobuf.ts";
 import { keepAliveMethod } from "../../src/etcd/services/lease.ts";
@@ -108,6 +109,56 @@ describe("the lessor", () => {
     resume(1);
     await vi.waitUntil(() => revokedAt.size === 1, PATIENCE);
     expect(revokedAt.get(1n)).toBeGreaterThanOrEqual(resumedAt + 800);
+  });
+
+  it.each([
+    ["counts a slow confirmation of the same leader", 2, 0],
+    ["gives back the time of a long outage that no event reports", 5, 1],
+  ])("%s", async (_, waitedSeconds, left) => {
+    const { lessor, counts, revokedAt, leader, grant, loseLeader } = lessorOf(new Peer());
+    await vi.waitUntil(() => counts.queries === 1, PATIENCE);
+    const confirm = loseLeader();
+    grant(1n, 2);
+    grant(2n, 600);
+    await lessor.keepDuring(3n, Promise.resolve(0));
+    await vi.waitUntil(() => (lessor.left(2n) ?? 0) < 600 - waitedSeconds, PATIENCE);
+    expect([leader.asked, revokedAt.size]).toEqual([2, 0]);
+    grant(3n, 600);
+    confirm(1);
+    await nextTurn();
+    expect([lessor.left(1n), lessor.left(3n)]).toEqual([left, 599]);
+  });
+
+  it.each([
+    ["lets a renewal win that arrived before the deadline", false, 1],
+    ["does not wait for a renewal at a member that is cut off", true, 0],
+  ])("%s", async (_, isCutOff, TTL) => {
+    const { lessor, counts, revokedAt, grant } = lessorOf(new Peer());
+    await vi.waitUntil(() => counts.queries === 1, PATIENCE);
+    grant(1n, 1);
+    grant(2n, 1);
+    const answer = deferred<void>();
+    const query = async (method: string) => {
+      await answer.promise;
+      return method === "Revocations" ? EMPTY : encode("LeaseKeepAliveResponse", { TTL: revokedAt.has(1n) ? 0 : 1 });
+    };
+    const renewal = new Renewals({ query, isCutOff } as unknown as Member, lessor).renewViaLeader(1n, "");
+    await vi.waitUntil(() => lessor.left(2n) === undefined, PATIENCE);
+    answer.resolve();
+    expect(await renewal).toBe(TTL);
+  });
+
+  it("revokes a lease whose renewal has failed, and waits for none that is late", async () => {
+    const { lessor, revokedAt, grant } = lessorOf(new Peer());
+    grant(1n, 1);
+    const answer = deferred<number>();
+    const renewal = lessor.keepDuring(1n, answer.promise);
+    grant(2n, 1);
+    await vi.waitUntil(() => revokedAt.has(2n), PATIENCE);
+    lessor.keepDuring(1n, new Promise(() => {}));
+    answer.reject(new Error("permission denied"));
+    await expect(renewal).rejects.toThrow("permission denied");
+    await vi.waitUntil(() => revokedAt.has(1n), PATIENCE);
   });
 
   it("lets an idle cluster sleep until a lease is due", async () => {

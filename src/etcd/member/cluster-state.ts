@@ -1,4 +1,5 @@
 import type { Supervisor } from "../../actors/supervisor.ts";
+import type { ClusterEvent } from "../../monitoring/cluster-event.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { Tokens } from "../auth/tokens.ts";
 import type { EtcdQuery } from "../machine.ts";
@@ -7,6 +8,8 @@ import { Compactor } from "./compactor.ts";
 import { Lessor } from "./lessor.ts";
 
 const STATUS: EtcdQuery = ["Status", new Uint8Array(), null];
+/** The events that are no sign of an outage. */
+const ROUTINE_EVENTS = new Set<ClusterEvent["type"]>(["trace", "applied", "snapshot", "scrub", "verify"]);
 
 /**
  * The state of an etcd cluster that is not in its log. All servers of a cluster share one instance: with two, each would
@@ -51,7 +54,7 @@ export class ClusterState {
   async #follow(): Promise<void> {
     for await (const event of this.#supervisor.events({ signal: this.#released.signal })) {
       if (event.type === "leader") this.lessor.onLeader(event.term);
-      else if (event.type !== "trace" && event.type !== "applied") this.lessor.suspectOutage();
+      else if (!ROUTINE_EVENTS.has(event.type)) this.lessor.suspectOutage();
     }
   }
 }

@@ -1,6 +1,7 @@
 import type { PeerStatus } from "../../actors/shared/status-table.ts";
 import type { Supervisor } from "../../actors/supervisor.ts";
 import type { ClusterEvent } from "../../monitoring/cluster-event.ts";
+import { majority } from "../../raft/quorum.ts";
 import { delay } from "../../timers.ts";
 import type { Port } from "../transport/port.ts";
 import type { Member } from "./member.ts";
@@ -67,6 +68,8 @@ export class Front {
     const links = this.#supervisor.links().filter(({ from }) => from === id);
     const open = links.filter(({ fault }) => fault !== "blocked").map(({ to }) => to);
     this.#supervisor.faults.client(id, open.length === links.length ? {} : [id, ...open]);
+    const { voters } = this.#supervisor.configuration;
+    this.member.isCutOff = voters.filter((one) => one === id || open.includes(one)).length < majority(voters.length);
   }
 
   /** Blocks or readmits clients at the port. */

@@ -1,5 +1,5 @@
 import type { Session } from "../../client/session.ts";
-import { delay, performance } from "../../timers.ts";
+import { clearInterval, delay, performance, setInterval } from "../../timers.ts";
 import { errorOf, refusal } from "../errors.ts";
 import type { EtcdCommand, EtcdQuery, EtcdResult } from "../machine.ts";
 import { decode, encode } from "../proto/protobuf.ts";
@@ -9,6 +9,8 @@ import { TimerWheel } from "./timer-wheel.ts";
 const TICK_MS = 100;
 /** The most that the leases' clock advances between two ticks, in milliseconds. */
 const MAX_STEP_MS = 2 * TICK_MS;
+/** A longer wait for the leader is an outage, in milliseconds. It is just below the timeout of a client's renewal. */
+const OUTAGE_MS = 4_000;
 /** The resolution of their deadlines, in milliseconds. */
 const SLOT_MS = 10;
 /** The most revocations of expired leases in flight, so that clients' requests do not queue behind all of them. */
@@ -24,6 +26,8 @@ interface Lease {
   expiresAt: number;
   /** The value of `#revocations` when the lease was last known to exist. */
   readonly revocations: number;
+  /** How many renewals arrived in time and still wait for the leader. */
+  renewing: number;
   /** Resolves when the revocation of the expired lease has succeeded or failed. */
   revoked: Promise<void> | undefined;
 }
@@ -37,8 +41,9 @@ export type ConfirmLeader = (signal: AbortSignal) => Promise<number>;
  *
  * Invariants:
  * - A lease lasts at least its TTL, since the leases' clock never runs faster than real time.
- * - No lease expires for lack of a leader. It is revoked only if a leader was confirmed after its deadline, and the clock
- *   stands still while a confirmation is awaited.
+ * - No lease expires for lack of a leader. It is revoked only if a leader was confirmed after its deadline, and it gets
+ *   back the time of an outage. A leader that is only slow to confirm is no outage.
+ * - A renewal that arrives before the deadline is decided before the lease can expire.
  */
 export class Lessor {
   /** Changes when members must no longer rely on the leader's earlier answers about auth. */
@@ -56,6 +61,8 @@ export class Lessor {
   #tick = { time: 0, at: performance.now() };
   /** The deadlines up to this time may be enforced. */
   #confirmedUntil = 0;
+  /** When the last tick had its confirmation, or needed none, on the leases' clock. */
+  #servedAt = 0;
   /** The latest term in which the cluster had a leader. */
   #term = 0;
   /**
@@ -67,6 +74,8 @@ export class Lessor {
   /** Whether the cluster may have leases that are not in `#leases`. */
   #isBehind = true;
   /** Whether the next tick confirms the leader even if no lease is due. Otherwise an idle cluster is left to sleep. */
+  #mustConfirm = false;
+  /** Whether the wait for the next confirmation is an outage, however short it is. */
   #suspectsOutage = false;
   #isTicking = false;
 
@@ -79,7 +88,7 @@ export class Lessor {
   /** A lease was granted, or may have been. */
   add(ID: bigint, TTL: number, revocations = this.#revocations): void {
     this.remove(ID);
-    const lease = { ID, TTL, expiresAt: this.#now() + TTL * 1_000, revocations, revoked: undefined };
+    const lease = { ID, TTL, expiresAt: this.#now() + TTL * 1_000, revocations, renewing: 0, revoked: undefined };
     this.#leases.set(ID, lease);
     this.#deadlines.set(lease, lease.expiresAt);
     this.#startClock();
@@ -102,7 +111,7 @@ export class Lessor {
     this.epoch++;
   }
 
-  /** The cluster may have lost its leader. If so, the clock stops at the next tick. */
+  /** The cluster may have lost its leader. The time until one is confirmed does not count. */
   suspectOutage(): void {
     this.#suspectsOutage = true;
   }
@@ -113,6 +122,16 @@ export class Lessor {
     if (lease === undefined || lease.revoked !== undefined || lease.revocations !== this.#revocations) return undefined;
     lease.expiresAt = this.#now() + lease.TTL * 1_000;
     return lease.TTL;
+  }
+
+  /** Keeps a lease from expiring until `renewal` settles, unless it is already known to be overdue. */
+  async keepDuring(ID: bigint, renewal: Promise<number>): Promise<number> {
+    // An outage that no event reports must be noticed while it keeps clients from renewing.
+    this.#mustConfirm = true;
+    const lease = this.#leases.get(ID);
+    if (lease === undefined || lease.expiresAt <= this.#confirmedUntil) return renewal;
+    lease.renewing++;
+    return renewal.finally(() => lease.renewing--);
   }
 
   /**
@@ -139,8 +158,7 @@ export class Lessor {
   onLeader(term: number): void {
     if (term <= this.#term) return;
     this.#term = term;
-    const now = this.#now();
-    for (const lease of this.#leases.values()) lease.expiresAt = now + lease.TTL * 1_000;
+    this.#extendAll(Number.POSITIVE_INFINITY);
     // Any grant with an indeterminate outcome is now decided.
     this.#isBehind = true;
     this.#startClock();
@@ -167,9 +185,16 @@ export class Lessor {
     this.#closed.abort();
   }
 
+  /** Gives every lease `ms` more milliseconds, up to its full TTL. */
+  #extendAll(ms: number): void {
+    const now = this.#now();
+    for (const lease of this.#leases.values())
+      lease.expiresAt = Math.min(lease.expiresAt + ms, now + lease.TTL * 1_000);
+  }
+
   /**
-   * The leases' clock, in milliseconds. It stops soon after a tick is overdue: while this thread is blocked or no leader
-   * responds, since no client can renew a lease then, and while there are no leases.
+   * The leases' clock, in milliseconds. It stops soon after a tick is overdue: while this thread is blocked, since no
+   * client can renew a lease then, and while there are no leases.
    */
   #now(at = performance.now()): number {
     return this.#tick.time + Math.min(at - this.#tick.at, MAX_STEP_MS);
@@ -185,23 +210,29 @@ export class Lessor {
     if (this.#isTicking) return;
     this.#isTicking = true;
     this.#advanceClock();
+    const clock = setInterval(() => this.#advanceClock(), TICK_MS).unref();
     const { signal } = this.#closed;
     while (!signal.aborted && (this.#leases.size > 0 || this.#isBehind)) {
       await delay(TICK_MS, undefined, { signal, ref: false })
         .then(() => this.#onTick())
         .catch(() => this.suspectOutage());
     }
+    clearInterval(clock);
     this.#isTicking = false;
   }
 
   async #onTick(): Promise<void> {
     const now = this.#now();
-    if (this.#suspectsOutage || this.#isBehind || this.#deadlines.hasDue(now)) {
+    const wasSuspected = this.#suspectsOutage;
+    if (wasSuspected || this.#mustConfirm || this.#isBehind || this.#deadlines.hasDue(now)) {
       this.#suspectsOutage = false;
+      this.#mustConfirm = false;
       this.onLeader(await this.#confirmLeader(this.#closed.signal));
+      const waitedMs = this.#now() - this.#servedAt;
+      if (wasSuspected || this.#suspectsOutage || waitedMs > OUTAGE_MS) this.#extendAll(waitedMs);
     }
     this.#confirmedUntil = now;
-    this.#advanceClock();
+    this.#servedAt = this.#now();
     this.#expireDue();
     if (this.#isBehind) await this.#load();
   }
@@ -211,6 +242,7 @@ export class Lessor {
       const lease = this.#deadlines.take(this.#confirmedUntil);
       if (lease === undefined) return;
       if (lease.expiresAt > this.#confirmedUntil) this.#deadlines.set(lease, lease.expiresAt);
+      else if (lease.renewing > 0) this.#deadlines.set(lease, this.#now() + TICK_MS);
       else lease.revoked = this.#expire(lease);
     }
   }

@@ -65,6 +65,8 @@ export class Member {
   readonly pause = new Pause();
   /** The latest term in which the cluster had a leader. */
   term = 0;
+  /** Whether a partition separates the peer from a majority of the voters. */
+  isCutOff = false;
   readonly #supervisor: Supervisor;
   readonly #session: Session;
   /** Used for all requests that may write. */

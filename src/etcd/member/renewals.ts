@@ -32,8 +32,13 @@ export class Renewals {
   }
 
   /** @returns the lease's TTL; 0 if it does not exist. @throws if the user may not renew it, or no leader responds. */
-  async renewViaLeader(ID: bigint, user: string): Promise<number> {
-    this.#lessor.suspectOutage();
+  renewViaLeader(ID: bigint, user: string): Promise<number> {
+    const renewal = this.#confirmAndRenew(ID, user);
+    // The renewal of a member that is cut off would only delay the expiry until it times out.
+    return this.#member.isCutOff ? renewal : this.#lessor.keepDuring(ID, renewal);
+  }
+
+  async #confirmAndRenew(ID: bigint, user: string): Promise<number> {
     this.#querying ??= this.#queryLeader().finally(() => {
       this.#querying = undefined;
     });
