@@ -1,4 +1,6 @@
+import * as v from "valibot";
 import { RaftError } from "../base/errors.ts";
+import { peerName } from "../directory/peer-names.ts";
 import { type Address, addressOf } from "../etcd/addresses.ts";
 import { startEtcd } from "../etcd/index.ts";
 import { ETCD_VERSION } from "../etcd/services/cluster.ts";
@@ -79,8 +81,16 @@ function placeOf(values: EtcdFlags) {
     const message = `${directory} has ${stored.length} members, not ${peers}: give --peers ${stored.length}`;
     throw new RaftError("ERR_INVALID_OPTION", message);
   }
-  const names = peers === 1 ? [name] : Array.from({ length: peers }, (_, at) => `${name}${at + 1}`);
-  return { directory, peers: stored ?? names };
+  return { directory, peers: stored ?? namesOf(name, peers) };
+}
+
+/** The names of the members of a new cluster. @throws UsageError if a peer may not have one of them. */
+function namesOf(name: string, count: number): string[] {
+  const names = count === 1 ? [name] : Array.from({ length: count }, (_, at) => `${name}${at + 1}`);
+  const [issue] = v.safeParse(v.array(peerName), names).issues ?? [];
+  if (issue === undefined) return names;
+  const numbered = count === 1 ? "" : `, which names a member "${issue.input}"`;
+  throw new UsageError(`--name: expected ${issue.message}, got "${name}"${numbered}`);
 }
 
 /** Splits a comma-separated list; undefined if it is empty. */
