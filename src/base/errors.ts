@@ -83,6 +83,8 @@ export type RaftErrorCode =
   | "ERR_ARCHIVE_FAILED"
   /** flotilla was bundled, and cannot find the files that its threads start from, or start a child process. */
   | "ERR_BUNDLED"
+  /** Only a warning: the etcd server has refused a TLS connection. The message says why. */
+  | "ERR_TLS_REFUSED"
   /** A history of calls is invalid; the message says where. */
   | "ERR_INVALID_HISTORY";
 

@@ -1,6 +1,7 @@
 import type { ScriptedFaults } from "../actors/fault-control.ts";
 import type { Peer } from "../actors/peer-handle.ts";
 import type { Supervisor } from "../actors/supervisor.ts";
+import { RaftError } from "../base/errors.ts";
 import type { ClusterEvents } from "../monitoring/event-feed.ts";
 import type { PeerId } from "../raft/message.ts";
 import { type Address, isLoopback, metricsAddresses } from "./addresses.ts";
@@ -19,6 +20,7 @@ import { type Shared, servicesOf } from "./services/services.ts";
 import { Budget } from "./transport/budget.ts";
 import { Pause } from "./transport/pause.ts";
 import { Port } from "./transport/port.ts";
+import { refusalLog } from "./transport/tls-refusals.ts";
 
 /** A cluster that serves etcd's v3 API, with one port per peer. */
 export class Etcd {
@@ -57,6 +59,7 @@ export class Etcd {
     const limits = limitsOf(options.limits);
     const metrics = metricsAddresses(options.metricsUrls ?? [], tls !== undefined);
     const budget = new Budget(limits);
+    const onRefusal = refusalLog((message) => supervisor.warn(new RaftError("ERR_TLS_REFUSED", message)));
     // Nothing below may throw, since only `stop` releases the state.
     this.#state = ClusterState.acquire(supervisor);
     const { lessor, tokens, alarms, compactor, peerUrls } = this.#state;
@@ -70,13 +73,13 @@ export class Etcd {
         const services = servicesOf(member, shared);
         const methods = grpcMethods(member, tokens, services);
         const json = gateway(member, tokens, services, { ...options, ...this.#address });
-        return new Front(supervisor, member, new Port(methods, json, limits, tls, member.pause, budget));
+        return new Front(supervisor, member, new Port(methods, json, limits, tls, member.pause, budget, onRefusal));
       },
       // These ports stay open while a peer is down or paused, so that its health checks can report that.
       createMetricsPort: (member, address) => {
         const never = new Pause();
         const pages = metricsGateway(member, { ...options, ...address }, never);
-        return new Port(new Map(), pages, limits, address.isTls ? tls : undefined, never, budget);
+        return new Port(new Map(), pages, limits, address.isTls ? tls : undefined, never, budget, onRefusal);
       },
     });
     const membership = new MemberCalls(supervisor, this.#endpoints, peerUrls);

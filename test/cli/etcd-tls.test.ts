@@ -12,6 +12,7 @@ import type { Method } from "../../src/etcd/transport/call.ts";
 import type { Exchange } from "../../src/etcd/transport/exchange.ts";
 import { Pause } from "../../src/etcd/transport/pause.ts";
 import { Port } from "../../src/etcd/transport/port.ts";
+import { refusalLog } from "../../src/etcd/transport/tls-refusals.ts";
 
 const hasOpenssl = /^OpenSSL [3-9]/.test(String(spawnSync("openssl", ["version"]).stdout));
 let directory = "";
@@ -67,7 +68,13 @@ async function serve(flags: TlsFlags) {
     call.end();
     return { onMessage() {} };
   };
-  const port = new Port(new Map([["/who", who]]), answer, limitsOf(), tls, new Pause());
+  const refusals: string[] = [];
+  const clock = { now: 0 };
+  const log = refusalLog(
+    (message) => refusals.push(message),
+    () => clock.now,
+  );
+  const port = new Port(new Map([["/who", who]]), answer, limitsOf(), tls, new Pause(), undefined, log);
   const url = `https://127.0.0.1:${await port.listen(["127.0.0.1"], 0)}`;
   onTestFinished(() => port.close());
   /** Resolves with the name in the server's certificate, or "refused". */
@@ -83,7 +90,7 @@ async function serve(flags: TlsFlags) {
     const results = await Promise.all(names.map((name) => visit(name === "nobody" ? {} : as(name))));
     return names.filter((_, at) => results[at] !== "refused").join(" ");
   };
-  return { url, warnings, users, visit, admitted };
+  return { url, warnings, refusals, clock, users, visit, admitted };
 }
 
 describe.skipIf(!hasOpenssl)("the TLS flags of flotilla etcd", () => {
@@ -100,6 +107,7 @@ describe.skipIf(!hasOpenssl)("the TLS flags of flotilla etcd", () => {
     issue("bob", 6, "ca", "DNS:*.bob.example.org,IP:127.0.0.6");
     issue("cy", 7, "mid", "DNS:cy.example.org");
     issue("stranger", 8, undefined, "DNS:ann.example.org");
+    issue("encipherer", 9, "ca", "DNS:e.example.org -addext keyUsage=keyEncipherment");
   });
   afterAll(() => rmSync(directory, { recursive: true }));
 
@@ -142,6 +150,28 @@ describe.skipIf(!hasOpenssl)("the TLS flags of flotilla etcd", () => {
     await new Promise((resolve) => stream.on("response", resolve).end());
     session.destroy();
     expect(users).toEqual([user]);
+  });
+
+  it.each<[string, string, () => TlsFlags]>([
+    ["encipherer", "INVALID_PURPOSE (keyUsage must allow digitalSignature", () => ({})],
+    ["stranger", "SELF_SIGNED", () => ({})],
+    ["nobody", "did not return a certificate", () => ({})],
+    ["ann", "--client-crl-file", () => ({ "client-crl-file": write(crl("80")) })],
+    ["ann", "--client-cert-allowed-cn", () => ({ "client-cert-allowed-cn": "bob" })],
+    ["ann", "--client-cert-allowed-hostname", () => ({ "client-cert-allowed-hostname": "127.0.0.6" })],
+  ])("logs once a minute that %s is refused: %s", async (name, reason, flags) => {
+    const { visit, refusals, clock } = await serve({ ...trusted(), ...flags() });
+    for (const [now, lines] of [
+      [0, 1],
+      [59_999, 1],
+      [60_000, 2],
+    ] as const) {
+      clock.now = now;
+      expect([await visit(name === "nobody" ? {} : as(name)), await visit(as("bob"))]).toEqual(["refused", "server"]);
+      await expect.poll(() => refusals, { timeout: 60_000 }).toHaveLength(lines);
+    }
+    expect(refusals[0]).toContain(reason);
+    expect(refusals[0]).toContain("from 127.0.0.1");
   });
 
   it("restricts versions and cipher suites", async () => {

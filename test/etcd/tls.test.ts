@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { Etcd3 } from "etcd3";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { startEtcd } from "../../src/etcd/index.ts";
 
 const file = (name: string) => readFileSync(new URL(`fixtures/${name}`, import.meta.url));
@@ -8,7 +8,8 @@ const file = (name: string) => readFileSync(new URL(`fixtures/${name}`, import.m
 describe("an etcd with TLS", () => {
   it("takes the name in a client's certificate for that of its user", async () => {
     const tls = { cert: file("server.pem"), key: file("server.key"), ca: file("ca.pem"), requestCert: true };
-    const etcd = await startEtcd({ peers: 1, host: "localhost", tls });
+    const logger = { debug() {}, info() {}, warn: vi.fn(), error() {} };
+    const etcd = await startEtcd({ peers: 1, host: "localhost", tls, logger });
     const credentials = {
       rootCertificate: file("ca.pem"),
       certChain: file("client.pem"),
@@ -31,6 +32,8 @@ describe("an etcd with TLS", () => {
       const stranger = new Etcd3({ hosts: [...etcd.hosts], credentials: { rootCertificate: file("ca.pem") } });
       await expect(stranger.get("a").string()).rejects.toThrow();
       stranger.close();
+      const refusal = expect.stringMatching(/^refused a TLS connection .* certificate/);
+      await expect.poll(() => logger.warn.mock.calls.flat(), { timeout: 60_000 }).toContainEqual(refusal);
     } finally {
       client.close();
       await etcd.stop();

@@ -13,6 +13,7 @@ import { Http2Connection } from "./http2/connection.ts";
 import { Http2Exchange } from "./http2-exchange.ts";
 import type { Pause } from "./pause.ts";
 import { commonNameOf, type PortTls, policyOf, type TlsPolicy } from "./tls-policy.ts";
+import { handshakeFailure, type OnRefusal } from "./tls-refusals.ts";
 
 /** How far a message may exceed the request limit, so that the client receives etcd's "request is too large". */
 const MESSAGE_BYTES = 512 << 10;
@@ -42,6 +43,7 @@ export class Port {
   readonly #tls: TlsPolicy | undefined;
   readonly #pause: Pause;
   readonly #budget: Budget;
+  readonly #onRefusal: OnRefusal;
   /** One for each address. */
   readonly #servers: Server[] = [];
   /** By {@link keyOf}. */
@@ -54,6 +56,7 @@ export class Port {
    * @param tls without it, nothing is encrypted.
    * @param pause gRPC calls are suspended while it is on.
    * @param budget shared with other ports. Default: a dedicated one.
+   * @param onRefusal called for each client that TLS refuses. Default: nothing is reported.
    */
   constructor(
     methods: ReadonlyMap<string, Method>,
@@ -62,6 +65,7 @@ export class Port {
     tls: PortTls | undefined,
     pause: Pause,
     budget = new Budget(limits),
+    onRefusal: OnRefusal = () => {},
   ) {
     this.#methods = methods;
     this.#gateway = gateway;
@@ -69,6 +73,7 @@ export class Port {
     this.#tls = tls === undefined ? undefined : policyOf({ ...tls });
     this.#pause = pause;
     this.#budget = budget;
+    this.#onRefusal = onRefusal;
   }
 
   /**
@@ -119,6 +124,10 @@ export class Port {
     const server = tls === undefined ? createServer() : secureServer(tls);
     server.on("connection", (socket: Socket) => this.#accept(socket));
     server.on(tls === undefined ? "connection" : "secureConnection", (socket: Socket) => this.#sniff(socket));
+    server.on("tlsClientError", (error: Error, socket: TLSSocket) => {
+      const reason = handshakeFailure(error, socket);
+      if (reason !== undefined) this.#onRefusal(socket, reason);
+    });
     // Accepting fails while the process has no file descriptors left, and works again later.
     return server.on("error", () => {});
   }
@@ -147,7 +156,9 @@ export class Port {
   #sniff(socket: Socket): void {
     const link = socket.destroyed ? undefined : this.#links.get(keyOf(socket));
     socket.on("error", () => {});
-    if (link === undefined || (socket instanceof TLSSocket && !this.#tls?.admits(socket))) {
+    const refusal = link !== undefined && socket instanceof TLSSocket ? this.#tls?.refusalOf(socket) : undefined;
+    if (refusal !== undefined) this.#onRefusal(socket, refusal);
+    if (link === undefined || refusal !== undefined) {
       socket.destroy();
       return;
     }

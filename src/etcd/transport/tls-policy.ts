@@ -4,8 +4,8 @@ import type { TLSSocket, TlsOptions } from "node:tls";
 export interface TlsPolicy {
   /** The options for the next handshake: the same object until the certificate changes. */
   options(): TlsOptions;
-  /** Whether to serve a client that has completed the handshake. */
-  admits(socket: TLSSocket): boolean;
+  /** Why a client that has completed the handshake is refused; undefined to serve it. */
+  refusalOf(socket: TLSSocket): string | undefined;
   /** Whether the common name in a client's certificate is its user name. */
   readonly namesUsers: boolean;
 }
@@ -18,7 +18,7 @@ export type PortTls = TlsOptions & { readonly [POLICY]?: TlsPolicy };
 
 /** The policy that the options carry. By default they never change, and the handshake alone decides. */
 export function policyOf(tls: PortTls): TlsPolicy {
-  return tls[POLICY] ?? { options: () => tls, admits: () => true, namesUsers: true };
+  return tls[POLICY] ?? { options: () => tls, refusalOf: () => undefined, namesUsers: true };
 }
 
 /** The common name in the client's certificate, if it presented one that was verified. Of several, Go takes the last. */
