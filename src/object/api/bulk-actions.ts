@@ -29,9 +29,9 @@ export interface BulkOptions extends Pick<WaitOptions, "signal" | "timeoutMs"> {
   /**
    * Names the action, in up to 256 bytes. A repetition within `idempotencyMs`, in any process, handles no item a second time.
    * It finishes the action if necessary, and resolves with the total. With another filter it fails with
-   * `ERR_IDEMPOTENCY_CONFLICT`.
+   * `ERR_IDEMPOTENCY_CONFLICT`. Null means no key.
    */
-  readonly idempotencyKey?: string | undefined;
+  readonly idempotencyKey?: string | null | undefined;
   /** Called after each step with the number of items so far. If it throws, the action ends with that error. */
   readonly onProgress?: ((count: number) => void) | undefined;
 }
@@ -66,7 +66,7 @@ export async function runBulkAction(
   BULK.check(options);
   const { idempotencyKey: key, onProgress = () => {}, ...limits } = options;
   if (typeof onProgress !== "function") throw invalidOption("onProgress", "a function", onProgress);
-  const keyed = key !== undefined && {
+  const keyed = key != null && {
     receipt: [receiptKeyOf(QUEUE_MARK, method, key), hashOf(JSON.stringify(filter)), served.idempotencyMs] as const,
   };
   const numbering = await numberingOf(served, filter, limits);

@@ -431,8 +431,8 @@ export class ClassObjects<Class extends Replicable> {
    * the calls that are made after this one, so subscribe first and then read the state. The iteration ends when the
    * signal is aborted.
    * @typeParam Event their type. Default: what the generator methods yield.
-   * @throws RaftError `ERR_UNKNOWN_POSITION` if the position belongs to another cluster; `ERR_COMPACTED` if all objects
-   * together have emitted more than 10,000 events, or about 32 MiB, after the position; the errors of a call.
+   * @throws RaftError `ERR_UNKNOWN_POSITION` if the position belongs to another cluster; `ERR_COMPACTED` if the next event
+   * of any object is no longer kept; `ERR_OVERLOADED`; `ERR_STOPPED`.
    */
   events<Event = EventOf<InstanceType<Class>>>(
     id: string,

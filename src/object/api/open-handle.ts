@@ -26,7 +26,7 @@ export class AllObjects<Event = unknown> extends ObjectHandle<Event> {
    * The events of all objects as they are committed, exactly once and in order. Without `after` it begins with those of
    * the calls that are made after this one. The iteration ends when the signal is aborted.
    * @throws RaftError `ERR_INVALID_OPTION`; `ERR_UNKNOWN_POSITION` if the position belongs to another cluster;
-   * `ERR_COMPACTED` if more than 10,000 events, or about 32 MiB of them, came after the position; the errors of a call.
+   * `ERR_COMPACTED` if the next event is no longer kept; `ERR_OVERLOADED`; `ERR_STOPPED`.
    */
   events<Read = Event>(options: ObjectEventsOptions = {}): AsyncGenerator<AddressedEvent<Read>, void, undefined> {
     const { session, descriptions, warnOnce } = this.#served;

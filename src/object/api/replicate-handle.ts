@@ -48,7 +48,7 @@ export class ReplicatedObject<Class extends Replicable> extends ObjectHandle<Eve
    * the signal is aborted.
    * @typeParam Event their type. Default: what the generator methods yield.
    * @throws RaftError `ERR_INVALID_OPTION`; `ERR_UNKNOWN_POSITION` if the position belongs to another cluster;
-   * `ERR_COMPACTED` if more than 10,000 events, or about 32 MiB of them, came after the position; `ERR_STOPPED`.
+   * `ERR_COMPACTED` if the next event is no longer kept; `ERR_STOPPED`.
    */
   async *events<Event = EventOf<InstanceType<Class>>>(
     options: ObjectEventsOptions = {},

@@ -48,16 +48,20 @@ export class EventTail {
     return this.#failure !== undefined;
   }
 
+  /** The number of its oldest event. The store may keep earlier ones for a consumer. */
+  get first(): number {
+    return this.#last - this.#events.length + 1;
+  }
+
   /**
    * The object's first event after a number, as soon as there is one; undefined once the signal is aborted.
+   * @param after at least `first - 1`.
    * @throws RaftError `ERR_COMPACTED`, and as `readPages` does.
    */
   async next(object: string, after: number, signal: AbortSignal | undefined): Promise<Found | undefined> {
     if (signal?.aborted) return undefined;
-    const first = this.#last - this.#events.length + 1;
-    if (after + 1 < first) throw compacted(this.#gaps, after, first);
     for (let number = after + 1; number <= this.#last; number++) {
-      const found = this.#events.at(number - first) as Found;
+      const found = this.#events.at(number - this.first) as Found;
       if (found.object === object) return found;
     }
     if (this.#failure !== undefined) throw this.#failure.error;

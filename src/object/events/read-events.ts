@@ -70,11 +70,26 @@ export async function* readEvents<Event>(
 ): AsyncGenerator<AddressedEvent<Event>, void, undefined> {
   checkPosition(after);
   const start = (head: EventPage) => (after === undefined ? head.last : numberAt(head, after));
-  for await (const { page, number } of readPages(session, start, signal)) {
-    if (page.first > number + 1) throw compacted(page.gaps, number, page.first);
-    for (let at = 0; at < page.events.length; at++) {
-      if (!(await isErased(session, page, at, signal))) yield eventAt(page, at, descriptions);
-    }
+  for await (const read of readPages(session, start, signal))
+    yield* eventsIn<Event>(session, descriptions, read, signal);
+}
+
+/**
+ * The events in a result of {@link readPages} that are not erased.
+ * @param object the only one whose events are wanted. Default: all.
+ * @throws RaftError `ERR_COMPACTED` if events before the page were missed; as `isErased` and `eventAt` do.
+ */
+export async function* eventsIn<Event>(
+  session: EventSource,
+  descriptions: ReadonlyMap<string, Description>,
+  { page, number }: { readonly page: EventPage; readonly number: number },
+  signal: AbortSignal | undefined,
+  object?: string,
+): AsyncGenerator<AddressedEvent<Event>, void, undefined> {
+  if (page.first > number + 1) throw compacted(page.gaps, number, page.first);
+  for (let at = 0; at < page.events.length; at++) {
+    if (object !== undefined && page.objects[at] !== object) continue;
+    if (!(await isErased(session, page, at, signal))) yield eventAt(page, at, descriptions);
   }
 }
 

@@ -1,3 +1,4 @@
+import { isTransient } from "../../client/call-errors.ts";
 import { SINGLETON } from "../common/object-names.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { callBuiltin, type Target } from "../executor/stubs.ts";
@@ -6,11 +7,13 @@ import { EventTail } from "./event-tail.ts";
 import {
   checkPosition,
   eventAt,
+  eventsIn,
   fetchWithRetry,
   isErased,
   numberAt,
   type ObjectEvent,
   type ObjectEventsOptions,
+  readPages,
 } from "./read-events.ts";
 
 /** The subscriptions of a process to the events of single objects. The first one starts the tail that all share. */
@@ -23,27 +26,42 @@ export class Subscriptions {
   }
 
   subscribe<Event>(object: string, options: ObjectEventsOptions): AsyncGenerator<ObjectEvent<Event>, void, undefined> {
-    checkPosition(options.after);
-    const { signal } = options;
-    return this.#read(object, unlessAborted(latestNumber(this.#served, signal), signal), options);
+    const { after, signal } = options;
+    checkPosition(after);
+    const latest = after === undefined ? unlessAborted(latestNumber(this.#served, signal), signal) : undefined;
+    return this.#read(object, latest, options);
   }
 
+  /** Only the store decides which events are kept, so a subscriber that resumes, or is behind the tail, reads from there. */
   async *#read<Event>(
     object: string,
-    latest: Promise<number | undefined>,
+    latest: Promise<number | undefined> | undefined,
     { after, signal }: ObjectEventsOptions,
   ): AsyncGenerator<ObjectEvent<Event>, void, undefined> {
     const { session, descriptions } = this.#served;
-    const last = await latest;
-    if (last === undefined) return;
-    let number = last;
+    let number = (await latest) ?? 0;
+    let isResuming = false;
+    if (signal?.aborted) return;
     if (after !== undefined || this.#tail?.hasFailed !== false) {
       const head = await unlessAborted(fetchWithRetry(session, undefined, signal), signal);
       if (head === undefined) return;
       if (after !== undefined) number = numberAt(head, after);
-      if (this.#tail?.hasFailed !== false) this.#tail = new EventTail(session, last, head.gaps);
+      isResuming = number < head.last;
+      if (this.#tail?.hasFailed !== false) this.#tail = new EventTail(session, head.last, head.gaps);
     }
-    for (const tail = this.#tail; ; ) {
+    for (const tail = this.#tail; !signal?.aborted; isResuming = false) {
+      if (isResuming || number + 1 < tail.first) {
+        for await (const read of readPages(session, () => number, signal)) {
+          const events = eventsIn<Event>(session, descriptions, read, signal, object);
+          for await (const { event, position, eventId } of events) {
+            if (signal?.aborted) return;
+            yield { event, position, eventId };
+          }
+          number += read.page.events.length;
+          if (number + 1 >= tail.first) break;
+        }
+        continue;
+      }
       const found = await tail.next(object, number, signal);
       if (found === undefined) return;
       number = found.number;
@@ -71,8 +89,18 @@ export function latestPosition(
   return unlessAborted(read(), signal);
 }
 
-function latestNumber(served: Target & FeatureHost, signal: AbortSignal | undefined): Promise<number> {
-  return callBuiltin<number>(served, "position", SINGLETON, signal && { signal });
+async function latestNumber(served: Target & FeatureHost, signal: AbortSignal | undefined): Promise<number> {
+  for (;;) {
+    try {
+      return await callBuiltin<number>(served, "position", SINGLETON, {
+        outlastsOutage: true,
+        ...(signal && { signal }),
+      });
+    } catch (error) {
+      // It times out only in an executor that stops. The next call gets `ERR_STOPPED`, or follows a hot reload.
+      if (!isTransient(error) || error.code === "ERR_OVERLOADED") throw error;
+    }
+  }
 }
 
 /** Turns an abort into undefined. The iteration reports any other error, if it ever begins. */

@@ -22,9 +22,9 @@ export interface ObjectCallOptions extends Pick<WaitOptions, "signal" | "timeout
   /**
    * Names the request, in up to 256 bytes. If a call to the same method of the same object has succeeded with this key
    * within `idempotencyMs`, in any process, this one has no effect and resolves with the same result. If its arguments
-   * differ, it fails with `ERR_IDEMPOTENCY_CONFLICT`. Methods in `reads` ignore it.
+   * differ, it fails with `ERR_IDEMPOTENCY_CONFLICT`. Methods in `reads` ignore it. Null means no key.
    */
-  readonly idempotencyKey?: string | undefined;
+  readonly idempotencyKey?: string | null | undefined;
   /** Who makes the call, in 1 to 256 bytes. It is stored in the history of the objects that the call changes, and outlives their erasure. */
   readonly by?: string | undefined;
 }
@@ -69,9 +69,13 @@ export class QueuedCall implements Invocation {
   readonly idempotency: Invocation["idempotency"];
   readonly by: string | undefined;
   context: Invocation["context"];
-  /** `patienceMs` replaces the default time that the cluster may make no progress. */
+  /** `patienceMs` replaces the default time that the cluster may make no progress. `outlastsOutage` lifts it until the executor stops. */
   readonly options: ObjectReadOptions &
-    ObjectWriteOptions & { readonly patienceMs?: number; readonly precondition?: Precondition };
+    ObjectWriteOptions & {
+      readonly patienceMs?: number;
+      readonly outlastsOutage?: true;
+      readonly precondition?: Precondition;
+    };
   /** Undefined once it has run. */
   precondition: Precondition | undefined;
   /** The classes for decoding its result. */
@@ -324,7 +328,9 @@ export class CallQueue {
     this.#timer = undefined;
   }
 
-  #deadlineOf({ submittedAt, options: { timeoutMs, patienceMs = DEFAULT_OPTIONS.timeoutMs } }: QueuedCall): number {
+  #deadlineOf({ submittedAt, options }: QueuedCall): number {
+    const { timeoutMs, patienceMs = DEFAULT_OPTIONS.timeoutMs, outlastsOutage } = options;
+    if (outlastsOutage && this.#onEmpty === undefined) return this.#clock.now() + patienceMs;
     return timeoutMs === undefined ? Math.max(submittedAt, this.#progressAt) + patienceMs : submittedAt + timeoutMs;
   }
 

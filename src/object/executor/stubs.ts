@@ -95,7 +95,7 @@ export function callBuiltin<Result>(
   return new Promise<unknown>((resolve, reject) => {
     checkOptions(options);
     const isRead = method === "exists" || method === "fields" || method === "position";
-    const { idempotencyKey: key } = options;
+    const key = options.idempotencyKey ?? undefined;
     // A queue has no methods.
     const [name, bytes] = method === "enqueue" ? [method, args[0]?.length ?? 0] : [builtinInReceipts(method), 0];
     const idempotency =
@@ -124,7 +124,7 @@ export function callerOf(target: Target, { reads, classes }: Description, method
     new Promise((resolve, reject) => {
       if (options !== NO_OPTIONS) checkOptions(options);
       const { args, bytes } = copy(object, values);
-      const key = isRead ? undefined : options.idempotencyKey;
+      const key = isRead ? undefined : (options.idempotencyKey ?? undefined);
       const receiptKey = key === undefined ? key : receiptKeyOf(nameInReceipts(target, object), name, key);
       const idempotency =
         receiptKey === undefined

@@ -224,7 +224,7 @@ function adapted(call: QueuedCall, { descriptions }: Served): Invocation {
   const isRead = description.reads.includes(method);
   if (isRead === call.isRead) return call;
   // The key of a read was ignored when the call was made.
-  if (!isRead && options.idempotencyKey !== undefined) throw outdated(`does not list ${quote(method)} in \`reads\``);
+  if (!isRead && options.idempotencyKey != null) throw outdated(`does not list ${quote(method)} in \`reads\``);
   return { ...call, isRead, idempotency: undefined };
 }
 

@@ -145,7 +145,7 @@ export class App {
     const isRead = reads.includes(method);
     const isLocal = isRead && options.consistency === "local";
     const floor = checks.floorOf(this.id, isLocal);
-    const { idempotencyKey } = options;
+    const idempotencyKey = options.idempotencyKey ?? undefined;
     const call: TracedCall = { method: name, app: this.id, isRead, idempotencyKey, floor, executions: [] };
     const copies = copy(args, `${name}: arguments`, theirs, ours) as unknown[];
     const id = className === SINGLETON ? "" : checkId(name, copies.shift());
