@@ -97,7 +97,7 @@ import { readRecords } from "./records.ts";
 import { beginTimeline, timelineToBegin } from "./restore-gaps.ts";
 import { Snapshots } from "./snapshots.ts";
 import { dropStaged, stage, takeStaged } from "./staging.ts";
-import { clearGroupPositions, exchange, nextTaskDue } from "./tasks.ts";
+import { clearGroupPositions, exchange, leasedTasks, nextTaskDue } from "./tasks.ts";
 import { argumentLength, bytesOf, dueTimers, listTimers, nextDue } from "./timers.ts";
 import { Totals } from "./totals.ts";
 import { openedFormat, versionOf } from "./version.ts";
@@ -363,10 +363,14 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
   }
 
   #view(query: Query & { ask: "view" }, state: StateReader): View {
-    const { since, format = 0, objects, receipts, receiptKeysFrom, classes, dueBy } = query;
+    const { since, format = 0, objects, receipts, receiptKeysFrom, classes, dueBy, lease } = query;
     // The executor tells by its own measure whether the page is full.
     const measure = format < FULL_SIZE_FORMAT ? argumentLength : bytesOf;
     const head = this.#head(state, classes);
+    const due = (time: number) =>
+      lease === undefined
+        ? dueTimers(state, classes, this.#floors.of(head.version), time, measure)
+        : leasedTasks(state, classes, lease, time);
     return {
       ...head,
       changes: this.#recent.between(since, head.version),
@@ -374,7 +378,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
       pages: readPages(state, objects),
       receipts: readReceipts(state, receipts),
       ...(receiptKeysFrom !== undefined && { receiptKeys: readReceiptKeys(state, receiptKeysFrom) }),
-      timers: dueBy === undefined ? [] : dueTimers(state, classes, this.#floors.of(head.version), dueBy, measure),
+      timers: dueBy === undefined ? [] : due(dueBy),
     };
   }
 

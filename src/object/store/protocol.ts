@@ -461,6 +461,8 @@ export interface Needs {
   readonly classes: readonly string[];
   /** The time up to which timers are wanted; undefined for none. */
   readonly dueBy: number | undefined;
+  /** Asks for all tasks of this lease, which ends at `dueBy`. The answer may have others too. An earlier store ignores it. */
+  readonly lease?: string;
 }
 
 /**

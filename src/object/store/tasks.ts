@@ -16,6 +16,7 @@ import {
   argumentLength,
   bytesOf,
   dueNames,
+  dueTimers,
   emptySlot,
   latestNumber,
   nextDue,
@@ -67,6 +68,12 @@ export function nextTaskDue(state: StateReader, object: string, floors?: Floors,
   const due = nextDue(state, [classIn(object)], floors);
   const opens = opensAt(state, object);
   return due === null || opens === undefined ? due : Math.max(due, opens - aheadMs);
+}
+
+/** The tasks that are due exactly when a lease ends. Those of the lease do not count towards the size of the page. */
+export function leasedTasks(state: StateReader, classes: readonly string[], lease: string, end: number) {
+  const floors = new Map(classes.map((name) => [name, sortable(end)]));
+  return dueTimers(state, classes, floors, end, (timer) => ((timer[2] as Task).lease === lease ? 0 : bytesOf(timer)));
 }
 
 /**

@@ -1,38 +1,44 @@
-import type { Session } from "../../client/session.ts";
 import { classIn, queueObject } from "../common/object-names.ts";
 import type { ArchiveGate } from "../executor/archive-gate.ts";
-import { ask } from "../executor/store-reads.ts";
-import { type Exchanged, STORE_FORMAT, type View } from "../store/protocol.ts";
+import { ask, type Reader } from "../executor/store-reads.ts";
+import { type Exchanged, type Needs, STORE_FORMAT, type View } from "../store/protocol.ts";
 
 /** No store has this version, so a view lists no changes since. */
 const NO_VERSION = "-";
+
+/** The first tasks of a queue that are due by a time. @throws RaftError as `Session.read` does. */
+export async function readDue(
+  session: Reader,
+  queue: string,
+  due: Pick<Needs, "dueBy" | "lease">,
+  signal: AbortSignal,
+) {
+  const needs = { objects: [], receipts: [], classes: [classIn(queueObject(queue))], ...due };
+  const query = { ask: "view", since: NO_VERSION, format: STORE_FORMAT, ...needs } as const;
+  return (await ask<View>(session, query, { signal })).timers;
+}
 
 /**
  * The first due tasks of a queue, found before a wait for the archive, so that a restore contains them. With `archive.wait`
  * a worker runs only these.
  *
  * A command cannot name the tasks that it leases. The worker therefore dates it at `dueBy`, which leaves out the tasks that
- * have become due during the wait. A later commit can still add one that is due by then, and the worker releases that.
+ * have become due during the wait. A later command can still put another before them, such as the next task of a group.
  */
 export class ArchivedTasks {
   /** When the last of them was due, on the wall clock. */
   readonly dueBy: number;
-  readonly #keys: Set<string>;
+  #keys: Set<string>;
 
   /** @param now on the wall clock. @throws RaftError as `Session.read` and `ArchiveGate.beforeWork` do. */
   static async find(
-    session: Pick<Session, "read">,
+    session: Reader,
     gate: ArchiveGate,
     queue: string,
     now: number,
     signal: AbortSignal,
   ): Promise<ArchivedTasks> {
-    const needs = { objects: [], receipts: [], classes: [classIn(queueObject(queue))], dueBy: now };
-    const { timers } = await ask<View>(
-      session,
-      { ask: "view", since: NO_VERSION, format: STORE_FORMAT, ...needs },
-      { signal },
-    );
+    const timers = await readDue(session, queue, { dueBy: now }, signal);
     if (timers.length > 0) await gate.beforeWork(signal);
     return new ArchivedTasks(new Set(timers.map(([, key]) => key)), timers.at(-1)?.[2].due ?? now);
   }
@@ -45,6 +51,13 @@ export class ArchivedTasks {
   /** How many of them may be left. */
   get count(): number {
     return this.#keys.size;
+  }
+
+  /** Forgets those that now come after another task, since leasing that one would use up the queue's rate. */
+  async recheck(session: Reader, queue: string, signal: AbortSignal): Promise<void> {
+    const keys = (await readDue(session, queue, { dueBy: this.dueBy }, signal)).map(([, key]) => key);
+    const other = keys.findIndex((key) => !this.#keys.has(key));
+    this.#keys = new Set(other < 0 ? keys : keys.slice(0, other));
   }
 
   /** Splits the tasks that a command has leased into those that may run, and the others. */

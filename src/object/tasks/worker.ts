@@ -1,5 +1,6 @@
 import { type Clock, sleep } from "../../base/clock.ts";
 import { RaftError } from "../../base/errors.ts";
+import type { QueryOptions } from "../../client/call-options.ts";
 import { emptyContext } from "../common/async-context.ts";
 import { randomId } from "../common/ids.ts";
 import { quote } from "../common/limits.ts";
@@ -18,10 +19,11 @@ import {
   type Query,
   RATE_FORMAT,
   type Report,
+  type Task,
   TERMS_FORMAT,
 } from "../store/protocol.ts";
 import { PAGE_TIMERS } from "../store/timers.ts";
-import { ArchivedTasks } from "./archived-tasks.ts";
+import { ArchivedTasks, readDue } from "./archived-tasks.ts";
 import { Attempt, type AttemptHost, type TaskHandler } from "./attempt.ts";
 import { HeldSlots } from "./held-slots.ts";
 import type { WorkSettings } from "./work-options.ts";
@@ -32,11 +34,9 @@ const RECHECK_MS = 1_000;
 /** About how many bytes of reports one command has, and the overhead charged for each report. */
 const REPORT_BYTES = 512 << 10;
 const REPORT_OVERHEAD = 128;
-/**
- * The timeout of a command. It is long, since the tasks leased by a command whose result is lost would each lose an
- * attempt.
- */
+/** The timeout of a command, in milliseconds. */
 const COMMAND_MS = 60_000;
+const PROBE_OPTIONS = { consistency: "linearizable", timeoutMs: COMMAND_MS } as const;
 /** How long a stopping worker tries to store its last reports, in milliseconds. */
 const FAREWELL_MS = 5_000;
 /** The fraction of a lease during which a worker relies on it. The rest allows for clock skew. */
@@ -75,15 +75,22 @@ export type WorkerHost = Pick<
   "session" | "descriptions" | "warn" | "refresh" | "directLeases" | "observe"
 >;
 
-/** Tasks that a commit of this process leases to the worker; see `DirectLeases`. */
+/**
+ * A lease under which no handler has begun: one from a commit of this process (see `DirectLeases`), or one from a command whose
+ * result was late or lost. The worker renews or releases it by a command dated at its start, so that even an expired one costs
+ * no attempt.
+ */
 interface Handover {
-  readonly tasks: Exchanged["leased"];
+  /** Undefined if the result was lost. */
+  tasks: Exchanged["leased"] | undefined;
   readonly lease: string;
-  /** When the lease began, on the wall clock and on the monotonic one. */
-  readonly leasedAt: number;
-  readonly sentAt: number;
-  /** Undefined while the commit is in flight. */
+  /** When the lease began or was renewed, on the wall clock and on the monotonic one. */
+  leasedAt: number;
+  sentAt: number;
+  /** Whether the tasks may run. Undefined while their commit is in flight. */
   isApplied?: boolean;
+  /** Whether they may be missing from the archive. */
+  needsArchive?: boolean;
 }
 
 /**
@@ -124,6 +131,9 @@ export class RunningWorker implements TaskWorker {
   #handover: Handover | undefined;
   /** With `archive.wait`: the tasks that it may lease, or "finding" while it waits for them. */
   #archived: ArchivedTasks | "finding" | undefined;
+  /** When the cluster last answered, and until when the worker leases nothing, on the monotonic clock. */
+  #answeredAt: number;
+  #pausedUntil = Number.NEGATIVE_INFINITY;
   #isExchanging = false;
   /** Whether a command has failed since the last result. It may still have set callbacks. */
   #isInDoubt = false;
@@ -143,6 +153,7 @@ export class RunningWorker implements TaskWorker {
     this.#host = host;
     this.#clock = clock;
     this.#settings = settings;
+    this.#answeredAt = clock.now();
     const { descriptions, observe = () => {} } = host;
     const onEnd: AttemptHost["onEnd"] = (...ended) => this.#onEnd(...ended);
     const onLateEnd = (attempt: Attempt) => {
@@ -180,6 +191,7 @@ export class RunningWorker implements TaskWorker {
   /** Polls for tasks immediately, for example after a clock jump. */
   nudge(): void {
     this.#held.expireOverdue();
+    this.#pausedUntil = Number.NEGATIVE_INFINITY;
     this.#nextDue = 0;
     this.#wake();
   }
@@ -211,6 +223,7 @@ export class RunningWorker implements TaskWorker {
 
   get #room(): number {
     if (this.#isStopping || this.#handover !== undefined || this.#archived === "finding") return 0;
+    if (this.#clock.now() < this.#pausedUntil) return 0;
     return Math.min(PAGE_TIMERS, this.#settings.concurrency - this.#running.size - this.#held.size);
   }
 
@@ -271,9 +284,16 @@ export class RunningWorker implements TaskWorker {
 
   /** @returns false if the cluster has stopped, or a stopping worker has waited long enough. */
   async #tryExchange(mustRenew: boolean): Promise<boolean> {
+    const { leaseMs } = this.#settings;
+    const began = this.#clock.wall();
+    const onlyLeases = this.#reports.length === 0 && !mustRenew;
     this.#isExchanging = true;
     try {
-      await (this.#handover?.isApplied === undefined ? this.#exchange(mustRenew) : this.#endHandover(this.#handover));
+      if (this.#handover?.isApplied !== undefined) await this.#endHandover(this.#handover);
+      // A lease that is requested during an outage may be granted when this process has ended.
+      else if (onlyLeases && this.#clock.now() > this.#answeredAt + RECHECK_MS) await this.#readHead(PROBE_OPTIONS);
+      else await this.#exchange(mustRenew);
+      this.#answeredAt = this.#clock.now();
       // Handlers that end at once share the next command.
       await sleep(this.#clock, 0);
     } catch (error) {
@@ -284,13 +304,18 @@ export class RunningWorker implements TaskWorker {
       await sleep(this.#clock, RETRY_MS);
     } finally {
       this.#isExchanging = false;
+      // After an outage, other workers get time to renew their handovers. Leasing would fail those tasks.
+      if (this.#clock.wall() >= began + leaseMs * TRUSTED_SHARE)
+        this.#pausedUntil = this.#clock.now() + Math.min(RECHECK_MS, leaseMs * RENEWAL_SHARE);
     }
     return true;
   }
 
   async #exchange(mustRenew: boolean): Promise<void> {
     const { leaseMs } = this.#settings;
-    const format = this.#format ?? (await this.#readHead(COMMAND_MS)).format ?? 0;
+    const format = this.#format ?? (await this.#readHead({ timeoutMs: COMMAND_MS })).format ?? 0;
+    if (this.#hasRate && this.#reports.length === 0 && !mustRenew && this.#archived instanceof ArchivedTasks)
+      await this.#archived.recheck(this.#host.session, this.queue, this.#over.signal);
     const sentAt = this.#clock.now();
     const ended = this.#reports.slice(0, fittingCount(this.#reports));
     const renewed = mustRenew ? [...this.#running.values()] : [];
@@ -316,7 +341,11 @@ export class RunningWorker implements TaskWorker {
     const command: Exchange = format >= TERMS_FORMAT ? [...request, {}] : request;
     // From here on the watch lowers it again, for changes that the result may not reflect.
     this.#nextDue = Number.POSITIVE_INFINITY;
+    const handover = { lease, leasedAt: now, sentAt, isApplied: true };
+    // If the command fails, this remains, since it may have leased tasks all the same.
+    if (wanted > 0) this.#handover = { ...handover, tasks: undefined, needsArchive: archived !== undefined };
     const { result } = await this.#propose(command);
+    if (wanted > 0) this.#handover = undefined;
     this.#reports.splice(0, ended.length);
     if (mustRenew || this.#running.size === 0) this.#renewAt = sentAt + leaseMs * RENEWAL_SHARE;
     this.#opensAt = result.opensAt === undefined ? 0 : result.opensAt + (now - date);
@@ -329,8 +358,10 @@ export class RunningWorker implements TaskWorker {
     for (const key of result.lost) this.#lose(key);
     const { runnable, others } = archived?.take(result) ?? { runnable: result.leased, others: [] };
     if (archived?.count === 0) this.#archived = undefined;
-    this.#begin(runnable, lease, heldUntil);
-    if (others.length > 0) await this.#release(others, lease, date);
+    const isLate = this.#clock.wall() >= now + leaseMs * RENEWAL_SHARE;
+    if (!isLate) this.#begin(runnable, lease, heldUntil);
+    const tasks = isLate ? result.leased : others;
+    if (tasks.length > 0) this.#handover = { ...handover, tasks, needsArchive: others.length > 0 };
   }
 
   #propose(command: Exchange): Promise<{ readonly result: Exchanged }> {
@@ -355,23 +386,56 @@ export class RunningWorker implements TaskWorker {
     return { lease: handover.lease, due: leasedAt + this.#settings.leaseMs, settle };
   };
 
-  /** Begins the tasks of a handover, or releases them if its commit has failed or has ended too late. */
-  async #endHandover({ tasks, lease, leasedAt, sentAt, isApplied }: Handover): Promise<void> {
+  /** Begins the tasks of a handover, or releases those that may not run. It stays if its lease needs another renewal. */
+  async #endHandover(handover: Handover): Promise<void> {
     const { leaseMs } = this.#settings;
-    const renewalMs = leaseMs * RENEWAL_SHARE;
-    // The callers of that commit get their results before a handler runs.
-    await sleep(this.#clock, 0);
-    if (isApplied && this.#clock.now() < this.#stopAt && this.#clock.wall() < leasedAt + renewalMs) {
+    const [clock, renewalMs] = [this.#clock, leaseMs * RENEWAL_SHARE];
+    // The callers of a commit get their results before a handler runs.
+    await sleep(clock, 0);
+    handover.tasks ??= await this.#findLeased(handover);
+    if (handover.needsArchive && handover.tasks.length > 0) handover.isApplied = await this.#awaitArchive();
+    handover.needsArchive = false;
+    const isLate = clock.wall() >= handover.leasedAt + renewalMs;
+    const mayRun = handover.isApplied && clock.now() < this.#stopAt && !(isLate && this.#isStopping);
+    if (!mayRun || isLate) await this.#reportUnbegun(handover, mayRun ? "running" : "released");
+    const { tasks, lease, leasedAt, sentAt } = handover;
+    if (mayRun && tasks.length > 0) {
+      const heldUntil = leasedAt + leaseMs * TRUSTED_SHARE;
+      // The renewal was so slow that other workers may be running the tasks.
+      if (this.#clock.wall() >= heldUntil) return;
       if (this.#running.size === 0 || sentAt + renewalMs < this.#renewAt) this.#renewAt = sentAt + renewalMs;
-      this.#begin(tasks, lease, leasedAt + leaseMs * TRUSTED_SHARE);
-    } else await this.#release(tasks, lease, leasedAt);
+      this.#begin(tasks, lease, heldUntil);
+    }
     this.#handover = undefined;
   }
 
-  /** Returns tasks for which no handler has run. Dated at the lease's start, this costs no attempt however late it is. */
-  async #release(tasks: Exchanged["leased"], lease: string, leasedAt: number): Promise<void> {
-    const reports = tasks.map(([key]): Report => [key, lease, "released"]);
-    await this.#propose([EXCHANGE, this.queue, leasedAt, lease, this.#settings.leaseMs, reports, 0]);
+  /** The tasks that a command with an unknown outcome has leased. An empty command first settles that outcome. */
+  async #findLeased({ lease, leasedAt }: Handover): Promise<Exchanged["leased"]> {
+    await this.#propose([EXCHANGE, this.queue, 0, lease, 0, [], 0]);
+    const dueBy = leasedAt + this.#settings.leaseMs;
+    const due = await readDue(this.#host.session, this.queue, { dueBy, lease }, this.#over.signal);
+    return due.flatMap(([, key, task]) => ((task as Task).lease === lease ? [[key, task] as const] : []));
+  }
+
+  /** Waits briefly with leased tasks if they have used up a rate, which a release does not return. @returns whether they are archived. */
+  async #awaitArchive(): Promise<boolean> {
+    if (!this.#hasRate) return false;
+    const late = new AbortController();
+    const limitMs = Math.min(FAREWELL_MS / 2, this.#settings.leaseMs * RENEWAL_SHARE);
+    const cancel = this.#clock.after(limitMs, () => late.abort());
+    const waited = Promise.resolve(this.#host.session.gate?.beforeWork(late.signal)).finally(cancel);
+    return waited.then(() => true).catch(() => false);
+  }
+
+  /** Renews or releases a handover, and removes the tasks that it has lost. */
+  async #reportUnbegun(handover: Handover, state: "running" | "released"): Promise<void> {
+    const { tasks = [], lease, leasedAt } = handover;
+    const [now, sentAt] = [this.#clock.wall(), this.#clock.now()];
+    const date = Math.min(now, leasedAt);
+    const reports = tasks.map(([key]): Report => [key, lease, state]);
+    const leaseMs = this.#settings.leaseMs + (now - date);
+    const { lost } = (await this.#propose([EXCHANGE, this.queue, date, lease, leaseMs, reports, 0])).result;
+    Object.assign(handover, { tasks: tasks.filter(([key]) => !lost.includes(key)), leasedAt: now, sentAt });
     this.#nextDue = 0;
   }
 
@@ -382,11 +446,6 @@ export class RunningWorker implements TaskWorker {
     if (this.#reports.length > 0) {
       const keys = new Set(leased.map(([key]) => key));
       this.#reports = this.#reports.filter(([key]) => !keys.has(key));
-    }
-    if (this.#clock.wall() >= heldUntil) {
-      // The result arrived so late that other workers may be running the tasks.
-      for (const [key] of leased) this.#reports.push([key, lease, "released"]);
-      return;
     }
     for (const [key, task] of leased) {
       const attempt = new Attempt(this.#attemptHost, key, lease, task);
@@ -410,9 +469,10 @@ export class RunningWorker implements TaskWorker {
 
   #sleep(): Promise<void> {
     const clock = this.#clock;
+    const pauseMs = this.#pausedUntil - clock.now();
     const untilDue = this.#room > 0 ? this.#nextDue - clock.wall() : Number.POSITIVE_INFINITY;
     const reportAt = this.#running.size > 0 ? Math.min(this.#renewAt, this.#stopAt) : Number.POSITIVE_INFINITY;
-    const ms = Math.min(untilDue, reportAt - clock.now());
+    const ms = Math.min(pauseMs > 0 ? pauseMs : untilDue, reportAt - clock.now());
     const endOffers = this.#host.directLeases()?.offerTo(queueObject(this.queue), this.#take);
     return new Promise((resolve) => {
       const end = () => {
@@ -428,9 +488,9 @@ export class RunningWorker implements TaskWorker {
     });
   }
 
-  async #readHead(timeoutMs: number = CHECK_OPTIONS.timeoutMs): Promise<Head> {
+  async #readHead(limits: QueryOptions = {}): Promise<Head> {
     const query: Query = { ask: "head", classes: [classIn(queueObject(this.queue))], now: this.#clock.wall() };
-    const options = { ...CHECK_OPTIONS, timeoutMs, signal: this.#over.signal };
+    const options = { ...CHECK_OPTIONS, ...limits, signal: this.#over.signal };
     const { answer } = await this.#host.session.read<Head>(query, options);
     this.#format = answer.format;
     this.#hasRate = answer.hasRate === true;
@@ -441,6 +501,7 @@ export class RunningWorker implements TaskWorker {
   async #watch(): Promise<void> {
     const { signal } = this.#over;
     const check = async (due: number | undefined) => {
+      if (due !== undefined) this.#answeredAt = this.#clock.now();
       // The next exchange reports the queue's state anyway.
       if (signal.aborted || this.#nextDue <= this.#clock.wall()) return signal.aborted || undefined;
       const nextDue =

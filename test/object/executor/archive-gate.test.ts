@@ -130,6 +130,18 @@ describe('wait: "work"', () => {
     await until(() => runs).toEqual([1, 2].map((cents) => [cents, 1]));
   });
 
+  test.each([1, 3])("the next task of a group uses up no rate while it waits, with %i workers", async (workers) => {
+    const { cluster, archive, open, order, runs, work } = await start("work", false);
+    archive.recover();
+    for (const group of "abcd") {
+      for (let at = 0; at < 10; at++) await order.pay(at, { group });
+      cluster.time++;
+    }
+    const apps = await Promise.all(Array.from({ length: workers }, open));
+    await Promise.all(apps.map((app) => work({ concurrency: 1, rate: { max: 20, perMs: 86_400_000 } }, app)));
+    await until(() => runs.length).toBe(20);
+  });
+
   test("a backlog that is archived drains with a request for each page", async () => {
     const { archive, order, runs, work } = await start("work");
     archive.recover();

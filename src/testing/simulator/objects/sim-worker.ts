@@ -3,7 +3,7 @@ import type { RaftError } from "../../../base/errors.ts";
 import type { Proposed, QueryOptions } from "../../../client/call-options.ts";
 import type { Session } from "../../../client/session.ts";
 import type { TaskTaker } from "../../../object/executor/direct-leases.ts";
-import type { Exchange, Exchanged } from "../../../object/store/protocol.ts";
+import type { Exchange, Exchanged, Needs, Task, View } from "../../../object/store/protocol.ts";
 import type { TaskContext } from "../../../object/tasks/attempt.ts";
 import { RunningWorker, type WorkerHost } from "../../../object/tasks/worker.ts";
 import { Violation } from "../checks/violation.ts";
@@ -43,10 +43,7 @@ export class SimWorker {
     const session = {
       clock,
       propose: (command: Exchange, options: QueryOptions) => this.#propose(command, options),
-      read: (query: unknown, options: QueryOptions) =>
-        this.#request<unknown>(options, (callOptions, resolve, reject) =>
-          process.session.submitQuery(query, callOptions, (answer, index) => resolve({ answer, index }), reject),
-        ),
+      read: (query: Partial<Needs>, options: QueryOptions) => this.#read(query, options),
     } as WorkerHost["session"];
     const directLeases: WorkerHost["directLeases"] = () => {
       const leases = process.directLeases();
@@ -121,6 +118,18 @@ export class SimWorker {
     }
     this.#leased(proposed.result.leased, lease, askedAt);
     return proposed;
+  }
+
+  async #read(query: Partial<Needs>, options: QueryOptions): Promise<unknown> {
+    const { session } = this.#process;
+    const read = await this.#request<{ answer: View; index: number }>(options, (callOptions, resolve, reject) =>
+      session.submitQuery<View>(query, callOptions, (answer, index) => resolve({ answer, index }), reject),
+    );
+    // The worker looks for the tasks of a command whose result was lost. That lease may be about to expire.
+    if (query.lease === undefined) return read;
+    for (const [, key, task] of read.answer.timers)
+      if ((task as Task).lease === query.lease) this.#leased([[key, task]], query.lease, Number.NEGATIVE_INFINITY);
+    return read;
   }
 
   #traced(taker: TaskTaker): TaskTaker {
