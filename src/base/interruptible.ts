@@ -1,16 +1,16 @@
 /**
- * Makes a generator's `return` call `interrupt` first, which must end the generator's wait. Its own `return` would wait
+ * Makes a generator's `return` and `throw` call `interrupt` first, which must end the generator's wait. Its own would wait
  * for the next value, which may never come.
  */
 export function interruptible<Value>(
   values: AsyncGenerator<Value, void, undefined>,
   interrupt: () => void,
 ): AsyncGenerator<Value, void, undefined> {
-  const finish = values.return.bind(values);
-  return Object.assign(values, {
-    return: (value: void | PromiseLike<void>) => {
+  const interrupting =
+    <Argument, Result>(end: (argument: Argument) => Result) =>
+    (argument: Argument) => {
       interrupt();
-      return finish(value);
-    },
-  });
+      return end.call(values, argument);
+    };
+  return Object.assign(values, { return: interrupting(values.return), throw: interrupting(values.throw) });
 }

@@ -2,6 +2,7 @@ import type { RaftError } from "../base/errors.ts";
 import type { ClusterEvents, EventsOptions } from "../monitoring/event-feed.ts";
 import type { Incidents } from "../monitoring/incidents.ts";
 import { type AppMetricSources, appMetrics, type Metric } from "../monitoring/metrics.ts";
+import type { AlarmOptions } from "./alarm.ts";
 import type { Proposed, ProposeOptions, QueryOptions, WatchOptions } from "./call-options.ts";
 import type { Client } from "./client.ts";
 import type { Session } from "./session.ts";
@@ -43,7 +44,7 @@ export abstract class BaseEngine {
    * back, and never equal the one before. States may be skipped: a slow reader gets the latest answer.
    *
    * It waits through elections, restarts and takeovers, without a timeout. The signal or `return()` ends it without an
-   * error, also while it waits.
+   * error, also while it waits. So does `throw()`, which itself rejects with its argument.
    * @throws RaftError `ERR_INVALID_OPTION` or `ERR_INVALID_COMMAND` at once. The iterator throws `ERR_MACHINE_THREW` if
    * the query throws, `ERR_PEER_DOWN` if nine threads in a row end while they have it, and `ERR_STOPPED` after a stop.
    */
@@ -52,17 +53,18 @@ export abstract class BaseEngine {
   }
 
   /**
-   * Proposes a command whenever the answer to a query, a time, has come. Resolves after the first answer, and then runs
+   * Proposes a command whenever the answer to a query, a time, has come in the log. Resolves after the first answer, and then runs
    * until the signal is aborted or the cluster stops in this process. Later failures are logged and retried.
    *
    * The command is proposed at least once, perhaps by several processes, so it must mean "do what is due by
    * `context.time`". While the answer stays in the past it is proposed again: at once if the answer has become a later
-   * time, and otherwise after a backoff that doubles from 50 ms to 5 s, with one warning at that ceiling.
+   * time or `hasMore` says so, and otherwise after a backoff that doubles from 50 ms to 5 s, with one warning at that
+   * ceiling. A command that throws always backs off.
    * @param query answered with milliseconds since 1970 or a `Date`, or with undefined or null for none.
    * @throws RaftError `ERR_INVALID_OPTION`, also if the first answer is of another kind; `ERR_INVALID_COMMAND`; and what
    * {@link watch} throws before its first answer.
    */
-  alarm(query: unknown, command: unknown, options: WatchOptions = {}): Promise<void> {
+  alarm(query: unknown, command: unknown, options: AlarmOptions = {}): Promise<void> {
     return this.#client.alarm(query, command, options);
   }
 

@@ -18,6 +18,8 @@ export interface CallOptions {
   readonly kind: "propose" | Consistency;
   /** The session of a command, which makes it idempotent. Undefined for plain commands and for all queries. */
   readonly pipeline: Pipeline | undefined;
+  /** Whether a command without a session may be applied twice, as an alarm's may. */
+  readonly isIdempotent?: true;
   /** Queries: the answer must reflect the entries up to this index. */
   readonly minIndex: number;
   /** Called when the leader has appended the command. */

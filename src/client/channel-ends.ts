@@ -10,7 +10,7 @@ import { type ChannelReply, type ChannelRequest, CONSISTENCIES, type Consistency
  *     propose   PROPOSE, firstId, count, notifyAppended             packed
  *     query     QUERY,   firstId, count, consistency, minIndex      packed
  *     results   RESULTS, firstId, count, index,       term          results
- *     answers   ANSWERS, firstId, 0,     index                      answers
+ *     answers   ANSWERS, firstId, 0,     index,       aheadMs       answers
  */
 
 const PROPOSE = 0;
@@ -114,8 +114,10 @@ export class AppEnd {
     for (let bytes = this.#replies.read(); bytes !== undefined; bytes = this.#replies.read()) {
       const firstId = small(numbers[1] as number);
       const index = small(numbers[3] as number);
-      if (numbers[0] === ANSWERS) this.#onReply({ kind: "answers", firstId, answers: bytes, index });
-      else
+      if (numbers[0] === ANSWERS) {
+        const reply = { kind: "answers", firstId, answers: bytes, index } as const;
+        this.#onReply(numbers[4] ? { ...reply, aheadMs: numbers[4] } : reply);
+      } else
         this.#onReply({
           kind: "results",
           firstId,
@@ -181,6 +183,7 @@ export class PeerEnd {
     numbers[3] = reply.index;
     if (reply.kind === "answers") {
       numbers[0] = ANSWERS;
+      numbers[4] = reply.aheadMs ?? 0;
       return this.#replies.write(reply.answers);
     }
     numbers[0] = RESULTS;

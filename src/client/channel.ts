@@ -56,6 +56,7 @@ interface Batch {
   readonly calls: (Call | undefined)[];
   /** Its size in the peer's memory. */
   readonly bytes: number;
+  readonly isCommands: boolean;
   unanswered: number;
 }
 
@@ -64,6 +65,10 @@ export class Channel {
   readonly peer: PeerId;
   /** Resolves after {@link ChannelOwner.onClosed}. */
   readonly closed: Promise<void>;
+  /** That of the latest reply `answers`. */
+  aheadMs = 0;
+  /** The part of `inFlightBytes` that commands take. */
+  commandBytes = 0;
   readonly #port: Port;
   readonly #clock: Clock;
   readonly #owner: ChannelOwner;
@@ -176,7 +181,8 @@ export class Channel {
     const packed = packRanges(pipeline === undefined ? EntryKind.command : EntryKind.sessionCommand, calls.map(dataOf));
     const payload = packed.length - BATCH_HEADER_BYTES - count * ENTRY_HEADER_BYTES;
     const bytes = kind === "propose" ? payload : payload + count * QUERY_OVERHEAD_BYTES;
-    this.#inFlight.push({ firstId, calls, bytes, unanswered: count });
+    this.#inFlight.push({ firstId, calls, bytes, isCommands: kind === "propose", unanswered: count });
+    if (kind === "propose") this.commandBytes += bytes;
     this.#inFlightBytes += bytes;
     this.#port.send(
       kind === "propose"
@@ -191,6 +197,7 @@ export class Channel {
         this.#onResults(reply.firstId, decodeResults(reply.results), reply.index, 1, reply.term);
         break;
       case "answers":
+        this.aheadMs = reply.aheadMs ?? 0;
         this.#onResults(reply.firstId, decodeResults(reply.answers, reply.isLent), reply.index, 0, 0);
         break;
       case "refused":
@@ -249,6 +256,7 @@ export class Channel {
     if (--batch.unanswered === 0) {
       this.#inFlight.splice(at, 1);
       this.#inFlightBytes -= batch.bytes;
+      if (batch.isCommands) this.commandBytes -= batch.bytes;
     }
     return call;
   }

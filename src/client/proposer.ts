@@ -81,14 +81,17 @@ export interface ClientFaults {
  *     it is refused for a transient cause                                                    yes
  *
  * A channel is reliable, so a call is never resent merely because its peer is slow: that would add to the peer's load.
- * A plain command is never applied twice. The first result counts, whichever attempt it answers. A session's commands
- * are resent together and in order (go-back-N), since the cluster refuses one whose predecessor is missing.
+ * A plain command is never applied twice, unless it is marked idempotent. The first result counts, whichever attempt it
+ * answers. A session's commands are resent together and in order (go-back-N), since the cluster refuses one whose
+ * predecessor is missing.
  */
 export class Proposer implements ChannelOwner {
   readonly pending: PendingCalls;
   readonly clock: Clock;
   /** Called after a channel has closed, and after {@link end}. */
   onDisconnect: (() => void) | undefined;
+  /** `Channel.aheadMs` as of the result that is being delivered. */
+  aheadMs = 0;
   readonly #channels = new Map<PeerId, Channel>();
   readonly #leaders = new Leaders<Channel>();
   readonly #sleepers: Sleepers;
@@ -263,6 +266,7 @@ export class Proposer implements ChannelOwner {
       return;
     }
     takeReply(channel, call, id);
+    this.aheadMs = channel.aheadMs;
     const delayMs = this.#network.delay(call.options.route.client, channel.peer);
     if (delayMs === 0) this.#complete(call, applied, index, term);
     else if (delayMs === undefined) this.#lost(call);
@@ -368,8 +372,10 @@ export class Proposer implements ChannelOwner {
     else this.#refused(call, callError("ERR_OVERLOADED", `${peer} has not answered ${inFlightBytes} bytes of calls`));
   }
 
-  #hasRoom({ inFlightBytes }: Channel, call: Call): boolean {
-    return inFlightBytes === 0 || inFlightBytes + call.bytes <= this.#maxPendingBytes;
+  /** Queries, such as those of watches, take no room from commands. */
+  #hasRoom({ inFlightBytes, commandBytes }: Channel, call: Call): boolean {
+    const bytes = call.isCommand ? commandBytes : inFlightBytes;
+    return bytes === 0 || bytes + call.bytes <= this.#maxPendingBytes;
   }
 
   /** @param leader undefined unless it is new. */
@@ -474,7 +480,7 @@ export class Proposer implements ChannelOwner {
 
 /** Whether a call may go to a second peer while the first still has it. */
 function mayMove({ options, isCommand }: Call): boolean {
-  return isCommand ? options.pipeline !== undefined : options.route.to === undefined;
+  return isCommand ? options.pipeline !== undefined || options.isIdempotent === true : options.route.to === undefined;
 }
 
 /** Notes that an attempt has its reply. @returns whether it is the call's latest. */

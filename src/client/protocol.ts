@@ -64,6 +64,8 @@ export type ChannelReply =
       readonly answers: Uint8Array;
       /** The last entry that the answers reflect. */
       readonly index: number;
+      /** How far the log's time is ahead of the replica's wall clock, in milliseconds; negative if behind. Default 0. */
+      readonly aheadMs?: number;
     }
   /** The leader that this peer knows. Sent after every change, and before any message that results from the change. */
   | {

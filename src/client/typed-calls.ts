@@ -1,4 +1,5 @@
 import type { AnswerOf, CommandOf, QueryOf, ResultOf } from "../machine/state-machine.ts";
+import type { AlarmOptions } from "./alarm.ts";
 import type { Proposed, ProposeOptions, QueryOptions, WaitOptions, WatchOptions } from "./call-options.ts";
 import type { Session } from "./session.ts";
 import type { SessionOptions } from "./session-options.ts";
@@ -38,7 +39,7 @@ export interface TypedWatches<Machine> {
   /** The same, with answers of a type that the caller asserts. */
   watch<Answer>(query: QueryOf<Machine>, options?: WatchOptions): AsyncGenerator<Answer, void, undefined>;
   /** See `Supervisor.alarm`. */
-  alarm(query: QueryOf<Machine>, command: CommandOf<Machine>, options?: WatchOptions): Promise<void>;
+  alarm(query: QueryOf<Machine>, command: CommandOf<Machine>, options?: AlarmOptions<ResultOf<Machine>>): Promise<void>;
 }
 
 /** A session whose commands, queries and results are typed by a state machine. */

@@ -3,6 +3,7 @@ import type { ByteRange } from "../raft/entry.ts";
 import { Call, type CallOptions, DEFAULT_OPTIONS, type Reject, type Resolve } from "./call.ts";
 import { callError } from "./call-errors.ts";
 import { MAX_DEATHS, type Proposer } from "./proposer.ts";
+import { QUERY_OVERHEAD_BYTES } from "./protocol.ts";
 
 /** The pause after a round is `factor` times as long as the round. The limit is for a round that spans an outage. */
 const PAUSE = { factor: 6, longestMs: 500 } as const;
@@ -17,7 +18,7 @@ export interface Watched {
   epoch: number | undefined;
   /** Its query in flight. */
   call: Call | undefined;
-  onAnswer(answer: unknown): void;
+  onAnswer(answer: unknown, aheadMs: number): void;
   /** The query has failed permanently, or the client has stopped. */
   onError(error: RaftError): void;
 }
@@ -33,23 +34,30 @@ export interface Watched {
  * Invariant: every answer of the current epoch reflects the entries up to `#index`.
  */
 export class WatchRounds {
+  /** Called when a reader or an alarm begins to wait. */
+  onWait: (() => void) | undefined;
   readonly #proposer: Proposer;
   readonly #options: CallOptions;
   /** The least recently answered comes first, so an overloaded peer refuses none of them forever. */
-  readonly #waiting = new Set<Watched>();
+  readonly waiting = new Set<Watched>();
   #epoch = 0;
   /** Infinity until the epoch has an answer. */
   #index = Number.POSITIVE_INFINITY;
   #poll: Call | undefined;
-  /** The queries in flight, apart from the poll. */
+  /** The unanswered queries, apart from the poll. */
   #inFlight = 0;
+  /** Those that wait for room in the window, in order. */
+  readonly #held = new Set<Call>();
+  /** The bytes left of the window, a quarter of `maxPendingBytes`. The last query that was sent may exceed it. */
+  #room: number;
   #isInRound = false;
   /** Defined during a pause. */
   #cancelPause: (() => void) | undefined;
   #isStepDue = false;
 
   /** @param retryMs see `CallOptions.retryMs`. */
-  constructor(proposer: Proposer, retryMs: number) {
+  constructor(proposer: Proposer, retryMs: number, maxPendingBytes: number) {
+    this.#room = maxPendingBytes / 4;
     this.#proposer = proposer;
     this.#options = { ...DEFAULT_OPTIONS, kind: "linearizable", timeoutMs: Number.POSITIVE_INFINITY, retryMs };
   }
@@ -62,19 +70,20 @@ export class WatchRounds {
 
   /** Reports the answers to a query until {@link remove}. The first does not wait for a round. */
   add(watched: Watched): void {
-    invariant(!this.#waiting.has(watched), () => "a watch waits twice");
+    invariant(!this.waiting.has(watched), () => "a watch waits twice");
     const { stopReason } = this.#proposer;
     if (stopReason !== undefined) {
       watched.onError(stopReason);
       return;
     }
-    this.#waiting.add(watched);
+    this.waiting.add(watched);
+    this.onWait?.();
     if (watched.epoch === undefined) this.#ask(watched, this.#scheduleStep);
     else this.#scheduleStep();
   }
 
   remove(watched: Watched): void {
-    this.#waiting.delete(watched);
+    this.waiting.delete(watched);
     this.#withdraw(watched.call);
     this.#scheduleStep();
   }
@@ -89,7 +98,7 @@ export class WatchRounds {
     if (stopReason === undefined) return;
     this.#cancelPause?.();
     this.#cancelPause = undefined;
-    for (const watched of [...this.#waiting]) watched.onError(stopReason);
+    for (const watched of [...this.waiting]) watched.onError(stopReason);
   }
 
   readonly #scheduleStep = (): void => {
@@ -103,10 +112,12 @@ export class WatchRounds {
 
   /** Starts a round or the poll, whichever is needed. */
   #step(): void {
-    const [first] = this.#waiting;
+    this.#sendHeld();
+    if (this.#held.size > 0) return;
+    const [first] = this.waiting;
     if (first === undefined) this.#withdraw(this.#poll);
     if (first === undefined || this.#isInRound || this.#cancelPause !== undefined) return;
-    const stale = [...this.#waiting].filter(({ epoch, call }) => epoch !== this.#epoch && call === undefined);
+    const stale = [...this.waiting].filter(({ epoch, call }) => epoch !== this.#epoch && call === undefined);
     if (stale.length > 0) this.#startRound(stale);
     else if (this.#poll === undefined && Number.isFinite(this.#index)) this.#startPoll(first.query);
   }
@@ -130,7 +141,7 @@ export class WatchRounds {
       this.#poll = undefined;
       if (error === WITHDRAWN) return;
       if (error !== undefined && error.code !== "ERR_MACHINE_THREW") this.#pause(RETRY_MS);
-      this.#endEpoch();
+      if (error?.code !== "ERR_OVERLOADED") this.#endEpoch();
     };
     const options: CallOptions = { ...this.#options, kind: "local", minIndex: this.#index + 1 };
     this.#poll = this.#callOf(query, options, () => onReply(), onReply);
@@ -142,6 +153,8 @@ export class WatchRounds {
     const finish = () => {
       watched.call = undefined;
       this.#inFlight--;
+      if (!this.#held.delete(call)) this.#room += call.bytes + QUERY_OVERHEAD_BYTES;
+      if (this.#held.size > 0) this.#scheduleStep();
       onDone();
     };
     const onAnswer = (answer: unknown, index: number) => {
@@ -151,15 +164,16 @@ export class WatchRounds {
         this.#withdraw(this.#poll);
       }
       watched.epoch = epoch;
-      this.#waiting.delete(watched);
-      this.#waiting.add(watched);
-      watched.onAnswer(answer);
+      this.waiting.delete(watched);
+      this.waiting.add(watched);
+      watched.onAnswer(answer, this.#proposer.aheadMs);
     };
     const onError = (error: RaftError) => {
       const isPermanent = this.#proposer.stopReason !== undefined || isCausedByQuery(error, call);
       if (!isPermanent && error !== WITHDRAWN) {
         this.#pause(RETRY_MS);
-        this.#endEpoch();
+        // Repeating the queries that were answered would keep the peer overloaded.
+        if (error.code !== "ERR_OVERLOADED") this.#endEpoch();
       }
       finish();
       if (!isPermanent || error === WITHDRAWN) return;
@@ -169,7 +183,17 @@ export class WatchRounds {
     const call = this.#callOf(watched.query, this.#options, onAnswer, onError);
     watched.call = call;
     this.#inFlight++;
-    this.#proposer.submit(call);
+    this.#held.add(call);
+    if (this.#proposer.admit(call)) this.#sendHeld();
+  }
+
+  #sendHeld(): void {
+    for (const call of this.#held) {
+      if (this.#room <= 0) return;
+      this.#held.delete(call);
+      this.#room -= call.bytes + QUERY_OVERHEAD_BYTES;
+      this.#proposer.send(call);
+    }
   }
 
   #endEpoch(): void {

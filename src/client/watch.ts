@@ -19,6 +19,8 @@ export class Watch implements Watched {
   readonly query: ByteRange;
   epoch: number | undefined;
   call: Call | undefined;
+  /** Called with each answer, also with one that equals the last. See the reply `answers`. */
+  onAhead: ((aheadMs: number) => void) | undefined;
   readonly #rounds: WatchRounds;
   readonly #signal: AbortSignal | undefined;
   /** A copy of the latest answer, since the reader may change the original. */
@@ -63,10 +65,12 @@ export class Watch implements Watched {
   /** Ends the wait of {@link next}. It is a property because it also serves as a listener. */
   readonly interrupt = (): void => this.#takeReader()?.resolve(undefined);
 
-  onAnswer(answer: unknown): void {
-    if (this.#last !== undefined && isEqual(this.#last.answer, answer)) return;
-    this.#last = { answer: typeof answer === "object" ? decode(pack(answer)) : answer };
-    this.#takeReader()?.resolve({ answer });
+  onAnswer(answer: unknown, aheadMs: number): void {
+    if (this.#last === undefined || !isEqual(this.#last.answer, answer)) {
+      this.#last = { answer: typeof answer === "object" ? decode(pack(answer)) : answer };
+      this.#takeReader()?.resolve({ answer });
+    }
+    this.onAhead?.(aheadMs);
   }
 
   onError(error: RaftError): void {

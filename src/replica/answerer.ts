@@ -23,6 +23,8 @@ export interface AnswererOptions {
   readonly queries: Queries;
   readonly replies: Replies;
   readonly now: () => number;
+  /** See `aheadMs` of the reply `answers`. */
+  readonly aheadMs: () => number;
 }
 
 const SKIPPED: Applied = { result: undefined, threw: undefined };
@@ -94,11 +96,13 @@ export class Answerer {
       if (now() >= until) break;
     }
     if (answers.length === 0) return;
+    const aheadMs = this.#options.aheadMs();
     const reply = {
       kind: "answers",
       firstId,
       answers: encodeResults(answers, "answer"),
       index: replica.lastApplied,
+      ...(aheadMs !== 0 && { aheadMs }),
     } as const;
     replies.add(
       client,

@@ -57,6 +57,7 @@ it("brings short calls to the peer without the port", () => {
 it("wakes the app for replies that take the shortcut", async () => {
   const { peer, appPort, heard } = setUp();
   const replies: ChannelReply[] = [results(1), { kind: "answers", firstId: 3, index: 9, answers: bytesOf(5, 3) }];
+  replies.push({ kind: "answers", firstId: 4, index: 9, answers: bytesOf(5, 3), aheadMs: 2 ** 40 });
   peer.send(replies);
   expect(await once(appPort, "message")).toEqual([null]);
   expect(heard).toEqual(replies);

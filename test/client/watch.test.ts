@@ -120,6 +120,26 @@ describe("a watch of a cluster", () => {
     expect(new Set(all.map((seen) => seen.at(-1)))).toEqual(new Set([1]));
   });
 
+  it("leaves room for commands, and comes to rest, however many there are", async () => {
+    const { cluster, set } = await start({ maxCommandBytes: 16_000, maxPendingBytes: 16_384 });
+    const all = Array.from({ length: 1_000 }, () => collect(cluster.watch("a")));
+    for (let a = 1; a <= 30; a++) await set({ a, padding: "x".repeat(15_000) });
+    await cluster.clock.advance(5_000);
+    expect(new Set(all.map((seen) => seen.at(-1)))).toEqual(new Set([30]));
+    const now = cluster.clock.now();
+    for (let turn = 0; turn < 20; turn++) await nextIteration();
+    expect(cluster.clock.now()).toBe(now);
+  });
+
+  it("ends with throw() while it waits", async () => {
+    const { cluster } = await start();
+    const answers = cluster.watch("a");
+    await answers.next();
+    const next = answers.next();
+    await expect(answers.throw(new Error("gone"))).rejects.toThrow("gone");
+    expect(await next).toEqual(DONE);
+  });
+
   it("refuses an invalid query or option at once", async () => {
     const { cluster } = await start();
     expect(() => cluster.watch(new Map() as never)).toThrow("an instance of Map cannot be encoded");

@@ -10,7 +10,7 @@ const SLOW_PACE = 0.9;
  * until the wall clock has caught up. Hosts do the same; see hosts/log-time.ts.
  */
 export class EntryClock {
-  readonly #clock: Pick<Clock, "now" | "wall">;
+  readonly #clock: Pick<Clock, "now" | "wall"> & { readonly skippedMs?: number };
   /** The latest stamp with its fraction, and when it was taken, on the monotonic clock. */
   #last: { readonly time: number; readonly at: number } | undefined;
 
@@ -20,13 +20,25 @@ export class EntryClock {
 
   /** @param lastTime that of the log's last entry. The result is never earlier. */
   stamp(lastTime: number): number {
-    const at = this.#clock.now();
+    this.#last = this.#read(lastTime);
+    return Math.floor(this.#last.time);
+  }
+
+  /** How far a stamp would now be ahead of the wall clock, in milliseconds. */
+  aheadMs(lastTime: number): number {
+    const reading = this.#read(lastTime);
+    // After a restart or an election, the time would otherwise stand still until the next command.
+    if (reading.time === Math.ceil(lastTime)) this.#last = reading;
+    return Math.floor(reading.time - reading.wall);
+  }
+
+  #read(lastTime: number) {
+    const at = this.#clock.now() + (this.#clock.skippedMs ?? 0);
+    const wall = this.#clock.wall();
     const last = this.#last;
     // If another leader has appended entries since, the time continues from those.
     const isOwn = last !== undefined && Math.floor(last.time) === lastTime;
     const running = isOwn ? last.time + SLOW_PACE * (at - last.at) : Math.ceil(lastTime);
-    const time = Math.max(this.#clock.wall(), running);
-    this.#last = { time, at };
-    return Math.floor(time);
+    return { time: Math.max(wall, running), at, wall };
   }
 }

@@ -5,6 +5,8 @@ export const BEGIN_MS = 1_767_225_600_000;
 
 /** The clock of a peer. It runs at its own rate, faults can make it jump, and it survives the peer's crashes. */
 export class SimClock implements Pick<Clock, "now" | "wall"> {
+  /** The time that was skipped. It passes for the log's time, but not for `now`. */
+  skippedMs = 0;
   readonly #worldNow: () => number;
   readonly #rate: number;
   #offset = 0;

@@ -33,6 +33,10 @@ export interface VirtualTimeOptions {
   awaited(): readonly Awaited[];
   /** Moves the system's wall clocks forward. */
   onSkip(ms: number): void;
+  /** Whether the test may be waiting for something that needs time, but does not move it. */
+  mayHang(): boolean;
+  /** Called once, when that has lasted a real second. */
+  onHang(): void;
 }
 
 interface Timer {
@@ -70,6 +74,7 @@ export class VirtualTime {
   /** When the awaited calls are next examined. */
   #examineAt = 0;
   #isRunning = false;
+  #hasHung = false;
   #grace: NodeJS.Timeout | undefined;
 
   constructor(options: VirtualTimeOptions) {
@@ -86,6 +91,17 @@ export class VirtualTime {
   /** Converts a recent time of the queue, which the peers' monotonic clocks show, to that of {@link now}. */
   fromQueueTime(at: number): number {
     return at + this.#skipped;
+  }
+
+  /** Must be called whenever `mayHang` may have become true. */
+  watchForHang(): void {
+    const { isAwaited, mayHang, onHang } = this.#options;
+    if (this.#isRunning || this.#hasHung || isAwaited() || !mayHang()) return;
+    clearTimeout(this.#grace);
+    this.#grace = setTimeout(() => {
+      this.#hasHung = mayHang();
+      if (this.#hasHung) onHang();
+    }, GRACE_MS / 2);
   }
 
   /** Must be called whenever something new is awaited, or has ended for a reason outside the simulation. */
@@ -125,6 +141,7 @@ export class VirtualTime {
     else if (this.#userTimers.size > 0) this.#skipTowardsUserTimer();
     else if (!isAwaited() || !this.#examine()) {
       this.#isRunning = false;
+      this.watchForHang();
       return;
     }
     setImmediate(this.#turn);

@@ -26,6 +26,9 @@ export const texts: AsyncIterable<string> = supervisor.watch("total");
 supervisor.watch("totl");
 
 await supervisor.alarm("total", { add: 1 });
+await supervisor.alarm("total", { add: 1 }, { hasMore: (total) => total < 10 });
+// @ts-expect-error: a wrong result
+await supervisor.alarm("total", { add: 1 }, { hasMore: (total) => total.left > 0 });
 // @ts-expect-error: a wrong query
 await supervisor.alarm("totl", { add: 1 });
 // @ts-expect-error: a wrong command
