@@ -24,7 +24,7 @@ export const PAGES = [
   entryPoint(
     "flotilla",
     "`open`, `replicate`, and the functions that methods call, such as `emit` and `schedule`",
-    "open replicate emit schedule unschedule enqueue cancelTask",
+    "open replicate emit schedule unschedule dueTime enqueue cancelTask",
     "idOf objectOf deleteObject eraseObject PermanentError OpenOptions ReplicateOptions ClassCodec",
   ),
   page("flotilla", "The result of `open`", "Objects AllObjects"),

@@ -205,6 +205,7 @@ describe("the package", { timeout: LONG_MS }, () => {
       "backup",
       "cancelTask",
       "deleteObject",
+      "dueTime",
       "durableKeyValueMap",
       "emit",
       "enqueue",

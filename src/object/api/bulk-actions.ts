@@ -3,14 +3,17 @@ import { RaftError } from "../../base/errors.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { strictOptions } from "../../base/option-names.ts";
 import { WAIT_NAMES, type WaitOptions } from "../../client/call-options.ts";
+import type { StateRecord } from "../../machine/offers.ts";
 import { hashOf } from "../common/ids.ts";
-import { QUEUE_MARK } from "../common/object-names.ts";
+import { QUEUE_MARK, SINGLETON } from "../common/object-names.ts";
 import { checkWritable } from "../common/read-only.ts";
 import { ask } from "../executor/store-reads.ts";
 import { callBuiltin } from "../executor/stubs.ts";
 import { receiptKeyOf } from "../runner/idempotency.ts";
 import type { Served } from "../serving/serve.ts";
-import { SINCE_FORMAT, type TaskAction, UPGRADE_STEP } from "../store/protocol.ts";
+import { isUnfinished } from "../store/bulk-step.ts";
+import { RECEIPT_PREFIX } from "../store/keys.ts";
+import { type Receipt, SINCE_FORMAT, type TaskAction, UPGRADE_STEP } from "../store/protocol.ts";
 import type {
   BulkAnswer,
   BulkItem,
@@ -28,8 +31,8 @@ import { type Limits, requireWorkFormat } from "./work-scans.ts";
 export interface BulkOptions extends Pick<WaitOptions, "signal" | "timeoutMs"> {
   /**
    * Names the action, in up to 256 bytes. A repetition within `idempotencyMs`, in any process, handles no item a second time.
-   * It finishes the action if necessary, and resolves with the total. With another filter it fails with
-   * `ERR_IDEMPOTENCY_CONFLICT`. Null means no key.
+   * It finishes the action if necessary, without the work that has come since, and resolves with the total. With another
+   * filter it fails with `ERR_IDEMPOTENCY_CONFLICT`. Null means no key.
    */
   readonly idempotencyKey?: string | null | undefined;
   /** Called after each step with the number of items so far. If it throws, the action ends with that error. */
@@ -70,8 +73,11 @@ export async function runBulkAction(
     receipt: [receiptKeyOf(QUEUE_MARK, method, key), hashOf(JSON.stringify(filter)), served.idempotencyMs] as const,
   };
   const numbering = await numberingOf(served, filter, limits);
+  const begunAt = keyed ? await beginningOf(served, keyed.receipt[0], limits) : undefined;
+  // The steps check this too, since a timer may be replaced after the selection.
+  const asOf = begunAt !== undefined && numbering.bySince && { asOf: Math.min(begunAt, filter.asOf ?? begunAt) };
   const take = async (items: readonly BulkItem[], count: number, isLast: boolean) => {
-    const step: BulkStep = { action, filter, items, isLast, count, ...keyed, ...numbering };
+    const step: BulkStep = { action, filter: { ...filter, ...asOf }, items, isLast, count, ...keyed, ...numbering };
     const answer = await callBuiltin<BulkAnswer>(served, "bulk step", QUEUE_MARK, limits, [JSON.stringify(step)]);
     if (answer !== false) return answer;
     const problem = `${method}(): this idempotencyKey was used with another filter`;
@@ -80,9 +86,8 @@ export async function runBulkAction(
 
   // The empty step follows the calls that were made before, and finds or creates the receipt.
   let progress = await take([], 0, false);
-  const remaining = progress.isDone
-    ? []
-    : await select(served, { filter, ...(numbering.bySince && { action }) }, limits);
+  const found = progress.isDone ? [] : await select(served, { filter, ...(numbering.bySince && { action }) }, limits);
+  const remaining = found.filter(([, , number]) => number <= (begunAt ?? number));
   remaining.sort(ORDERS[action]).reverse();
   while (!progress.isDone) {
     const items = popStep(remaining);
@@ -95,6 +100,18 @@ export async function runBulkAction(
     if (queue !== undefined) await warnOfMisspeltQueue(served, method, queue, limits);
   }
   return progress.count;
+}
+
+/** The highest number that work had when the action with this receipt began; undefined unless it was interrupted. */
+async function beginningOf(served: Served, key: string, limits: Limits): Promise<number | undefined> {
+  // A step of the interrupted action may still be in flight.
+  await callBuiltin(served, "position", SINGLETON, limits);
+  const query = { ask: "records", prefix: RECEIPT_PREFIX + key, from: "" } as const;
+  const [record] = await ask<StateRecord[]>(served.session, query, limits);
+  const receipt = record?.[1] as Receipt | undefined;
+  if (receipt === undefined || receipt[0] < served.backend.clock.wall()) return undefined;
+  const [progress] = JSON.parse(receipt[2]);
+  return isUnfinished(progress) ? progress[3] : undefined;
 }
 
 /** How the steps name their items. An earlier owner knows only the numbers of their records. */

@@ -19,6 +19,8 @@ export const MAX_DEPTH = 64;
 export const MAX_INTERRUPTIONS = 2_048;
 /** The arguments of a scheduled call, in bytes. */
 export const MAX_TIMER_BYTES = 1 << 20;
+/** The result of a task, in bytes as it is stored. With others it must fit into one command. */
+export const MAX_RESULT_BYTES = 256 << 10;
 /** How many indexes a class may declare, how many fields each may have, and the length of a key in bytes. */
 export const MAX_INDEXES = 32;
 export const MAX_INDEX_FIELDS = 8;

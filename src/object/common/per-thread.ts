@@ -7,6 +7,7 @@ export interface Scope {
   objectOf(Class: object, id: string): object;
   find(Class: object, index: string, options: object): object;
   idOf(target: object): string;
+  dueTime(): Date | undefined;
   schedule(target: object, method: string, when: unknown, args: readonly unknown[]): string;
   unschedule(target: object, key: string): void;
   enqueue(queue: string, input: unknown, options: object): string;

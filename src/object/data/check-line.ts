@@ -139,6 +139,7 @@ const RULES: Readonly<Record<Line["type"], Readonly<Record<string, Rule>>>> = {
     errorDetails: DETAILS,
     postponedSince: optional(TIME),
     failedAt: optional(DATE),
+    isCallback: optional(TRUE),
   },
   task: {
     queue: TEXT,

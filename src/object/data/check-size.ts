@@ -1,4 +1,4 @@
-import { MAX_OBJECT_LENGTH, MAX_TIMER_BYTES, quote } from "../common/limits.ts";
+import { MAX_OBJECT_LENGTH, MAX_RESULT_BYTES, MAX_TIMER_BYTES, quote } from "../common/limits.ts";
 import { nameOf, SINGLETON } from "../common/object-names.ts";
 import { deserialize, serializeSized } from "../values/copy.ts";
 import type { Json } from "../values/format.ts";
@@ -14,12 +14,12 @@ import { STAND_INS } from "./stand-ins.ts";
 export function checkSize(line: Line, length: number): void {
   if (length <= MAX_TIMER_BYTES) return;
   if (line.type === "object" && line.class !== SINGLETON && length > MAX_OBJECT_LENGTH) checkObject(line);
-  if (line.type === "timer") checkCopy("arguments", line.arguments, line);
+  if (line.type === "timer") checkArguments(decoded(line.arguments, line) as unknown[]);
   if (line.type !== "task") return;
-  checkCopy("input", line.input, line);
+  checkCopy("input", decoded(line.input, line));
   for (const name of ["onSuccess", "onFailure"] as const) {
     const callback = line[name];
-    if (callback !== undefined) checkCopy(`${name}.arguments`, callback.arguments, callback);
+    if (callback !== undefined) checkCopy(`${name}.arguments`, decoded(callback.arguments, callback));
   }
 }
 
@@ -31,8 +31,18 @@ function checkObject({ class: className, id, fields, shared = [] }: ObjectLine):
   throw new Error(`the object ${quote(nameOf(className, id))} has ${size}: divide its data among several objects`);
 }
 
-function checkCopy(name: string, value: Json, { shared = [] }: Sharing): void {
-  const { bytes } = serializeSized(deserialize(JSON.stringify([value, ...shared]), STAND_INS), name, STAND_INS);
+/** A callback gets its task's result or error before its own arguments. Earlier formats do not tell it from other timers. */
+function checkArguments(values: readonly unknown[]): void {
+  const mayBeResult = serializeSized(values[0], "arguments", STAND_INS).bytes <= MAX_RESULT_BYTES;
+  checkCopy("arguments", mayBeResult ? values.slice(1) : values);
+}
+
+function decoded(value: Json, { shared = [] }: Sharing): unknown {
+  return deserialize(JSON.stringify([value, ...shared]), STAND_INS);
+}
+
+function checkCopy(name: string, value: unknown): void {
+  const { bytes } = serializeSized(value, name, STAND_INS);
   if (bytes <= MAX_TIMER_BYTES) return;
   throw new Error(`${name}: expected at most ${MAX_TIMER_BYTES} bytes, got ${bytes}; keep the data in an object`);
 }

@@ -3,6 +3,7 @@ import { randomId } from "../common/ids.ts";
 import { quote } from "../common/limits.ts";
 import { nameOf, queueObject, SINGLETON } from "../common/object-names.ts";
 import { forEachLine } from "../state/lines.ts";
+import { isUnfinished } from "../store/bulk-step.ts";
 import type { KeptEvents, StoredEvent } from "../store/event-log.ts";
 import { newIndex } from "../store/indexes.ts";
 import * as keys from "../store/keys.ts";
@@ -178,6 +179,7 @@ export class LineRecords {
       one === undefined || one.isDropped ? [] : [nameOf(one.class, one.id)],
     );
     const markers = [...new Set(targets)].map((target) => keys.callbackKey(target, key));
+    if (task.isCancelled && task.due !== null) markers.push(keys.cancelledKey(object, key));
     if (task.group !== undefined && task.due !== null) {
       const head = keys.groupKey(object, task.group);
       if (task.isBlocked) this.#blocked.set(head, task.group);
@@ -215,6 +217,8 @@ export class LineRecords {
   #receipt(line: ReceiptLine): StateRecord[] {
     const { key, expires, fingerprint, result } = line;
     const receipt: Receipt = [expires, fingerprint, copyText(result, line)];
+    // An unfinished bulk action tells later work by its higher numbers.
+    if (isUnfinished(result)) this.#lastTimer = Math.max(this.#lastTimer ?? 0, result[3]);
     this.#once(keys.RECEIPT_PREFIX + key, () => `the receipt ${quote(key)}`);
     return [
       [keys.RECEIPT_PREFIX + key, receipt],

@@ -10,12 +10,13 @@ import type { Json } from "../values/format.ts";
 // The lines of an export. docs/reference/export-format.md describes them to users. This is a stored format: add, never change.
 
 /**
- * Format 10 lacks the `version` and `obstacle` of entries, format 9 also pauses, `originId`, `failedAt` and `stack`,
- * format 8 also history and erased events, format 7 also `compatibleSince`, format 6 also `each`, rates and `postponedSince`,
- * format 5 also `heir` and the codes and causes of errors, format 4 also the `time` of events, format 3 also tasks,
+ * Format 11 lacks `isCallback`, format 10 also the `version` and `obstacle` of entries, format 9 also pauses,
+ * `originId`, `failedAt` and `stack`, format 8 also history and erased events, format 7 also `compatibleSince`,
+ * format 6 also `each`, rates and `postponedSince`, format 5 also `heir` and the codes and causes of errors,
+ * format 4 also the `time` of events, format 3 also tasks,
  * format 2 also indexes, cron and retry policies, and format 1 also `gaps` and `eventId`. They are otherwise the same.
  */
-export const EXPORT_FORMAT = 11;
+export const EXPORT_FORMAT = 12;
 
 /** The first line. */
 export interface HeaderLine {

@@ -1,5 +1,6 @@
 import { classIn, idIn, QUEUE_MARK, queueIn } from "../common/object-names.ts";
 import { TIMER_PREFIX } from "../store/keys.ts";
+import type { Task } from "../store/protocol.ts";
 import { firstDue, type StoredTimer } from "../store/timers.ts";
 import type { StoredObjects } from "./stored-objects.ts";
 
@@ -21,7 +22,7 @@ export async function overdueWork(stored: StoredObjects, now: number): Promise<O
     for (const [storeKey, record] of page) {
       const [, timer] = record as StoredTimer;
       const since = firstDue(timer);
-      if (since === null || since >= now) continue;
+      if (since === null || since >= now || (timer as Task).isCancelled) continue;
       const name = storeKey.slice(TIMER_PREFIX.length);
       const className = classIn(name.slice(0, name.indexOf("\0")));
       const one = { name, since, ...(timer.error !== undefined && { error: timer.error }) };

@@ -127,7 +127,17 @@ export function schedule<Target, Name extends MethodName<Target>>(
 }
 
 /**
- * Wherever `schedule` works: cancels the object's timer with this key, if it has one.
+ * Within a timer's method, and the methods that it calls: the time for which this run was scheduled. It stays the same
+ * however late the run is, and in every retry. For the callback of a task, it is the time at which the task ended.
+ * @returns undefined in a call that no timer has made, and in a constructor or `migrate`.
+ * @throws TypeError outside a method.
+ */
+export function dueTime(): Date | undefined {
+  return scopeOf("dueTime").dueTime();
+}
+
+/**
+ * Wherever `schedule` works: cancels the object's timer with this key, if it has one. It leaves the callback of a task.
  * @param object `this`, or a result of `objectOf`.
  * @throws TypeError outside a method, or in a read; RaftError `ERR_INVALID_OPTION` or `ERR_LIMIT_EXCEEDED` for an
  * invalid key.

@@ -109,6 +109,13 @@ export class MethodScope implements Scope {
     return idIn(this.#nameOf(target, "idOf"));
   }
 
+  dueTime(): Date | undefined {
+    const { origin, transaction } = this.#batch();
+    // A constructor and `migrate` run for whichever call loads the object.
+    if (origin.at === undefined || transaction.frame.method === undefined) return undefined;
+    return new Date(Math.ceil(origin.at));
+  }
+
   schedule(target: object, method: string, when: unknown, args: readonly unknown[]): string {
     const batch = this.#batch();
     const object = this.#nameOf(target, "schedule");
@@ -128,7 +135,7 @@ export class MethodScope implements Scope {
   unschedule(target: object, key: string): void {
     const object = this.#nameOf(target, "unschedule");
     this.#batch().transaction.add(
-      [TIMER, object, checkName("unschedule: key", key, MAX_KEY_BYTES), null],
+      [TIMER, object, checkName("unschedule: key", key, MAX_KEY_BYTES), null, true],
       "cancels a timer",
     );
   }

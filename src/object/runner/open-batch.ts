@@ -408,7 +408,7 @@ export class OpenBatch implements TransactionHost, KeySource {
     if (outcome === undefined && !this.cache.use(object).isAdopted)
       outcome = this.#attempt(invocationOf(next.timer), load);
     const now = this.#environment.wallNow();
-    const toRun = queue.current(next);
+    const [toRun, start] = [queue.current(next), this.effects.length];
     if (outcome === undefined && toRun !== undefined) {
       this.#due = next.due;
       outcome = this.#attempt(invocationOf(toRun), callTimer);
@@ -417,10 +417,13 @@ export class OpenBatch implements TransactionHost, KeySource {
     if (outcome === STALLED) return false;
     const hasFailed = hasThrown(outcome);
     // Its successor precedes the method's own effects, so that the method can replace or cancel it.
-    const ran = queue.current(next);
+    const current = queue.current(next);
+    // If the method has loaded an object whose migration has used the key, a callback still exists, and must end before that.
+    const ran = current ?? (toRun?.[2].isCallback && toRun);
     if (ran !== undefined) {
       const after = hasThrown(outcome) ? afterFailure(ran, outcome.thrown, now) : successorOf(ran[2], now);
-      this.addEffects([[TIMER, object, key, after]]);
+      if (current === undefined) this.effects.splice(start, 0, [TIMER, object, key, after]);
+      else this.addEffects([[TIMER, object, key, after]]);
       const error = hasFailed && after !== null ? errorOf(object, after) : undefined;
       const [isFinal, isRetry] = [after?.due === null, Boolean(ran[2].failures)];
       // A timer that waits for code which can run it has an error, but no further failure.
@@ -608,8 +611,8 @@ function load(transaction: Transaction, { object }: Invocation): Outcome {
   return void transaction.load(object);
 }
 
-function invocationOf([object, , { method, given: args }]: KeyedTimer): Invocation {
-  return { object, method, args, isBuiltin: false, isRead: false, idempotency: undefined };
+function invocationOf([object, , { method, given: args, at }]: KeyedTimer): Invocation {
+  return { object, method, args, at, isBuiltin: false, isRead: false, idempotency: undefined };
 }
 
 function textLengthOf(effect: Effect): number {

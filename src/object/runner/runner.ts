@@ -60,6 +60,8 @@ export interface Invocation {
   /** Whether the method is listed in `reads`. */
   readonly isRead: boolean;
   readonly idempotency: Idempotency | undefined;
+  /** For a timer: the time for which it was scheduled, in milliseconds since 1970. */
+  readonly at?: number;
   /** Who has made the call, for the history. */
   readonly by?: string | undefined;
   /** The `AsyncLocalStorage` context in which the method runs. It does not reach another thread. */

@@ -1,5 +1,6 @@
 import type { StateReader } from "../../machine/state-machine.ts";
 import { classIn } from "../common/object-names.ts";
+import { cancelledTasks } from "./cancelled-tasks.ts";
 import { consumersIn } from "./consumers.ts";
 import type { Floors } from "./due-floors.ts";
 import { keptIn } from "./event-log.ts";
@@ -9,7 +10,7 @@ import type { Backlog } from "./protocol.ts";
 import { queuesIn } from "./queue-sizes.ts";
 import { classesWithTimers, countFailed, MAX_COUNTED_TIMERS } from "./timers.ts";
 
-/** The queues in one answer. Each takes a read of its two indexes. */
+/** The queues in one answer. Each takes a read of its indexes. */
 const PAGE_QUEUES = 256;
 
 /**
@@ -23,7 +24,7 @@ export function readBacklog(state: StateReader, floors: Floors, from: string | u
   const timers = Array.from(new Set([...classesWithTimers(state), ...failedByClass.keys()]), (name) => ({
     class: name,
     failed: failedByClass.get(name) ?? 0,
-    nextDue: earliestDue(state, [name], floors),
+    nextDue: earliestDue(state, name, floors),
   }));
   const dues = timers.flatMap(({ nextDue }) => nextDue ?? []);
   const backlog: Backlog = {
@@ -38,13 +39,11 @@ export function readBacklog(state: StateReader, floors: Floors, from: string | u
   };
   for (const [object, [pending, failed]] of queuesIn(state, from ?? "")) {
     if (from !== undefined && queues.length === PAGE_QUEUES) return { ...backlog, next: object };
-    queues.push({
-      object,
-      pending,
-      failed,
-      nextDue: earliestDue(state, [classIn(object)], floors),
-      ...(isPaused(state, object) && { isPaused: true }),
-    });
+    const cancelled = cancelledTasks(state, object);
+    const pause = isPaused(state, object) && { isPaused: true as const };
+    if (pending === cancelled.length && failed === 0 && !pause) continue;
+    const nextDue = earliestDue(state, classIn(object), floors, cancelled);
+    queues.push({ object, pending: pending - cancelled.length, failed, nextDue, ...pause });
   }
   return backlog;
 }

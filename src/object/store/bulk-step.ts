@@ -11,12 +11,20 @@ import type { BulkAnswer, BulkItem, BulkStep } from "./work-protocol.ts";
  *
  * With an idempotency key, a receipt holds its progress. A repetition makes its own selection, in which a retried item may
  * appear again. But that item then has a number above `latest` or, if it has kept its number, one up to `passed`.
+ * A repetition selects nothing above `latest`, so it also leaves the work that has come since.
  * An item that is still to be handled must keep its number, so the steps use its `since`. Before format 14 they used the number
  * of its record, which changes with a lease, or when it becomes the head of its group.
  */
 
 /** `passed` is the number of the last item so far, and `latest` the highest one in the store when the action began. */
 type Progress = readonly [count: number, isDone: boolean, passed: number, latest: number];
+
+/** Whether the result in a receipt can be the progress of an action that has not ended. */
+export function isUnfinished(result: unknown): result is Progress {
+  if (!Array.isArray(result) || result.length !== 4) return false;
+  // The counter of timers must be able to continue from `latest`.
+  return result[1] === false && Number.isInteger(result[3]) && result[3] < Number.MAX_SAFE_INTEGER / 2;
+}
 
 /** What a step shares with the other effects of its commit. `now` is the executor's wall clock. */
 interface CommitContext {

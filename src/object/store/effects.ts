@@ -71,9 +71,11 @@ export function applyEffects(
         events.push([effect[1], effect[2]]);
         break;
       case TIMER: {
-        const [, object, key, timer] = effect;
-        const hasFailed = timer?.error !== undefined && recordsFailures(state);
-        timers.set(object, key, hasFailed ? { ...timer, failedAt: now } : timer);
+        const [, object, key, given, sparesCallback] = effect;
+        const timer = given?.error !== undefined && recordsFailures(state) ? { ...given, failedAt: now } : given;
+        if (sparesCallback) timers.unschedule(object, key);
+        else if (timer === null || timer.isCallback) timers.set(object, key, timer);
+        else timers.schedule(object, key, timer);
         break;
       }
       case RENEW:

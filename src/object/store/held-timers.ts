@@ -1,8 +1,8 @@
 import { beginStep } from "../../machine/command-clock.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import type { Floors } from "./due-floors.ts";
-import { HELD_INDEX, heldPrefix, integerAt, TIMER_PREFIX } from "./keys.ts";
-import { bytesOf, heldKey, nextDue, type StoredTimer } from "./timers.ts";
+import { duePrefix, HELD_INDEX, heldPrefix, integerAt, sortable, TIMER_PREFIX } from "./keys.ts";
+import { bytesOf, firstDue, heldKey, nextDue, type StoredTimer } from "./timers.ts";
 
 /*
  * A timer or task is held if the index of due timers does not tell when it was first due: it awaits a retry, is postponed
@@ -44,14 +44,29 @@ export function buildHeldIndex(state: StateWriter): boolean {
   return next === true;
 }
 
-/** The earliest time at which a pending timer of these classes was or will be first due; null if they have none. */
-export function earliestDue(state: StateReader, classes: readonly string[], floors: Floors): number | null {
-  let earliest = nextDue(state, classes, floors);
-  for (const className of classes) {
-    const prefix = heldPrefix(className);
-    const [first] = state.entries({ prefix });
-    if (first !== undefined)
-      earliest = Math.min(earliest ?? Number.POSITIVE_INFINITY, integerAt(first[0], prefix.length));
-  }
-  return earliest;
+/**
+ * The earliest time at which a pending timer of a class was or will be first due; null if it has none.
+ * @param ignored timers of the class that do not count.
+ */
+export function earliestDue(
+  state: StateReader,
+  className: string,
+  floors: Floors,
+  ignored: readonly StoredTimer[] = [],
+): number | null {
+  // Each key of both indexes ends with a time and the timer's number.
+  const skipped = new Set(
+    ignored.flatMap(([number, timer]) =>
+      [timer.due, firstDue(timer)].map((time) => sortable(time as number) + sortable(number)),
+    ),
+  );
+  const firstIn = (prefix: string, floor = "") => {
+    for (const [key] of state.entries({ prefix, from: prefix + floor }))
+      if (!skipped.has(key.slice(prefix.length))) return integerAt(key, prefix.length);
+    return null;
+  };
+  const due =
+    skipped.size === 0 ? nextDue(state, [className], floors) : firstIn(duePrefix(className), floors.get(className));
+  const held = firstIn(heldPrefix(className));
+  return due === null || held === null ? (due ?? held) : Math.min(due, held);
 }

@@ -1,5 +1,5 @@
 /*
- * The keys of the object store, format 15. The name of an object contains no NUL.
+ * The keys of the object store, format 16. The name of an object contains no NUL.
  *
  *     format                     1 after a snapshot of that format was imported; 2 from the first command of a later one on
  *     v/                         the version
@@ -20,6 +20,7 @@
  *     g/<queue>\0<key>           the same for tasks, which are timers of the pseudo-object <queue>. Format 5 has none
  *     h/<queue>\0<group>         a group that has a pending task: 0. See `clearGroupPositions`
  *     w/<queue>\0<group>\0<n>    the tasks that wait for the head of their group, in order: <queue>\0<key>
+ *     cancelled/<queue>\0<key>   a task that is cancelled, but still blocks its group: 0. Format 15 has none
  *     c/<object>\0<key>          a task that is to call this object back
  *     q/<queue>                  the `QueueSizes` of a queue that has tasks or is paused
  *     p/<queue>                  a queue that is paused: true. Format 12 has none
@@ -160,6 +161,10 @@ export function problemPrefix(index: number): string {
 
 export function callbackKey(object: string, key: string): string {
   return `c/${object}\0${key}`;
+}
+
+export function cancelledKey(queue: string, key: string): string {
+  return `cancelled/${queue}\0${key}`;
 }
 
 export function groupKey(queue: string, group: string): string {

@@ -11,6 +11,7 @@ import { nameOf, QUEUE_MARK, queueObject } from "../common/object-names.ts";
 import { WHOLE_KEY } from "../state/lines.ts";
 import { addActivity, readActivity } from "./activity/records.ts";
 import { readBacklog } from "./backlog.ts";
+import { indexCancelledTasks } from "./cancelled-tasks.ts";
 import { currentCommitLease, leaveQueue, takeCommitLease } from "./commit-leases.ts";
 import { changeConsumer, consumersIn } from "./consumers.ts";
 import { DueFloors } from "./due-floors.ts";
@@ -37,6 +38,7 @@ import {
   BEGIN,
   BEGIN_PASS,
   BULK_STEP,
+  CANCELLED_FORMAT,
   CHANGE_TASK,
   type Change,
   COMMIT,
@@ -232,6 +234,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
       case UPGRADE_STEP:
         // The commands that follow may be unknown, and a failed command would be skipped.
         if (command[1] > STORE_FORMAT) throw new CannotApply(tooOld(command[1]).message);
+        if (command[1] >= CANCELLED_FORMAT && openedFormat(state) < CANCELLED_FORMAT) indexCancelledTasks(state);
         // An attached process of an earlier version may take a step too.
         state.put(OPENED, Math.max(openedFormat(state), command[1]));
         return buildHeldIndex(state);

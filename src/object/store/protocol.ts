@@ -21,9 +21,11 @@ import type { BulkAnswer, BulkStep, WorkScan } from "./work-protocol.ts";
  * keys, 10 indexes with `each`, rates, and postponed attempts, 11 the verification of indexes, layouts,
  * `compatibleSince`, and the index of held timers, 12 history and erasure, 13 filters of work, bulk actions, pauses,
  * the origins of tasks, and the times and stacks of failures, 14 the `since` of work, and the filters that select it exactly,
- * and 15 activity, and totals by group.
+ * 15 activity, and totals by group, and 16 callbacks that no timer replaces, and the index of cancelled tasks.
  */
-export const STORE_FORMAT = 15;
+export const STORE_FORMAT = 16;
+export const CALLBACK_FORMAT = 16;
+export const CANCELLED_FORMAT = 16;
 export const SINCE_FORMAT = 14;
 export const WORK_FORMAT = 13;
 export const HISTORY_FORMAT = 12;
@@ -78,6 +80,8 @@ export interface Timer {
   readonly errorDetails?: ErrorDetails;
   /** When the last attempt failed. The store sets it; see `recordsFailures`. */
   readonly failedAt?: number;
+  /** From format 16 on: whether it is the callback of a task, which neither `schedule` nor `unschedule` removes. */
+  readonly isCallback?: true;
 }
 
 /** Whether an executor before format 4 would run it wrongly. */
@@ -234,8 +238,11 @@ export type Change = readonly [op: 0, object: string, rows: Lines, hint?: IndexH
 export type Effect =
   | Change
   | readonly [op: 2, object: string, event: string]
-  /** Sets, replaces or, with null, cancels a timer. */
-  | readonly [op: 3, object: string, key: string, timer: Timer | null]
+  /**
+   * Sets, replaces or, with null, cancels a timer. One with `isCallback` moves to another key for one without, and ignores a
+   * cancellation with `sparesCallback`. A store before format 16 has no such timers.
+   */
+  | readonly [op: 3, object: string, key: string, timer: Timer | null, sparesCallback?: true]
   /** Makes a timer that has failed permanently due again (4), or cancels it (6). Any other one stays as it is. */
   | readonly [op: 4 | 6, object: string, key: string]
   /** Enqueues or, with null, cancels a task (8), or retries one that has failed permanently (9). */

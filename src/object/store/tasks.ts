@@ -7,9 +7,18 @@ import { failingSince, nextAttempt, postponed } from "../schedules/retry.ts";
 import type { Json } from "../values/format.ts";
 import { mapReferences } from "../values/references.ts";
 import { type Floors, lowerFloor, setGroupFloor } from "./due-floors.ts";
-import { callbackKey, GROUP_PREFIX, groupKey, sortable, waitingPrefix } from "./keys.ts";
+import { callbackKey, cancelledKey, GROUP_PREFIX, groupKey, sortable, waitingPrefix } from "./keys.ts";
 import { isPaused, setPaused } from "./pauses.ts";
-import type { Callback, Exchange, Exchanged, Report, Task, TaskError, Timer } from "./protocol.ts";
+import {
+  CALLBACK_FORMAT,
+  CANCELLED_FORMAT,
+  type Callback,
+  type Exchange,
+  type Exchanged,
+  type Report,
+  type Task,
+  type TaskError,
+} from "./protocol.ts";
 import { addToSizes } from "./queue-sizes.ts";
 import { declareRate, opensAt, withinRate } from "./rates.ts";
 import {
@@ -26,7 +35,7 @@ import {
   type TimerSlot,
   Timers,
 } from "./timers.ts";
-import { recordsFailures } from "./version.ts";
+import { openedFormat, recordsFailures } from "./version.ts";
 
 /*
  * A task is a timer of its queue's pseudo-object, which no executor runs. A worker leases it by moving its due time to
@@ -116,8 +125,10 @@ export class Tasks {
    */
   cancel(object: string, key: string): void {
     const task = this.#get(object, key);
-    if (task?.lease !== undefined && task.group !== undefined) this.#set(object, key, { ...task, isCancelled: true });
-    else if (task !== undefined) this.#remove(object, key, task);
+    if (task?.lease !== undefined && task.group !== undefined) {
+      this.#set(object, key, { ...task, isCancelled: true });
+      if (openedFormat(this.#state) >= CANCELLED_FORMAT) this.#state.put(cancelledKey(object, key), 0);
+    } else if (task !== undefined) this.#remove(object, key, task);
   }
 
   /** Gives a task that has failed permanently a new series of attempts. */
@@ -268,7 +279,10 @@ export class Tasks {
     const [target, method, others] = callback;
     // Deleting the object has removed the marker.
     if (this.#state.get(callbackKey(target, key)) === undefined) return;
-    this.#set(target, key, { method, given: joinArguments(first, others), at: now, due: now });
+    const timer = { method, given: joinArguments(first, others), at: now, due: now };
+    if (openedFormat(this.#state) < CALLBACK_FORMAT) this.#timers.set(target, key, timer);
+    else this.#timers.replace(this.#timers.callbackSlot(target, key), { ...timer, isCallback: true });
+    lowerFloor(this.#floors, target, now, this.#timers.latest);
     this.#hasCalledBack = true;
   }
 
@@ -285,6 +299,7 @@ export class Tasks {
 
   #remove(object: string, key: string, task: Task): void {
     for (const [target] of callbacksOf(task)) blindDelete(this.#state, callbackKey(target, key));
+    if (task.isCancelled) this.#state.delete(cancelledKey(object, key));
     this.#set(object, key, null);
     if (task.due === null) this.#count(object).failed--;
     else this.#leave(object, task);
@@ -313,7 +328,7 @@ export class Tasks {
     return slot.stored?.[1];
   }
 
-  #set(object: string, key: string, timer: Timer | Task | null): void {
+  #set(object: string, key: string, timer: Task | null): void {
     const read = this.#read;
     this.#read = undefined;
     if (read?.[0] === key && read[1].object === object) this.#timers.replace(read[1], timer);

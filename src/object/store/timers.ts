@@ -120,8 +120,27 @@ export class Timers {
     this.replace(readSlot(this.#state, object, key), timer);
   }
 
+  /** Sets or replaces a timer of the app. */
+  schedule(object: string, key: string, timer: Timer): void {
+    this.replace(this.#vacate(object, key), timer);
+  }
+
+  /** Cancels a timer of the app. */
+  unschedule(object: string, key: string): void {
+    const slot = readSlot(this.#state, object, key);
+    if (!slot.stored?.[1].isCallback) this.replace(slot, null);
+  }
+
+  /** The slot for a callback: that of its task's key or, if that is in use, an unused one. */
+  callbackSlot(object: string, key: string): TimerSlot {
+    let slot = readSlot(this.#state, object, key);
+    for (let number = this.#latest ?? latestNumber(this.#state); slot.stored !== undefined; number++)
+      slot = readSlot(this.#state, object, `callback.${number}`);
+    return slot;
+  }
+
   /**
-   * The same for a timer that has not changed since its slot was read.
+   * Like `set`, for a timer that has not changed since its slot was read.
    * @param keptNumber the number that it has, if it is to keep its place in the order.
    */
   replace({ object, name, storeKey, stored: before }: TimerSlot, timer: Timer | null, keptNumber?: number): void {
@@ -147,7 +166,7 @@ export class Timers {
 
   /** Sets a repeating timer. One that keeps its next occurrence also keeps its place among those due at that time. */
   renew(object: string, key: string, timer: Timer): void {
-    const slot = readSlot(this.#state, object, key);
+    const slot = this.#vacate(object, key);
     const kept = renewed(slot.stored?.[1], timer);
     if (slot.stored === undefined || kept === undefined) this.replace(slot, timer);
     else this.#state.put(slot.storeKey, storedOf(slot.stored[0], kept, sinceOf(slot.stored)));
@@ -163,6 +182,16 @@ export class Timers {
 
   finish(): void {
     if (this.#latest !== undefined) this.#state.put(TIMERS, this.#latest);
+  }
+
+  /** The slot for a timer of the app. A callback in it moves to another key, and keeps its place in the order. */
+  #vacate(object: string, key: string): TimerSlot {
+    const slot = readSlot(this.#state, object, key);
+    if (!slot.stored?.[1].isCallback) return slot;
+    const other = this.callbackSlot(object, key);
+    this.replace(slot, null);
+    this.replace(other, slot.stored[1], slot.stored[0]);
+    return emptySlot(object, key);
   }
 
   #keptSince(object: string, before: StoredTimer | undefined, timer: Timer): number | undefined {

@@ -3,15 +3,13 @@ import { RaftError } from "../../base/errors.ts";
 import { describeThrown, detailsOf, messageOf, storedStack, withDetails } from "../../base/thrown.ts";
 import type { Description } from "../classes/description.ts";
 import { classesOf } from "../classes/description.ts";
+import { MAX_RESULT_BYTES } from "../common/limits.ts";
 import { classIn, queueObject } from "../common/object-names.ts";
 import { tracePromise } from "../common/tracing.ts";
 import { FAILURE, type Failure, type Observe } from "../executor/feature-host.ts";
 import { delayOf, failingSince, isPermanent, nextAttempt, PermanentError, postponed } from "../schedules/retry.ts";
 import type { Report, Task } from "../store/protocol.ts";
 import { deserialize, serialize } from "../values/copy.ts";
-
-/** The largest result, in bytes as it is stored. With others it must fit into one command. */
-const MAX_RESULT_BYTES = 256 << 10;
 
 /** The context that a task handler receives. */
 export interface TaskContext {
