@@ -80,7 +80,7 @@ export class Channel {
   readonly #inFlight: Batch[] = [];
   #inFlightBytes = 0;
   #nextId = 1;
-  #isWriteBackScheduled = false;
+  #isFlushScheduled = false;
   #hasAnswered = false;
   #isClosed = false;
   #resolveClosed = () => {};
@@ -152,13 +152,13 @@ export class Channel {
   }
 
   #scheduleFlush(): void {
-    if (this.#isWriteBackScheduled) return;
-    this.#isWriteBackScheduled = true;
+    if (this.#isFlushScheduled) return;
+    this.#isFlushScheduled = true;
     this.#clock.immediate(this.#flushAll);
   }
 
   readonly #flushAll = (): void => {
-    this.#isWriteBackScheduled = false;
+    this.#isFlushScheduled = false;
     if (this.#isClosed) return;
     if (this.#cancelled.length > 0) this.#port.send({ kind: "cancel", ids: this.#cancelled.splice(0) });
     this.#flush("commands");

@@ -4,7 +4,7 @@ import { AppEnd } from "../../client/channel-ends.ts";
 import { membersOf } from "../../raft/configurations.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { Control, type ControlApi, serve } from "../../threads/control.ts";
-import { LimitedCalls } from "../limited-calls.ts";
+import { AbortableCalls } from "../abortable-calls.ts";
 import type { Notification, RelayMessage } from "../shared/protocol.ts";
 import { wake } from "../transport/wakeup.ts";
 import { Exchange } from "./exchange.ts";
@@ -37,7 +37,7 @@ class Relaying {
 
   constructor(listener: Listener, { machine, maxPendingBytes, feed }: RelayData, begin: Begin) {
     const { wakeups, members } = begin;
-    const supervisor = new LimitedCalls(new Control(feed));
+    const supervisor = new AbortableCalls(new Control(feed));
     this.#listener = listener;
     this.#wakeups = new Int32Array(wakeups);
     this.#members = members;

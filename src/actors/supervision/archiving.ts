@@ -1,135 +1,75 @@
 import type { Archiver } from "../../archive/archiver.ts";
-import { openArchiver } from "../../archive/open-archiver.ts";
-import { forgetAbort, whenAborted } from "../../base/abort.ts";
-import { errorData } from "../../base/error-data.ts";
+import { hasWriters } from "../../archive/has-writers.ts";
+import type { Writers } from "../../archive/writers.ts";
 import { RaftError } from "../../base/errors.ts";
-import type { ArchiveAnswer } from "../../client/archived.ts";
-import { expendableIn } from "../../machine/expendable.ts";
-import { kindOfModule } from "../../machine/kinds.ts";
-import { clearTimeout, setTimeout } from "../../timers.ts";
-import { ArchiveCell } from "../shared/archive-cell.ts";
-import type { Limits, Operation } from "./operation.ts";
-import { type LogSources, PeerLogs } from "./peer-logs.ts";
+import type { ClusterCondition } from "../../monitoring/cluster-condition.ts";
+import type { SupervisorData } from "../shared/protocol.ts";
+import type { ArchiveWaits, ArchiveWaitsOptions } from "./archive-waits.ts";
 
-// Only a cluster with the option `archive` loads this module.
-
-export interface ArchivingOptions extends Omit<Parameters<typeof openArchiver>[0], "log"> {
-  /** The memory of the cluster's `ArchiveCell`. */
-  readonly cell: SharedArrayBuffer;
-  readonly peers: LogSources;
+/** What the archive needs from its supervisor. */
+export interface ArchivingHost extends Pick<ArchiveWaitsOptions, "stored" | "peers" | "report" | "onTakeover"> {
+  /** Whether the cluster is starting or running, and so may write to its directory. */
+  readonly isActive: () => boolean;
 }
 
-/** An archiver that reads the peers' logs, and the calls that wait for it. */
+/** A cluster's archive, and its directory's history of archives. Their code is loaded only if there is one of them. */
 export class Archiving {
-  readonly archiver: Archiver;
-  /** Always finite, since it is sent to attached processes as JSON. */
-  readonly retainMs: number;
-  readonly #cell: ArchiveCell;
-  readonly #options: Pick<ArchivingOptions, "machine" | "report">;
+  /** Undefined without the option `archive`, and until it is open. */
+  waits: ArchiveWaits | undefined;
+  /** Undefined unless the directory has or has had an archive, and until the start has checked it. */
+  history: Writers | undefined;
+  readonly #data: SupervisorData;
+  readonly #host: ArchivingHost;
 
-  /** Call this before any peer starts. @throws RaftError as `openArchiver` does. */
-  static async open({ cell, peers, ...options }: ArchivingOptions): Promise<Archiving> {
-    const shared = new ArchiveCell(cell);
-    const log = new PeerLogs(shared, peers, expendableIn(kindOfModule(options.machine)));
-    const archiver = await openArchiver({ ...options, log });
-    return new Archiving(archiver, shared, options);
+  constructor(data: SupervisorData, host: ArchivingHost) {
+    this.#data = data;
+    this.#host = host;
   }
 
-  private constructor(archiver: Archiver, cell: ArchiveCell, options: Omit<ArchivingOptions, "cell" | "peers">) {
-    this.archiver = archiver;
-    this.retainMs = Math.min(options.settings.retainMs, Number.MAX_SAFE_INTEGER);
-    this.#cell = cell;
-    this.#options = options;
+  get archiver(): Archiver | undefined {
+    return this.waits?.archiver;
+  }
+
+  get condition(): ClusterCondition["archive"] {
+    const [{ archive }, { archiver }] = [this.#data.settings, this];
+    if (archive === undefined || archiver === undefined) return undefined;
+    return { lagMs: archiver.status.lagMs, everyMs: archive.everyMs, failure: archiver.lastFailure?.message };
+  }
+
+  /** @throws RaftError `ERR_INVALID_OPTION` if there is no archive. */
+  required(): ArchiveWaits {
+    if (this.waits !== undefined) return this.waits;
+    throw new RaftError("ERR_INVALID_OPTION", "the cluster has no archive");
   }
 
   /**
-   * Uploads the peers' snapshots of the entry at `index` as a base, and waits while that progresses. If an attempt fails or the
-   * operation times out, it only warns: the snapshots are on disk, and the upload is retried.
-   * @throws RaftError `ERR_ABORTED` or `ERR_STOPPED`.
+   * Every start updates the history before its peers can compact the log, also one without the archive.
+   * @throws RaftError as `openArchiver` does; `ERR_STOPPED` if the cluster has ended meanwhile.
    */
-  async sendSnapshot(operation: Operation, index: number): Promise<void> {
-    const { archiver } = this;
-    // An earlier outage may be over.
-    const earlier = archiver.lastFailure;
-    const attempt = () => {
-      if (archiver.requestState(index)) return undefined;
-      const failure = archiver.lastFailure;
-      if (failure !== undefined && failure !== earlier) throw failure;
-      return "the upload of a base";
-    };
-    try {
-      await operation.until(attempt, () => archiver.status.bytes);
-    } catch (error) {
-      const cause = error as RaftError;
-      if (cause.code === "ERR_ABORTED" || cause.code === "ERR_STOPPED") throw cause;
-      const { machine, report } = this.#options;
-      const problem = `the snapshot is on disk, but not in the archive, so a restore would replay commands`;
-      const advice =
-        "The old rules are still needed: do not raise appliesSince until snapshot() ends without this warning";
-      const sentences = [`${problem}: ${cause.message}`, ...(kindOfModule(machine) === "own" ? [advice] : [])];
-      report("warn", new RaftError("ERR_ARCHIVE_FAILED", sentences.join(". "), { cause }));
+  async open(): Promise<void> {
+    const { isActive, ...host } = this.#host;
+    const { archive: settings, isReadOnly, replacesOwner, machine } = this.#data.settings;
+    if (settings !== undefined || (await hasWriters(Object.values((await host.stored()).present)))) {
+      const writers = await (await import("../../archive/open-writers.ts")).openWriters(host.stored);
+      const options = {
+        ...host,
+        writers,
+        isReadOnly,
+        replacesOwner,
+        machine: machine.module,
+        cell: this.#data.shared.archive,
+      };
+      if (settings !== undefined)
+        this.waits = await (await import("./archive-waits.ts")).ArchiveWaits.open({ ...options, settings });
+      this.history = writers;
+      await this.saveHistory();
     }
+    if (isActive()) return;
+    await this.archiver?.stop(false);
+    throw new RaftError("ERR_STOPPED", "the cluster has ended while it was starting");
   }
 
-  // A purge polls the next four methods. They throw RaftError `ERR_ARCHIVE_FAILED` while it has to wait, and the reason for
-  // which the archiver has ended, if it has.
-
-  checkShipping(): void {
-    const failure = this.archiver.shippingFailure;
-    if (failure !== undefined) throw failing(failure);
+  async saveHistory(): Promise<void> {
+    if (this.#host.isActive()) await this.history?.save();
   }
-
-  /** Whether the archive has the log up to `index`. If not, that is sent at once. */
-  hasLog(index: number): boolean {
-    if ((this.#hurry()?.lastIndex ?? 0) >= index) return true;
-    this.checkShipping();
-    return false;
-  }
-
-  /** The number of a segment that has no entry up to `index`, once the earlier ones have them all. */
-  segmentAfter(index: number): number {
-    if (this.hasLog(index)) return (this.#hurry()?.number ?? 0) + 1;
-    throw new RaftError("ERR_ARCHIVE_FAILED", "the archive does not have the latest commands yet");
-  }
-
-  /** Returns if a restore needs no segment before this one. Otherwise it requests a base. */
-  requireBase(segment: number): void {
-    this.#hurry();
-    if (this.archiver.requestBase(segment)) return;
-    const failure = this.archiver.lastFailure;
-    throw failure ? failing(failure) : new RaftError("ERR_ARCHIVE_FAILED", "the archive does not have its base yet");
-  }
-
-  /** A purge counts as a change, so the archiver of a read-only owner stops standing by. */
-  #hurry(): ReturnType<Archiver["hurry"]> {
-    this.#cell.publishProposal();
-    return this.archiver.hurry();
-  }
-
-  /** `Archiver.archived` with a timeout. Without `timeoutMs` there is none. See `ArchiveRequest.onlyIfBehind`. */
-  async archived({ signal, timeoutMs }: Limits, onlyIfBehind: boolean, isReadOnly: boolean): Promise<ArchiveAnswer> {
-    if (onlyIfBehind && this.archiver.isUpToDate) return { isArchived: true };
-    const over = new AbortController();
-    const end = () => over.abort();
-    const timer = timeoutMs === undefined ? undefined : setTimeout(end, timeoutMs);
-    whenAborted(signal, end);
-    try {
-      // Such a request holds back a result, which must not reveal what the archive lacks.
-      if (onlyIfBehind && isReadOnly) await this.archiver.awaitCoverage(over.signal);
-      await this.archiver.archived(over.signal, isReadOnly);
-      return { isArchived: true };
-    } catch (error) {
-      if (!over.signal.aborted) throw error;
-      const { lastFailure } = this.archiver;
-      return { isArchived: false, lastFailure: lastFailure && errorData(lastFailure, "ERR_ARCHIVE_FAILED") };
-    } finally {
-      clearTimeout(timer);
-      forgetAbort(signal, end);
-    }
-  }
-}
-
-/** The archiver retries after any failure, whatever its code. */
-function failing(cause: RaftError): RaftError {
-  return cause.code === "ERR_ARCHIVE_FAILED" ? cause : new RaftError("ERR_ARCHIVE_FAILED", cause.message, { cause });
 }

@@ -1,13 +1,14 @@
 import { MessageChannel, type MessagePort } from "node:worker_threads";
-import { deferred, type Outcome } from "../../base/deferred.ts";
+import { deferred } from "../../base/deferred.ts";
 import { RaftError } from "../../base/errors.ts";
+import { withTimeout } from "../../base/with-timeout.ts";
 import { createChannelMemory } from "../../client/channel-ends.ts";
 import { ownModule } from "../../home.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { takeGate } from "../../storage/gate.ts";
 import { SupervisedThread, type SupervisedThreadOptions } from "../../threads/supervised-thread.ts";
 import { GATE_TIMEOUT_MS, watchGate } from "../shared/gates.ts";
-import type { AdminAnswer, PackedPage, PeerControl, PeerData, PeerEvent } from "../shared/protocol.ts";
+import type { PeerAnswers, PeerControl, PeerData, PeerEvent, PeerRequest } from "../shared/protocol.ts";
 import { WatermarkCell } from "../shared/watermark-cell.ts";
 
 /**
@@ -17,7 +18,10 @@ import { WatermarkCell } from "../shared/watermark-cell.ts";
 const OBJECT_LIMITS = { maxYoungGenerationSizeMb: 24 };
 
 export interface PeerThreadOptions
-  extends Pick<SupervisedThreadOptions<PeerEvent>, "preloads" | "calls" | "stuckMs" | "onMessage" | "onExit"> {
+  extends Pick<
+    SupervisedThreadOptions<Exclude<PeerEvent, { kind: "answer" }>>,
+    "preloads" | "calls" | "stuckMs" | "onMessage" | "onExit"
+  > {
   readonly data: Omit<PeerData, "rpc" | "channel" | "channelMemory" | "watermarkCell" | "leftOut">;
   readonly gates: Int32Array;
   /** Called with the app's end of the thread's client channel. */
@@ -45,17 +49,14 @@ export class PeerThread extends SupervisedThread<PeerEvent, PeerControl> {
   readonly up = deferred();
   /** Resolved if the thread turns out to hang in native code, where it cannot be terminated. */
   readonly wedged = deferred();
-  /** Receive the answers to `snapshot`, in order. */
-  readonly snapshots: Outcome<number>[] = [];
   /** The maximum election timeout that the thread has last reported. */
   electionTimeoutMs: number | undefined;
-  /** Receive the answers to `admin-request`, in order. */
-  readonly onAdminAnswer: ((answer: AdminAnswer) => void)[] = [];
-  /** Receive the answers to `read-log`, in order. */
-  readonly onLogPage: ((page: PackedPage | undefined) => void)[] = [];
   /** 0 until the store is open. */
   incarnation = 0;
   readonly #options: PeerThreadOptions;
+  /** The unanswered requests, by number. Each is called with its answer, or without one if the thread exits. */
+  readonly #requests = new Map<number, (event?: { readonly answer: unknown }) => void>();
+  #lastRequest = 0;
   #hasExited = false;
 
   constructor(options: PeerThreadOptions) {
@@ -71,7 +72,7 @@ export class PeerThread extends SupervisedThread<PeerEvent, PeerControl> {
       preloads,
       calls,
       stuckMs,
-      onMessage,
+      onMessage: (event) => (event.kind === "answer" ? this.#requests.get(event.id)?.(event) : onMessage(event)),
       data: { ...data, ...ends } satisfies Omit<PeerData, "leftOut">,
       reuseThreads: data.settings.reuseThreads,
       imports: data.settings.machine.module,
@@ -80,6 +81,7 @@ export class PeerThread extends SupervisedThread<PeerEvent, PeerControl> {
       onExit: (exit) => {
         this.#hasExited = true;
         rpc.port1.close();
+        for (const settle of this.#requests.values()) settle();
         onExit(exit);
       },
     });
@@ -97,6 +99,21 @@ export class PeerThread extends SupervisedThread<PeerEvent, PeerControl> {
   override send(message: PeerControl, transfer?: readonly MessagePort[]): void {
     super.send(message, transfer);
     this.#options.wake();
+  }
+
+  /** Sends a request. Resolves with its answer, or with `otherwise` if the thread exits first or `timeoutMs` passes. */
+  async request<Request extends PeerRequest>(
+    request: Request,
+    otherwise: PeerAnswers[Request["kind"]],
+    timeoutMs = Number.POSITIVE_INFINITY,
+  ): Promise<PeerAnswers[Request["kind"]]> {
+    if (this.#hasExited) return otherwise;
+    const [id, answered] = [++this.#lastRequest, deferred<{ readonly answer: unknown } | undefined>()];
+    this.#requests.set(id, answered.resolve);
+    this.send({ kind: "request", id, request });
+    const event = await withTimeout(answered.promise, timeoutMs);
+    this.#requests.delete(id);
+    return event === undefined ? otherwise : (event.answer as typeof otherwise);
   }
 
   /** @throws RaftError `ERR_WEDGED` if the thread does not leave native code in time. */

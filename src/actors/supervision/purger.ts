@@ -7,7 +7,7 @@ import type { Space } from "../../directory/peer-folders.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { delay } from "../../timers.ts";
 import type { StatusTable } from "../shared/status-table.ts";
-import type { Archiving } from "./archiving.ts";
+import type { ArchiveWaits } from "./archive-waits.ts";
 import type { Membership } from "./membership.ts";
 import type { Limits, Operation } from "./operation.ts";
 import type { PeerLifecycle } from "./peer-lifecycle.ts";
@@ -29,7 +29,7 @@ export interface PurgerOptions {
   readonly statusTable: StatusTable;
   readonly membership: Membership;
   readonly directories: Pick<ClusterDirectories, "space" | "deleteLeftovers">;
-  readonly archiving: Archiving | undefined;
+  readonly archiving: ArchiveWaits | undefined;
   /** The URL of the archive to which the directory has last written, in this run or an earlier one. */
   readonly lastArchive: string | undefined;
 }

@@ -31,7 +31,7 @@ export class FrameWriter {
   #to = 0;
   #chunks: Uint8Array[] = [];
   #unflushed = 0;
-  #isWriteBackScheduled = false;
+  #isFlushScheduled = false;
   /** If the last frame is DATA that can still grow: its stream, else 0; and its offset in the slab. */
   #openId = 0;
   #openAt = 0;
@@ -141,10 +141,10 @@ export class FrameWriter {
   #count(bytes: number): void {
     this.backlog += bytes;
     this.#unflushed += bytes;
-    if (this.#isWriteBackScheduled) return;
-    this.#isWriteBackScheduled = true;
+    if (this.#isFlushScheduled) return;
+    this.#isFlushScheduled = true;
     setImmediate(() => {
-      this.#isWriteBackScheduled = false;
+      this.#isFlushScheduled = false;
       this.flush();
     });
   }

@@ -3,7 +3,7 @@ import type { Control } from "../threads/control.ts";
 import type { CallLimits, SupervisorApi } from "./supervision/supervisor-thread.ts";
 
 /** Calls procedures of the supervisor's thread that take a signal. A signal cannot be sent, so the calls are numbered. */
-export class LimitedCalls {
+export class AbortableCalls {
   readonly #thread: Control<SupervisorApi>;
   #count = 0;
 

@@ -1,0 +1,135 @@
+import type { Archiver } from "../../archive/archiver.ts";
+import { openArchiver } from "../../archive/open-archiver.ts";
+import { forgetAbort, whenAborted } from "../../base/abort.ts";
+import { errorData } from "../../base/error-data.ts";
+import { RaftError } from "../../base/errors.ts";
+import type { ArchiveAnswer } from "../../client/archived.ts";
+import { expendableIn } from "../../machine/expendable.ts";
+import { kindOfModule } from "../../machine/kinds.ts";
+import { clearTimeout, setTimeout } from "../../timers.ts";
+import { ArchiveCell } from "../shared/archive-cell.ts";
+import type { Limits, Operation } from "./operation.ts";
+import { type LogSources, PeerLogs } from "./peer-logs.ts";
+
+// Only a cluster with the option `archive` loads this module.
+
+export interface ArchiveWaitsOptions extends Omit<Parameters<typeof openArchiver>[0], "log"> {
+  /** The memory of the cluster's `ArchiveCell`. */
+  readonly cell: SharedArrayBuffer;
+  readonly peers: LogSources;
+}
+
+/** An archiver that reads the peers' logs, and the calls that wait for it. */
+export class ArchiveWaits {
+  readonly archiver: Archiver;
+  /** Always finite, since it is sent to attached processes as JSON. */
+  readonly retainMs: number;
+  readonly #cell: ArchiveCell;
+  readonly #options: Pick<ArchiveWaitsOptions, "machine" | "report">;
+
+  /** Call this before any peer starts. @throws RaftError as `openArchiver` does. */
+  static async open({ cell, peers, ...options }: ArchiveWaitsOptions): Promise<ArchiveWaits> {
+    const shared = new ArchiveCell(cell);
+    const log = new PeerLogs(shared, peers, expendableIn(kindOfModule(options.machine)));
+    const archiver = await openArchiver({ ...options, log });
+    return new ArchiveWaits(archiver, shared, options);
+  }
+
+  private constructor(archiver: Archiver, cell: ArchiveCell, options: Omit<ArchiveWaitsOptions, "cell" | "peers">) {
+    this.archiver = archiver;
+    this.retainMs = Math.min(options.settings.retainMs, Number.MAX_SAFE_INTEGER);
+    this.#cell = cell;
+    this.#options = options;
+  }
+
+  /**
+   * Uploads the peers' snapshots of the entry at `index` as a base, and waits while that progresses. If an attempt fails or the
+   * operation times out, it only warns: the snapshots are on disk, and the upload is retried.
+   * @throws RaftError `ERR_ABORTED` or `ERR_STOPPED`.
+   */
+  async sendSnapshot(operation: Operation, index: number): Promise<void> {
+    const { archiver } = this;
+    // An earlier outage may be over.
+    const earlier = archiver.lastFailure;
+    const attempt = () => {
+      if (archiver.requestState(index)) return undefined;
+      const failure = archiver.lastFailure;
+      if (failure !== undefined && failure !== earlier) throw failure;
+      return "the upload of a base";
+    };
+    try {
+      await operation.until(attempt, () => archiver.status.bytes);
+    } catch (error) {
+      const cause = error as RaftError;
+      if (cause.code === "ERR_ABORTED" || cause.code === "ERR_STOPPED") throw cause;
+      const { machine, report } = this.#options;
+      const problem = `the snapshot is on disk, but not in the archive, so a restore would replay commands`;
+      const advice =
+        "The old rules are still needed: do not raise appliesSince until snapshot() ends without this warning";
+      const sentences = [`${problem}: ${cause.message}`, ...(kindOfModule(machine) === "own" ? [advice] : [])];
+      report("warn", new RaftError("ERR_ARCHIVE_FAILED", sentences.join(". "), { cause }));
+    }
+  }
+
+  // A purge polls the next four methods. They throw RaftError `ERR_ARCHIVE_FAILED` while it has to wait, and the reason for
+  // which the archiver has ended, if it has.
+
+  checkShipping(): void {
+    const failure = this.archiver.shippingFailure;
+    if (failure !== undefined) throw failing(failure);
+  }
+
+  /** Whether the archive has the log up to `index`. If not, that is sent at once. */
+  hasLog(index: number): boolean {
+    if ((this.#hurry()?.lastIndex ?? 0) >= index) return true;
+    this.checkShipping();
+    return false;
+  }
+
+  /** The number of a segment that has no entry up to `index`, once the earlier ones have them all. */
+  segmentAfter(index: number): number {
+    if (this.hasLog(index)) return (this.#hurry()?.number ?? 0) + 1;
+    throw new RaftError("ERR_ARCHIVE_FAILED", "the archive does not have the latest commands yet");
+  }
+
+  /** Returns if a restore needs no segment before this one. Otherwise it requests a base. */
+  requireBase(segment: number): void {
+    this.#hurry();
+    if (this.archiver.requestBase(segment)) return;
+    const failure = this.archiver.lastFailure;
+    throw failure ? failing(failure) : new RaftError("ERR_ARCHIVE_FAILED", "the archive does not have its base yet");
+  }
+
+  /** A purge counts as a change, so the archiver of a read-only owner stops standing by. */
+  #hurry(): ReturnType<Archiver["hurry"]> {
+    this.#cell.publishProposal();
+    return this.archiver.hurry();
+  }
+
+  /** `Archiver.archived` with a timeout. Without `timeoutMs` there is none. See `ArchiveRequest.onlyIfBehind`. */
+  async archived({ signal, timeoutMs }: Limits, onlyIfBehind: boolean, isReadOnly: boolean): Promise<ArchiveAnswer> {
+    if (onlyIfBehind && this.archiver.isUpToDate) return { isArchived: true };
+    const over = new AbortController();
+    const end = () => over.abort();
+    const timer = timeoutMs === undefined ? undefined : setTimeout(end, timeoutMs);
+    whenAborted(signal, end);
+    try {
+      // Such a request holds back a result, which must not reveal what the archive lacks.
+      if (onlyIfBehind && isReadOnly) await this.archiver.awaitCoverage(over.signal);
+      await this.archiver.archived(over.signal, isReadOnly);
+      return { isArchived: true };
+    } catch (error) {
+      if (!over.signal.aborted) throw error;
+      const { lastFailure } = this.archiver;
+      return { isArchived: false, lastFailure: lastFailure && errorData(lastFailure, "ERR_ARCHIVE_FAILED") };
+    } finally {
+      clearTimeout(timer);
+      forgetAbort(signal, end);
+    }
+  }
+}
+
+/** The archiver retries after any failure, whatever its code. */
+function failing(cause: RaftError): RaftError {
+  return cause.code === "ERR_ARCHIVE_FAILED" ? cause : new RaftError("ERR_ARCHIVE_FAILED", cause.message, { cause });
+}
