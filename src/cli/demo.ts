@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { removeTree } from "../base/busy-files.ts";
 import { withLogs } from "./demo/logs.ts";
 import { report } from "./demo/report.ts";
-import { type Run, run } from "./demo/run.ts";
+import { type DemoResult, run } from "./demo/run.ts";
 import { judge } from "./demo/verdict.ts";
 import { lineView, liveView, type View } from "./demo/view.ts";
 import { listenForInterrupt } from "./interrupt.ts";
@@ -87,7 +87,7 @@ function outputView(): View {
   return stdout.isTTY ? liveView(stdout, stdout.hasColors()) : lineView(stdout);
 }
 
-async function check({ evidence, figures, seconds, problems }: Run, directory: string): Promise<number> {
+async function check({ evidence, figures, seconds, problems }: DemoResult, directory: string): Promise<number> {
   const ids = evidence.peers.map(({ id }) => id);
   const broken = await withLogs(directory, ids, (logs) => judge({ ...evidence, logs }));
   const found = [...problems, ...broken];

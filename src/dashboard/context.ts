@@ -1,4 +1,4 @@
-import type { Runs } from "./actions/runs.ts";
+import type { Runs } from "./actions/started-actions.ts";
 import type { App } from "./data/app.ts";
 import { queryOf, type Target } from "./http/params.ts";
 

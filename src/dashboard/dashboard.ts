@@ -1,7 +1,7 @@
 import { invalidOption } from "../base/invalid-option.ts";
 import { strictOptions } from "../base/option-names.ts";
 import type { ObjectHandle } from "../index.ts";
-import { Runs } from "./actions/runs.ts";
+import { Runs } from "./actions/started-actions.ts";
 import { appOf } from "./data/app.ts";
 import type { DashboardUser } from "./http/access.ts";
 import { fromFetch } from "./http/incoming.ts";

@@ -3,7 +3,7 @@ import { type Endpoint, expose, type Remote, wrap } from "comlink";
 import type { ErrorData } from "../base/error-data.ts";
 import { errorData, fromErrorData } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
-import type { Run } from "./idle-threads.ts";
+import type { ThreadLease } from "./idle-threads.ts";
 
 /** Functions that another thread can call by name. Arguments and results must be plain data. */
 export type ControlApi = Record<string, (...args: never[]) => unknown>;
@@ -31,7 +31,7 @@ export class Control<Api extends ControlApi> {
   #dead: RaftError | undefined;
 
   /** @param worker the other thread, if this one has started it. Otherwise the closing of the port shows its end. */
-  constructor(port: MessagePort, worker?: Pick<Run, "once">) {
+  constructor(port: MessagePort, worker?: Pick<ThreadLease, "once">) {
     this.#port = port;
     this.#remote = wrap(port as unknown as Endpoint);
     let cause: unknown;

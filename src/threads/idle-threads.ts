@@ -9,15 +9,17 @@ import {
 import { deferred } from "../base/deferred.ts";
 import { enclose, onlyOwn } from "../base/own-messages.ts";
 import { withTimeout } from "../base/with-timeout.ts";
-import type { RunReport, RunRequest } from "./runs.ts";
+import type { RunReport, RunRequest } from "./serve-runs.ts";
 
-// The parent's side of the option `reuseThreads`; see runs.ts.
+// The parent's side of the option `reuseThreads`; see serve-runs.ts.
 
 /** How long a thread may take to answer the end of its run. */
 const RELEASE_TIMEOUT_MS = 5_000;
 
 /** A run as its parent sees it: a `Worker`, or a stand-in that emits `message`, `error` and `exit` as that would. */
-export interface Run extends Pick<EventEmitter, "on" | "once">, Pick<Worker, "threadId" | "postMessage" | "unref"> {
+export interface ThreadLease
+  extends Pick<EventEmitter, "on" | "once">,
+    Pick<Worker, "threadId" | "postMessage" | "unref"> {
   /** Terminates the thread. Resolves after `exit`. */
   terminate(): Promise<unknown>;
   /** Ends a run that has stopped in order. Its thread becomes idle if nothing of the run is left, and is terminated otherwise. */
@@ -31,7 +33,7 @@ const idle: PooledThread[] = [];
  * Begins a run in an idle thread, or else in a new one.
  * @param key all that a thread keeps from run to run. Only a thread with the same key is reused.
  */
-export function runInPool(key: string, spawn: () => Worker, options: WorkerOptions): Run {
+export function runInPool(key: string, spawn: () => Worker, options: WorkerOptions): ThreadLease {
   const thread = idle.findLast((candidate) => candidate.key === key) ?? new PooledThread(key, spawn());
   return thread.begin(options);
 }
@@ -52,7 +54,7 @@ class PooledThread {
     });
   }
 
-  begin({ workerData: data, transferList = [], env = process.env }: WorkerOptions): Run {
+  begin({ workerData: data, transferList = [], env = process.env }: WorkerOptions): ThreadLease {
     const { port1, port2: port } = new MessageChannel();
     this.#leavePool();
     try {
@@ -86,9 +88,9 @@ class PooledThread {
 }
 
 /** Once it has ended, it no longer affects its thread, which may be serving another run. */
-class PooledRun extends EventEmitter implements Run {
+class PooledRun extends EventEmitter implements ThreadLease {
   readonly threadId: number;
-  readonly postMessage: Run["postMessage"];
+  readonly postMessage: ThreadLease["postMessage"];
   isTerminating = false;
   readonly #ended = deferred();
   readonly #receive = onlyOwn((message) => this.emit("message", message));

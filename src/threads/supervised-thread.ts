@@ -5,7 +5,7 @@ import { RaftError } from "../base/errors.ts";
 import { messageOf } from "../base/thrown.ts";
 import { clearTimeout, setTimeout } from "../timers.ts";
 import { isPausedInDebugger } from "./debugger.ts";
-import type { Run } from "./idle-threads.ts";
+import type { ThreadLease } from "./idle-threads.ts";
 import { type CurrentCall, describeCall, type MachineCalls } from "./machine-calls.ts";
 import type { Preloads } from "./preloads.ts";
 import { type RunOptions, startRun, type ThreadModule } from "./thread.ts";
@@ -76,7 +76,7 @@ export class SupervisedThread<Message extends object, Request> {
   /** Why the thread is exiting: what it reported or threw, or why it is being terminated. Undefined if unknown. */
   error: RaftError | undefined;
   readonly exited: Promise<void>;
-  readonly #worker: Run;
+  readonly #worker: ThreadLease;
   readonly #calls: MachineCalls;
   readonly #wording: Wording;
   /** Resolves when the thread has answered `stop`, has exited, or has run out of time to stop. */

@@ -5,7 +5,7 @@ import { heapLimits } from "../base/memory-limit.ts";
 import { enclose, isOwn } from "../base/own-messages.ts";
 import { unlessThrown } from "../base/thrown.ts";
 import { ownModule } from "../home.ts";
-import { type Run, runInPool } from "./idle-threads.ts";
+import { runInPool, type ThreadLease } from "./idle-threads.ts";
 import { asModule, loaderForThreads } from "./loader.ts";
 import { forwardOutput } from "./output.ts";
 
@@ -60,7 +60,7 @@ export function startRun(
   module: ThreadModule,
   { reuseThreads, imports, ...options }: RunOptions,
   flags: readonly string[] = appFlags().common,
-): Run {
+): ThreadLease {
   if (!reuseThreads) return spawnThread(module, options, flags);
   const all = withLimits(options, flags);
   const { resourceLimits } = all;

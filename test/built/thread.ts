@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import { beforeAll, inject } from "vitest";
-import type { Run } from "../../src/threads/idle-threads.ts";
+import type { ThreadLease } from "../../src/threads/idle-threads.ts";
 import { type RunOptions, startRun as start, type ThreadModule } from "../../src/threads/thread.ts";
 import { compiled } from "./compiled.ts";
 
@@ -30,7 +30,7 @@ export function useNewThreads(): void {
   });
 }
 
-export function startRun(module: ThreadModule, options: RunOptions, flags?: readonly string[]): Run {
+export function startRun(module: ThreadModule, options: RunOptions, flags?: readonly string[]): ThreadLease {
   const { workerData: data, reuseThreads = !needsNewThreads && inject("reuseThreads") } = options;
   if (module === "object/runner/runner-thread") {
     return start(module, { ...options, reuseThreads, workerData: withBuiltClasses(data) }, flags);

@@ -1,6 +1,6 @@
 import { html } from "hono/html";
 import { describe, expect, test } from "vitest";
-import { Runs } from "../../src/dashboard/actions/runs.ts";
+import { Runs } from "../../src/dashboard/actions/started-actions.ts";
 import { dashboard } from "../../src/dashboard/index.ts";
 import { type ObjectHandle, objectOf, open, schedule } from "../../src/index.ts";
 import { RECEIPT_PREFIX } from "../../src/object/store/keys.ts";

@@ -34,7 +34,7 @@ export interface RunOptions {
 }
 
 /** The result of a run. The logs are not part of it: they are on disk. */
-export interface Run {
+export interface DemoResult {
   readonly evidence: Omit<Evidence, "logs">;
   readonly figures: Figures;
   /** How long the clients sent commands, in seconds. */
@@ -54,7 +54,7 @@ const SHOWS_A_SECOND = 1000 / SHOW_EVERY_MS;
  * Runs clients against a new cluster while the script injects faults, waits until all peers have converged, and stops
  * the cluster.
  */
-export async function run(options: RunOptions): Promise<Run> {
+export async function run(options: RunOptions): Promise<DemoResult> {
   const {
     directory,
     seconds,

@@ -6,7 +6,7 @@ import { pathToFileURL } from "node:url";
 import { servicePageOf } from "../../lab/grader/kv/page.ts";
 import { serviceTests } from "../../lab/grader/kv/tests.ts";
 import { pageOf } from "../../lab/grader/page.ts";
-import { type Failed, type Files, LoadError, type Outcome, runAll } from "../../lab/grader/runs.ts";
+import { type Failed, type Files, LoadError, type Outcome, runAll } from "../../lab/grader/run-all.ts";
 import { type GradedTest, tests } from "../../lab/grader/tests.ts";
 import { performance } from "../../timers.ts";
 import { interruptible } from "../interrupt.ts";

@@ -1,7 +1,7 @@
 import type { Context } from "../context.ts";
 import type { Query, Target } from "../http/params.ts";
 import type { Content } from "../view/elements.ts";
-import type { Outcome } from "./runs.ts";
+import type { Outcome } from "./started-actions.ts";
 
 /** Something that a user can change. The URL says what it applies to, and `input` is what the user has typed. */
 export interface Action {

@@ -8,7 +8,7 @@ import { pick, required } from "../http/params.ts";
 import { buttons, card, carried, failure, link, note, postForm } from "../view/elements.ts";
 import { errorPage, heading, page, redirect } from "../view/layout.ts";
 import type { Action, Execution } from "./action.ts";
-import type { Outcome, Run } from "./runs.ts";
+import type { Outcome, StartedAction } from "./started-actions.ts";
 
 // The steps of every action: a form if it needs input, a preview, one logged run, and a redirect.
 
@@ -98,7 +98,7 @@ async function runLogged(context: Context, action: Action, execution: Execution)
 }
 
 /** Waits for a run, and answers with its outcome. */
-export async function conclude(context: Context, run: Run): Promise<Response> {
+export async function conclude(context: Context, run: StartedAction): Promise<Response> {
   const back = buttons(link(context, run.back, "Back", "button"));
   try {
     const outcome = await run.outcome;

@@ -18,7 +18,7 @@ const ADVICE =
 const STACK_FRAMES = 40;
 
 /** A run of a test. */
-interface Run {
+interface WatchedTest {
   readonly events: readonly LabEvent[];
   fail(failure: Failure): unknown;
 }
@@ -28,13 +28,13 @@ interface Run {
  * at once. Work on a file may be for a debug log, so it fails only if the peer acts on its completion.
  */
 export class RealWork {
-  readonly #run: Run;
+  readonly #run: WatchedTest;
   readonly #withLines: (error: Error) => string;
   /** The latest work on a file, with the solution's lines. */
   #fileWork: string | undefined;
 
   /** @param withLines prints an error's headline, and then the solution's lines of its stack. */
-  constructor(run: Run, withLines: (error: Error) => string) {
+  constructor(run: WatchedTest, withLines: (error: Error) => string) {
     this.#run = run;
     this.#withLines = withLines;
   }

@@ -5,7 +5,7 @@ import type { Failure, SolutionFile } from "./failure.ts";
 // What the command and the threads of its pool exchange.
 
 /** A run of one test. */
-export interface Run {
+export interface TestRun {
   readonly name: string;
   readonly seed: number;
   readonly isTraced?: boolean;
@@ -23,7 +23,7 @@ export interface Unloadable {
   readonly file: SolutionFile;
 }
 
-export interface Task extends Run {
+export interface Task extends TestRun {
   readonly hrefs: Files;
   /** Shared memory, in which a thread that cannot answer shows its progress. */
   readonly pulse: Int32Array;
@@ -51,7 +51,7 @@ export interface Failed extends Pick<Failure, "message" | "rule" | "peer" | "isE
 }
 
 /** How a run ended. `events` and `trace` are empty unless the run asked for them. */
-export type Outcome = Pick<Run, "seed" | "stopAt"> & {
+export type Outcome = Pick<TestRun, "seed" | "stopAt"> & {
   readonly events: readonly LabEvent[];
   readonly trace: readonly string[];
 } & (

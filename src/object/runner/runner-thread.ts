@@ -5,7 +5,7 @@ import { replaceTime } from "../../machine/replace-clocks.ts";
 import { MachineCalls } from "../../threads/machine-calls.ts";
 import { flushOutput } from "../../threads/output.ts";
 import type { Parent } from "../../threads/parent.ts";
-import { serveRuns } from "../../threads/runs.ts";
+import { serveRuns } from "../../threads/serve-runs.ts";
 import type { ThreadReport } from "../../threads/supervised-thread.ts";
 import { performance, wallNow as systemTime } from "../../timers.ts";
 import { type Catalog, describeClass } from "../classes/catalog.ts";

@@ -34,7 +34,7 @@ export interface Progress {
   readonly cursor: string;
 }
 
-export interface Run extends Progress {
+export interface ChangeRun extends Progress {
   readonly number: number;
   /** The spans whose earlier changes the commit has merged into the tree. */
   readonly merged: readonly Span[];
@@ -44,14 +44,14 @@ export interface Run extends Progress {
 }
 
 /** A run whose values are views of its own bytes. */
-export interface StoredRun extends Run {
+export interface StoredRun extends ChangeRun {
   readonly pieces: number;
 }
 
 type Header = [lap: number, cursor: string, merged: readonly Span[], keys: readonly string[], lengths: number[]];
 
 /** Adds the pieces of a run to `writes`. */
-export function planRun(writes: RecordWrite[], run: Run): StoredRun {
+export function planRun(writes: RecordWrite[], run: ChangeRun): StoredRun {
   const { number, lap, cursor, merged, keys, values } = run;
   const lengths = values.map((value) => value?.length ?? -1);
   const header = Buffer.from(JSON.stringify([lap, cursor, merged, keys, lengths] satisfies Header));

@@ -8,7 +8,7 @@ export type Outcome =
   | { readonly title: string; readonly result: ReturnType<typeof html> };
 
 /** An action that this process has begun. */
-export interface Run {
+export interface StartedAction {
   readonly name: string;
   readonly back: Target;
   readonly outcome: Promise<Outcome>;
@@ -27,13 +27,13 @@ const OUTAGES: readonly unknown[] = ["ERR_TIMEOUT", "ERR_UNKNOWN_OUTCOME", "ERR_
  * goes only to the requests that wait for it, unless the run has reported progress, and the progress page needs it.
  */
 export class Runs {
-  readonly #runs = new Map<string, Run>();
+  readonly #runs = new Map<string, StartedAction>();
 
-  get(key: string): Run | undefined {
+  get(key: string): StartedAction | undefined {
     return this.#runs.get(key);
   }
 
-  unfinished(): [key: string, run: Run][] {
+  unfinished(): [key: string, run: StartedAction][] {
     return [...this.#runs].filter(([, run]) => run.state === "running");
   }
 
@@ -45,15 +45,15 @@ export class Runs {
   /** Begins a run, unless one with this key is running or has succeeded. */
   once(
     key: string,
-    about: Pick<Run, "name" | "back">,
+    about: Pick<StartedAction, "name" | "back">,
     execute: (report: (progress: string) => void) => Promise<Outcome>,
-  ): Run {
+  ): StartedAction {
     const earlier = this.#runs.get(key);
     if (earlier !== undefined && earlier.state !== "failed") return earlier;
-    const update = (change: Partial<Run>): void => void Object.assign(run, change);
+    const update = (change: Partial<StartedAction>): void => void Object.assign(run, change);
     const outcome = Promise.resolve().then(() => execute((progress) => update({ progress })));
-    const run: Run = { ...about, outcome, state: "running", progress: STARTING };
-    const end = (state: Run["state"], mayQuoteData: boolean) => {
+    const run: StartedAction = { ...about, outcome, state: "running", progress: STARTING };
+    const end = (state: StartedAction["state"], mayQuoteData: boolean) => {
       update({ state });
       if (mayQuoteData && run.progress === STARTING) this.#runs.delete(key);
     };

@@ -13,8 +13,8 @@ import {
   LOADS,
   MICROTASKS,
   type Outcome,
-  type Run,
   type Task,
+  type TestRun,
   THREAD,
   type Unloadable,
 } from "./task.ts";
@@ -45,7 +45,7 @@ type Threads = Pool<Task, Outcome | Unloadable>;
  * @throws LoadError
  * @throws an AbortError if the signal is aborted.
  */
-export async function* runAll(hrefs: Files, runs: readonly Run[], threads: number, signal: AbortSignal) {
+export async function* runAll(hrefs: Files, runs: readonly TestRun[], threads: number, signal: AbortSignal) {
   for (let first = 0; first < runs.length; first += RUNS_PER_POOL) {
     const batch = runs.slice(first, first + RUNS_PER_POOL);
     const pool: Threads = startPool("lab/grader/worker", Math.min(threads, batch.length), 64);
@@ -83,7 +83,7 @@ function isEndless(outcome: Outcome): boolean {
 }
 
 /** A thread in an endless loop is terminated. The run is then repeated up to that point, to learn its events. */
-async function runOne(pool: Threads, hrefs: Files, run: Run, signal: AbortSignal): Promise<Outcome> {
+async function runOne(pool: Threads, hrefs: Files, run: TestRun, signal: AbortSignal): Promise<Outcome> {
   const pulse = new Int32Array(new SharedArrayBuffer(4 * Int32Array.BYTES_PER_ELEMENT));
   const channel = new BroadcastChannel(randomUUID());
   const sent = once(channel, "message").then(([event]): Outcome => event.data);
