@@ -1,24 +1,24 @@
 import type { Progress } from "./progress.ts";
 import { isQuorum } from "./quorum.ts";
-import { notifyLeader, type State } from "./state.ts";
+import { type LeaderState, notifyLeader, type State } from "./state.ts";
 
 /*
  * A leader defers the messages that no commit needs: the entries for spare followers, and a new commit index. One timer,
- * `State.deferredAt`, sends them all, unless a heartbeat or a round for reads has carried them first.
+ * `Leadership.deferredAt`, sends them all, unless a heartbeat or a round for reads has carried them first.
  *
  * Invariant: deferral only delays messages, and never beyond the next heartbeat. Raft's safety does not depend on it.
  */
 
 /**
  * Whether the voters ahead of this follower form a majority without it (§5.3). If they are slow, it is sent the entries
- * after `majorityFirstMs` and overtakes them by replying. Ties are broken in the order of `campaignSoon`, so that when
- * the leader dies, the first candidate is likely to have every committed entry.
+ * after `majorityFirstMs` and overtakes them by replying. Ties are broken in the order of the voters, in which they
+ * also campaign when the leader dies, so that the first candidate is likely to have every committed entry.
  */
-export function isSpare({ configurations, options, progress, handover }: State, follower: Progress): boolean {
-  if (follower.state !== "replicate" || follower.id === handover?.to) return false;
+export function isSpare({ configurations, options, leadership }: LeaderState, follower: Progress): boolean {
+  if (follower.state !== "replicate" || follower.id === leadership.leaderTransfer?.to) return false;
   const { voters } = configurations.latest;
   return isQuorum(voters, (voter) => {
-    const other = progress.get(voter);
+    const other = leadership.progress.get(voter);
     if (other?.state !== "replicate") return voter === options.id;
     if (other.matchIndex !== follower.matchIndex) return other.matchIndex > follower.matchIndex;
     return voters.indexOf(voter) < voters.indexOf(follower.id);
@@ -26,14 +26,14 @@ export function isSpare({ configurations, options, progress, handover }: State, 
 }
 
 /**
- * Restarts the timer if the whole log is committed; see `RaftOptions.maxDeferredBytes`. Called before each proposal and
- * after each commit, so the timer fires only if a commit is slow or the commands pause. After a pause, every follower is
- * thus up to date, and can win an election.
+ * Restarts the timer if the whole log is committed, and no follower lags by `maxDeferredBytes`. Called before each
+ * proposal and after each commit, so the timer fires only if a commit is slow or the commands pause. After a pause,
+ * every follower is thus up to date, and can win an election.
  */
-export function extendDeferral(state: State, until: number): void {
+export function extendDeferral(state: LeaderState, until: number): void {
   if (!state.options.maxDeferredBytes || state.commitIndex < state.log.lastIndex) return;
-  for (const follower of state.progress.values()) if (!mayLag(state, follower)) return;
-  state.deferredAt = until;
+  for (const follower of state.leadership.progress.values()) if (!mayLag(state, follower)) return;
+  state.leadership.deferredAt = until;
 }
 
 /** A follower must stay within the entries that a snapshot leaves in the log, or it would need that snapshot. */
@@ -52,6 +52,6 @@ function mayLag({ log, options }: State, { state, isWaiting, nextIndex }: Progre
 export function setWaiting(state: State, isWaiting: boolean): void {
   if (!state.options.maxDeferredBytes) return;
   state.isWaiting = isWaiting;
-  if (!isWaiting || state.hasReportedWaiting || state.quiescence.isQuiescent) return;
+  if (!isWaiting || state.hasReportedWaiting || state.isQuiescent) return;
   if (state.role === "follower" && state.leader !== undefined) notifyLeader(state, state.leader);
 }

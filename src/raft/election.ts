@@ -1,11 +1,13 @@
 import { invariant } from "../base/errors.ts";
 import { EntryKind, packEntries, stampBatch } from "./entry.ts";
+import { Leadership } from "./leadership.ts";
 import type { PeerId, PreVote, PreVoteReply, RequestVote, RequestVoteReply } from "./message.ts";
 import { isQuorum } from "./quorum.ts";
 import { refuseForwarded } from "./reads.ts";
 import { hasQuorumContact, heartbeat, trackMembers } from "./replication.ts";
 import { becomeFollower, setTerm, vote } from "./role.ts";
-import { currentTerm, isVoter, others, resetElectionTimer, type State, sendAfterSave, votersOf } from "./state.ts";
+import type { State } from "./state.ts";
+import { currentTerm, isLeader, isVoter, others, resetElectionTimer, sendAfterSave, votersOf } from "./state.ts";
 
 /**
  * Leader stickiness: whether this peer believes that a leader is alive, and therefore grants no votes (dissertation
@@ -21,7 +23,7 @@ import { currentTerm, isVoter, others, resetElectionTimer, type State, sendAfter
 function believesLeaderAlive(state: State, now: number): boolean {
   const [min, max] = state.options.electionMs;
   if (now < state.noVoteBefore) return true;
-  if (state.role === "leader") return hasQuorumContact(state, now, max);
+  if (isLeader(state)) return hasQuorumContact(state, now, max);
   return now - state.lastLeaderContact < min;
 }
 
@@ -45,7 +47,7 @@ function mayCampaign(state: State): boolean {
 /** Starts a pre-vote when the election timer fires (§5.2). A candidate that was not elected in time starts over. */
 export function campaign(state: State, now: number): void {
   resetElectionTimer(state, now);
-  state.quiescence.isQuiescent = false;
+  state.isQuiescent = false;
   state.leader = undefined;
   refuseForwarded(state);
   if (!mayCampaign(state)) return;
@@ -179,8 +181,8 @@ function becomeLeader(state: State, now: number): void {
   invariant(state.role === "candidate", () => `a ${state.role} cannot be elected`);
   state.role = "leader";
   state.leader = state.options.id;
-  state.round = 0;
-  state.roundTimes = [];
+  state.leadership = new Leadership();
+  invariant(isLeader(state), () => "an elected peer does not lead");
   trackMembers(state, now);
   const { noopData: data = "", noopTime: time = 0 } = state.options;
   const { lastIndex, lastTime } = state.log;

@@ -1,4 +1,3 @@
-import { Fifo } from "../base/fifo.ts";
 import { Configurations, scanConfigurations } from "./configurations.ts";
 import type { HardState } from "./effects.ts";
 import { ElectionBackoff } from "./election-backoff.ts";
@@ -68,19 +67,11 @@ export function initialState(
     backoff: new ElectionBackoff(options),
     lastLeaderContact: Number.NEGATIVE_INFINITY,
     noVoteBefore: stored.used && !options.coldStart ? now + options.electionMs[0] : Number.NEGATIVE_INFINITY,
-    quiescence: { isQuiescent: false, isAsleep: false, firstRound: 0, awakeBeats: 0 },
+    isQuiescent: false,
     granted: new Set(),
     isTransferee: false,
     resendVotesAt: 0,
-    progress: new Map(),
-    heartbeatAt: 0,
-    deferredAt: Number.POSITIVE_INFINITY,
-    round: 0,
-    roundWanted: false,
-    waitingReads: new Fifo(),
-    roundTimes: [],
-    handover: undefined,
-    timeoutNowTerm: 0,
+    leadership: undefined,
     unforwarded: [],
     forwarded: [],
     nextToken: (options.incarnation ?? 0) * 2 ** 32,

@@ -6,7 +6,7 @@ import type { Progress } from "./progress.ts";
 import { isQuorum } from "./quorum.ts";
 import { confirmReads, knowsCommit } from "./reads.ts";
 import { trackMembers } from "./replication.ts";
-import { currentTerm, isVoter, type State } from "./state.ts";
+import { currentTerm, isLeader, isVoter, type State } from "./state.ts";
 
 // Membership changes by one peer at a time, so that any majority of the old voters overlaps any of the new ones
 // (dissertation 4.1).
@@ -20,7 +20,7 @@ export interface MembershipChange {
 /**
  * Why a membership change or a leadership transfer was refused. Nothing has changed. The first four are transient:
  * - `not-leader`: this peer does not lead.
- * - `busy`: an earlier change is not committed, the leader is handing over, or the leader has not yet committed an entry.
+ * - `busy`: an earlier change is not committed, the leadership is being transferred, or the leader has no commit yet.
  * - `lagging`: the peer has not caught up with the log, or does not answer.
  * - `no-quorum`: a majority of the new voters does not answer.
  * - `id-used`: the id is or was that of a member.
@@ -41,13 +41,14 @@ export type Refusal =
 
 /** Appends the configuration that results from a change, which takes effect at once. @returns its batch. */
 export function changeMembership(state: State, change: MembershipChange, time: number, now: number): Batch | Refusal {
-  const { configurations, log, options, progress } = state;
-  if (state.role !== "leader") return "not-leader";
+  const { configurations, log, options } = state;
+  if (!isLeader(state)) return "not-leader";
+  const { progress, leaderTransfer } = state.leadership;
   // Until it has committed an entry of its own term, the leader cannot rule out an uncommitted change of an earlier
   // leader, which could still win. The dissertation lacks this rule; Ongaro added it in 2015.
   if (!knowsCommit(state) || configurations.latestIndex > state.commitIndex) return "busy";
   // A leader whose removal has just been committed steps down only when the effects are taken.
-  if (state.handover !== undefined || !isVoter(state)) return "busy";
+  if (leaderTransfer !== undefined || !isVoter(state)) return "busy";
   const next = configurationAfter(configurations.latest, change);
   if (typeof next === "string") return next;
   if (change.type === "promote" && !isCaughtUp(state, progress.get(change.peer), now)) return "lagging";

@@ -10,7 +10,7 @@ interface Inflight {
 }
 
 /** A snapshot that is being sent to a follower, one run of chunks at a time. */
-interface Transfer {
+interface PendingSnapshot {
   readonly snapshot: SnapshotInfo;
   /** The next chunk that the follower needs. */
   nextChunk: number;
@@ -41,24 +41,24 @@ export class Progress {
    */
   state: "probe" | "replicate" | "snapshot" = "probe";
   /** The snapshot that is being sent. Set in state `snapshot` only. */
-  transfer: Transfer | undefined;
+  pendingSnapshot: PendingSnapshot | undefined;
   /** In `probe` and `snapshot`: whether sending is paused until a reply arrives or the next heartbeat is due. */
-  probing = false;
+  isPaused = false;
   /** The follower's incarnation. A restart loses all messages that were in flight to the previous one. */
   incarnation = 0;
   /** When the last reply arrived. */
   lastContact: number;
-  /** Until this time it owed no reply, because the leader was asleep. Infinity while the leader still is. */
+  /** Silence before this time is ignored, because the leader slept and sent no heartbeats. Infinity while it sleeps. */
   excusedUntil = Number.NEGATIVE_INFINITY;
   /** When its thread was last reported dead. */
   diedAt = Number.NEGATIVE_INFINITY;
-  /** The latest round that the follower acknowledged. */
+  /** The latest of the leader's numbered broadcasts, or rounds, that the follower acknowledged. */
   ackedRound = 0;
   /** When the latest acknowledged round began. A lease is counted from this time. */
   ackedAt = Number.NEGATIVE_INFINITY;
   /** The `leaderCommit` of the last AppendEntries sent. */
   sentCommit = 0;
-  /** Whether its last reply said that clients wait there. */
+  /** Whether its last reply said that clients wait there for new entries, which must then not be deferred. */
   isWaiting = false;
   /**
    * Catching up is measured in laps (the rounds of dissertation 4.2.1). Each ends when the follower has what the leader
@@ -87,7 +87,7 @@ export class Progress {
 
   /** Whether another message with entries may be sent. */
   hasCapacity(maxMessages: number, maxBytes: number): boolean {
-    if (this.state !== "replicate") return !this.probing;
+    if (this.state !== "replicate") return !this.isPaused;
     return this.#inflight.length < maxMessages && this.#inflightBytes < maxBytes;
   }
 
@@ -118,7 +118,7 @@ export class Progress {
   /** Records that entries up to `lastIndex` were sent. */
   sent(lastIndex: number, bytes: number): void {
     if (this.state !== "replicate") {
-      this.probing = true;
+      this.isPaused = true;
       return;
     }
     this.nextIndex = lastIndex + 1;
@@ -135,11 +135,11 @@ export class Progress {
     this.matchIndex = matchIndex;
     this.nextIndex = Math.max(this.nextIndex, matchIndex + 1);
     if (this.state !== "replicate") {
-      // The transfer continues until the follower has everything that the snapshot covers.
-      if (this.transfer !== undefined && matchIndex < this.transfer.snapshot.index) return;
+      // Sending continues until the follower has everything that the snapshot covers.
+      if (this.pendingSnapshot !== undefined && matchIndex < this.pendingSnapshot.snapshot.index) return;
       this.state = "replicate";
-      this.transfer = undefined;
-      this.probing = false;
+      this.pendingSnapshot = undefined;
+      this.isPaused = false;
       this.nextIndex = matchIndex + 1;
     }
     let freed = 0;
@@ -166,49 +166,49 @@ export class Progress {
   }
 
   /** Records that the chunks before `runEnd` were sent. */
-  sentChunks(transfer: Transfer, runEnd: number, graceBeats: number): void {
-    transfer.runEnd = runEnd;
-    transfer.graceBeats = graceBeats;
-    this.probing = true;
+  sentChunks(pending: PendingSnapshot, runEnd: number, graceBeats: number): void {
+    pending.runEnd = runEnd;
+    pending.graceBeats = graceBeats;
+    this.isPaused = true;
   }
 
   /**
    * Records that the follower has the chunks before `nextChunk`, and resumes sending unless that chunk is in flight.
    */
-  chunksAcknowledged(transfer: Transfer, nextChunk: number): void {
+  chunksAcknowledged(pending: PendingSnapshot, nextChunk: number): void {
     // A duplicate reply to a chunk that was sent twice: the chunk that it requests has already been sent.
-    if (nextChunk === transfer.nextChunk) return;
-    const isInFlight = nextChunk > transfer.nextChunk && nextChunk < transfer.runEnd;
-    transfer.nextChunk = nextChunk;
-    if (!isInFlight) this.probing = false;
+    if (nextChunk === pending.nextChunk) return;
+    const isInFlight = nextChunk > pending.nextChunk && nextChunk < pending.runEnd;
+    pending.nextChunk = nextChunk;
+    if (!isInFlight) this.isPaused = false;
   }
 
   /** Called at each heartbeat: unanswered probes may be resent. An unresponsive follower gets only the heartbeat. */
   heartbeat(isSilent: boolean): void {
     if (isSilent) this.lost();
-    const { transfer } = this;
-    this.probing = isSilent || (transfer?.graceBeats ?? 0) > 0;
-    if (transfer !== undefined) transfer.graceBeats = Math.max(0, transfer.graceBeats - 1);
+    const pending = this.pendingSnapshot;
+    this.isPaused = isSilent || (pending?.graceBeats ?? 0) > 0;
+    if (pending !== undefined) pending.graceBeats = Math.max(0, pending.graceBeats - 1);
   }
 
   /** Handles the loss of in-flight messages: resends from `matchIndex` or, when probing, repeats the probe. */
   lost(): void {
-    if (this.state === "snapshot") this.probing = false;
-    else this.probe(this.state === "replicate" ? this.matchIndex + 1 : this.nextIndex);
+    if (this.state === "snapshot") this.isPaused = false;
+    else this.becomeProbe(this.state === "replicate" ? this.matchIndex + 1 : this.nextIndex);
   }
 
   /** Switches to state `snapshot`, because the follower's next entry was compacted. */
-  sendSnapshot(snapshot: SnapshotInfo): void {
-    this.probe(this.nextIndex);
+  becomeSnapshot(snapshot: SnapshotInfo): void {
+    this.becomeProbe(this.nextIndex);
     this.state = "snapshot";
-    this.transfer = { snapshot, nextChunk: 0, runEnd: 0, graceBeats: 0 };
+    this.pendingSnapshot = { snapshot, nextChunk: 0, runEnd: 0, graceBeats: 0 };
   }
 
   /** Switches to state `probe`, at `nextIndex` or just after `matchIndex`, whichever is higher. */
-  probe(nextIndex: number): void {
+  becomeProbe(nextIndex: number): void {
     this.state = "probe";
-    this.transfer = undefined;
-    this.probing = false;
+    this.pendingSnapshot = undefined;
+    this.isPaused = false;
     this.nextIndex = Math.max(nextIndex, this.matchIndex + 1);
     this.#inflight = [];
     this.#inflightBytes = 0;

@@ -2,10 +2,10 @@ import { invariant } from "../base/errors.ts";
 import type { AppendEntries, AppendEntriesReply } from "./message.ts";
 import type { Progress } from "./progress.ts";
 import { isQuorum } from "./quorum.ts";
-import { notifyLeader, resetElectionTimer, type State, votersOf } from "./state.ts";
+import { isLeader, type LeaderState, notifyLeader, resetElectionTimer, type State, votersOf } from "./state.ts";
 
 /*
- * Quiescence lets an idle cluster sleep; see `RaftOptions.probeMs`.
+ * Quiescence lets an idle cluster sleep: the leader then sends only one heartbeat, the probe, every `probeMs`.
  *
  * 1. A leader that has been idle for the maximum election timeout marks its heartbeats as quiescent.
  * 2. A follower that accepts such a heartbeat postpones its election timer beyond the next probe.
@@ -25,12 +25,12 @@ const PATIENCE = 1.5;
  * @param state on a follower, its clock must be current.
  */
 export function wake(state: State): void {
-  const { quiescence, leader } = state;
-  quiescence.awakeBeats = Math.max(quiescence.awakeBeats, 1);
-  if (!quiescence.isQuiescent) return;
-  quiescence.isQuiescent = false;
-  if (state.role === "leader") {
-    if (quiescence.isAsleep) state.heartbeatAt = state.clock;
+  const { leadership, leader } = state;
+  if (leadership !== undefined) leadership.awakeBeats = Math.max(leadership.awakeBeats, 1);
+  if (!state.isQuiescent) return;
+  state.isQuiescent = false;
+  if (leadership !== undefined) {
+    if (leadership.isAsleep) leadership.heartbeatAt = state.clock;
     return;
   }
   resetElectionTimer(state, state.clock);
@@ -43,63 +43,62 @@ export function wake(state: State): void {
 /** Wakes a leader that has work, and keeps it awake for the maximum election timeout, since more is likely to follow. */
 export function stayAwake(state: State): void {
   const { electionMs, heartbeatMs } = state.options;
-  state.quiescence.awakeBeats = Math.ceil(electionMs[1] / heartbeatMs);
+  if (isLeader(state)) state.leadership.awakeBeats = Math.ceil(electionMs[1] / heartbeatMs);
   wake(state);
 }
 
 /** Decides whether the heartbeat that is about to be sent is quiescent. */
-export function beforeHeartbeat(state: State, now: number): void {
-  const { quiescence, options } = state;
+export function beforeHeartbeat(state: LeaderState, now: number): void {
+  const { leadership, options } = state;
   if (!options.probeMs) return;
-  for (const progress of state.progress.values()) progress.excusedUntil = Math.min(progress.excusedUntil, now);
+  for (const progress of leadership.progress.values()) progress.excusedUntil = Math.min(progress.excusedUntil, now);
   if (!isIdle(state, now)) stayAwake(state);
-  if (quiescence.isAsleep || !quiescence.isQuiescent) quiescence.firstRound = state.round + 1;
-  quiescence.isAsleep = false;
-  quiescence.isQuiescent = quiescence.awakeBeats === 0;
-  if (!quiescence.isQuiescent) quiescence.awakeBeats--;
+  if (leadership.isAsleep || !state.isQuiescent) leadership.consentRound = leadership.round + 1;
+  leadership.isAsleep = false;
+  state.isQuiescent = leadership.awakeBeats === 0;
+  if (!state.isQuiescent) leadership.awakeBeats--;
 }
 
 /** Takes a reply that the leader has already counted. Anything but a consent to quiescence wakes it. */
-export function afterReply(state: State, { success }: AppendEntriesReply, now: number): void {
-  const { quiescence } = state;
-  if (!quiescence.isQuiescent) return;
+export function afterReply(state: LeaderState, { success }: AppendEntriesReply, now: number): void {
+  if (!state.isQuiescent) return;
   // A follower that was silent may return after the leader has fallen asleep.
-  if (!success || !isIdle(state, now) || (quiescence.isAsleep && !hasConsent(state, now))) wake(state);
+  if (!success || !isIdle(state, now) || (state.leadership.isAsleep && !hasConsent(state, now))) wake(state);
   else sleepIfAgreed(state, now);
 }
 
 /** Postpones the next heartbeat until the probe, if the followers have consented. */
-export function sleepIfAgreed(state: State, now: number): void {
-  const { quiescence, options } = state;
-  if (!quiescence.isQuiescent || quiescence.isAsleep || !hasConsent(state, now)) return;
-  quiescence.isAsleep = true;
-  state.heartbeatAt = now + (options.probeMs ?? 0);
+export function sleepIfAgreed(state: LeaderState, now: number): void {
+  const { leadership, options } = state;
+  if (!state.isQuiescent || leadership.isAsleep || !hasConsent(state, now)) return;
+  leadership.isAsleep = true;
+  leadership.heartbeatAt = now + (options.probeMs ?? 0);
   for (const progress of answering(state, now)) progress.excusedUntil = Number.POSITIVE_INFINITY;
 }
 
 /** Whether nothing is pending, and every follower that answers has the whole log. */
-function isIdle(state: State, now: number): boolean {
-  const { log, commitIndex, waitingReads, handover } = state;
+function isIdle(state: LeaderState, now: number): boolean {
+  const { log, commitIndex, leadership } = state;
   return (
     commitIndex === log.lastIndex &&
-    waitingReads.length === 0 &&
-    handover === undefined &&
+    leadership.waitingReads.length === 0 &&
+    leadership.leaderTransfer === undefined &&
     answering(state, now).every(({ matchIndex }) => matchIndex === log.lastIndex)
   );
 }
 
 /** Whether the followers that answer have all acknowledged a quiescent heartbeat, and form a majority with the leader. */
-function hasConsent(state: State, now: number): boolean {
+function hasConsent(state: LeaderState, now: number): boolean {
   const followers = answering(state, now);
   return (
-    followers.every(({ ackedRound }) => ackedRound >= state.quiescence.firstRound) &&
+    followers.every(({ ackedRound }) => ackedRound >= state.leadership.consentRound) &&
     isQuorum(votersOf(state), (voter) => voter === state.options.id || followers.some(({ id }) => id === voter))
   );
 }
 
 /** The followers that are not silent. One that is down does not keep the others awake, and still gets the probes. */
-function answering({ progress, options }: State, now: number): Progress[] {
-  return [...progress.values()].filter((follower) => follower.silentMs(now) <= options.electionMs[1]);
+function answering({ leadership, options }: LeaderState, now: number): Progress[] {
+  return [...leadership.progress.values()].filter((follower) => follower.silentMs(now) <= options.electionMs[1]);
 }
 
 // ---- the follower's side
@@ -108,6 +107,6 @@ function answering({ progress, options }: State, now: number): Progress[] {
 export function followQuiescence(state: State, { isQuiescent }: AppendEntries): void {
   const { probeMs } = state.options;
   if (isQuiescent !== true || !probeMs) return;
-  state.quiescence.isQuiescent = true;
+  state.isQuiescent = true;
   state.electionDeadline += PATIENCE * probeMs;
 }

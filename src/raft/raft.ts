@@ -45,7 +45,7 @@ import { becomeFollower } from "./role.ts";
 import { completeSnapshot, onInstallSnapshot, onInstallSnapshotReply, stageChunk } from "./snapshot.ts";
 import type { SnapshotInfo } from "./snapshot-info.ts";
 import type { LogHold } from "./snapshot-tail.ts";
-import { currentTerm, type Role, resetElectionTimer, type State } from "./state.ts";
+import { currentTerm, isLeader, type Role, resetElectionTimer, type State } from "./state.ts";
 import { acceptsCommands, continueTransfer, retryTransfer, stepDownIfRemoved, transferLeadership } from "./transfer.ts";
 
 /** The position of proposed entries in the log. */
@@ -123,12 +123,13 @@ export class Raft {
 
   /** @internal A leader's view of each follower. Empty for other peers. */
   get followers(): readonly { readonly id: PeerId; readonly nextIndex: number; readonly matchIndex: number }[] {
-    return [...this.#state.progress].map(([id, { nextIndex, matchIndex }]) => ({ id, nextIndex, matchIndex }));
+    const followers = this.#state.leadership?.progress.values() ?? [];
+    return Array.from(followers, ({ id, nextIndex, matchIndex }) => ({ id, nextIndex, matchIndex }));
   }
 
   /** The last entry that a leader knows all its followers to have. Infinity for other peers. */
   get replicatedIndex(): number {
-    return Math.min(...Array.from(this.#state.progress.values(), ({ matchIndex }) => matchIndex));
+    return Math.min(...Array.from(this.#state.leadership?.progress.values() ?? [], ({ matchIndex }) => matchIndex));
   }
 
   /**
@@ -141,7 +142,7 @@ export class Raft {
 
   /** The peer to which this leader is transferring its leadership, if it is. */
   get transferTarget(): PeerId | undefined {
-    return this.#state.handover?.to;
+    return this.#state.leadership?.leaderTransfer?.to;
   }
 
   /** Whether `propose` would append: this peer leads, and is neither transferring its leadership nor removing itself. */
@@ -151,23 +152,18 @@ export class Raft {
 
   /** Whether this leader has a member that answers and has caught up, so that it could be promoted or take over. */
   isCaughtUp(peer: PeerId, now: number): boolean {
-    return isCaughtUp(this.#state, this.#state.progress.get(peer), now);
+    return isCaughtUp(this.#state, this.#state.leadership?.progress.get(peer), now);
   }
 
-  /**
-   * Whether this leader is sending its snapshot to a live follower. Taking a new snapshot now would restart the
-   * transfer.
-   */
+  /** Whether this leader is sending its snapshot to a live follower. Taking a new one now would restart the sending. */
   isSendingSnapshot(now: number): boolean {
-    const { progress, backoff } = this.#state;
-    return [...progress.values()].some(
+    const { leadership, backoff } = this.#state;
+    return [...(leadership?.progress.values() ?? [])].some(
       ({ state, lastContact }) => state === "snapshot" && now - lastContact <= backoff.timeoutMs[1],
     );
   }
 
-  /**
-   * Whether the leader is sending its snapshot to this peer. Taking a local snapshot now would interrupt the transfer.
-   */
+  /** Whether the leader is sending its snapshot to this peer. Taking a local snapshot now would discard its chunks. */
   get isReceivingSnapshot(): boolean {
     const { incoming, leader, commitIndex } = this.#state;
     return incoming !== undefined && incoming.from === leader && incoming.info.index > commitIndex;
@@ -199,20 +195,20 @@ export class Raft {
     return this.#state.role === "leader" ? undefined : this.#state.electionDeadline;
   }
 
-  /** The current bounds of the election timeout: the option `electionMs`, or a multiple; see `maxElectionBackoff`. */
+  /** The current bounds of the election timeout: the option `electionMs`, doubled up to `maxElectionBackoff` times. */
   get electionMs(): readonly [number, number] {
     return this.#state.backoff.timeoutMs;
   }
 
-  /** Whether this peer's timers are slowed down, or are about to be, because the cluster is idle; see `probeMs`. */
+  /** Whether this peer's timers are slowed down, or are about to be, to `probeMs` because the cluster is idle. */
   get isQuiescent(): boolean {
-    return this.#state.quiescence.isQuiescent;
+    return this.#state.isQuiescent;
   }
 
   /** The time at which `advance` must next be called. */
   get wakeAt(): number {
     const state = this.#state;
-    if (state.role === "leader") return Math.min(state.heartbeatAt, state.deferredAt);
+    if (isLeader(state)) return Math.min(state.leadership.heartbeatAt, state.leadership.deferredAt);
     if (state.role === "follower") return state.electionDeadline;
     return Math.min(state.electionDeadline, state.resendVotesAt);
   }
@@ -301,7 +297,7 @@ export class Raft {
     this.#assertSaved();
     const state = this.#state;
     invariant(!isConfiguration(packed), () => "a configuration cannot be proposed: call changeMembership");
-    if (!acceptsCommands(state)) return undefined;
+    if (!isLeader(state) || !acceptsCommands(state)) return undefined;
     stayAwake(state);
     // `replicate` sets the timer again, by which time the clock is current.
     extendDeferral(state, Number.POSITIVE_INFINITY);
@@ -351,7 +347,7 @@ export class Raft {
   read(id: number): boolean {
     this.#assertSaved();
     const state = this.#state;
-    if (state.role === "leader") addRead(state, id);
+    if (isLeader(state)) addRead(state, id);
     else if (state.role === "follower" && state.leader !== undefined) state.unforwarded.push(id);
     else return false;
     return true;
@@ -395,12 +391,13 @@ export class Raft {
     const state = this.#state;
     state.clock = now;
     this.#measureTimerDelay(now);
-    if (state.role === "leader") {
-      if (now >= state.heartbeatAt) {
+    if (isLeader(state)) {
+      if (now >= state.leadership.heartbeatAt) {
         retryTransfer(state, now);
         heartbeat(state, now);
       }
-      if (state.role === "leader" && now >= state.deferredAt) sendDeferred(state);
+      // The heartbeat makes a leader without a majority step down.
+      if (isLeader(state) && now >= state.leadership.deferredAt) sendDeferred(state);
       return;
     }
     // The leader may hang, and would then keep these reads waiting.
@@ -422,10 +419,10 @@ export class Raft {
     if (state.leader === peer && state.leaderIncarnation === incarnation) {
       leaderDied(state, peer, now);
     }
-    const progress = state.progress.get(peer);
-    if (progress !== undefined && progress.incarnation <= incarnation) {
+    const progress = state.leadership?.progress.get(peer);
+    if (isLeader(state) && progress !== undefined && progress.incarnation <= incarnation) {
       progress.diedAt = now;
-      if (state.handover?.to === peer) state.handover = undefined;
+      if (state.leadership.leaderTransfer?.to === peer) state.leadership.leaderTransfer = undefined;
     }
     unreachable(state, peer);
     wake(state);
@@ -465,7 +462,7 @@ export class Raft {
   /** Makes a leader send the entries and the commit index that it has deferred. Does nothing without `maxDeferredBytes`. */
   sendDeferred(): void {
     this.#assertSaved();
-    if (this.#state.options.maxDeferredBytes) sendDeferred(this.#state);
+    if (isLeader(this.#state) && this.#state.options.maxDeferredBytes) sendDeferred(this.#state);
   }
 
   /** Reports that messages to a peer were lost. */
@@ -481,16 +478,16 @@ export class Raft {
   effects(): Effects | undefined {
     this.#assertSaved();
     const state = this.#state;
-    if (state.role === "leader") {
-      if (state.roundWanted) {
+    if (isLeader(state)) {
+      if (state.leadership.roundWanted) {
         broadcastReadRound(state);
         confirmReads(state);
+        state.leadership.roundWanted = false;
       }
       replicate(state);
       continueTransfer(state);
       stepDownIfRemoved(state);
     }
-    state.roundWanted = false;
     forwardReads(state);
     const save = this.#takeSave();
     const { before, after, restore, reads, refusedReads } = state;
@@ -531,13 +528,13 @@ export class Raft {
     if (state.role === "candidate" && saving.hardState?.votedFor === state.options.id) {
       countVote(state, state.options.id, now);
     }
-    if (state.role === "leader") advanceCommit(state, now);
+    if (isLeader(state)) advanceCommit(state, now);
   }
 
   #measureTimerDelay(now: number): void {
-    const { role, heartbeatAt, electionDeadline, quiescence, backoff } = this.#state;
+    const { leadership, electionDeadline, backoff } = this.#state;
     // Waking a leader sets its timer to a time in the past.
-    if (!quiescence.isAsleep) backoff.measureDelay(role === "leader" ? heartbeatAt : electionDeadline, now);
+    if (!leadership?.isAsleep) backoff.measureDelay(leadership?.heartbeatAt ?? electionDeadline, now);
   }
 
   #reply(to: PeerId, message: Message): void {
@@ -555,7 +552,7 @@ export class Raft {
     if (incarnation > known) {
       state.incarnations.set(from, incarnation);
       dropReadsFrom(state, from);
-      const progress = state.progress.get(from);
+      const progress = state.leadership?.progress.get(from);
       if (progress !== undefined && progress.incarnation !== 0) progress.lost();
       if (progress !== undefined) progress.incarnation = incarnation;
     }

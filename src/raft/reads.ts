@@ -3,7 +3,7 @@ import type { PeerId, ReadIndex, ReadIndexReply } from "./message.ts";
 import type { Progress } from "./progress.ts";
 import { stayAwake } from "./quiescence.ts";
 import { isQuorum } from "./quorum.ts";
-import { currentTerm, isVoter, type State, sendAfterSave, votersOf } from "./state.ts";
+import { currentTerm, isLeader, isVoter, type LeaderState, type State, sendAfterSave, votersOf } from "./state.ts";
 
 // ---- the leader's side (dissertation 6.4, ReadIndex)
 
@@ -13,12 +13,12 @@ import { currentTerm, isVoter, type State, sendAfterSave, votersOf } from "./sta
  * applied.
  * @param from the follower that forwarded the read; undefined for a local read.
  */
-export function addRead(state: State, id: number, from?: PeerId): void {
+export function addRead(state: LeaderState, id: number, from?: PeerId): void {
   stayAwake(state);
   // The round begins when this step ends, and all reads of the step share it.
   const index = knowsCommit(state) ? state.commitIndex : undefined;
-  state.waitingReads.push({ id, from, round: state.round + 1, index });
-  state.roundWanted = true;
+  state.leadership.waitingReads.push({ id, from, round: state.leadership.round + 1, index });
+  state.leadership.roundWanted = true;
 }
 
 /** Whether the leader knows which entries are committed, which requires committing an entry of its own term (§8). */
@@ -27,30 +27,30 @@ export function knowsCommit(state: State): boolean {
 }
 
 /** Releases the reads whose round a majority has acknowledged. */
-export function confirmReads(state: State): void {
-  if (state.waitingReads.length === 0) return;
-  if (!knowsCommit(state)) return;
-  for (let read = state.waitingReads.first; read !== undefined; read = state.waitingReads.first) {
+export function confirmReads(state: LeaderState): void {
+  const { waitingReads } = state.leadership;
+  if (waitingReads.length === 0 || !knowsCommit(state)) return;
+  for (let read = waitingReads.first; read !== undefined; read = waitingReads.first) {
     if (!isAcknowledged(state, read.round)) return;
-    state.waitingReads.shift();
+    waitingReads.shift();
     const { id, from, index = state.commitIndex } = read;
     if (from === undefined) state.reads.push({ id, index });
     else reply(state, from, id, index);
   }
 }
 
-function isAcknowledged(state: State, round: number): boolean {
-  const { options, progress } = state;
-  return isQuorum(votersOf(state), (voter) => voter === options.id || (progress.get(voter)?.ackedRound ?? 0) >= round);
+function isAcknowledged(state: LeaderState, round: number): boolean {
+  const { id } = state.options;
+  const { progress } = state.leadership;
+  return isQuorum(votersOf(state), (voter) => voter === id || (progress.get(voter)?.ackedRound ?? 0) >= round);
 }
 
 /** Refuses all waiting reads: this peer is no longer the leader, and clients must retry with the next one. */
-export function refuseReads(state: State): void {
-  for (const { id, from } of state.waitingReads) {
+export function refuseReads(state: LeaderState): void {
+  for (const { id, from } of state.leadership.waitingReads) {
     if (from === undefined) state.refusedReads.push(id);
     else reply(state, from, id, undefined);
   }
-  state.waitingReads.clear();
 }
 
 function reply(state: State, to: PeerId, token: number, index: number | undefined): void {
@@ -58,15 +58,15 @@ function reply(state: State, to: PeerId, token: number, index: number | undefine
   sendAfterSave(state, to, { type: "ReadIndexReply", term: currentTerm(state), token, granted, index: index ?? 0 });
 }
 
-/** Handles a ReadIndex of the current term; see Raft.step for other terms. */
+/** Handles a ReadIndex of the current term. A peer that does not lead refuses it. */
 export function onReadIndex(state: State, from: PeerId, { token }: ReadIndex): void {
-  if (state.role === "leader") addRead(state, token, from);
+  if (isLeader(state)) addRead(state, token, from);
   else reply(state, from, token, undefined);
 }
 
 /** Drops the reads forwarded by a follower that has died. */
 export function dropReadsFrom(state: State, peer: PeerId): void {
-  state.waitingReads.keep(({ from }) => from !== peer);
+  state.leadership?.waitingReads.keep(({ from }) => from !== peer);
 }
 
 // ---- the follower's side
@@ -129,22 +129,24 @@ export function onReadIndexReply(state: State, from: PeerId, { token, granted, i
 // ---- rounds and leases (dissertation 6.4.1)
 
 /** Begins a round and records its start time, which is never later than the round's first message. */
-export function beginRound(state: State): void {
-  state.round++;
+export function beginRound(state: LeaderState): void {
+  const { roundTimes } = state.leadership;
+  const round = ++state.leadership.round;
   const tooOld = state.clock - state.options.electionMs[0];
-  const first = state.roundTimes.findIndex(({ at }) => at >= tooOld);
-  if (first !== 0) state.roundTimes.splice(0, first < 0 ? state.roundTimes.length : first);
-  state.roundTimes.push({ round: state.round, at: state.clock });
+  const first = roundTimes.findIndex(({ at }) => at >= tooOld);
+  if (first !== 0) roundTimes.splice(0, first < 0 ? roundTimes.length : first);
+  roundTimes.push({ round, at: state.clock });
 }
 
 /**
  * Records a follower's reply to a message of `round`, which proves that it heard from this leader after the round
  * began.
  */
-export function acknowledgeRound(state: State, progress: Progress, round: number): void {
-  invariant(round <= state.round, () => `${progress.id} acknowledges round ${round}, of ${state.round} in this term`);
-  if (progress.roundAcknowledged(round) && state.waitingReads.length > 0) state.roundWanted = true;
-  const at = state.roundTimes[round - (state.roundTimes[0]?.round ?? 0)]?.at;
+export function acknowledgeRound(state: LeaderState, progress: Progress, round: number): void {
+  const { round: latest, roundTimes, waitingReads } = state.leadership;
+  invariant(round <= latest, () => `${progress.id} acknowledges round ${round}, of ${latest} in this term`);
+  if (progress.roundAcknowledged(round) && waitingReads.length > 0) state.leadership.roundWanted = true;
+  const at = roundTimes[round - (roundTimes[0]?.round ?? 0)]?.at;
   if (at !== undefined) progress.ackedAt = Math.max(progress.ackedAt, at);
   confirmReads(state);
 }
@@ -161,11 +163,11 @@ export function acknowledgeRound(state: State, progress: Progress, round: number
  */
 export function leaseIndex(state: State, now: number): number | undefined {
   const { leaseMs = 0, id } = state.options;
-  if (state.role !== "leader" || leaseMs <= 0 || !knowsCommit(state)) return undefined;
-  if (state.quiescence.isQuiescent) return undefined;
-  if (state.timeoutNowTerm === currentTerm(state) || !isVoter(state)) return undefined;
+  if (!isLeader(state) || leaseMs <= 0 || !knowsCommit(state)) return undefined;
+  if (state.isQuiescent) return undefined;
+  if (state.leadership.hasSentTimeoutNow || !isVoter(state)) return undefined;
   const isBound = (voter: PeerId) => {
-    const since = state.progress.get(voter)?.ackedAt ?? Number.NEGATIVE_INFINITY;
+    const since = state.leadership.progress.get(voter)?.ackedAt ?? Number.NEGATIVE_INFINITY;
     return now >= since && now - since < leaseMs;
   };
   const holds = isQuorum(votersOf(state), (voter) => voter === id || isBound(voter));

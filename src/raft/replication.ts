@@ -10,45 +10,44 @@ import { isQuorum } from "./quorum.ts";
 import { acknowledgeRound, beginRound, knowsCommit, resendForwarded } from "./reads.ts";
 import { becomeFollower } from "./role.ts";
 import { sendChunks } from "./snapshot.ts";
-import { currentTerm, replyToAppend, resetElectionTimer, type State, votersOf } from "./state.ts";
+import type { LeaderState, State } from "./state.ts";
+import { currentTerm, isLeader, replyToAppend, resetElectionTimer, votersOf } from "./state.ts";
 
 // ---- the leader's side
 
 /** Gives the leader a `Progress` for each other member of its latest configuration. Existing members keep theirs. */
-export function trackMembers(state: State, now: number): void {
-  const { options, log, incarnations, progress: before } = state;
-  state.progress = new Map();
+export function trackMembers(state: LeaderState, now: number): void {
+  const { options, log, incarnations, leadership } = state;
+  const before = leadership.progress;
+  leadership.progress = new Map();
   for (const id of membersOf(state.configurations.latest)) {
     if (id === options.id) continue;
     const progress = before.get(id) ?? new Progress(id, log.lastIndex + 1, now);
     progress.incarnation = incarnations.get(id) ?? 0;
-    state.progress.set(id, progress);
+    leadership.progress.set(id, progress);
   }
 }
 
 /** Whether the leader has heard from a majority, itself included, within the last `withinMs`. */
-export function hasQuorumContact(state: State, now: number, withinMs: number): boolean {
-  const { options, progress } = state;
-  return isQuorum(
-    votersOf(state),
-    (voter) => voter === options.id || (progress.get(voter)?.silentMs(now) ?? Number.POSITIVE_INFINITY) <= withinMs,
-  );
+export function hasQuorumContact(state: LeaderState, now: number, withinMs: number): boolean {
+  const silentMs = (voter: PeerId) => state.leadership.progress.get(voter)?.silentMs(now) ?? Number.POSITIVE_INFINITY;
+  return isQuorum(votersOf(state), (voter) => voter === state.options.id || silentMs(voter) <= withinMs);
 }
 
 /** Begins a round with a heartbeat: an AppendEntries to every follower, with entries if its window allows. */
-function broadcast(state: State, isQuiet: (follower: Progress) => boolean): void {
+function broadcast(state: LeaderState, isQuiet: (follower: Progress) => boolean): void {
   beginRound(state);
-  for (const progress of state.progress.values()) {
+  for (const progress of state.leadership.progress.values()) {
     if (!sendEntries(state, progress)) sendAppend(state, progress, [], isQuiet(progress));
   }
 }
 
-/** Begins a round for reads. Skips followers with too many unacknowledged rounds; see `Progress.tryOpenRound`. */
-export function broadcastReadRound(state: State): void {
+/** Begins a round for reads. Skips followers with many unacknowledged rounds, so as not to flood a stalled one. */
+export function broadcastReadRound(state: LeaderState): void {
   beginRound(state);
-  for (const progress of state.progress.values()) {
+  for (const progress of state.leadership.progress.values()) {
     if (sendEntries(state, progress)) continue;
-    if (progress.tryOpenRound(state.round)) sendAppend(state, progress, []);
+    if (progress.tryOpenRound(state.leadership.round)) sendAppend(state, progress, []);
   }
 }
 
@@ -59,14 +58,14 @@ export function broadcastReadRound(state: State): void {
 const QUIET_FRACTION = 0.5;
 
 /** Whether neither a heartbeat nor its reply would carry new information. */
-function canBeQuiet(state: State, progress: Progress, now: number): boolean {
-  const { log, commitIndex, waitingReads, options } = state;
+function canBeQuiet(state: LeaderState, progress: Progress, now: number): boolean {
+  const { log, commitIndex, leadership, options } = state;
   return (
-    !state.quiescence.isQuiescent &&
+    !state.isQuiescent &&
     progress.state === "replicate" &&
     progress.matchIndex === log.lastIndex &&
     progress.sentCommit === commitIndex &&
-    waitingReads.length === 0 &&
+    leadership.waitingReads.length === 0 &&
     now - progress.lastContact < options.electionMs[1] * QUIET_FRACTION
   );
 }
@@ -76,17 +75,18 @@ function canBeQuiet(state: State, progress: Progress, now: number): boolean {
  * timeout steps down instead (CheckQuorum, dissertation 6.2). Read rounds do not reset the timer; otherwise a
  * partitioned leader would keep its role for as long as reads arrive.
  */
-export function heartbeat(state: State, now: number): void {
+export function heartbeat(state: LeaderState, now: number): void {
+  const { leadership } = state;
   beforeHeartbeat(state, now);
-  // The deadline of a transfer was set for the current timeout.
-  if (state.handover === undefined) state.backoff.adjust(now, (ms) => hasQuorumContact(state, now, ms));
+  // The timeout stays as it is during a leadership transfer, whose deadline was derived from it.
+  if (leadership.leaderTransfer === undefined) state.backoff.adjust(now, (ms) => hasQuorumContact(state, now, ms));
   const [, maxTimeout] = state.backoff.timeoutMs;
   if (!hasQuorumContact(state, now, maxTimeout)) {
     becomeFollower(state, currentTerm(state), undefined, now);
     return;
   }
-  state.heartbeatAt = now + state.options.heartbeatMs;
-  for (const progress of state.progress.values()) {
+  leadership.heartbeatAt = now + state.options.heartbeatMs;
+  for (const progress of leadership.progress.values()) {
     // No window limits repeated probes and chunks, so the backoff must not prolong them.
     const limitMs = progress.state === "replicate" ? maxTimeout : state.options.electionMs[1];
     progress.heartbeat(progress.silentMs(now) > limitMs);
@@ -99,25 +99,25 @@ export function heartbeat(state: State, now: number): void {
  * Sends each follower the entries that it is missing, as far as its window allows. Runs once per step, so that entries
  * are batched. With `majorityFirstMs`, entries are deferred for followers that are not needed to commit them.
  */
-export function replicate(state: State): void {
-  const { clock, log } = state;
+export function replicate(state: LeaderState): void {
+  const { clock, log, leadership } = state;
   const { majorityFirstMs = 0 } = state.options;
   let hasDeferred = false;
-  for (const progress of state.progress.values()) {
+  for (const progress of leadership.progress.values()) {
     const mayBeBehind = progress.state !== "replicate" || progress.nextIndex <= log.lastIndex;
     if (mayBeBehind && majorityFirstMs > 0 && isSpare(state, progress)) {
       hasDeferred = true;
-      state.deferredAt = Math.min(state.deferredAt, clock + majorityFirstMs);
+      leadership.deferredAt = Math.min(leadership.deferredAt, clock + majorityFirstMs);
     } else if (mayBeBehind) sendEntries(state, progress);
     hasDeferred ||= needsCommitIndex(state, progress);
   }
-  if (!hasDeferred) state.deferredAt = Number.POSITIVE_INFINITY;
+  if (!hasDeferred) leadership.deferredAt = Number.POSITIVE_INFINITY;
 }
 
 /** Sends the deferred entries, and the commit index to followers that no other message has carried it to. */
-export function sendDeferred(state: State): void {
-  state.deferredAt = Number.POSITIVE_INFINITY;
-  for (const progress of state.progress.values()) {
+export function sendDeferred(state: LeaderState): void {
+  state.leadership.deferredAt = Number.POSITIVE_INFINITY;
+  for (const progress of state.leadership.progress.values()) {
     if (!sendEntries(state, progress) && needsCommitIndex(state, progress)) sendAppend(state, progress, []);
   }
 }
@@ -133,7 +133,7 @@ function needsCommitIndex(state: State, progress: Progress): boolean {
 const STORED_FRACTION = 1 / 4;
 
 /** Sends a follower entries, or chunks of the snapshot if its next entry was compacted. @returns whether anything was sent. */
-function sendEntries(state: State, progress: Progress): boolean {
+function sendEntries(state: LeaderState, progress: Progress): boolean {
   const { log, options } = state;
   const isLearner = !votersOf(state).includes(progress.id);
   // A new peer's entry 1 is committed and cannot be overwritten. If this log has another, only a snapshot replaces it.
@@ -147,7 +147,7 @@ function sendEntries(state: State, progress: Progress): boolean {
       state.snapshot !== undefined,
       () => `entry ${progress.nextIndex - 1} was compacted, but there is no snapshot`,
     );
-    progress.sendSnapshot(state.snapshot);
+    progress.becomeSnapshot(state.snapshot);
   }
   if (progress.state === "snapshot") return progress.hasCapacity(1, 1) && sendChunks(state, progress);
   // A voter with an open promotion from an earlier term needs the learner's vote. If only the learner had an entry of
@@ -170,7 +170,7 @@ function sendEntries(state: State, progress: Progress): boolean {
   return hasSent;
 }
 
-function sendAppend(state: State, progress: Progress, batches: readonly Batch[], isQuiet = false): void {
+function sendAppend(state: LeaderState, progress: Progress, batches: readonly Batch[], isQuiet = false): void {
   // A follower that is receiving a snapshot also gets heartbeats. It rejects them, and `isCurrentRejection` ignores
   // that.
   const prevLogIndex = progress.state === "snapshot" ? state.log.lastIndex : progress.nextIndex - 1;
@@ -186,22 +186,22 @@ function sendAppend(state: State, progress: Progress, batches: readonly Batch[],
     prevLogIndex,
     prevLogTerm,
     leaderCommit: state.commitIndex,
-    round: state.round,
+    round: state.leadership.round,
     isQuiet,
     batches,
   };
   if (state.backoff.level > 0) message = { ...message, backoff: state.backoff.level };
-  const isQuiescent = state.quiescence.isQuiescent && prevLogIndex === state.log.lastIndex;
+  const isQuiescent = state.isQuiescent && prevLogIndex === state.log.lastIndex;
   // The leader's term and its own vote were durable before it was elected, so this need not wait for the next save.
   state.before.push({ to: progress.id, message: isQuiescent ? { ...message, isQuiescent } : message });
 }
 
-/** Handles a reply of the current term; see Raft.step for other terms. */
+/** Handles a reply of the current term: advances the follower's progress, or backtracks after a rejection. */
 export function onAppendEntriesReply(state: State, from: PeerId, message: AppendEntriesReply, now: number): void {
   // This peer has stepped down for lack of replies, but they were only late.
   if (state.role !== "leader" && message.success) state.backoff.stalled(now);
-  const progress = state.progress.get(from);
-  if (state.role !== "leader" || progress === undefined) return;
+  const progress = state.leadership?.progress.get(from);
+  if (!isLeader(state) || progress === undefined) return;
   progress.lastContact = now;
   acknowledgeRound(state, progress, message.round);
   if (message.success) {
@@ -215,7 +215,7 @@ export function onAppendEntriesReply(state: State, from: PeerId, message: Append
     progress.measureLap(lastIndex, now);
     advanceCommit(state, now);
   } else if (isCurrentRejection(progress, message)) {
-    progress.probe(backtrack(state, message));
+    progress.becomeProbe(backtrack(state, message));
   }
   // A client that has just begun to wait may need entries that were deferred for long.
   if (message.isWaiting && !progress.isWaiting && progress.nextIndex <= state.commitIndex) sendEntries(state, progress);
@@ -242,7 +242,7 @@ function backtrack(state: State, message: AppendEntriesReply): number {
 
 /** Handles lost messages to a follower: probes again from the last entry that it is known to have. */
 export function unreachable(state: State, peer: PeerId): void {
-  const progress = state.progress.get(peer);
+  const progress = state.leadership?.progress.get(peer);
   if (progress?.state === "replicate") progress.lost();
 }
 

@@ -1,6 +1,6 @@
 import type { PeerId } from "./message.ts";
 import { refuseForwarded, refuseReads } from "./reads.ts";
-import { currentTerm, resetElectionTimer, type State } from "./state.ts";
+import { currentTerm, isLeader, resetElectionTimer, type State } from "./state.ts";
 
 /** Enters `term`, with a vote for `votedFor` if given. Term and vote change together, so that one write saves both. */
 export function setTerm(state: State, term: number, votedFor?: PeerId): void {
@@ -20,14 +20,11 @@ export function vote(state: State, candidate: PeerId): void {
 export function becomeFollower(state: State, term: number, leader: PeerId | undefined, now: number): void {
   if (term > currentTerm(state) || leader !== state.leader) refuseForwarded(state);
   if (term > currentTerm(state)) setTerm(state, term);
-  if (state.role === "leader") {
-    refuseReads(state);
-    state.progress.clear();
-    state.handover = undefined;
-  }
+  if (isLeader(state)) refuseReads(state);
+  state.leadership = undefined;
   // Leaders and candidates have no follower's election timer running.
   if (state.role !== "follower") resetElectionTimer(state, now);
-  state.quiescence.isQuiescent = state.quiescence.isAsleep = false;
+  state.isQuiescent = false;
   state.role = "follower";
   state.leader = leader;
   state.leaderIncarnation = leader === undefined ? 0 : (state.incarnations.get(leader) ?? 0);

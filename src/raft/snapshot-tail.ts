@@ -32,7 +32,7 @@ function followersIndex(state: State, info: SnapshotInfo, now: number): number {
   const { snapshotTail, snapshotTailMax, snapshotTailBytes = Number.POSITIVE_INFINITY } = state.options;
   let needed = info.index;
   let isReplicated = true;
-  for (const { lastContact, matchIndex } of state.progress.values()) {
+  for (const { lastContact, matchIndex } of state.leadership?.progress.values() ?? []) {
     const isLive = now - lastContact <= state.backoff.timeoutMs[1];
     if (isLive) needed = Math.min(needed, Math.max(matchIndex, info.index - snapshotTailMax));
     isReplicated &&= matchIndex >= info.index;

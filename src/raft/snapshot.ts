@@ -6,7 +6,7 @@ import { acknowledgeRound } from "./reads.ts";
 import { becomeFollower } from "./role.ts";
 import { isStreamed, type SnapshotInfo } from "./snapshot-info.ts";
 import { compactionIndex, type LogHold } from "./snapshot-tail.ts";
-import { currentTerm, resetElectionTimer, type State, sendAfterSave } from "./state.ts";
+import { currentTerm, isLeader, type LeaderState, resetElectionTimer, type State, sendAfterSave } from "./state.ts";
 
 /** The fraction of `maxMessageBytes` in a run of streamed chunks. Encoding them blocks the leader. */
 const STREAMED_RUN_FRACTION = 1 / 4;
@@ -63,11 +63,11 @@ export function completeSnapshot(state: State, written: SnapshotInfo, now: numbe
  * follower has acknowledged this one.
  * @returns whether anything was sent.
  */
-export function sendChunks(state: State, progress: Progress): boolean {
-  const { transfer } = progress;
-  invariant(transfer !== undefined, () => `no snapshot is being sent to ${progress.id}`);
-  const { snapshot } = transfer;
-  let chunk = transfer.nextChunk;
+export function sendChunks(state: LeaderState, progress: Progress): boolean {
+  const pending = progress.pendingSnapshot;
+  invariant(pending !== undefined, () => `no snapshot is being sent to ${progress.id}`);
+  const { snapshot } = pending;
+  let chunk = pending.nextChunk;
   let remaining = state.options.maxMessageBytes * (isStreamed(snapshot) ? STREAMED_RUN_FRACTION : 1);
   let size: number;
   do {
@@ -75,14 +75,14 @@ export function sendChunks(state: State, progress: Progress): boolean {
     if (data === undefined) {
       // The snapshot was completed in this step. It can be read once it is saved.
       if (state.completed?.index === snapshot.index) return false;
-      // The caller has yet to freeze the saved state.
+      // A streamed snapshot is encoded on demand from a frozen view of the state, which the caller has yet to take.
       if (isStreamed(snapshot) && state.snapshot?.index === snapshot.index) return false;
-      // A newer snapshot has replaced it, so restart the transfer with that one.
+      // A newer snapshot has replaced it, so start again with that one.
       invariant(
         state.snapshot !== undefined && state.snapshot.index > snapshot.index,
         () => `chunk ${chunk} of the snapshot of ${snapshot.index} is missing`,
       );
-      progress.sendSnapshot(state.snapshot);
+      progress.becomeSnapshot(state.snapshot);
       return sendChunks(state, progress);
     }
     state.before.push({ to: progress.id, message: installSnapshot(state, snapshot, chunk, data) });
@@ -93,15 +93,15 @@ export function sendChunks(state: State, progress: Progress): boolean {
   } while ((isStreamed(snapshot) ? size > 0 : chunk < snapshot.chunks) && size <= remaining);
   // Resending a run to a follower that is merely slow would add to the load.
   const backoffMs = state.backoff.timeoutMs[1] - state.options.electionMs[1];
-  progress.sentChunks(transfer, chunk, 1 + Math.ceil(backoffMs / state.options.heartbeatMs));
+  progress.sentChunks(pending, chunk, 1 + Math.ceil(backoffMs / state.options.heartbeatMs));
   return true;
 }
 
-function installSnapshot(state: State, snapshot: SnapshotInfo, chunk: number, data: Uint8Array): InstallSnapshot {
+function installSnapshot(state: LeaderState, snapshot: SnapshotInfo, chunk: number, data: Uint8Array): InstallSnapshot {
   return {
     type: "InstallSnapshot",
     term: currentTerm(state),
-    round: state.round,
+    round: state.leadership.round,
     lastIncludedIndex: snapshot.index,
     lastIncludedTerm: snapshot.term,
     chunk,
@@ -110,17 +110,17 @@ function installSnapshot(state: State, snapshot: SnapshotInfo, chunk: number, da
   };
 }
 
-/** Handles a reply of the current term; see Raft.step for other terms. */
+/** Handles a reply of the current term: the follower has installed the snapshot, or names the next chunk. */
 export function onInstallSnapshotReply(state: State, from: PeerId, message: InstallSnapshotReply, now: number): void {
-  const progress = state.progress.get(from);
-  if (state.role !== "leader" || progress === undefined) return;
+  const progress = state.leadership?.progress.get(from);
+  if (!isLeader(state) || progress === undefined) return;
   progress.lastContact = now;
   acknowledgeRound(state, progress, message.round);
   if (message.installed) {
     progress.matched(message.lastIncludedIndex);
     advanceCommit(state, now);
-  } else if (progress.transfer?.snapshot.index === message.lastIncludedIndex) {
-    progress.chunksAcknowledged(progress.transfer, message.nextChunk);
+  } else if (progress.pendingSnapshot?.snapshot.index === message.lastIncludedIndex) {
+    progress.chunksAcknowledged(progress.pendingSnapshot, message.nextChunk);
   }
 }
 

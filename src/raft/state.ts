@@ -1,29 +1,16 @@
-import type { Fifo } from "../base/fifo.ts";
 import type { Configurations } from "./configurations.ts";
 import type { HardState, Outgoing, ReleasedRead, SnapshotChunk } from "./effects.ts";
 import type { ElectionBackoff } from "./election-backoff.ts";
+import type { Leadership } from "./leadership.ts";
 import type { Log } from "./log.ts";
 import { type AppendEntriesReply, type Message, NO_ROUND, type PeerId } from "./message.ts";
 import type { RaftOptions } from "./options.ts";
-import type { Progress } from "./progress.ts";
 import type { SnapshotInfo } from "./snapshot-info.ts";
 
 /**
  * A peer's role. A pre-candidate checks that it could win an election before it increments its term (dissertation 9.6).
  */
 export type Role = "follower" | "pre-candidate" | "candidate" | "leader";
-
-/** A linearizable read that waits at the leader until a majority has acknowledged its round. */
-export interface WaitingRead {
-  /** The caller's id for a local read, or the token of a forwarded one. */
-  readonly id: number;
-  /** The follower that forwarded the read. Undefined for a local read. */
-  readonly from: PeerId | undefined;
-  /** The first round that began after the read arrived. */
-  readonly round: number;
-  /** The commit index when the read arrived. Undefined if the leader had not committed an entry of its term yet. */
-  readonly index: number | undefined;
-}
 
 /** Reads that a follower forwarded to its leader in one ReadIndex request. */
 export interface ForwardedReads {
@@ -47,18 +34,6 @@ interface IncomingSnapshot {
   nextChunk: number;
   /** The size of the chunks so far. */
   bytes: number;
-}
-
-/** See quiescence.ts. */
-interface Quiescence {
-  /** Whether this leader's heartbeats are quiescent, or the last one that this follower accepted was. */
-  isQuiescent: boolean;
-  /** Leaders: whether the heartbeat timer was postponed until the probe, and has not fired since. */
-  isAsleep: boolean;
-  /** Leaders: followers consent to the next sleep by acknowledging this round or a later one. */
-  firstRound: number;
-  /** Leaders: how many more ordinary heartbeats must precede a quiescent one. */
-  awakeBeats: number;
 }
 
 /** The whole state of one peer (Figure 2). The modules of this folder share it; each implements some of the rules. */
@@ -96,7 +71,8 @@ export interface State {
    * The peer grants no vote before this time, since a leader may hold a lease that it acknowledged before restarting.
    */
   noVoteBefore: number;
-  readonly quiescence: Quiescence;
+  /** Whether this leader's heartbeats announce that the idle cluster sleeps, or the last that this follower accepted did. */
+  isQuiescent: boolean;
 
   /** Candidates: the voters that granted their vote. The candidate itself is added once its own vote is on disk. */
   granted: Set<PeerId>;
@@ -110,25 +86,8 @@ export interface State {
   /** Followers: the snapshot that the leader is sending, and the next chunk expected. */
   incoming: IncomingSnapshot | undefined;
 
-  /** Leaders: the replication progress of each follower. */
-  progress: Map<PeerId, Progress>;
-  /** Leaders: when the next heartbeat is due. */
-  heartbeatAt: number;
-  /** Leaders: when to send deferred entries and commit indexes; see deferral.ts. */
-  deferredAt: number;
-  /** Leaders: the number of the latest round. See `AppendEntries.round`. */
-  round: number;
-  /** Leaders: whether reads arrived that need a new round. */
-  roundWanted: boolean;
-  /** Leaders: reads in the order of their rounds. */
-  readonly waitingReads: Fifo<WaitingRead>;
-  /** Leaders: the start times of the most recent rounds, without gaps. Rounds too old for a lease are dropped. */
-  roundTimes: { readonly round: number; readonly at: number }[];
-
-  /** Leaders: the leadership transfer in progress, and when it is aborted (dissertation 3.10). */
-  handover: { readonly to: PeerId; readonly deadline: number; isSent: boolean } | undefined;
-  /** The latest term in which this peer has sent TimeoutNow. */
-  timeoutNowTerm: number;
+  /** What only a leader has. Undefined in the other roles. */
+  leadership: Leadership | undefined;
 
   /** Followers: reads that arrived since the last effects were taken. */
   unforwarded: number[];
@@ -153,6 +112,16 @@ export interface State {
   refusedReads: number[];
 }
 
+/** The state of a leader. A function that takes it must not be called once `becomeFollower` has run. */
+export interface LeaderState extends State {
+  leadership: Leadership;
+}
+
+/** Whether this peer leads, and so has a `leadership`. */
+export function isLeader(state: State): state is LeaderState {
+  return state.role === "leader";
+}
+
 export function currentTerm(state: State): number {
   return state.hardState.currentTerm;
 }
@@ -162,7 +131,7 @@ export function votersOf(state: State): readonly PeerId[] {
   return state.configurations.latest.voters;
 }
 
-/** Whether this peer is one of them. */
+/** Whether this peer is a voter of the latest configuration. */
 export function isVoter(state: State): boolean {
   return votersOf(state).includes(state.options.id);
 }
@@ -172,9 +141,9 @@ export function others(state: State): readonly PeerId[] {
   return votersOf(state).filter((voter) => voter !== state.options.id);
 }
 
-/** Leaders: the last entry known to be on the disk of a voter, this peer included (Figure 2, matchIndex). */
-export function matchIndexOf(state: State, voter: PeerId): number {
-  return voter === state.options.id ? state.durableIndex : (state.progress.get(voter)?.matchIndex ?? 0);
+/** The last entry known to be on the disk of a voter, this peer included (Figure 2, matchIndex). */
+export function matchIndexOf(state: LeaderState, voter: PeerId): number {
+  return voter === state.options.id ? state.durableIndex : (state.leadership.progress.get(voter)?.matchIndex ?? 0);
 }
 
 /** Queues a message that must not be sent until the next save is durable. */

@@ -18,9 +18,8 @@ const VOTES: readonly Mutant[] = [
     "if (term > currentTerm(state)) setTerm(state, term, state.hardState.votedFor);",
   ]),
   mutant("raft/role.ts", "pending reads survive the loss of leadership", [
-    "refuseReads(state);",
+    "if (isLeader(state)) refuseReads(state);",
     "",
-    "refuseReads(state); state.progress.clear();",
   ]),
   mutant("raft/election.ts", "a candidate's vote for itself is not recorded", [
     "setTerm(state, currentTerm(state) + 1, state.options.id);",
@@ -210,8 +209,8 @@ const REPLICATION: readonly Mutant[] = [
     "this.#unsaved = cut(this.#unsaved, index, kept); this.#cached = cut(this.#cached, index, kept);",
   ]),
   mutant("raft/progress.ts", "a lost probe is not repeated", [
-    "this.probing = isSilent || (transfer?.graceBeats ?? 0) > 0;",
-    "this.probing ||= isSilent;",
+    "this.isPaused = isSilent || (pending?.graceBeats ?? 0) > 0;",
+    "this.isPaused ||= isSilent;",
   ]),
   mutant("raft/progress.ts", "the window of unacknowledged messages is never freed", [
     "if (freed > 0) this.#inflight.splice(0, freed);",
@@ -373,8 +372,8 @@ const SNAPSHOTS: readonly Mutant[] = [
     'if (!stale) onInstallSnapshotReply(state, from, message, now); break; case "ReadIndex":',
   ]),
   mutant("raft/progress.ts", "a peer that has installed its snapshot still counts as receiving it", [
-    "if (this.transfer !== undefined && matchIndex < this.transfer.snapshot.index) return;",
-    "if (this.transfer !== undefined) return;",
+    "if (this.pendingSnapshot !== undefined && matchIndex < this.pendingSnapshot.snapshot.index) return;",
+    "if (this.pendingSnapshot !== undefined) return;",
   ]),
   mutant("raft/snapshot.ts", "chunks of a peer's own snapshot and of the leader's are mixed", [
     "state.incoming = undefined; state.isBuilding = true;",
@@ -536,8 +535,8 @@ const READS: readonly Mutant[] = [
     "(progress.get(voter)?.ackedRound ?? 0) >= 0 * round",
   ]),
   mutant("raft/reads.ts", "a round that began before the read confirms it", [
-    "state.waitingReads.push({ id, from, round: state.round + 1, index });",
-    "state.waitingReads.push({ id, from, round: state.round, index });",
+    "state.leadership.waitingReads.push({ id, from, round: state.leadership.round + 1, index });",
+    "state.leadership.waitingReads.push({ id, from, round: state.leadership.round, index });",
   ]),
   mutant("raft/raft.ts", "a refusal of a message from an earlier term confirms later reads", [
     "refuseAppend(state, from, { ...message, round: NO_ROUND }, message.prevLogIndex, -1)",
@@ -554,7 +553,7 @@ const READS: readonly Mutant[] = [
   mutant("raft/reads.ts", "a lease lasts too long", [
     "return now >= since && now - since < leaseMs;",
     "return now >= since && now - since < 3 * leaseMs;",
-    "const since = state.progress.get(voter)?.ackedAt ?? Number.NEGATIVE_INFINITY; return now >= since && now - since < leaseMs;",
+    "const since = state.leadership.progress.get(voter)?.ackedAt ?? Number.NEGATIVE_INFINITY; return now >= since && now - since < leaseMs;",
   ]),
   mutant("raft/reads.ts", "a lease starts when the reply arrives", [
     "progress.ackedAt = Math.max(progress.ackedAt, at);",
@@ -563,7 +562,7 @@ const READS: readonly Mutant[] = [
   mutant("raft/reads.ts", "a lease is used before anything was committed in the term", [
     "|| leaseMs <= 0 || !knowsCommit(state)) return undefined;",
     "|| leaseMs <= 0) return undefined;",
-    'if (state.role !== "leader" || leaseMs <= 0 || !knowsCommit(state)) return undefined;',
+    "if (!isLeader(state) || leaseMs <= 0 || !knowsCommit(state)) return undefined;",
   ]),
   mutant("raft/initial-state.ts", "requests for read indices reuse their tokens after a restart", [
     "nextToken: (options.incarnation ?? 0) * 2 ** 32,",
@@ -677,12 +676,12 @@ const MEMBERSHIP: readonly Mutant[] = [
     "quorumValue([...new Set([...votersOf(state), state.options.id])],",
   ]),
   mutant("raft/reads.ts", "membership: learners confirm reads", [
-    "return isQuorum(votersOf(state), (voter) => voter === options.id ||",
-    "return isQuorum([...votersOf(state), ...(state.configurations.latest.learners ?? [])], (voter) => voter === options.id ||",
+    "return isQuorum(votersOf(state), (voter) => voter === id ||",
+    "return isQuorum([...votersOf(state), ...(state.configurations.latest.learners ?? [])], (voter) => voter === id ||",
   ]),
   mutant("raft/replication.ts", "membership: learners keep a leader in office", [
-    "return isQuorum(votersOf(state), (voter) => voter === options.id || (progress.get(voter)?.silentMs",
-    "return isQuorum([...votersOf(state), ...(state.configurations.latest.learners ?? [])], (voter) => voter === options.id || (progress.get(voter)?.silentMs",
+    "return isQuorum(votersOf(state), (voter) => voter === state.options.id || silentMs",
+    "return isQuorum([...votersOf(state), ...(state.configurations.latest.learners ?? [])], (voter) => voter === state.options.id || silentMs",
   ]),
   mutant("raft/election.ts", "membership: a learner campaigns", [
     "if (!mayCampaign(state)) return;",
@@ -704,13 +703,10 @@ const MEMBERSHIP: readonly Mutant[] = [
     "if (state.configurations.latestIndex > state.commitIndex || isVoter(state)) return;",
     "if (state.commitIndex > 0) return;",
   ]),
-  mutant("raft/reads.ts", "transfer: the lease outlasts a TimeoutNow", [
-    "state.timeoutNowTerm === currentTerm(state) ||",
-    "",
-  ]),
+  mutant("raft/reads.ts", "transfer: the lease outlasts a TimeoutNow", ["state.leadership.hasSentTimeoutNow ||", ""]),
   mutant("raft/reads.ts", "transfer: the lease returns when the transfer is given up", [
-    "state.timeoutNowTerm === currentTerm(state) ||",
-    "state.handover !== undefined ||",
+    "state.leadership.hasSentTimeoutNow ||",
+    "state.leadership.leaderTransfer !== undefined ||",
   ]),
   mutant("raft/election.ts", "transfer: the mark stays on later campaigns", [
     "state.isTransferee = isTransferee;",
@@ -720,7 +716,10 @@ const MEMBERSHIP: readonly Mutant[] = [
     "if (!stale) onTimeoutNow(state, now);",
     'if (state.role !== "leader") onTimeoutNow(state, now);',
   ]),
-  mutant("raft/transfer.ts", "transfer: it is never given up", ["if (now >= state.handover.deadline)", "if (now < 0)"]),
+  mutant("raft/transfer.ts", "transfer: it is never given up", [
+    "if (now >= leadership.leaderTransfer.deadline)",
+    "if (now < 0)",
+  ]),
 ];
 
 const EXECUTOR = "object/executor/executor.ts";
@@ -732,8 +731,8 @@ const QUIESCENCE: readonly Mutant[] = [
     "if (leader === undefined) resetElectionTimer(state, state.clock);",
   ]),
   mutant("raft/quiescence.ts", "quiescence: a probe needs no acknowledgement", [
-    "if (quiescence.isAsleep || !quiescence.isQuiescent) quiescence.firstRound",
-    "if (!quiescence.isQuiescent) quiescence.firstRound",
+    "if (leadership.isAsleep || !state.isQuiescent) leadership.consentRound",
+    "if (!state.isQuiescent) leadership.consentRound",
   ]),
   mutant("client/proposer.ts", "quiescence: a call wakes no follower", ["this.#sleepers.onCall(call);", ""]),
 ];
@@ -981,7 +980,7 @@ const TASKS: readonly Mutant[] = [
  *
  * - Election timeouts that are not random (§5.2). Candidates ask for pre-votes first, so they take no votes from each
  *   other. And delays always differ a little, so one of them gets ahead anyway.
- * - Progress that a late rejection resets (etcd #1366). `Progress.probe` never goes below the index that is known to
+ * - Progress that a late rejection resets (etcd #1366). `Progress.becomeProbe` never goes below the index that is known to
  *   match.
  * - A `durableIndex` that is not lowered when the log is truncated, or an acknowledgement of a write whose entries have
  *   been replaced since ("ABA" in hashicorp and etcd). Writes are synchronous, so the peer handles no message between a
