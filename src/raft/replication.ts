@@ -30,8 +30,11 @@ export function trackMembers(state: LeaderState, now: number): void {
 
 /** Whether the leader has heard from a majority, itself included, within the last `withinMs`. */
 export function hasQuorumContact(state: LeaderState, now: number, withinMs: number): boolean {
-  const silentMs = (voter: PeerId) => state.leadership.progress.get(voter)?.silentMs(now) ?? Number.POSITIVE_INFINITY;
-  return isQuorum(votersOf(state), (voter) => voter === state.options.id || silentMs(voter) <= withinMs);
+  const { progress } = state.leadership;
+  return isQuorum(
+    votersOf(state),
+    (id) => id === state.options.id || (progress.get(id)?.silentMs(now) ?? Number.POSITIVE_INFINITY) <= withinMs,
+  );
 }
 
 /** Begins a round with a heartbeat: an AppendEntries to every follower, with entries if its window allows. */

@@ -680,8 +680,8 @@ const MEMBERSHIP: readonly Mutant[] = [
     "return isQuorum([...votersOf(state), ...(state.configurations.latest.learners ?? [])], (voter) => voter === id ||",
   ]),
   mutant("raft/replication.ts", "membership: learners keep a leader in office", [
-    "return isQuorum(votersOf(state), (voter) => voter === state.options.id || silentMs",
-    "return isQuorum([...votersOf(state), ...(state.configurations.latest.learners ?? [])], (voter) => voter === state.options.id || silentMs",
+    "return isQuorum(votersOf(state), (id) => id === state.options.id || (progress.get(id)?.silentMs",
+    "return isQuorum([...votersOf(state), ...(state.configurations.latest.learners ?? [])], (id) => id === state.options.id || (progress.get(id)?.silentMs",
   ]),
   mutant("raft/election.ts", "membership: a learner campaigns", [
     "if (!mayCampaign(state)) return;",
