@@ -467,7 +467,7 @@ const APPLYING: readonly Mutant[] = [
     'return { code: "ERR_UNKNOWN_OUTCOME", message, outcome: "unknown" };',
   ]),
   mutant("actors/peer/driver.ts", "clients whose commands are within a snapshot get no answer", [
-    "this.#pending.coveredBySnapshot(snapshot, this.#replies.ready);",
+    "this.#requests.pending.coveredBySnapshot(snapshot, this.#replies.ready);",
     "",
   ]),
   mutant("actors/peer/unused-buffers.ts", "a buffer is freed before its entries are applied", [
@@ -542,9 +542,9 @@ const READS: readonly Mutant[] = [
     "refuseAppend(state, from, { ...message, round: NO_ROUND }, message.prevLogIndex, -1)",
     "refuseAppend(state, from, message, message.prevLogIndex, -1)",
   ]),
-  mutant("actors/peer/driver.ts", "a read is answered before its index is applied", [
-    "this.#queries.release(id, index);",
-    "this.#queries.release(id, Math.min(0, index));",
+  mutant("actors/peer/client-requests.ts", "a read is answered before its index is applied", [
+    "this.queries.release(id, index);",
+    "this.queries.release(id, Math.min(0, index));",
   ]),
   mutant("raft/raft.ts", "a follower answers reads without querying the leader", [
     'else if (state.role === "follower" && state.leader !== undefined) state.unforwarded.push(id);',

@@ -1,0 +1,152 @@
+import type { ErrorData } from "../../base/error-data.ts";
+import type { ChannelRequest, Consistency } from "../../client/protocol.ts";
+import type { Applied } from "../../machine/apply.ts";
+import { encodeResults } from "../../machine/codec.ts";
+import type { Effects } from "../../raft/effects.ts";
+import { BATCH_HEADER_BYTES, ENTRY_HEADER_BYTES } from "../../raft/entry.ts";
+import type { PeerId } from "../../raft/message.ts";
+import type { Raft } from "../../raft/raft.ts";
+import { Queries, type QueryBatch } from "../../replica/queries.ts";
+import type { Replies } from "../../replica/replies.ts";
+import { PendingCommands } from "./pending.ts";
+
+type Proposal = ChannelRequest & { kind: "propose" };
+
+interface ClientRequestsOptions {
+  readonly id: PeerId;
+  readonly replica: { readonly lastApplied: number };
+  readonly replies: Replies;
+  readonly now: () => number;
+  /** The timestamp for the next entry. */
+  readonly stamp: () => number;
+  /** Whether a linearizable query may be answered under the lease now. Undefined: never. */
+  readonly trustsLease: (() => boolean) | undefined;
+  /** The limit in bytes on pending commands, and on pending queries. Undefined: no limit. */
+  readonly maxPendingBytes: number | undefined;
+  /** Tells the clients of a change of leader, so that they know it before they get a refusal. */
+  readonly announceLeader: () => void;
+}
+
+/** Admits or refuses the clients' commands and queries, and keeps those that await their reply. */
+export class ClientRequests {
+  /** The commands that are in the log and not yet applied. */
+  readonly pending = new PendingCommands<Applied>(encodeResults);
+  readonly queries = new Queries();
+  readonly #raft: Raft;
+  readonly #options: ClientRequestsOptions;
+  /**
+   * The commands that arrived during a leadership transfer. They are proposed if the transfer is aborted, and refused
+   * once this peer has stepped down. Refusing them earlier would make the client resend them here at once.
+   */
+  #held: (readonly [client: number, request: Proposal])[] = [];
+  #heldBytes = 0;
+
+  constructor(raft: Raft, options: ClientRequestsOptions) {
+    this.#raft = raft;
+    this.#options = options;
+  }
+
+  /** Whether a client waits for the commit index to advance. A former leader may still have commands to answer. */
+  get awaitsCommit(): boolean {
+    return this.queries.waitsBeyond(this.#raft.commitIndex) || !this.pending.isEmpty;
+  }
+
+  /** Whether commands are held for a leadership transfer that is over. */
+  get canReleaseHeld(): boolean {
+    return this.#held.length > 0 && !this.#isHandingOver;
+  }
+
+  /** Proposes or refuses the held commands, once the leadership transfer is over. */
+  releaseHeld(): void {
+    if (!this.canReleaseHeld) return;
+    const held = this.#held;
+    this.#held = [];
+    this.#heldBytes = 0;
+    for (const [client, request] of held) this.propose(client, request);
+  }
+
+  /** Appends a batch of commands to the log, holds it during a leadership transfer, or refuses it. */
+  propose(client: number, request: Proposal): void {
+    const { firstId, count, packed, notifyAppended } = request;
+    const bytes = packed.byteLength - BATCH_HEADER_BYTES - count * ENTRY_HEADER_BYTES;
+    const waiting = this.pending.bytes + this.#heldBytes;
+    if (this.#raft.role === "leader" && this.#isFull(waiting, bytes)) {
+      this.#overloaded(client, firstId, count, waiting);
+      return;
+    }
+    if (this.#held.length > 0 || this.#isHandingOver) {
+      this.#held.push([client, request]);
+      this.#heldBytes += bytes;
+      return;
+    }
+    const appended = this.#raft.propose(packed, this.#options.stamp());
+    if (appended === undefined) {
+      this.#refuse(client, firstId, count);
+      return;
+    }
+    this.pending.add(client, firstId, appended, bytes);
+    if (notifyAppended) {
+      const { firstIndex: index, term } = appended;
+      this.#options.replies.addAfterSave(client, { kind: "appended", firstId, count, index, term });
+    }
+  }
+
+  /** Queues a batch of queries until the state is as recent as `consistency` requires, or refuses it. */
+  query(query: QueryBatch, consistency: Consistency): void {
+    if (this.#isFull(this.queries.bytes, query.packed.byteLength)) {
+      this.#overloaded(query.client, query.firstId, query.count, this.queries.bytes);
+      return;
+    }
+    if (consistency === "local") {
+      if (this.#options.replica.lastApplied < query.minIndex) this.queries.park(query.minIndex, query);
+      else this.queries.addReady(query);
+      return;
+    }
+    if (consistency === "lease" || this.#options.trustsLease?.()) {
+      const index = this.#raft.leaseIndex(this.#options.now());
+      if (index !== undefined) {
+        this.queries.park(index, query);
+        return;
+      }
+    }
+    const readId = this.queries.add(query);
+    if (!this.#raft.read(readId)) this.#refuseRead(readId);
+  }
+
+  /** Gives queries the read index that Raft has confirmed, and refuses those for which it has none. */
+  settleReads({ reads, refusedReads }: Effects): void {
+    for (const { id, index } of reads) this.queries.release(id, index);
+    for (const id of refusedReads) this.#refuseRead(id);
+  }
+
+  get #isHandingOver(): boolean {
+    return this.#raft.role === "leader" && !this.#raft.acceptsCommands;
+  }
+
+  /** Whether `more` bytes would exceed the limit. A single call larger than the limit is accepted when nothing else waits. */
+  #isFull(waiting: number, more: number): boolean {
+    return waiting > 0 && waiting + more > (this.#options.maxPendingBytes ?? Number.POSITIVE_INFINITY);
+  }
+
+  #overloaded(client: number, firstId: number, count: number, bytes: number): void {
+    const { id, maxPendingBytes } = this.#options;
+    const message = `${id} already has ${bytes} bytes pending; the limit is ${maxPendingBytes}`;
+    const error: ErrorData = { code: "ERR_OVERLOADED", message, outcome: "not-applied" };
+    this.#options.replies.add(client, { kind: "refused", firstId, count, error });
+  }
+
+  #refuseRead(readId: number): void {
+    const query = this.queries.refuse(readId);
+    if (query !== undefined) this.#refuse(query.client, query.firstId, query.count);
+  }
+
+  #refuse(client: number, firstId: number, count: number): void {
+    this.#options.announceLeader();
+    const { id } = this.#options;
+    const { leader, currentTerm } = this.#raft;
+    const hint = leader === undefined ? "no leader is known" : `the leader is ${leader}`;
+    const message = `${id} is not the leader in term ${currentTerm}; ${hint}`;
+    const error: ErrorData = { code: "ERR_NOT_LEADER", message, outcome: "not-applied", leader };
+    this.#options.replies.add(client, { kind: "refused", firstId, count, error });
+  }
+}
