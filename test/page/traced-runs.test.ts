@@ -1,5 +1,5 @@
 import { describe, expect, inject, test } from "vitest";
-import { DebugStateSampler } from "../../src/actors/peer/debug-state-sampler.ts";
+import { debugStateOf } from "../../src/actors/peer/peer-tracer.ts";
 import { TracedRaft } from "../../src/actors/recording/traced-raft.ts";
 import { hashSeed, seededRandom } from "../../src/base/random.ts";
 import type { PeerDebugState } from "../../src/monitoring/debug-state.ts";
@@ -38,7 +38,7 @@ class Watched {
   /** @param isSampled whether a peer has reported a debug state since the last frame. */
   frame(isSampled = () => true): void {
     const peers = [...this.cluster.peers.values()].map(({ id, raft, facts }) => {
-      const debugState = isSampled() ? new DebugStateSampler(raft, id).take(this.cluster.now) : undefined;
+      const debugState = isSampled() ? debugStateOf(raft, id, this.cluster.now) : undefined;
       if (debugState !== undefined) this.#debugStates.set(id, debugState);
       const { firstIndex, lastIndex } = raft.log;
       return { ...blankPeer(id), ...facts, firstIndex, lastIndex, state: "up" as const };

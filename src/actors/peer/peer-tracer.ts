@@ -1,15 +1,21 @@
+import type { PeerDebugState } from "../../monitoring/debug-state.ts";
 import type { AppliedEntry, TraceStep } from "../../monitoring/trace.ts";
 import type { TraceLevel } from "../../options/settings.ts";
+import type { TermRun } from "../../raft/log.ts";
 import type { PeerId } from "../../raft/message.ts";
+import type { Raft } from "../../raft/raft.ts";
 import type { Replies } from "../../replica/replies.ts";
 import { StepReporter } from "../recording/step-reporter.ts";
 import type { TracedRaft } from "../recording/traced-raft.ts";
 import type { AppliedListener } from "./applier.ts";
-import { DebugStateSampler } from "./debug-state-sampler.ts";
 import { TraceSampler } from "./trace-sampler.ts";
 
 /** How many commands of each portion are reported to a watcher. Nobody can read more, and each must be decoded. */
 const WATCHED_COMMANDS = 3;
+/** The time between two debug states, in milliseconds. */
+const DEBUG_STATE_EVERY_MS = 100;
+/** How many runs of terms a debug state has at most. The page shows fewer entries than this. */
+const MAX_RUNS = 25;
 
 interface PeerTracerOptions {
   readonly id: PeerId;
@@ -22,12 +28,12 @@ interface PeerTracerOptions {
 
 /** Reports to all clients what a peer does: Raft's steps, the applied entries and, while it is watched, debug states. */
 export class PeerTracer {
+  /** When the next debug state is due. Infinity without a watcher. */
+  wakeAt = Number.POSITIVE_INFINITY;
   readonly #options: PeerTracerOptions;
   readonly #listener: AppliedListener;
   /** Undefined unless a watcher is attached and the steps are sampled. */
   #watch: { readonly reporter: StepReporter; readonly sampler: TraceSampler } | undefined;
-  /** Undefined unless a watcher is attached. */
-  #debugStates: DebugStateSampler | undefined;
   /** Raft's steps that are not yet reported. Empty unless `trace` is true or a watcher is attached. */
   #steps: TraceStep[] = [];
   /** Queues a step for the next `reportSteps`. */
@@ -43,12 +49,7 @@ export class PeerTracer {
   }
 
   get isWatched(): boolean {
-    return this.#debugStates !== undefined;
-  }
-
-  /** When the next debug state is due. Infinity without a watcher. */
-  get wakeAt(): number {
-    return this.#debugStates?.wakeAt ?? Number.POSITIVE_INFINITY;
+    return this.wakeAt !== Number.POSITIVE_INFINITY;
   }
 
   /** The listener for the entries that are applied next. Undefined if they are not reported. */
@@ -61,21 +62,23 @@ export class PeerTracer {
    * @param isStarting whether the peer has yet to run. Only then is its start a step; later the status table has its state.
    */
   watch(raft: TracedRaft, isWanted: boolean, isStarting: boolean): void {
-    const { id, trace, now } = this.#options;
-    this.#debugStates = isWanted ? (this.#debugStates ?? new DebugStateSampler(raft, id)) : undefined;
-    if (isWanted === (this.#watch !== undefined) || trace === true) return;
-    if (isWanted) {
-      const sampler = new TraceSampler(now);
-      this.#watch = { reporter: new StepReporter(raft, now, this.addStep, sampler), sampler };
-      if (isStarting) this.#watch.reporter.started();
-    } else this.#watch = undefined;
+    if (isWanted === this.isWatched) return;
+    this.wakeAt = isWanted ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
+    const { trace, now } = this.#options;
+    if (trace === true) return;
+    const sampler = isWanted ? new TraceSampler(now) : undefined;
+    this.#watch = sampler && { reporter: new StepReporter(raft, now, this.addStep, sampler), sampler };
+    if (isStarting) this.#watch?.reporter.started();
     raft.reporter = this.#watch?.reporter;
   }
 
   /** Adds a debug state to the replies, if one is due. */
-  reportDebugState(): void {
-    const debugState = this.#debugStates?.take(this.#options.now());
-    if (debugState !== undefined) this.#options.replies.addForAll({ kind: "debug-state", debugState });
+  reportDebugState(raft: Raft): void {
+    if (!this.isWatched) return;
+    const now = this.#options.now();
+    if (now < this.wakeAt) return;
+    this.wakeAt = now + DEBUG_STATE_EVERY_MS;
+    this.#options.replies.addForAll({ kind: "debug-state", debugState: debugStateOf(raft, this.#options.id, now) });
   }
 
   /** Adds the queued steps to the replies. */
@@ -92,4 +95,24 @@ export class PeerTracer {
     if (trace === true) this.addStep({ at: now(), kind: "apply", firstIndex, lastIndex });
     else this.#watch?.reporter.applied(firstIndex, lastIndex);
   }
+}
+
+/** The debug state of the peer `id` at the time `now`. */
+export function debugStateOf(raft: Raft, id: PeerId, now: number): PeerDebugState {
+  const { log, electionDeadline, electionMs, transferTarget, configuration, commitIndex, followers } = raft;
+  const hasTimer = electionDeadline !== undefined && configuration.voters.includes(id);
+  const timer = hasTimer ? { leftMs: Math.max(0, electionDeadline - now), maxMs: electionMs[1] } : undefined;
+  return { terms: lastRuns(log), lastIndex: log.lastIndex, commitIndex, followers, timer, transferTarget };
+}
+
+function lastRuns(log: Raft["log"]): TermRun[] {
+  const runs: TermRun[] = [];
+  // The term of the last compacted entry is known too.
+  const first = Math.max(1, log.firstIndex - 1);
+  for (let index = log.lastIndex; index >= first && runs.length < MAX_RUNS; ) {
+    const firstIndex = Math.max(first, log.firstIndexOfTermAt(index));
+    runs.unshift({ firstIndex, term: log.termAt(index) ?? 0 });
+    index = firstIndex - 1;
+  }
+  return runs;
 }
