@@ -12,6 +12,17 @@ import { PendingCommands } from "./pending.ts";
 
 type Proposal = ChannelRequest & { kind: "propose" };
 
+/** How a peer admits requests. */
+export interface RequestPolicy {
+  /**
+   * Whether a linearizable query that arrives now may be answered under the lease, which requires that all peers read
+   * the same clock. Default: never, so that each needs a round of heartbeats.
+   */
+  readonly trustsLease?: () => boolean;
+  /** The limit in bytes on pending commands, and on pending queries. Further ones are refused. Default: no limit. */
+  readonly maxPendingBytes?: number;
+}
+
 interface ClientRequestsOptions {
   readonly id: PeerId;
   readonly replica: { readonly lastApplied: number };
@@ -19,10 +30,7 @@ interface ClientRequestsOptions {
   readonly now: () => number;
   /** The timestamp for the next entry. */
   readonly stamp: () => number;
-  /** Whether a linearizable query may be answered under the lease now. Undefined: never. */
-  readonly trustsLease: (() => boolean) | undefined;
-  /** The limit in bytes on pending commands, and on pending queries. Undefined: no limit. */
-  readonly maxPendingBytes: number | undefined;
+  readonly policy: RequestPolicy;
   /** Tells the clients of a change of leader, so that they know it before they get a refusal. */
   readonly announceLeader: () => void;
 }
@@ -38,7 +46,7 @@ export class ClientRequests {
    * The commands that arrived during a leadership transfer. They are proposed if the transfer is aborted, and refused
    * once this peer has stepped down. Refusing them earlier would make the client resend them here at once.
    */
-  #held: (readonly [client: number, request: Proposal])[] = [];
+  readonly #held: (readonly [client: number, request: Proposal])[] = [];
   #heldBytes = 0;
 
   constructor(raft: Raft, options: ClientRequestsOptions) {
@@ -56,13 +64,10 @@ export class ClientRequests {
     return this.#held.length > 0 && !this.#isHandingOver;
   }
 
-  /** Proposes or refuses the held commands, once the leadership transfer is over. */
+  /** Proposes or refuses the held commands. Requires `canReleaseHeld`. */
   releaseHeld(): void {
-    if (!this.canReleaseHeld) return;
-    const held = this.#held;
-    this.#held = [];
     this.#heldBytes = 0;
-    for (const [client, request] of held) this.propose(client, request);
+    for (const [client, request] of this.#held.splice(0)) this.propose(client, request);
   }
 
   /** Appends a batch of commands to the log, holds it during a leadership transfer, or refuses it. */
@@ -70,10 +75,7 @@ export class ClientRequests {
     const { firstId, count, packed, notifyAppended } = request;
     const bytes = packed.byteLength - BATCH_HEADER_BYTES - count * ENTRY_HEADER_BYTES;
     const waiting = this.pending.bytes + this.#heldBytes;
-    if (this.#raft.role === "leader" && this.#isFull(waiting, bytes)) {
-      this.#overloaded(client, firstId, count, waiting);
-      return;
-    }
+    if (this.#raft.role === "leader" && this.#refuseIfFull(client, request, waiting, bytes)) return;
     if (this.#held.length > 0 || this.#isHandingOver) {
       this.#held.push([client, request]);
       this.#heldBytes += bytes;
@@ -93,16 +95,13 @@ export class ClientRequests {
 
   /** Queues a batch of queries until the state is as recent as `consistency` requires, or refuses it. */
   query(query: QueryBatch, consistency: Consistency): void {
-    if (this.#isFull(this.queries.bytes, query.packed.byteLength)) {
-      this.#overloaded(query.client, query.firstId, query.count, this.queries.bytes);
-      return;
-    }
+    if (this.#refuseIfFull(query.client, query, this.queries.bytes, query.packed.byteLength)) return;
     if (consistency === "local") {
       if (this.#options.replica.lastApplied < query.minIndex) this.queries.park(query.minIndex, query);
       else this.queries.addReady(query);
       return;
     }
-    if (consistency === "lease" || this.#options.trustsLease?.()) {
+    if (consistency === "lease" || this.#options.policy.trustsLease?.()) {
       const index = this.#raft.leaseIndex(this.#options.now());
       if (index !== undefined) {
         this.queries.park(index, query);
@@ -123,16 +122,14 @@ export class ClientRequests {
     return this.#raft.role === "leader" && !this.#raft.acceptsCommands;
   }
 
-  /** Whether `more` bytes would exceed the limit. A single call larger than the limit is accepted when nothing else waits. */
-  #isFull(waiting: number, more: number): boolean {
-    return waiting > 0 && waiting + more > (this.#options.maxPendingBytes ?? Number.POSITIVE_INFINITY);
-  }
-
-  #overloaded(client: number, firstId: number, count: number, bytes: number): void {
-    const { id, maxPendingBytes } = this.#options;
-    const message = `${id} already has ${bytes} bytes pending; the limit is ${maxPendingBytes}`;
+  /** Refuses a batch whose `more` bytes would exceed the limit, unless nothing else waits. @returns whether it did. */
+  #refuseIfFull(client: number, { firstId, count }: Proposal | QueryBatch, waiting: number, more: number): boolean {
+    const limit = this.#options.policy.maxPendingBytes ?? Number.POSITIVE_INFINITY;
+    if (waiting <= 0 || waiting + more <= limit) return false;
+    const message = `${this.#options.id} already has ${waiting} bytes pending; the limit is ${limit}`;
     const error: ErrorData = { code: "ERR_OVERLOADED", message, outcome: "not-applied" };
     this.#options.replies.add(client, { kind: "refused", firstId, count, error });
+    return true;
   }
 
   #refuseRead(readId: number): void {
@@ -142,10 +139,9 @@ export class ClientRequests {
 
   #refuse(client: number, firstId: number, count: number): void {
     this.#options.announceLeader();
-    const { id } = this.#options;
     const { leader, currentTerm } = this.#raft;
     const hint = leader === undefined ? "no leader is known" : `the leader is ${leader}`;
-    const message = `${id} is not the leader in term ${currentTerm}; ${hint}`;
+    const message = `${this.#options.id} is not the leader in term ${currentTerm}; ${hint}`;
     const error: ErrorData = { code: "ERR_NOT_LEADER", message, outcome: "not-applied", leader };
     this.#options.replies.add(client, { kind: "refused", firstId, count, error });
   }
