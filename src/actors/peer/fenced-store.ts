@@ -1,11 +1,8 @@
 import { eachAfter } from "../../base/each-after.ts";
 import type { PeerStore } from "../../storage/store.ts";
 
-/**
- * Wraps a store so that each write first calls `pass`, which blocks until this cluster is certain to own the directory;
- * see fence.ts.
- */
-export function fencedStore(store: PeerStore, pass: () => void): PeerStore {
+/** Wraps a store so that each write first calls `awaitFence`, which blocks until this cluster surely owns the directory. */
+export function fencedStore(store: PeerStore, awaitFence: () => void): PeerStore {
   const { machine } = store;
   return {
     state: store.state,
@@ -13,14 +10,14 @@ export function fencedStore(store: PeerStore, pass: () => void): PeerStore {
       // Reads need no fence, so they call the store directly.
       ...machine,
       // The store writes these records in many steps, so the fence is checked before each.
-      replace: (records, applied) => machine.replace(eachAfter(pass, records), applied),
+      replace: (records, applied) => machine.replace(eachAfter(awaitFence, records), applied),
       beginReplacement() {
-        pass();
+        awaitFence();
         const replacement = machine.beginReplacement();
         return {
-          add: (records) => replacement.add(eachAfter(pass, records)),
+          add: (records) => replacement.add(eachAfter(awaitFence, records)),
           finish(applied) {
-            pass();
+            awaitFence();
             replacement.finish(applied);
           },
           end: () => replacement.end(),
@@ -28,18 +25,18 @@ export function fencedStore(store: PeerStore, pass: () => void): PeerStore {
       },
     },
     save(save, change) {
-      pass();
+      awaitFence();
       store.save(save, change);
     },
     sweep() {
-      pass();
+      awaitFence();
       return store.sweep();
     },
     read: (from, maxBytes) => store.read(from, maxBytes),
     readChunk: (index, chunk) => store.readChunk(index, chunk),
     readSnapshot: () => store.readSnapshot(),
     close() {
-      pass();
+      awaitFence();
       return store.close();
     },
   };

@@ -17,11 +17,11 @@ export function createFence(): SharedArrayBuffer {
 }
 
 /**
- * Keeps a supervisor from using a directory that another one may have taken over. Peers call `pass` before they write
+ * Keeps a supervisor from using a directory that another one may have taken over. Peers call `awaitFence` before they write
  * to disk and before they reply to clients.
  *
  * The fence is a deadline in memory shared by all threads of the supervisor. The thread that renews the directory's
- * lock extends it for as long as it is certain to hold the lock (see lock-renewer.ts). After the deadline, `pass`
+ * lock extends it for as long as it is certain to hold the lock (see lock-renewer.ts). After the deadline, `awaitFence`
  * blocks.
  */
 export class Fence {
@@ -48,7 +48,7 @@ export class Fence {
   }
 
   /** Blocks until this supervisor is certain to own the directory. Never returns if another one has taken it. */
-  pass(): void {
+  awaitFence(): void {
     for (;;) {
       const seen = Atomics.load(this.#words, MONOTONIC);
       if (this.isOpen) return;

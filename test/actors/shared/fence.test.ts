@@ -135,7 +135,7 @@ test("a fence that nobody opens again closes by itself, also while the machine s
   const fence = new Fence(words);
   const { monotonic, wall } = momentNow();
   fence.open({ monotonic, wall });
-  fence.pass();
+  fence.awaitFence();
   for (const at of [
     { monotonic: monotonic - 10_000, wall },
     { monotonic, wall: wall - 10_000 },
@@ -145,7 +145,7 @@ test("a fence that nobody opens again closes by itself, also while the machine s
   }
 });
 
-/** Whether somebody would pass, without doing so. */
+/** Whether somebody would awaitFence, without doing so. */
 function isOpen(words: SharedArrayBuffer): boolean {
   const wait = Atomics.wait;
   let isBlocked = false;
@@ -154,7 +154,7 @@ function isOpen(words: SharedArrayBuffer): boolean {
     throw new Error("blocked");
   };
   try {
-    new Fence(words).pass();
+    new Fence(words).awaitFence();
   } catch {
     // Reported below.
   } finally {
