@@ -4,17 +4,17 @@ import type { Parent } from "../../threads/parent.ts";
 import type { PeerControl } from "../shared/protocol.ts";
 
 /** The control messages that only a running peer acts on. */
-export type PeerOrder = Exclude<PeerControl, { kind: "enable-network" | "floor" }>;
+export type PeerOrder = Exclude<PeerControl, { kind: "enable-network" | "min-log-to-campaign" }>;
 
 /**
- * Receives the supervisor's control messages, and keeps the latest floor and roster. Until the peer's loop runs, the
+ * Receives the supervisor's control messages, and keeps the latest roster and minimum log. Until the peer's loop runs, the
  * messages arrive through the event loop.
  */
 export class Control {
   readonly #started = deferred<number | undefined>();
   /** Resolves when the peer may send to other peers, with the `previous` of that message. */
   readonly started = this.#started.promise;
-  floor: LogEnd | undefined;
+  minLogToCampaign: LogEnd | undefined;
   lastRoster: (PeerControl & { kind: "roster" }) | undefined;
   /** Set when the peer runs. Earlier orders are dropped. */
   onOrder: ((order: PeerOrder) => void) | undefined;
@@ -26,7 +26,7 @@ export class Control {
   handle(message: PeerControl): void {
     if (message.kind === "roster") this.lastRoster = message;
     if (message.kind === "enable-network") this.#started.resolve(message.previous);
-    else if (message.kind === "floor") this.floor = message.floor;
+    else if (message.kind === "min-log-to-campaign") this.minLogToCampaign = message.minLog;
     else this.onOrder?.(message);
   }
 }

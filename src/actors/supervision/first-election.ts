@@ -19,11 +19,11 @@ const UNREACHABLE: LogEnd = { lastTerm: Number.MAX_SAFE_INTEGER, lastIndex: 0 };
  *
  * A store may have lost the end of its log without a trace, and would then form a majority with a peer that lags. So no
  * peer sends messages until every store has opened or failed, and a peer campaigns only if its log has reached the
- * floor: the end of the best log among the voters. That log has every committed entry that any of them has (§5.4.3).
- * Once its leader has committed an entry, a majority is past the floor, which then excludes nobody who could win.
+ * minimum: the end of the best log among the voters. That log has every committed entry that any of them has (§5.4.3).
+ * Once its leader has committed an entry, a majority is past the minimum, which then excludes nobody who could win.
  *
  * All peers begin to send at the same moment, and three candidates can split the vote, which costs a whole election
- * timeout. So two of those that have reached the floor get a head start.
+ * timeout. So two of those that have reached the minimum get a head start.
  */
 export class FirstElection {
   readonly #ready = deferred();
@@ -37,7 +37,7 @@ export class FirstElection {
   #timer: NodeJS.Timeout | undefined;
 
   /**
-   * @param onLowered called when a floor may have dropped: the head start is over, or a peer has had one of the
+   * @param onLowered called when a minimum may have dropped: the head start is over, or a peer has had one of the
    * `SETBACKS`.
    */
   constructor(peers: readonly PeerId[], onLowered: () => void) {
@@ -50,11 +50,11 @@ export class FirstElection {
   }
 
   /** Undefined if the peer may campaign with any log. */
-  floorOf(peer: PeerId): LogEnd | undefined {
-    const floor = [...this.#ends.values()].sort(compareLogs).at(-1);
-    if (floor === undefined || !this.#isHeadStart) return floor;
-    const best = this.#peers.filter((id) => compareLogs(this.#ends.get(id) ?? UNREACHABLE, floor) === 0);
-    return best.indexOf(peer) < 2 ? floor : UNREACHABLE;
+  minLogToCampaign(peer: PeerId): LogEnd | undefined {
+    const minLog = [...this.#ends.values()].sort(compareLogs).at(-1);
+    if (minLog === undefined || !this.#isHeadStart) return minLog;
+    const best = this.#peers.filter((id) => compareLogs(this.#ends.get(id) ?? UNREACHABLE, minLog) === 0);
+    return best.indexOf(peer) < 2 ? minLog : UNREACHABLE;
   }
 
   /** @param end the end of the peer's log. Undefined if that log does not make it a voter. */

@@ -11,7 +11,7 @@ const isSettled = (promise: Promise<void>) =>
       .then(() => false),
   ]);
 
-test("waits for every store to open or fail, and takes the floor from the best log of a voter", async () => {
+test("waits for every store to open or fail, and takes the minimum log from the best log of a voter", async () => {
   const election = new FirstElection(["a", "b", "c", "learner"], () => {});
   election.opened("a", end(1, 90));
   election.opened("b", end(2, 5));
@@ -20,23 +20,23 @@ test("waits for every store to open or fail, and takes the floor from the best l
   expect(await isSettled(election.ready)).toBe(false);
   election.take({ type: "down", peer: "c" });
   expect(await isSettled(election.ready)).toBe(true);
-  expect(election.floorOf("a")).toEqual(end(2, 5));
+  expect(election.minLogToCampaign("a")).toEqual(end(2, 5));
 });
 
-test("the floor drops when its peer is in trouble, and never rises", () => {
-  const floors: (LogEnd | undefined)[] = [];
-  const election: FirstElection = new FirstElection(["a", "b"], () => floors.push(election.floorOf("a")));
+test("the minimum log drops when its peer is in trouble, and never rises", () => {
+  const minLogs: (LogEnd | undefined)[] = [];
+  const election: FirstElection = new FirstElection(["a", "b"], () => minLogs.push(election.minLogToCampaign("a")));
   election.opened("a", end(1, 3));
   election.opened("b", end(1, 7));
   election.take({ type: "reach", peer: "b", peers: [] });
   election.opened("b", end(1, 9));
   election.take({ type: "paused", peer: "a" });
-  expect(floors).toEqual([end(1, 3), undefined]);
+  expect(minLogs).toEqual([end(1, 3), undefined]);
 });
 
 test("only two of the best logs may campaign at first, so that the vote is not split three ways", async () => {
   const peers = ["lags", "a", "b", "c"];
-  const mayCampaign = () => peers.slice(1).filter((peer) => election.floorOf(peer)?.lastTerm === 1);
+  const mayCampaign = () => peers.slice(1).filter((peer) => election.minLogToCampaign(peer)?.lastTerm === 1);
   let election!: FirstElection;
   const lowered = new Promise<void>((resolve) => (election = new FirstElection(peers, resolve)));
   for (const peer of peers.toReversed()) election.opened(peer, end(1, peer === "lags" ? 3 : 7));
