@@ -4,7 +4,7 @@ import type { Parent } from "../../threads/parent.ts";
 import type { PeerControl } from "../shared/protocol.ts";
 
 /** The control messages that only a running peer acts on. */
-export type PeerOrder = Exclude<PeerControl, { kind: "enable-network" | "min-log-to-campaign" }>;
+export type ControlMessage = Exclude<PeerControl, { kind: "enable-network" | "min-log-to-campaign" }>;
 
 /**
  * Receives the supervisor's control messages, and keeps the latest roster and minimum log. Until the peer's loop runs, the
@@ -16,8 +16,8 @@ export class Control {
   readonly started = this.#started.promise;
   minLogToCampaign: LogEnd | undefined;
   lastRoster: (PeerControl & { kind: "roster" }) | undefined;
-  /** Set when the peer runs. Earlier orders are dropped. */
-  onOrder: ((order: PeerOrder) => void) | undefined;
+  /** Set when the peer runs. Earlier messages are dropped. */
+  onMessage: ((message: ControlMessage) => void) | undefined;
 
   constructor(supervisor: Parent) {
     supervisor.listen((message: PeerControl) => this.handle(message));
@@ -27,6 +27,6 @@ export class Control {
     if (message.kind === "roster") this.lastRoster = message;
     if (message.kind === "enable-network") this.#started.resolve(message.previous);
     else if (message.kind === "min-log-to-campaign") this.minLogToCampaign = message.minLog;
-    else this.onOrder?.(message);
+    else this.onMessage?.(message);
   }
 }
