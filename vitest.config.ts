@@ -50,6 +50,9 @@ const replacements: Plugin = {
     if (specifier === "flotilla" && importer?.includes("/examples/")) {
       return fileURLToPath(new URL("src/index.ts", import.meta.url));
     }
+    if (/^flotilla\/(raft|storage)$/.test(specifier) && importer?.includes("/examples/")) {
+      return fileURLToPath(new URL(`${specifier.replace("flotilla", "src")}/index.ts`, import.meta.url));
+    }
     const found = REPLACED.find(
       ([folder, file]) => importer?.startsWith(`${ROOT}${folder}/`) && specifier.endsWith(file),
     );

@@ -65,6 +65,7 @@ describe("the example", () => {
     ["lost-reply.ts", /^unknown\n1\n$/],
     ["many-objects.ts", /^ada has 70 left\n$/],
     ["raft-by-hand.ts", /^(?=.*a applies)(?=.*b applies)(?=.*c applies)([abc] applies hello\n){3}$/s],
+    ["raft-on-disk.ts", /^d reads 30 lines, and the voters are a,b,c,d\n$/],
     ["check-history.ts", /^120 calls: ok\n$/],
     ["recording.ts", /^every step of every peer was as Raft demands\n$/],
     [

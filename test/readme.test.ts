@@ -106,6 +106,14 @@ test("the API page of flotilla/raft begins with examples/raft-by-hand.ts, which 
   expect(first).toBe(await read("examples/raft-by-hand.ts"));
 });
 
+test("the code in the guide to the algorithm is a part of its examples, which other tests run", async () => {
+  const examples = (await read("examples/raft-driver.ts")) + (await read("examples/raft-on-disk.ts"));
+  const unindented = (code: string) => code.replace(/^ +/gm, "");
+  const blocks = codeBlocks(await read("docs/guides/algorithm.md"));
+  expect(blocks.length).toBeGreaterThan(0);
+  for (const block of blocks) expect(unindented(examples)).toContain(unindented(block));
+});
+
 test("the archive's recipe is a part of examples/take-back.ts, which another test runs", async () => {
   const blocks = codeBlocks(await read("examples/take-back.md"));
   expect(blocks).toHaveLength(1);

@@ -8,6 +8,7 @@ import { overlap } from "../base/nested-paths.ts";
 import { MAX_PEERS, numberedPeers, peerName } from "../directory/peer-names.ts";
 import type { MachineSpec } from "../machine/load.ts";
 import type { Logger } from "../monitoring/logger.ts";
+import { DEFAULT_SNAPSHOT_EVERY } from "../raft/options.ts";
 import type { RestartSettings } from "../threads/restarter.ts";
 import { MAX_TIMER_MS } from "../timers.ts";
 import { integerIn, numberThat, optionsObject, where } from "./parse-strictly.ts";
@@ -219,7 +220,10 @@ export const optionsSchema = optionsObject("", {
     1 << 20,
   ),
   maxPendingBytes: v.optional(wholeBytes),
-  snapshotEvery: v.optional(integerIn(0, Number.MAX_SAFE_INTEGER, "a whole number of entries, or 0 for never"), 10_000),
+  snapshotEvery: v.optional(
+    integerIn(0, Number.MAX_SAFE_INTEGER, "a whole number of entries, or 0 for never"),
+    DEFAULT_SNAPSHOT_EVERY,
+  ),
   verify: v.optional(v.custom<Verify>(isVerify, '"full", "ends" or false'), "full"),
   scrub: v.optional(
     v.lazy(

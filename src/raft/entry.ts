@@ -133,6 +133,27 @@ export function stampBatch(bytes: Uint8Array, at: { firstIndex: number; term: nu
   return parseBatch(bytes);
 }
 
+const exclusive = new WeakSet<Batch>();
+
+/**
+ * Declares that no other peer has this batch's bytes, and that its checksum is 0 or correct. The log and the store then
+ * complete its header in place. Any other batch may be shared, if messages are passed on as they are.
+ */
+export function markExclusive(batch: Batch): Batch {
+  exclusive.add(batch);
+  return batch;
+}
+
+/** Whether {@link markExclusive} was called for the batch. */
+export function isExclusive(batch: Batch): boolean {
+  return exclusive.has(batch);
+}
+
+/** The batch itself if it is exclusive, and otherwise a copy, whose header may be changed. */
+export function writableBatch(batch: Batch): Batch {
+  return isExclusive(batch) ? batch : { ...batch, bytes: new Uint8Array(batch.bytes) };
+}
+
 /** Writes the batch's position into its header. The log does so when it appends the batch. */
 export function stampPosition(batch: Batch, position: number): void {
   if (batchPosition(batch) === position) return;

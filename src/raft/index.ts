@@ -26,7 +26,7 @@ export type { Stored, StoreReader } from "./initial-state.ts";
 export type { LogReader, StoredLog, TermRun } from "./log.ts";
 export type { MembershipChange, Refusal } from "./membership.ts";
 export type * from "./message.ts";
-export { DEFAULT_LIMITS, type RaftOptions } from "./options.ts";
+export { DEFAULT_LIMITS, type RaftOptions, type ResolvedRaftOptions } from "./options.ts";
 export { type Appended, Raft } from "./raft.ts";
 export type { SnapshotInfo } from "./snapshot-info.ts";
 export type { LogHold } from "./snapshot-tail.ts";

@@ -3,7 +3,7 @@ import type { HardState } from "./effects.ts";
 import { ElectionBackoff } from "./election-backoff.ts";
 import type { Configuration, ConfigurationEntry } from "./entry.ts";
 import type { Log, LogReader, StoredLog } from "./log.ts";
-import type { RaftOptions } from "./options.ts";
+import type { ResolvedRaftOptions } from "./options.ts";
 import type { SnapshotInfo } from "./snapshot-info.ts";
 import type { ChunkReader, State } from "./state.ts";
 
@@ -22,6 +22,8 @@ export interface Stored extends StoredLog {
   readonly applied: { readonly index: number } | undefined;
   /** Whether an earlier incarnation used the store. If so, the peer grants no vote for the minimum election timeout. */
   readonly used: boolean;
+  /** How many times the store has been opened. It is the default of the option `incarnation`. */
+  readonly incarnation?: number | undefined;
 }
 
 /** What the algorithm reads from the store while it runs. */
@@ -32,7 +34,7 @@ export interface StoreReader {
 
 /** The state of a peer that has just started: a follower that knows only what was stored. */
 export function initialState(
-  options: RaftOptions,
+  options: ResolvedRaftOptions,
   stored: Stored,
   log: Log,
   readChunk: ChunkReader,
@@ -74,7 +76,7 @@ export function initialState(
     leadership: undefined,
     unforwarded: [],
     forwarded: [],
-    nextToken: (options.incarnation ?? 0) * 2 ** 32,
+    nextToken: stored.used && options.incarnation === undefined ? undefined : (options.incarnation ?? 0) * 2 ** 32,
     isWaiting: false,
     hasReportedWaiting: false,
     incarnations: new Map(),

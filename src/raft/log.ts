@@ -1,7 +1,7 @@
 import { firstPassing } from "../base/binary-search.ts";
 import { invariant } from "../base/errors.ts";
 import type { Save } from "./effects.ts";
-import { type Batch, batchPosition, sliceBatch, stampPosition } from "./entry.ts";
+import { type Batch, batchPosition, sliceBatch, stampPosition, writableBatch } from "./entry.ts";
 import type { SnapshotInfo } from "./snapshot-info.ts";
 
 /** Consecutive entries of one term, from `firstIndex` to the entry before the next run, or to the end of the log. */
@@ -160,6 +160,11 @@ export class Log {
     this.#endPosition += batch.bytes.byteLength;
     this.#lastIndex = batch.lastIndex;
     this.#lastTime = batch.time;
+  }
+
+  /** Like {@link append}, for a batch that its sender may still hold. If its position here differs, it is copied. */
+  appendReceived(batch: Batch): void {
+    this.append(batchPosition(batch) === this.#endPosition ? batch : writableBatch(batch));
   }
 
   /**

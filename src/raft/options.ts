@@ -1,3 +1,4 @@
+import { RaftError } from "../base/errors.ts";
 import { lenientOptions } from "../base/option-names.ts";
 import type { Random } from "../base/random.ts";
 import type { Batch } from "./entry.ts";
@@ -20,17 +21,20 @@ export interface RaftOptions {
    * Default 0: the timeout is fixed.
    */
   readonly maxElectionBackoff?: number | undefined;
-  /** The maximum size of the entries in one AppendEntries, in bytes. A single larger entry is sent on its own. */
-  readonly maxMessageBytes: number;
+  /** The maximum size of the entries in one AppendEntries, in bytes. A single larger entry is sent on its own. Default 1 MiB. */
+  readonly maxMessageBytes?: number | undefined;
   /**
    * The maximum number of unacknowledged AppendEntries per follower. Together with `maxInflightBytes`, it bounds both
-   * the queue to a slow follower and the time that a follower which is catching up can take from the others.
+   * the queue to a slow follower and the time that a follower which is catching up can take from the others. Default 64.
    */
-  readonly maxInflightMessages: number;
-  /** The maximum size of unacknowledged entries per follower, in bytes. */
-  readonly maxInflightBytes: number;
-  /** How long the leader waits to piggyback a new commit index on another message before sending it on its own. */
-  readonly commitNewsMs: number;
+  readonly maxInflightMessages?: number | undefined;
+  /** The maximum size of unacknowledged entries per follower, in bytes. Default 2 MiB. */
+  readonly maxInflightBytes?: number | undefined;
+  /**
+   * How long the leader waits to piggyback a new commit index on another message before sending it on its own. Default: a
+   * tenth of `heartbeatMs`.
+   */
+  readonly commitNewsMs?: number | undefined;
   /**
    * How long entries may be delayed for followers that are not needed for a majority. Those followers receive fewer,
    * larger messages, and write less often while a commit is waiting for the others' writes. Default 0: entries are sent
@@ -44,13 +48,13 @@ export interface RaftOptions {
    * should use `Raft.setWaiting`, and the transport should carry `AppendEntriesReply.isWaiting`. Default 0: off.
    */
   readonly maxDeferredBytes?: number | undefined;
-  /** The number of entries before a snapshot's index that stay in the log, for followers that are slightly behind. */
-  readonly snapshotTail: number;
+  /** The number of entries before a snapshot's index that stay in the log, for followers that are slightly behind. Default 1,000. */
+  readonly snapshotTail?: number | undefined;
   /**
    * The maximum number of entries before a snapshot's index that a leader keeps for a live follower that still needs
-   * them.
+   * them. Default 10,000.
    */
-  readonly snapshotTailMax: number;
+  readonly snapshotTailMax?: number | undefined;
   /**
    * Limits both tails to about this many bytes, or to the size of the snapshot if that is larger: a longer tail costs more to
    * send than the snapshot. After a snapshot with 0 chunks, live followers get eight times as much. Default: no limit.
@@ -61,8 +65,8 @@ export interface RaftOptions {
    * of `snapshotTailBytes`. A leader does so only if all followers have the snapshot's entries. Default: no limit.
    */
   readonly streamedTailMs?: number | undefined;
-  /** How many bytes of the most recent entries are kept in memory. Older entries are read from the store on demand. */
-  readonly cacheBytes: number;
+  /** How many bytes of the most recent entries are kept in memory. Older entries are read from the store on demand. Default 16 MiB. */
+  readonly cacheBytes?: number | undefined;
   /**
    * How long a leader may serve reads without contacting its followers, counted from the start of a round that a
    * majority has acknowledged (dissertation 6.4.1). Must not exceed the minimum election timeout, less the possible
@@ -82,7 +86,7 @@ export interface RaftOptions {
   readonly coldStart?: boolean | undefined;
   /**
    * A number that increases with every restart of this peer, so that replies to an earlier incarnation are ignored.
-   * Default 0.
+   * Default: that of the stored state. If a used store has none either, this peer refuses reads while it is a follower.
    */
   readonly incarnation?: number | undefined;
   /** The data of the no-op with which this peer begins each term that it leads. It is stored as UTF-8. Default: none. */
@@ -97,13 +101,57 @@ export interface RaftOptions {
   readonly onEvicted?: ((batch: Batch) => void) | undefined;
 }
 
-/** Limits that suit threads on one machine. They rarely need changing. */
+/** The default limits, which suit threads on one machine. They rarely need changing. */
 export const DEFAULT_LIMITS = {
   maxMessageBytes: 1 << 20,
   maxInflightMessages: 64,
   maxInflightBytes: 2 << 20,
   cacheBytes: 16 << 20,
 } as const;
+
+/** The number of entries between two snapshots that the runtime uses by default, and that the default tails suit. */
+export const DEFAULT_SNAPSHOT_EVERY = 10_000;
+
+/** The tails for a peer that takes a snapshot every so many entries. A tenth stays for followers that missed a few rounds. */
+export function snapshotTails(snapshotEvery: number): { snapshotTail: number; snapshotTailMax: number } {
+  return { snapshotTail: Math.floor(snapshotEvery * 0.1), snapshotTailMax: snapshotEvery };
+}
+
+/** How long a message that is not urgent may wait to piggyback on another. Short, yet it rarely has to be sent alone. */
+export function piggybackMs(heartbeatMs: number): number {
+  return heartbeatMs * 0.1;
+}
+
+/** {@link RaftOptions} with the defaults filled in. */
+export interface ResolvedRaftOptions extends RaftOptions {
+  readonly maxMessageBytes: number;
+  readonly maxInflightMessages: number;
+  readonly maxInflightBytes: number;
+  readonly cacheBytes: number;
+  readonly commitNewsMs: number;
+  readonly snapshotTail: number;
+  readonly snapshotTailMax: number;
+}
+
+/**
+ * Fills in the options that are missing or undefined.
+ * @param incarnation that of the stored state, if it has one.
+ * @throws RaftError `ERR_INVALID_OPTION` if a lease could outlast the followers' refusal to vote.
+ */
+export function resolveOptions(options: RaftOptions, incarnation: number | undefined): ResolvedRaftOptions {
+  const { heartbeatMs, electionMs, leaseMs = 0 } = options;
+  if (leaseMs > electionMs[0]) {
+    const text = `expected at most electionMs[0], which is ${electionMs[0]}, got ${leaseMs}`;
+    throw new RaftError("ERR_INVALID_OPTION", `Raft: leaseMs: ${text}. A longer lease allows stale reads`);
+  }
+  const given = Object.entries({ ...options, incarnation: options.incarnation ?? incarnation });
+  return {
+    ...DEFAULT_LIMITS,
+    ...snapshotTails(DEFAULT_SNAPSHOT_EVERY),
+    commitNewsMs: piggybackMs(heartbeatMs),
+    ...Object.fromEntries(given.filter(([, value]) => value !== undefined)),
+  } as ResolvedRaftOptions;
+}
 
 /** The names of {@link RaftOptions}. */
 export const RAFT_OPTIONS = lenientOptions<RaftOptions>("Raft: ", {

@@ -20,7 +20,7 @@ import { initialState, type Stored, type StoreReader } from "./initial-state.ts"
 import { Log } from "./log.ts";
 import { changeMembership, isCaughtUp, type MembershipChange, type Refusal } from "./membership.ts";
 import { type Message, NO_ROUND, type PeerId } from "./message.ts";
-import { RAFT_OPTIONS, type RaftOptions } from "./options.ts";
+import { RAFT_OPTIONS, type RaftOptions, resolveOptions } from "./options.ts";
 import { stayAwake, wake } from "./quiescence.ts";
 import {
   addRead,
@@ -70,10 +70,14 @@ export class Raft {
   /** The save that the caller has taken and not yet reported as durable. */
   #saving: { hardState: HardState | undefined; lastIndex: number } | undefined;
 
-  /** @throws InvariantError if the stored log and snapshot are inconsistent. */
-  constructor(options: RaftOptions, stored: Stored, reader: StoreReader, now: number) {
+  /**
+   * @throws RaftError `ERR_INVALID_OPTION` for a misspelt option, or if `leaseMs` exceeds the minimum election timeout;
+   * InvariantError if the stored log and snapshot are inconsistent.
+   */
+  constructor(given: RaftOptions, stored: Stored, reader: StoreReader, now: number) {
     // A warning would be a side effect, so an unknown name that is no misspelling passes silently.
-    RAFT_OPTIONS.check(options);
+    RAFT_OPTIONS.check(given);
+    const options = resolveOptions(given, stored.incarnation);
     const { snapshot } = stored;
     const log = new Log(stored, (from, maxBytes) => reader.read(from, maxBytes), options.cacheBytes, options.onEvicted);
     invariant(
@@ -341,7 +345,7 @@ export class Raft {
 
   /**
    * Requests a linearizable read. `id` later appears in the `reads` or the `refusedReads` of the effects. A follower
-   * obtains the read index from its leader.
+   * obtains the read index from its leader, and refuses the read if it has restarted without an `incarnation`.
    * @returns false if no leader is known, in which case `id` is dropped.
    */
   read(id: number): boolean {
@@ -375,6 +379,7 @@ export class Raft {
   /**
    * Makes the staged chunks the current snapshot, and compacts the log. It gets the configuration of its index. A
    * snapshot with 0 chunks needs none to be staged, but must be completed right after `effects` has returned undefined.
+   * A second snapshot at the index of the current one is ignored.
    * @param hold further entries that stay in the log. Default: none.
    */
   completeSnapshot(info: SnapshotInfo, now: number, hold?: LogHold): void {

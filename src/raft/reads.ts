@@ -81,7 +81,7 @@ const MAX_FORWARDED = 16;
 export function forwardReads(state: State): void {
   const { unforwarded: ids, leader } = state;
   if (ids.length === 0) return;
-  if (state.role !== "follower" || leader === undefined) {
+  if (state.role !== "follower" || leader === undefined || state.nextToken === undefined) {
     state.unforwarded = [];
     refuse(state, ids);
     return;

@@ -325,6 +325,6 @@ function appendMissing(state: State, batch: Batch): void {
     state.durableIndex = Math.min(state.durableIndex, log.lastIndex);
   }
   const missing = sliceBatch(batch, conflict, batch.lastIndex);
-  log.append(missing);
+  log.appendReceived(missing);
   state.configurations.appended(missing);
 }

@@ -35,6 +35,11 @@ function mayBegin(state: State): boolean {
 
 /** Makes the staged chunks the current snapshot with the next save, and compacts the log. */
 export function completeSnapshot(state: State, written: SnapshotInfo, now: number, hold?: LogHold): void {
+  if (written.index === state.snapshot?.index) {
+    // Its chunks stay staged until the next snapshot discards them.
+    state.isBuilding = false;
+    return;
+  }
   // The latest configuration may be later than the snapshot, and uncommitted.
   const info = { ...written, configuration: state.configurations.at(written.index) };
   invariant(

@@ -4,7 +4,7 @@ import type { ElectionBackoff } from "./election-backoff.ts";
 import type { Leadership } from "./leadership.ts";
 import type { Log } from "./log.ts";
 import { type AppendEntriesReply, type Message, NO_ROUND, type PeerId } from "./message.ts";
-import type { RaftOptions } from "./options.ts";
+import type { ResolvedRaftOptions } from "./options.ts";
 import type { SnapshotInfo } from "./snapshot-info.ts";
 
 /**
@@ -38,7 +38,7 @@ interface IncomingSnapshot {
 
 /** The whole state of one peer (Figure 2). The modules of this folder share it; each implements some of the rules. */
 export interface State {
-  readonly options: RaftOptions;
+  readonly options: ResolvedRaftOptions;
   readonly configurations: Configurations;
   readonly log: Log;
   /** The latest complete snapshot. It covers all entries before the first one of the log. */
@@ -93,7 +93,8 @@ export interface State {
   unforwarded: number[];
   /** Followers: forwarded reads that the leader has not replied to. */
   forwarded: ForwardedReads[];
-  nextToken: number;
+  /** The token of the next ReadIndex. Undefined without an incarnation, which keeps it from repeating an earlier one. */
+  nextToken: number | undefined;
   /** Followers: whether clients wait here for further entries, and whether the last AppendEntriesReply said so. */
   isWaiting: boolean;
   hasReportedWaiting: boolean;

@@ -2,6 +2,7 @@ import { rmSync } from "node:fs";
 import { RaftError } from "../base/errors.ts";
 import { lenientOptions } from "../base/option-names.ts";
 import { processWarning } from "../base/process-warning.ts";
+import { unlessThrown } from "../base/thrown.ts";
 import type { Save } from "../raft/effects.ts";
 import { performance } from "../timers.ts";
 import { BookmarkWriter, bookmarkFile } from "./files/bookmark.ts";
@@ -31,6 +32,7 @@ const OPEN = lenientOptions<LmdbStoreOptions>("LmdbStore.open: ", {
   durability: true,
   flushesAtClose: true,
   gate: true,
+  isSoleWriter: true,
   watermark: true,
   beforeWrite: true,
 });
@@ -54,6 +56,8 @@ export interface LmdbStoreOptions extends StoreOptions {
    * loading lmdb is a native call too. Use `noGate` in a thread that is never terminated.
    */
   readonly gate: Gate;
+  /** @internal The caller keeps other writers out, so saves need not read the data file to detect one. */
+  readonly isSoleWriter?: boolean | undefined;
   /** @internal A store that is behind this watermark is refused. */
   readonly watermark?: Watermark | undefined;
   /** @internal Injects a fault. It is called before opening and before each commit, and what it throws is the disk's error. */
@@ -66,6 +70,7 @@ const CHECK_EVERY_MS = 200;
 /** What an open store has on disk besides its records. */
 interface Folder {
   readonly options: LmdbStoreOptions;
+  readonly records: Records;
   readonly held: HeldFiles;
   readonly bookmark: BookmarkWriter;
 }
@@ -83,7 +88,8 @@ export class LmdbStore extends RecordStore {
   #closed: Promise<void> | undefined;
 
   /**
-   * Loads lmdb in this thread, and opens or creates the store. On failure, nothing is left open.
+   * Loads lmdb in this thread, and opens or creates the store. On failure, nothing is left open. An instance that
+   * still has the store open, in any process, is fenced off: its saves throw, and its `close` writes nothing.
    * @throws RaftError `ERR_STORAGE_LOST` if the store is missing, belongs to another peer, or has a newer format;
    * `ERR_INVALID_OPTION` if it was created for other voters; `ERR_STORAGE_CORRUPT` if it is damaged; `ERR_STORAGE_FULL`
    * if the disk has less than 1 MiB free; `ERR_STORAGE_FAILED`, with the cause, for any other failure;
@@ -117,7 +123,7 @@ export class LmdbStore extends RecordStore {
       for (const file of [dataFile, lockFile, slotFile, bookmarkFile]) held.opened(file(path));
       if (durability === "disk") held.opened(journalFile(path));
       const store = new LmdbStore(records, opened);
-      store.#folder = { options, held, bookmark };
+      store.#folder = { options, records, held, bookmark };
       return store;
     } catch (error) {
       // The original error is more informative than one from closing.
@@ -128,8 +134,8 @@ export class LmdbStore extends RecordStore {
   }
 
   /**
-   * @throws RaftError as every store does; also `ERR_STORAGE_LOST`, from 200 ms after one of the store's files was
-   * deleted or replaced.
+   * @throws RaftError as every store does; also `ERR_STORAGE_LOST` once the store has been opened again, and from 200 ms
+   * after one of its files was deleted or replaced.
    */
   override save(save: Save, change?: MachineChange): void {
     if (performance.now() - this.#checkedAt >= CHECK_EVERY_MS) this.#checkFiles();
@@ -146,13 +152,14 @@ export class LmdbStore extends RecordStore {
 
   override close(): Promise<void> {
     if (this.#folder === undefined) return super.close();
-    const { options, bookmark } = this.#folder;
+    const { options, records, bookmark } = this.#folder;
     const { path, durability, flushesAtClose = true } = options;
+    const isSuperseded = this.#closed === undefined && unlessThrown(() => records.isSuperseded?.());
     this.#closed ??= super
       .close()
       .finally(() => bookmark.close())
       .then(async () => {
-        if (durability === "process" && flushesAtClose) {
+        if (durability === "process" && flushesAtClose && !isSuperseded) {
           // Flush even after a loss, unless the data file is gone: a store that lost only another file is reopened.
           if (this.#loss === undefined || !isBlank(path)) await flushDataFile(path);
         }

@@ -169,7 +169,7 @@ let poolUsedBytes = 0;
 
 function copyOf(bytes: Uint8Array): Uint8Array {
   const { byteLength } = bytes;
-  if (byteLength > MAX_POOLED_BYTES) return bytes.slice();
+  if (byteLength > MAX_POOLED_BYTES) return new Uint8Array(bytes);
   if (poolUsedBytes + byteLength > POOL_BYTES) {
     pool = new ArrayBuffer(POOL_BYTES);
     poolUsedBytes = 0;

@@ -159,7 +159,7 @@ export interface Store {
    * as the store guarantees.
    *
    * Each batch carries its position, which continues from the previous batch; the first batch of an empty log may have
-   * any position. The store writes the checksums into the batches in place.
+   * any position. Peers may share a batch, so the built-in stores leave it unchanged. Others may set its checksum.
    *
    * Staged chunks are lost when the store is closed or crashes. Discarded data (the previous snapshot, the staged
    * chunks of an abandoned one, compacted entries) becomes invisible immediately, but its table records are removed

@@ -5,7 +5,7 @@ import { join } from "node:path";
 
 /** The runtime's unit tests, by folder. Long random runs and most tests that start threads are left to `test:features`. */
 const UNITS = {
-  raft: `commit election-backoff election entry forwarded-reads imported-log imports install-snapshot
+  raft: `alone commit election-backoff election entry forwarded-reads imported-log imports install-snapshot
     learners membership quiescence quorum reads replication restart send-snapshot snapshot
     transfer`,
   "actors/peer": `chunk-requests driver entry-clock failed-reads kind-check own-snapshots pending state-hasher
@@ -20,7 +20,7 @@ const UNITS = {
   replica: `durable-state incoming-state snapshotter unusable-snapshots`,
   storage: `changed-in-use checked-backups checked-commits codec contradictions damaged-pages flush
     journal machine-keys malformed-backups memory ordered-keys packed-table permanent-errors
-    replacement short-checksum torn-writes`,
+    replacement opened-twice short-checksum torn-writes`,
   threads: `app-flags foreign-messages machine-calls restarter watchdog`,
   base: `abort async-queue backoff clock error-data fifo monotonic node-config sorted-keys thrown warn-once
     without-stack`,

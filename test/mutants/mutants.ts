@@ -565,9 +565,9 @@ const READS: readonly Mutant[] = [
     "if (!isLeader(state) || leaseMs <= 0 || !knowsCommit(state)) return undefined;",
   ]),
   mutant("raft/initial-state.ts", "requests for read indices reuse their tokens after a restart", [
-    "nextToken: (options.incarnation ?? 0) * 2 ** 32,",
-    "nextToken: 0,",
-    "nextToken: (options.incarnation ?? 0) * 2 ** 32, incarnations: new Map()",
+    "(options.incarnation ?? 0) * 2 ** 32",
+    "0",
+    "(options.incarnation ?? 0) * 2 ** 32, isWaiting: false",
   ]),
 ];
 

@@ -216,6 +216,7 @@ export class Disk {
       snapshot: this.snapshot?.info,
       applied: undefined,
       used: this.incarnation > 1,
+      incarnation: this.incarnation,
       firstIndex: base.index + 1,
       lastIndex,
       lastTime: this.batches.at(-1)?.time ?? base.time,

@@ -127,7 +127,7 @@ describe("dissertation 6.4 reads at followers", () => {
     ["the leader's process is dead", (peer) => peer.raft.peerDied("b", 1, peer.now)],
     [
       "the peer that it asked does not lead",
-      (peer) => peer.receive("b", { type: "ReadIndexReply", term: 1, token: 0, granted: false, index: 0 }),
+      (peer) => peer.receive("b", { type: "ReadIndexReply", term: 1, token: 2 ** 32, granted: false, index: 0 }),
     ],
   ])("reads that wait at a follower are refused when %s, and are not released after it", (_, happens) => {
     const peer = follower();

@@ -164,7 +164,7 @@ describe("§7 a peer's own snapshot", () => {
     peer.takeSnapshot();
     const { snapshot } = peer.raft;
     if (snapshot === undefined) throw new Error("no snapshot");
-    expect(() => peer.raft.completeSnapshot(snapshot, 0)).toThrow(InvariantError);
+    expect(() => peer.raft.completeSnapshot({ ...snapshot, index: snapshot.index - 1 }, 0)).toThrow(InvariantError);
     expect(() => peer.raft.completeSnapshot({ ...snapshot, index: 6 }, 0)).toThrow(InvariantError);
   });
 });

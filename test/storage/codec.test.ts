@@ -1,18 +1,19 @@
 import { describe, expect, test } from "vitest";
-import { type Batch, EntryKind, packEntries, sliceBatch, stampBatch, stampPosition } from "../../src/raft/entry.ts";
 import {
-  isIntactInPlace,
-  sealBatch,
-  sealMachineRecord,
-  trustChecksum,
-  unsealBatch,
-} from "../../src/storage/tables/codec.ts";
+  type Batch,
+  EntryKind,
+  markExclusive,
+  packEntries,
+  sliceBatch,
+  stampBatch,
+  stampPosition,
+} from "../../src/raft/entry.ts";
+import { isIntactInPlace, sealBatch, sealMachineRecord, unsealBatch } from "../../src/storage/tables/codec.ts";
 
 function sealed(): Batch {
   const packed = packEntries(EntryKind.command, [Uint8Array.of(1), Uint8Array.of(2)]);
   const batch = stampBatch(packed, { firstIndex: 5, term: 1, time: 0 });
-  sealBatch(batch);
-  return batch;
+  return { ...batch, bytes: sealBatch(batch) };
 }
 
 const stored = (batch: Batch) => unsealBatch(batch.firstIndex, sealBatch(batch));
@@ -25,7 +26,7 @@ describe("the checksum of a batch", () => {
   });
 
   test("stays that of the leader, and so shows what was damaged on the way", () => {
-    const batch = trustChecksum(sealed());
+    const batch = markExclusive(sealed());
     stampPosition(batch, 0);
     batch.bytes.fill(7, -1);
     expect(() => stored(batch)).toThrow("fails its checksum");
@@ -39,7 +40,7 @@ describe("the checksum of a batch", () => {
       sliceBatch(sealed(), 6, 6),
       stampBatch(sealed().bytes, { firstIndex: 9, term: 2, time: 0 }),
     ];
-    for (const batch of changed) expect(stored(trustChecksum(batch))).toEqual(batch);
+    for (const batch of changed) expect(stored(markExclusive(batch))).toEqual(batch);
   });
 });
 

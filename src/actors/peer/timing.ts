@@ -1,19 +1,10 @@
 import type { Settings } from "../../options/settings.ts";
-import type { RaftOptions } from "../../raft/options.ts";
-
-/**
- * How long a message that is not urgent may wait to piggyback on another, as a fraction of the heartbeat interval.
- * Short, yet long enough that it rarely has to be sent alone.
- */
-const PIGGYBACK_FRACTION = 0.1;
+import { piggybackMs, type RaftOptions, snapshotTails } from "../../raft/options.ts";
 
 /** How many bytes a spare follower may lack until the next heartbeat. It can save as many with one write to its journal. */
 const MAX_DEFERRED_BYTES = 64 << 10;
 
-/** The fraction of the entries between two snapshots that stays in the log, for followers that missed a few rounds. */
-const SNAPSHOT_TAIL_FRACTION = 0.1;
-
-/** The size limit of those entries in bytes, unless the snapshot is larger. */
+/** The size limit of the entries that stay in the log after a snapshot, in bytes, unless the snapshot is larger. */
 const SNAPSHOT_TAIL_BYTES = 16 << 20;
 
 /**
@@ -50,11 +41,10 @@ export function timingOf({
     // Followers refuse other candidates for the minimum election timeout, which may be shorter by the leader's clock.
     leaseMs: (electionMs[0] * (1 - maxClockDrift)) / (1 + maxClockDrift),
     probeMs: quiesce ? PROBE_ELECTIONS * electionMs[1] : 0,
-    commitNewsMs: heartbeatMs * PIGGYBACK_FRACTION,
-    majorityFirstMs: heartbeatMs * PIGGYBACK_FRACTION,
+    commitNewsMs: piggybackMs(heartbeatMs),
+    majorityFirstMs: piggybackMs(heartbeatMs),
     maxDeferredBytes: MAX_DEFERRED_BYTES,
-    snapshotTail: Math.floor(snapshotEvery * SNAPSHOT_TAIL_FRACTION),
-    snapshotTailMax: snapshotEvery,
+    ...snapshotTails(snapshotEvery),
     snapshotTailBytes: SNAPSHOT_TAIL_BYTES,
     streamedTailMs: STREAMED_TAIL_ELECTIONS * electionMs[1],
   } satisfies Partial<RaftOptions>;

@@ -12,7 +12,7 @@ import {
 import type { Stored } from "../../raft/initial-state.ts";
 import type { MembershipChange, Refusal } from "../../raft/membership.ts";
 import type { AppendEntries, InstallSnapshot, Message, PeerId } from "../../raft/message.ts";
-import type { RaftOptions } from "../../raft/options.ts";
+import type { ResolvedRaftOptions } from "../../raft/options.ts";
 import type { Appended } from "../../raft/raft.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 import type { LogHold } from "../../raft/snapshot-tail.ts";
@@ -149,7 +149,7 @@ export interface RecordStart {
   readonly format: 1;
   /** The id of the peer's cluster, if the recorder was given one. */
   readonly cluster?: string | undefined;
-  readonly options: Omit<RaftOptions, "random">;
+  readonly options: Omit<ResolvedRaftOptions, "random">;
   readonly stored: Stored;
   /** The configurations that the algorithm found by reading the log, if the store does not index them. */
   readonly scanned?: readonly ConfigurationEntry[] | undefined;

@@ -6,7 +6,7 @@ import { configurationIn, parseBatch } from "../../raft/entry.ts";
 import type { Stored, StoreReader } from "../../raft/initial-state.ts";
 import type { MembershipChange, Refusal } from "../../raft/membership.ts";
 import type { Message, PeerId } from "../../raft/message.ts";
-import { RAFT_OPTIONS, type RaftOptions } from "../../raft/options.ts";
+import { RAFT_OPTIONS, type RaftOptions, resolveOptions } from "../../raft/options.ts";
 import type { Appended } from "../../raft/raft.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 import type { LogHold } from "../../raft/snapshot-tail.ts";
@@ -63,7 +63,8 @@ export class RecordedRaft extends TracedRaft {
       began ??= time;
       return time;
     };
-    const { random: _random, probeMs: _probeMs, maxDeferredBytes: _maxDeferredBytes, ...plain } = options;
+    const resolved = resolveOptions(options, stored.incarnation);
+    const { random: _random, probeMs: _probeMs, maxDeferredBytes: _maxDeferredBytes, ...plain } = resolved;
     environment.begin();
     super({ ...plain, random: environment.random }, stored, environment.reader, { now }, tell);
     const asked = environment.end();

@@ -55,7 +55,14 @@ export async function openJournaled(options: EnvironmentOptions, held?: HeldFile
   try {
     const base = buffered(tables);
     const before = journalPointer(base);
-    const { writes, places } = readPending(path, before, base.places(), readBookmark(path), false);
+    const progress = readBookmark(path);
+    if (before !== null && !options.isSoleWriter) {
+      // The previous incarnation may still be running. A commit fences it off, after which its journal is final. Damage
+      // is looked for first, since the commit also resets the bookmark.
+      readPending(path, before, base.places(), progress, true);
+      base.commit([metaWrite("journal", before)]);
+    }
+    const { writes, places } = readPending(path, before, base.places(), progress, false);
     checkPlaces(path, places);
     if (durability === "process") {
       if (before !== null) base.commit([...writes, metaWrite("journal", null)], places.takeChanges());
@@ -125,6 +132,7 @@ interface Files {
  * Long values are written to a value file and stay there; the table `places` records where they are.
  */
 class JournaledRecords implements Records {
+  readonly isSuperseded: TableRecords["isSuperseded"];
   // The table `machine` bypasses the journal, so these are the tables' own functions.
   readonly page: Records["page"];
   readonly machineKeys: Records["machineKeys"];
@@ -149,6 +157,7 @@ class JournaledRecords implements Records {
   readonly #hasReaders = () => this.#base.hasReaders();
 
   constructor(base: TableRecords, files: Files, places: ValueLocations, id: Buffer, gate: Gate) {
+    this.isSuperseded = base.isSuperseded;
     this.page = base.page;
     this.machineKeys = base.machineKeys;
     this.freeze = base.freeze;
@@ -198,11 +207,11 @@ class JournaledRecords implements Records {
 
   /**
    * Checkpoints the pending writes, so that the next start needs no journal. After a failed commit they are left in the
-   * journal: they are durable, and the next start recovers them.
+   * journal: they are durable, and the next start recovers them. A later incarnation has already done so.
    */
   async close(): Promise<void> {
     try {
-      if (!this.#hasFailed) {
+      if (!this.#hasFailed && !this.isSuperseded()) {
         this.#base.commit([...this.#overlaid.writes(), metaWrite("journal", null)], this.#places.takeChanges());
       }
     } catch {

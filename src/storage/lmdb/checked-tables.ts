@@ -1,7 +1,7 @@
 import { closeSync, openSync } from "node:fs";
 import { fitted } from "../../base/memory-limit.ts";
 import type { PlaceWrite } from "../journal/value-locations.ts";
-import { corrupt } from "../tables/codec.ts";
+import { corrupt, superseded } from "../tables/codec.ts";
 import { areSameWrites, byKey, type RecordWrite } from "../tables/records.ts";
 import { CheckedReader, type TableName } from "./checked-reader.ts";
 import type { Change } from "./checked-tree.ts";
@@ -82,6 +82,12 @@ export class CheckedTables {
     this.reader = new CheckedReader(file);
   }
 
+  /** Whether another writer has committed since the current version. Its first commit overwrites the other meta page. */
+  isSuperseded(): boolean {
+    const { number, pageSize, transaction } = this.#file.version.meta;
+    return (parseMeta(metaBytes(this.#descriptor, 1 - number, pageSize))?.transaction ?? 0) > transaction;
+  }
+
   /**
    * Checks the pages that these writes will change, as they are in the file now.
    * @param transaction the number of the write transaction, which has not changed anything yet.
@@ -89,6 +95,7 @@ export class CheckedTables {
   checkBefore(transaction: number, writes: readonly RecordWrite[], places: readonly PlaceWrite[]): void {
     const { version } = this.#file;
     const { number, pageSize } = version.meta;
+    if (transaction > version.meta.transaction + 1) throw superseded();
     const isCurrent =
       transaction === version.meta.transaction + 1 &&
       metaBytes(this.#descriptor, number, pageSize).equals(this.#metaBytes);

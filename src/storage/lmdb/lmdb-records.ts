@@ -54,6 +54,7 @@ export interface EnvironmentOptions {
   readonly gate: Gate;
   /** Advanced after each commit. The caller closes it. */
   readonly bookmark?: BookmarkWriter;
+  readonly isSoleWriter?: boolean | undefined;
 }
 
 /** The tables in LMDB, without the journal. Values that are in value files are empty here. */
@@ -61,6 +62,8 @@ export interface TableRecords extends Records {
   /** @param places changes of the table `places`, made in the same transaction. */
   commit(writes: readonly RecordWrite[], places?: readonly PlaceWrite[]): void;
   prepare(writes: readonly RecordWrite[]): void;
+  /** Every incarnation commits to the tables when it opens them. Always false with `isSoleWriter`. */
+  isSuperseded(): boolean;
   /** Reads the whole table `places`. */
   places(): [key: number, place: ValueLocation][];
   /**
@@ -75,7 +78,8 @@ export interface TableRecords extends Records {
 /**
  * Opens the tables in LMDB, or creates them. They may lack writes that are still in the journal; see `openJournaled`.
  */
-export async function openEnvironment({ path, durability, gate, bookmark }: EnvironmentOptions): Promise<TableRecords> {
+export async function openEnvironment(options: EnvironmentOptions): Promise<TableRecords> {
+  const { path, durability, gate, bookmark, isSoleWriter = false } = options;
   const { open, ABORT } = await loadLmdb();
   /** Makes a native call inside the gate. Errors that mean a damaged file become `ERR_STORAGE_CORRUPT`. */
   const native = <T>(call: () => T): T => {
@@ -120,7 +124,7 @@ export async function openEnvironment({ path, durability, gate, bookmark }: Envi
     checked.checkFreeList();
     const tables = transact(() => openTables(root));
     checked.advance();
-    return lmdbRecords({ root, tables, checked, native, transact, ABORT, path, commitLock, bookmark });
+    return lmdbRecords({ root, tables, checked, native, transact, ABORT, path, commitLock, bookmark, isSoleWriter });
   } catch (error) {
     checked?.close();
     commitLock?.close();
@@ -143,10 +147,11 @@ interface Environment {
   readonly path: string;
   readonly commitLock: CommitLock;
   readonly bookmark: BookmarkWriter | undefined;
+  readonly isSoleWriter: boolean;
 }
 
 function lmdbRecords(environment: Environment): TableRecords {
-  const { root, tables, checked, native, transact, ABORT, path, commitLock, bookmark } = environment;
+  const { root, tables, checked, native, transact, ABORT, path, commitLock, bookmark, isSoleWriter } = environment;
   /**
    * Makes a native call on a read transaction, and then resets lmdb's own. lmdb would otherwise do that from a timer,
    * which would be a native call outside the gate.
@@ -201,6 +206,7 @@ function lmdbRecords(environment: Environment): TableRecords {
         withReaderLock(() => root.readerCheck());
         return (root.readerList().match(OPEN_READER)?.length ?? 0) > new Set(views.values()).size;
       }),
+    isSuperseded: () => !isSoleWriter && checked.isSuperseded(),
     prepare: (writes) => checked.checkAhead(writes),
     commit(writes, places = []) {
       let number = 0;

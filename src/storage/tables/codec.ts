@@ -1,7 +1,7 @@
 import { crc32 } from "node:zlib";
 import { getUint32, setUint32 } from "../../base/bytes.ts";
 import { InvariantError, type Outcome, RaftError } from "../../base/errors.ts";
-import { type Batch, parseBatch } from "../../raft/entry.ts";
+import { type Batch, isExclusive, parseBatch, writableBatch } from "../../raft/entry.ts";
 import { isFull } from "../files/free-space.ts";
 import type { LongTable, Table } from "./records.ts";
 import { checksumOfRange, keyedChecksum } from "./short-checksum.ts";
@@ -20,6 +20,12 @@ export function corrupt(message: string, cause?: unknown): RaftError {
   return new RaftError("ERR_STORAGE_CORRUPT", message, cause === undefined ? {} : { cause });
 }
 
+/** The error for a write by a store that a later incarnation has opened. */
+export function superseded(): RaftError {
+  const text = "the store was opened again while it was in use. Close this instance, and run each peer only once";
+  return new RaftError("ERR_STORAGE_LOST", text, { outcome: "unknown" });
+}
+
 /**
  * Wraps a disk error in the RaftError that a store throws. flotilla's own errors are returned unchanged.
  * @param what the operation that failed.
@@ -32,23 +38,15 @@ export function storageError(what: string, cause: unknown, outcome: Outcome = "n
   return new RaftError(code, `${what}: ${reason}`, { cause, outcome });
 }
 
-/** Batches whose checksum is either 0 or correct. In a batch supplied by an app, the field may contain anything. */
-const trusted = new WeakSet<Batch>();
-
 /**
- * Marks a batch as written only by flotilla's peers, so that an existing checksum is kept. A follower then stores its
- * leader's checksum, which also protects the batch in transit.
+ * The batch's bytes with their checksum, ready to be stored. They are a copy, unless the batch is exclusive. The checksum
+ * that such a batch already has is kept: a follower then stores its leader's, which also protects the batch in transit.
  */
-export function trustChecksum(batch: Batch): Batch {
-  trusted.add(batch);
-  return batch;
-}
-
-/** Writes the checksum into the batch itself. @returns its bytes, ready to be stored. */
 export function sealBatch(batch: Batch): Uint8Array {
-  if (getUint32(batch.bytes, 0) !== 0 && trusted.has(batch)) return batch.bytes;
-  setUint32(batch.bytes, 0, crc32(batch.bytes.subarray(CHECKSUM_BYTES)));
-  return batch.bytes;
+  if (getUint32(batch.bytes, 0) !== 0 && isExclusive(batch)) return batch.bytes;
+  const { bytes } = writableBatch(batch);
+  setUint32(bytes, 0, crc32(bytes.subarray(CHECKSUM_BYTES)));
+  return bytes;
 }
 
 /**

@@ -4,7 +4,7 @@ import type { Save, SnapshotChunk } from "../../raft/effects.ts";
 import type { Batch, ConfigurationEntry } from "../../raft/entry.ts";
 import { isStreamed } from "../../raft/snapshot-info.ts";
 import type { AppliedState, GradualTable, MachineChange, PeerStore, Replacement, StoredState } from "../store.ts";
-import { CHECKSUM_BYTES, storageError } from "./codec.ts";
+import { CHECKSUM_BYTES, storageError, superseded } from "./codec.ts";
 import { planConfigurations } from "./configuration-records.ts";
 import { findMeta, metaWrite } from "./layout.ts";
 import {
@@ -184,7 +184,7 @@ export class RecordStore implements PeerStore {
     const { machine } = this.#bounds;
     const commit = (writes: readonly RecordWrite[]) => this.#write(() => this.commit(writes));
     // An earlier replacement, or the state before the current one, may have left records on the other side.
-    const removal = () => planSideRemoval(this.#records, otherSide(sideOf(machine)));
+    const removal = () => this.#read(() => planSideRemoval(this.#records, otherSide(sideOf(machine))));
     for (let writes = removal(); writes.length > 0; writes = removal()) commit(writes);
     const plan = new ReplacementPlan(machine, this.#replaceBytes);
     this.#replacement = plan;
@@ -223,7 +223,8 @@ export class RecordStore implements PeerStore {
     try {
       return read();
     } catch (error) {
-      throw storageError("the store cannot be read", error);
+      // A later incarnation reuses the pages of this one, which then look damaged.
+      throw this.#records.isSuperseded?.() ? superseded() : storageError("the store cannot be read", error);
     }
   }
 
@@ -231,7 +232,11 @@ export class RecordStore implements PeerStore {
     this.#checkUsable();
     if (this.#failure !== undefined) throw this.#failure;
     try {
-      return write();
+      if (this.#records.isSuperseded?.()) throw superseded();
+      const result = write();
+      // An incarnation that began during the write may have recovered the journal without it.
+      if (this.#records.isSuperseded?.()) throw superseded();
+      return result;
     } catch (error) {
       this.#failure = storageError("the store cannot be written", error, "unknown");
       throw this.#failure;

@@ -91,5 +91,7 @@ export interface Records extends ReadableRecords {
   commit(writes: readonly RecordWrite[]): void;
   /** Plans and checks writes to `machine`. That spares the next commit to this table the work, if it has the same ones. */
   prepare?(writes: readonly RecordWrite[]): void;
+  /** Whether a later incarnation has opened the same tables, so that this one must write nothing more. */
+  isSuperseded?(): boolean;
   close(): Promise<void>;
 }

@@ -119,6 +119,7 @@ export function receiveInstallSnapshotReply(server: Server, from: string, messag
 /** §7: a peer has taken its own snapshot. It must cover only committed entries. */
 export function completeSnapshot(server: Server, info: Snapshot): void {
   const { commitIndex, log, snapshot } = server;
+  if (info.index === snapshot?.index) return;
   demand(
     info.index <= commitIndex && info.index > (snapshot?.index ?? 0) && log.termAt(info.index) === info.term,
     "ownSnapshot",

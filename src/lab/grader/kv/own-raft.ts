@@ -2,7 +2,6 @@ import { labrpcPlan } from "../../../actors/transport/labrpc.ts";
 import type { Outgoing } from "../../../raft/effects.ts";
 import { EntryKind, forEachEntry, packEntries } from "../../../raft/entry.ts";
 import type { Message } from "../../../raft/message.ts";
-import { DEFAULT_LIMITS } from "../../../raft/options.ts";
 import { Raft } from "../../../raft/raft.ts";
 import { MemoryDisk, MemoryStore } from "../../../storage/memory.ts";
 import type { Environment } from "../../../testing/lab-solution.ts";
@@ -14,7 +13,6 @@ import { LocalRaft, NO_STATE } from "./local-raft.ts";
 import type { Beneath } from "./servers.ts";
 
 const OPTIONS = {
-  ...DEFAULT_LIMITS,
   heartbeatMs: 100,
   electionMs: [250, 400],
   commitNewsMs: 50,
