@@ -19,7 +19,8 @@ Options:
   --peers <n>         number of peers, 1 to 7 (default: each seed decides)
   --threads <n>       number of threads (default: one for each core)
   --conformance       also compares everything that each peer does with the reference
-  --quiesce           lets the clients pause, and the idle cluster sleep (not with --conformance)
+  --quiesce           in every seed, clients pause, the idle cluster sleeps, and spare followers may wait for a heartbeat
+  --no-quiesce        in no seed (default: in half of the seeds; never with --conformance)
   --no-compare-results
                       accepts results and answers that differ between peers
   --trace <n>         how many of a failed run's last events to print (default: 20)
@@ -47,7 +48,8 @@ export async function simulateSeeds(args: string[]): Promise<number> {
     peers: { type: "string" },
     threads: { type: "string" },
     conformance: { type: "boolean", default: false },
-    quiesce: { type: "boolean", default: false },
+    quiesce: { type: "boolean" },
+    "no-quiesce": { type: "boolean", default: false },
     "no-compare-results": { type: "boolean", default: false },
     trace: { type: "string" },
     keep: { type: "string" },
@@ -58,6 +60,7 @@ export async function simulateSeeds(args: string[]): Promise<number> {
     help: { type: "boolean", default: false },
   });
   if (values.help) return printAnswer(HELP);
+  if (values.quiesce && values["no-quiesce"]) throw new UsageError("give either --quiesce or --no-quiesce, not both");
   const seeds = parseSeeds(values.seeds);
   const count = seeds[1] - seeds[0] + 1;
   const { keep, quiet, until } = values;
@@ -69,7 +72,7 @@ export async function simulateSeeds(args: string[]): Promise<number> {
     peers: values.peers === undefined ? undefined : parseInteger("peers", values.peers, 1, 7),
     threads: values.threads === undefined ? undefined : parseInteger("threads", values.threads, 0, 1_024),
     conformance: values.conformance,
-    quiesce: values.quiesce,
+    quiesce: values["no-quiesce"] ? false : values.quiesce,
     compareResults: !values["no-compare-results"],
     traceLines: values.trace === undefined ? undefined : parseInteger("trace", values.trace, 1, 1_000_000),
     reduction: isReduced

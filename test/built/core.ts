@@ -5,7 +5,7 @@ import { join } from "node:path";
 
 /** The runtime's unit tests, by folder. Long random runs and most tests that start threads are left to `test:features`. */
 const UNITS = {
-  raft: `alone commit election-backoff election entry forwarded-reads imported-log imports install-snapshot
+  raft: `alone commit deferral election-backoff election entry forwarded-reads imported-log imports install-snapshot
     learners membership quiescence quorum reads replication restart send-snapshot snapshot
     transfer`,
   "actors/peer": `chunk-requests driver entry-clock failed-reads kind-check own-snapshots pending state-hasher

@@ -14,7 +14,7 @@ export async function drawFailure(
   options: Pick<SimulateOptions, "machine" | "forMs" | "peers" | "conformance" | "compareResults" | "quiesce"> = {},
   command = `flotilla simulate ${failure.replay}`,
 ): Promise<string> {
-  const { task } = checkOptions(options);
+  const { task } = checkOptions({ ...options, quiesce: failure.quiesce ?? options.quiesce });
   const { failurePage } = await import("./failure-page.ts");
   return failurePage(failure, task, command);
 }

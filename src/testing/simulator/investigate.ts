@@ -16,6 +16,8 @@ export interface SimulationFailure {
   readonly result: RunResult;
   /** The part of the plan that still fails. `result`, `faults` and `trace` belong to this part. */
   readonly reduction: Reduction;
+  /** The `quiesce` of this run, whether it was given or drawn. `simulate` always sets it. */
+  readonly quiesce?: boolean;
   /** The `flotilla simulate` options that reproduce the failure. */
   readonly replay: string;
   /** The faults of this part, one per line. */
@@ -57,6 +59,7 @@ export async function investigate(
     seed,
     result,
     reduction,
+    quiesce: plan.quiesce,
     trace: trace.lines,
     replay: replayOf(plan, reduction, options.peers, result.violation?.check, compareResults),
     faults: reduced.faults.map(describeFault),
@@ -72,7 +75,7 @@ function replayOf(
 ): string {
   const parts = [`--seeds ${seed}..${seed}`, `--for ${forMs}ms`];
   if (peers !== undefined) parts.push(`--peers ${peers}`);
-  if (quiesce) parts.push("--quiesce");
+  if (check !== "conformance") parts.push(quiesce ? "--quiesce" : "--no-quiesce");
   if (keep.length < faults.length) parts.push(`--keep ${keep.length === 0 ? "none" : keep.join(",")}`);
   if (quiet) parts.push("--quiet");
   if (untilMs < forMs) parts.push(`--until ${untilMs}ms`);

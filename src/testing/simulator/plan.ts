@@ -93,8 +93,8 @@ export interface PlanOptions {
   readonly forMs: number;
   /** Whether some seeds change the membership and transfer the leadership, unless `peers` is given. Default false. */
   readonly mayChange?: boolean | undefined;
-  /** Whether clients pause now and then, and the cluster may sleep. Default false. */
-  readonly quiesce?: boolean | undefined;
+  /** See `SimulateOptions.quiesce`. With "drawn", the seed decides. Default false. */
+  readonly quiesce?: boolean | "drawn" | undefined;
 }
 
 /** The fraction of seeds that do so. */
@@ -103,9 +103,10 @@ const CHANGING_SHARE = 0.4;
 /** Draws a plan. Each kind of fault is enabled or not, and has its own rate (swarm testing, Groce et al., 2012). */
 export function drawPlan(
   seed: number,
-  { peers: wanted, forMs, mayChange = false, quiesce = false }: PlanOptions,
+  { peers: wanted, forMs, mayChange = false, quiesce: choice = false }: PlanOptions,
 ): Plan {
   const draw = new Draw(seed, "plan");
+  const quiesce = choice === "drawn" ? new Draw(seed, "quiesce").chance(0.5) : choice;
   const size = wanted ?? draw.pick([1, 2, 3, 3, 3, 3, 4, 5, 5, 5, 6, 7]);
   const changes = new Draw(seed, "operations");
   const isChanging = mayChange && wanted === undefined && changes.chance(CHANGING_SHARE);

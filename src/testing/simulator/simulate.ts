@@ -65,8 +65,9 @@ export interface SimulateOptions {
   /** How many of a failed run's last events its `trace` has, from 1 to a million. Default: 20. */
   readonly traceLines?: number | undefined;
   /**
-   * Whether the clients pause now and then, and the cluster sleeps when it is idle. Each seed then has another run than
-   * without this option. A recorded cluster never sleeps, so it excludes `conformance`. Default: false.
+   * Whether the clients pause now and then, the cluster sleeps when it is idle, and spare followers may wait for a
+   * heartbeat. A seed's run differs between true and false. A recorded cluster does neither, so true excludes
+   * `conformance`. Default: true for half of the seeds, or false with `conformance`.
    */
   readonly quiesce?: boolean | undefined;
   /** How many threads to start. With 0, the calling thread runs all seeds. Default: one per core. */
@@ -269,7 +270,7 @@ export function checkOptions(options: SimulateOptions) {
     threads = availableParallelism(),
     maxFailures = 1,
     machine,
-    quiesce = false,
+    quiesce = options.conformance ? false : ("drawn" as const),
     compareResults = true,
   } = options;
   const [first, last] = seeds;

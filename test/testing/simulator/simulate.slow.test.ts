@@ -82,6 +82,7 @@ describe("simulate", { timeout: 300_000 }, () => {
       const parts = [
         `--seeds ${seed}..${seed}`,
         "--for 8000ms",
+        failure.quiesce ? "--quiesce" : "--no-quiesce",
         `--keep ${keep}`,
         quiet && "--quiet",
         untilMs < options.forMs && `--until ${untilMs}ms`,
