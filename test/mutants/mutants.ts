@@ -735,6 +735,21 @@ const QUIESCENCE: readonly Mutant[] = [
     "if (!state.isQuiescent) leadership.consentRound",
   ]),
   mutant("client/proposer.ts", "quiescence: a call wakes no follower", ["this.#sleepers.onCall(call);", ""]),
+  mutant("raft/quiescence.ts", "quiescence: a leader that wakes sends no heartbeat until the probe", [
+    "if (leadership.isAsleep) leadership.heartbeatAt = state.clock;",
+    "",
+  ]),
+  mutant("raft/quiescence.ts", "quiescence: a leader counts no idle heartbeats", [
+    "if (!state.isQuiescent) leadership.awakeBeats--;",
+    "",
+  ]),
+];
+
+const DEFERRAL: readonly Mutant[] = [
+  mutant("raft/replication.ts", "deferral: deferred entries count as stored", [
+    "hasDeferred = true;",
+    "hasDeferred = true; progress.matchIndex = log.lastIndex;",
+  ]),
 ];
 
 const OBJECTS: readonly Mutant[] = [
@@ -1010,6 +1025,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...STORAGE,
   ...MEMBERSHIP,
   ...QUIESCENCE,
+  ...DEFERRAL,
   ...OBJECTS,
   ...MANY_OBJECTS,
   ...TASKS,

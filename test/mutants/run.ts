@@ -49,7 +49,7 @@ async function play(mutant: Mutated & { readonly name: string }, at: number, for
     args.first,
     String(last),
     String(forMs),
-    ...(mutant.name.startsWith("quiescence:") ? ["--quiesce"] : []),
+    ...(/^(quiescence|deferral):/.test(mutant.name) ? ["--quiesce"] : []),
     ...(fixture === undefined ? [] : [fixture]),
   ]);
   rmSync(folder, { recursive: true });
