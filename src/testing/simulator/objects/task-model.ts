@@ -90,9 +90,9 @@ export class TaskModel {
    * Applies a worker's command to the model. The store may choose which due tasks it leases, and when it detects an
    * expired lease.
    */
-  exchanged([, queue, now, lease, leaseMs, reports]: Exchange, { lost, leased }: Exchanged): void {
+  exchanged([, queue, now, lease, leaseMs, reports, , releasesLost]: Exchange, { lost, leased }: Exchanged): void {
     const object = queueObject(queue);
-    const ignored = reports.filter((report) => !this.#take(object, report, now, leaseMs)).map(([key]) => key);
+    const ignored = reports.filter((report) => !this.#take(object, report, now, leaseMs, releasesLost === true)).map(([key]) => key);
     expectThat(ignored.join() === lost.join(), "only a valid lease counts", () => {
       return `the reports for [${ignored}] must be ignored, but those for [${lost}] are`;
     });
@@ -133,11 +133,11 @@ export class TaskModel {
   }
 
   /** @returns whether the report counts. */
-  #take(object: string, [key, lease, state]: Report, now: number, leaseMs: number): boolean {
+  #take(object: string, [key, lease, state]: Report, now: number, leaseMs: number, releasesLost: boolean): boolean {
     const own = this.#touch(object, key);
     if (own?.lease !== lease || now >= (own.due as number)) return false;
-    // The handler of a cancelled task is still running, and blocks its group.
-    if (own.isCancelled && state === "running") return false;
+    // A handler that is still running blocks its group. The renewal of a task that has not begun lacks `releasesLost`.
+    if (own.isCancelled && state === "running" && releasesLost) return false;
     if (own.isCancelled) this.#end(own);
     else if (state === "running") own.due = now + leaseMs;
     else if (state === "released") Object.assign(own, { lease: undefined, due: now });
