@@ -92,7 +92,9 @@ export class TaskModel {
    */
   exchanged([, queue, now, lease, leaseMs, reports, , releasesLost]: Exchange, { lost, leased }: Exchanged): void {
     const object = queueObject(queue);
-    const ignored = reports.filter((report) => !this.#take(object, report, now, leaseMs, releasesLost === true)).map(([key]) => key);
+    const ignored = reports
+      .filter((report) => !this.#take(object, report, now, leaseMs, releasesLost === true))
+      .map(([key]) => key);
     expectThat(ignored.join() === lost.join(), "only a valid lease counts", () => {
       return `the reports for [${ignored}] must be ignored, but those for [${lost}] are`;
     });
