@@ -35,6 +35,9 @@ export class Contact {
   begins({ raft }: Subject, at: number): void {
     if (raft.role !== "leader") this.#leadsSince = undefined;
     else this.#leadsSince ??= at;
+    // After a pause or a jump of its clock, a sleeping leader sends its probe late, and must still await the replies.
+    const lateMs = raft.role === "leader" && raft.isQuiescent ? at - raft.wakeAt : 0;
+    if (lateMs > 0) for (const [from, heardAt] of this.#heard) this.#heard.set(from, heardAt + lateMs);
   }
 
   /** The iteration that began at the time `began` has ended. */

@@ -9,6 +9,8 @@ export interface Subject {
   readonly raft: Pick<
     Raft,
     | "role"
+    | "isQuiescent"
+    | "wakeAt"
     | "currentTerm"
     | "votedFor"
     | "leader"

@@ -26,6 +26,8 @@ export function subject(incarnation: number, more: Partial<Subject["raft"]> = {}
     current: { since: 0 },
     now: () => 10,
     raft: {
+      isQuiescent: false,
+      wakeAt: 0,
       ...raft,
       configuration: CONFIGURATION,
       committedConfiguration: CONFIGURATION,
