@@ -80,11 +80,10 @@ export class Peer {
   read(): Promise<string[]> {
     const id = this.#nextRead++;
     if (!this.raft.read(id)) return Promise.reject(new Error("refused: no-leader"));
-    const read = new Promise<string[]>((resolve, reject) => {
+    return new Promise((resolve, reject) => {
       this.#reads.set(id, { index: Number.POSITIVE_INFINITY, resolve: () => resolve([...this.#lines]), reject });
+      this.#run();
     });
-    this.#run();
-    return read;
   }
 
   /** Rejects what is pending, and closes the store. Also call it after `Raft` or the store has thrown. */
@@ -96,11 +95,10 @@ export class Peer {
 
   #whenApplied(appended: Appended | string): Promise<void> {
     if (typeof appended === "string") return Promise.reject(new Error(`refused: ${appended}`));
-    const applied = new Promise<void>((resolve, reject) => {
+    return new Promise((resolve, reject) => {
       this.#proposals.set(appended.lastIndex, { term: appended.term, resolve, reject });
+      this.#run();
     });
-    this.#run();
-    return applied;
   }
 
   /** Follows every input. */

@@ -1,3 +1,4 @@
+import { RaftError } from "../base/errors.ts";
 import { advanceCommit } from "./commit.ts";
 import { membersOf } from "./configurations.ts";
 import { type Batch, type Configuration, packConfiguration, stampBatch } from "./entry.ts";
@@ -42,6 +43,10 @@ export type Refusal =
 /** Appends the configuration that results from a change, which takes effect at once. @returns its batch. */
 export function changeMembership(state: State, change: MembershipChange, time: number, now: number): Batch | Refusal {
   const { configurations, log, options } = state;
+  if (!["add", "promote", "remove"].includes(change.type) || typeof change.peer !== "string") {
+    const text = `expected { type: "add", "promote" or "remove", peer: an id }, got ${JSON.stringify(change)}`;
+    throw new RaftError("ERR_INVALID_OPTION", `changeMembership: ${text}`);
+  }
   if (!isLeader(state)) return "not-leader";
   const { progress, leaderTransfer } = state.leadership;
   // Until it has committed an entry of its own term, the leader cannot rule out an uncommitted change of an earlier

@@ -136,13 +136,18 @@ export interface ResolvedRaftOptions extends RaftOptions {
 /**
  * Fills in the options that are missing or undefined.
  * @param incarnation that of the stored state, if it has one.
- * @throws RaftError `ERR_INVALID_OPTION` if a lease could outlast the followers' refusal to vote.
+ * @throws RaftError `ERR_INVALID_OPTION` if a required option is missing, or a lease could outlast the followers' refusal to vote.
  */
 export function resolveOptions(options: RaftOptions, incarnation: number | undefined): ResolvedRaftOptions {
   const { heartbeatMs, electionMs, leaseMs = 0 } = options;
+  const refusal = (name: keyof RaftOptions, expected: string, advice = "") =>
+    new RaftError("ERR_INVALID_OPTION", `Raft: ${name}: expected ${expected}, got ${options[name]}${advice}`);
+  if (typeof options.id !== "string") throw refusal("id", "the name of this peer");
+  if (typeof options.random !== "function") throw refusal("random", "a function, such as seededRandom(1)");
+  if (!(heartbeatMs >= 0)) throw refusal("heartbeatMs", "milliseconds");
+  if (!(electionMs?.[0] <= electionMs?.[1])) throw refusal("electionMs", "[min, max] in milliseconds");
   if (leaseMs > electionMs[0]) {
-    const text = `expected at most electionMs[0], which is ${electionMs[0]}, got ${leaseMs}`;
-    throw new RaftError("ERR_INVALID_OPTION", `Raft: leaseMs: ${text}. A longer lease allows stale reads`);
+    throw refusal("leaseMs", `at most electionMs[0], which is ${electionMs[0]}`, ". A longer lease allows stale reads");
   }
   const given = Object.entries({ ...options, incarnation: options.incarnation ?? incarnation });
   return {

@@ -71,7 +71,7 @@ export class Raft {
   #saving: { hardState: HardState | undefined; lastIndex: number } | undefined;
 
   /**
-   * @throws RaftError `ERR_INVALID_OPTION` for a misspelt option, or if `leaseMs` exceeds the minimum election timeout;
+   * @throws RaftError `ERR_INVALID_OPTION` for a misspelt or missing option, or if `leaseMs` exceeds the minimum election timeout;
    * InvariantError if the stored log and snapshot are inconsistent.
    */
   constructor(given: RaftOptions, stored: Stored, reader: StoreReader, now: number) {

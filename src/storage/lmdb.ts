@@ -19,7 +19,7 @@ import { dataFile, isBlank, lockFile, prepareFolder } from "./lmdb/lmdb-file.ts"
 import { removeUnfinished } from "./lmdb/unfinished.ts";
 import type { Durability, MachineChange, StoreOptions } from "./store.ts";
 import { corrupt, storageError } from "./tables/codec.ts";
-import { openRecords, storeLost } from "./tables/opening.ts";
+import { identify, openRecords, storeLost } from "./tables/opening.ts";
 import { RecordStore } from "./tables/record-store.ts";
 import type { Records, RecordWrite } from "./tables/records.ts";
 import type { Watermark } from "./watermark.ts";
@@ -117,7 +117,9 @@ export class LmdbStore extends RecordStore {
       if (durability === "disk" && isFlushInDoubt(path)) await flushDataFile(path);
       const held = new HeldFiles();
       bookmark = new BookmarkWriter(path);
-      records = await openJournaled({ ...options, bookmark }, held);
+      const admit = (tables: Pick<Records, "get">) =>
+        tables.get("meta", "format") !== undefined && identify(tables, options);
+      records = await openJournaled({ ...options, bookmark }, held, admit);
       const opened = openRecords(records, options, options.watermark);
       if (!born) syncNewFolder(path);
       for (const file of [dataFile, lockFile, slotFile, bookmarkFile]) held.opened(file(path));

@@ -186,3 +186,20 @@ it.each([1, 2, 3])("the guide's driver survives loss, duplication and restarts, 
     expect(raft.log.firstIndex).toBeGreaterThan(1);
   }
 });
+
+it.each([{ id: undefined }, { heartbeatMs: undefined }, { electionMs: 50 }, { electionMs: [9, 5] }, { random: 1 }])(
+  "the option %j is refused by name",
+  (wrong) => {
+    const options = { ...REQUIRED, ...wrong } as unknown as RaftOptions;
+    expect(() => resolveOptions(options, 1)).toThrow(`Raft: ${Object.keys(wrong)[0]}: expected`);
+  },
+);
+
+it.each([
+  { type: "promot", peer: "b" },
+  { type: "add", id: "d" },
+])("the change %j is refused", (change) => {
+  const store = openStore();
+  const raft = new Raft(REQUIRED, store.state, store, 0);
+  expect(() => raft.changeMembership(change as never, 0, 0)).toThrow(JSON.stringify(change));
+});

@@ -20,6 +20,7 @@ function folder() {
     remove();
   });
   return {
+    path,
     async open(durability: Durability, isSoleWriter = false) {
       const store = await LmdbStore.open({ ...OPTIONS, path, durability, gate: noGate, isSoleWriter });
       stores.push(store);
@@ -83,4 +84,21 @@ it("the saves of a sole writer do not look for a later one", async () => {
   const looks = vi.spyOn(CheckedTables.prototype, "isSuperseded");
   appendSingles(store, lastBatch(store, 1), 2);
   expect(looks).not.toHaveBeenCalled();
+});
+
+it.each<[Durability, boolean]>([
+  ["disk", false],
+  ["disk", true],
+  ["process", false],
+])("an opening that is refused leaves the running store alone (%s, reopened: %s)", async (durability, isReopened) => {
+  const { path, open } = folder();
+  if (isReopened) await (await open(durability)).close();
+  const store = await open(durability);
+  let last = appendSingles(store, lastBatch(store, 1), 1);
+  for (const wrong of [{ identity: { ...OPTIONS.identity, peer: "other" } }, { configuration: { voters: ["x"] } }]) {
+    await expect(LmdbStore.open({ ...OPTIONS, path, durability, gate: noGate, ...wrong })).rejects.toThrow();
+    last = appendSingles(store, last, 1);
+  }
+  await store.close();
+  expect((await open(durability)).state.lastIndex).toBe(4);
 });

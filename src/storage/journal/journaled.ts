@@ -48,7 +48,11 @@ const MOVE_BYTES = fitted(16 << 20);
  * @throws RaftError `ERR_STORAGE_CORRUPT`; `ERR_STORAGE_LOST` if another version of flotilla left a journal that is
  * still needed; LMDB and file system errors.
  */
-export async function openJournaled(options: EnvironmentOptions, held?: HeldFiles): Promise<Records> {
+export async function openJournaled(
+  options: EnvironmentOptions,
+  held?: HeldFiles,
+  admit?: (tables: Pick<Records, "get">) => void,
+): Promise<Records> {
   const { path, durability, gate, bookmark } = options;
   checkFlushes(durability);
   const tables = await openEnvironment(options);
@@ -56,11 +60,15 @@ export async function openJournaled(options: EnvironmentOptions, held?: HeldFile
     const base = buffered(tables);
     const before = journalPointer(base);
     const progress = readBookmark(path);
-    if (before !== null && !options.isSoleWriter) {
+    if (!options.isSoleWriter) {
       // The previous incarnation may still be running. A commit fences it off, after which its journal is final. Damage
-      // is looked for first, since the commit also resets the bookmark.
-      readPending(path, before, base.places(), progress, true);
-      base.commit([metaWrite("journal", before)]);
+      // is looked for first, since the commit also resets the bookmark. An opening that is refused must fence nothing.
+      const pending = before === null ? [] : readPending(path, before, base.places(), progress, true).writes;
+      admit?.({
+        get: (table, key) =>
+          pending.findLast((one) => one.table === table && one.key === key)?.value ?? base.get(table, key),
+      });
+      if (before !== null) base.commit([metaWrite("journal", before)]);
     }
     const { writes, places } = readPending(path, before, base.places(), progress, false);
     checkPlaces(path, places);

@@ -92,14 +92,17 @@ export function metaWrite<Key extends keyof Meta>(key: Key, value: Meta[Key]): R
 }
 
 /** @throws RaftError `ERR_STORAGE_CORRUPT` when the record is missing or damaged. */
-export function readMeta<Key extends keyof Meta>(records: ReadableRecords, key: Key): Meta[Key] {
+export function readMeta<Key extends keyof Meta>(records: Pick<ReadableRecords, "get">, key: Key): Meta[Key] {
   const value = findMeta(records, key);
   if (value === undefined) throw corrupt(`the record "${key}" is missing`);
   return value;
 }
 
 /** Reads a record that a store may lack. @throws RaftError `ERR_STORAGE_CORRUPT` when it is damaged. */
-export function findMeta<Key extends keyof Meta>(records: ReadableRecords, key: Key): Meta[Key] | undefined {
+export function findMeta<Key extends keyof Meta>(
+  records: Pick<ReadableRecords, "get">,
+  key: Key,
+): Meta[Key] | undefined {
   const record = records.get("meta", key);
   return record && (decodeRecord("meta", key, record) as Meta[Key]);
 }

@@ -37,10 +37,7 @@ export interface OpenedRecords {
 export function openRecords(records: Records, options: StoreOptions, watermark?: Watermark): OpenedRecords {
   const used = records.get("meta", "format") !== undefined;
   if (!used) create(records, options);
-  const format = readMeta(records, "format");
-  refuse(describeLaterFormat(format) ?? describeOtherStore(readMeta(records, "identity"), options.identity));
-  const configuration = readMeta(records, "configuration");
-  checkConfiguration(configuration, options.configuration);
+  const { format, configuration } = identify(records, options);
   const { currentTerm, votedFor } = readMeta(records, "hardState");
   const incarnation = readMeta(records, "incarnation") + (used ? 1 : 0);
   const pointer = readMeta(records, "snapshot");
@@ -72,6 +69,15 @@ export function openRecords(records: Records, options: StoreOptions, watermark?:
     endPosition,
   };
   return { state, bounds: { log, snapshots: openSnapshots(records, pointer), machine }, format };
+}
+
+/** Checks that a used store is the expected one. It writes nothing. @throws RaftError as {@link openRecords} does. */
+export function identify(records: Pick<Records, "get">, options: StoreOptions) {
+  const format = readMeta(records, "format");
+  refuse(describeLaterFormat(format) ?? describeOtherStore(readMeta(records, "identity"), options.identity));
+  const configuration = readMeta(records, "configuration");
+  checkConfiguration(configuration, options.configuration);
+  return { format, configuration };
 }
 
 /** The error for a peer whose store is missing although it had one. @param sign the evidence of the loss. */
