@@ -1,5 +1,5 @@
 // Removes from the compiler's output what users neither run nor see: comments in JavaScript, modules that had only
-// types, and declarations that no entry point reaches. Names and layout stay, so stack traces remain readable.
+// types, and declarations that no entry point reaches. Names and lines stay, so stack traces remain readable.
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { parse } from "acorn";
@@ -34,7 +34,24 @@ function importsOf(file, extension) {
   return [...specifiers].map(([, path]) => resolve(dirname(file), path + extension));
 }
 
-for (const file of modules) writeFileSync(file, withoutComments(readFileSync(file, "utf8")));
+/** The ranges of the texts in template literals, in which indentation is data. */
+function templatesOf(code) {
+  const tokens = [];
+  parse(code, { ecmaVersion: "latest", sourceType: "module", onToken: tokens });
+  return tokens.filter(({ type }) => type.label === "template" || type.label === "invalidTemplate");
+}
+
+/** Indents with tabs, as the bundles are. The compiler's four spaces would add 180 kB. */
+function withTabs(code, kept = []) {
+  return code.replace(/^(?: {4})+/gm, (indent, at) =>
+    kept.some(({ start, end }) => start <= at && at < end) ? indent : "\t".repeat(indent.length / 4),
+  );
+}
+
+for (const file of modules) {
+  const code = withoutComments(readFileSync(file, "utf8"));
+  writeFileSync(file, withTabs(code, templatesOf(code)));
+}
 
 const imported = new Set(modules.flatMap((file) => importsOf(file, ".js")));
 for (const file of modules) {
@@ -48,4 +65,7 @@ const reached = new Set(entryPoints.flatMap(({ types }) => (types ? resolve(dist
 for (const file of reached) {
   for (const next of importsOf(file, ".d.ts")) if (declarations.includes(next)) reached.add(next);
 }
-for (const file of declarations) if (!reached.has(file)) rmSync(file);
+for (const file of declarations) {
+  if (!reached.has(file)) rmSync(file);
+  else writeFileSync(file, withTabs(readFileSync(file, "utf8")));
+}

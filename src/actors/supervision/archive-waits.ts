@@ -8,14 +8,15 @@ import { expendableIn } from "../../machine/expendable.ts";
 import { kindOfModule } from "../../machine/kinds.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
 import { ArchiveCell } from "../shared/archive-cell.ts";
+import type { SupervisorData } from "../shared/protocol.ts";
 import type { Limits, Operation } from "./operation.ts";
 import { type LogSources, PeerLogs } from "./peer-logs.ts";
 
 // Only a cluster with the option `archive` loads this module.
 
-export interface ArchiveWaitsOptions extends Omit<Parameters<typeof openArchiver>[0], "log"> {
-  /** The memory of the cluster's `ArchiveCell`. */
-  readonly cell: SharedArrayBuffer;
+type ArchiverOptions = Parameters<typeof openArchiver>[0];
+
+export interface ArchiveWaitsOptions extends Omit<ArchiverOptions, "log" | "machine" | "isReadOnly" | "replacesOwner"> {
   readonly peers: LogSources;
 }
 
@@ -25,17 +26,17 @@ export class ArchiveWaits {
   /** Always finite, since it is sent to attached processes as JSON. */
   readonly retainMs: number;
   readonly #cell: ArchiveCell;
-  readonly #options: Pick<ArchiveWaitsOptions, "machine" | "report">;
+  readonly #options: Pick<ArchiverOptions, "machine" | "report">;
 
   /** Call this before any peer starts. @throws RaftError as `openArchiver` does. */
-  static async open({ cell, peers, ...options }: ArchiveWaitsOptions): Promise<ArchiveWaits> {
-    const shared = new ArchiveCell(cell);
-    const log = new PeerLogs(shared, peers, expendableIn(kindOfModule(options.machine)));
-    const archiver = await openArchiver({ ...options, log });
-    return new ArchiveWaits(archiver, shared, options);
+  static async open({ settings, shared }: SupervisorData, { peers, ...given }: ArchiveWaitsOptions) {
+    const [cell, machine] = [new ArchiveCell(shared.archive), settings.machine.module];
+    const log = new PeerLogs(cell, peers, expendableIn(kindOfModule(machine)));
+    const options = { ...given, log, machine, isReadOnly: settings.isReadOnly, replacesOwner: settings.replacesOwner };
+    return new ArchiveWaits(await openArchiver(options), cell, options);
   }
 
-  private constructor(archiver: Archiver, cell: ArchiveCell, options: Omit<ArchiveWaitsOptions, "cell" | "peers">) {
+  private constructor(archiver: Archiver, cell: ArchiveCell, options: ArchiverOptions) {
     this.archiver = archiver;
     this.retainMs = Math.min(options.settings.retainMs, Number.MAX_SAFE_INTEGER);
     this.#cell = cell;

@@ -48,19 +48,13 @@ export class Archiving {
    */
   async open(): Promise<void> {
     const { isActive, ...host } = this.#host;
-    const { archive: settings, isReadOnly, replacesOwner, machine } = this.#data.settings;
+    const settings = this.#data.settings.archive;
     if (settings !== undefined || (await hasWriters(Object.values((await host.stored()).present)))) {
       const writers = await (await import("../../archive/open-writers.ts")).openWriters(host.stored);
-      const options = {
-        ...host,
-        writers,
-        isReadOnly,
-        replacesOwner,
-        machine: machine.module,
-        cell: this.#data.shared.archive,
-      };
-      if (settings !== undefined)
-        this.waits = await (await import("./archive-waits.ts")).ArchiveWaits.open({ ...options, settings });
+      if (settings !== undefined) {
+        const { ArchiveWaits } = await import("./archive-waits.ts");
+        this.waits = await ArchiveWaits.open(this.#data, { ...host, settings, writers });
+      }
       this.history = writers;
       await this.saveHistory();
     }

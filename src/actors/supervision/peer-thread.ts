@@ -17,11 +17,10 @@ import { WatermarkCell } from "../shared/watermark-cell.ts";
  */
 const OBJECT_LIMITS = { maxYoungGenerationSizeMb: 24 };
 
+type ThreadOptions = SupervisedThreadOptions<Exclude<PeerEvent, { kind: "answer" }>>;
+
 export interface PeerThreadOptions
-  extends Pick<
-    SupervisedThreadOptions<Exclude<PeerEvent, { kind: "answer" }>>,
-    "preloads" | "calls" | "stuckMs" | "onMessage" | "onExit"
-  > {
+  extends Pick<ThreadOptions, "preloads" | "calls" | "stuckMs" | "onMessage" | "onExit"> {
   readonly data: Omit<PeerData, "rpc" | "channel" | "channelMemory" | "watermarkCell" | "leftOut">;
   readonly gates: Int32Array;
   /** Called with the app's end of the thread's client channel. */
