@@ -74,21 +74,22 @@ export class Raft {
    * @throws RaftError `ERR_INVALID_OPTION` for a misspelt or missing option, or if `leaseMs` exceeds the minimum election timeout;
    * InvariantError if the stored log and snapshot are inconsistent.
    */
-  constructor(given: RaftOptions, stored: Stored, reader: StoreReader, now: number) {
+  constructor(options: RaftOptions, stored: Stored, reader: StoreReader, now: number) {
     // A warning would be a side effect, so an unknown name that is no misspelling passes silently.
-    RAFT_OPTIONS.check(given);
-    const options = resolveOptions(given, stored.incarnation);
+    RAFT_OPTIONS.check(options);
+    const resolved = resolveOptions(options, stored.incarnation);
+    const { cacheBytes, onEvicted } = resolved;
     const { snapshot } = stored;
-    const log = new Log(stored, (from, maxBytes) => reader.read(from, maxBytes), options.cacheBytes, options.onEvicted);
+    const log = new Log(stored, (from, maxBytes) => reader.read(from, maxBytes), cacheBytes, onEvicted);
     invariant(
       snapshot === undefined ? log.firstIndex === 1 : log.termAt(snapshot.index) === snapshot.term,
       () =>
         `a log of ${log.firstIndex}..${log.lastIndex} does not fit ` +
         (snapshot === undefined ? "no snapshot" : `a snapshot of ${snapshot.index} of term ${snapshot.term}`),
     );
-    this.#state = initialState(options, stored, log, (index, chunk) => reader.readChunk(index, chunk), now);
+    this.#state = initialState(resolved, stored, log, (index, chunk) => reader.readChunk(index, chunk), now);
     const { voters } = this.configuration;
-    if (options.coldStart) campaignSoon(this.#state, voters, now);
+    if (resolved.coldStart) campaignSoon(this.#state, voters, now);
     // A sole voter has no leader to wait for, and campaigns immediately.
     else if (voters.length > 1) resetElectionTimer(this.#state, now);
   }

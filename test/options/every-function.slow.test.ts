@@ -21,7 +21,8 @@ const NOT_OPTIONS = [
   /^(Engine|SupervisorOf|SharedClusterOf|HostOf|PeerOf|SessionOf|TypedCalls|TypedWatches|ClusterFor|TestCluster|SimulatedCluster|StoreFixture|RecordSink|Model)\./,
   // Data. The ranges are also read while a command is applied, whose result must never change.
   /^(KeyValueMap|MemoryRecord)\.|^(StateReader|MemoryDisk|MachineTable|FrozenTable)\.\w+\(range\)/,
-  /\((info|timer|source|configuration|stored|message|completion|model|context|applied)\)/,
+  /\((info|timer|source|configuration|stored|message|completion|model|context|applied|failure)\)/,
+  /^runNemesis\(supervisor\)/,
   // The app's own objects, which may have any other properties.
   /^Dashboard\.\w+\((request|user)\)/,
 ];
@@ -88,6 +89,7 @@ beforeAll(async () => {
   const one = await started(replicate(Single, { peers: 1, logger }));
   const [peer, session, kv] = [cluster.peer("p1"), cluster.session(), new KvClient(cluster)];
   const target = join(folder, "target");
+  const hold = await cluster.faults.hold({ type: "TimeoutNow" });
   calls = {
     strict: {
       "Supervisor.start(options)": (options) => Supervisor.start(options),
@@ -111,6 +113,10 @@ beforeAll(async () => {
       "Faults.all(rule)": (options) => cluster.faults.all(options),
       "Faults.client(reach)": (options) => cluster.faults.client("a", options),
       "Faults.labrpc(profile)": (options) => cluster.faults.labrpc(options),
+      "ScriptedFaults.hold(match)": (options) => cluster.faults.hold(options),
+      "ScriptedFaults.disk(fault)": (options) => cluster.faults.disk("p1", options),
+      "ScriptedFaults.clock(fault)": (options) => cluster.faults.clock(options),
+      "Hold.next(options)": (options) => hold.next(options),
       "open(options)": (options) => open({ Account }, options),
       "replicate(options)": (options) => replicate(Single, options),
       "openInMemory(all)": (options) => testing.openInMemory({ Account }, options),
