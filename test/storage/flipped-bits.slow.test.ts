@@ -6,7 +6,7 @@ import { RaftError } from "../../src/base/errors.ts";
 import { hashSeed, type Random, seededRandom } from "../../src/base/random.ts";
 import { enqueue, open, schedule } from "../../src/index.ts";
 import { EMPTY_SAVE, type HardState } from "../../src/raft/effects.ts";
-import type { Batch } from "../../src/raft/entry.ts";
+import { type Batch, markExclusive } from "../../src/raft/entry.ts";
 import { noGate } from "../../src/storage/gate.ts";
 import { checkPages } from "../../src/storage/inspection/pages.ts";
 import { dataFile } from "../../src/storage/lmdb/lmdb-file.ts";
@@ -100,6 +100,8 @@ function planSave(random: Random, before: Oracle, near: string, removals: number
     else records.set(key, value);
   }
   const batch = batchAfter(before.batches.at(-1) as Batch, { data: "x".repeat(pick(random, [10, 500, 9_000])) });
+  // As in a peer, the store then writes the checksum into the batch itself, which the oracle keeps.
+  markExclusive(batch);
   const applied = { ...before.applied, index: batch.lastIndex };
   const hardState = { currentTerm: before.hardState.currentTerm + 1, votedFor: undefined };
   const change = { applied, records: Array.from(changes, ([key, value]) => ({ key, value })) };
