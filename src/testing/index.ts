@@ -20,6 +20,7 @@ export type {
 export { RecordedRaft, type RecordTargets } from "../actors/recording/recorded-raft.ts";
 export type { Supervisor } from "../actors/supervisor.ts";
 export { type Cluster, type ClusterFor, type ClusterOptions, spawnCluster } from "./cluster.ts";
+export { checkConformance } from "./conformance.ts";
 export {
   type ClientId,
   type Completion,
@@ -75,12 +76,7 @@ export {
   runNemesis,
 } from "./nemesis.ts";
 export { readRecords } from "./read-records.ts";
-export {
-  type Conformance,
-  checkConformance,
-  explainRejection,
-  type Rejection,
-} from "./reference/check.ts";
+export { type Conformance, explainRejection, type Rejection } from "./reference/check.ts";
 export type { Rule } from "./reference/rules.ts";
 export { replay } from "./replay.ts";
 export { ReplayError } from "./replay-error.ts";

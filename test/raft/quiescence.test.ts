@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import type { RaftOptions } from "../../src/raft/options.ts";
-import { checkConformance } from "../../src/testing/reference/check.ts";
+import { checkConformance } from "../../src/testing/conformance.ts";
 import { replay } from "../../src/testing/replay.ts";
 import { recording } from "../testing/recording.ts";
 import { Cluster } from "./cluster.ts";

@@ -4,8 +4,9 @@ import type { RecordedStep } from "../../src/actors/recording/record.ts";
 import { Supervisor } from "../../src/actors/supervisor.ts";
 import { RaftError } from "../../src/base/errors.ts";
 import { type Cluster, spawnCluster } from "../../src/testing/cluster.ts";
+import { checkConformance } from "../../src/testing/conformance.ts";
 import { readRecords } from "../../src/testing/read-records.ts";
-import { checkConformance, explainRejection } from "../../src/testing/reference/check.ts";
+import { explainRejection } from "../../src/testing/reference/check.ts";
 import { replay } from "../../src/testing/replay.ts";
 import { allFollow, temporaryFolder } from "../actors/fixtures/cluster.ts";
 

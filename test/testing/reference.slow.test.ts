@@ -1,12 +1,8 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import type { RaftRecord } from "../../src/actors/recording/record.ts";
-import {
-  type Conformance,
-  checkConformance,
-  explainRejection,
-  type Rejection,
-} from "../../src/testing/reference/check.ts";
+import { checkConformance } from "../../src/testing/conformance.ts";
+import { type Conformance, explainRejection, type Rejection } from "../../src/testing/reference/check.ts";
 import { RULES, type Rule } from "../../src/testing/reference/rules.ts";
 import { ANYWHERE, FORBIDDEN_STEPS } from "./forbidden-steps.ts";
 import { handMade, lateNews, twoVotes, withdrawnPreVote } from "./hand-made.ts";

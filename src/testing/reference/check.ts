@@ -1,5 +1,3 @@
-import { RaftError } from "../../base/errors.ts";
-import { processWarning } from "../../base/process-warning.ts";
 import { ClusterSafety } from "./cluster-safety.ts";
 import { describeConfiguration, isSameConfiguration } from "./configuration.ts";
 import { write } from "./disk.ts";
@@ -26,39 +24,20 @@ export interface Rejection {
   readonly reason: string;
 }
 
-/** The verdict of {@link checkConformance}. `lives` counts the incarnations that were checked, and `steps` their steps. */
+/** The verdict of `checkConformance`. `lives` counts the incarnations that were checked, and `steps` their steps. */
 export type Conformance =
   | { readonly accepted: true; readonly lives: number; readonly steps: number }
   | { readonly accepted: false; readonly rejection: Rejection };
 
-/**
- * Checks the records of a cluster against a reference implementation of Raft. The reference was written from Figure 2,
- * §5 to §8 and raft.tla, and shares no code with the algorithm that it checks. It requires that:
- * - the specification, or a named refinement of it, permits every step of every peer;
- * - every message that was received was sent;
- * - each incarnation of a peer starts with what the previous one left on disk;
- * - the properties of Figure 3 hold for the cluster as a whole.
- *
- * @param records the records of all incarnations of all peers, in any order. Some may be omitted; the messages that
- * others received from them are then trusted. The cluster must have stopped: otherwise one record may contain messages
- * that are still missing from another, which was read earlier. The records of several clusters are checked separately.
- * The process gets a warning if there are no records, or if they are of several clusters.
- */
-export function checkConformance(records: readonly IncarnationRecord[]): Conformance {
-  const clusters = new Set(records.map(({ start }) => start.cluster));
-  const named = [...clusters].filter((cluster) => cluster !== undefined);
-  if (records.length === 0)
-    warn("got no records, so nothing was checked; read the folder that the option record names");
-  if (named.length > 1) warn(`got records of the clusters ${named.join(", ")}; give each cluster its own folder`);
-  for (const cluster of clusters) {
-    const checker = new ClusterChecker();
-    try {
-      checker.check(records.filter(({ start }) => start.cluster === cluster));
-    } catch (error) {
-      if (!(error instanceof Forbidden)) throw error;
-      const { rule, message: reason } = error;
-      return { accepted: false, rejection: { ...checker.place, rule, section: RULES[rule], reason } };
-    }
+/** Checks the records of one cluster, as `checkConformance` describes. */
+export function checkCluster(records: readonly IncarnationRecord[]): Conformance {
+  const checker = new ClusterChecker();
+  try {
+    checker.check(records);
+  } catch (error) {
+    if (!(error instanceof Forbidden)) throw error;
+    const { rule, message: reason } = error;
+    return { accepted: false, rejection: { ...checker.place, rule, section: RULES[rule], reason } };
   }
   return { accepted: true, lives: records.length, steps: records.reduce((sum, { steps }) => sum + steps.length, 0) };
 }
@@ -67,10 +46,6 @@ export function checkConformance(records: readonly IncarnationRecord[]): Conform
 export function explainRejection({ peer, incarnation, step, rule, section, reason }: Rejection): string {
   const where = step === undefined ? "" : `, step ${step}`;
   return `${peer}, incarnation ${incarnation}${where}: ${reason}\n${rule}: ${section}`;
-}
-
-function warn(problem: string): void {
-  processWarning(new RaftError("ERR_INVALID_OPTION", `checkConformance: ${problem}`));
 }
 
 function incarnationOf({ options }: Start): number {

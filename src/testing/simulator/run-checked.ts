@@ -1,7 +1,8 @@
 import { RecordedRaft } from "../../actors/recording/recorded-raft.ts";
 import type { RaftFactory } from "../../actors/recording/traced-raft.ts";
+import { checkConformance } from "../conformance.ts";
 import { MemoryRecord } from "../memory-record.ts";
-import { checkConformance, explainRejection } from "../reference/check.ts";
+import { explainRejection } from "../reference/check.ts";
 import type { Plan } from "./plan.ts";
 import { type RunResult, runPlan, type Simulated } from "./run.ts";
 import type { Watcher } from "./world.ts";
