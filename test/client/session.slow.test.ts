@@ -1,6 +1,6 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, inject, it } from "vitest";
 import type { Supervisor } from "../../src/actors/supervisor.ts";
-import { RaftError } from "../../src/base/errors.ts";
+import { simulateCluster } from "../../src/testing/index.ts";
 import { allFollow, allUp, PATIENT, raftError, startCluster } from "../actors/fixtures/cluster.ts";
 
 const append = (value: string) => ({ op: "append", key: "k", value });
@@ -101,16 +101,13 @@ describe("a session", () => {
   });
 
   it("opens a new session when its own has expired", async () => {
-    const supervisor = await startCluster({ peers: 1 });
-    const session = supervisor.session({ expireMs: 100 });
-    for (let applied = 0; applied < 3; ) {
-      await new Promise((resolve) => setTimeout(resolve, 150));
-      const error = await session.propose(append(`${applied} `), PATIENT).catch((reason: unknown) => reason);
-      // On a busy machine the new session may expire too, before its first command.
-      if (!(error instanceof RaftError)) applied++;
-      else expect([error.code, error.outcome]).toEqual(["ERR_SESSION_EXPIRED", "not-applied"]);
+    await using cluster = await simulateCluster({ peers: 1, seed: inject("seed") });
+    const session = await cluster.session({ expireMs: 100 });
+    for (let applied = 0; applied < 3; applied++) {
+      await cluster.clock.advance(150);
+      await session.propose(append(`${applied} `));
     }
-    expect(await text(supervisor)).toBe(numbers(3));
+    expect(await cluster.query({ op: "get", key: "k" })).toBe(numbers(3));
   });
 
   it("reads its own writes, from any peer", async () => {

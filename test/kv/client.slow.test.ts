@@ -1,7 +1,7 @@
-import { describe, expect, it, vi } from "vitest";
+import { describe, expect, inject, it, vi } from "vitest";
 import { KvClient } from "../../src/kv/client.ts";
 import type { KvChange } from "../../src/kv/watch.ts";
-import { delay } from "../../src/timers.ts";
+import { simulateCluster } from "../../src/testing/index.ts";
 import { allFollow, allUp, applied, PATIENT, raftError, startCluster } from "../actors/fixtures/cluster.ts";
 
 /** Reads the next changes of a watch. */
@@ -190,17 +190,17 @@ describe("a key-value client", () => {
   });
 
   it("waits for a peer that has not reached the position yet", async () => {
-    const supervisor = await startCluster();
-    const kv = new KvClient(supervisor);
+    await using cluster = await simulateCluster({ seed: inject("seed") });
+    const kv = new KvClient(cluster);
     await kv.put("k", 1, PATIENT);
-    const leader = await supervisor.leader();
-    const late = supervisor.peers.find((peer) => peer !== leader) ?? leader;
-    await supervisor.faults.isolate(late.id);
+    const leader = await cluster.checkOneLeader();
+    const late = cluster.peers.find(({ id }) => id !== leader.id) ?? leader;
+    await cluster.faults.isolate(late.id);
     await kv.put("k", 2, PATIENT);
-    const watch = new KvClient(supervisor, { via: [late.id] }).watch({ after: kv.position });
+    const watch = new KvClient(cluster, { via: [late.id] }).watch({ after: kv.position });
     const told = take(watch, 1);
-    await delay(1_500);
-    await supervisor.faults.heal();
+    await cluster.clock.advance(1_500);
+    await cluster.faults.heal();
     await kv.put("k", 3, PATIENT);
     expect(await told).toMatchObject([{ key: "k", value: 3 }]);
     await watch.return();

@@ -1,7 +1,9 @@
+import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import type { Supervisor } from "../../../src/actors/supervisor.ts";
 import { durableKeyValueMap } from "../../../src/kv/map/durable-key-value.ts";
 import type { SupervisorOptions } from "../../../src/options/supervisor-options.ts";
+import { inspectStore } from "../../../src/storage/inspection/inspect-store.ts";
 import { sleep, until } from "../../soak/load.ts";
 import { allUp, PATIENT, Recorder, startCluster, startPatient, temporaryFolder } from "../fixtures/cluster.ts";
 
@@ -30,8 +32,10 @@ describe("a cluster with a durable state machine", () => {
     await Promise.all(Array.from({ length: 500 }, (_, at) => supervisor.propose(put(`k${at % 50}`, at), PATIENT)));
     const { commitIndex } = await leader.status();
     await until("the follower has applied all", async () => (await follower.status()).lastApplied >= commitIndex);
-    // Without other writes, the state is saved by itself, after 750 ms.
-    await sleep(2_500);
+    await until("the follower has saved its state, without any other write", async () => {
+      const { applied } = await inspectStore(join(supervisor.directory, follower.id));
+      return (applied?.index ?? 0) >= commitIndex;
+    });
     await follower.crash();
     const recorder = new Recorder(supervisor);
     await follower.start();

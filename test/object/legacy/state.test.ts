@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { Changes } from "../../../src/object/legacy/changes.ts";
 import { TrackedMap, TrackedSet } from "../../../src/object/legacy/collections.ts";
 import { trackFields } from "../../../src/object/legacy/fields.ts";
@@ -136,10 +136,15 @@ describe("the collections of an object", () => {
       Array.from({ length: 100_000 }, (_, at) => [`key ${at}`, at] as const),
     );
     changes.keep();
-    const began = performance.now();
+    using saved = vi.spyOn(changes, "add");
     for (let at = 0; at < 10_000; at++) call(changes, () => map.set(`key ${(at * 7919) % 100_000}`, at), at % 2 === 0);
-    // Far more than it takes: a copy of the map for each call would be a hundred times slower.
-    expect(performance.now() - began).toBeLessThan(2_000);
+    // All that a call can undo, it has saved: here one value each.
+    expect(saved.mock.calls.map(([, , before]) => typeof before)).toEqual(Array(10_000).fill("number"));
+    saved.mockClear();
+    call(changes, () => map.set("new", 0).delete("key 5"), false);
+    const copies = saved.mock.calls.flatMap(([, , before]) => before ?? []);
+    expect([copies.length < 50, copies.some((copy) => copy instanceof Map)]).toEqual([true, false]);
+    expect([map.size, map.has("key 5")]).toEqual([100_000, true]);
   });
 });
 
