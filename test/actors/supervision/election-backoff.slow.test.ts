@@ -1,4 +1,5 @@
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFailed, onTestFinished, test } from "vitest";
+import type { Peer } from "../../../src/actors/peer-handle.ts";
 import { Supervisor } from "../../../src/actors/supervisor.ts";
 import { KvClient } from "../../../src/kv/client.ts";
 import { parseOptions } from "../../../src/options/supervisor-options.ts";
@@ -6,17 +7,24 @@ import { allFollow, PATIENT } from "../fixtures/cluster.ts";
 
 test("a cluster whose every write outlasts the default timeout replaces a peer, and warns once", async () => {
   const warnings: string[] = [];
-  const logger = { debug() {}, info() {}, error() {}, warn: (line: string) => void warnings.push(line) };
+  const log: string[] = [];
+  const note = (line: string) => void log.push(`${performance.now().toFixed(0)} ms: ${line}`);
+  const logger = { debug: note, info: note, error: note, warn: (line: string) => void warnings.push(line) };
+  onTestFailed(() => console.log([...log, ...warnings].join("\n")));
   const supervisor = await Supervisor.start({ machine: new URL("../fixtures/slow-disk.ts", import.meta.url), logger });
   onTestFinished(() => supervisor.stop());
   const leader = await allFollow(supervisor);
-  for (const peer of supervisor.peers) await peer.query({ flushMs: 350 }, { consistency: "local" });
+  const slowDown = (peer: Peer) => peer.query({ flushMs: 350 }, { consistency: "local", ...PATIENT });
+  for (const peer of supervisor.peers) await slowDown(peer);
   await leader.crash();
   await leader.stop();
 
   const client = new KvClient(supervisor);
   expect(await client.append("key", "x", PATIENT)).toBe(1);
+  const before = new Set(supervisor.peers);
   await supervisor.replacePeer(leader.id);
+  // If the new peer were fast and became the leader, it would end the backoff before the warning is due.
+  for (const peer of supervisor.peers) if (!before.has(peer)) await slowDown(peer);
   expect(await client.append("key", "x", PATIENT)).toBe(2);
   while (warnings.length === 0) await client.append("key", "x", PATIENT);
   expect(warnings).toEqual([expect.stringMatching(/election timeout of 150 to 300 ms.*set electionMs/)]);
