@@ -4,7 +4,7 @@ import { parseCLI } from "vitest/node";
 import { CORE } from "./test/built/core.ts";
 import { hashOf } from "./test/built/inputs.ts";
 import { sharingTests } from "./test/built/isolation.ts";
-import { testsOfPublished } from "./test/built/published.ts";
+import { PUBLISHED } from "./test/built/published.ts";
 import { chooseSeed } from "./test/built/seed.ts";
 import { SlowFirst } from "./test/built/sequencer.ts";
 import { testFiles } from "./test/built/test-files.ts";
@@ -15,11 +15,13 @@ const FROM_SOURCE = ["test/actors/supervisor.slow.test.ts", "test/threads/pool.s
 /** Test clusters keep their heartbeats by default. These tests inject faults, and must also pass if the clusters sleep. */
 const ALSO_QUIESCENT = ["test/lab/{elections,agreement,persistence}.slow.test.ts", "test/testing/cluster.slow.test.ts"];
 
+/** The lab's tests, which have the lab's time limits. */
+const LAB = ["test/lab/*.slow.test.ts"];
+
 /** The repository's folder, with forward slashes as in vite's module ids. It ends with one. */
 const ROOT = fileURLToPath(new URL(".", import.meta.url)).replaceAll("\\", "/");
 
 const SHARING = sharingTests(ROOT);
-const ON_PUBLISHED = testsOfPublished(ROOT);
 
 /** Modules that tests replace: the importing folder, the end of the specifier, and the replacement in test/built. */
 const REPLACED = [
@@ -92,12 +94,14 @@ function leftOut(mode: string): { first: string[]; second: string[] } {
 
 export default defineConfig(({ mode }) => {
   const { first, second } = leftOut(mode);
+  // Tests with time limits run after all others have ended, so that no heavy file competes with them. `npm test` has none.
+  const timed = { ...common, sequence: { groupOrder: mode === "core" && first.length > 0 ? 0 : 1 } };
   return {
     test: {
       // Many tests wait for elections and timeouts, so it takes three files at once to keep two cores busy.
       maxWorkers: 3,
       sequence: { sequencer: SlowFirst },
-      globalSetup: ["test/built/build.ts"],
+      globalSetup: ["test/built/build.ts", "test/built/repeat.ts"],
       projects: [
         { test: { ...common, name: "source", include: FROM_SOURCE, exclude: first } },
         {
@@ -106,7 +110,7 @@ export default defineConfig(({ mode }) => {
             ...common,
             name: "shared",
             include: SHARING,
-            exclude: [...FROM_SOURCE, ...ON_PUBLISHED, ...first],
+            exclude: [...FROM_SOURCE, ...PUBLISHED, ...first],
             isolate: false,
             provide: { ...common.provide, reuseThreads: true },
           },
@@ -117,7 +121,7 @@ export default defineConfig(({ mode }) => {
             ...common,
             name: "isolated",
             include: ["test/**/*.test.ts"],
-            exclude: [...FROM_SOURCE, ...ON_PUBLISHED, ...SHARING, ...first],
+            exclude: [...FROM_SOURCE, ...PUBLISHED, ...SHARING, ...LAB, ...first],
           },
         },
         {
@@ -125,7 +129,7 @@ export default defineConfig(({ mode }) => {
           test: {
             ...common,
             name: "published, shared",
-            include: ON_PUBLISHED.filter((path) => SHARING.includes(path)),
+            include: PUBLISHED.filter((path) => SHARING.includes(path)),
             exclude: [...FROM_SOURCE, ...first],
             isolate: false,
           },
@@ -135,14 +139,15 @@ export default defineConfig(({ mode }) => {
           test: {
             ...common,
             name: "published, isolated",
-            include: ON_PUBLISHED,
+            include: [...PUBLISHED],
             exclude: [...FROM_SOURCE, ...SHARING, ...first],
           },
         },
+        { plugins: [replacements], test: { ...timed, name: "lab", include: LAB, exclude: first } },
         {
           plugins: [replacements],
           test: {
-            ...common,
+            ...timed,
             name: "quiescent",
             include: ALSO_QUIESCENT,
             exclude: second,

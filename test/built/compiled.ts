@@ -8,7 +8,16 @@ import { awaitBuild } from "./on-demand.ts";
  * @param path relative to the repository, such as `examples/counter.ts`. It must be part of `tsconfig.json` here.
  */
 export function compiled(path: string): string {
+  return fileIn("built", path);
+}
+
+/** Like {@link compiled}, but always without the code cache. It is for a program that the test kills. */
+export function published(path: string): string {
+  return fileIn("published", path);
+}
+
+function fileIn(build: "built" | "published", path: string): string {
   const deferred = inject("deferredBuild");
   if (deferred !== undefined) awaitBuild(deferred);
-  return fileURLToPath(new URL(path.replace(/\.ts$/, ".js"), inject("built")));
+  return fileURLToPath(new URL(path.replace(/\.ts$/, ".js"), inject(build)));
 }

@@ -1,4 +1,4 @@
-import { join } from "node:path";
+import { pathsOf } from "./test-files.ts";
 
 // The files of `npm test`, without `.test.ts`. They take a minute or two on two cores and need no other program. There
 // are no patterns, so that a new file joins only by a decision.
@@ -43,7 +43,4 @@ const REAL_CASES = [
 ];
 
 /** The paths of those files, relative to the repository. */
-export const CORE: readonly string[] = Object.entries(UNITS)
-  .flatMap(([folder, names]) => names.split(/\s+/).map((name) => `${folder}/${name}`))
-  .concat(REAL_CASES)
-  .map((name) => join("test", `${name}.test.ts`));
+export const CORE: readonly string[] = [...pathsOf(UNITS), ...pathsOf({ "": REAL_CASES.join(" ") })];

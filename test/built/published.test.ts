@@ -4,34 +4,24 @@ import { fileURLToPath } from "node:url";
 import { expect, inject, onTestFinished, test } from "vitest";
 import { Supervisor } from "../../src/index.ts";
 import { temporaryFolder } from "../storage/fixtures/stores.ts";
-import { testsOfPublished } from "./published.ts";
+import { PUBLISHED } from "./published.ts";
+import { testFiles } from "./test-files.ts";
 
 const ROOT = new URL("../../", import.meta.url);
 
-test("the tests of kills, attach and the archive are chosen, and so is this one", () => {
-  const chosen = testsOfPublished(fileURLToPath(ROOT));
-  const expected = [
-    "storage/kill.slow",
-    "directory/lost-directory.slow",
-    "actors/attach/careless.slow",
-    "object/open.slow",
-    "archive/clusters.slow",
-    "cli/archive",
-    "built/published",
-  ];
-  expect(chosen).toEqual(expect.arrayContaining(expected.map((name) => join("test", `${name}.test.ts`))));
-  expect(chosen).not.toContain(join("test", "lab/elections.slow.test.ts"));
-  // It kills its processes only to clean up.
-  expect(chosen).not.toContain(join("test", "examples.slow.test.ts"));
+test("every listed file exists, and every file that is named for kills is listed", () => {
+  const existing = testFiles(fileURLToPath(ROOT));
+  expect(PUBLISHED.filter((path) => !existing.includes(path))).toEqual([]);
+  expect(existing.filter((path) => /kill|power-loss/.test(path) && !PUBLISHED.includes(path))).toEqual([]);
 });
 
-test("a chosen test's programs come from a build that has no rewritten module", () => {
+test("a listed test's programs come from a build that has no rewritten module", () => {
   const files = readdirSync(new URL(inject("built")), { recursive: true, encoding: "utf8" });
   expect(files).toContain(join("src", "peer.bundled.js"));
   expect(files.filter((file) => /\.js\.(cjs|cache)$|node_modules/.test(file))).toEqual([]);
 });
 
-test("a chosen test's peers run the published bundles, with the installed packages", async () => {
+test("a listed test's peers run the published bundles, with the installed packages", async () => {
   const { path: directory, remove } = temporaryFolder();
   onTestFinished(remove);
   const machine = new URL("./fixtures/origin-machine.ts", import.meta.url);

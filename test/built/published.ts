@@ -1,17 +1,22 @@
-import { testsReaching } from "./test-files.ts";
-
-const PATH = /kill|attach|archive|power-loss/;
-/** A kill, other than one that cleans up after a test. */
-const KILL = /^(?!.*\bonTestFinished\().*\bSIGKILL\b/m;
-const CODE = [KILL, /\battach: true\b/, /[{,]\s+archive:|[{,] archive(,| })|"--archive"/];
+import { pathsOf } from "./test-files.ts";
 
 /**
- * The tests of kills, `attach` and the archive, by their path or by the code that they reach. They depend on how and
- * when threads and processes load, so they run the files that users get, without the code cache.
- * @returns paths relative to `root`.
+ * The test files that run on the files that users get, in new threads and without the code cache, since they depend on
+ * how and when threads and processes load. A cluster costs them six times the CPU time, so a file joins only by a decision.
  */
-export function testsOfPublished(root: string): string[] {
-  return testsReaching(root, CODE)
-    .filter(({ path, reaches }) => reaches || PATH.test(path))
-    .map(({ path }) => path);
-}
+export const PUBLISHED: readonly string[] = pathsOf({
+  // Kills. A file with one such case among others starts that case's program with `published` instead.
+  "": "booking-deploy.slow booking-example.slow",
+  actors: "exit.slow supervision/killed-changes.slow",
+  backup: "killed.slow killed-app.slow",
+  directory: "lost-directory.slow temporary-folders.slow",
+  object: "changed-class.slow legacy/killed-upgrade.slow purge/kills.slow",
+  soak: "kills/run-killed",
+  storage: "directory-lock.slow kill.slow liveness-socket lock-renewer.slow power-losses.slow reader-pid reading-child",
+  // Packaging. The other tests in that folder use only a project that has the published files installed.
+  built: "published",
+  package: "flags.slow launchers.slow loading.slow package.slow",
+  // `attach` and the archive, also with kills.
+  "actors/attach": "processes.slow",
+  archive: "first-base.slow kills.slow",
+});

@@ -26,9 +26,10 @@ test("FLOTILLA_TEST_SEED overrides the seed, and must be a number", () => {
   expect(() => chooseSeed({ FLOTILLA_TEST_SEED: "abc" })).toThrow('got "abc"');
 });
 
-test("FLOTILLA_TEST_SEED replaces the seeds of a test with one case for each", () => {
+test("a range in FLOTILLA_TEST_SEED replaces the seeds of a test with one case for each", () => {
   expect(seeds(2, 7, {})).toEqual([7, 8]);
-  expect(seeds(2, 7, { FLOTILLA_TEST_SEED: "42" })).toEqual([42]);
+  expect(seeds(2, 7, { FLOTILLA_TEST_SEED: "42" })).toEqual([7, 8]);
+  expect(seeds(2, 7, { FLOTILLA_TEST_SEED: "42-42" })).toEqual([42]);
   expect(seeds(2, 7, { FLOTILLA_TEST_SEED: "0-2" })).toEqual([0, 1, 2]);
   expect(() => seeds(2, 7, { FLOTILLA_TEST_SEED: "5-3" })).toThrow('got "5-3"');
 });

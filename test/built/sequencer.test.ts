@@ -6,14 +6,14 @@ function order(...names: string[]): string[] {
   return slowFirst(files).map(({ name }) => name);
 }
 
-test("slow files run first, with the lab's spread among them", () => {
+test("slow files run first", () => {
   expect(order("q", "a.slow", "b.slow", "lab/x.slow", "lab/y.slow", "r", "c.slow", "d.slow").join(" ")).toBe(
-    "lab/x.slow a.slow b.slow lab/y.slow c.slow d.slow q r",
+    "a.slow b.slow lab/x.slow lab/y.slow c.slow d.slow q r",
   );
 });
 
 test("the graders' files are ordered like any others", () => {
-  expect(order("a.slow", "lab/grader/g.slow", "lab/x.slow")).toEqual(["lab/x.slow", "a.slow", "lab/grader/g.slow"]);
+  expect(order("a.slow", "lab/grader/g.slow", "lab/x.slow")).toEqual(["a.slow", "lab/grader/g.slow", "lab/x.slow"]);
 });
 
 test("no file is lost if there are only the lab's files, or none of them", () => {

@@ -15,16 +15,8 @@ export class SlowFirst extends BaseSequencer {
   }
 }
 
-/**
- * The lab's tests, directly in `test/lab`, have strict time limits and mostly wait, so they are spread among the other
- * slow files, which can use the CPU meanwhile. The given order is kept among the lab's files, the other slow files, and
- * the quick ones.
- */
+/** Keeps the given order among the slow files, and among the quick ones. */
 export function slowFirst<File extends { readonly moduleId: string }>(files: readonly File[]): File[] {
   const slow = files.filter(({ moduleId }) => moduleId.endsWith(".slow.test.ts"));
-  const lab = slow.filter(({ moduleId }) => /\/test\/lab\/[^/]+$/.test(moduleId));
-  const order = slow.filter((file) => !lab.includes(file));
-  const gap = Math.floor(order.length / lab.length) + 1;
-  for (const [at, file] of lab.entries()) order.splice(at * gap, 0, file);
-  return [...order, ...files.filter((file) => !slow.includes(file))];
+  return [...slow, ...files.filter((file) => !slow.includes(file))];
 }

@@ -11,6 +11,13 @@ export function testFiles(root: string): string[] {
     .map((name) => join("test", name));
 }
 
+/** @param names for each folder in `test`, the names of files without `.test.ts`, separated by white space. */
+export function pathsOf(names: Readonly<Record<string, string>>): string[] {
+  return Object.entries(names).flatMap(([folder, list]) =>
+    list.split(/\s+/).map((name) => join("test", folder, `${name}.test.ts`)),
+  );
+}
+
 /**
  * All test files, each with whether it reaches a module in `test` that matches one of the patterns, or that is missing.
  * @returns paths relative to `root`.

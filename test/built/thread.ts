@@ -18,20 +18,30 @@ declare module "vitest" {
   }
 }
 
-let needsNewThreads = false;
+/** What the running file or suite has chosen instead of its project's default. */
+let chosenReuse: boolean | undefined;
 
 /** Makes `reuseThreads` false by default, as it is for users, for the file or suite that calls this. */
 export function useNewThreads(): void {
+  chooseReuse(false);
+}
+
+/** Makes `reuseThreads` true by default, for a file that has its own process but does not observe threads. */
+export function useReusedThreads(): void {
+  chooseReuse(true);
+}
+
+function chooseReuse(reuseThreads: boolean): void {
   beforeAll(() => {
-    needsNewThreads = true;
+    chosenReuse = reuseThreads;
     return () => {
-      needsNewThreads = false;
+      chosenReuse = undefined;
     };
   });
 }
 
 export function startRun(module: ThreadModule, options: RunOptions, flags?: readonly string[]): ThreadLease {
-  const { workerData: data, reuseThreads = !needsNewThreads && inject("reuseThreads") } = options;
+  const { workerData: data, reuseThreads = chosenReuse ?? inject("reuseThreads") } = options;
   if (module === "object/runner/runner-thread") {
     return start(module, { ...options, reuseThreads, workerData: withBuiltClasses(data) }, flags);
   }

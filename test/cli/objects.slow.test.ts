@@ -10,6 +10,7 @@ import { importLines } from "../../src/object/data/import.ts";
 import { startPatient, temporaryFolder } from "../actors/fixtures/cluster.ts";
 import { emptyDirectories } from "../actors/fixtures/directories.ts";
 import { command } from "../built/command.ts";
+import { published } from "../built/compiled.ts";
 import classes, { Account, all } from "../object/fixtures/classes.ts";
 
 const until = (check: () => unknown) => vi.waitFor(check, { timeout: 60_000, interval: 10 });
@@ -246,7 +247,7 @@ test.each(["SIGINT", "SIGKILL"] as const)(
   "an import that gets %s leaves no cluster, and can be repeated",
   async (signal) => {
     const [directory, file] = [inFolder("data"), inFolder("export.jsonl")];
-    const child = start(directory, "--import", "-");
+    const child = spawn(process.execPath, [published("src/cli/main.ts"), "objects", directory, "--import", "-"]);
     child.stdin.write(fileOf(objectLine(), ""));
     await until(() => expect(readdirSync(directory)).toContain("p1"));
     child.kill(signal);

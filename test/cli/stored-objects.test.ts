@@ -6,9 +6,12 @@ import { objectLines } from "../../src/object/data/export.ts";
 import { readObjects, type StoredObjects } from "../../src/object/data/stored-objects.ts";
 import { ROW_PREFIX } from "../../src/object/store/keys.ts";
 import { temporaryFolder } from "../actors/fixtures/cluster.ts";
+import { useReusedThreads } from "../built/thread.ts";
 import { unpackAside } from "../compatibility/open-states.ts";
 import { all } from "../object/fixtures/classes.ts";
 import { exportOf, importOf } from "../object/transfer.ts";
+
+useReusedThreads();
 
 const { signal } = new AbortController();
 

@@ -2,9 +2,12 @@ import type { RequestListener } from "node:http";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { deferred } from "../../src/base/deferred.ts";
 import type { Dashboard } from "../../src/dashboard/index.ts";
+import { useReusedThreads } from "../built/thread.ts";
 import { Browser, CHROMIUM, type Tab } from "../page/browser.ts";
 import { express, inExpress, inFastify, inNode, serve } from "./servers.ts";
 import { ADA, openClinic, withMethods } from "./visitor.ts";
+
+useReusedThreads();
 
 /** Polls, since a navigation would end a wait within the page. */
 function shows(tab: Tab, text: string): Promise<void> {

@@ -9,7 +9,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { DirectoryOptions } from "../../src/directory/locked-cluster.ts";
 import { type OpenedCluster, openCluster } from "../../src/directory/open-cluster.ts";
 import { directoriesIn } from "../actors/fixtures/cluster-directories.ts";
-import { compiled } from "../built/compiled.ts";
+import { published } from "../built/compiled.ts";
 import { watchHandles } from "../storage/fixtures/failing-flush.ts";
 
 const hasBoots = existsSync("/proc/sys/kernel/random/boot_id");
@@ -190,7 +190,7 @@ describe("openCluster", () => {
   });
 
   test("can open a directory again after its process was killed", async () => {
-    const module = pathToFileURL(compiled("src/directory/open-cluster.ts")).href;
+    const module = pathToFileURL(published("src/directory/open-cluster.ts")).href;
     const options = { directory: join(root, "x/data"), peers: PEERS, durability: "disk" };
     const code = `const { openCluster } = await import(${JSON.stringify(module)});
       await openCluster(${JSON.stringify(options)}); console.log("open"); setInterval(() => {}, 1e6);`;

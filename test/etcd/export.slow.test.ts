@@ -7,7 +7,10 @@ import { Member } from "../../src/etcd/member/member.ts";
 import { encode } from "../../src/etcd/proto/protobuf.ts";
 import { Semaphore } from "../../src/etcd/semaphore.ts";
 import { temporaryFolder } from "../actors/fixtures/cluster.ts";
+import { useReusedThreads } from "../built/thread.ts";
 import { manyKeys } from "./bolt-files.ts";
+
+useReusedThreads();
 
 /** Starts a server whose exports stand still at each part of the history until its function in `held` is called. */
 async function startHeld(keys: number) {

@@ -11,9 +11,13 @@ import type { Entry } from "../../src/etcd/snapshot/bolt-format.ts";
 import { backup, Supervisor } from "../../src/index.ts";
 import { temporaryFolder } from "../actors/fixtures/cluster.ts";
 import { command } from "../built/command.ts";
+import { published } from "../built/compiled.ts";
+import { useReusedThreads } from "../built/thread.ts";
 import { isInstalled } from "../fixtures/programs.ts";
 import { boltFile, keyAt, manyKeys, putAt, withHash } from "./bolt-files.ts";
 import { EtcdClient, type Reply } from "./client.ts";
+
+useReusedThreads();
 
 const run = promisify(execFile);
 const hasPrograms = isInstalled("etcd", "etcdctl");
@@ -233,7 +237,7 @@ test("an import that was killed is not served, and can be repeated", async () =>
   const options = { snapshot: await manyKeys(3), directory: temporaryFolder(), peers: 1 };
   // The process dies when it has read the last part.
   const program = `
-    const module = (path) => import(new URL(path, ${JSON.stringify(`file://${command()}`)}));
+    const module = (path) => import(new URL(path, ${JSON.stringify(`file://${published("src/cli/main.ts")}`)}));
     const { withSource } = await module("../etcd/snapshot/source.js");
     const { restoreInto } = await module("../backup/make-cluster.js");
     await withSource(process.argv[1], undefined, ({ header, parts }) => {

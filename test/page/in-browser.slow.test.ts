@@ -14,7 +14,10 @@ import { openPage } from "../../src/page/index.ts";
 import { drawFailure } from "../../src/testing/simulator/draw-failure.ts";
 import { simulate } from "../../src/testing/simulator/simulate.ts";
 import { PATIENT, strand } from "../actors/fixtures/cluster.ts";
+import { useReusedThreads } from "../built/thread.ts";
 import { Browser, CHROMIUM, type Tab, type TabOptions } from "./browser.ts";
+
+useReusedThreads();
 
 // Looks at the page as a user does, in a real browser.
 

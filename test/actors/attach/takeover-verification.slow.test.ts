@@ -8,9 +8,12 @@ import {
   Supervisor,
   type SupervisorOptions,
 } from "../../../src/index.ts";
+import { useReusedThreads } from "../../built/thread.ts";
 import { applied, PATIENT, temporaryFolder } from "../fixtures/cluster.ts";
 import { emptyDirectories, unmount } from "../fixtures/directories.ts";
 import { DAMAGED, damageMiddle, fill, KEYS, keepLog, textOf, until } from "../fixtures/verified-stores.ts";
+
+useReusedThreads();
 
 const get = (cluster: SharedCluster, key: string) => cluster.query({ op: "get", key }, PATIENT);
 

@@ -7,7 +7,7 @@ import { Supervisor } from "../../../src/actors/supervisor.ts";
 import { SPARE_FILE } from "../../../src/directory/identity-file.ts";
 import { openCluster } from "../../../src/directory/open-cluster.ts";
 import { doomedName, keptName } from "../../../src/directory/peer-folders.ts";
-import { compiled } from "../../built/compiled.ts";
+import { published } from "../../built/compiled.ts";
 import { expectEverywhere } from "../fixtures/appends.ts";
 import { allFollow, raftError, startCluster, temporaryFolder } from "../fixtures/cluster.ts";
 import { directoriesIn } from "../fixtures/cluster-directories.ts";
@@ -28,7 +28,7 @@ async function undoRetirement(directory: string, aside: string, peers: readonly 
 
 it("loses nothing when the process is killed at each step of a replacement", async () => {
   const directory = temporaryFolder();
-  const app = compiled("test/fixtures/changing-app.ts");
+  const app = published("test/fixtures/changing-app.ts");
   const acknowledged = new Map<string, string>();
   for (const step of ["up", "added", "promoted", "transfer", "down", "removed"]) {
     const end = await promisify(execFile)(process.execPath, [app, directory, step, step]).catch((error) => error);

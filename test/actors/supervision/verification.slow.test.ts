@@ -7,12 +7,15 @@ import { peerOf } from "../../../src/directory/identity.ts";
 import { readIdentity, writeIdentity } from "../../../src/directory/identity-file.ts";
 import type { EventData } from "../../../src/monitoring/cluster-event.ts";
 import { LmdbStore, noGate } from "../../../src/storage/index.ts";
+import { useReusedThreads } from "../../built/thread.ts";
 import { flippedBits } from "../../soak/flipped-bits.ts";
 import { until } from "../../soak/load.ts";
 import { appendSingles, lastBatch } from "../../storage/fixtures/batches.ts";
 import { OPTIONS } from "../../storage/fixtures/options.ts";
 import { withTables } from "../../storage/fixtures/tables.ts";
 import { allUp, applied, Recorder, raftError, startCluster, temporaryFolder } from "../fixtures/cluster.ts";
+
+useReusedThreads();
 
 const knowsChildren = existsSync(`/proc/self/task/${process.pid}/children`);
 

@@ -10,7 +10,7 @@ import { OBJECT_VERSIONS } from "../../../src/machine/offers.ts";
 import type { HistoryStatus } from "../../../src/object/store/history/format.ts";
 import { HISTORY_STATUS, STORE_FORMAT } from "../../../src/object/store/protocol.ts";
 import { PATIENT, temporaryFolder } from "../../actors/fixtures/cluster.ts";
-import { compiled } from "../../built/compiled.ts";
+import { published } from "../../built/compiled.ts";
 import { all, take } from "./entries.ts";
 import { Account, type App, type Classes } from "./fixtures/accounts.ts";
 
@@ -118,7 +118,7 @@ test("after a hot reload, the old handle follows and erases, and the stored sett
 
 test("an erasure that a kill has interrupted hides everything, and the next start finishes it", async () => {
   const directory = temporaryFolder();
-  const program = compiled("test/object/history/fixtures/dying-eraser.ts");
+  const program = published("test/object/history/fixtures/dying-eraser.ts");
   const child = spawn(process.execPath, [program, directory], { stdio: "inherit" });
   onTestFinished(() => void child.kill("SIGKILL"));
   expect(await once(child, "exit")).toEqual([null, "SIGKILL"]);

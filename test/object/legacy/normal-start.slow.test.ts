@@ -6,7 +6,10 @@ import { storeMachine } from "../../../src/object/store/engine-options.ts";
 import { RELEASE, STORE_FORMAT } from "../../../src/object/store/protocol.ts";
 import { PATIENT, temporaryFolder } from "../../actors/fixtures/cluster.ts";
 import { emptyDirectories } from "../../actors/fixtures/directories.ts";
+import { useReusedThreads } from "../../built/thread.ts";
 import { Account } from "../fixtures/classes.ts";
+
+useReusedThreads();
 
 vi.mock("../../../src/object/legacy/upgrade-directory.ts", () => {
   throw new Error("the code for format 1 was loaded");

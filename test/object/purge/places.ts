@@ -3,10 +3,10 @@ import { once } from "node:events";
 import { expect, onTestFinished } from "vitest";
 import { deleteObject, emit, enqueue, eraseObject, type Objects, schedule, unschedule } from "../../../src/index.ts";
 import { DEFINE_VERIFIED_INDEX, DROP_INDEX, EXCHANGE, STAGE } from "../../../src/object/store/protocol.ts";
-import { compiled } from "../../built/compiled.ts";
+import { published } from "../../built/compiled.ts";
 import { all } from "../fixtures/classes.ts";
 
-const HOLDING_WORKER = compiled("test/object/purge/fixtures/holding-worker.ts");
+const HOLDING_WORKER = published("test/object/purge/fixtures/holding-worker.ts");
 const HOUR_MS = 3_600_000;
 const PATIENT = { timeout: 60_000 };
 

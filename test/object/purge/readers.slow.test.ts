@@ -9,7 +9,10 @@ import { backup, open, restore, type Supervisor } from "../../../src/index.ts";
 import { readObjects } from "../../../src/object/data/stored-objects.ts";
 import { inspectStore, type StoreInspection } from "../../../src/storage/inspection/inspect-store.ts";
 import { temporaryFolder } from "../../actors/fixtures/cluster.ts";
+import { useReusedThreads } from "../../built/thread.ts";
 import { Customer } from "./fixtures/customers.ts";
+
+useReusedThreads();
 
 // Whatever reads the stores of a running cluster may find that a purge has deleted the one that it was about to read.
 
