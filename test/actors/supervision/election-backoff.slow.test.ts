@@ -11,10 +11,10 @@ test("a cluster whose every write outlasts the default timeout replaces a peer, 
   const note = (line: string) => void log.push(`${performance.now().toFixed(0)} ms: ${line}`);
   const logger = { debug: note, info: note, error: note, warn: (line: string) => void warnings.push(line) };
   onTestFailed(() => console.log([...log, ...warnings].join("\n")));
-  const supervisor = await Supervisor.start({ machine: new URL("../fixtures/slow-disk.ts", import.meta.url), logger });
+  const supervisor = await Supervisor.start({ logger });
   onTestFinished(() => supervisor.stop());
   const leader = await allFollow(supervisor);
-  const slowDown = (peer: Peer) => peer.query({ flushMs: 350 }, { consistency: "local", ...PATIENT });
+  const slowDown = ({ id }: Peer) => supervisor.faults.disk(id, { delayMs: 350 });
   for (const peer of supervisor.peers) await slowDown(peer);
   await leader.crash();
   await leader.stop();
