@@ -89,11 +89,15 @@ describe("a running cluster", () => {
       faults.link("p1", "p9", { drop: 1 }),
       faults.link("p9", "p1", { drop: 1 }),
     ];
+    const order: number[] = [];
+    for (const [at, call] of calls.entries()) call.catch(() => order.push(at));
     for (const call of calls) {
       const error = await raftError(call);
       expect(error.code).toBe("ERR_UNKNOWN_PEER");
       expect(error.message).toContain("p9");
     }
+    // Otherwise a program that awaits them in turn would end with an unhandled rejection.
+    expect(order).toEqual([0, 1, 2, 3, 4]);
     await supervisor.propose(PUT);
   });
 
