@@ -24,11 +24,15 @@ test.skipIf(whyNoSmallDisk() !== undefined)("a full disk is called full, and rem
 
 test("while a peer waits for a write, the thread of its directory tests the disk with one too", async () => {
   const directories = emptyDirectories();
-  const cluster = await startCluster({ directories });
+  const cluster = await startCluster({
+    directories,
+    machine: new URL("../actors/fixtures/slow-disk.ts", import.meta.url),
+    reuseThreads: false,
+  });
   await allUp(cluster);
   const writtenAt = () => fs.statSync(join(directories[2], "lock")).mtimeMs;
   const [before, lock] = [writtenAt(), fs.readFileSync(join(directories[2], "lock"), "utf8")];
-  await cluster.faults.disk("p3", { delayMs: 3_000 });
+  await cluster.peer("p3").query({ flushMs: 3_000 }, { consistency: "local", timeoutMs: 60_000 });
   await until("the lock is written", async () => {
     await put(cluster, "next");
     return writtenAt() > before;

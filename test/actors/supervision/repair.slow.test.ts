@@ -118,11 +118,12 @@ test.each([
   // After an election there would be nothing left to transfer.
   ["is slow", 60, "transfer", STEADY],
   ["hangs", 3_000, "leader", {}],
-] as const)("the leadership leaves a disk that %s", async (_, delayMs, type, timing) => {
-  const supervisor = await startCluster({ directories: emptyDirectories(), ...timing });
+] as const)("the leadership leaves a disk that %s", async (_, flushMs, type, timing) => {
+  const machine = new URL("../fixtures/slow-disk.ts", import.meta.url);
+  const supervisor = await startCluster({ directories: emptyDirectories(), machine, reuseThreads: false, ...timing });
   const leader = await allFollow(supervisor);
   const recorder = new Recorder(supervisor);
-  await supervisor.faults.disk(leader.id, { delayMs });
+  await leader.query({ flushMs }, { consistency: "local" });
   const finish = appendMeanwhile(supervisor);
   await recorder.wait(type);
   // The app learns of the new leader from the peers, which may be slower than the event.
