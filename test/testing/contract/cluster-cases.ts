@@ -73,6 +73,11 @@ export const CLUSTER: Cases<TestCluster> = {
     await rejects(faults.isolate("z"), "ERR_UNKNOWN_PEER");
     await rejects(faults.all({ drop: 2 }), "ERR_INVALID_OPTION");
     await rejects(faults.link("p1", "p1", {}), "ERR_INVALID_OPTION");
+    // A refusal that overtook an earlier call would go unhandled in a program that awaits them in turn.
+    const order: number[] = [];
+    const calls = [faults.connect("p1"), faults.isolate("z"), faults.all({}), faults.partition(["z"])];
+    await Promise.allSettled(calls.map((call, at) => call.finally(() => order.push(at))));
+    expect(order).toEqual([0, 1, 2, 3]);
   },
   async counters({ cluster }) {
     const { rpcs, byPeer, byType } = await cluster.counters();
@@ -225,6 +230,12 @@ export const CLUSTER: Cases<TestCluster> = {
     const controls = [peer.start(), peer.snapshot(), cluster.faults.heal(), cluster.counters(), cluster.metrics()];
     await Promise.all(controls.map((call) => rejects(call, "ERR_STOPPED", { outcome: "unknown" })));
     await cluster.faults.client("cut", {});
+
+    const isolated = await start({ machine: PROBE, peers: 1 });
+    await isolated.faults.isolate("p1");
+    await isolated.stop();
+    await rejects(isolated.faults.heal(), "ERR_STOPPED");
+    expect(isolated.connected).toEqual(new Set());
   },
   async [Symbol.asyncDispose]({ start }) {
     const cluster = await start({ machine: PROBE, peers: 1 });
