@@ -207,12 +207,13 @@ export class CachedObject {
 
   /**
    * Applies the buffered changes to the instance. If another executor has migrated or converted it, or a row cannot be
-   * decoded, the instance is unsound. So is one of a higher version, which may no longer be compatible.
+   * decoded, the instance is unsound. So is one of a higher version, which may no longer be compatible, and one that
+   * has lost a declared field: other releases may have raised its version and lowered it again.
    */
   catchUp(): void {
     const { state, rows } = this.#content;
     if (state === undefined || rows.length === 0 || !state.isSound) return;
-    const { version } = state;
+    const { version, declared } = state;
     const changes = this.#takeRows();
     changes((key) => {
       if ((key === WHOLE_KEY) !== state instanceof SmallState) state.isSound = false;
@@ -222,7 +223,8 @@ export class CachedObject {
     } catch {
       // Loading it again reports the error.
     }
-    if (state.version !== version || this.#isNewer) state.isSound = false;
+    const hasLostField = state.declared !== declared && declared.some((name) => !state.declared.includes(name));
+    if (state.version !== version || this.#isNewer || hasLostField) state.isSound = false;
   }
 
   /** Splits a small object into rows. None of its methods may be running. @returns a function that undoes this. */
