@@ -94,7 +94,8 @@ function leftOut(mode: string): { first: string[]; second: string[] } {
 
 export default defineConfig(({ mode }) => {
   const { first, second } = leftOut(mode);
-  // Tests with time limits run after all others have ended, so that no heavy file competes with them. `npm test` has none.
+  // Tests with time limits run after all others have ended, so that no heavy file competes with them.
+  // `npm test` has no heavy file.
   const timed = { ...common, sequence: { groupOrder: mode === "core" && first.length > 0 ? 0 : 1 } };
   return {
     test: {
