@@ -104,6 +104,13 @@ export class Membership {
     return this.#successions.current;
   }
 
+  /** The replacements that were interrupted, and are not finished. */
+  get unfinished(): readonly { readonly peer: PeerId; readonly successor: PeerId; readonly isAmbiguous: boolean }[] {
+    return Array.from(this.successors, ([peer, successor]) => ({ peer, successor, isAmbiguous: false })).filter(
+      ({ peer, successor }) => !this.#isRemoved(peer) && !this.#provisional.has(successor),
+    );
+  }
+
   /** The ids that a new peer cannot have. */
   usedIds(): PeerId[] {
     return [...membersOf(this.#configuration), ...this.#configuration.removed, ...this.#recorded, ...this.#retired];
