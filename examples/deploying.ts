@@ -16,6 +16,10 @@ const supervisor = await Supervisor.start<typeof Counter>({
 
 const session = supervisor.session();
 server.post("/count", async () => (await session.propose({ add: 1 })).result);
+server.get("/health", async (_request, reply) => {
+  const health = await supervisor.health();
+  return reply.code(health.status === "failing" ? 503 : 200).send(health);
+});
 server.get("/metrics", async () => toPrometheus(await supervisor.metrics()));
 
 await server.listen({ port: Number(PORT), host: "127.0.0.1" });

@@ -215,7 +215,7 @@ test("going-live.ts guards its dashboard, ends after SIGTERM, and continues from
   expect(await second.exited).toBe(0);
 });
 
-test("deploying.ts serves its metrics, ends after SIGTERM, and continues from its archive", async () => {
+test("deploying.ts serves its health and metrics, ends after SIGTERM, and continues from its archive", async () => {
   const folder = await temporaryFolder();
   const ARCHIVE = join(folder, "archive");
   const countIn = async (directory: string) => {
@@ -223,6 +223,8 @@ test("deploying.ts serves its metrics, ends after SIGTERM, and continues from it
     const url = line.match(/http:[^"]+/)?.[0];
     const total = await (await fetch(`${url}/count`, { method: "POST" })).json();
     expect(await (await fetch(`${url}/metrics`)).text()).toContain("flotilla_archive_lag_seconds");
+    const health = await fetch(`${url}/health`);
+    expect([health.status, await health.json()]).toMatchObject([200, { archiveLagMs: expect.any(Number) }]);
     child.kill("SIGTERM");
     expect(await exited).toBe(0);
     return total;

@@ -1,10 +1,12 @@
 import type { RaftError } from "../base/errors.ts";
 import type { ClusterEvents, EventsOptions } from "../monitoring/event-feed.ts";
+import type { Health, HealthOptions } from "../monitoring/health-report.ts";
 import type { Incidents } from "../monitoring/incidents.ts";
 import { type AppMetricSources, appMetrics, type Metric } from "../monitoring/metrics.ts";
 import type { AlarmOptions } from "./alarm.ts";
 import type { Proposed, ProposeOptions, QueryOptions, WatchOptions } from "./call-options.ts";
 import type { Client } from "./client.ts";
+import { type HealthChecks, runHealthChecks } from "./health-checks.ts";
 import type { Session } from "./session.ts";
 import type { SessionOptions } from "./session-options.ts";
 
@@ -98,6 +100,17 @@ export abstract class BaseEngine {
   countCallsWith(other: BaseEngine): void {
     this.#partner = other.#client;
     this.#client.proposer.pending.meter = other.#client.proposer.pending.meter;
+  }
+
+  /** @internal Implements `health`. */
+  protected checkHealth(options: HealthOptions, condition: HealthChecks["condition"]): Promise<Health> {
+    const checks: HealthChecks = {
+      subject: "cluster",
+      calls: ({ timeoutMs }) => this.#client.probe(timeoutMs).then(() => ({})),
+      condition,
+      stallCause: () => this.#client.proposer.stallCause("linearizable"),
+    };
+    return runHealthChecks(checks, options);
   }
 
   /** @internal */

@@ -76,7 +76,7 @@ export class Call {
   resolve: Resolve | undefined;
   reject: Reject | undefined;
   onAbort: (() => void) | undefined = undefined;
-  /** The number of the app's requests that it carries, for `maxPendingBytes`. 0 for a session's own command. */
+  /** The number of the app's requests that it carries, for `maxPendingBytes`. 0 for the client's own calls. */
   readonly weight: number;
   /**
    * - `held`: its session has not released it;

@@ -17,9 +17,21 @@ export interface ArchiveCondition {
   readonly failure: string | undefined;
 }
 
+/** A replacement that was interrupted, and that no call is working on. */
+export interface UnfinishedReplacement {
+  readonly peer: PeerId;
+  readonly successor: PeerId;
+  /** Whether an earlier version has recorded it, and the record does not tell if it is still wanted. */
+  readonly isAmbiguous: boolean;
+}
+
 /** What a process knows of its cluster, as the input of a health check. Only a supervisor has the optional parts. */
 export interface ClusterCondition extends Incidents {
   readonly peers?: readonly { readonly id: PeerId; readonly state: string; readonly isLearner: boolean }[];
+  readonly voters?: readonly { readonly id: PeerId; readonly directory: string }[];
+  /** The option of that name. A peer that was added later may be in another directory. */
+  readonly directories?: readonly string[] | undefined;
+  readonly unfinished?: readonly UnfinishedReplacement[];
   readonly disks?: readonly DiskSpace[];
   readonly archive?: ArchiveCondition | undefined;
   /** A sentence for each part that this process cannot see. */

@@ -23,6 +23,7 @@ export class IncidentTracker {
   readonly #failures = new Map<PeerId, string>();
   readonly #failedRepairs = new Map<PeerId, string>();
   readonly #findings = { store: new Map<PeerId, string>(), state: new Map<PeerId, string>() };
+  readonly #errors = [this.#failures, this.#failedRepairs, ...Object.values(this.#findings)];
 
   /** @param now a monotonic clock, in milliseconds. */
   constructor(now: () => number) {
@@ -58,6 +59,11 @@ export class IncidentTracker {
     }
   }
 
+  /** Call this when another supervisor has started the peers: the events that ended their incidents were not seen. */
+  forgetPeers(): void {
+    for (const errors of this.#errors) errors.clear();
+  }
+
   current(): Incidents {
     return {
       recentElections: Math.max(0, this.#recent("leader").length - this.#recent("transfer").length),
@@ -74,7 +80,7 @@ export class IncidentTracker {
   }
 
   #forget(peer: PeerId): void {
-    for (const errors of [this.#failures, this.#failedRepairs, ...Object.values(this.#findings)]) errors.delete(peer);
+    for (const errors of this.#errors) errors.delete(peer);
   }
 }
 

@@ -1,7 +1,7 @@
+import { type Health, type HealthProblem, warning } from "../../monitoring/health-report.ts";
+import { counted, durationOf } from "../../monitoring/quantities.ts";
 import type { ConsumerInfo } from "../events/consumer-info.ts";
 import { MAX_EVENTS } from "../store/event-log.ts";
-import { counted, durationOf } from "./quantities.ts";
-import { type Health, type HealthProblem, warning } from "./report.ts";
 
 /** A handler that has failed this often on one event is reported before the event is overdue. */
 const MANY_FAILURES = 3;

@@ -1,10 +1,10 @@
+import { type HealthProblem, warning } from "../../monitoring/health-report.ts";
+import { counted, durationOf } from "../../monitoring/quantities.ts";
 import { classIn, QUEUE_MARK, queueIn, SINGLETON } from "../common/object-names.ts";
 import { OTHER_NAME } from "../store/activity/format.ts";
 import type { Backlog } from "../store/protocol.ts";
 import { MAX_COUNTED_TIMERS } from "../store/timers.ts";
 import type { Outage } from "./outages.ts";
-import { counted, durationOf } from "./quantities.ts";
-import { type HealthProblem, warning } from "./report.ts";
 
 const FAILED_ADVICE = "Failed work stays until you act. Look at its error, fix the cause, and then retry or cancel it.";
 const PAUSE_ADVICE = "If a provider is down, pause the queue, so that its tasks keep their attempts.";

@@ -1,10 +1,12 @@
-import type { ArchiveCondition, ClusterCondition, DiskSpace } from "../../monitoring/cluster-condition.ts";
-import { RECENT_MS } from "../../monitoring/incidents.ts";
-import { durationOf, sizeOf } from "./quantities.ts";
-import { type HealthProblem, warning } from "./report.ts";
+import type { ArchiveCondition, ClusterCondition, DiskSpace } from "./cluster-condition.ts";
+import { type HealthProblem, warning } from "./health-report.ts";
+import { RECENT_MS } from "./incidents.ts";
+import { counted, durationOf, sizeOf } from "./quantities.ts";
 
 /** A start, a deploy or a crash causes fewer recent elections than this. */
 const MANY_ELECTIONS = 6;
+/** With fewer directories, no placement survives the loss of each one. */
+const MIN_DIRECTORIES = 3;
 const MIN_FREE_BYTES = 2 ** 30;
 /** By how much the archive may lag beyond its interval, unless `overdueMs` is less. */
 const MAX_LAG_MS = 60_000;
@@ -12,6 +14,8 @@ const MAX_LAG_MS = 60_000;
 /** The problems of the peers, their disks and the archive. Whether calls fail is found by making one, so all are warnings. */
 export function* clusterProblems(cluster: ClusterCondition, overdueMs: number): Generator<HealthProblem> {
   yield* peerProblems(cluster);
+  yield* replacementProblems(cluster);
+  yield* placementProblems(cluster);
   if (cluster.recentElections >= MANY_ELECTIONS) {
     const message = `The peers have elected a leader ${cluster.recentElections} times in ${durationOf(RECENT_MS)}`;
     yield warning(
@@ -41,6 +45,40 @@ function* peerProblems({ peers, failures, failedRepairs, findings }: ClusterCond
     const advice = "Take a backup, and examine the stores with flotilla inspect.";
     yield warning("peer-damaged", `The data of the peer ${id} has failed a check`, withCause(advice, cause));
   }
+}
+
+function* replacementProblems({ unfinished = [], voters = [] }: ClusterCondition): Generator<HealthProblem> {
+  for (const { peer, successor, isAmbiguous } of unfinished) {
+    const message = `The replacement of the peer ${peer} by ${successor} ${isAmbiguous ? "may be" : "is"} unfinished`;
+    const advice = isAmbiguous
+      ? "An earlier version of flotilla began it, and did not record whether it is still wanted. " +
+        `If it is, call removePeer("${peer}"). To keep both peers, call resize(${voters.length}).`
+      : `Call replacePeer("${peer}") to finish it, or remove one of the two peers.`;
+    yield warning("replacement-unfinished", message, advice);
+  }
+}
+
+/** Warns if a majority depends on one directory. The advice is one step, and repeating it ends the warning. */
+function* placementProblems({ voters = [], directories = [], unfinished }: ClusterCondition): Generator<HealthProblem> {
+  const paths = [...new Set([...directories, ...voters.map(({ directory }) => directory)])];
+  if (paths.length < MIN_DIRECTORIES) return;
+  const votersIn = (path: string) => voters.filter(({ directory }) => directory === path).map(({ id }) => id);
+  paths.sort((one, other) => votersIn(other).length - votersIn(one).length);
+  const fullest = paths[0] as string;
+  const atRisk = votersIn(fullest);
+  const tolerated = Math.floor((voters.length - 1) / 2);
+  if (atRisk.length <= tolerated) return;
+  const target = `{ directory: ${JSON.stringify(paths.at(-1))} }`;
+  // No move helps one or two voters, or four in three directories.
+  const canSpread = voters.length <= tolerated * paths.length;
+  const step = canSpread
+    ? `Move a voter with replacePeer("${atRisk.at(-1)}", ${target})`
+    : `Add a voter with addPeer(${target})`;
+  const advice = unfinished?.length
+    ? "Settle the unfinished replacement first, and check again."
+    : `${step}, and check again. If that disk is gone, name an empty directory on a new one.`;
+  const share = `${atRisk.length} of ${counted(voters.length, "voter")}`;
+  yield warning("placement", `The loss of ${fullest} would stop the cluster, since it holds ${share}`, advice);
 }
 
 function* diskProblems(disks: readonly DiskSpace[]): Generator<HealthProblem> {

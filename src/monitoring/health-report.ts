@@ -1,8 +1,11 @@
 /** The options of `health`. */
 export interface HealthOptions {
-  /** After how many milliseconds a due timer, a due task or a consumer's next event is overdue. Default 600,000. */
+  /**
+   * After how many milliseconds a due timer, a due task or a consumer's next event is overdue. Default 600,000. The
+   * archive may lag by this much beyond its interval, but by at most a minute.
+   */
   readonly overdueMs?: number | undefined;
-  /** The app is failing if it completes no call within this many milliseconds. Default 5,000, as for a call. */
+  /** The status is "failing" if a call gets no answer within this many milliseconds. Default 5,000. */
   readonly timeoutMs?: number | undefined;
 }
 
@@ -14,6 +17,8 @@ export type ProblemCode =
   | "peer-down"
   | "peer-damaged"
   | "repair-failed"
+  | "replacement-unfinished"
+  | "placement"
   | "elections"
   | "disk-low"
   | "archive-lag"

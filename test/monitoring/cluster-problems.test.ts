@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import type { ClusterCondition } from "../../../src/monitoring/cluster-condition.ts";
-import type { ClusterEvent } from "../../../src/monitoring/cluster-event.ts";
-import { IncidentTracker, RECENT_MS } from "../../../src/monitoring/incidents.ts";
-import { clusterProblems } from "../../../src/object/health/cluster-problems.ts";
+import type { ClusterCondition } from "../../src/monitoring/cluster-condition.ts";
+import type { ClusterEvent } from "../../src/monitoring/cluster-event.ts";
+import { clusterProblems } from "../../src/monitoring/cluster-problems.ts";
+import { IncidentTracker, RECENT_MS } from "../../src/monitoring/incidents.ts";
 
 const GIB = 2 ** 30;
 const error = new Error("no room");
@@ -10,13 +10,15 @@ const error = new Error("no room");
 function tracked() {
   const clock = { now: 0 };
   const tracker = new IncidentTracker(() => clock.now);
-  const messages = (parts: Partial<ClusterCondition> = {}) =>
-    [...clusterProblems({ ...tracker.current(), unseen: [], ...parts }, 600_000)].map(({ message }) => message);
+  const problems = (parts: Partial<ClusterCondition>) => [
+    ...clusterProblems({ ...tracker.current(), unseen: [], ...parts }, 600_000),
+  ];
+  const messages = (parts: Partial<ClusterCondition> = {}) => problems(parts).map(({ message }) => message);
   const after = (...events: object[]) => {
     for (const event of events) tracker.take({ peer: "p1", ...event } as ClusterEvent);
     return messages();
   };
-  return { clock, messages, after };
+  return { clock, problems, messages, after };
 }
 
 test.each([
@@ -68,4 +70,38 @@ test("space is low below 1 GiB, or twice the stores on that disk", () => {
 test("an archive may lag by its interval and a minute", () => {
   const at = (lagMs: number) => tracked().messages({ archive: { lagMs, everyMs: 300_000, failure: undefined } });
   expect([at(360_000), at(360_001)]).toEqual([[], ["The archive is 6 minutes behind"]]);
+});
+
+const votersIn = (homes: readonly string[]) => homes.map((directory, at) => ({ id: `p${at}`, directory }));
+
+test.each([
+  [false, /replacePeer\("p0"\)/],
+  [true, /removePeer\("p0"\).*resize\(4\)/],
+])("an unfinished replacement precedes the placement that it causes (ambiguous: %s)", (isAmbiguous, advice) => {
+  const unfinished = [{ peer: "p0", successor: "p3", isAmbiguous }];
+  expect(tracked().problems({ unfinished, voters: votersIn([..."abca"]) })).toMatchObject([
+    { code: "replacement-unfinished", status: "warning", advice: expect.stringMatching(advice) },
+    { code: "placement", advice: expect.stringContaining("replacement first") },
+  ]);
+});
+
+test("two directories have no better placement", () => {
+  expect(tracked().problems({ directories: [..."ab"], voters: votersIn([..."aab"]) })).toEqual([]);
+});
+
+test.each(["abc", "abcd"])("exactly the fragile placements in %s are reported, and the advice ends each", (names) => {
+  const directories = [...names];
+  const placements = (voters: number): string[][] =>
+    voters === 0 ? [[]] : placements(voters - 1).flatMap((homes) => directories.map((home) => [...homes, home]));
+  for (const homes of [1, 2, 3, 4, 5].flatMap(placements)) {
+    for (let steps = 0; ; steps++) {
+      const [problem] = tracked().problems({ directories, voters: votersIn(homes) });
+      const survives = directories.every((lost) => homes.filter((home) => home !== lost).length > homes.length / 2);
+      expect(problem?.code).toBe(survives ? undefined : "placement");
+      if (problem === undefined) break;
+      expect(steps).toBeLessThan(3);
+      const [, moved = homes.length, target = ""] = problem.advice.match(/\((?:"p(\d)", )?\{ directory: "(.)"/) ?? [];
+      homes[Number(moved)] = target;
+    }
+  }
 });
