@@ -1,5 +1,6 @@
 import * as v from "valibot";
 import type { Configuration } from "../raft/entry.ts";
+import { isReplacement } from "./replacement-names.ts";
 
 // What `cluster.json` records about changes of the members beyond their results, so that one that was interrupted can be
 // judged and finished. Like everything else in that file, it can be merged from its copies in any order.
@@ -10,8 +11,17 @@ const successionSchema = v.object({
   successor: v.string(),
   /** Whether the peer was a voter, so that the successor becomes one. */
   isVoter: v.boolean(),
-  /** How many voters there were. While there are no more, the successor does not stand in for a peer that remains. */
+  /** How many voters there were. Only a record without a kind is judged by it. */
   voters: v.optional(v.number()),
+  // Earlier versions ignore the remaining fields, and drop them when they change the file.
+  /** What has begun it. The old peer's folder is kept after a repair, and otherwise deleted. */
+  kind: v.optional(v.picklist(["replace", "repair", "purge"])),
+  /** Set if the successor was a learner before, so that it stays if the replacement fails. */
+  wasMember: v.optional(v.boolean()),
+  /** Set once it is over. After `cancelled`, both peers are members in their own right. */
+  end: v.optional(v.picklist(["finished", "cancelled"])),
+  /** How often the record of these two peers was superseded. Of two copies, that with the higher count is valid. */
+  revision: v.optional(v.number()),
 });
 /** A replacement that has begun. It is remembered for as long as the successor is recorded. */
 export type Succession = v.InferOutput<typeof successionSchema>;
@@ -44,6 +54,7 @@ export type Intent =
   | { readonly type: "leave"; readonly peer: string }
   /** A leader has confirmed that these peers are members, and that no other configuration can be committed. */
   | { readonly type: "stay"; readonly peers: readonly string[] }
+  /** A replacement begins, or its record changes. */
   | ({ readonly type: "succeed" } & Succession);
 
 /** The identity after an intent. It is the same object if nothing has changed. */
@@ -67,9 +78,29 @@ export function withIntent<Identity extends Recorded>(identity: Identity, intent
         stayed: { ...identity.stayed, ...counts },
       });
     }
-    case "succeed":
-      return changed({ successions: distinct([...successions, v.parse(successionSchema, intent)]) });
+    case "succeed": {
+      const earlier = latestOf(successions).find((other) => isSamePair(other, intent));
+      const record = v.parse(successionSchema, { ...intent, revision: earlier && (earlier.revision ?? 0) + 1 });
+      return changed({ successions: latestOf([...successions, record]) });
+    }
   }
+}
+
+/** Whether two records are of the same peer and the same successor. */
+export function isSamePair(one: Succession, other: Succession): boolean {
+  return one.peer === other.peer && one.successor === other.successor;
+}
+
+/**
+ * The valid record of each replacement. One of an earlier version gets a kind if its peer is leaving, since that proves
+ * that the removal is still wanted.
+ */
+export function successionsOf({ successions = [], leaving = [] }: Intents): Succession[] {
+  return latestOf(successions).map((record, _, all) => {
+    const isOnly = all.every((other) => other === record || other.peer !== record.peer);
+    if (record.kind !== undefined || !isOnly || !leaving.includes(record.peer)) return record;
+    return { ...record, kind: isReplacement(record.successor) ? "repair" : "replace" };
+  });
 }
 
 /**
@@ -78,7 +109,9 @@ export function withIntent<Identity extends Recorded>(identity: Identity, intent
  */
 export function withDiscarded<Identity extends Recorded>(identity: Identity, id: string): Identity {
   const { peers, successions = [], discarded = [] } = identity;
-  const hasFailed = successions.some(({ peer, successor }) => successor === id && Object.hasOwn(peers, peer));
+  const hasFailed = successions.some(
+    ({ peer, successor, end }) => successor === id && end === undefined && Object.hasOwn(peers, peer),
+  );
   return hasFailed ? { ...identity, discarded: distinct([...discarded, id]) } : identity;
 }
 
@@ -92,10 +125,11 @@ export function settledVoters(
 ): readonly string[] {
   // A successor that has failed since is remembered only as discarded.
   let settled = voters.filter((id, at) => at === 0 || !discarded.includes(id));
-  for (const { peer, successor, isVoter, voters: count } of successions.toReversed()) {
-    if (!isVoter) continue;
-    // With any other number of voters, the cluster has been resized since.
-    if (settled.length - 1 === count && settled.includes(peer)) settled = settled.filter((id) => id !== successor);
+  for (const { peer, successor, isVoter, voters: count, kind, end } of successions.toReversed()) {
+    if (!isVoter || end === "cancelled") continue;
+    // A record without a kind has no end. With any other number of voters, the cluster has been resized since.
+    const isValid = kind !== undefined || settled.length - 1 === count;
+    if (isValid && settled.includes(peer)) settled = settled.filter((id) => id !== successor);
     else if (settled.length + 1 === count && removed.includes(peer) && learners.includes(successor))
       settled = distinct([...settled, successor]);
   }
@@ -111,12 +145,26 @@ export function mergeIntents(copies: readonly Intents[], retired: readonly strin
     return lists.some((list) => list !== undefined) ? distinct(lists.flatMap((list) => list ?? [])) : undefined;
   };
   const stayers = all(({ stayed }) => stayed && Object.keys(stayed))?.filter(isRecorded);
+  const records = all(({ successions }) => successions?.filter(({ successor }) => isRecorded(successor)));
   return {
     leaving: all((copy) => copy.leaving?.filter((id) => isRecorded(id) && staysOf(copy, id) === stays(id))),
     stayed: stayers && Object.fromEntries(stayers.map((id) => [id, stays(id)])),
-    successions: all(({ successions }) => successions?.filter(({ successor }) => isRecorded(successor))),
+    successions: records && latestOf(records),
     discarded: all(({ discarded }) => discarded),
   };
+}
+
+/**
+ * The latest record of each pair of peers, whatever their order. At the same revision, one that has lost its kind is later:
+ * an earlier version has changed the members since.
+ */
+function latestOf(records: readonly Succession[]): Succession[] {
+  const compare = (one: Succession, other: Succession) =>
+    (one.revision ?? 0) - (other.revision ?? 0) ||
+    Number(one.kind === undefined) - Number(other.kind === undefined) ||
+    (JSON.stringify(one) < JSON.stringify(other) ? -1 : 1);
+  const sorted = records.toSorted(compare);
+  return distinct(records.map((record) => sorted.findLast((other) => isSamePair(other, record)) ?? record));
 }
 
 function staysOf({ stayed = {} }: Intents, id: string): number {

@@ -2,7 +2,7 @@ import type { FormerCluster } from "../machine/command-clock.ts";
 import { checkFlushes } from "../storage/files/sync.ts";
 import { openDiskSet } from "./disks/disk-set-client.ts";
 import { hasChanged, initialOf } from "./identity.ts";
-import type { Succession } from "./intents.ts";
+import { type Succession, successionsOf } from "./intents.ts";
 import type { DirectoryOptions, LockedCluster } from "./locked-cluster.ts";
 import { openOnlyDirectory } from "./open-only-directory.ts";
 import { type PeerDirectory, storedPeersOf } from "./stored-cluster.ts";
@@ -68,7 +68,7 @@ export async function openCluster(options: DirectoryOptions): Promise<OpenedClus
     peers: peers.flatMap((id) => folders.filter((folder) => folder.id === id)),
     initial: initialOf(identity),
     retired: identity.retired ?? [],
-    successions: identity.successions ?? [],
+    successions: successionsOf(identity),
     hasChanged: hasChanged(identity),
     release(how) {
       released ??= locked.release(how);

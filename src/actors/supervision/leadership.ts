@@ -70,6 +70,12 @@ export class Leadership {
     return this.#askLeader(this.leader, request, this.#answerMs);
   }
 
+  /** What a member has to wait for until it has caught up. */
+  async lagOf(id: PeerId): Promise<Obstacle> {
+    // A leader keeps no progress for itself.
+    return this.leader === id ? undefined : describe(await this.ask({ type: "caught-up", peer: id }), id);
+  }
+
   /** @param leader the latest value of `leader`. Reading it again could find the successor of the one that is meant. */
   async #askLeader(leader: PeerId | undefined, request: AdminRequest, timeoutMs: number): Promise<AdminAnswer> {
     const peer = leader === undefined ? undefined : this.#options.peers.get(leader);

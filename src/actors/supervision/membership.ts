@@ -3,13 +3,16 @@ import { withTimeout } from "../../base/with-timeout.ts";
 import type { Intent, Predecessor, Succession } from "../../directory/intents.ts";
 import { MAX_PEERS } from "../../directory/peer-names.ts";
 import type { ClusterConfiguration } from "../../monitoring/cluster-event.ts";
+import type { Settings } from "../../options/settings.ts";
 import { membersOf } from "../../raft/configurations.ts";
 import type { Configuration } from "../../raft/entry.ts";
 import type { MembershipChange } from "../../raft/membership.ts";
 import type { PeerId } from "../../raft/message.ts";
+import { Finisher, type FinisherOptions } from "./finisher.ts";
 import { describe, Leadership, type LeadershipOptions, unknownPeer } from "./leadership.ts";
 import { type Limits, Operation, stallMsOf } from "./operation.ts";
 import type { PeerLifecycle } from "./peer-lifecycle.ts";
+import { type Replaced, type Replacement, Replacer } from "./replacer.ts";
 import { type NewPeer, Successions, type SuccessionsOptions } from "./successions.ts";
 
 export type { NewPeer };
@@ -19,18 +22,15 @@ const UNDO_MS = 3_000;
 /** How long a removed peer has to open its store, before its folder is kept as a damaged one. */
 const OPEN_MS = 5_000;
 
-/** How a peer is replaced. */
-export interface Replacement extends NewPeer {
-  /** Whether the old peer's folder is set aside, and not deleted. Default false. */
-  readonly keepFolder?: boolean;
-  /** Called repeatedly while the successor catches up. If it throws, the successor is deleted at once. */
-  readonly watch?: ((successor: PeerId) => Promise<void>) | undefined;
-  /** Called once the successor has caught up. If it throws, the old peer stays. */
-  readonly beforeRemoval?: ((operation: Operation) => Promise<void>) | undefined;
-}
+/** Tells the replacements that a call settles itself, and that are therefore not finished before it. */
+type Claim = (record: Succession) => boolean;
 
 export interface MembershipOptions
-  extends Omit<LeadershipOptions & SuccessionsOptions, "configuration" | "isAvailable"> {
+  extends Omit<LeadershipOptions & SuccessionsOptions, "configuration" | "leadership">,
+    Pick<FinisherOptions, "awaitArchive"> {
+  readonly settings: Pick<Settings, "heartbeatMs" | "electionMs" | "isReadOnly">;
+  /** The voters of the cluster's first configuration. */
+  readonly initial: readonly PeerId[];
   readonly peers: ReadonlyMap<PeerId, PeerLifecycle>;
   /** The ids that `cluster.json` had retired at the start. */
   readonly retired: readonly PeerId[];
@@ -73,11 +73,15 @@ export class Membership {
    * fails they are removed again, unless the removal of that one is committed by then.
    */
   readonly #provisional = new Map<PeerId, PeerId | undefined>();
+  /** Those of the queued and the running calls. */
+  readonly #claims = new Set<Claim>();
   /** For the peers whose removal was requested, whether their folders are kept. */
   readonly #keepsFolder = new Map<PeerId, boolean>();
   /** The peers that `cluster.json` may list as leaving. `#reconcile` cancels the removals that have not happened. */
   readonly #leaving = new Set<PeerId>();
   readonly #successions: Successions;
+  readonly #replacer: Replacer;
+  readonly #finisher: Finisher;
   readonly #operations = new Set<Operation>();
   /** Resolve when all queued changes, and all queued transfers, are over. */
   readonly #queues = { changes: Promise.resolve(), transfers: Promise.resolve() };
@@ -90,8 +94,34 @@ export class Membership {
     this.#retired = new Set(options.retired);
     const configuration = () => this.#configuration;
     this.leadership = new Leadership({ ...options, configuration });
-    const isAvailable = (id: PeerId) => this.leadership.isAvailable(id);
-    this.#successions = new Successions({ ...options, configuration, isAvailable });
+    const { leadership } = this;
+    this.#successions = new Successions({ ...options, configuration, leadership });
+    this.#replacer = new Replacer(this.#successions, {
+      configuration,
+      provisional: this.#provisional,
+      record: (intent) => (this.#stopped ? Promise.reject(this.#stopped) : options.record(intent)),
+      newId: (...given) => this.#newId(...given),
+      addLearner: (...given) => this.#addLearner(...given),
+      admit: (...given) => this.#admit(...given),
+      fill: (...given) => this.#fill(...given),
+      promote: (...given) => this.#promote(...given),
+      expel: (...given) => this.#expel(...given),
+      retire: (...given) => this.#retire(...given),
+    });
+    const finishing = "finishing a replacement";
+    this.#finisher = new Finisher({
+      successions: this.#successions,
+      leadership,
+      configuration,
+      awaitArchive: options.awaitArchive,
+      isClaimed: (record) =>
+        this.#isClaimed(record) ||
+        this.#provisional.has(record.successor) ||
+        this.#replacer.borrowed.has(record.successor),
+      run: (limits, procedure) => this.runUnqueued(finishing, limits, procedure),
+      complete: (operation, record) => this.#replacer.complete(operation, record),
+      enqueue: () => this.#change(finishing, {}, async () => {}),
+    });
   }
 
   /** The latest configuration that any peer knows to be committed. */
@@ -106,9 +136,14 @@ export class Membership {
 
   /** The replacements that were interrupted, and are not finished. */
   get unfinished(): readonly { readonly peer: PeerId; readonly successor: PeerId; readonly isAmbiguous: boolean }[] {
-    return Array.from(this.successors, ([peer, successor]) => ({ peer, successor, isAmbiguous: false })).filter(
-      ({ peer, successor }) => !this.#isRemoved(peer) && !this.#provisional.has(successor),
-    );
+    const successions = this.#successions;
+    return successions.pending
+      .filter((record) => !this.#isClaimed(record))
+      .map((record) => ({
+        peer: record.peer,
+        successor: record.successor,
+        isAmbiguous: successions.isAmbiguous(record),
+      }));
   }
 
   /** The ids that a new peer cannot have. */
@@ -147,12 +182,13 @@ export class Membership {
   /** Call this when the cluster has started. */
   onStarted(): void {
     this.#hasStarted = true;
+    if (!this.#options.settings.isReadOnly) this.#finisher.start();
     this.reconcileLater();
   }
 
   /** Queues the retirement of the peers that are left over, if there are any. A failure is retried by the next call. */
   reconcileLater(): void {
-    if (!this.#hasStarted || this.#surplus().length + this.#leaving.size === 0) return;
+    if (!this.#hasStarted || this.#surplus().length + this.#leaving.size + this.#replacer.borrowed.size === 0) return;
     this.#run("changes", "undoing a change", {}, this.#stallMs, (it) => this.#reconcile(it)).catch(() => {});
   }
 
@@ -165,7 +201,8 @@ export class Membership {
   /** Adds a learner and, unless `learner`, promotes it. @returns its id. */
   add(peer: NewPeer & { readonly learner?: boolean | undefined }, limits: Limits = {}): Promise<PeerId> {
     return this.#change(`adding ${peer.id ?? "a peer"}`, limits, async (operation) => {
-      const { id = this.#nextId(), directory } = peer;
+      const id = this.#newId(operation, peer.id);
+      const { directory } = peer;
       if (peer.learner === true) await this.#addLearner(operation, id, directory);
       else await this.#addVoter(operation, id, directory);
       this.#provisional.delete(id);
@@ -175,36 +212,39 @@ export class Membership {
 
   /** Makes a learner a voter once it has caught up. Does nothing for a voter. */
   promote(id: PeerId, limits: Limits = {}): Promise<void> {
-    return this.#change(`promoting ${id}`, limits, (operation) => this.#promote(operation, this.#member(id)));
+    return this.#change(`promoting ${id}`, limits, async (operation) => {
+      await this.#promote(operation, this.#member(id));
+      this.#provisional.delete(id);
+    });
   }
 
   /**
    * Removes a member permanently, and deletes its folder. For a peer that was removed already, it only does the latter.
    */
   remove(id: PeerId, { keepFolder = false } = {}, limits: Limits = {}): Promise<string | undefined> {
-    return this.#change(`removing ${id}`, limits, (operation) =>
-      this.#isRemoved(id) ? this.#retire(id, keepFolder) : this.#remove(operation, this.#member(id), keepFolder),
-    );
+    const claim: Claim = ({ peer, successor }) => !this.#isRemoved(id) && (peer === id || successor === id);
+    const remove = async (operation: Operation) => {
+      if (this.#isRemoved(id)) return this.#retire(id, keepFolder);
+      const kept = await this.#remove(operation, this.#member(id), keepFolder);
+      // Its successor may now be due for promotion.
+      if (this.#successions.pending.some(({ peer }) => peer === id)) await this.#finisher.finish(limits);
+      return kept;
+    };
+    return this.#change(`removing ${id}`, limits, remove, claim);
   }
 
   /**
-   * Replaces a member with a new peer, or with a learner that matches `peer`. If an earlier call has begun or finished
+   * Replaces a member with a new peer, or with a learner that matches `wanted`. If an earlier call has begun or finished
    * that replacement, this one resumes it.
-   * @returns the id of the successor, and the path of the old peer's folder if that is kept.
    */
-  replace(
-    id: PeerId,
-    { keepFolder = false, watch, ...peer }: Replacement,
-    limits: Limits = {},
-  ): Promise<{ readonly id: PeerId; readonly kept: string | undefined }> {
-    return this.#change(`replacing ${id}`, limits, async (operation) => {
-      const { successor, isVoter } = this.#isRemoved(id)
-        ? this.#successions.past(id, peer)
-        : await this.#takeOver(operation, this.#member(id), { ...peer, keepFolder, watch });
-      if (isVoter) await this.#promote(operation, successor);
-      // Last, since the old folder may be on a disk that has failed.
-      return { id: successor, kept: await this.#retire(id, keepFolder) };
-    });
+  replace(id: PeerId, wanted: Replacement, limits: Limits = {}): Promise<Replaced> {
+    const claim: Claim = ({ peer, successor }) => peer === id || successor === wanted.id;
+    return this.#change(
+      `replacing ${id}`,
+      limits,
+      (operation) => this.#replacer.replace(operation, this.#isRemoved(id) ? id : this.#member(id), wanted),
+      claim,
+    );
   }
 
   /**
@@ -212,23 +252,17 @@ export class Membership {
    * folder. Unlike {@link replace}, it takes no spare learner, and accepts a peer that has gone meanwhile.
    */
   renew(id: PeerId, hooks: Pick<Replacement, "watch" | "beforeRemoval">, limits: Limits): Promise<void> {
-    return this.#change(`replacing ${id}`, limits, async (operation) => {
-      const promoteSuccessors = async () => {
-        for (const successor of this.#successions.unpromoted()) await this.#promote(operation, successor);
-      };
-      // This peer may be one of them, and would pass on its role as a learner.
-      await promoteSuccessors();
-      if (membersOf(this.#configuration).includes(id)) {
-        await this.#takeOver(operation, id, { ...hooks, id: this.#successions.of(id)?.successor ?? this.#nextId() });
-        await promoteSuccessors();
-      }
-      await this.#retire(id, false);
-    });
+    const claim: Claim = ({ peer }) => peer === id;
+    const renew = async (operation: Operation) => {
+      const isDue = membersOf(this.#configuration).includes(id) || this.#successions.pending.some(claim);
+      await (isDue ? this.#replacer.replace(operation, id, { ...hooks, kind: "purge" }) : this.#retire(id, false));
+    };
+    return this.#change(`replacing ${id}`, limits, renew, claim);
   }
 
   /** The running member that an interrupted replacement of this peer has left. */
   successorOf(id: PeerId): PeerId | undefined {
-    const successor = this.#successions.of(id)?.successor;
+    const successor = this.#successions.repeatedBy(id, {})?.successor;
     const isLeft = successor !== undefined && !this.#provisional.has(successor);
     return isLeft && this.leadership.isAvailable(successor) ? successor : undefined;
   }
@@ -242,12 +276,13 @@ export class Membership {
         throw operation.refusal(`a cluster has at most ${MAX_PEERS} peers. Start or remove ${idle.join(", ")}`);
       }
       while (this.#configuration.voters.length < count) {
-        const spare = this.#spareLearner();
+        const spare = this.#successions.unpromoted() ?? this.#successions.spareLearner();
         const id = spare ?? this.#nextId();
         await (spare === undefined ? this.#addVoter(operation, id, undefined) : this.#promote(operation, id));
         this.#provisional.delete(id);
       }
       while (this.#configuration.voters.length > count) await this.#remove(operation, this.#leastNeeded(), false);
+      await this.#replacer.keepVoters(operation);
     });
   }
 
@@ -265,6 +300,7 @@ export class Membership {
   async stop(): Promise<void> {
     const message = "the supervisor was stopped";
     this.#stopped ??= new RaftError("ERR_STOPPED", message, { outcome: "unknown" });
+    this.#finisher.stop();
     for (const operation of this.#operations) operation.end(this.#stopped);
     await withTimeout(this.#queues.changes, UNDO_MS);
   }
@@ -292,13 +328,25 @@ export class Membership {
     return result;
   }
 
-  /** Queues a change. It begins from a configuration that a leader has confirmed, and is undone if it fails. */
-  #change<Result>(name: string, limits: Limits, procedure: (operation: Operation) => Promise<Result>): Promise<Result> {
+  /**
+   * Queues a change. It begins from a configuration that a leader has confirmed, after the replacements that can be
+   * finished, and is undone if it fails.
+   */
+  #change<Result>(
+    name: string,
+    limits: Limits,
+    procedure: (operation: Operation) => Promise<Result>,
+    claim: Claim = () => false,
+  ): Promise<Result> {
+    this.#claims.add(claim);
     return this.#run("changes", name, limits, this.#stallMs, async (operation) => {
       await this.#settle(operation);
       // What is left over from another change must not fail this one.
       await this.#reconcile(operation).catch(() => operation.check());
       try {
+        await this.#replacer.updateRecords(operation);
+        if (await this.#finisher.finish(limits)) await this.#settle(operation);
+        operation.check();
         return await procedure(operation);
       } catch (error) {
         const undoing = this.#begin(`undoing ${name}`, { timeoutMs: UNDO_MS }, UNDO_MS);
@@ -306,7 +354,14 @@ export class Membership {
         this.#finish(undoing);
         throw error;
       }
+    }).finally(() => {
+      this.#claims.delete(claim);
+      this.#finisher.schedule();
     });
+  }
+
+  #isClaimed(record: Succession): boolean {
+    return [...this.#claims].some((claims) => claims(record));
   }
 
   #begin(name: string, limits: Limits, stallMs: number): Operation {
@@ -347,8 +402,9 @@ export class Membership {
         await this.#admit(operation, id);
       else await this.#retire(id, await this.#mayBeDamaged(operation, id));
     }
-    if (this.#leaving.size === 0) return;
+    if (this.#leaving.size + this.#replacer.borrowed.size === 0) return;
     await this.#settle(operation);
+    await this.#replacer.releaseBorrowed();
     await operation.wait(this.#options.record({ type: "stay", peers: membersOf(this.#configuration) }));
     this.#leaving.clear();
   }
@@ -364,45 +420,6 @@ export class Membership {
     const started = this.#options.peers.get(id)?.start() ?? Promise.resolve();
     await operation.wait(withTimeout(started, OPEN_MS).catch(() => {}));
     return !this.leadership.isUp(id);
-  }
-
-  /** Brings a successor up to date, and takes the old peer out of the configuration. */
-  async #takeOver(
-    operation: Operation,
-    old: PeerId,
-    { keepFolder = false, watch, beforeRemoval, ...wanted }: Replacement,
-  ): Promise<Succession> {
-    let earlier = this.#successions.of(old)?.successor;
-    if (
-      earlier !== undefined &&
-      !(this.#successions.matches(earlier, wanted) && this.leadership.isAvailable(earlier))
-    ) {
-      await this.#remove(operation, earlier, false);
-      earlier = undefined;
-    }
-    const { voters, learners } = this.#configuration;
-    const found = earlier ?? this.#successions.findMember(old, wanted);
-    const successor = found ?? wanted.id ?? this.#nextId();
-    const isVoter = voters.includes(old);
-    const predecessor = { peer: old, isVoter, voters: voters.filter((id) => id !== successor).length };
-    const succession = { ...predecessor, successor };
-    // A learner that was added for this replacement is removed if it fails. One that the app added stays.
-    if (learners.includes(successor) && (earlier !== undefined || watch !== undefined))
-      this.#provisional.set(successor, old);
-    await this.#fill(operation, successor, watch, async () => {
-      if (found === undefined) await this.#addLearner(operation, successor, wanted.directory, predecessor);
-    });
-    if (found !== undefined && earlier === undefined) {
-      await operation.wait(this.#options.record({ type: "succeed", ...succession }));
-      this.#successions.add(succession);
-    }
-    // A running voter stays until its successor votes, so that the cluster never tolerates fewer failures. A dead one
-    // is removed first, or the larger majority would depend on the successor, which has only just started.
-    if (isVoter && this.leadership.isUp(old)) await this.#promote(operation, successor);
-    await beforeRemoval?.(operation);
-    await this.#expel(operation, old, keepFolder);
-    this.#provisional.delete(successor);
-    return succession;
   }
 
   /** Creates a provisional peer, and makes it a voter. */
@@ -422,9 +439,7 @@ export class Membership {
       await watch?.(id);
       this.#checkRunning(operation, id);
       this.leadership.checkQuorum(operation);
-      // A successor that was promoted before a crash may lead now, and a leader keeps no progress for itself.
-      if (this.leadership.leader === id) return undefined;
-      return describe(await this.leadership.ask({ type: "caught-up", peer: id }), id);
+      return this.leadership.lagOf(id);
     };
     try {
       await add();
@@ -448,9 +463,6 @@ export class Membership {
 
   /** Creates a provisional peer and adds it. It starts first, so that one that cannot start never enters the log. */
   async #addLearner(operation: Operation, id: PeerId, directory?: string, replaces?: Predecessor): Promise<void> {
-    if (this.usedIds().some((used) => used.toLowerCase() === id.toLowerCase())) {
-      throw operation.refusal(`the id "${id}" is or was that of a peer, and is never used again. Choose another one`);
-    }
     operation.check();
     await this.#options.create(id, directory, replaces).catch((error: RaftError) => {
       // Some copy of `cluster.json` may have the id.
@@ -459,7 +471,7 @@ export class Membership {
     });
     this.#recorded.add(id);
     this.#provisional.set(id, replaces?.peer);
-    if (replaces !== undefined) this.#successions.add({ ...replaces, successor: id });
+    if (replaces !== undefined) this.#successions.set({ ...replaces, successor: id });
     operation.check();
     const peer = this.#options.peers.get(id);
     let failure: unknown;
@@ -471,6 +483,12 @@ export class Membership {
       return this.leadership.isUp(id) ? undefined : `${id} to start`;
     });
     await this.#admit(operation, id);
+  }
+
+  /** @throws RaftError `ERR_MEMBERSHIP` if the id was used before. */
+  #newId(operation: Operation, id = this.#nextId()): PeerId {
+    if (!this.usedIds().some((used) => used.toLowerCase() === id.toLowerCase())) return id;
+    throw operation.refusal(`the id "${id}" is or was that of a peer, and is never used again. Choose another one`);
   }
 
   #admit(operation: Operation, id: PeerId): Promise<void> {
@@ -563,29 +581,28 @@ export class Membership {
     throw operation.refusal(`the learner ${id} is not running, so it cannot catch up. ${advice}`);
   }
 
-  #spareLearner(): PeerId | undefined {
-    return this.#configuration.learners.find((id) => this.leadership.isAvailable(id));
-  }
-
   #isRemoved(id: PeerId): boolean {
     return this.#configuration.removed.includes(id);
   }
 
   /**
    * The voter to remove first: one that is not running, or else one in a directory with the most voters, so that the rest
-   * stay spread over the disks. Among those it is the newest follower.
+   * stay spread over the disks. Among those it is the newest follower. While a peer votes beside its successor, it is one
+   * of these two.
    */
   #leastNeeded(): PeerId {
     const { voters } = this.#configuration;
+    const pairs = this.#successions.pending.map(({ peer, successor }) => [peer, successor]);
+    const candidates = pairs.find((pair) => pair.every((id) => voters.includes(id))) ?? voters;
     const { leadership } = this;
     const { leader } = leadership;
-    const idle = voters.findLast((id) => !leadership.isAvailable(id)) ?? voters.findLast((id) => !leadership.isUp(id));
+    const idle =
+      candidates.findLast((id) => !leadership.isAvailable(id)) ?? candidates.findLast((id) => !leadership.isUp(id));
     const { directoryOf } = this.#options;
     const sharing = (id: PeerId) => voters.filter((other) => directoryOf(other) === directoryOf(id)).length;
-    const most = Math.max(...voters.map(sharing));
-    // There is such a follower: the leader either shares its directory with one, or its directory has no more voters
-    // than theirs.
-    return idle ?? (voters.findLast((id) => id !== leader && sharing(id) === most) as PeerId);
+    const followers = candidates.filter((id) => id !== leader);
+    const most = Math.max(...followers.map(sharing));
+    return idle ?? (followers.findLast((id) => sharing(id) === most) as PeerId);
   }
 
   #nextId(): PeerId {

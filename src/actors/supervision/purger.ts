@@ -54,8 +54,7 @@ export class Purger {
    * if the directory has an archive, but this run does not.
    */
   async step(state: PurgeState, limits: Limits): Promise<PurgeAnswer> {
-    const { archiving, lastArchive } = this.#options;
-    if (archiving === undefined && lastArchive !== undefined) throw archiveLeftOut(lastArchive);
+    this.#checkArchive();
     const over = new AbortController();
     const end = () => over.abort();
     whenAborted(limits.signal, end);
@@ -103,6 +102,11 @@ export class Purger {
     }
   }
 
+  #checkArchive(): void {
+    const { archiving, lastArchive } = this.#options;
+    if (archiving === undefined && lastArchive !== undefined) throw archiveLeftOut(lastArchive);
+  }
+
   get #committed(): number {
     const { peers, statusTable } = this.#options;
     return Math.max(...Array.from(peers.keys(), (id) => statusTable.status(id).commitIndex));
@@ -147,7 +151,7 @@ export class Purger {
     const ready = ids.filter((id) => !ids.some((other) => membership.successorOf(other) === id));
     const id = (ready.find((one) => one !== membership.leadership.leader) ?? ready[0]) as PeerId;
     const watch = async (successor: PeerId) => checkSpace(successor, await directories.space(successor));
-    const beforeRemoval = (operation: Operation) => this.#awaitArchive(operation);
+    const beforeRemoval = (operation: Operation) => this.awaitArchive(operation);
     await membership.renew(id, { watch, beforeRemoval }, limits).catch(async (error: RaftError) => {
       // The refusal is transient if a peer has gone down meanwhile.
       if (error.code === "ERR_MEMBERSHIP") await this.#checkPeers();
@@ -156,9 +160,14 @@ export class Purger {
     return id;
   }
 
-  /** A successor lacks the log before its snapshot. An outage undoes the change, which would otherwise delay repairs. */
-  async #awaitArchive(operation: Operation): Promise<void> {
-    const [{ archiving }, index] = [this.#options, this.#committed];
+  /**
+   * Waits until any archive has all that is committed now, since a successor lacks the log before its snapshot. It
+   * rejects during an outage, which would otherwise delay repairs, and if this run has left the archive out.
+   */
+  async awaitArchive(operation: Operation): Promise<void> {
+    this.#checkArchive();
+    const { archiving } = this.#options;
+    const index = this.#committed;
     await operation.until(() => (archiving?.hasLog(index) === false ? "the archive" : undefined));
   }
 

@@ -3,6 +3,7 @@ import { backoff } from "../../base/backoff.ts";
 import { errorData } from "../../base/error-data.ts";
 import { RaftError, type RaftErrorCode } from "../../base/errors.ts";
 import type { Space } from "../../directory/peer-folders.ts";
+import { isReplacement, nextReplacement, rootOf } from "../../directory/replacement-names.ts";
 import type { EventData } from "../../monitoring/cluster-event.ts";
 import { membersOf } from "../../raft/configurations.ts";
 import type { PeerId } from "../../raft/message.ts";
@@ -12,7 +13,6 @@ import { clearInterval, performance, setInterval } from "../../timers.ts";
 import type { Membership } from "./membership.ts";
 import type { PeerLifecycle } from "./peer-lifecycle.ts";
 import { RepairRoom } from "./repair-room.ts";
-import { isReplacement, nextReplacement, rootOf } from "./replacement-names.ts";
 
 /** The failures that a new store fixes. An absent directory is not one: its store may come back. */
 const REPAIRABLE: readonly RaftErrorCode[] = ["ERR_STORAGE_LOST", "ERR_STORAGE_CORRUPT", "ERR_DIVERGED"];
@@ -214,7 +214,7 @@ export class Repairer {
     // A name of this kind says that the peer is to be a voter.
     const isNamed = isReplacement(peer) || membership.configuration.voters.includes(peer);
     const id = found ?? (isNamed ? nextReplacement(peer, membership.usedIds()) : undefined);
-    return membership.replace(peer, { id, keepFolder: true, watch: room.watch() }).catch((error: RaftError) => {
+    return membership.replace(peer, { id, kind: "repair", watch: room.watch() }).catch((error: RaftError) => {
       if (error.code === "ERR_UNKNOWN_PEER" && isRemoved()) return {};
       throw error;
     });

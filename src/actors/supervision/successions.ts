@@ -1,9 +1,13 @@
 import { RaftError } from "../../base/errors.ts";
-import type { Succession } from "../../directory/intents.ts";
+import { isSamePath } from "../../base/real-path.ts";
+import { isSamePair, type Succession } from "../../directory/intents.ts";
+import { isReplacement } from "../../directory/replacement-names.ts";
 import type { ClusterConfiguration } from "../../monitoring/cluster-event.ts";
 import { membersOf } from "../../raft/configurations.ts";
 import type { PeerId } from "../../raft/message.ts";
-import { isReplacement } from "./replacement-names.ts";
+import type { Leadership } from "./leadership.ts";
+import type { Operation } from "./operation.ts";
+import { isPending, nextStep, type Step } from "./replacement-steps.ts";
 
 /** The peer that a change creates. */
 export interface NewPeer {
@@ -14,103 +18,148 @@ export interface NewPeer {
 }
 
 export interface SuccessionsOptions {
-  /** The voters of the cluster's first configuration. */
-  readonly initial: readonly PeerId[];
   /** The successions that `cluster.json` had at the start. */
   readonly successions: readonly Succession[];
   /** The directory that holds the folder of a peer. */
   readonly directoryOf: (id: PeerId) => string | undefined;
   /** The latest configuration that is known to be committed. */
   readonly configuration: () => ClusterConfiguration;
-  /** See `Leadership.isAvailable`. */
-  readonly isAvailable: (id: PeerId) => boolean;
+  readonly leadership: Pick<Leadership, "isUp" | "isAvailable">;
 }
 
-/** Tracks which peer replaces which, so that a repeated replacement resumes where the earlier one ended. */
+/** The records of which peer replaces which, and the choice of a successor for a call. */
 export class Successions {
   readonly #options: SuccessionsOptions;
-  #recorded: Succession[];
+  #records: readonly Succession[];
 
   constructor(options: SuccessionsOptions) {
     this.#options = options;
-    this.#recorded = [...options.successions];
+    this.#records = options.successions;
   }
 
-  /** Call this when `cluster.json` has the succession. */
-  add(succession: Succession): void {
-    this.#recorded.push(succession);
+  /** Call this when `cluster.json` has the succession. It supersedes an earlier record of the same two peers. */
+  set(succession: Succession): void {
+    this.#records = [...this.#records.filter((other) => !isSamePair(other, succession)), succession];
   }
 
   /** Call this when a peer is retired. */
   forget(id: PeerId): void {
-    this.#recorded = this.#recorded.filter(({ successor }) => successor !== id);
+    this.#records = this.#records.filter(({ successor }) => successor !== id);
   }
 
-  /** The latest replacement of a peer whose successor is a member, and has not since been counted as a voter of its own. */
-  of(id: PeerId): Succession | undefined {
-    const { voters, learners, removed } = this.#options.configuration();
-    return this.#recorded.findLast(({ peer, successor, voters: before = 0 }) => {
-      const standsIn = voters.includes(successor) && (removed.includes(id) || voters.length > before);
-      return peer === id && (standsIn || learners.includes(successor));
+  /** The next step by the latest record of these two peers. Undefined if that replacement is over. */
+  stepOf(succession: Succession): Step | undefined {
+    const { configuration, leadership } = this.#options;
+    const records = this.#records;
+    const latest = records.find((other) => isSamePair(other, succession));
+    return latest && nextStep(latest, { records, configuration: configuration(), isUp: (id) => leadership.isUp(id) });
+  }
+
+  /** The replacements that have yet to change the configuration. */
+  get pending(): Succession[] {
+    return this.#records.filter((record) => isPending(record, this.#options.configuration()));
+  }
+
+  /** The successor of each peer that is being replaced, or has been. */
+  get current(): Map<PeerId, PeerId> {
+    return new Map(this.#valid.map(({ peer, successor }) => [peer, successor]));
+  }
+
+  /** The replacement of a peer that a call for the `wanted` successor repeats. */
+  repeatedBy(old: PeerId, wanted: NewPeer): Succession | undefined {
+    const { leadership, configuration } = this.#options;
+    return this.#valid.findLast((record) => {
+      const { peer, successor } = record;
+      if (peer !== old || !this.#isIn(successor, wanted.directory)) return false;
+      if (wanted.id !== undefined) return wanted.id === successor;
+      return !isPending(record, configuration()) || (leadership.isAvailable(successor) && !this.#isOutdated(record));
     });
   }
 
-  /** The successor of each peer that has one according to {@link of}. */
-  get current(): Map<PeerId, PeerId> {
-    const successions = this.#recorded.filter((succession) => this.of(succession.peer) === succession);
-    return new Map(successions.map(({ peer, successor }) => [peer, successor]));
+  /** Whether the successor of a pending replacement is a member only for that, and so goes if it is abandoned. */
+  isExpendable(record: Succession): boolean {
+    const votes = this.#options.configuration().voters.includes(record.successor);
+    return votes ? record.isVoter && !this.#isOutdated(record) : record.kind !== undefined && !record.wasMember;
   }
 
-  /** The succession of a removed peer. @throws RaftError `ERR_UNKNOWN_PEER` unless its successor is the wanted one. */
-  past(old: PeerId, wanted: NewPeer): Succession {
-    const known = this.of(old);
-    if (known !== undefined && this.matches(known.successor, wanted)) return known;
-    // Earlier versions have not recorded their successors.
-    const isLatest = this.#options.configuration().removed.at(-1) === old;
-    const successor = known === undefined && isLatest ? this.findMember(old, wanted) : undefined;
-    if (successor !== undefined) return { peer: old, successor, isVoter: true };
+  /** Whether a record is ambiguous, and the cluster has grown since, so that its successor is a voter in its own right. */
+  #isOutdated(record: Succession): boolean {
+    const { voters } = this.#options.configuration();
+    const hasGrown = voters.length > (record.voters ?? voters.length) + Number(record.isVoter);
+    return this.isAmbiguous(record) && voters.includes(record.successor) && hasGrown;
+  }
+
+  isAmbiguous(record: Succession): boolean {
+    return this.stepOf(record)?.type === "report";
+  }
+
+  /** The error for a call that would replace a removed peer anew. */
+  alreadyGone(old: PeerId): RaftError {
+    const successor = this.current.get(old);
     const fate =
-      known === undefined
-        ? "removed already. To add a peer, call addPeer"
-        : `replaced already, by ${known.successor}. Replace that peer instead`;
-    throw new RaftError("ERR_UNKNOWN_PEER", `"${old}" was ${fate}`);
+      successor === undefined
+        ? "removed already. To add a voter, call addPeer or promotePeer"
+        : `replaced already, by ${successor}. Replace that peer instead`;
+    return new RaftError("ERR_UNKNOWN_PEER", `"${old}" was ${fate}`);
   }
 
-  /** Whether a successor is the peer that a call asks for. */
-  matches(successor: PeerId, { id = successor, directory }: NewPeer): boolean {
-    return id === successor && (directory === undefined || directory === this.#options.directoryOf(successor));
+  /** A running learner that is to take the place of a removed voter, or whose record is ambiguous. */
+  unpromoted(): PeerId | undefined {
+    const { configuration, leadership } = this.#options;
+    const { learners, removed } = configuration();
+    const due = this.pending.filter((record) => removed.includes(record.peer) || this.isAmbiguous(record));
+    return learners.find((id) => leadership.isAvailable(id) && due.some(({ successor }) => successor === id));
   }
 
-  /** A member that can succeed `old`, although it was not added for that. */
-  findMember(old: PeerId, { id, directory }: NewPeer): PeerId | undefined {
-    const { configuration, initial, isAvailable, directoryOf } = this.#options;
-    const { voters, learners } = configuration();
-    if (learners.includes(old)) return undefined;
-    if (id === undefined) {
-      // The successor of another peer also qualifies, unless it is on another disk or belongs to a repair.
-      const fits = (learner: PeerId) => directoryOf(learner) === directoryOf(old) && !isReplacement(learner);
-      const isSpare = (learner: PeerId) => isAvailable(learner) && (!this.isAwaited(learner) || fits(learner));
-      return directory === undefined ? learners.find(isSpare) : undefined;
+  /** A running learner that no pending replacement involves. */
+  spareLearner(): PeerId | undefined {
+    const { configuration, leadership } = this.#options;
+    const involved = this.pending.flatMap(({ peer, successor }) => [peer, successor]);
+    return configuration().learners.find((id) => leadership.isAvailable(id) && !involved.includes(id));
+  }
+
+  /**
+   * The learner that a call takes as the successor of `old`: the one that it names or, without options, a spare one.
+   * @throws RaftError `ERR_MEMBERSHIP` if the named one cannot be taken.
+   */
+  learnerFor(operation: Operation, old: PeerId, { id, directory }: NewPeer): PeerId | undefined {
+    const { learners, removed } = this.#options.configuration();
+    if (id === undefined) return directory === undefined && !learners.includes(old) ? this.spareLearner() : undefined;
+    if (id === old || !learners.includes(id)) return undefined;
+    if (!this.#isIn(id, directory)) {
+      const problem = `the learner ${id} is in ${this.#options.directoryOf(id)}, not in ${directory}`;
+      throw operation.refusal(`${problem}. Leave out either the id or the directory`);
     }
-    const isNewestVoter = id === voters.at(-1) && !initial.includes(id);
-    return id !== old && (learners.includes(id) || isNewestVoter) ? id : undefined;
+    const other = this.pending.find(
+      ({ peer, successor }) => peer === id || (successor === id && removed.includes(peer)),
+    );
+    if (other === undefined) return id;
+    throw operation.refusal(`${other.successor} is replacing ${other.peer}, so ${id} is taken. Choose another id`);
   }
 
-  /** Whether a peer is to replace one that is still a member. */
+  /** Whether a peer was to replace one that is still a member. */
   isAwaited(id: PeerId): boolean {
     const members = membersOf(this.#options.configuration());
-    return this.#recorded.some(({ peer, successor }) => successor === id && members.includes(peer));
+    return this.#records.some(({ peer, successor, end }) => successor === id && !end && members.includes(peer));
   }
 
-  /** The learners that are to take the place of a voter that has been removed. */
-  unpromoted(): PeerId[] {
-    const { learners, removed } = this.#options.configuration();
-    const open = this.#recorded.filter(({ peer, isVoter }) => isVoter && removed.includes(peer));
-    return learners.filter((id) => open.some(({ successor }) => successor === id));
-  }
-
-  /** Whether self-repair has given a peer a successor. */
+  /** Whether self-repair has given a peer a successor. Earlier versions record that only in the successor's name. */
   wasRepaired(id: PeerId): boolean {
-    return this.#recorded.some(({ peer, successor }) => peer === id && isReplacement(successor));
+    return this.#valid.some(
+      ({ peer, successor, kind }) => peer === id && (kind ? kind === "repair" : isReplacement(successor)),
+    );
+  }
+
+  /** The records that were not cancelled, and whose successors are members. */
+  get #valid(): Succession[] {
+    const members = membersOf(this.#options.configuration());
+    return this.#records.filter(({ successor, end }) => end !== "cancelled" && members.includes(successor));
+  }
+
+  #isIn(id: PeerId, directory: string | undefined): boolean {
+    const own = this.#options.directoryOf(id);
+    if (directory === undefined || directory === own) return true;
+    // Resolving a link reads the disk, and that of a peer that is down may hang.
+    return own !== undefined && this.#options.leadership.isAvailable(id) && isSamePath(directory, own);
   }
 }

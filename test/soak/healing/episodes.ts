@@ -1,6 +1,6 @@
-import { isReplacement } from "../../../src/actors/supervision/replacement-names.ts";
 import { RaftError } from "../../../src/base/errors.ts";
 import type { Random } from "../../../src/base/random.ts";
+import { isReplacement } from "../../../src/directory/replacement-names.ts";
 import { majority } from "../../../src/raft/quorum.ts";
 import { sleep, until } from "../load.ts";
 import type { Disks } from "./disks.ts";

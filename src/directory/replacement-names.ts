@@ -1,7 +1,7 @@
-import type { PeerId } from "../../raft/message.ts";
+import type { PeerId } from "../raft/message.ts";
 
-// Self-repair replaces `p2` with `p2-r1`, and that with `p2-r2`. The name is the only record of a repair, which is
-// enough to finish one after a restart.
+// Self-repair replaces `p2` with `p2-r1`, and that with `p2-r2`. The name alone is enough to finish a repair after a
+// restart, also that of a version which recorded no successions.
 
 const SUFFIX = /-r(\d{1,6})$/;
 /** A peer's name has at most 64 characters. */
