@@ -47,7 +47,7 @@ const warnOfFlags = warnOnce(processWarning);
  * @throws RaftError `ERR_INVALID_OPTION` if threads would escape the permission model, because its flags are unknown.
  */
 export function appFlags(): AppFlags {
-  const words = [...CONFIG.flags, ...wordsOf(process.env["NODE_OPTIONS"] ?? ""), ...process.execArgv];
+  const words = flagWords();
   const flags = classifyFlags(words.map(withAbsolutePath));
   if (IS_RESTRICTED && !flags.common.some((word) => nameOf(word).startsWith("permission"))) {
     const why = CONFIG.problem ?? "NODE_OPTIONS or Node's configuration file has changed since the start";
@@ -59,6 +59,15 @@ export function appFlags(): AppFlags {
     warn("--frozen-intrinsics does not apply to flotilla's threads, which replace Date and Math.random");
   }
   return flags;
+}
+
+/** Whether Node's permission model only reports what it would deny. `process.permission.has` does not show that. */
+export function isAuditOnly(): boolean {
+  return flagWords().some((word) => /^--permission[-_]audit$/.test(word));
+}
+
+function flagWords(): string[] {
+  return [...CONFIG.flags, ...wordsOf(process.env["NODE_OPTIONS"] ?? ""), ...process.execArgv];
 }
 
 /** A thread resolves the paths that it may access against the current working directory, which could widen them. */

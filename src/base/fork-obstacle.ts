@@ -1,3 +1,4 @@
+import { isAuditOnly } from "./app-flags.ts";
 import { RaftError } from "./errors.ts";
 
 const WITHOUT = "set verify: false and scrub: false, use no archive, and take backups with `npx flotilla backup`";
@@ -10,6 +11,6 @@ export function obstacleToFork(): RaftError | undefined {
     const message = `${needs}, which a single executable application cannot start. Run the app with node; or ${WITHOUT}`;
     return new RaftError("ERR_BUNDLED", message);
   }
-  if (process.permission?.has("child") !== false) return undefined;
+  if (process.permission?.has("child") !== false || isAuditOnly()) return undefined;
   return new RaftError("ERR_INVALID_OPTION", `${needs}. Start Node.js with --allow-child-process; or ${WITHOUT}`);
 }

@@ -63,3 +63,13 @@ it("a process that may start no child is told which flag it lacks", async () => 
   const failure = { code: "ERR_INVALID_OPTION", message: expect.stringContaining("--allow-child-process") };
   await expect(backup(directory, target)).rejects.toMatchObject(failure);
 });
+
+it("a process whose permissions are only audited reads its stores", async () => {
+  using _ = { [Symbol.dispose]: () => Reflect.deleteProperty(process, "permission") };
+  using _env = { [Symbol.dispose]: () => vi.unstubAllEnvs() };
+  Object.assign(process, { permission: { has: () => false } });
+  vi.stubEnv("NODE_OPTIONS", "--permission-audit");
+  const file = join(folder.path, "audited.backup");
+  await backup(directory, file);
+  expect(existsSync(file)).toBe(true);
+});
