@@ -5,6 +5,7 @@ import { type Batch, type Configuration, EntryReader } from "../raft/entry.ts";
 import type { BackupState } from "../storage/backup/backup-format.ts";
 import type { BackupPart, OpenBackup } from "../storage/backup/read-backup.ts";
 import { hardStateAfter, type RestoredStore } from "../storage/backup/restore-store.ts";
+import { ensureFolder } from "../storage/files/owner.ts";
 import { noGate } from "../storage/gate.ts";
 import { LmdbStore } from "../storage/lmdb.ts";
 import type { AppliedState } from "../storage/store.ts";
@@ -38,7 +39,8 @@ export class Replay {
 
   /** Creates the store. Call `run` next, which closes it. @throws RaftError as `LmdbStore.open` does. */
   static async open(newMachine: () => DurableStateMachine, target: RestoredStore): Promise<Replay> {
-    const store = await LmdbStore.open({ ...target, born: false, durability: "disk", gate: noGate });
+    ensureFolder(target.path);
+    const store = await LmdbStore.open({ ...target, born: false, mustExist: true, durability: "disk", gate: noGate });
     return new Replay(newMachine, store, target);
   }
 

@@ -33,6 +33,7 @@ const OPEN = lenientOptions<LmdbStoreOptions>("LmdbStore.open: ", {
   flushesAtClose: true,
   gate: true,
   isSoleWriter: true,
+  mustExist: true,
   watermark: true,
   beforeWrite: true,
 });
@@ -58,6 +59,8 @@ export interface LmdbStoreOptions extends StoreOptions {
   readonly gate: Gate;
   /** @internal The caller keeps other writers out, so saves need not read the data file to detect one. */
   readonly isSoleWriter?: boolean | undefined;
+  /** @internal The caller has created the folder. If it is missing, its disk has gone, and nothing may be created. */
+  readonly mustExist?: boolean | undefined;
   /** @internal A store that is behind this watermark is refused. */
   readonly watermark?: Watermark | undefined;
   /** @internal Injects a fault. It is called before opening and before each commit, and what it throws is the disk's error. */
@@ -108,7 +111,7 @@ export class LmdbStore extends RecordStore {
       }
       if (!born) removeUnfinished(path);
       options.beforeWrite?.(false);
-      prepareFolder(path);
+      prepareFolder(path, { mustExist: born || options.mustExist === true });
       if (isBlank(path)) rmSync(bookmarkFile(path), { force: true });
       else {
         const [problem] = checkPagesNow(path, "ends").problems;

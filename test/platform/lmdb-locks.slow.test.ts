@@ -1,4 +1,5 @@
-import { execFile } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
 import { appendFileSync, linkSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -9,6 +10,7 @@ import { EMPTY_SAVE } from "../../src/raft/effects.ts";
 import * as copying from "../../src/storage/backup/copy-store.ts";
 import { LmdbStore, noGate } from "../../src/storage/index.ts";
 import { inspectStore } from "../../src/storage/inspection/inspect-store.ts";
+import { openForReading } from "../../src/storage/inspection/lmdb-reader.ts";
 import { dataFile, foreignLibc, lockFile } from "../../src/storage/lmdb/lmdb-file.ts";
 import { canRecord } from "../soak/power/recording.ts";
 import { OPTIONS } from "../storage/fixtures/options.ts";
@@ -23,10 +25,30 @@ function folder(): string {
   return path;
 }
 
-it.runIf(hasGlibc && canRecord())("a store waits for each lock that the system refuses, as macOS does", async () => {
-  const library = join(folder(), "refuse-locks.so");
-  const source = fileURLToPath(new URL("fixtures/refuse-locks.c", import.meta.url));
+/** Compiles a fixture. @returns the environment of a process that preloads it. */
+async function preloading(name: string): Promise<NodeJS.ProcessEnv> {
+  const library = join(folder(), `${name}.so`);
+  const source = fileURLToPath(new URL(`fixtures/${name}.c`, import.meta.url));
   await run("cc", ["-shared", "-fPIC", "-o", library, source, "-ldl"]);
+  return { ...process.env, LD_PRELOAD: library };
+}
+
+it.runIf(hasGlibc && canRecord())("a writer or a reader opens a store while its last user closes it", async () => {
+  const path = folder();
+  const openForWriting = () => LmdbStore.open({ ...OPTIONS, path, durability: "process", gate: noGate });
+  await (await openForWriting()).close();
+  const env = await preloading("slow-close");
+  for (const open of [openForWriting, () => openForReading(path)]) {
+    const program = `require("lmdb").open(process.argv[1], { readOnly: true, noSubdir: false }).close()`;
+    const last = spawn(process.execPath, ["-e", program, path], { env });
+    const exit = once(last, "exit");
+    await once(last.stdout, "data");
+    await (await open()).close();
+    expect(await exit).toEqual([0, null]);
+  }
+});
+
+it.runIf(hasGlibc && canRecord())("a store waits for each lock that the system refuses, as macOS does", async () => {
   const program = `
     import { LmdbStore, noGate } from ${JSON.stringify(new URL("src/storage/index.js", inject("built")))};
     const options = { ...${JSON.stringify({ ...OPTIONS, path: folder() })}, gate: noGate };
@@ -38,7 +60,7 @@ it.runIf(hasGlibc && canRecord())("a store waits for each lock that the system r
       await store.close();
       console.log("term", currentTerm);
     }`;
-  const env = { ...process.env, LD_PRELOAD: library };
+  const env = await preloading("refuse-locks");
   const { stdout, stderr } = await run(process.execPath, ["--input-type=module", "-e", program], { env });
   expect(stdout).toMatch(/^(refused\n)+term 1\n(refused\n)+term 2\n(refused\n)+term 3\n$/);
   expect(stderr).toBe("");

@@ -108,6 +108,7 @@ describe("an inspection", () => {
       checkCount: () => undefined,
       fileOf: () => "memory",
       journalProblem: undefined,
+      checkPinned() {},
       close: async () => {},
     });
     const walk = inspectRecords(Object.assign(records, faults), { depth: "all" });

@@ -46,7 +46,7 @@ export async function copyStore(
   await copyFiles(from, to);
   for (const file of filesOf(to)) inheritOwner(file(to));
   await flushCopies(to);
-  prepareFolder(to);
+  prepareFolder(to, { mustExist: true });
   const records = await openJournaled({ path: to, durability: "disk", gate: noGate });
   try {
     records.commit([

@@ -1,5 +1,6 @@
 import { EMPTY_SAVE, type HardState, type Save, type SnapshotChunk } from "../../raft/effects.ts";
 import { type Batch, type Configuration, stampPosition } from "../../raft/entry.ts";
+import { ensureFolder } from "../files/owner.ts";
 import { noGate } from "../gate.ts";
 import { LmdbStore } from "../lmdb.ts";
 import type { Store, StoreIdentity } from "../store.ts";
@@ -33,7 +34,16 @@ export async function restoreStore(
   backup: OpenBackup,
   { path, identity, configuration }: RestoredStore,
 ): Promise<void> {
-  const options = { path, identity, configuration, born: false, durability: "disk", gate: noGate } as const;
+  ensureFolder(path);
+  const options = {
+    path,
+    identity,
+    configuration,
+    born: false,
+    mustExist: true,
+    durability: "disk",
+    gate: noGate,
+  } as const;
   const { header, parts } = backup.header.state?.index === 0 ? await storeFirstEntry(backup, options) : backup;
   const store = await LmdbStore.open(options);
   try {

@@ -1,6 +1,13 @@
-import fs, { lstatSync, statSync } from "node:fs";
+import fs, { existsSync, lstatSync, mkdirSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { ANY_FILE } from "../../base/special-files.ts";
+
+/** Creates a folder if it is missing, but not its parent, which may be on a disk that has gone. */
+export function ensureFolder(path: string): void {
+  if (existsSync(path)) return;
+  mkdirSync(path);
+  inheritOwner(path);
+}
 
 /**
  * Gives a new file, folder or socket to the owner of the folder that holds it. Otherwise a script of root would leave

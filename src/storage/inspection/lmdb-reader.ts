@@ -12,10 +12,11 @@ import { ValueLocations } from "../journal/value-locations.ts";
 import type { CheckedReader } from "../lmdb/checked-reader.ts";
 import { CheckedTables } from "../lmdb/checked-tables.ts";
 import { withoutCommits } from "../lmdb/commit-lock.ts";
+import { Environment } from "../lmdb/environment.ts";
 import { dataFile, FOREIGN_LOCK, foreignLibc, lockFile } from "../lmdb/lmdb-file.ts";
-import { brokenFile } from "../lmdb/lmdb-records.ts";
-import { MAX_TABLES } from "../lmdb/lmdb-tables.ts";
+import { brokenFile, withBrokenFile } from "../lmdb/lmdb-records.ts";
 import { loadLmdb } from "../lmdb/load-lmdb.ts";
+import { waitForLocks, withReaderLock } from "../lmdb/lock-limit.ts";
 import { checkCount } from "../lmdb/record-count.ts";
 import type { MachineReads, NumberedTable, ReadableRecords, Table } from "../tables/records.ts";
 
@@ -34,6 +35,11 @@ export interface RecordReader extends ReadableRecords {
   fileOf(table: Table, key: string | number): string;
   /** Why the journal's records could not be read, if some were expected, or which value file is incomplete. */
   readonly journalProblem: string | undefined;
+  /**
+   * Call it before you use what you have read, or report damage.
+   * @throws RaftError `ERR_STORAGE_FAILED` if the writer may have reused the pages meanwhile.
+   */
+  checkPinned(): void;
   close(): Promise<void>;
 }
 
@@ -47,26 +53,17 @@ export interface RecordReader extends ReadableRecords {
  * not finish its commit; an error with the code {@link FOREIGN_LOCK}; LMDB and file system errors.
  */
 export async function openForReading(path: string, isShared = true): Promise<RecordReader> {
-  const { open } = await loadLmdb();
-  const openRoot = () => {
-    // The `lmdb` package creates a missing folder, even that of a removed peer or below an empty mount point.
+  const lmdb = await loadLmdb();
+  const open = () => {
     accessSync(dataFile(path));
     const libc = foreignLibc(path);
     if (libc !== undefined) {
       const text = `its readers must use the same C library as its writer, ${libc}. Run this in the app's container`;
       throw Object.assign(new Error(text), { code: FOREIGN_LOCK });
     }
-    return withBrokenFile(() =>
-      open<Uint8Array, string | number>({
-        path,
-        noSubdir: false,
-        encoding: "binary",
-        readOnly: true,
-        maxDbs: MAX_TABLES,
-      }),
-    );
+    return withBrokenFile(() => Environment.open(lmdb, { path, readOnly: true }));
   };
-  const root = isShared ? await withoutCommits(path, openRoot) : openRoot();
+  const environment = isShared ? await withoutCommits(path, open) : open();
   let release: (() => void) | undefined;
   /** Value files stay open like the data file, so the reader outlasts the deletion of the store. */
   const descriptors = new Map<number, number>();
@@ -75,12 +72,14 @@ export async function openForReading(path: string, isShared = true): Promise<Rec
     descriptors.clear();
     release?.();
     release = undefined;
-    await root.close();
+    // Closing may destroy the mutexes, so the writer should hold none. The store is closed even if a commit hangs.
+    if (isShared) await withoutCommits(path, () => environment.close()).catch(() => {});
+    environment.close();
   };
   try {
     if (existsSync(lockFile(path))) inheritOwner(lockFile(path));
     // The transaction also protects the pages of all later versions. The tables are read after it has begun.
-    const transaction = root.useReadTransaction();
+    const transaction = waitForLocks(() => withReaderLock(() => environment.root.useReadTransaction()));
     const tables = new CheckedTables(dataFile(path));
     release = () => {
       tables.close();
@@ -110,6 +109,7 @@ export async function openForReading(path: string, isShared = true): Promise<Rec
         return basename(place === undefined ? dataFile(path) : valueFile(path, place.file));
       },
       journalProblem: problem,
+      checkPinned: () => environment.checkPinned(tables.version),
       close,
     };
   } catch (error) {
@@ -192,13 +192,5 @@ function readablePlaces(reader: CheckedReader): ValueLocations {
     return new ValueLocations(reader.places());
   } catch {
     return new ValueLocations([]);
-  }
-}
-
-function withBrokenFile<T>(call: () => T): T {
-  try {
-    return call();
-  } catch (error) {
-    throw brokenFile(error) ?? error;
   }
 }

@@ -56,6 +56,11 @@ export class CheckedTables {
     }
   }
 
+  /** The number of the transaction that wrote the current version. */
+  get version(): number {
+    return this.#file.version.meta.transaction;
+  }
+
   /** A writer calls this once; see `FreeList.checkDistinct`. A reader need not, so it can still rescue the records. */
   checkFreeList(): void {
     this.#freeList.checkDistinct();

@@ -12,7 +12,7 @@ import { writeZeros } from "../files/free-space.ts";
  * crashes the process. A store's writer and the processes that open it must therefore exclude each other.
  *
  * They coordinate through a file of float64 slots. The first slot holds the pid of the committing process, or 0. Each
- * of the others belongs to a process that is opening the store, and holds the expiry time of its lease.
+ * of the others belongs to a process that is opening or closing the store, and holds the expiry time of its lease.
  */
 
 /** The lease of a process that opens the store. If the process dies, the writer waits at most this long. */
@@ -61,7 +61,7 @@ export class CommitLock {
 }
 
 /**
- * Calls `open`, which opens the store in the folder `path`, while no process is committing to it.
+ * Calls `open`, which opens or closes the store in the folder `path`, while no process is committing to it.
  * @throws RaftError `ERR_STORAGE_FAILED` if a commit does not finish; errors from `open` and the file system.
  */
 export async function withoutCommits<T>(path: string, open: () => T): Promise<T> {
@@ -149,6 +149,6 @@ async function mayBeCommitting(path: string, pid: number): Promise<boolean> {
 }
 
 /** Blocks the thread until the next attempt at a lock. */
-export function pause(): void {
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, POLL_MS);
+export function pause(ms = POLL_MS): void {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 }

@@ -48,6 +48,14 @@ export function renewLockFile(path: string): void {
 const MUSL_KIND_AT = 24;
 const GLIBC_KIND_AT = 40;
 const SHARED_MUTEX = 128;
+/** The kind of a mutex that glibc has destroyed. musl leaves such a mutex usable. */
+const DESTROYED_MUTEX = -1;
+const kind = new Int32Array(1);
+
+/** Whether glibc has destroyed the mutexes of this open lock file. LMDB begins with the first. */
+export function hasDestroyedMutexes(descriptor: number): boolean {
+  return readSync(descriptor, kind, 0, kind.byteLength, GLIBC_KIND_AT) > 0 && kind[0] === DESTROYED_MUTEX;
+}
 
 /**
  * The C library that last initialized LMDB's lock file in the folder `path`, if it is not that of this process. LMDB
@@ -79,14 +87,14 @@ function exists(file: string): boolean {
 }
 
 /**
- * Creates a store's folder if it is missing, and checks that LMDB can open its content. LMDB can crash the whole
- * process if it cannot, so everything that can be checked in advance is checked here. Only the store's writer may
- * call this, before it opens the store.
+ * Checks that LMDB can open the content of a store's folder. LMDB can crash the whole process if it cannot, so everything
+ * that can be checked in advance is checked here. Only the store's writer may call this, before it opens the store.
+ * @param mustExist whether a missing folder is an error. By default it is created, with its parents.
  * @throws RaftError `ERR_STORAGE_CORRUPT` if the data file is truncated or not an LMDB file; a file system error if
  * access is denied or the disk is full.
  */
-export function prepareFolder(path: string): void {
-  if (mkdirSync(path, { recursive: true }) !== undefined) inheritOwner(path);
+export function prepareFolder(path: string, { mustExist = false } = {}): void {
+  if (!mustExist && mkdirSync(path, { recursive: true }) !== undefined) inheritOwner(path);
   accessSync(path, constants.R_OK | constants.W_OK | constants.X_OK);
   checkFreeSpace(path);
   if (exists(lockFile(path))) accessSync(lockFile(path), constants.R_OK | constants.W_OK);

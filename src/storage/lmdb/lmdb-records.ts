@@ -11,11 +11,10 @@ import type { Durability } from "../store.ts";
 import { corrupt } from "../tables/codec.ts";
 import type { FrozenTable, Records, RecordWrite } from "../tables/records.ts";
 import { CheckedTables } from "./checked-tables.ts";
-import { CommitLock } from "./commit-lock.ts";
 import { dataFile } from "./lmdb-file.ts";
-import { encodePlace, MAX_TABLES, openTables, type Tables } from "./lmdb-tables.ts";
+import { encodePlace, type Tables } from "./lmdb-tables.ts";
+import { LmdbWriter } from "./lmdb-writer.ts";
 import { loadLmdb } from "./load-lmdb.ts";
-import { openForWriting, type Root, waitForLocks, withReaderLock } from "./lock-limit.ts";
 import { transientKeyBytes } from "./machine-keys.ts";
 import { PAGE_BYTES } from "./page-format.ts";
 import { keepCount } from "./record-count.ts";
@@ -45,6 +44,15 @@ export function brokenFile(error: unknown): RaftError | undefined {
   const isFreeList = error.code === BAD_TRANSACTION && error.message.includes("freelist");
   if (!isFreeList && !BROKEN_FILE.has(error.code)) return undefined;
   return corrupt(`the database is damaged in data.mdb: ${error.message}`, error);
+}
+
+/** Makes a native call. Errors that mean a damaged file become `ERR_STORAGE_CORRUPT`. */
+export function withBrokenFile<T>(call: () => T): T {
+  try {
+    return call();
+  } catch (error) {
+    throw brokenFile(error) ?? error;
+  }
 }
 
 /** Which LMDB environment to open, and how; see `LmdbStoreOptions`. */
@@ -79,94 +87,51 @@ export interface TableRecords extends Records {
  * Opens the tables in LMDB, or creates them. They may lack writes that are still in the journal; see `openJournaled`.
  */
 export async function openEnvironment(options: EnvironmentOptions): Promise<TableRecords> {
-  const { path, durability, gate, bookmark, isSoleWriter = false } = options;
-  const { open, ABORT } = await loadLmdb();
-  /** Makes a native call inside the gate. Errors that mean a damaged file become `ERR_STORAGE_CORRUPT`. */
-  const native = <T>(call: () => T): T => {
-    try {
-      return waitForLocks(() => gate.run(call));
-    } catch (error) {
-      throw brokenFile(error) ?? error;
-    }
+  const { path, durability, gate } = options;
+  const lmdb = await loadLmdb();
+  const settings = {
+    path,
+    // A commit becomes visible only when it is durable. This also keeps lmdb from adding an exit listener.
+    overlappingSync: false,
+    noSync: durability === "process",
+    ...FREE_LIST_LIMITS,
+    ...(durability === "disk" && { pageSize: PAGE_BYTES }),
   };
-  const openRoot = native(() =>
-    openForWriting(open, {
-      path,
-      // Otherwise lmdb mistakes a folder with a dot in its name for a file.
-      noSubdir: false,
-      encoding: "binary",
-      // A commit becomes visible only when it is durable. This also keeps lmdb from adding an exit listener.
-      overlappingSync: false,
-      noSync: durability === "process",
-      maxDbs: MAX_TABLES,
-      ...FREE_LIST_LIMITS,
-      ...(durability === "disk" && { pageSize: PAGE_BYTES }),
-    }),
-  );
-  const root = native(openRoot);
-  let commitLock: CommitLock | undefined;
+  const writer = withBrokenFile(() => new LmdbWriter(lmdb, settings, gate));
+  const transact: LmdbWriter["transact"] = (action) => {
+    const result = withBrokenFile(() => writer.transact(action));
+    // LMDB flushes a transaction's pages, but only writes its meta page with O_DSYNC.
+    if (durability === "disk" && !platform.hasDurableDsync) gate.run(() => syncFile(dataFile(path)));
+    return result;
+  };
   let checked: CheckedTables | undefined;
   try {
     inheritOwner(dataFile(path));
-    const lock = new CommitLock(path);
-    commitLock = lock;
-    const transact: Transact = (action) =>
-      native(() => {
-        // A reader that was killed stays in LMDB's list, and would keep all pages that were freed since from being reused.
-        withReaderLock(() => root.readerCheck());
-        const result = lock.run(() => root.transactionSync(action));
-        // LMDB flushes a transaction's pages, but only writes its meta page with O_DSYNC.
-        if (durability === "disk" && !platform.hasDurableDsync) syncFile(dataFile(path));
-        return result;
-      });
-    // This comes first, since LMDB would create an empty table in place of one whose name is damaged.
+    // This precedes the first transaction, which would create an empty table in place of one whose name is damaged.
     checked = new CheckedTables(dataFile(path));
     checked.checkFreeList();
-    const tables = transact(() => openTables(root));
+    transact(() => {});
     checked.advance();
-    return lmdbRecords({ root, tables, checked, native, transact, ABORT, path, commitLock, bookmark, isSoleWriter });
+    return lmdbRecords({ ...options, writer, checked, transact, ABORT: lmdb.ABORT });
   } catch (error) {
     checked?.close();
-    commitLock?.close();
-    await native(() => root.close());
+    writer.close();
     throw error;
   }
 }
 
-/** Runs `action` in a write transaction. With durability `disk`, that is on disk when this returns. */
-type Transact = <T>(action: () => T) => T;
-
-/** An open environment. LMDB writes the tables, and `checked` reads them. */
-interface Environment {
-  readonly root: Root;
-  readonly tables: Tables;
+/** Open tables. `writer` writes them, and `checked` reads them. */
+interface OpenTables extends EnvironmentOptions {
+  readonly writer: LmdbWriter;
   readonly checked: CheckedTables;
-  readonly native: <T>(call: () => T) => T;
-  readonly transact: Transact;
+  /** With durability `disk`, the transaction is on disk when this returns. */
+  readonly transact: LmdbWriter["transact"];
   readonly ABORT: unknown;
-  readonly path: string;
-  readonly commitLock: CommitLock;
-  readonly bookmark: BookmarkWriter | undefined;
-  readonly isSoleWriter: boolean;
 }
 
-function lmdbRecords(environment: Environment): TableRecords {
-  const { root, tables, checked, native, transact, ABORT, path, commitLock, bookmark, isSoleWriter } = environment;
-  /**
-   * Makes a native call on a read transaction, and then resets lmdb's own. lmdb would otherwise do that from a timer,
-   * which would be a native call outside the gate.
-   */
-  const reading = <T>(call: () => T): T =>
-    native(() => {
-      try {
-        return call();
-      } finally {
-        root.resetReadTxn();
-      }
-    });
-  /** The frozen tables, with their read transactions. Several may share one. */
-  const views = new Map<FrozenTable, unknown>();
-  const apply = ({ table, key, value, append }: RecordWrite): unknown => {
+function lmdbRecords({ writer, checked, transact, ABORT, path, bookmark, isSoleWriter }: OpenTables): TableRecords {
+  const views = new Set<FrozenTable>();
+  const apply = (tables: Tables, { table, key, value, append }: RecordWrite): unknown => {
     if (table === "machine") {
       if (value !== undefined) return tables.machine.putSync(transientKeyBytes(String(key)), value);
       // The key may be missing, since a key that was set and removed between two write-backs was never written.
@@ -184,37 +149,36 @@ function lmdbRecords(environment: Environment): TableRecords {
     machineKeys: (range) => checked.reader.machineKeys(range),
     leafEnd: (key) => checked.reader.leafEnd(key),
     freeze(): FrozenTable {
-      // The transaction keeps LMDB from reusing the pages of this version.
-      const transaction = reading(() => withReaderLock(() => root.useReadTransaction()));
+      const pin = writer.pin(checked.version);
       const reader = checked.freeze();
       const frozen: FrozenTable = {
         page(range) {
           invariant(views.has(frozen), () => "a frozen table is read after its release");
-          return reader.page(range);
+          try {
+            return reader.page(range);
+          } finally {
+            // This also replaces an error, since a page that was reused looks like damage.
+            pin.check();
+          }
         },
         release() {
-          if (views.delete(frozen)) reading(() => transaction.done());
+          if (views.delete(frozen)) pin.release();
         },
       };
-      views.set(frozen, transaction);
+      views.add(frozen);
       return frozen;
     },
     places: () => checked.reader.places(),
-    hasReaders: () =>
-      native(() => {
-        // Removes the readers of dead processes from the list.
-        withReaderLock(() => root.readerCheck());
-        return (root.readerList().match(OPEN_READER)?.length ?? 0) > new Set(views.values()).size;
-      }),
+    hasReaders: () => writer.hasReaders(),
     isSuperseded: () => !isSoleWriter && checked.isSuperseded(),
     prepare: (writes) => checked.checkAhead(writes),
     commit(writes, places = []) {
       let number = 0;
-      const transaction = () => {
-        number = root.getWriteTxnId();
+      const transaction = (tables: Tables, id: number) => {
+        number = id;
         checked.checkBefore(number, writes, places);
         const recount = keepCount(tables, writes);
-        for (const write of writes) if (apply(write) !== true) return ABORT;
+        for (const write of writes) if (apply(tables, write) !== true) return ABORT;
         recount();
         for (const { key, place } of places) {
           if (place === undefined) tables.places.removeSync(key);
@@ -243,22 +207,14 @@ function lmdbRecords(environment: Environment): TableRecords {
       if (isCounted) bookmark?.afterTransaction(number);
     },
     async close() {
-      for (const frozen of views.keys()) frozen.release();
-      // All writes are synchronous, so lmdb closes the environment before this call returns, inside the gate.
+      for (const frozen of views) frozen.release();
       try {
-        await native(() => root.close());
+        writer.close();
       } finally {
         checked.close();
-        commitLock.close();
       }
     },
   };
 }
 
 const APPEND = { append: true };
-
-/**
- * An open read transaction in LMDB's list of readers. A line has the process, the thread, and the transaction or a
- * dash.
- */
-const OPEN_READER = /^ *\d+ +[\da-f]+ +\d+$/gm;
