@@ -1,10 +1,11 @@
-import { readFile, rename } from "node:fs/promises";
+import { access, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { ClusterStores } from "../backup/cluster-stores.ts";
 import { RaftError } from "../base/errors.ts";
 import { withTimeout } from "../base/with-timeout.ts";
 import type { StoredCluster } from "../directory/stored-cluster.ts";
 import { skipStore } from "../storage/inspection/reading-child.ts";
+import { lockFile } from "../storage/lock/lock-chain.ts";
 import { flushFolder, writeDurably } from "./async-files.ts";
 import { DISK_MS, WRITERS_FILE } from "./has-writers.ts";
 import { type WriterStorage, Writers } from "./writers.ts";
@@ -51,6 +52,11 @@ async function replace(directory: string, text: string): Promise<void> {
   const [file, temporary] = [join(directory, WRITERS_FILE), join(directory, `.${WRITERS_FILE}.new`)];
   if ((await readFile(file, "utf8").catch(() => undefined)) === text) return;
   await writeDurably(temporary, text, "w");
+  // If the disk was unmounted a moment ago, its mount point must stay empty. After a later unmount, the rename fails.
+  await access(lockFile(directory)).catch(async (error: unknown) => {
+    await rm(temporary, { force: true });
+    throw error;
+  });
   await rename(temporary, file);
   await flushFolder(directory).catch(() => {});
 }

@@ -31,10 +31,10 @@ export function readBootMarker(directory: string): string | undefined {
 }
 
 /** Writes the marker, or removes it if `stamp` is undefined. When it returns, the change is on disk. */
-export function writeBootMarker(directory: string, stamp: string | undefined): void {
+export function writeBootMarker(directory: string, stamp: string | undefined, confirm?: () => void): void {
   const file = join(directory, MARKER_FILE);
   if (stamp === undefined) removeSynced(file);
-  else replaceSynced(file, `${stamp}\n`);
+  else replaceSynced(file, `${stamp}\n`, confirm);
 }
 
 /** Prepares the stores of a locked directory for a run with this durability. Call it before `cluster.json` is written. */
@@ -43,13 +43,14 @@ export async function prepareStores(
   found: Identity | undefined,
   peers: readonly string[],
   durability: Durability,
+  confirm?: () => void,
 ): Promise<void> {
   const unsynced = durability === "process" ? stampOf(readBoot()) : undefined;
   if (found !== undefined && unflushedBootOf(path, found) !== undefined && unsynced === undefined) {
     for (const peer of peers) await syncStore(join(path, peer));
   }
   // The marker comes first: it replaces the boot id in `cluster.json`, and a new cluster must not inherit a stale one.
-  writeBootMarker(path, unsynced);
+  writeBootMarker(path, unsynced, confirm);
 }
 
 /** The boot in which the stores were written without flushes. Undefined if they are on disk. */

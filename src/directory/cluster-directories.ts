@@ -36,8 +36,12 @@ export interface ClusterDirectories {
   holdEnd(hold: string): Promise<ErrorData>;
   /** Tests whether the disk of a peer still completes writes. If not, its hold ends. */
   probe(id: string): Promise<void>;
-  /** Records that a peer's store exists. Call this after the store is on disk and before the peer sends anything. */
-  markInitialized(id: string): Promise<void>;
+  /**
+   * Records that a peer's store exists. Call this after the store is on disk and before the peer sends anything. Like
+   * the other writes of a start, it may be held back until the call that makes an election possible; see `OpenedStores`.
+   * @param voters those of the latest configuration in its log. Default: the peer alone.
+   */
+  markInitialized(id: string, voters?: readonly string[]): Promise<void>;
   /**
    * Records a new peer and creates its folder. Call this before the peer is added to the configuration. For a peer that
    * is recorded already, it returns that record.

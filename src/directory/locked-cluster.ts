@@ -32,7 +32,7 @@ export interface LockedCluster {
   readonly peers: readonly string[];
   /** Whether the directory was created for this run only. */
   readonly temporary: boolean;
-  /** What is recorded now, and which directories are present. */
+  /** What is recorded now, and which directories are present. It also works after `release`. */
   stored(): Promise<StoredCluster>;
   /** Returns what `adoptDirectories` needs in another thread, which must start at once; see `DirectoryLock.handOver`. */
   handOver(): Handover;

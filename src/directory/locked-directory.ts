@@ -4,9 +4,10 @@ import { type ErrorData, errorData } from "../base/error-data.ts";
 import { invariant, type RaftError } from "../base/errors.ts";
 import type { Moment } from "../base/moment.ts";
 import { unlessThrown } from "../base/thrown.ts";
-import { makeDirectorySynced, syncNames } from "../storage/files/durable-files.ts";
+import { syncNames } from "../storage/files/durable-files.ts";
 import { renewLockFile } from "../storage/lmdb/lmdb-file.ts";
 import { adoptLock, type DirectoryLock, lockDirectory } from "../storage/lock/directory-lock.ts";
+import { findHolder, isElsewhere } from "../storage/lock/holder.ts";
 import { lockFile } from "../storage/lock/lock-chain.ts";
 import type { HeldLock, RenewalOptions } from "../storage/lock/lock-renewer.ts";
 import type { Durability } from "../storage/store.ts";
@@ -16,7 +17,15 @@ import { absent, localPeers } from "./copies.ts";
 import { refuseForeignFiles } from "./foreign-files.ts";
 import { type Identity, textOf } from "./identity.ts";
 import { describeSpareUse, findIdentity, IDENTITY_FILE, writeIdentity } from "./identity-file.ts";
-import { clearFolder, deleteLeftovers, type Space, setAsideRetired, spaceOf } from "./peer-folders.ts";
+import {
+  clearFolder,
+  deleteLeftovers,
+  finishDeletions,
+  makeFolder,
+  type Space,
+  setAsideRetired,
+  spaceOf,
+} from "./peer-folders.ts";
 import { closeDirectory } from "./release-directory.ts";
 import { countsAsEmpty, refuseUnfinishedRestore } from "./unfinished-restore.ts";
 import { readWatermarks, type Watermarks, writeWatermarks } from "./watermark-file.ts";
@@ -59,7 +68,7 @@ export class LockedDirectory {
   };
   #lock: DirectoryLock | undefined;
   #confirmedAt: Moment | undefined;
-  /** The copy that is known to be durable. Undefined until the first `write` under this lock. */
+  /** The copy on disk. Undefined until the first `prepare` or `write` under this lock. */
   #written: Identity | undefined;
   /** The stamp of `cluster.json` when it was last seen beside the lock. */
   #stamp: string | undefined;
@@ -85,7 +94,7 @@ export class LockedDirectory {
   adopt(held: HeldLock, identity: Identity): () => Promise<void> {
     const lock = adoptLock(held, this.#lockOptions);
     this.#lock = lock;
-    this.#written = identity;
+    this.#accept(identity);
     return async () => void (await lock.takeBack());
   }
 
@@ -96,13 +105,13 @@ export class LockedDirectory {
   }
 
   /**
-   * Does the first `write` under a lock that the caller has taken, renews and will release.
+   * Calls `prepare` under a lock that the caller has taken, renews and will release.
    * @param found the copy that the caller has read under that lock.
    */
-  async writeUnder(lock: DirectoryLock, copy: Identity, found: Identity | undefined): Promise<void> {
+  async prepareUnder(lock: DirectoryLock, copy: Identity, found: Identity | undefined): Promise<void> {
     this.#lock = lock;
     this.#isNewlyTaken = true;
-    await this.write(copy, () => found);
+    await this.prepare(copy, () => found);
   }
 
   /**
@@ -122,25 +131,51 @@ export class LockedDirectory {
   }
 
   /**
+   * Like `write`, for a start that may yet be refused. Peers can open their stores afterwards, but in a cluster that
+   * has run, the copy, the watermarks and the folders stay as they are until the next `write`.
+   */
+  async prepare(copy: Identity, onDisk = () => this.#findSound()): Promise<Moment | undefined> {
+    this.checkIntact();
+    const found = this.#written ?? onDisk();
+    if (found === undefined || !Object.values(found.peers).some(({ born }) => born)) return this.write(copy, onDisk);
+    if (this.#written === undefined) {
+      await this.#prepareStores(found, localPeers(found));
+      // The stores may need this space to open.
+      finishDeletions(this.#path, found);
+      this.#accept(found);
+    }
+    this.#makeFolders(copy);
+    return this.#confirmedAt;
+  }
+
+  /**
    * Checks that the directory is still there and locked, brings its copy up to date, and creates the folders of new peers.
    * @param onDisk returns the copy that is replaced.
    * @returns when the lock was last confirmed.
    */
   async write(copy: Identity, onDisk = () => this.#findSound()): Promise<Moment | undefined> {
     this.checkIntact();
-    const peers = localPeers(copy);
-    if (this.#written === undefined) {
-      await prepareStores(this.#path, onDisk(), peers, this.#durability);
-      if (this.#lock?.isFormerSilent) for (const id of peers) renewLockFile(join(this.#path, id));
-    }
+    if (this.#written === undefined) await this.#prepareStores(onDisk(), localPeers(copy));
     if (this.#written === undefined || textOf(copy) !== textOf(this.#written) || this.#isNewlyTaken)
       this.#update(copy, onDisk());
-    for (const id of copy.isUnfinished ? [] : peers) {
-      if (copy.peers[id]?.born) continue;
-      this.checkIntact();
-      makeDirectorySynced(join(this.#path, id));
-    }
+    if (!copy.isUnfinished) this.#makeFolders(copy);
     return this.#confirmedAt;
+  }
+
+  /** Works with the copy that is on disk until the next `write`. */
+  #accept(found: Identity): void {
+    this.#written = found;
+    this.#stamp = stampOf(join(this.#path, IDENTITY_FILE));
+    this.#isNewlyTaken = true;
+  }
+
+  async #prepareStores(found: Identity | undefined, peers: readonly string[]): Promise<void> {
+    await prepareStores(this.#path, found, peers, this.#durability, () => this.checkIntact());
+    if (this.#lock?.isFormerSilent) for (const id of peers) renewLockFile(join(this.#path, id));
+  }
+
+  #makeFolders(copy: Identity): void {
+    for (const id of localPeers(copy)) if (!copy.peers[id]?.born) makeFolder(this.#path, id, () => this.checkIntact());
   }
 
   #update(copy: Identity, before: Identity | undefined): void {
@@ -202,6 +237,7 @@ export class LockedDirectory {
 
   /** Those of former peers are left out, so that the files do not grow with each replacement. */
   writeWatermarks(watermarks: Watermarks): void {
+    if (this.#isNewlyTaken) return;
     const stores = Object.values(this.#written?.peers ?? {}).map(({ store }) => store);
     const current = Object.entries(watermarks).filter(([store]) => stores.includes(store));
     writeWatermarks(this.#folders(), Object.fromEntries(current));
@@ -231,6 +267,16 @@ export class LockedDirectory {
     // The hold must end, so that the folder is set aside when the directory returns.
     this.#post({ lost: errorData(this.#gone(), "ERR_DIRECTORY_ABSENT") });
     throw this.#gone();
+  }
+
+  /**
+   * Like `clearFolder`, on a disk that may have no room for a lock. `take` has then found no live holder on this
+   * machine. One on another machine cannot be ruled out without writing, so its directory is left alone.
+   */
+  async clearFolderOnFullDisk(cluster: string, id: string, keepFolder: boolean): Promise<string | undefined> {
+    const holder = findHolder(this.#path);
+    if (this.#read(cluster) === undefined || (holder && isElsewhere(this.#path, holder))) return undefined;
+    return clearFolder(this.#path, id, keepFolder);
   }
 
   /** See `deleteLeftovers`. @throws RaftError `ERR_DIRECTORY_ABSENT` without the lock. */

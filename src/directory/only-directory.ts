@@ -12,6 +12,7 @@ import { explainErrors } from "./explain-errors.ts";
 import { findPeer, type Identity, peerOf, withoutPeer, withPeer, withRecord } from "./identity.ts";
 import { type Intent, type Predecessor, withIntent } from "./intents.ts";
 import { type LockEvent, LockedDirectory } from "./locked-directory.ts";
+import { OpenedStores } from "./opened-stores.ts";
 import { refuseTakenFolder, type Space } from "./peer-folders.ts";
 import { folderOf, type PeerDirectory, type StoredCluster } from "./stored-cluster.ts";
 import type { Watermarks } from "./watermark-file.ts";
@@ -25,6 +26,7 @@ export class OnlyDirectory implements ClusterDirectories {
   readonly #hold: string;
   readonly #directory: LockedDirectory;
   readonly #renew: () => Promise<void>;
+  readonly #opened = new OpenedStores();
   #onEvent = (_event: LockEvent): void => {};
 
   constructor(lock: HeldLock, identity: Identity, durability: Durability) {
@@ -71,7 +73,9 @@ export class OnlyDirectory implements ClusterDirectories {
 
   async probe(): Promise<void> {}
 
-  markInitialized(id: string): Promise<void> {
+  async markInitialized(id: string, voters: readonly string[] = [id]): Promise<void> {
+    this.#opened.add(id, voters);
+    if (!this.#opened.canElect && peerOf(this.#directory.written, id).born) return;
     return this.#change(`cannot record that the store of ${id} exists`, (known) =>
       withRecord(known, id, { born: true }),
     );

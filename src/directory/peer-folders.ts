@@ -1,9 +1,12 @@
-import { existsSync, readdirSync, rmdirSync, statfsSync, statSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, rmdirSync, statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { removeTree, removeTreeSync } from "../base/busy-files.ts";
 import { RaftError } from "../base/errors.ts";
+import { unlessThrown } from "../base/thrown.ts";
 import { renameSynced, syncNames } from "../storage/files/durable-files.ts";
+import { inheritOwner } from "../storage/files/owner.ts";
 import { bytesOf } from "../storage/files/size.ts";
+import { syncFolder } from "../storage/files/sync.ts";
 import type { Identity } from "./identity.ts";
 
 /** The free and the used disk space of a peer. */
@@ -39,6 +42,25 @@ export function refuseTakenFolder(path: string): void {
 }
 
 /**
+ * Creates a peer's folder durably, unless it exists. It never creates the directory.
+ * @param confirm throws if the disk has been unmounted. Its mount point then stays empty.
+ */
+export function makeFolder(directory: string, id: string, confirm: () => void): void {
+  const path = join(directory, id);
+  if (existsSync(path)) return;
+  confirm();
+  try {
+    mkdirSync(path);
+    confirm();
+  } catch (error) {
+    unlessThrown(() => rmdirSync(path));
+    throw error;
+  }
+  inheritOwner(path);
+  for (const folder of [path, directory]) syncFolder(folder);
+}
+
+/**
  * Sets a peer's folder aside in one step, so that no partial store remains, and deletes it unless it is kept.
  * @returns the path of the kept folder, if there is one.
  */
@@ -55,14 +77,19 @@ export async function clearFolder(directory: string, id: string, keepFolder: boo
  * Sets aside the folders that retired peers still have after a crash, or because the directory was absent. They are
  * kept, unless they were `discarded`. A deletion that had begun is finished.
  */
-export function setAsideRetired(directory: string, { retired = [], discarded = [] }: Identity): void {
+export function setAsideRetired(directory: string, identity: Identity): void {
+  finishDeletions(directory, identity);
+  // Nothing uses these folders, so they must not keep the directory from being opened.
+  for (const id of identity.retired ?? [])
+    unlessThrown(() => setAside(join(directory, id), join(directory, keptName(id))));
+}
+
+/** Deletes the folders of `discarded` peers, and those whose deletion had begun. It ignores errors. */
+export function finishDeletions(directory: string, { retired = [], discarded = [] }: Identity): void {
   for (const id of retired) {
-    try {
-      setAside(join(directory, id), join(directory, discarded.includes(id) ? doomedName(id) : keptName(id)));
-      removeTreeSync(join(directory, doomedName(id)));
-    } catch {
-      // Nothing uses the folder, so it must not keep the directory from being opened.
-    }
+    const doomed = join(directory, doomedName(id));
+    if (discarded.includes(id)) unlessThrown(() => setAside(join(directory, id), doomed));
+    unlessThrown(() => removeTreeSync(doomed));
   }
 }
 

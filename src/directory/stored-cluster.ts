@@ -1,5 +1,6 @@
 import { existsSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { type ErrorData, fromErrorData } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
 import { isSamePath } from "../base/real-path.ts";
 import { codeOf } from "../storage/files/sync.ts";
@@ -13,7 +14,7 @@ export type Directories = string | readonly string[];
 
 /** A recorded peer. Its `path` means nothing if its directory is absent. */
 export interface StoredPeer extends PeerDirectory {
-  /** `ERR_DIRECTORY_ABSENT`, if its directory is. */
+  /** Why its directory is not present: usually `ERR_DIRECTORY_ABSENT`. */
   readonly absence: RaftError | undefined;
 }
 
@@ -61,11 +62,13 @@ export function folderOf(identity: Identity, id: string, directory: string): Pee
 }
 
 /** The recorded peers and their folders. */
-export function storedPeersOf({ identity, present }: StoredCluster): StoredPeer[] {
+export function storedPeersOf({ identity, present, absences }: StoredCluster): StoredPeer[] {
+  const absenceAt = (path: string) =>
+    absences?.[path] ? fromErrorData(absences[path]) : absent(path, "it was not found");
   return Object.entries(identity.peers).map(([id, record]) => {
     const home = homeOf(identity, record);
     const directory = present[home];
-    const absence = directory === undefined ? absent(describeDirectory(identity, home), "it was not found") : undefined;
+    const absence = directory === undefined ? absenceAt(describeDirectory(identity, home)) : undefined;
     return { ...folderOf(identity, id, directory ?? identity.directories?.[home] ?? ""), absence };
   });
 }
@@ -73,7 +76,7 @@ export function storedPeersOf({ identity, present }: StoredCluster): StoredPeer[
 /** A peer's folder, as it was when the cluster's directory was opened. */
 export interface PeerDirectory {
   readonly id: string;
-  /** The path of the folder, which exists. */
+  /** The path of the folder. */
   readonly path: string;
   /** The id that the peer's store must have. It is also recorded in the store. */
   readonly store: string;
@@ -89,6 +92,8 @@ export interface StoredCluster {
   readonly identity: Identity;
   /** The paths of the directories that are present, by their ids. */
   readonly present: Readonly<Record<string, string>>;
+  /** Why a running cluster cannot use the others, by their paths. */
+  readonly absences?: Readonly<Record<string, ErrorData>>;
 }
 
 /**

@@ -193,3 +193,12 @@ test("backup, restore, rebuild and inspect find the directories from one of them
   await allUp(restored);
   expect(await get(restored)).toBe("first");
 });
+
+test("a stop does not end a backup", async () => {
+  const directories = emptyDirectories();
+  const cluster = await startCluster({ directories });
+  const { index } = await put(cluster, "kept");
+  const [result] = await Promise.all([cluster.backup(`${directories[0]}.during`), cluster.stop()]);
+  expect(result.lastIndex).toBeGreaterThanOrEqual(index);
+  expect((await cluster.backup(`${directories[0]}.after`)).lastIndex).toBeGreaterThanOrEqual(index);
+});

@@ -1,15 +1,16 @@
 import { resolve } from "node:path";
 import { MessageChannel, type MessagePort } from "node:worker_threads";
-import { errorData } from "../../base/error-data.ts";
+import { errorData, fromErrorData } from "../../base/error-data.ts";
 import { Control } from "../../threads/control.ts";
 import { spawnThread } from "../../threads/thread.ts";
 import type { ClusterDirectories } from "../cluster-directories.ts";
 import { explainErrors } from "../explain-errors.ts";
 import type { DirectoryOptions, LockedCluster } from "../locked-cluster.ts";
+import { findCluster, readCluster, type StoredCluster } from "../stored-cluster.ts";
 import type { DiskSetApi, DiskSetData } from "./disk-set-thread.ts";
 
 /**
- * Starts the thread of a `DiskSet`, which locks a cluster's `directories`. It does no I/O in this thread.
+ * Starts the thread of a `DiskSet`, which locks a cluster's `directories`. All their I/O is in other threads.
  * @throws RaftError as `openDisks` does.
  */
 export function openDiskSet(paths: readonly string[], { peers, durability }: DirectoryOptions): Promise<LockedCluster> {
@@ -36,15 +37,28 @@ export function openDiskSet(paths: readonly string[], { peers, durability }: Dir
       await release().catch(() => {});
       throw error;
     });
+    let atRelease: Promise<StoredCluster> | undefined;
     return {
       found,
       peers: Object.keys(found.identity.peers),
       temporary: false,
-      stored: () => control.call("stored"),
+      stored: () => atRelease?.then(readAgain) ?? control.call("stored"),
       handOver: () => ({ disks: supervisor.port1 }),
-      release,
+      release() {
+        atRelease = control.call("stored").catch(() => found);
+        return release();
+      },
     };
   });
+}
+
+/** Reads released directories, for a backup that outlasts its supervisor. It skips the absent ones, which may hang. */
+function readAgain({ present, absences = {} }: StoredCluster): StoredCluster {
+  const read = (path: string) => {
+    if (absences[path] !== undefined) throw fromErrorData(absences[path]);
+    return readCluster(path);
+  };
+  return { ...findCluster([...Object.values(present), ...Object.keys(absences)], read), absences };
 }
 
 /** The `DiskSet` at the port that `handOver` has returned. */
@@ -57,7 +71,7 @@ export function connectDiskSet(port: MessagePort): ClusterDirectories {
     claim: (id) => disks.call("claim", id),
     holdEnd: (hold) => disks.call("holdEnd", hold),
     probe: (id) => disks.call("probe", id),
-    markInitialized: (id) => disks.call("markInitialized", id),
+    markInitialized: (id, voters) => disks.call("markInitialized", id, voters),
     record: (id, directory, replaces) => disks.call("record", id, directory && resolve(directory), replaces),
     recordIntent: (intent) => disks.call("recordIntent", intent),
     deleteFolder: (id) => disks.call("deleteFolder", id),

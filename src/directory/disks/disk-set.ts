@@ -22,6 +22,7 @@ import {
 } from "../copies.ts";
 import { findPeer, type Identity, peerOf, withoutPeer, withPeer, withRecord } from "../identity.ts";
 import { type Intent, type Predecessor, withIntent } from "../intents.ts";
+import { OpenedStores } from "../opened-stores.ts";
 import type { Space } from "../peer-folders.ts";
 import { folderOf, type PeerDirectory, type StoredCluster } from "../stored-cluster.ts";
 import { hasMissed, mergeWatermarks, WATERMARKS_MS, type Watermarks } from "../watermark-file.ts";
@@ -40,6 +41,11 @@ export class DiskSet implements Omit<ClusterDirectories, "handBack"> {
   /** The paths that the app has given, in the option or for a new peer. The others are known only from their peers. */
   readonly #named = new Set<string>();
   readonly #timer = setInterval(() => this.#tick(), TICK_MS);
+  readonly #opened = new OpenedStores();
+  /** The directories whose peers were allowed to send before an election was possible, until they are written. */
+  readonly #heldBack = new Set<string>();
+  /** Whether the start still holds back its writes; see {@link OpenedStores}. */
+  #isTentative = true;
   #known: Identity | undefined;
   #guard: { readonly fence: Fence; readonly onTaken: (error: RaftError) => void } | undefined;
   #isClosed = false;
@@ -58,7 +64,9 @@ export class DiskSet implements Omit<ClusterDirectories, "handBack"> {
 
   async stored(): Promise<StoredCluster> {
     const present = this.#holds().map(({ directory, disk }) => [directory, disk.path]);
-    return { identity: this.#identity, present: Object.fromEntries(present) };
+    const others = [...this.#disks.values()].filter(({ hold }) => hold === undefined);
+    const absences = others.map(({ path, absence }) => [path, errorData(absence, absence.code)]);
+    return { identity: this.#identity, present: Object.fromEntries(present), absences: Object.fromEntries(absences) };
   }
 
   /**
@@ -84,10 +92,15 @@ export class DiskSet implements Omit<ClusterDirectories, "handBack"> {
     return errorData(ended ?? absent("of this peer", "it has just disappeared"), "ERR_DIRECTORY_ABSENT");
   }
 
-  /** It waits only for the peer's own directory. */
-  async markInitialized(id: string): Promise<void> {
+  /** It waits only for the peer's own directory, and for those whose writes were held back. */
+  async markInitialized(id: string, voters: readonly string[] = [id]): Promise<void> {
     this.#known = withRecord(this.#identity, id, { born: true });
-    this.#writeAll().catch(() => {});
+    this.#opened.add(id, voters);
+    if (this.#opened.canElect) {
+      this.#commit().catch(() => {});
+      await this.#writeAll(this.#holds().filter(({ directory }) => this.#heldBack.has(directory)));
+      this.#heldBack.clear();
+    } else this.#heldBack.add(this.#directoryOf(id));
     await this.#writeBeside(id);
   }
 
@@ -103,7 +116,7 @@ export class DiskSet implements Omit<ClusterDirectories, "handBack"> {
       this.#known = withPeer(this.#identity, id, { ...record, ...home });
       if (replaces) this.#known = withIntent(this.#identity, { type: "succeed", ...replaces, successor: id });
     }
-    const { disk } = await this.#writeAll()
+    const { disk } = await this.#commit()
       .then(() => this.#writeBeside(id))
       .catch((cause: RaftError) => this.#abandon(id, cause));
     return folderOf(this.#identity, id, disk.path);
@@ -123,11 +136,17 @@ export class DiskSet implements Omit<ClusterDirectories, "handBack"> {
   async recordIntent(intent: Intent): Promise<void> {
     const before = this.#identity;
     this.#known = withIntent(before, intent);
-    if (this.#known !== before) await this.#writeAll();
+    if (this.#known !== before) await this.#commit();
   }
 
   async deleteFolder(id: string): Promise<void> {
-    await this.#lastDiskOf(this.#directoryOf(id))?.call("clearFolder", id, false);
+    await this.#clearFolder(this.#lastDiskOf(this.#directoryOf(id)), id, false);
+  }
+
+  /** A full disk has no hold, but deleting the folder is what frees it. */
+  async #clearFolder(disk: Disk | undefined, id: string, keepFolder: boolean): Promise<string | undefined> {
+    if (disk?.isFull) return disk.call("clearFolderOnFullDisk", this.#identity.cluster, id, keepFolder);
+    return disk?.call("clearFolder", id, keepFolder);
   }
 
   /** A folder in an absent directory is set aside when that returns. */
@@ -139,24 +158,27 @@ export class DiskSet implements Omit<ClusterDirectories, "handBack"> {
     }
     const home = this.#directoryOf(id);
     this.#known = withoutPeer(this.#identity, id, keepFolder);
-    await this.#writeAll();
-    // A full disk has no hold, but deleting the folder is what frees it.
+    await this.#commit();
     const disk = this.#lastDiskOf(home);
-    if (this.#findHold(home) === undefined && disk?.failure.code !== "ERR_STORAGE_FULL") return undefined;
+    if (this.#findHold(home) === undefined && !disk?.isFull) return undefined;
     // A failing disk must not keep its peer in the cluster.
-    return disk?.call("clearFolder", id, keepFolder).catch(() => undefined);
+    return this.#clearFolder(disk, id, keepFolder).catch(() => undefined);
   }
 
   /** An absent directory may have the folder of a peer that was replaced meanwhile. One that is not named counts as lost. */
   async deleteLeftovers(): Promise<void> {
-    await this.#writeAll();
+    await this.#commit();
     for (const disk of this.#disks.values()) {
+      // Space may have been freed since the last tick.
+      if (disk.isFull) await this.#take(disk, false).catch(() => {});
       if (disk.hold !== undefined) await disk.call("deleteLeftovers");
-      else if (pathsOfPeers(this.#identity).includes(disk.path)) throw disk.absence;
+      else if (disk.isFull || pathsOfPeers(this.#identity).includes(disk.path)) throw disk.absence;
       else if (this.#named.has(disk.path)) {
-        const advice = "Mount its disk or, if that is lost, restart without it in the option directories";
+        const cause = disk.failure;
+        const remedy = cause.code === "ERR_DIRECTORY_ABSENT" ? "Mount its disk" : `Repair its disk (${cause.message})`;
+        const advice = `${remedy} or, if that is lost, restart without it in the option directories`;
         const message = `the directory ${disk.path} is absent, and may have the store of a former peer. ${advice}`;
-        throw new RaftError("ERR_DIRECTORY_ABSENT", message);
+        throw new RaftError("ERR_DIRECTORY_ABSENT", message, { cause });
       }
     }
   }
@@ -269,18 +291,22 @@ export class DiskSet implements Omit<ClusterDirectories, "handBack"> {
     return hold;
   }
 
-  /**
-   * Afterwards, each directory either has the present identity or is no longer held. @throws RaftError on resource
-   * exhaustion.
-   */
-  async #writeAll(): Promise<void> {
-    const results = await Promise.allSettled(this.#holds().map((hold) => this.#write(hold)));
+  /** Afterwards, each directory either has the present identity or is no longer held. */
+  #commit(): Promise<void> {
+    this.#isTentative = false;
+    return this.#writeAll();
+  }
+
+  /** @throws RaftError on resource exhaustion. */
+  async #writeAll(holds = this.#holds()): Promise<void> {
+    const results = await Promise.allSettled(holds.map((hold) => this.#write(hold)));
     for (const result of results) if (result.status === "rejected") throw result.reason;
   }
 
   /** @throws RaftError if the copy was not written, but the hold continues. */
   async #write(hold: Hold): Promise<void> {
-    await hold.disk.write(copyFor(this.#identity, hold.directory)).catch((error: unknown) => {
+    const method = this.#isTentative ? "prepare" : "write";
+    await hold.disk.write(copyFor(this.#identity, hold.directory), method).catch((error: unknown) => {
       if (hold.disk.hold === hold) throw error;
     });
   }
@@ -292,7 +318,7 @@ export class DiskSet implements Omit<ClusterDirectories, "handBack"> {
     if (present.length * 2 >= born.length) return;
     throw new RaftError(
       "ERR_MEMBERSHIP",
-      `${id} cannot be added while the directories of most peers are absent; bring them back, or remove those peers`,
+      `${id} cannot be added while the directories of most peers are absent or full; bring them back, or remove those peers`,
     );
   }
 

@@ -29,6 +29,7 @@ function api({ path, durability, control }: DiskData) {
   };
   return {
     take: (options: TakeOptions) => serially(() => directory.take(options)),
+    prepare: (copy: Identity) => serially(() => directory.prepare(copy)),
     write: (copy: Identity) => serially(() => directory.write(copy)),
     probe: () => serially(() => directory.probe()),
     drop: () => serially(() => directory.drop()),
@@ -43,6 +44,8 @@ function api({ path, durability, control }: DiskData) {
     // Deleting a large store takes long, and need not delay the others.
     clearFolder: (id: string, keepFolder: boolean) =>
       explainErrors(`cannot remove ${join(path, id)}`, () => directory.clearFolder(id, keepFolder)),
+    clearFolderOnFullDisk: (cluster: string, id: string, keepFolder: boolean) =>
+      explainErrors(`cannot remove ${join(path, id)}`, () => directory.clearFolderOnFullDisk(cluster, id, keepFolder)),
     deleteLeftovers: () => explainErrors(`cannot delete old folders in ${path}`, () => directory.deleteLeftovers()),
   } satisfies ControlApi;
 }

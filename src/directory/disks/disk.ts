@@ -84,6 +84,11 @@ export class Disk {
     return this.#failure;
   }
 
+  /** Whether there is no hold because the disk is full. */
+  get isFull(): boolean {
+    return this.#hold === undefined && this.#failure.code === "ERR_STORAGE_FULL";
+  }
+
   /** Why its peers cannot run: a full disk, resource exhaustion, or else `ERR_DIRECTORY_ABSENT`. */
   get absence(): RaftError {
     const failure = this.#failure;
@@ -135,10 +140,11 @@ export class Disk {
   /**
    * Brings the directory's copy up to date. If that fails, the hold ends, except after resource exhaustion: that says
    * nothing about the disk, and affects all directories at once.
+   * @param method the method of `LockedDirectory`.
    */
-  async write(copy: Identity): Promise<void> {
+  async write(copy: Identity, method: "write" | "prepare" = "write"): Promise<void> {
     try {
-      const at = await this.call("write", copy);
+      const at = await this.call(method, copy);
       if (at !== undefined) this.#confirm(at);
     } catch (error) {
       if (!isShortage(error)) this.#fail(error as RaftError);
