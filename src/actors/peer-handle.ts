@@ -7,6 +7,9 @@ import type { PeerStatus } from "./shared/status-table.ts";
  * One peer of the cluster. The object remains valid across restarts of the peer's thread. Once the supervisor has
  * stopped, the methods that control the thread reject with `ERR_STOPPED`. Once the peer has been removed, all methods
  * reject with `ERR_UNKNOWN_PEER`.
+ *
+ * Calls of `start`, `stop`, `pause`, `resume` and `crash` may overlap. The peer ends in the same state as if each had
+ * been awaited.
  */
 export class Peer {
   /** The peer's name; see `SupervisorOptions.peers`. */
@@ -45,7 +48,8 @@ export class Peer {
 
   /**
    * Terminates the peer's thread without closing its store, and resolves once the thread has exited. The `restart`
-   * option determines whether and when it is restarted. Does nothing if the peer has no thread.
+   * option determines whether and when it is restarted. It cancels a pending `start`, and otherwise does nothing if
+   * the peer has no thread.
    * @throws RaftError `ERR_WEDGED` if the thread stays in native code for 10 seconds.
    */
   crash(): Promise<void> {
@@ -72,9 +76,10 @@ export class Peer {
   }
 
   /**
-   * Suspends the peer's thread: it sends nothing, and messages to it queue up. Resolves once it is suspended.
-   * @throws RaftError `ERR_PEER_DOWN` if the peer is down, or `ERR_WEDGED` if it does not finish its current work
-   * within 10 seconds.
+   * Suspends the peer's thread: it sends nothing, and messages to it queue up. Resolves once it is suspended, or
+   * `resume` has withdrawn the request. A peer that is starting comes up first.
+   * @throws RaftError `ERR_PEER_DOWN` if the peer is down, goes down meanwhile, or fails to start; or `ERR_WEDGED` if
+   * it does not finish its current work within 10 seconds.
    */
   pause(): Promise<void> {
     return this.#backend.control("pause", this.id);

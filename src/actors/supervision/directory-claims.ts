@@ -7,8 +7,8 @@ import type { PeerId } from "../../raft/message.ts";
 export interface DirectoryClaims {
   /** Call this before each start of the peer. @throws RaftError `ERR_DIRECTORY_ABSENT` */
   claim(): Promise<Claim>;
-  /** Records on disk that the store exists. */
-  markInitialized(): Promise<void>;
+  /** See `ClusterDirectories.markInitialized`. */
+  markInitialized(voters: readonly PeerId[]): Promise<void>;
   /** Tests whether the disk still completes writes. If not, the claim ends. */
   probe(): void;
   /** Sets the function that is called when the directory of a claim has become absent. */
@@ -32,7 +32,7 @@ export function claimsOf(directories: ClusterDirectories, id: PeerId): Directory
       }
       return claim;
     },
-    markInitialized: () => directories.markInitialized(id),
+    markInitialized: (voters) => directories.markInitialized(id, voters),
     probe: () => void directories.probe(id).catch(() => {}),
     onEnd(listener) {
       onEnd = listener;

@@ -65,6 +65,31 @@ interface Exit {
 
 export const INITIAL: LifecycleState = { kind: "stopped", error: undefined };
 
+/**
+ * The state that a peer is working towards. A call changes it before it waits for anything, so calls that overlap end
+ * in the same state as if each had been awaited.
+ */
+export type WantedState = "down" | "up" | "paused";
+
+/**
+ * The wanted state after a call, or after a crash of any cause. A start does not end a pause, and a crash does.
+ * @param restarts whether a crashed peer is restarted.
+ */
+export function wantedAfter(wanted: WantedState, call: PeerCall, restarts: boolean): WantedState {
+  if (call === "stop" || (call === "crash" && !restarts)) return "down";
+  if (wanted === "down") return call === "start" ? "up" : "down";
+  if (call === "start") return wanted;
+  return call === "pause" ? "paused" : "up";
+}
+
+export type PeerCall = "start" | "stop" | "pause" | "resume" | "crash";
+
+/** The error of a call that has waited for a start, which failed. */
+export function notStarted(id: PeerId, cause: RaftError): RaftError {
+  if (cause.code === "ERR_PEER_DOWN") return cause;
+  return new RaftError("ERR_PEER_DOWN", `${id} is not up: ${cause.message}`, { cause });
+}
+
 /** Errors during a start that would recur at every start. */
 const FATAL: ReadonlySet<string> = new Set([
   "ERR_STORAGE_LOST",

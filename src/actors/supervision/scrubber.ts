@@ -25,7 +25,7 @@ export interface ScrubberOptions {
   readonly settings: ScrubSettings | false;
   readonly peers: () => ReadonlyMap<
     PeerId,
-    Pick<PeerLifecycle, "path" | "isUp" | "isStarting" | "start" | "fail" | "ask">
+    Pick<PeerLifecycle, "epoch" | "path" | "isUp" | "isStarting" | "start" | "fail" | "ask">
   >;
   readonly voters: () => readonly PeerId[];
   /** Stops a peer, unless the quorum depends on it; see `Leadership.endIfSpare`. @returns whether it did. */
@@ -162,12 +162,13 @@ export class Scrubber {
       damage = (await read()) && (await read());
       if (this.#options.peers().get(id) !== peer) throw new RaftError("ERR_UNKNOWN_PEER", `${id} was removed`);
       if (damage !== undefined && peer.isUp && (await this.#options.stopIfSpare(id))) {
+        const { epoch } = peer;
         try {
           damage = await read();
           isStopped = damage !== undefined;
         } finally {
-          // A failed start is reported as an event.
-          if (!isStopped && !signal.aborted) await peer.start().catch(() => {});
+          // A failed start is reported as an event. A peer that the app has stopped meanwhile stays down.
+          if (!isStopped && !signal.aborted && peer.epoch === epoch) await peer.start().catch(() => {});
         }
       }
     } catch (error) {

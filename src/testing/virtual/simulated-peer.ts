@@ -6,7 +6,11 @@ import {
   INITIAL,
   type LifecycleInput,
   type LifecycleState,
+  notStarted,
+  type PeerCall,
   transition,
+  type WantedState,
+  wantedAfter,
 } from "../../actors/supervision/lifecycle-state.ts";
 import type { Network } from "../../actors/transport/network.ts";
 import { deferred, type Outcome } from "../../base/deferred.ts";
@@ -57,8 +61,7 @@ export class SimulatedPeer {
   #up = deferred();
   #cancelSpawn = () => {};
   #isWatched = false;
-  /** Whether the peer has been started, and will be restarted if it has no process. */
-  #isWanted = false;
+  #wanted: WantedState = "down";
   /** The calls of `snapshot` that the current process has not answered. */
   readonly #snapshots = new Set<Outcome<number>>();
 
@@ -85,7 +88,7 @@ export class SimulatedPeer {
   }
 
   get isStarting(): boolean {
-    return this.#isWanted && this.#environment.statusTable.status(this.#peer.id).state === "down";
+    return this.#wanted !== "down" && this.#environment.statusTable.status(this.#peer.id).state === "down";
   }
 
   get electionTimeoutMs(): number | undefined {
@@ -94,7 +97,7 @@ export class SimulatedPeer {
 
   start(): Promise<void> {
     if (this.#state.kind !== "running") {
-      this.#isWanted = true;
+      this.#want("start");
       this.#restarter.renew();
       this.#spawn();
     }
@@ -106,14 +109,18 @@ export class SimulatedPeer {
   }
 
   async stop(): Promise<void> {
-    this.#isWanted = false;
+    this.#want("stop");
     this.#restarter.cancel();
     if (this.isUp) this.#environment.inWorld(() => this.#writeBack());
     this.#terminate("stop");
   }
 
   async pause(): Promise<void> {
+    const up = this.#up;
+    if (this.#state.kind === "running") this.#want("pause");
     await this.#whenUp();
+    if (this.#up !== up || this.#state.kind !== "running") throw this.#down("exited before it was paused");
+    if (this.#wanted !== "paused" || this.#peer.isPaused) return;
     this.#peer.isPaused = true;
     this.#setStatus("paused");
     this.#environment.emit({ type: "paused", peer: this.#peer.id });
@@ -121,6 +128,7 @@ export class SimulatedPeer {
 
   resume(): void {
     const peer = this.#peer;
+    this.#want("resume");
     if (!peer.isPaused) return;
     peer.process?.driver.resumed();
     peer.resume();
@@ -181,7 +189,7 @@ export class SimulatedPeer {
 
   /** The process has ended, or could not start. @param thrown undefined if that was requested. */
   onExit(thrown?: RaftError): void {
-    const { network, emit, settings } = this.#environment;
+    const { network, emit } = this.#environment;
     const { id: peer } = this.#peer;
     const error = thrown && asReceived(thrown);
     // Each start opens the store, but a thread reports its incarnation only once it has loaded the state machine.
@@ -190,7 +198,7 @@ export class SimulatedPeer {
     const state = transition(this.#state, { kind: "exit", peer, code: 1, error, blame: (reason) => reason });
     this.#state = state;
     this.#peer.isPaused = false;
-    if (settings.restart === false) this.#isWanted = false;
+    this.#want("crash");
     network.down(peer, incarnation);
     this.#setStatus("down");
     if (state.kind === "crashed" || state.kind === "failed") {
@@ -265,7 +273,11 @@ export class SimulatedPeer {
 
   async #whenUp(): Promise<void> {
     if (this.#state.kind !== "running") throw this.#down("is not up");
-    await this.#up.promise;
+    await this.#up.promise.catch((cause: RaftError) => Promise.reject(notStarted(this.#peer.id, cause)));
+  }
+
+  #want(call: PeerCall): void {
+    this.#wanted = wantedAfter(this.#wanted, call, this.#environment.settings.restart !== false);
   }
 
   #step(input: LifecycleInput): void {

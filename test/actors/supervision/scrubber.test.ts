@@ -10,17 +10,25 @@ vi.mock("../../../src/timers.ts", async (original) => ({ ...(await original()), 
 beforeEach(() => void vi.resetAllMocks());
 
 /** Asks a scrubber without passes to check p1 soon. Its delays last until `elapse` is called. */
-function checkSoon() {
+function checkSoon({ isSpare = false } = {}) {
   const delays: (() => void)[] = [];
   vi.mocked(delay).mockImplementation(() => new Promise((resolve) => delays.push(() => resolve(undefined as never))));
-  const peer = { path: "p1", isUp: true, isStarting: false, start: async () => {}, fail: () => {}, ask: () => {} };
+  const peer = {
+    path: "p1",
+    isUp: true,
+    isStarting: false,
+    epoch: 0,
+    start: vi.fn(async () => {}),
+    fail() {},
+    ask() {},
+  };
   const peers = new Map([["p1", peer]]);
   const outcomes: string[] = [];
   const scrubber = new Scrubber({
     settings: false,
     peers: () => peers,
     voters: () => ["p1"],
-    stopIfSpare: async () => false,
+    stopIfSpare: async () => isSpare,
     emit: (event) => void (event.type === "scrub" && outcomes.push(event.outcome)),
   });
   scrubber.checkSoon("p1");
@@ -42,6 +50,22 @@ test("a single check waits for its peer to be up, and is repeated until the stor
   await elapse();
   expect(outcomes).toEqual(["skipped", "sound"]);
   expect(delays).toEqual([]);
+});
+
+test.each([
+  ["restarts a peer whose damage is not confirmed", 0, 1],
+  ["leaves that peer down if the app has stopped it meanwhile", 1, 0],
+])("it %s", async (_what, stops, starts) => {
+  const { peer, outcomes, elapse } = checkSoon({ isSpare: true });
+  const damage = new RaftError("ERR_STORAGE_CORRUPT", "a checksum fails");
+  vi.mocked(findDamage).mockResolvedValueOnce(damage).mockResolvedValueOnce(damage);
+  vi.mocked(findDamage).mockImplementationOnce(async () => {
+    peer.epoch += stops;
+    return undefined;
+  });
+  await elapse();
+  expect(outcomes).toEqual(["sound"]);
+  expect(peer.start).toHaveBeenCalledTimes(starts);
 });
 
 test("it ends when its peer is removed", async () => {

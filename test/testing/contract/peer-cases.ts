@@ -68,6 +68,16 @@ export const PEER: Cases<Peer> = {
     await follower.stop();
     await Promise.all([rejects(follower.start(), "ERR_PEER_DOWN"), follower.stop()]);
     expect((await follower.status()).state).toBe("down");
+    await Promise.all([rejects(follower.start(), "ERR_PEER_DOWN"), follower.crash()]);
+    await Promise.all([
+      rejects(follower.start(), "ERR_PEER_DOWN"),
+      follower.stop(),
+      follower.start(),
+      follower.pause(),
+    ]);
+    expect((await follower.status()).state).toBe("paused");
+    await Promise.all([follower.resume(), follower.pause(), follower.resume()]);
+    expect((await follower.status()).state).toBe("up");
   },
   async pause({ follower }) {
     await follower.pause();
