@@ -24,9 +24,11 @@ vi.mock("../../../src/actors/supervision/peer-thread.ts", () => ({
     cell = { watermark: {} };
     isEnding = false;
     pauses: Int32Array;
+    gate: number;
 
     constructor(options) {
       this.pauses = options.data.pauses;
+      this.gate = options.data.gate;
       this.up.promise.catch(() => {});
       void this.run(options);
     }

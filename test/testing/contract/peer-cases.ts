@@ -45,14 +45,14 @@ export const PEER: Cases<Peer> = {
   },
   async stop(fixture) {
     const { leader } = fixture;
-    await Promise.all([leader.stop(), leader.start()]);
-    expect((await leader.status()).state).toBe("up");
+    await Promise.all([leader.stop(), leader.start(), leader.pause()]);
+    expect((await leader.status()).state).toBe("paused");
     await leader.stop();
     await leader.stop();
     await expectEvents(
       fixture,
       leader,
-      ["transfer", "down", "up", "down"].map((type) => ({ type })),
+      ["transfer", "down", "up", "paused", "down"].map((type) => ({ type })),
     );
     await rejects(leader.pause(), "ERR_PEER_DOWN");
     await rejects(leader.snapshot(), "ERR_PEER_DOWN");
