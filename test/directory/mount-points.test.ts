@@ -12,7 +12,7 @@ test("the folder of a new peer does not bring back a directory that has just dis
 
 test("neither that folder nor the archive's history stays in a mount point", async () => {
   const [directory] = emptyDirectories();
-  const confirm = vi.fn(() => expect.unreachable("unmounted")).mockImplementationOnce(() => {});
+  const confirm = vi.fn((): void => expect.unreachable("unmounted")).mockImplementationOnce(() => {});
   expect(() => makeFolder(directory, "p4", confirm)).toThrow("unmounted");
   await expect(writerFiles(async () => [directory]).save("text")).rejects.toMatchObject({ code: "ERR_STORAGE_FAILED" });
   expect(readdirSync(directory)).toEqual([]);

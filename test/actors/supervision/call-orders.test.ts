@@ -11,6 +11,12 @@ import { deferred } from "../../../src/base/deferred.ts";
 import { RaftError } from "../../../src/base/errors.ts";
 import { type Call, orders, stateAfter } from "../fixtures/call-orders.ts";
 
+interface ThreadOptions {
+  data: { gate: number; pauses: Int32Array };
+  onMessage(event: object): void;
+  onExit(exit: object): void;
+}
+
 // Each step of a launch, a pause, a handover and a stop takes one tick, so a number of ticks selects a phase.
 
 vi.mock("../../../src/timers.ts", async (original) => ({ ...(await original()), delay: () => tick() }));
@@ -26,14 +32,14 @@ vi.mock("../../../src/actors/supervision/peer-thread.ts", () => ({
     pauses: Int32Array;
     gate: number;
 
-    constructor(options) {
+    constructor(options: ThreadOptions) {
       this.pauses = options.data.pauses;
       this.gate = options.data.gate;
       this.up.promise.catch(() => {});
       void this.run(options);
     }
 
-    async run({ onMessage, onExit }) {
+    async run({ onMessage, onExit }: ThreadOptions) {
       await tick();
       onMessage({ kind: "up" });
       do {
@@ -73,7 +79,7 @@ function createPeer({ restarts = false, leads = false, verify = () => tick() }) 
     id: "p1",
     position: 0,
     restart: restarts && { intensity: 10, periodMs: 1, backoffMs: [1, 1] },
-    verify: (signal) => verify().then(() => signal.throwIfAborted()),
+    verify: (signal: AbortSignal) => verify().then(() => signal.throwIfAborted()),
     emit() {},
     gates: new Int32Array(createGates()),
     pauses,
@@ -83,7 +89,7 @@ function createPeer({ restarts = false, leads = false, verify = () => tick() }) 
     network: { down() {} },
     watermarks: { load() {}, of() {} },
     data: () => ({ pauses }),
-  });
+  } as never);
   const stops = new PeerStops({ leader: leads ? "p1" : undefined, handOver: () => tick() }, () => peer);
   const call = (name: Call) =>
     name === "stop" || name === "crash" ? stops[name]("p1") : stops.after("p1", () => peer[name]());
@@ -117,7 +123,7 @@ test.each([
     const wanted = stateAfter(calls, options.restarts);
     // Only a start or a pause may fail, and only if the peer is wanted down then or later.
     const mayFail = (at: number) =>
-      ["start", "pause"].includes(calls[at]) &&
+      ["start", "pause"].includes(calls[at] as Call) &&
       calls.some((_, to) => to >= at && stateAfter(calls.slice(0, to + 1)) === "down");
     const unexpected = errors.filter((error, at) => error && !(error.code === "ERR_PEER_DOWN" && mayFail(at)));
     const found = [state(), peer.hasThread, isFrozen(pauses, 0), peer.isStarting, unexpected];
