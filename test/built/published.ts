@@ -11,6 +11,7 @@ export const PUBLISHED: readonly string[] = pathsOf({
   backup: "killed.slow killed-app.slow",
   directory: "lost-directory.slow temporary-folders.slow",
   object: "changed-class.slow legacy/killed-upgrade.slow purge/kills.slow",
+  operator: "operator.slow",
   soak: "kills/run-killed",
   storage: "directory-lock.slow kill.slow liveness-socket lock-renewer.slow power-losses.slow reader-pid reading-child",
   // Packaging. The other tests in that folder use only a project that has the published files installed.

@@ -19,10 +19,10 @@ const MAX_PAUSE_MS = 400;
 const FORBIDDEN = /^(scrub (diverged|disputed)|given-up (?!ERR_STORAGE_(LOST|CORRUPT))|wedged)/;
 
 /**
- * Changes, damages and kills a cluster with `directories` and `repair`, which runs in another process, while clients
+ * Damages and kills a cluster with `directories` and `repair`, which runs in another process, while clients
  * record their calls. It must return to full health after each episode, the history must be linearizable, and nothing
  * acknowledged may be lost. With `attach`, three processes share it, and the owner is killed. After a failure the
- * directories and the log stay in the temporary folder.
+ * directories and the log stay in the temporary folder. test/operator covers operations that overlap each other.
  */
 export async function healing({ minutes, seed, dist, durable, attach = false }: TimedSoakOptions): Promise<Figures> {
   const root = mkdtempSync(join(tmpdir(), "flotilla-healing-"));

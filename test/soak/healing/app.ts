@@ -71,11 +71,7 @@ const methods = {
     return session(...call);
   },
   transfer: async () => void (await owner().transferLeadership(undefined, CHANGE)),
-  add: async (learner: boolean) => void (await owner().addPeer({ learner }, CHANGE)),
-  promote: (id: string) => owner().promotePeer(id, CHANGE),
-  remove: (id: string) => owner().removePeer(id, CHANGE),
   replace: async (id: string) => void (await owner().replacePeer(id, {}, CHANGE)),
-  resize: (voters: number) => owner().resize(voters, CHANGE),
   crash: (id: string) => owner().peer(id).crash(),
   async status() {
     const { configuration, peers } = owner();

@@ -16,11 +16,6 @@ export class Disks {
     for (const path of this.paths) fs.mkdirSync(path);
   }
 
-  /** Those of `peers` that have their folders in this directory. */
-  peersIn(path: string, peers: readonly string[]): string[] {
-    return peers.filter((peer) => fs.existsSync(join(path, peer)));
-  }
-
   deleteFolder(peer: string): void {
     for (const path of this.paths) fs.rmSync(join(path, peer), { recursive: true, force: true, maxRetries: 5 });
   }

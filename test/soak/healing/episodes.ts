@@ -1,12 +1,10 @@
 import { RaftError } from "../../../src/base/errors.ts";
 import type { Random } from "../../../src/base/random.ts";
-import { isReplacement } from "../../../src/directory/replacement-names.ts";
-import { majority } from "../../../src/raft/quorum.ts";
 import { sleep, until } from "../load.ts";
 import type { Disks } from "./disks.ts";
 import type { App } from "./shared-apps.ts";
 
-const VOTERS = { fewest: 3, most: 5 } as const;
+const VOTERS = 3;
 const NEEDLE = "a value whose bits are flipped";
 /** The actions of an episode begin within this time, which is about that of a change. */
 const SPREAD_MS = 500;
@@ -61,14 +59,9 @@ export class Episodes {
 
   async #troubles(): Promise<string[]> {
     const { voters, learners, states } = await this.#app.call("status");
-    // Only repairs finish by themselves after a kill. The learners of other changes are the operator's business.
-    for (const id of learners.filter((id) => !isReplacement(id))) {
-      const method = this.#pick(["promote", "remove"] as const);
-      await this.#run([`${method} a learner`, () => this.#app.call(method, id)], true);
-    }
     const isWell = (id: string) => states[id] === "up" && voters.includes(id);
     return [
-      ...(voters.length < VOTERS.fewest ? [`the only voters are ${voters}`] : []),
+      ...(voters.length === VOTERS ? [] : [`the voters are ${voters}`]),
       ...[...new Set([...voters, ...learners, ...Object.keys(states)])]
         .filter((id) => !isWell(id))
         .map((id) => `${id} is ${states[id]}, and ${voters.includes(id) ? "a" : "no"} voter`),
@@ -91,24 +84,17 @@ export class Episodes {
   #drawChange(voters: readonly string[]): Action {
     const app = this.#app;
     const peer = this.#pick(voters);
-    const count = this.#pick([VOTERS.fewest, VOTERS.fewest, VOTERS.most]);
-    const changes: Action[] = [
+    return this.#pick<Action>([
       ["transfer", () => app.call("transfer")],
       ["replace", () => app.call("replace", peer)],
-      ["resize", () => app.call("resize", count)],
-    ];
-    if (voters.length < VOTERS.most) changes.push(["add", () => app.call("add", this.#random() < 0.3)]);
-    if (voters.length > VOTERS.fewest) changes.push(["remove", () => app.call("remove", peer)]);
-    return this.#pick(changes);
+    ]);
   }
 
   #drawDamage(voters: readonly string[]): Action {
     const disks = this.#disks;
     const peer = this.#pick(voters);
-    // A change may take away other voters meanwhile, so a disk with two of them is not spare.
-    const spare = disks.paths.filter((path) => disks.peersIn(path, voters).length < majority(VOTERS.fewest));
     const unmount = async () => {
-      const mount = disks.unmount(this.#pick(spare));
+      const mount = disks.unmount(this.#pick(disks.paths));
       await sleep(this.#random() * 5_000);
       mount();
       this.#note("mount");
@@ -116,7 +102,7 @@ export class Episodes {
     return this.#pick<Action>([
       ["delete a folder", () => disks.deleteFolder(peer)],
       ["flip bits", () => disks.flipBits(peer, NEEDLE)],
-      ...(spare.length > 0 ? [["unmount", unmount] as const] : []),
+      ["unmount", unmount],
     ]);
   }
 
