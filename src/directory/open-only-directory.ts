@@ -43,6 +43,7 @@ export function openOnlyDirectory(options: DirectoryOptions): Promise<LockedClus
       const peers = checkedPeers(path, found, requested);
       const identity = { ...(found ?? newIdentity(peers)), bootId: undefined };
       await new LockedDirectory(path, durability).prepareUnder(lock, identity, found);
+      for (const peer of peers) makeDirectorySynced(join(path, peer));
       const storedAs = (identity: Identity) => ({ identity, present: { [identity.cluster]: path } });
       return {
         found: storedAs(identity),

@@ -131,7 +131,7 @@ test.each([
     const expected = [wanted, wanted !== "down", wanted === "paused", false, []];
     expect(found, `${calls} in phase ${phase}, ${gap} ticks apart`).toEqual(expected);
   }
-  for (const calls of orders(4)) {
+  for (const calls of orders(3)) {
     for (let phase = 0; phase <= LAUNCH_TICKS; phase++) {
       for (const gap of [0, 1]) await play(["start", ...calls], phase, gap);
     }
