@@ -96,6 +96,29 @@ test("a backup and a takeover have one voter while a peer and its successor vote
   expect([successor.configuration.voters, await textOf(successor)]).toEqual([["p1"], "a"]);
 });
 
+test("a start finishes an interrupted replacement, but only with the archive that needs the old peer's log", async () => {
+  const { directory, url } = newPlace();
+  const first = await startCluster({ directory, peers: 1, archive: url });
+  await append(first, "a");
+  // The leader is removed only after it has handed over.
+  await first.faults.hold({ type: "TimeoutNow" });
+  await first.faults.hold({ type: "RequestVote", from: (await first.addPeer({ learner: true })).id });
+  first.replacePeer("p1").catch(() => {});
+  await expect.poll(() => first.configuration.voters).toEqual(["p1", "p2"]);
+  await first.stop();
+
+  const unarchived = await startCluster({ directory, peers: 1 });
+  // Every change first finishes what can be finished.
+  await unarchived.promotePeer("p2");
+  const { problems } = await unarchived.health(PATIENT);
+  expect(problems.map(({ code }) => code)).toContain("replacement-unfinished");
+  await unarchived.stop();
+
+  const last = await startCluster({ directory, peers: 1, archive: url });
+  await expect.poll(() => last.peers.map(({ id }) => id)).toEqual(["p2"]);
+  expect([(await last.replacePeer("p1")).id, await textOf(last)]).toEqual(["p2", "a"]);
+});
+
 test("a failed successor does not count, and one does after a resize", () => {
   const successions = [{ peer: "p1", successor: "p2", isVoter: true, voters: 1 }];
   expect(settledVoters({ voters: ["p1", "p2"] }, { discarded: ["p2"] })).toEqual(["p1"]);
