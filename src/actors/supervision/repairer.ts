@@ -110,7 +110,7 @@ export class Repairer {
     const { leadership } = this.#options.membership;
     const isDue = () => isGone && peer.isUp && this.#timer !== undefined && leadership.hasMajorityWithout(id);
     const restart = async () => {
-      if (isDue()) await peer.crash().then(() => peer.start());
+      if (isDue()) await Promise.all([peer.crash(), peer.start()]);
     };
     // A failure to start is reported as an event.
     if (isDue()) await leadership.endIfSpare(id, restart).catch(() => {});
