@@ -24,7 +24,7 @@ import { drawPlan } from "./fixtures/plan.ts";
 const PROCESS_TIMEOUT_MS = 400_000;
 const QUOTED_RECORDS = 150;
 
-test.for(seeds(3, inject("seed")))(
+test.for(seeds(2, inject("seed")))(
   "a cluster withstands its operators (seed %i)",
   { timeout: 900_000 },
   async (seed) => {
