@@ -139,6 +139,8 @@ describe.runIf(readLibc() === "glibc")("after a process has read the files of it
       // An election would end the transfer.
       electionMs: [2_000, 3_000],
       scrub: false,
+      // Lost locks are not the fault of the peer, so they do not count.
+      restart: { intensity: 0 },
     });
     const recorder = new Recorder(supervisor);
     const kv = new KvClient(supervisor);
@@ -155,6 +157,7 @@ describe.runIf(readLibc() === "glibc")("after a process has read the files of it
     await supervisor.backup(join(folder(), "backup"));
     await chunks.release();
     expect((await recorder.wait("crash")).error).toEqual(LOCKS_LOST);
+    await recorder.wait("restart");
 
     await kv.put("last", 1);
     const read = (key: string) => supervisor.peer("p3").query({ op: "get", key }, { consistency: "local" });

@@ -3,6 +3,7 @@ import fs, { closeSync, existsSync, fstatSync, openSync, statSync } from "node:f
 import type { RootDatabase, RootDatabaseOptions } from "lmdb";
 import { RaftError } from "../../base/errors.ts";
 import { platform } from "../../base/platform.ts";
+import { locksLost } from "../files/lost-locks.ts";
 import { pause } from "./commit-lock.ts";
 import { hasDestroyedMutexes, lockFile } from "./lmdb-file.ts";
 import { MAX_TABLES } from "./lmdb-tables.ts";
@@ -118,14 +119,6 @@ export class Environment {
     const current = statSync(lockFile(this.#options.path), { throwIfNoEntry: false });
     return current !== undefined && current.ino !== fstatSync(this.#lockFile).ino;
   }
-}
-
-/** The error for an operation that LMDB's locks have failed to protect. */
-export function locksLost(path: string, operation: string): RaftError {
-  const message =
-    `another process reset the locks in ${lockFile(path)} during ${operation}. The store is intact. ` +
-    "This can happen after the app's own process has read that file, so exclude it from copies and file scanners";
-  return new RaftError("ERR_STORAGE_FAILED", message, { outcome: "unknown" });
 }
 
 /**

@@ -1,8 +1,9 @@
 import type { RaftError } from "../../base/errors.ts";
 import { HeldFiles } from "../files/held-files.ts";
+import { locksLost } from "../files/lost-locks.ts";
 import type { Gate } from "../gate.ts";
 import { CommitLock } from "./commit-lock.ts";
-import { Environment, type LmdbOptions, locksLost, type Root } from "./environment.ts";
+import { Environment, type LmdbOptions, type Root } from "./environment.ts";
 import { dataFile, lockFile } from "./lmdb-file.ts";
 import { openTables, type Tables } from "./lmdb-tables.ts";
 import type { Lmdb } from "./load-lmdb.ts";
