@@ -28,7 +28,7 @@ export async function rebuild(args: string[]): Promise<number> {
   const lost = others.filter((word) => !directories.includes(word));
   if (directory === undefined) throw new UsageError("rebuild: a directory is missing");
   refuseArchives("rebuild", [directory]);
-  if (lost.length === 0) throw new UsageError("rebuild: name the peers that are lost");
+  if (lost.length === 0) throw new UsageError("rebuild: name the peers that are lost; flotilla inspect lists them");
   for (const { peer, from, lastIndex, currentTerm, aside } of await rebuildPeers([directory, ...directories], lost)) {
     const old = aside === undefined ? "" : `; what was left of it is in ${aside}`;
     stdout.write(`${peer} has the log of ${from}, to entry ${lastIndex}, and term ${currentTerm}${old}\n`);

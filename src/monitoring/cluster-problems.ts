@@ -34,8 +34,11 @@ function* peerProblems({ peers, failures, failedRepairs, findings }: ClusterCond
     // A learner is down while it starts, as in every purge and repair.
     if (state === "up" || (isLearner && state === "down" && !failures.has(id))) continue;
     const message = `The peer ${id} is ${state === "given-up" ? "down, and is no longer restarted" : state}`;
-    const advice = "Calls need a majority of the peers. Fix the cause and restart the app, or replace a damaged peer.";
-    yield warning("peer-down", message, withCause(advice, failures.get(id)));
+    const remedy =
+      state === "paused"
+        ? "Call its resume()."
+        : "Fix the cause. If the peer does not return then, call its start() or restart the app. Replace a damaged peer.";
+    yield warning("peer-down", message, withCause(`Calls need a majority of the peers. ${remedy}`, failures.get(id)));
   }
   for (const [id, cause] of failedRepairs) {
     const advice = "It is retried, and succeeds once you have fixed the cause.";
@@ -53,7 +56,8 @@ function* replacementProblems({ unfinished = [], voters = [] }: ClusterCondition
     const advice = isAmbiguous
       ? "An earlier version of flotilla began it, and did not record whether it is still wanted. " +
         `If it is, call removePeer("${peer}"). To keep both peers, call resize(${voters.length}).`
-      : `Call replacePeer("${peer}") to finish it, or remove one of the two peers.`;
+      : `It finishes once ${successor} is up and has caught up, and any archive of this directory is in use and ` +
+        `up to date. If ${successor} is lost, choose another successor with replacePeer("${peer}", { directory }).`;
     yield warning("replacement-unfinished", message, advice);
   }
 }

@@ -75,7 +75,7 @@ test("an archive may lag by its interval and a minute", () => {
 const votersIn = (homes: readonly string[]) => homes.map((directory, at) => ({ id: `p${at}`, directory }));
 
 test.each([
-  [false, /replacePeer\("p0"\)/],
+  [false, /p3 is up.*archive.*replacePeer\("p0", /],
   [true, /removePeer\("p0"\).*resize\(4\)/],
 ])("an unfinished replacement precedes the placement that it causes (ambiguous: %s)", (isAmbiguous, advice) => {
   const unfinished = [{ peer: "p0", successor: "p3", isAmbiguous }];
