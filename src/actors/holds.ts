@@ -146,6 +146,8 @@ export class Holds {
       if (!Object.hasOwn(TYPE_CODES, type))
         throw invalidOption("hold: type", `one of ${Object.keys(TYPE_CODES).join(", ")}`, type);
     }
+    const empty = Object.entries(filter).find(([, list]) => list?.length === 0)?.[0];
+    if (empty) this.#backend.warn(invalidOption(`hold: ${empty}`, "a value to match (omit it to match all)", []));
     return filter;
   }
 

@@ -37,7 +37,7 @@ export interface Reports extends Pick<DriverOptions, "trace" | "onSnapshot" | "o
 }
 
 /** The environment of a process. */
-export interface ProcessOptions {
+export interface ProcessOptions extends Pick<DriverOptions, "onWarning" | "beforeSave"> {
   readonly id: string;
   readonly plan: Plan;
   /** See `RaftOptions.coldStart`. */
@@ -54,7 +54,6 @@ export interface ProcessOptions {
   readonly createRaft: RaftFactory | undefined;
   /** Default: it traces nothing, and a failed snapshot or restore is a violation. */
   readonly reports?: Reports | undefined;
-  readonly onWarning?: DriverOptions["onWarning"];
   readonly ambush?: RareCrashes | undefined;
   /** Called before each command is applied. */
   readonly onApply?: () => void;
@@ -84,13 +83,15 @@ export class Process implements Subject {
   /** The most recent call to the state machine. */
   #call = "";
   isDead = false;
-  current = { since: 0 };
+  current = { since: 0, began: 0 };
   /** Whether the process has lost its disk, possibly to a successor. It dies when it next needs the disk. */
   isLingering = false;
   /** When the next loop iteration is due, in virtual time. */
   nextIterationAt = Number.POSITIVE_INFINITY;
-  /** When the last loop iteration ends, in virtual time. */
+  /** When the last loop iteration ends, in virtual time. Infinity while it is suspended. */
   busyUntil = 0;
+  /** The rest of a loop iteration that is suspended in a write. */
+  suspended: (() => void) | undefined;
 
   /** @throws whatever the driver's constructor throws. The process is then dead. */
   constructor(options: ProcessOptions, arm: ArmedCrash | undefined) {
@@ -155,6 +156,7 @@ export class Process implements Subject {
       },
       onSnapshotFailed: reports?.onSnapshotFailed ?? ((error) => options.checker.broken(this, error)),
       onWarning: options.onWarning,
+      beforeSave: options.beforeSave,
       trace: reports?.trace ?? false,
       createRaft,
     });
@@ -194,11 +196,22 @@ export class Process implements Subject {
     this.#inbox.push({ order });
   }
 
-  /** Drains the inbox into the driver, and runs one loop iteration. @throws whatever kills the process. */
+  /** Runs one loop iteration, or resumes the suspended one. @throws whatever kills or suspends the process. */
   iterate(): void {
+    const { checker, contact, preVotes } = this.#options;
+    if (this.suspended === undefined) this.#drainAndIterate();
+    else this.suspended();
+    this.suspended = undefined;
+    checker.observe(this);
+    if (!this.isLingering) checker.rests(this);
+    contact?.ends(this, this.current.began);
+    preVotes?.ends(this, this.current.began);
+  }
+
+  #drainAndIterate(): void {
     const { checker, clock, contact, preVotes } = this.#options;
     const began = clock.now();
-    this.current = { since: Math.min(began, this.#inboxSince) };
+    this.current = { since: Math.min(began, this.#inboxSince), began };
     contact?.begins(this, began);
     preVotes?.begins(this);
     this.#inboxSince = Number.POSITIVE_INFINITY;
@@ -221,10 +234,6 @@ export class Process implements Subject {
       this.at("mail");
     }
     this.driver.iterate();
-    checker.observe(this);
-    if (!this.isLingering) checker.rests(this);
-    contact?.ends(this, began);
-    preVotes?.ends(this, began);
   }
 
   arm(crash: ArmedCrash): void {

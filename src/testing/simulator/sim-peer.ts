@@ -25,6 +25,9 @@ import { type Taken, watchLog } from "./stall.ts";
 
 /** The minimum duration of a loop iteration. */
 const ITERATION_MS = 0.01;
+/** How long `diskFault` takes to fail a save. As on threads, what the peer has sent before arrives meanwhile. */
+const FAILURE_MS = 1;
+const SUSPENDED = Symbol("unwinds a loop iteration that waits for a write");
 
 /** The end of a process, or of an attempt to start one. */
 export interface Death {
@@ -74,8 +77,12 @@ export class SimPeer {
   isGivenUp = false;
   /** Whether the disk is full. */
   isFull = false;
-  /** See `DiskFault.fail`. Unlike `isFull`, it fails in the disk, so that the store reports it as it does a real one. */
-  diskFailure: DiskFault["fail"];
+  /** Set by `faults.disk`. Unlike `isFull`, it fails in the disk, so the store reports it as it does a real failure. */
+  diskFault: DiskFault = {};
+  /** When the latest write that `diskFault` has delayed ends, in virtual time. */
+  delayedUntil = Number.NEGATIVE_INFINITY;
+  /** What remains of the fault under which the suspended save began. */
+  #remainingFault: DiskFault | undefined;
   /** How much longer than usual writes take. */
   slowMs = 0;
   /** How long it takes to apply a command. */
@@ -139,7 +146,11 @@ export class SimPeer {
       at("before opening");
       let commits = 0;
       const onDelay = () => {
-        if (this.diskFailure !== undefined) throw diskError(this.diskFailure);
+        const { delayMs, fail } = this.#remainingFault ?? this.diskFault;
+        this.#remainingFault = undefined;
+        if (fail !== undefined) throw diskError(fail);
+        // Writes other than Raft's store only what follows from the log, so their delay can come after them.
+        if (delayMs && process !== undefined) this.#delay(delayMs);
         at("before commit");
         if (commits++ > 0) at("between commits");
       };
@@ -188,6 +199,7 @@ export class SimPeer {
           createRaft,
           reports: this.#options.reports,
           onWarning: warningsAbout(createMachine, inner),
+          beforeSave: (resume) => this.#suspendIfFaulty(process as Process, resume),
           ambush,
           onApply: () => {
             this.#elapsed += this.applyMs;
@@ -214,7 +226,7 @@ export class SimPeer {
 
   /** Schedules a loop iteration at the time `at`, or when the process's last iteration ends. */
   wake(process: Process, at: number): void {
-    const due = Math.max(at, process.busyUntil);
+    const due = Math.max(at, process.suspended ? this.delayedUntil : process.busyUntil);
     if (due >= process.nextIterationAt) return;
     process.nextIterationAt = due;
     this.#options.queue.add(due, () => {
@@ -293,20 +305,37 @@ export class SimPeer {
 
   #iterate(process: Process): void {
     const { queue, onIteration } = this.#options;
+    const wasSuspended = process.suspended !== undefined;
     this.#elapsed = ITERATION_MS;
     this.#isBusy = true;
     try {
       process.iterate();
     } catch (error) {
-      this.#onError(process, error);
-      return;
+      if (error !== SUSPENDED) this.#onError(process, error);
+      if (process.isDead) return;
     }
-    process.busyUntil = queue.now + this.#elapsed;
-    onIteration(process);
+    process.busyUntil = process.suspended ? Infinity : Math.max(queue.now + this.#elapsed, this.delayedUntil);
+    if (process.suspended === undefined) onIteration(process);
     const { driver } = process;
     this.#isBusy = false;
     this.#elapsed = 0;
-    this.wake(process, driver.isBusy ? process.busyUntil : this.clock.worldTime(driver.wakeAt));
+    // A resumed iteration has not drained the inbox.
+    const hasWork = wasSuspended || process.suspended !== undefined || driver.isBusy;
+    this.wake(process, hasWork ? queue.now : this.clock.worldTime(driver.wakeAt));
+  }
+
+  /** Makes a save under `diskFault` take effect, or fail, at its end. */
+  #suspendIfFaulty(process: Process, resume: () => void): void {
+    const { delayMs = 0, fail } = this.diskFault;
+    if (delayMs === 0 && fail === undefined) return;
+    this.#delay(fail === undefined ? delayMs : delayMs + FAILURE_MS);
+    this.#remainingFault = { fail };
+    process.suspended = resume;
+    throw SUSPENDED;
+  }
+
+  #delay(ms: number): void {
+    this.delayedUntil = Math.max(this.delayedUntil, this.#options.queue.now + this.#elapsed) + ms;
   }
 
   /** Returns a function to call after the inbox is drained. It stalls the peer if a stall is armed for that input. */
@@ -342,6 +371,8 @@ export class SimPeer {
   #onError(process: Process | undefined, error: unknown): void {
     this.#elapsed = 0;
     this.#isBusy = false;
+    this.#remainingFault = undefined;
+    this.delayedUntil = Math.min(this.delayedUntil, this.#options.queue.now);
     const { checker, onDeath, reports } = this.#options;
     const isKilled = (thrown: unknown): thrown is Killed => thrown instanceof Killed;
     const cause = error instanceof RaftError && isKilled(error.cause) ? error.cause : error;

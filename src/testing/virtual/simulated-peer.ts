@@ -13,6 +13,7 @@ import {
   wantedAfter,
 } from "../../actors/supervision/lifecycle-state.ts";
 import type { Network } from "../../actors/transport/network.ts";
+import { sleep } from "../../base/clock.ts";
 import { deferred, type Outcome } from "../../base/deferred.ts";
 import { errorData, fromErrorData } from "../../base/error-data.ts";
 import { RaftError } from "../../base/errors.ts";
@@ -33,6 +34,8 @@ import type { VirtualTime } from "./virtual-time.ts";
 export const LATENCY_MS = [0.02, 0.2] as const;
 /** How long a start takes until the store is opened. A stop or a crash that follows at once interrupts it. */
 const SPAWN_MS = 1;
+/** The longest time that a stop or a pause waits for a slow write. */
+const WRITE_TIMEOUT_MS = 5_000;
 
 interface Environment {
   readonly settings: ClusterSettings;
@@ -96,6 +99,7 @@ export class SimulatedPeer {
   }
 
   start(): Promise<void> {
+    if (this.#state.kind === "stopping") this.#terminate("stop");
     if (this.#state.kind !== "running") {
       this.#want("start");
       this.#restarter.renew();
@@ -111,7 +115,11 @@ export class SimulatedPeer {
   async stop(): Promise<void> {
     this.#want("stop");
     this.#restarter.cancel();
-    if (this.isUp) this.#environment.inWorld(() => this.#writeBack());
+    this.#step({ kind: "stop" });
+    const { process } = this.#peer;
+    if (this.isUp && process?.suspended) await this.#awaitWrite();
+    if (process?.isDead) return;
+    if (this.isUp && !process?.suspended) this.#environment.inWorld(() => this.#writeBack());
     this.#terminate("stop");
   }
 
@@ -119,6 +127,7 @@ export class SimulatedPeer {
     const up = this.#up;
     if (this.#state.kind === "running") this.#want("pause");
     await this.#whenUp();
+    if (this.#peer.process?.suspended) await this.#awaitWrite();
     if (this.#up !== up || this.#state.kind !== "running") throw this.#down("exited before it was paused");
     if (this.#wanted !== "paused" || this.#peer.isPaused) return;
     this.#peer.isPaused = true;
@@ -130,7 +139,7 @@ export class SimulatedPeer {
     const peer = this.#peer;
     this.#want("resume");
     if (!peer.isPaused) return;
-    peer.process?.driver.resumed();
+    if (!peer.process?.suspended) peer.process?.driver.resumed();
     peer.resume();
     this.#setStatus("up");
     this.#environment.emit({ type: "resumed", peer: peer.id });
@@ -160,9 +169,8 @@ export class SimulatedPeer {
   }
 
   /** See `ScriptedFaults.disk`. */
-  setDisk({ delayMs = 0, fail }: DiskFault): void {
-    this.#peer.slowMs = delayMs;
-    this.#peer.diskFailure = fail;
+  setDisk(fault: DiskFault): void {
+    this.#peer.diskFault = fault;
   }
 
   /** See `Driver.sendDeferred`. */
@@ -181,7 +189,7 @@ export class SimulatedPeer {
     this.#restarter.cancel();
     this.#cancelSpawn();
     this.#peer.giveUp();
-    if (this.#state.kind !== "running") return;
+    if (!("phase" in this.#state)) return;
     this.#state = INITIAL;
     this.#setStatus("down");
     this.#environment.client.publish({ type: "down", peer: this.#peer.id });
@@ -215,6 +223,11 @@ export class SimulatedPeer {
   /** Runs a task between slices, after all that the client has been told so far. */
   tell(task: () => void, at = this.#environment.world.queue.now): void {
     this.#toClient(at, () => this.#environment.time.emit(task));
+  }
+
+  #awaitWrite(): Promise<void> {
+    const { time, world } = this.#environment;
+    return sleep(time.clock, Math.min(this.#peer.delayedUntil - world.queue.now + 1, WRITE_TIMEOUT_MS));
   }
 
   /** If the disk fails, the next start replays these changes from the log. */
@@ -259,7 +272,7 @@ export class SimulatedPeer {
   }
 
   #terminate(kind: "crash" | "stop"): void {
-    if (this.#state.kind !== "running") return;
+    if (!("phase" in this.#state)) return;
     this.#step({ kind });
     this.#cancelSpawn();
     this.#peer.kill();
@@ -292,14 +305,10 @@ export class SimulatedPeer {
   #connect(process: Process, add: (port: Port) => void): void {
     const { world } = this.#environment;
     let onReply: ((reply: ChannelReply) => void) | undefined;
-    const afterWrite = orderedStream(world.queue, () => 0);
     const client = world.attach(process, (replies, at) => {
-      const receive = () => {
+      this.tell(() => {
         for (const reply of replies) onReply?.(reply);
-      };
-      // A crash during a slow write loses the replies that follow it, and is reported without waiting for them.
-      if (this.#peer.slowMs > 0) afterWrite(at, () => process.isDead || this.tell(receive));
-      else this.tell(receive, at);
+      }, at);
     });
     const port: Port = {
       listen: (listener) => {

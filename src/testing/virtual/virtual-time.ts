@@ -10,6 +10,8 @@ const SLICE_MS = 1_000;
 const STALLED = 3;
 /** After this many `settleMs`, a call without a deadline is abandoned even while other calls keep coming. */
 const STARVED = 12;
+/** Slow writes postpone a skip by at most this long, since a cluster with slow disks may never come to rest. */
+const MAX_BUSY_MS = 600_000;
 /** The real time in which a test may still come to the aid of stalled calls, since it may be awaiting something else. */
 const GRACE_MS = 2_000;
 
@@ -31,6 +33,8 @@ export interface VirtualTimeOptions {
   /** Whether `awaited` has any items, or a watch has news on its way. It is asked at every turn. */
   isAwaited(): boolean;
   awaited(): readonly Awaited[];
+  /** When the latest slow write ends, in the queue's time. The system begins to settle only then. */
+  busyUntil(): number;
   /** Moves the system's wall clocks forward. */
   onSkip(ms: number): void;
   /** Whether the test may be waiting for something that needs time, but does not move it. */
@@ -153,13 +157,19 @@ export class VirtualTime {
     for (const task of this.#due.splice(0)) task();
   };
 
+  /** The time without timers and slow writes, counted from `since` at the earliest. */
+  #quietMs(since = 0): number {
+    const from = Math.max(since, this.#timerAt);
+    return this.now - Math.max(from, Math.min(this.fromQueueTime(this.#options.busyUntil()), from + MAX_BUSY_MS));
+  }
+
   #skipTowardsTimer(): void {
-    if (this.now - this.#timerAt < this.#options.settleMs) return;
+    if (this.#quietMs() < this.#options.settleMs) return;
     this.#skipTowards(earliest([...this.#timers, ...this.#userTimers].map(({ at }) => at)));
   }
 
   #skipTowardsUserTimer(): void {
-    if (this.now - Math.max(this.#timerAt, this.#wokenAt) < this.#options.settleMs) return;
+    if (this.#quietMs(this.#wokenAt) < this.#options.settleMs) return;
     const deadlines = this.#options.awaited().map(({ deadline }) => deadline);
     this.#skipTowards(earliest([...deadlines, ...Array.from(this.#userTimers, ({ at }) => at)]));
   }
@@ -172,7 +182,7 @@ export class VirtualTime {
     this.#examineAt = now + SLICE_MS;
     const awaited = this.#options.awaited();
     const deadline = earliest(awaited.map((one) => one.deadline));
-    const isStalled = now - Math.max(this.#wokenAt, this.#timerAt) >= STALLED * settleMs;
+    const isStalled = this.#quietMs(this.#wokenAt) >= STALLED * settleMs;
     if (isStalled && deadline === Number.POSITIVE_INFINITY) {
       this.#grace = setTimeout(() => {
         for (const one of this.#options.awaited()) one.abandon();
@@ -180,7 +190,7 @@ export class VirtualTime {
       return false;
     }
     for (const one of awaited) {
-      const isStarved = now - Math.max(one.since, this.#timerAt) >= STARVED * settleMs;
+      const isStarved = this.#quietMs(one.since) >= STARVED * settleMs;
       if (isStarved && one.deadline === Number.POSITIVE_INFINITY) one.abandon();
     }
     if (isStalled) this.#skipTowards(deadline);

@@ -194,6 +194,18 @@ export function scriptedFaults(start: (options?: ClusterOptions) => Promise<Clus
       await cluster.one(put(2), 3, { retry: true });
     });
 
+    it("that is slow has stored nothing before its write ends", async () => {
+      await using cluster = await start({ peers: 1 });
+      const { index } = await cluster.propose(put("old"), PATIENT);
+      await cluster.faults.disk("p1", { delayMs: 60_000 });
+      await expect(cluster.propose(put("new"), { timeoutMs: 300 })).rejects.toThrow();
+      expect((await statusOf(cluster, "p1")).commitIndex).toBe(index);
+      await cluster.peer("p1").crash();
+      await cluster.faults.disk("p1", {});
+      await cluster.peer("p1").start();
+      expect(await cluster.query(GET, PATIENT)).toBe("old");
+    });
+
     it("that is slow keeps a quorum from acknowledging in time", async () => {
       await using cluster = await start();
       const { a, b } = await rolesOf(cluster);

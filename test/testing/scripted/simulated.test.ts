@@ -22,6 +22,13 @@ it("a forgotten hold stops growing, and warns once", async () => {
   await expect(next).resolves.toHaveProperty("type");
 });
 
+it.for(["from", "to", "type"])("a hold warns of an empty list in %s", async (name) => {
+  const logger = { debug() {}, info() {}, warn: vi.fn(), error() {} };
+  await using cluster = await start({ logger });
+  await cluster.faults.hold({ [name]: [] });
+  expect(JSON.stringify(logger.warn.mock.calls)).toContain(`hold: ${name}`);
+});
+
 it("a seed repeats a scripted run", async () => {
   async function play() {
     await using cluster = await start();
