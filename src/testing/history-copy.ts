@@ -1,58 +1,79 @@
 import { types } from "node:util";
-import { isObject } from "../base/is-object.ts";
 
-/** The built-in classes whose contents {@link copyForHistory} copies. Names also match those of another realm. */
-const CONTAINERS = new Set(["Object", "Array", "Map", "Set", "Date"]);
-/** In the source of a class: a private member, `this` as a possible key of a WeakMap, or internal slots. */
-const HIDDEN_STATE = /\.#|\(this[,)]|\[native code\]/;
-
-/**
- * Copies a value deeply, with its cycles. Unlike `structuredClone`, it keeps prototypes and never throws: a part that
- * cannot be copied faithfully, such as a function or an instance with private fields, is shared with the original.
- */
-export function copyForHistory<Value>(value: Value, copies?: Map<object, unknown>): Value {
-  if (!isObject(value)) return value;
-  if (copies?.has(value)) return copies.get(value) as Value;
-  try {
-    return copyObject(value, copies ?? new Map()) as Value;
-  } catch {
-    // A getter or a proxy has thrown.
-    copies?.set(value, value);
-    return value;
-  }
-}
-
-function copyObject(value: object, copies: Map<object, unknown>): unknown {
+/** An object of the same kind and class, for {@link fill}. Bytes and dates have their contents already. */
+export function emptyLike(value: object): object {
   if (types.isTypedArray(value)) return Uint8Array.prototype.slice.call(value);
   if (types.isAnyArrayBuffer(value)) return value.slice(0);
-  const prototype = Object.getPrototypeOf(value);
-  if (hidesState(prototype)) return value;
-  const copy = emptyLike(value);
-  const inner = (part: unknown) => copyForHistory(part, copies);
-  copies.set(value, copy);
-  if (copy instanceof Map) for (const [key, item] of value as typeof copy) copy.set(inner(key), inner(item));
-  if (copy instanceof Set) for (const item of value as typeof copy) copy.add(inner(item));
-  for (const key of Reflect.ownKeys(value)) {
-    const { enumerable = false, configurable = true } = Object.getOwnPropertyDescriptor(value, key) ?? {};
-    const field = inner(Reflect.get(value, key));
-    Object.defineProperty(copy, key, { value: field, enumerable, configurable, writable: true });
-  }
-  return Object.setPrototypeOf(copy, prototype);
+  return Object.setPrototypeOf(containerLike(value) ?? {}, Object.getPrototypeOf(value));
 }
 
-function emptyLike(value: object): object {
+function containerLike(value: object): object | undefined {
   if (Array.isArray(value)) return [];
   if (types.isMap(value)) return new Map();
   if (types.isSet(value)) return new Set();
-  return types.isDate(value) ? new Date(value.getTime()) : {};
+  return types.isDate(value) ? new Date(value.getTime()) : undefined;
 }
 
-/** Whether objects with this prototype may have state outside their properties, without which their methods fail. */
-function hidesState(prototype: object | null): boolean {
-  if (prototype === null) return false;
-  const Class: unknown = Object.getOwnPropertyDescriptor(prototype, "constructor")?.value;
-  // An iterator's prototype has no class.
-  if (typeof Class !== "function") return true;
-  if (!CONTAINERS.has(Class.name) && HIDDEN_STATE.test(Function.prototype.toString.call(Class))) return true;
-  return hidesState(Object.getPrototypeOf(prototype));
+/** Gives `copy` the entries and properties of `source`, each passed through `map`. It calls no method of a subclass. */
+export function fill(copy: object, source: object, map: (part: unknown) => unknown): object {
+  if (types.isTypedArray(source)) return copy;
+  if (types.isMap(source)) {
+    Map.prototype.clear.call(copy);
+    Map.prototype.forEach.call(source, (item, key) => Map.prototype.set.call(copy, map(key), map(item)));
+  } else if (types.isSet(source)) {
+    Set.prototype.clear.call(copy);
+    Set.prototype.forEach.call(source, (item) => Set.prototype.add.call(copy, map(item)));
+  }
+  for (const key of Reflect.ownKeys(source)) {
+    const { enumerable = false, configurable = true } = Object.getOwnPropertyDescriptor(source, key) ?? {};
+    const value = map(Reflect.get(source, key));
+    Object.defineProperty(copy, key, { value, enumerable, configurable, writable: true });
+  }
+  return copy;
+}
+
+/** All that a copy preserves of an object, one level deep, as a list to compare. */
+export function partsOf(value: object): unknown[] {
+  if (types.isAnyArrayBuffer(value)) return partsOf(new Uint8Array(value));
+  if (types.isTypedArray(value)) return [Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString("hex")];
+  const parts = [Object.getPrototypeOf(value), types.isDate(value) && Date.prototype.getTime.call(value)];
+  if (types.isMap(value)) Map.prototype.forEach.call(value, (item, key) => parts.push(key, item));
+  if (types.isSet(value)) Set.prototype.forEach.call(value, (item) => parts.push(item));
+  for (const key of Reflect.ownKeys(value)) parts.push(key, Reflect.get(value, key));
+  return parts;
+}
+
+/** The prototypes of an object, nearest first, without those of `Object`, of bytes and of the built-in containers. */
+export function classesOf(value: object): object[] {
+  if (types.isTypedArray(value) || types.isAnyArrayBuffer(value)) return [];
+  const chain: object[] = [];
+  for (let next = Object.getPrototypeOf(value); next !== null; next = Object.getPrototypeOf(next)) chain.push(next);
+  return chain.slice(0, containerLike(value) === undefined ? -1 : -2);
+}
+
+/**
+ * Lets the methods and getters of a copy reach private state: they run on the original, to which `rollBack` gives its
+ * former properties until they return. If that could not be undone, or would end too early, they run on the copy.
+ */
+export function forwardMethods(copy: object, original: object, rollBack: () => object): void {
+  if (containerLike(copy) !== undefined) return;
+  const forward = (method: () => unknown, ...args: unknown[]) => {
+    const present = Object.getOwnPropertyDescriptors(original);
+    const isFixed = !Object.isExtensible(original) || Object.values(present).some((one) => !one.configurable);
+    if (isFixed || types.isProxy(original) || types.isGeneratorFunction(method)) return method.apply(copy, args as []);
+    try {
+      for (const key of Reflect.ownKeys(original)) Reflect.deleteProperty(original, key);
+      return method.apply(rollBack(), args as []);
+    } finally {
+      for (const key of Reflect.ownKeys(original)) Reflect.deleteProperty(original, key);
+      Object.defineProperties(original, present);
+    }
+  };
+  for (const base of classesOf(copy)) {
+    for (const key of Reflect.ownKeys(base).filter((name) => name !== "constructor" && !Object.hasOwn(copy, name))) {
+      const { get, value } = Object.getOwnPropertyDescriptor(base, key) ?? {};
+      if (get !== undefined) Object.defineProperty(copy, key, { get: () => forward(get) });
+      if (typeof value === "function") Object.defineProperty(copy, key, { value: forward.bind(undefined, value) });
+    }
+  }
 }

@@ -1,7 +1,7 @@
 import { RaftError } from "../base/errors.ts";
 import { performance } from "../timers.ts";
 import { currentHost } from "./globals/host.ts";
-import { copyForHistory } from "./history-copy.ts";
+import { preserve } from "./history-version.ts";
 import { inspectShort } from "./inspect-short.ts";
 
 /** The name of a client. A client makes one call at a time. */
@@ -45,8 +45,8 @@ export type Completion<Output> =
  * Records clients' calls and their results, for `checkLinearizable`. A call that is never completed has an unknown
  * outcome. Times are in nanoseconds since the history was created.
  *
- * Inputs and outputs are copied with their prototypes, so callers may change them afterwards. What cannot be copied,
- * such as a function or an instance with private fields, is recorded by reference.
+ * Callers may change inputs and outputs afterwards: an operation gives the original object while that is unchanged,
+ * and otherwise a copy from when it was recorded. Private state is not copied; a copy's methods read the original's.
  */
 export class History<Input, Output> implements Iterable<Operation<Input, Output>> {
   readonly #clock: () => bigint;
@@ -83,7 +83,8 @@ export class History<Input, Output> implements Iterable<Operation<Input, Output>
     const invocation = { client };
     this.#busy.add(client);
     this.#open.set(invocation, this.#operations.length);
-    this.#operations.push({ client, input: copyForHistory(input), call: this.#now(), outcome: "unknown" });
+    const operation = Object.assign(preserve({ client }, "input", input), { call: this.#now(), outcome: "unknown" });
+    this.#operations.push(operation as Operation<Input, Output>);
     return invocation;
   }
 
@@ -97,9 +98,9 @@ export class History<Input, Output> implements Iterable<Operation<Input, Output>
     if (at === undefined || operation === undefined) throw invalid("cannot complete a call that is not in flight");
     this.#open.delete(invocation);
     this.#busy.delete(invocation.client);
-    const { client, input, call } = operation;
-    const output = completion.outcome === "ok" ? copyForHistory(completion.output) : undefined;
-    this.#operations[at] = { client, input, output, call, return: this.#now(), outcome: completion.outcome };
+    const completed = Object.defineProperties({}, Object.getOwnPropertyDescriptors(operation)) as typeof operation;
+    preserve(completed, "output", completion.outcome === "ok" ? completion.output : undefined);
+    this.#operations[at] = Object.assign(completed, { return: this.#now(), outcome: completion.outcome });
   }
 
   /**

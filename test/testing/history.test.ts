@@ -1,6 +1,9 @@
-import { expect, test } from "vitest";
+import { inspect } from "node:util";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { RaftError } from "../../src/base/errors.ts";
 import { History } from "../../src/testing/history.ts";
+import { checkLinearizable } from "../../src/testing/linearizability/check.ts";
+import { registerModel } from "../../src/testing/linearizability/register.ts";
 
 /** A clock that starts at 1000 and advances by 10 each time it is read. */
 function clock(): () => bigint {
@@ -94,6 +97,98 @@ test("records by reference what it cannot copy", () => {
   const parts = [() => 1, Symbol("s"), new Secret(), new WeakMap(), Promise.resolve(), new URL("a:b"), proxy];
   const history = new History<unknown[], unknown>();
   history.invoke(1, parts);
-  expect(history.operations[0]?.input === parts).toBe(false);
-  expect(history.operations[0]?.input.map((part, at) => part === parts[at])).toEqual(parts.map(() => true));
+  const recorded = parts.splice(0);
+  expect(history.operations[0]?.input.map((part, at) => part === recorded[at])).toEqual(recorded.map(() => true));
+});
+
+/** An operation with this input. */
+function recorded<Value>(value: Value, history = new History<Value, unknown>()) {
+  history.complete(history.invoke(1, value), { outcome: "ok" });
+  return history.operations.at(-1) as { readonly input: Value };
+}
+
+test.each([(value: object) => value, Object.freeze])("copies an instance however it sets its fields (%#)", (finish) => {
+  class Profile {
+    visits = 0;
+    constructor(fields: object) {
+      Object.assign(this, fields);
+    }
+    toString() {
+      return JSON.stringify(this);
+    }
+    *[Symbol.iterator]() {
+      yield this.visits;
+    }
+  }
+  const profile = new Profile({ visits: 1 });
+  const operation = recorded(profile);
+  finish(Object.assign(profile, { visits: 2, name: "a" }));
+  expect(operation.input).toStrictEqual(new Profile({ visits: 1 }));
+  expect([`${operation.input}`, ...operation.input]).toEqual(['{"visits":1}', 1]);
+  expect(`${profile}`).toBe('{"visits":2,"name":"a"}');
+  expect(inspect(operation)).toContain("input: Profile { visits: 1 }");
+});
+
+test("gives the original while it is unchanged, and then one copy to all operations", () => {
+  const job = { id: 1, tags: new Set([Buffer.from("a"), new Date(1)]) };
+  const jobs = [job];
+  const history = new History<(typeof job)[], unknown>();
+  const first = recorded(jobs, history);
+  const second = recorded([job], history);
+  expect(first.input).toBe(jobs);
+  jobs.pop();
+  expect(first.input[0]).toBe(job);
+  job.id = 2;
+  expect(first.input[0]?.id).toBe(1);
+  expect(first.input[0]).toBe(second.input[0]);
+  expect(first.input[0]?.tags).toBe(job.tags);
+  expect(recorded([job], history).input[0]).toBe(job);
+});
+
+test("a copy's methods read private state together with the recorded fields", () => {
+  const fees = new WeakMap<object, number>();
+  class Item {
+    readonly #price = 5;
+    count = 2;
+    get total() {
+      return this.#price * this.count;
+    }
+  }
+  class Order extends Item {
+    plus(tip: number) {
+      return this.total + (fees.get(this) ?? 0) + tip;
+    }
+  }
+  const order = new Order();
+  fees.set(order, 100);
+  const operation = recorded(order);
+  order.count = 3;
+  expect([operation.input.count, operation.input.total, operation.input.plus(1)]).toEqual([2, 10, 111]);
+  expect(order.total).toBe(15);
+});
+
+test("the checker advises a stateKey only where one helps", async () => {
+  const history = new History<{ op: "write"; value: unknown }, unknown>();
+  recorded({ op: "write", value: [new Cart()] }, history);
+  await expect(checkLinearizable(history, registerModel)).rejects.toThrow("got a Cart; record it as plain data");
+  const model = { name: "last", init: (): unknown => 0, step: (_: unknown, input: unknown) => input };
+  await expect(checkLinearizable(history, model)).rejects.toThrow("got a Cart; give the model a stateKey");
+  expect((await checkLinearizable(history, { ...model, stateKey: JSON.stringify })).verdict).toBe("ok");
+});
+
+test("a model that reads a changed instance's private field from outside gets the original, with a warning", async () => {
+  class Money {
+    readonly #cents = 5;
+    note = "";
+    equals(other: Money) {
+      return this.#cents === other.#cents;
+    }
+  }
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  onTestFinished(() => warn.mockRestore());
+  const history = new History<{ money: Money }, unknown>();
+  recorded({ money: new Money() }, history).input.money.note = "paid";
+  const step = (state: number, { money }: { money: Money }) => (new Money().equals(money) ? state : undefined);
+  expect((await checkLinearizable(history, { name: "five", init: () => 0, step })).verdict).toBe("ok");
+  expect(String(warn.mock.calls)).toContain("failed on their copies");
 });

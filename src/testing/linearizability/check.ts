@@ -5,6 +5,7 @@ import { lenientOptions } from "../../base/option-names.ts";
 import { processWarning } from "../../base/process-warning.ts";
 import { nextIteration } from "../../timers.ts";
 import type { Operation } from "../history.ts";
+import { withOriginals } from "../history-version.ts";
 import { inspectShort } from "../inspect-short.ts";
 import { forSearch, warnOfMistakenStates } from "./custom-model.ts";
 import { checkSupported } from "./missing-operation.ts";
@@ -111,6 +112,19 @@ export async function checkLinearizable<State, Input, Output>(
   options: CheckOptions = {},
 ): Promise<CheckResult<Input, Output>> {
   CHECK.check(options, processWarning);
+  const operations = [...history];
+  return decide(operations, model, options).catch(async (error: unknown) => {
+    // Reading a private field of a copy throws a TypeError. One with another cause is thrown again.
+    if (!(error instanceof TypeError)) throw error;
+    const live = operations.map((op) => ({ ...op, input: withOriginals(op.input), output: withOriginals(op.output) }));
+    const result = await decide(live, model, options);
+    const message = "checkLinearizable: the model saw changed instances as they are now, as it failed on their copies";
+    processWarning(new RaftError("ERR_INVALID_HISTORY", `${message} (${error.message}). Record plain data instead.`));
+    return result;
+  });
+}
+
+async function decide<State, I, O>(history: Operation<I, O>[], model: Model<State, I, O>, options: CheckOptions) {
   const { signal } = options;
   signal?.throwIfAborted();
   const limits = {
@@ -120,7 +134,7 @@ export async function checkLinearizable<State, Input, Output>(
   const partitions = split(history, model);
   const threads = threadsFor(model, options.threads);
   const aloneMs = threads === 0 ? Number.POSITIVE_INFINITY : options.threads === undefined ? ALONE_MS : 0;
-  const untypedModel = model as Model<unknown, Input, Output>;
+  const untypedModel = model as Model<unknown, I, O>;
   const returned = new Set<unknown>();
   const searched = isBuiltIn(model as Model<never, never, never>) ? untypedModel : forSearch(untypedModel, returned);
   const results = await checkHere(partitions, searched, limits, { signal, until: now() + aloneMs }).finally(() =>
@@ -154,11 +168,12 @@ function split<State, Input, Output>(
   let at = 0;
   for (const operation of history) {
     checkOperation(operation, at++);
-    const op = (operation.input as { readonly op?: unknown } | undefined)?.op;
-    if (!tried.has(op)) checkSupported(model, operation.input);
+    const { input } = operation;
+    const op = (input as { readonly op?: unknown } | undefined)?.op;
+    if (!tried.has(op)) checkSupported(model, input);
     tried.add(op);
     if (operation.outcome === "failed") continue;
-    const name = model.partition?.(operation.input);
+    const name = model.partition?.(input);
     const known = partitions.get(name);
     if (known === undefined) partitions.set(name, { name, operations: [operation] });
     else known.operations.push(operation);

@@ -62,7 +62,8 @@ export function compile<Input, Output>(
 
   const definite = steps.filter(({ at }) => isDefinite(at));
   const optional = steps.filter(({ at }) => !isDefinite(at));
-  const states = new States((state) => narrow.stateKey?.(state) ?? valueKey(state));
+  const advice = `give the model${model.narrow === undefined ? "" : " that narrow returns"} a stateKey`;
+  const states = new States((state) => narrow.stateKey?.(state) ?? valueKey(state, advice));
   // Caches `next`: the search often repeats a transition.
   const transitions = new Map<number, number>();
   return {
