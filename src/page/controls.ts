@@ -16,6 +16,7 @@ export class Controls {
   readonly #supervisor: Supervisor;
   readonly #options: PageOptions;
   readonly #inProgress = new Set<Promise<unknown>>();
+  readonly #disks = new Map<PeerId, ActiveFaults["disks"][number][1]>();
   #hold: ManualHold | undefined;
   #holdCount = 0;
   #isDestroying = false;
@@ -44,7 +45,7 @@ export class Controls {
 
   /** @throws RaftError `ERR_STOPPED` */
   async activeFaults(): Promise<ActiveFaults> {
-    return { rule: await this.#supervisor.ruleOfAllLinks(), hold: this.#hold?.view };
+    return { rule: await this.#supervisor.ruleOfAllLinks(), hold: this.#hold?.view, disks: [...this.#disks] };
   }
 
   /** Refuses all further requests, and releases the hold. Never rejects. */
@@ -53,9 +54,10 @@ export class Controls {
     await this.#hold?.end("release").catch(() => {});
   }
 
-  /** Closes, and resolves once the requests in progress have settled. */
+  /** Closes, ends the page's disk faults, and resolves once the requests in progress have settled. */
   async lock(): Promise<void> {
-    await Promise.allSettled([this.close(), ...this.#inProgress]);
+    const repairs = [...this.#disks.keys()].map((peer) => this.#inflict({ kind: "disk", peer, disk: {} }));
+    await Promise.allSettled([this.close(), ...repairs, ...this.#inProgress]);
   }
 
   async #actOnHold(fault: HoldAction): Promise<string> {
@@ -82,6 +84,8 @@ export class Controls {
         return faults.partition(...fault.groups);
       case "all":
         return this.#setRule(fault.rule);
+      case "disk":
+        return faults.disk(fault.peer, fault.disk).then(() => void this.#disks.set(fault.peer, fault.disk));
       case "heal":
         await faults.heal();
         return this.slowDown();

@@ -11,6 +11,8 @@ export function codeOf(fault: Exclude<ManualFault, HoldAction>): string {
       return `await supervisor.faults.partition(${fault.groups.map((group) => `[${group.map(quoted).join(", ")}]`).join(", ")});`;
     case "all":
       return `await supervisor.faults.all(${objectCode(fault.rule)});`;
+    case "disk":
+      return `await supervisor.faults.disk(${quoted(fault.peer)}, ${objectCode(fault.disk)});`;
     case "heal":
       return "await supervisor.faults.heal();";
     case "command":

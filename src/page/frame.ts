@@ -1,4 +1,4 @@
-import type { Faults, HeldFields } from "../actors/fault-control.ts";
+import type { Faults, HeldFields, ScriptedFaults } from "../actors/fault-control.ts";
 import type { LinkStatus } from "../actors/link-status.ts";
 import type { PeerStatus } from "../actors/shared/status-table.ts";
 import type { ClusterEvent } from "../monitoring/cluster-event.ts";
@@ -45,7 +45,7 @@ export interface HoldView {
   readonly match: { readonly from?: PeerId | undefined; readonly to?: PeerId | undefined };
   /** How many messages it has. */
   readonly count: number;
-  /** The oldest of them, each with its number. */
+  /** The oldest of each type, each with its number. */
   readonly messages: readonly (readonly [number, HeldFields<Message> & Pick<Flight, "from" | "to">])[];
 }
 
@@ -54,6 +54,8 @@ export interface ActiveFaults {
   /** The rule of all links, whoever has set it. Its delay includes that of slow motion. */
   readonly rule: Parameters<Faults["all"]>[0];
   readonly hold: HoldView | undefined;
+  /** The disk faults that were set on the page. */
+  readonly disks: readonly Parameters<ScriptedFaults["disk"]>[];
 }
 
 /**

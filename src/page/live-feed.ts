@@ -68,6 +68,11 @@ export class LiveFeed {
     if (this.#timer === undefined) this.#show();
   }
 
+  /** Sends the result of a request that was answered before it had settled. Its browser listens for `id`. */
+  report(id: string, result: object): void {
+    if (!this.#over.signal.aborted) for (const viewer of this.#viewers) viewer.write(messageOf(id, result));
+  }
+
   /** Closes all browser connections. */
   end(): void {
     this.#over.abort();

@@ -5,10 +5,12 @@ const peer = v.string();
 const hold = v.literal("hold");
 const match = v.strictObject({ from: v.optional(peer), to: v.optional(peer) });
 const chance = v.optional(v.number());
+const disk = v.strictObject({ delayMs: v.optional(v.number()), fail: v.optional(v.picklist(["full", "error"])) });
 
 const schema = v.variant("kind", [
   v.strictObject({ kind: v.picklist(["crash", "stop", "start", "pause", "resume"]), peer }),
   v.strictObject({ kind: v.picklist(["promote", "remove", "transfer", "destroy"]), peer }),
+  v.strictObject({ kind: v.literal("disk"), peer, disk }),
   v.strictObject({ kind: v.literal("add"), learner: v.boolean() }),
   v.strictObject({ kind: v.literal("link"), from: peer, to: peer, blocked: v.boolean() }),
   v.strictObject({ kind: v.literal("partition"), groups: v.array(v.array(peer)) }),

@@ -4,7 +4,7 @@ import { objectCode } from "./fault-code.ts";
 import type { HoldView } from "./frame.ts";
 import type { HoldAction } from "./manual-fault.ts";
 
-/** How many messages are listed. The others move up as these are decided. */
+/** How many messages of each type are listed. The others move up as these are decided. */
 const MAX_LISTED = 50;
 
 /** A hold that was started on the page. It collects its messages until it ends. */
@@ -27,7 +27,11 @@ export class ManualHold {
   }
 
   get view(): HoldView {
-    const messages = [...this.#undecided].slice(0, MAX_LISTED);
+    const counts: Record<string, number> = {};
+    const messages = [...this.#undecided].filter(([, { type }]) => {
+      counts[type] = (counts[type] ?? 0) + 1;
+      return counts[type] <= MAX_LISTED;
+    });
     return { id: this.#id, match: this.#match, count: this.#undecided.size, messages };
   }
 

@@ -3,6 +3,7 @@ import type { Supervisor } from "../actors/supervisor.ts";
 import { RaftError } from "../base/errors.ts";
 import { invalidOption } from "../base/invalid-option.ts";
 import { admitted, closeServer, listenLocally, newToken } from "../base/secret-url.ts";
+import { messageOf } from "../base/thrown.ts";
 import { Controls } from "./controls.ts";
 import { type PageDocument, pageHtml, withPolicy } from "./document.ts";
 import { LiveFeed } from "./live-feed.ts";
@@ -25,7 +26,7 @@ export interface Page extends AsyncDisposable {
   close(): Promise<void>;
   /** @internal The peers whose disks were destroyed on the page. */
   readonly destroyed: ReadonlySet<string>;
-  /** @internal Makes the page read-only, and releases its hold. Resolves once the requests in flight have settled. */
+  /** @internal Makes the page read-only, and ends its hold and disk faults. Resolves once its requests have settled. */
   lock(): Promise<void>;
 }
 
@@ -47,8 +48,7 @@ export async function openPage(supervisor: Supervisor, options: PageOptions = {}
   const token = newToken();
   const server = createServer((request, response) => {
     serve({ controls, document, feed, token }, request, response).catch((error: unknown) => {
-      const isMistake = error instanceof RaftError;
-      respond(response, isMistake ? 400 : 500, { error: error instanceof Error ? error.message : String(error) });
+      respond(response, error instanceof RaftError ? 400 : 500, { error: messageOf(error) });
     });
   });
   let url: string;
@@ -112,9 +112,14 @@ async function serve(served: Served, request: IncomingMessage, response: ServerR
       response.writeHead(200, { "Content-Type": "text/event-stream" });
       feed.add(response);
       return;
-    case "POST /faults":
-      respond(response, 200, { code: await controls.inflict(parseFault(await textOf(request))) });
-      return;
+    case "POST /faults": {
+      const result = controls.inflict(parseFault(await textOf(request))).then((code) => ({ code }));
+      const id = request.headers["action-id"];
+      if (id === undefined) return respond(response, 200, await result);
+      // A browser has six connections, so an action that may wait must not keep one.
+      respond(response, 202, {});
+      return feed.report(`result-${id}`, await result.catch((error) => ({ error: messageOf(error) })));
+    }
     default:
       respond(response, 404, { error: "not found" });
   }

@@ -145,6 +145,44 @@ describe.skipIf(CHROMIUM === undefined)("the page in a browser", () => {
     expect(tab.problems).toEqual([]);
   });
 
+  const choose = (tab: Tab, selector: string, text: string) =>
+    tab.evaluate(`{
+      const select = document.querySelector('${selector}');
+      [...select.options].find(({ text }) => text === "${text}").selected = true;
+      select.dispatchEvent(new Event("change"));
+    }`);
+
+  test("answers clicks while commands wait, and writes code that runs in their order", async () => {
+    const supervisor = await Supervisor.start({ peers: 3 });
+    onTestFinished(() => supervisor.stop());
+    const command = { op: "put", key: "k", value: 1 } as const;
+    const page = await openPage(supervisor, { sendCommand: () => supervisor.session().propose(command, PATIENT) });
+    const tab = await browser.open(page.url);
+    await tab.until(`document.querySelector(".peer.leader")`);
+    await tab.evaluate(`for (const id of ["hold", ...Array(8).fill("send")]) document.getElementById(id).click()`);
+    await tab.until(`document.querySelector('#held-type [name="PreVote"]')`);
+    await choose(tab, "#held-type", "PreVote");
+    const types = `[...document.querySelectorAll("#held summary")].map((line) => line.textContent.split(" ").at(-1))`;
+    expect(new Set(await tab.evaluate<string[]>(types))).toEqual(new Set(["PreVote"]));
+    await tab.click("#release");
+    const text = `document.querySelector("#code pre").textContent`;
+    await tab.until(`${text}.split("\\n").length === 18`);
+    const code = await tab.evaluate<string>(text);
+    expect(code).toMatch(/^const hold1 .*\n(const pending.*\n){8}await hold1.release\(\);(\nawait pending\d;){8}$/);
+    await new Function("supervisor", "command", `return (async () => {${code}})()`)(supervisor, command);
+
+    await choose(tab, '[aria-label="Disk of p2"]', "slow");
+    await tab.until(`${text}.endsWith('await supervisor.faults.disk("p2", { delayMs: 500 });')`);
+    await choose(tab, '[aria-label="Disk of p2"]', "failing");
+    const other = await browser.open(page.url);
+    await other.until(`document.querySelector('[aria-label="Disk of p2"]')?.value.includes("error")`);
+    await supervisor.peer("p2").stop();
+    await expect(supervisor.peer("p2").start()).rejects.toMatchObject({ code: "ERR_STORAGE_FAILED" });
+    await page.lock();
+    await supervisor.peer("p2").start();
+    expect(tab.problems).toEqual([]);
+  });
+
   test("never shows a rate with an exponent", async () => {
     const { supervisor, tab } = await look({ peers: 3 });
     const title = `document.querySelector('[data-from="p1"][data-to="p2"] title').textContent`;

@@ -7,6 +7,7 @@ import { byId, html, write } from "./dom.ts";
 export class HoldPanel {
   readonly #inject: (action: HoldAction) => void;
   readonly #ends = [byId<HTMLSelectElement>("hold-from"), byId<HTMLSelectElement>("hold-to")];
+  readonly #type = byId<HTMLSelectElement>("held-type");
   /** The lines by hold and message. They are kept, so that a new message neither closes one nor swallows a click. */
   readonly #lines = new Map<string, HTMLElement>();
 
@@ -32,10 +33,16 @@ export class HoldPanel {
     const { id = 0, match = {}, count = 0, messages = [] } = hold ?? {};
     [byId("hold-form").hidden, byId("holding").hidden] = [hold !== undefined, hold === undefined];
     write(byId("hold-count"), `Holding ${count} from ${match.from ?? "any"} to ${match.to ?? "any"}`);
-    const wanted = new Map(messages.map((entry) => [`${id} ${entry[0]}`, entry]));
+    this.#type.onchange = () => this.show(hold);
+    for (const [, { type }] of messages) {
+      if (this.#type.namedItem(type) === null) this.#type.add(html("option", { name: type }, type));
+    }
+    const shown = messages.filter(([, { type }]) => ["", type].includes(this.#type.value));
+    const wanted = new Map(shown.map((entry) => [`${id} ${entry[0]}`, entry]));
     for (const [key, line] of this.#lines) if (!wanted.has(key) && this.#lines.delete(key)) line.remove();
-    for (const [key, entry] of wanted) {
-      if (!this.#lines.has(key)) this.#lines.set(key, byId("held").appendChild(this.#draw(id, entry)));
+    const list = byId("held");
+    for (const [at, [key, entry]] of [...wanted].entries()) {
+      if (!this.#lines.has(key)) this.#lines.set(key, list.insertBefore(this.#draw(id, entry), list.children.item(at)));
     }
   }
 

@@ -43,17 +43,15 @@ export function showLive(): void {
     const date = new Date(at + ahead);
     return `${date.toLocaleTimeString("en-GB")}.${String(date.getMilliseconds()).padStart(3, "0")}`;
   };
-  const panel = new FaultPanel();
+  const stream = new EventSource("live");
+  const panel = new FaultPanel(stream);
   const members = new MemberPanel((fault) => panel.inject(fault));
   const holds = new HoldPanel((action) => panel.inject(action));
   const ring = new Ring(byId("ring"), (fault) => panel.inject(fault));
   const grid = new LogGrid(byId("grid"));
   let delayMs = 0;
   const timeline = new Timeline(history, timeOf, show);
-  const charts = CHARTS.map(({ title, hint, series, valuesOf }) => ({
-    chart: new Chart(title, hint, series),
-    valuesOf,
-  }));
+  const charts = CHARTS.map((one) => ({ chart: new Chart(one.title, one.hint, one.series), valuesOf: one.valuesOf }));
   byId("charts").append(...charts.map(({ chart }) => chart.element));
 
   function show(): void {
@@ -98,7 +96,6 @@ export function showLive(): void {
     write(byId("status"), reason);
   }
 
-  const stream = new EventSource("live");
   const read = <Type>(event: Event) => JSON.parse((event as MessageEvent<string>).data) as Type;
   stream.addEventListener("recent", (event) => {
     // After a reconnect, some of these are duplicates.
@@ -109,12 +106,13 @@ export function showLive(): void {
     const setup = read<Setup>(event);
     delayMs = setup.delayMs;
     document.body.classList.toggle("slow", delayMs > 0);
-    panel.enable(setup);
+    byId("send").hidden = !setup.canSendCommands;
     members.canDestroyDisks = setup.canDestroyDisks;
   });
   stream.addEventListener("faults", (event) => {
     const faults = read<ActiveFaults>(event);
     panel.showRule(faults.rule, delayMs);
+    panel.disks = new Map(faults.disks);
     holds.show(faults.hold);
     ring.held = faults.hold?.match;
   });
