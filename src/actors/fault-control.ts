@@ -49,8 +49,9 @@ export interface ScriptedFaults extends Faults {
    */
   disk(id: PeerId, fault: DiskFault): Promise<void>;
   /**
-   * Sets the offset of the cluster's wall clock. `{}` ends it, and `heal` does not. It applies to the times of entries, to
-   * alarms, and to objects' timers and tasks, but not to the app's `Date`, the archive, locks or attached processes.
+   * Sets the offset of the cluster's wall clock. `{}` ends it, and `heal` does not. It applies to entries, queries,
+   * sessions, alarms, and objects' timers and tasks, but not to the app's `Date`, the archive, locks or attached
+   * processes.
    * The log's time never goes back, so it does not return from an offset into the future.
    */
   clock(fault: ClockFault): Promise<void>;

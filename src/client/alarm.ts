@@ -4,6 +4,7 @@ import type { Clock } from "../base/clock.ts";
 import { type Outcome, RaftError, type RaftErrorCode } from "../base/errors.ts";
 import { invalidOption } from "../base/invalid-option.ts";
 import type { Warn } from "../base/option-names.ts";
+import { MAX_SLEW } from "../base/slew.ts";
 import { messageOf } from "../base/thrown.ts";
 import type { Proposed, WatchOptions } from "./call-options.ts";
 import type { Watch } from "./watch.ts";
@@ -14,8 +15,6 @@ const BACKOFF_MS = [50, 5_000] as const;
 const WALL_CHECK_MS = 1_000;
 /** A larger change of the wall clock, or of the log's lead over it, is a step. In milliseconds. */
 const STEP_MS = 20;
-/** How fast the log's time approaches the wall clock; see actors/peer/entry-clock.ts and hosts/log-time.ts. */
-const SLEW = 0.1;
 /** After this many attempts without progress, a simulation may skip time again. A long advance would take hours. */
 const MAX_SIMULATED_ATTEMPTS = 1_000;
 const NEVER = Number.POSITIVE_INFINITY;
@@ -112,14 +111,14 @@ export class Alarm {
   /** How far the log's time is ahead of the wall clock by now. */
   #leadMs(): number {
     const { ms, at } = this.#lead;
-    return Math.sign(ms) * Math.max(0, Math.abs(ms) - SLEW * (this.#host.clock.now() - at));
+    return Math.sign(ms) * Math.max(0, Math.abs(ms) - MAX_SLEW * (this.#host.clock.now() - at));
   }
 
   /** How long the log's time takes to reach the answer. It runs slow or fast until it agrees with the wall clock. */
   #remainingMs(): number {
     const byWall = this.due - this.#host.clock.wall();
     const lead = this.#leadMs();
-    const slewed = (byWall - lead) / (1 - SLEW * Math.sign(lead));
+    const slewed = (byWall - lead) / (1 - MAX_SLEW * Math.sign(lead));
     return lead > 0 ? Math.min(byWall, slewed) : Math.max(byWall, slewed);
   }
 

@@ -1,8 +1,5 @@
-/**
- * The largest fraction by which the log's time may run faster or slower than a host's monotonic clock. The log
- * converges on the true time, but a host whose wall clock is an hour off cannot shift it by an hour within an hour.
- */
-const MAX_SLEW = 0.1;
+import { MAX_SLEW } from "../base/slew.ts";
+
 /** Clocks that differ by no more than this agree, in milliseconds. */
 const AGREEMENT_MS = 1_000;
 

@@ -1,6 +1,7 @@
 import { types } from "node:util";
 import { Packr, RESET_BUFFER_MODE } from "msgpackr/pack";
 import { RaftError } from "../base/errors.ts";
+import { isPlainDate } from "../base/is-plain-date.ts";
 import { type ByteRange, ENTRY_HEADER_BYTES, wholeOf } from "../raft/entry.ts";
 import { type Applied, stackOf, type Thrown } from "./applied.ts";
 import { Decoder } from "./decoder.ts";
@@ -89,13 +90,10 @@ class Inspection {
     } else if (types.isUint8Array(value)) {
       this.minBytes += value.byteLength;
       this.hasForeign ||= !(value instanceof Uint8Array);
+    } else if (isPlainDate(value)) {
+      this.hasForeign ||= !(value instanceof OwnDate);
     } else {
       const name = (value.constructor as { name?: unknown } | undefined)?.name;
-      // Not `instanceof Date`: an app's test may have replaced Date by a fake, before or after this date was created.
-      if (types.isDate(value) && name === "Date") {
-        this.hasForeign ||= !(value instanceof OwnDate);
-        return;
-      }
       throw new Unencodable(`an instance of ${String(name || "a class")} cannot be encoded`);
     }
   }

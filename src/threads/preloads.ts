@@ -1,10 +1,23 @@
+import { fileURLToPath } from "node:url";
 import { appFlags } from "../base/app-flags.ts";
 import { RaftError } from "../base/errors.ts";
+import { isSource, ownModule } from "../home.ts";
 import { needsLoader } from "../machine/load.ts";
 import type { LoaderData } from "../machine/typescript.ts";
 
 /** What has worked for each module and preloads with `reuseThreads`, so that no new thread must fail to find that out. */
 const learned = new Map<string, { readonly reason: RaftError | undefined; readonly needsLoader: boolean }>();
+
+/** The flags of a thread that runs these preloads of the app, after flotilla's own, which replaces the clocks. */
+export function flagsWithPreloads(preloads: readonly string[]): readonly string[] {
+  const { common } = appFlags();
+  // The source needs tsx, which a thread registers only after its preloads.
+  if (isSource) return [...common, ...preloads];
+  const url = ownModule("machine/first-preload");
+  // Node.js runs every `--require` before any `--import`.
+  const first = process.features.require_module ? ["--require", fileURLToPath(url)] : ["--import", url.href];
+  return [...common, ...first, ...preloads];
+}
 
 /**
  * Decides what threads run before they load the user's code. At first that is nothing. If one of them fails to load the
@@ -43,8 +56,7 @@ export class Preloads {
 
   /** The flags for a thread started now. */
   get flags(): readonly string[] {
-    const { common } = appFlags();
-    return this.#reason === undefined ? common : [...common, ...this.#flags];
+    return this.#reason === undefined ? appFlags().common : flagsWithPreloads(this.#flags);
   }
 
   /** Makes all further threads use tsx's loader if `reason` calls for it, and otherwise run the preloads. */

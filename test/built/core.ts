@@ -31,6 +31,7 @@ const UNITS = {
 const REAL_CASES = [
   "lab/elections.slow", // The lab's part 3A.
   "machine/contract-on-peers", // A state machine of one's own.
+  "machine/sources", // Its clocks and random numbers, of which newer versions of Node.js have more.
   "kv/restart", // All peers are killed under load, and restarted.
   "testing/timeline", // `spawnCluster`.
   "testing/contract/simulated", // `simulateCluster`.

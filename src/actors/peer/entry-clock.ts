@@ -1,7 +1,5 @@
 import type { Clock } from "../../base/clock.ts";
-
-/** How fast the log's time runs while it is ahead of the wall clock, relative to the monotonic clock. */
-const SLOW_PACE = 0.9;
+import { MAX_SLEW } from "../../base/slew.ts";
 
 /**
  * The time with which a leader stamps entries. It is the wall clock, unless that is behind the log, as after a clock
@@ -38,7 +36,7 @@ export class EntryClock {
     const last = this.#last;
     // If another leader has appended entries since, the time continues from those.
     const isOwn = last !== undefined && Math.floor(last.time) === lastTime;
-    const running = isOwn ? last.time + SLOW_PACE * (at - last.at) : Math.ceil(lastTime);
+    const running = isOwn ? last.time + (1 - MAX_SLEW) * (at - last.at) : Math.ceil(lastTime);
     return { time: Math.max(wall, running), at, wall };
   }
 }

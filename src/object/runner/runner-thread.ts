@@ -1,7 +1,7 @@
 import { receiveMessageOnPort } from "node:worker_threads";
 import { beginCommand, endCommand } from "../../machine/command-clock.ts";
 import { mayLoadOnRetry } from "../../machine/load.ts";
-import { replaceTime } from "../../machine/replace-clocks.ts";
+import { METHOD_READINGS, replaceClocks } from "../../machine/replace-clocks.ts";
 import { MachineCalls } from "../../threads/machine-calls.ts";
 import { flushOutput } from "../../threads/output.ts";
 import type { Parent } from "../../threads/parent.ts";
@@ -32,7 +32,7 @@ async function main(data: RunnerData, app: Parent): Promise<void> {
   const reply = (message: RunnerReply) => app.send(message);
   let catalog: Catalog;
   try {
-    replaceTime();
+    replaceClocks(METHOD_READINGS);
     calls.enter("load", NO_REQUEST);
     catalog = await importCatalog(module, isMany, leftOut);
   } catch (error) {
@@ -42,11 +42,9 @@ async function main(data: RunnerData, app: Parent): Promise<void> {
     calls.leave();
   }
   const wallNow = () => systemTime() + (data.wallOffset[0] as number);
-  let time = 0;
   const enter = <Result>(position: number, code: () => Result, isSpeculative: boolean): Result => {
-    time = Math.max(time, wallNow());
     calls.enter(isSpeculative ? "query" : "apply", position);
-    beginCommand({ index: 0, time });
+    beginCommand({ index: 0, time: wallNow() });
     try {
       return code();
     } finally {

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual, types } from "node:util";
+import { isPlainDate } from "../../base/is-plain-date.ts";
 import { type Classes, type Codec, classNameOf } from "./classes.ts";
 import { ENCODED, type Json, type Lock, type Tagged } from "./format.ts";
 import { Refusal, STUB_NAME, stepOf } from "./refusal.ts";
@@ -198,12 +199,10 @@ export function primitiveText(value: unknown): string {
   return typeof json === "number" ? `${json}` : JSON.stringify(json);
 }
 
-/**
- * Whether a Map, Set or Date is not an instance of a subclass. The Date of a test's fake timers does not count as one.
- */
+/** Whether a Map, Set or Date is not an instance of a subclass. */
 function isDirectInstance(value: object, kind: string): boolean {
-  const prototype: object = Object.getPrototypeOf(value);
-  return classNameOf(prototype) === kind || prototype === Date.prototype || value.constructor?.name === kind;
+  if (kind === "Date") return isPlainDate(value);
+  return classNameOf(Object.getPrototypeOf(value)) === kind || value.constructor?.name === kind;
 }
 
 function lockOf(value: object): Lock | undefined {

@@ -1,29 +1,8 @@
-import crypto from "node:crypto";
-import perfHooks from "node:perf_hooks";
-import { commandTime } from "../../machine/command-clock.ts";
-import { commandRandom, fillFromCommand, uuidOf } from "../../machine/replace-clocks.ts";
+import { type Readings, SourceProxies } from "../../machine/sources.ts";
 import { BEGIN_MS } from "../simulator/sim-clock.ts";
 import { currentHost, type Host, hosts } from "./host.ts";
-import { intercept, replace } from "./replace.ts";
 
-/** What code reads from clocks and sources of randomness. Whatever is missing or returns undefined is real. */
-interface Readings {
-  /** For `Date`. */
-  wall(): number | undefined;
-  /** For `performance.now`. */
-  now?(): number | undefined;
-  random?(): number | undefined;
-  /** Fills the view with random bytes. @returns whether it has. */
-  fill?(view: ArrayBufferView): boolean;
-}
-
-/** What a state machine reads, exactly as in a thread of its own. */
-export const COMMAND_READINGS: Readings = {
-  wall: commandTime,
-  now: commandTime,
-  random: commandRandom,
-  fill: fillFromCommand,
-};
+export { COMMAND_READINGS } from "../../machine/replace-clocks.ts";
 
 const HOST_READINGS: Readings = {
   wall() {
@@ -34,12 +13,14 @@ const HOST_READINGS: Readings = {
   random: () => currentHost()?.random(),
   fill(view) {
     const host = currentHost();
-    if (host !== undefined) fillFrom(host, view);
-    return host !== undefined;
+    if (host === undefined || !ArrayBuffer.isView(view)) return false;
+    fillFrom(host, view);
+    return true;
   },
 };
 
 let readings = HOST_READINGS;
+const proxies = new SourceProxies(() => readings);
 
 /** Runs code without a host, and with the given readings until it returns. */
 export function withReadings<Result>(given: Readings, code: () => Result): Result {
@@ -62,25 +43,9 @@ export function fillFrom<View extends ArrayBufferView>({ random }: Host, view: V
   return view;
 }
 
-const itself = <Value>(value: Value) => value;
-
-function drawUuid(): string | undefined {
-  const bytes = new Uint8Array(16);
-  return readings.fill?.(bytes) ? uuidOf(bytes) : undefined;
-}
-
 /** Replaces the functions that {@link Readings} stand for, except the class `Date`; see {@link holdVirtualTime}. */
 export function replaceReadings(): void {
-  replace(Date, () => readings.wall(), { now: itself });
-  // A test environment may have a `performance` of its own.
-  for (const owner of [perfHooks.performance, performance]) replace(owner, () => readings.now?.(), { now: itself });
-  replace(Math, () => readings.random?.(), { random: itself });
-  for (const owner of [crypto, crypto.webcrypto]) replace(owner, drawUuid, { randomUUID: itself });
-  // `getRandomValues` of `node:crypto` delegates to this one.
-  intercept(crypto.webcrypto, "getRandomValues", {
-    apply: (real, self, args) =>
-      ArrayBuffer.isView(args[0]) && readings.fill?.(args[0]) ? args[0] : Reflect.apply(real, self, args),
-  });
+  proxies.replaceFunctions();
 }
 
 let holds = 0;
@@ -94,7 +59,8 @@ const undos: (() => void)[] = [];
  */
 export function holdVirtualTime(): () => void {
   holds++;
-  replaceDate();
+  const undoDate = proxies.replaceDate();
+  if (undoDate !== undefined) undos.push(undoDate);
   return () => {
     if (--holds > 0) return;
     for (const undo of undos.splice(0).reverse()) undo();
@@ -110,32 +76,4 @@ export async function withVirtualDate<Loaded>(load: () => Promise<Loaded>): Prom
   } finally {
     release();
   }
-}
-
-/** The replacement of each class `Date`. It is reused, since a copy from an earlier hold is compared with it. */
-const virtualDates = new WeakMap<DateConstructor, DateConstructor>();
-
-function replaceDate(): void {
-  const Real = Date;
-  globalThis.Date = virtualDates.get(Real) ?? Real;
-  intercept(globalThis, "Date", {
-    apply() {
-      const time = readings.wall();
-      return time === undefined ? Real() : new Real(time).toString();
-    },
-    construct(_, args, Class) {
-      const time = args.length === 0 ? readings.wall() : undefined;
-      return Reflect.construct(Real, time === undefined ? args : [time], Class);
-    },
-  });
-  const Virtual = Date;
-  if (Virtual === Real) return;
-  virtualDates.set(Real, Virtual);
-  if (Real.prototype.constructor === Real) Real.prototype.constructor = Virtual;
-  undos.push(() => {
-    // Fake timers that have replaced it will put it back.
-    if (Date !== Virtual) return;
-    globalThis.Date = Real;
-    if (Real.prototype.constructor === Virtual) Real.prototype.constructor = Real;
-  });
 }
