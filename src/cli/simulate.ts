@@ -18,6 +18,7 @@ Options:
   --for <time>        how long the faults of each seed last, such as 500ms, 90s or 10m (default: 60s)
   --peers <n>         number of peers, 1 to 7 (default: each seed decides)
   --threads <n>       number of threads (default: one for each core)
+  --stuck <time>      a seed fails if one call of your code takes this long, unless --threads is 0 (default: 10s)
   --conformance       also compares everything that each peer does with the reference
   --quiesce           in every seed, clients pause, the idle cluster sleeps, and spare followers may wait for a heartbeat
   --no-quiesce        in no seed (default: in half of the seeds; never with --conformance)
@@ -47,6 +48,7 @@ export async function simulateSeeds(args: string[]): Promise<number> {
     for: { type: "string", default: "60s" },
     peers: { type: "string" },
     threads: { type: "string" },
+    stuck: { type: "string" },
     conformance: { type: "boolean", default: false },
     quiesce: { type: "boolean" },
     "no-quiesce": { type: "boolean", default: false },
@@ -71,6 +73,7 @@ export async function simulateSeeds(args: string[]): Promise<number> {
     machine: values.machine === undefined ? undefined : moduleUrl(values.machine),
     peers: values.peers === undefined ? undefined : parseInteger("peers", values.peers, 1, 7),
     threads: values.threads === undefined ? undefined : parseInteger("threads", values.threads, 0, 1_024),
+    stuckMs: values.stuck === undefined ? undefined : Math.round(parseTime("stuck", values.stuck)),
     conformance: values.conformance,
     quiesce: values["no-quiesce"] ? false : values.quiesce,
     compareResults: !values["no-compare-results"],
@@ -92,7 +95,8 @@ export async function simulateSeeds(args: string[]): Promise<number> {
     const wallSeconds = (performance.now() - began) / 1_000;
     const [failure] = report.failures;
     if (values.page !== undefined && failure !== undefined) {
-      await writeFile(values.page, await drawFailure(failure, options, commandOf(failure, values.machine)));
+      const drawing = { ...options, threads: options.threads ?? 1 };
+      await writeFile(values.page, await drawFailure(failure, drawing, commandOf(failure, values.machine)));
     }
     stdout.write(
       values.json
@@ -117,7 +121,7 @@ function formatReport(report: SimulationReport, wallSeconds: number, machine: st
     const { check, message, atMs } = result.violation ?? { check: "", message: "", atMs: 0 };
     lines.push(`seed ${seed}: ${check}, after ${(atMs / 1_000).toFixed(3)} s`, `  ${message}`, "");
     if (faults.length > 0) lines.push("the faults that are left:", ...faults.map((fault) => `  ${fault}`), "");
-    lines.push("the last events (--trace <n> shows more):", trace.join("\n"), "");
+    if (trace.length > 0) lines.push("the last events (--trace <n> shows more):", trace.join("\n"), "");
     lines.push("to replay it:", `  ${commandOf(failure, machine)}`, "");
   }
   lines.push(...report.warnings.map((warning) => `warning: ${warning}`));
@@ -125,6 +129,9 @@ function formatReport(report: SimulationReport, wallSeconds: number, machine: st
   const played = `${report.seeds} ${report.seeds === 1 ? "seed" : "seeds"}, ${Math.round(report.seconds)} simulated seconds`;
   const verdict = report.failures.length === 0 ? "all holds" : `${report.failures.length} failed`;
   lines.push(`${verdict}: ${played} in ${wallSeconds.toFixed(1)} s, ${speed} a second`);
+  for (const kind of ["commands", "queries"] as const) {
+    lines.push(`  ${kind}: ${report[kind].succeeded} succeeded, ${report[kind].threw} threw`);
+  }
   return `${lines.join("\n")}\n`;
 }
 

@@ -82,6 +82,7 @@ export { replay } from "./replay.ts";
 export { ReplayError } from "./replay-error.ts";
 export { simulateCluster } from "./simulate-cluster.ts";
 export type { ClusterClock, SimulatedCluster, SimulatedClusterOptions } from "./simulated-cluster.ts";
+export type { CallCounts } from "./simulator/call-counts.ts";
 export type { CheckName } from "./simulator/checks/violation.ts";
 export { drawFailure } from "./simulator/draw-failure.ts";
 export type { SimulationFailure } from "./simulator/investigate.ts";

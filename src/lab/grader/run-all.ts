@@ -1,9 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { BroadcastChannel } from "node:worker_threads";
-import { isPausedInDebugger } from "../../threads/debugger.ts";
 import { type Pool, startPool } from "../../threads/pool.ts";
-import { delay } from "../../timers.ts";
 import type { SolutionFile } from "./failure.ts";
 import {
   ENTRIES,
@@ -21,9 +19,8 @@ import {
 
 export type { Failed, Files, Outcome } from "./task.ts";
 
-const LOOK_MS = 100;
-/** After this many looks without progress, a thread is in an endless loop. Loading may take longer than a step. */
-const MAX_LOOKS = { loading: 100, running: 25 };
+/** After this long without progress, a thread is in an endless loop. Loading may take longer than a step. */
+const STALL_MS = { loading: 10_000, running: 2_500 };
 /** Node.js never frees a module, and each run loads the solution again. So threads are replaced after this many runs. */
 const RUNS_PER_POOL = 2_000;
 
@@ -87,23 +84,20 @@ async function runOne(pool: Threads, hrefs: Files, run: TestRun, signal: AbortSi
   const pulse = new Int32Array(new SharedArrayBuffer(4 * Int32Array.BYTES_PER_ELEMENT));
   const channel = new BroadcastChannel(randomUUID());
   const sent = once(channel, "message").then(([event]): Outcome => event.data);
-  const ended = new AbortController();
-  const end = () => ended.abort();
-  signal.throwIfAborted();
-  signal.addEventListener("abort", end);
-  untilStalled(pulse, ended.signal).then(end, () => {});
   try {
-    const result = await pool.run({ ...run, hrefs, pulse, channel: channel.name }, ended.signal);
+    const result = await pool.run({ ...run, hrefs, pulse, channel: channel.name }, signal, {
+      thread: () => Atomics.load(pulse, THREAD),
+      progress: () => `${Atomics.load(pulse, ENTRIES)} ${Atomics.load(pulse, MICROTASKS)}`,
+      limitMs: () => STALL_MS[Atomics.load(pulse, LOADING) === 0 ? "running" : "loading"],
+    });
     if ("unloadable" in result) throw new LoadError(result.unloadable, result.file);
     return result;
   } catch (error) {
     if (Atomics.load(pulse, THREAD) === EXITING) return await sent;
-    const isStalled = ended.signal.aborted || Object(error).code === "ERR_WORKER_OUT_OF_MEMORY";
+    const isStalled = Object(error).name === "AbortError" || Object(error).code === "ERR_WORKER_OUT_OF_MEMORY";
     if (signal.aborted || !isStalled) throw error;
   } finally {
-    signal.removeEventListener("abort", end);
     channel.close();
-    end();
   }
   const stopAt = Atomics.load(pulse, ENTRIES);
   const loading = Atomics.load(pulse, LOADING);
@@ -121,18 +115,4 @@ async function runOne(pool: Threads, hrefs: Files, run: TestRun, signal: AbortSi
     timeline: [],
   };
   return { seed: run.seed, events: [], trace: [], verdict: "failed", error };
-}
-
-/** Counts looks instead of time, so that a suspended process does not seem stalled. */
-async function untilStalled(pulse: Int32Array, signal: AbortSignal): Promise<void> {
-  const progress = () => `${Atomics.load(pulse, ENTRIES)} ${Atomics.load(pulse, MICROTASKS)}`;
-  for (let looks = 0, seen = ""; ; ) {
-    await delay(LOOK_MS, undefined, { signal });
-    const [thread, now] = [Atomics.load(pulse, THREAD), progress()];
-    looks = thread === 0 || now !== seen ? 0 : looks + 1;
-    seen = now;
-    if (looks < MAX_LOOKS[Atomics.load(pulse, LOADING) === 0 ? "running" : "loading"]) continue;
-    if (!(await isPausedInDebugger(thread)) && progress() === seen) return;
-    looks = 0;
-  }
 }

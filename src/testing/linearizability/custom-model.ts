@@ -4,8 +4,9 @@ import { inspectShort } from "../inspect-short.ts";
 import type { NarrowModel } from "./model.ts";
 import { isInherited } from "./models.ts";
 
-/** The models that were warned of. A simulation checks thousands of histories against one. */
-const warned = new WeakSet<object>();
+/** The models that were warned of, with the warning. A simulation checks thousands of histories against one. */
+const warned = new WeakMap<object, string>();
+export const warningAbout = (model: object) => warned.get(model);
 
 /**
  * A custom model as the search uses it: without the optimizations of a built-in model that no longer hold for it.
@@ -36,13 +37,13 @@ export function forSearch<Input, Output>(
 /** Warns if `step` seems to return `null` or `false` for an impossible output. @param returned see {@link forSearch}. */
 export function warnOfMistakenStates(model: NarrowModel<never, never>, returned: ReadonlySet<unknown>): void {
   if (returned.size === 0 || returned.has(undefined) || warned.has(model) || isMistakable(model.init())) return;
-  warned.add(model);
   const message =
-    `checkLinearizable: the step of the model ${inspectShort(model.name)} returned ${[...returned].map(String).join(" and ")}, ` +
+    `the step of the model ${inspectShort(model.name)} returned ${[...returned].map(String).join(" and ")}, ` +
     "which counts as a legal state, and never undefined. Return undefined if an output is impossible.";
-  processWarning(new RaftError("ERR_INVALID_OPTION", message));
+  warned.set(model, message);
+  processWarning(new RaftError("ERR_INVALID_OPTION", `checkLinearizable: ${message}`));
 }
 
-function isMistakable(state: unknown): boolean {
+export function isMistakable(state: unknown): boolean {
   return state === null || state === false;
 }

@@ -1,4 +1,5 @@
 import type { SimulationFailure } from "./investigate.ts";
+import { createRunner } from "./runner.ts";
 import { checkOptions, type SimulateOptions } from "./simulate.ts";
 
 /**
@@ -11,10 +12,20 @@ import { checkOptions, type SimulateOptions } from "./simulate.ts";
  */
 export async function drawFailure(
   failure: SimulationFailure,
-  options: Pick<SimulateOptions, "machine" | "forMs" | "peers" | "conformance" | "compareResults" | "quiesce"> = {},
+  options: SimulateOptions = {},
   command = `flotilla simulate ${failure.replay}`,
 ): Promise<string> {
   const { task } = checkOptions({ ...options, quiesce: failure.quiesce ?? options.quiesce });
-  const { failurePage } = await import("./failure-page.ts");
-  return failurePage(failure, task, command);
+  const { seed, reduction, faults } = failure;
+  const { violation, fatalStep: stopAt } = failure.result;
+  // A hang or a crash must not take the calling thread with it.
+  const needsThread = stopAt !== undefined || (options.threads ?? violation?.check === "no crash of the code");
+  const { run, destroy } = createRunner(task, needsThread ? 1 : 0);
+  const { page } = await run({ seed, reduction, record: "page", stopAt }).finally(destroy);
+  const { drawPlan } = await import("./plan.ts");
+  const { recordingHtml } = await import("../../page/recording.ts");
+  const peers = Array.from({ length: drawPlan(seed, task.plan).peers }, (_, at) => `p${at + 1}`);
+  const problem = violation === undefined ? "nothing" : `${violation.check}: ${violation.message}`;
+  const moments = page?.moments ?? [{ at: 0, peer: "", event: { type: "broken", text: problem } }];
+  return recordingHtml({ title: `seed ${seed}`, peers, moments, problem, faults, command }, page?.history ?? "");
 }

@@ -1,39 +1,13 @@
 import type { TraceStep } from "../../monitoring/trace.ts";
 import type { Moment, PlainEvent } from "../../page/frame.ts";
-import { HISTORY_ID, recordingHtml } from "../../page/recording.ts";
+import { HISTORY_ID } from "../../page/recording.ts";
 import type { Violation as Illegal } from "../linearizability/check.ts";
 import { type KeyValueInput, keyValueModel } from "../linearizability/key-value.ts";
 import { drawHistoryIn } from "../linearizability/picture.ts";
-import type { SimulationFailure } from "./investigate.ts";
-import { drawPlan } from "./plan.ts";
-import { runChecked } from "./run-checked.ts";
-import { reducePlan } from "./shrink.ts";
-import { loadSimulated, type Setup } from "./worker.ts";
 import type { Watcher } from "./world.ts";
 
 /** The page shows at most this many of the last steps. A shrunk run has fewer. */
 const MAX_STEPS = 20_000;
-
-/** Reruns a failure, and returns the HTML of `drawFailure`. */
-export async function failurePage(
-  failure: SimulationFailure,
-  { machine, plan: planned, ...checks }: Setup,
-  command: string,
-): Promise<string> {
-  const plan = reducePlan(drawPlan(failure.seed, planned), failure.reduction);
-  const moments = new MomentWatcher();
-  await runChecked(plan, await loadSimulated(machine), { ...checks, watcher: moments });
-  const { violation } = failure.result;
-  const recording = {
-    title: `seed ${failure.seed}`,
-    peers: Array.from({ length: plan.peers }, (_, at) => `p${at + 1}`),
-    moments: moments.latest,
-    problem: violation === undefined ? "nothing" : `${violation.check}: ${violation.message}`,
-    faults: failure.faults,
-    command,
-  };
-  return recordingHtml(recording, moments.history);
-}
 
 /** Collects the steps and faults of a run as moments for the page. */
 export class MomentWatcher implements Watcher {

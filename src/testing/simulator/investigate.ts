@@ -1,11 +1,10 @@
 import type { CheckName } from "./checks/violation.ts";
 import { describeFault } from "./faults.ts";
 import { drawPlan, type Plan } from "./plan.ts";
-import type { RunResult, Simulated } from "./run.ts";
-import { runChecked } from "./run-checked.ts";
+import type { RunResult } from "./run.ts";
+import { createRunner } from "./runner.ts";
 import { type Reduction, reducePlan, shrink } from "./shrink.ts";
-import { Trace } from "./trace.ts";
-import { loadSimulated, type Setup } from "./worker.ts";
+import type { Setup } from "./worker.ts";
 
 /** How many events a trace has by default. */
 const TRACE_LINES = 20;
@@ -37,49 +36,58 @@ interface InvestigateOptions {
 /** Reruns a failed seed, to shrink its plan and to write a trace. */
 export async function investigate(
   seed: number,
-  { machine, plan: options, conformance, compareResults }: Setup,
+  setup: Setup,
   how: InvestigateOptions,
+  { run } = createRunner(setup, 0),
 ): Promise<SimulationFailure> {
-  const simulated: Simulated = await loadSimulated(machine);
-  const plan = drawPlan(seed, options);
+  const plan = drawPlan(seed, setup.plan);
   const keep = plan.faults.map((_, at) => at);
   const all: Reduction = { keep, quiet: false, untilMs: plan.forMs, ...how.reduction };
   const check = how.earlierResult?.violation?.check;
-  const judging = { compareResults, conformance: conformance && (check === undefined || check === "conformance") };
-  const rerun = (other: Plan) => runChecked(other, simulated, judging);
+  const conformance = setup.conformance && (check === undefined || check === "conformance");
+  /** The latest result that failed the check. */
+  let failed = how.earlierResult;
+  const rerun = async (reduction: Reduction) => {
+    const { result } = await run({ seed, reduction, conformance });
+    if (result.violation?.check === check) failed = result;
+    return result;
+  };
   // Non-determinism shows only when two runs are compared, so such a failure cannot be shrunk.
   const canShrink = how.shrink && check !== undefined && check !== "determinism";
   const reduction = canShrink && how.earlierResult !== undefined ? await shrink(plan, how.earlierResult, rerun) : all;
-  const reduced = reducePlan(plan, reduction);
-  const trace = new Trace(plan.peers, how.traceLines ?? TRACE_LINES);
-  const traced = await runChecked(reduced, simulated, { ...judging, watcher: trace });
+  const record = how.traceLines ?? TRACE_LINES;
+  const traceUpTo = (stopAt?: number) => run({ seed, reduction, conformance, record, stopAt });
+  const traced = failed?.fatalStep === undefined ? await traceUpTo() : { result: failed, trace: undefined };
+  // A run that has lost its thread has no trace, so it is repeated up to that step.
+  const step = traced.result.fatalStep;
+  const { trace = [] } = step ? await traceUpTo(step) : traced;
   // A non-deterministic machine may not fail again. In that case, report the earlier result.
-  const result = traced.violation === undefined && how.earlierResult !== undefined ? how.earlierResult : traced;
+  const result = traced.result.violation === undefined ? (failed ?? traced.result) : traced.result;
   return {
     seed,
     result,
     reduction,
     quiesce: plan.quiesce,
-    trace: trace.lines,
-    replay: replayOf(plan, reduction, options.peers, result.violation?.check, compareResults),
-    faults: reduced.faults.map(describeFault),
+    trace,
+    replay: replayOf(plan, reduction, setup, result.violation?.check),
+    faults: reducePlan(plan, reduction).faults.map(describeFault),
   };
 }
 
 function replayOf(
   { seed, faults, forMs, quiesce }: Plan,
   { keep, quiet, untilMs }: Reduction,
-  peers: number | undefined,
+  { plan, compareResults, stuckMs }: Setup,
   check: CheckName | undefined,
-  compareResults: boolean | undefined,
 ): string {
   const parts = [`--seeds ${seed}..${seed}`, `--for ${forMs}ms`];
-  if (peers !== undefined) parts.push(`--peers ${peers}`);
+  if (plan.peers !== undefined) parts.push(`--peers ${plan.peers}`);
   if (check !== "conformance") parts.push(quiesce ? "--quiesce" : "--no-quiesce");
   if (keep.length < faults.length) parts.push(`--keep ${keep.length === 0 ? "none" : keep.join(",")}`);
   if (quiet) parts.push("--quiet");
   if (untilMs < forMs) parts.push(`--until ${untilMs}ms`);
   if (check === "conformance") parts.push("--conformance");
   if (compareResults === false) parts.push("--no-compare-results");
+  if (stuckMs !== undefined) parts.push(`--stuck ${stuckMs}ms`);
   return parts.join(" ");
 }

@@ -4,29 +4,21 @@ import { checkConformance } from "../conformance.ts";
 import { MemoryRecord } from "../memory-record.ts";
 import { explainRejection } from "../reference/check.ts";
 import type { Plan } from "./plan.ts";
+import { Field, Pulse } from "./pulse.ts";
 import { type RunResult, runPlan, type Simulated } from "./run.ts";
-import type { Watcher } from "./world.ts";
+import type { ScenarioOptions } from "./scenario.ts";
 
-export interface RunCheckedOptions {
-  /** Whether to record all peers and to check the records against the reference. */
-  readonly conformance: boolean;
-  /** See `WorldOptions`. */
-  readonly compareResults?: boolean | undefined;
-  readonly watcher?: Watcher;
-}
-
-/**
- * Runs a plan with all checks. If they pass and `conformance` is set, also checks the records against the reference.
- */
+/** Runs a plan with all checks. If they pass and `conformance` is set, also checks the peers against the reference. */
 export async function runChecked(
   plan: Plan,
   simulated: Simulated,
-  { conformance, ...more }: RunCheckedOptions,
+  { conformance, ...more }: ScenarioOptions & { readonly conformance: boolean },
 ): Promise<RunResult> {
   if (!conformance) return await runPlan(plan, simulated, more);
   const records: MemoryRecord[] = [];
   const result = await runPlan(plan, simulated, { ...more, createRaft: recordInto(records) });
   if (result.violation !== undefined) return result;
+  Pulse.current.state[Field.thread] = 0;
   const verdict = checkConformance(records.map(({ record }) => record));
   if (verdict.accepted) return result;
   const message = explainRejection(verdict.rejection);

@@ -1,3 +1,5 @@
+import { warningAbout } from "../linearizability/custom-model.ts";
+import type { CallCounts } from "./call-counts.ts";
 import { type CheckName, Violation } from "./checks/violation.ts";
 import type { SimulatedObject } from "./objects/load.ts";
 import { objectScenario } from "./objects/scenario.ts";
@@ -31,12 +33,18 @@ export interface RunResult {
   readonly packets: number;
   /** How many client operations completed. */
   readonly completed: number;
+  /** The outcomes of those that were commands. */
+  readonly commands: CallCounts;
+  /** The outcomes of those that were queries. */
+  readonly queries: CallCounts;
   /** The index of the last committed entry. */
   readonly committed: number;
   /** How often processes crashed, by crash point and role: for example `before sweep / leader`. */
   readonly deaths: Readonly<Record<string, number>>;
   /** What the run has left untested, such as a `migrate` that it never called. Absent if there is nothing to warn of. */
   readonly warnings?: readonly string[];
+  /** The step in which the thread hung or exited, if it did. The hash is then empty, and the counts are 0. */
+  readonly fatalStep?: number;
   /** The first check that failed, with the virtual time in milliseconds; undefined if all passed. */
   readonly violation: { readonly check: CheckName; readonly message: string; readonly atMs: number } | undefined;
 }
@@ -60,14 +68,16 @@ export async function runPlan(plan: Plan, simulated: Simulated, more: ScenarioOp
     violation = { check: error.check, message: error.message, atMs: world.queue.now };
     more.watcher?.note(undefined, world.queue.now, `!! ${violation.message.replace(/:?\n.*/s, "")}`);
   }
-  const warnings = untestedMigrations(simulated);
+  const model = ("object" in simulated ? simulated.object : simulated).workload?.model;
+  const warnings = untestedMigrations(simulated).concat((model && warningAbout(model)) ?? []);
   return {
     seed: plan.seed,
     hash: world.hash.hex,
     seconds: world.queue.now / 1_000,
     turns: world.iterations,
     packets: world.network.sent,
-    completed: scenario.completed(),
+    completed: Object.values(scenario.counts).reduce((sum, { succeeded, threw }) => sum + succeeded + threw, 0),
+    ...scenario.counts,
     committed: world.checker.commits.lastIndex,
     deaths: Object.fromEntries(world.deaths),
     ...(warnings.length > 0 && { warnings }),

@@ -5,6 +5,7 @@ import type { Operation } from "../history.ts";
 import { type KeyValueInput, keyValueModel } from "../linearizability/key-value.ts";
 import { checkHistory } from "./checks/linearizability.ts";
 import { Violation } from "./checks/violation.ts";
+import { checkReplica } from "./checks/workload-check.ts";
 import { Draw } from "./draw.ts";
 import type { Plan } from "./plan.ts";
 import { customSteps, keyValueSteps, type NextStep, type Workload } from "./workload.ts";
@@ -16,8 +17,7 @@ const LAST_QUERIES = 8;
 /** A world with its workload, and the workload's checks. */
 export interface Scenario {
   readonly world: World;
-  /** How many operations of clients were completed. */
-  completed(): number;
+  readonly counts: World["clients"]["counts"];
   /** Like `World.run`. */
   run(until: number, isDone?: () => boolean): void | Promise<void>;
   /** Ends the work in flight, when the clients have stopped and all peers are healed. @throws Violation */
@@ -44,14 +44,15 @@ export function machineScenario(
   const next = workload === undefined ? keyValueSteps(plan) : customSteps(workload);
   const isDurableMap = workload === undefined && plan.durable;
   const create = isDurableMap ? (): AnyStateMachine => new DurableKeyValueMap() : createMachine;
-  const world = new World({ plan, createMachine: create, exactSnapshots: workload === undefined, next, ...more });
+  const comparison = workload === undefined ? { exactSnapshots: true } : { samplesLargeStates: true };
+  const world = new World({ plan, createMachine: create, ...comparison, next, ...more });
   return {
     world,
-    completed: () => world.clients.completed,
+    counts: world.clients.counts,
     run: (until, isDone) => world.run(until, isDone),
     async check() {
       if (workload?.query !== undefined) askAllReplicas(world, next);
-      if (workload?.check !== undefined) world.checkMachines(workload.check);
+      for (const { id, process } of world.peers) if (workload && process) checkReplica(workload, id, process.machine);
       if (workload?.model !== undefined) world.checker.checkModel(workload.model);
       if (workload !== undefined) return;
       const operations = world.history.operations as readonly Operation<KeyValueInput, unknown>[];

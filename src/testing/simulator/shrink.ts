@@ -33,20 +33,22 @@ export function reducePlan(plan: Plan, { keep, quiet, untilMs }: Reduction): Pla
 /**
  * Searches for a shorter run with fewer faults that fails the same check (delta debugging, Zeller & Hildebrandt, 2002).
  * @param failed the result of `plan`.
- * @param run runs another plan.
+ * @param run runs a part of it.
  * @returns the smallest failing part of the plan that was found.
  */
 export async function shrink(
   plan: Plan,
   failed: RunResult,
-  run: (plan: Plan) => Promise<RunResult>,
+  run: (reduction: Reduction) => Promise<RunResult>,
 ): Promise<Reduction> {
   let runs = 0;
   let atMs = failed.violation?.atMs ?? plan.forMs;
   let best: Reduction = { keep: plan.faults.map((_, at) => at), quiet: false, untilMs: plan.forMs };
   const attempt = async (reduction: Reduction): Promise<boolean> => {
     if (runs++ >= MAX_RUNS) return false;
-    const { violation } = await run(reducePlan(plan, reduction));
+    const { violation } = await run(reduction);
+    // Every further run might wait as long for its thread.
+    if (violation?.check === "every call returns") runs = MAX_RUNS;
     if (violation?.check !== failed.violation?.check) return false;
     best = reduction;
     atMs = violation?.atMs ?? atMs;
@@ -54,6 +56,8 @@ export async function shrink(
   };
   const endAfterFailure = () => attempt({ ...best, untilMs: Math.min(best.untilMs, Math.ceil(atMs) + 1) });
 
+  // A run that hangs ends the search, so try the smallest plan first.
+  if (failed.violation?.check === "every call returns") await attempt({ ...best, keep: [], quiet: true });
   // If the check failed during the faults, end them right after the failure. If it failed later, try ever shorter
   // durations.
   if (atMs < plan.forMs) await endAfterFailure();

@@ -1,10 +1,12 @@
 import type { RaftError } from "../../base/errors.ts";
+import { headlineOf } from "../../base/thrown.ts";
 import type { ChannelReply, ChannelRequest } from "../../client/protocol.ts";
 import type { Session } from "../../client/session.ts";
 import { pack } from "../../machine/codec.ts";
 import { EntryKind, packEntries, wholeOf } from "../../raft/entry.ts";
 import { packQueries } from "../../replica/queries.ts";
 import type { Completion, History } from "../history.ts";
+import { countCall, noCalls } from "./call-counts.ts";
 import { type CheckName, Violation } from "./checks/violation.ts";
 import type { Draw } from "./draw.ts";
 import type { EventQueue } from "./event-queue.ts";
@@ -49,7 +51,7 @@ export class Clients {
    * linearizability demands this real-time order.
    */
   reflected = 0;
-  completed = 0;
+  readonly counts = noCalls();
   /** Until this time clients begin only queries. */
   onlyQueriesUntil = 0;
   /** The value of `reflected` when each unanswered probe was sent. */
@@ -115,7 +117,6 @@ export class Clients {
 
   /** Records that a finished operation reflects this entry, and probes peers that may lack the entry. */
   finished(index: number): void {
-    this.completed++;
     this.reflected = Math.max(this.reflected, index);
     for (const to of this.#options.staleLeaders()) this.probe(to);
   }
@@ -199,6 +200,7 @@ class Client {
     const isJudged = input !== undefined && (query === undefined || consistency !== "local");
     const invocation = isJudged ? history.invoke(this.#id, input) : undefined;
     const floor = this.#shared.reflected;
+    const counts = this.#shared.counts[query === undefined ? "commands" : "queries"];
     const end = (completion: Completion<unknown>) => {
       if (invocation !== undefined) history.complete(invocation, completion);
       this.scheduleNext();
@@ -206,13 +208,14 @@ class Client {
     const succeed = (output: unknown, index: number) => {
       if (query === undefined) this.#checkOrder("a command", index, floor, index > floor);
       else this.#checkOrder(`a ${consistency} query`, index, floor, index >= floor);
+      countCall(counts);
       onResult?.(output);
       this.#shared.finished(index);
       end({ outcome: "ok", output });
     };
-    const fail = ({ outcome, code, message }: RaftError) => {
+    const fail = ({ outcome, code, message, cause }: RaftError) => {
       if (code === "ERR_SESSION_CONFLICT") this.#violate("replies are true", `client ${this.#id}: ${message}`);
-      if (code === "ERR_MACHINE_THREW") this.#shared.completed++;
+      if (code === "ERR_MACHINE_THREW") countCall(counts, headlineOf(cause));
       end({ outcome: outcome === "not-applied" ? "failed" : "unknown" });
     };
     const timeoutMs = plan.giveUpMs;

@@ -1,18 +1,16 @@
 import { availableParallelism } from "node:os";
 import * as v from "valibot";
-import { appFlags } from "../../base/app-flags.ts";
-import { RaftError } from "../../base/errors.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { lenientOptions } from "../../base/option-names.ts";
 import { processWarning } from "../../base/process-warning.ts";
 import type { MachineSpec } from "../../machine/load.ts";
 import { parseStrictly } from "../../options/parse-strictly.ts";
 import { isUrl, machineModule } from "../../options/schema.ts";
-import type { Pool } from "../../threads/pool.ts";
+import { addCounts, type CallCounts, noCalls, warningsOfErrors } from "./call-counts.ts";
 import type { SimulationFailure } from "./investigate.ts";
 import type { RunResult } from "./run.ts";
+import { createRunner } from "./runner.ts";
 import type { Reduction } from "./shrink.ts";
-import type { Setup, Task } from "./worker.ts";
 
 // `seed` is an option of `spawnCluster` and `drawNemesis`, which also take `peers`.
 const SIMULATE = lenientOptions<SimulateOptions>(
@@ -27,6 +25,7 @@ const SIMULATE = lenientOptions<SimulateOptions>(
     traceLines: true,
     quiesce: true,
     threads: true,
+    stuckMs: true,
     maxFailures: true,
     shrink: true,
     reduction: true,
@@ -70,8 +69,13 @@ export interface SimulateOptions {
    * `conformance`. Default: true for half of the seeds, or false with `conformance`.
    */
   readonly quiesce?: boolean | undefined;
-  /** How many threads to start. With 0, the calling thread runs all seeds. Default: one per core. */
+  /**
+   * How many threads to start. With 0, the calling thread runs all seeds, so an endless loop, an exit or an unhandled
+   * rejection hits the caller instead of failing its seed. Default: one per core.
+   */
   readonly threads?: number | undefined;
+  /** On threads, a seed fails if one call of your code takes this many real milliseconds; 0 for no limit. Default: 10,000. */
+  readonly stuckMs?: number | undefined;
   /** The simulation stops after this many failed seeds. Default: 1. */
   readonly maxFailures?: number;
   /** Whether to rerun the first failed seed with ever fewer faults, to find a short failure. Default: true. */
@@ -95,20 +99,19 @@ export interface SimulationReport {
   readonly seconds: number;
   /** How often processes crashed, by crash point and role: for example `before sweep / leader`. */
   readonly deaths: Readonly<Record<string, number>>;
+  /** The outcomes of the clients' commands. */
+  readonly commands: CallCounts;
+  /** The outcomes of the clients' queries. */
+  readonly queries: CallCounts;
   /** The seeds that failed, in ascending order. */
   readonly failures: readonly SimulationFailure[];
-  /** What the simulation has left untested, with advice: a `migrate` that it never called. These are not failures. */
+  /** What the simulation has left untested, for example because every command threw. These are not failures. */
   readonly warnings: readonly string[];
 }
 
 const MAX_SEED = 2 ** 32 - 1;
 /** A day. */
 const MAX_MS = 86_400_000;
-/**
- * The young generation size of each thread's heap; the default is 48. Nearly all objects of a simulation are
- * short-lived.
- */
-const YOUNG_GENERATION_MB = 192;
 /** How many seeds are run twice to check that a user's machine is deterministic. */
 const SEEDS_RUN_TWICE = 5;
 
@@ -125,138 +128,62 @@ const SEEDS_RUN_TWICE = 5;
  */
 export async function simulate(options: SimulateOptions = {}): Promise<SimulationReport> {
   const { seeds, task, threads, maxFailures } = checkOptions(options);
-  const { signal, onResult } = options;
+  const { signal, onResult, reduction, traceLines } = options;
+  const [first, last] = seeds;
+  const size = Math.min(threads, last - first + 1);
+  const runner = createRunner(task, size, signal);
   const results: RunResult[] = [];
-  const failed: RunResult[] = [];
-  if (options.reduction === undefined) {
-    const isCustom = task.machine.module !== undefined;
-    const portions = portionsOf(seeds, isCustom ? SEEDS_RUN_TWICE : 0);
-    const take = (result: RunResult) => {
-      results.push(result);
-      if (result.violation !== undefined) failed.push(result);
-      onResult?.(result, results.length);
-    };
-    await runAll(portions, {
-      ...task,
-      threads,
-      signal,
-      take,
-      isEnough: () => failed.length >= maxFailures,
-    });
-  }
-  failed.sort((one, other) => one.seed - other.seed);
+  const failed = new Map<number, RunResult>();
   const failures: SimulationFailure[] = [];
-  const again = options.reduction === undefined ? failed.map(({ seed }) => seed) : [seeds[0]];
-  for (const [at, seed] of again.entries()) {
-    const { investigate } = await import("./investigate.ts");
-    const earlierResult = failed.find((result) => result.seed === seed);
-    const failure = await investigate(seed, task, {
-      shrink: (options.shrink ?? true) && at === 0 && options.reduction === undefined,
-      reduction: options.reduction,
-      traceLines: options.traceLines,
-      earlierResult,
-    });
-    if (options.reduction !== undefined) results.push(failure.result);
-    if (failure.result.violation !== undefined) failures.push(failure);
+  let next = first;
+  const runSeeds = async () => {
+    while (next <= last && failed.size < maxFailures) {
+      const seed = next++;
+      const result = await runSeed(runner, seed, task.machine.module !== undefined && seed - first < SEEDS_RUN_TWICE);
+      results.push(result);
+      if (result.violation !== undefined) failed.set(seed, result);
+      onResult?.(result, results.length);
+    }
+  };
+  try {
+    if (reduction === undefined) await Promise.all(Array.from({ length: Math.max(1, size) }, runSeeds));
+    const again = reduction === undefined ? [...failed.keys()].sort((one, other) => one - other) : [first];
+    for (const seed of again) {
+      const { investigate } = await import("./investigate.ts");
+      const how = { shrink: (options.shrink ?? true) && seed === again[0], reduction, traceLines };
+      const failure = await investigate(seed, task, { ...how, earlierResult: failed.get(seed) }, runner);
+      if (reduction !== undefined) results.push(failure.result);
+      if (failure.result.violation !== undefined) failures.push(failure);
+    }
+  } finally {
+    await runner.destroy();
   }
+  results.sort((one, other) => one.seed - other.seed);
+  return reportOf(results, failures);
+}
+
+/** @param twice whether to run the seed again. The result then has a violation if the two runs differ. */
+async function runSeed({ run }: ReturnType<typeof createRunner>, seed: number, twice: boolean): Promise<RunResult> {
+  const { result: one, mustRepeat } = await run({ seed });
+  if (!twice || !mustRepeat || one.violation !== undefined) return one;
+  const { result: other } = await run({ seed, conformance: false });
+  if (other.fatalStep !== undefined || other.hash === one.hash) return other;
+  const message = `seed ${seed} was run twice, with the different hashes ${one.hash} and ${other.hash}: the cause is nondeterminism. Does the workload keep state or draw random numbers of its own, or does a query or a snapshot use process.hrtime() or node:crypto?`;
+  return { ...one, violation: { check: "determinism", message, atMs: one.seconds * 1_000 } };
+}
+
+function reportOf(results: readonly RunResult[], failures: readonly SimulationFailure[]): SimulationReport {
   const deaths: Record<string, number> = {};
+  const { commands, queries } = noCalls();
   for (const result of results) {
+    addCounts(commands, result.commands);
+    addCounts(queries, result.queries);
     for (const [key, count] of Object.entries(result.deaths)) deaths[key] = (deaths[key] ?? 0) + count;
   }
   const seconds = results.reduce((sum, result) => sum + result.seconds, 0);
   const warnings = [...new Set(results.flatMap((result) => result.warnings ?? []))];
-  return { seeds: results.length, seconds, deaths, failures, warnings };
-}
-
-/** Seeds that one thread runs in sequence. */
-interface Portion {
-  readonly seeds: readonly number[];
-  readonly twice: boolean;
-}
-
-/**
- * Divides the seeds into portions that are small enough to keep all threads busy until the end, and to show progress.
- * @param twice how many of the first seeds are run twice.
- */
-function portionsOf([first, last]: readonly [number, number], twice: number): Portion[] {
-  const portions: Portion[] = [];
-  const size = Math.max(1, Math.min(8, Math.floor((last - first + 1) / 32)));
-  for (let from = first; from <= last; ) {
-    const isTwice = from - first < twice;
-    const to = isTwice ? from : Math.min(last, from + size - 1);
-    portions.push({ seeds: Array.from({ length: to - from + 1 }, (_, at) => from + at), twice: isTwice });
-    from = to + 1;
-  }
-  return portions;
-}
-
-interface RunAllOptions extends Setup {
-  readonly threads: number;
-  readonly signal: AbortSignal | undefined;
-  /** Called with the result of each seed. */
-  readonly take: (result: RunResult) => void;
-  /** Whether to skip the remaining portions. */
-  readonly isEnough: () => boolean;
-}
-
-async function runAll(portions: readonly Portion[], options: RunAllOptions): Promise<void> {
-  const { common, preloads } = appFlags();
-  const couldRun = await runWith(common, options.threads === 0 ? [] : preloads, portions, options);
-  if (!couldRun) await runWith([...common, ...preloads], [], portions, options);
-}
-
-/**
- * @param flags Node's flags for the threads.
- * @param leftOut see `Task`.
- * @returns false if the machine needs preloads of the app that the threads lack.
- */
-async function runWith(
-  flags: readonly string[],
-  leftOut: readonly string[],
-  portions: readonly Portion[],
-  { threads, signal, take, isEnough, ...setup }: RunAllOptions,
-): Promise<boolean> {
-  const size = Math.min(threads, portions.length);
-  const pool = threads === 0 ? await inThisThread() : await inThreads(size, flags);
-  const waiting = [...portions];
-  let couldRun = true;
-  const next = async (): Promise<void> => {
-    for (let portion = waiting.shift(); portion !== undefined && !isEnough(); portion = waiting.shift()) {
-      signal?.throwIfAborted();
-      const task = { ...portion, ...setup, leftOut };
-      const results = await pool.run(task, signal);
-      if (results === undefined) couldRun = false;
-      if (!couldRun) return;
-      for (const result of results ?? []) take(result);
-    }
-  };
-  try {
-    await Promise.all(Array.from({ length: Math.max(1, threads) }, next));
-    return couldRun;
-  } catch (error) {
-    signal?.throwIfAborted();
-    throw restored(error);
-  } finally {
-    await pool.destroy();
-  }
-}
-
-type Simulators = Pool<Task, RunResult[] | undefined>;
-
-async function inThisThread(): Promise<Simulators> {
-  const { default: work } = await import("./worker.ts");
-  return { run: work, destroy: async () => {} };
-}
-
-async function inThreads(size: number, flags: readonly string[]): Promise<Simulators> {
-  const { startPool } = await import("../../threads/pool.ts");
-  return startPool("testing/simulator/worker", size, YOUNG_GENERATION_MB, flags);
-}
-
-/** Restores the class and the code of an error, which are lost when it crosses threads. */
-function restored(error: unknown): unknown {
-  if (error instanceof RaftError || !(error instanceof Error) || error.name !== "RaftError") return error;
-  return new RaftError("ERR_MACHINE_MODULE", error.message, { cause: error });
+  warnings.push(...warningsOfErrors("command", commands), ...warningsOfErrors("query", queries));
+  return { seeds: results.length, seconds, commands, queries, deaths, failures, warnings };
 }
 
 /** Checks the options, and fills in the defaults. @throws RaftError `ERR_INVALID_OPTION` */
@@ -268,6 +195,7 @@ export function checkOptions(options: SimulateOptions) {
     forMs = 60_000,
     peers,
     threads = availableParallelism(),
+    stuckMs,
     maxFailures = 1,
     machine,
     quiesce = options.conformance ? false : ("drawn" as const),
@@ -289,6 +217,7 @@ export function checkOptions(options: SimulateOptions) {
   }
   if (peers !== undefined) integer("peers", peers, 1, 7);
   integer("threads", threads, 0, 1_024);
+  if (stuckMs !== undefined) integer("stuckMs", stuckMs, 0, MAX_MS);
   integer("maxFailures", maxFailures, 1, MAX_SEED);
   if (options.traceLines !== undefined) integer("traceLines", options.traceLines, 1, 1_000_000);
   if (typeof compareResults !== "boolean") throw invalidOption("compareResults", "true or false", compareResults);
@@ -296,7 +225,7 @@ export function checkOptions(options: SimulateOptions) {
   const spec = specOf(machine);
   // Membership changes test the algorithm. For a user's own module, they would only make failures harder to read.
   const plan = { forMs, peers, quiesce, mayChange: spec.module === undefined };
-  const task = { machine: spec, plan, conformance: options.conformance ?? false, compareResults };
+  const task = { machine: spec, plan, conformance: options.conformance ?? false, compareResults, stuckMs };
   return { seeds, task, threads, maxFailures };
 }
 

@@ -1,29 +1,61 @@
+import { threadId } from "node:worker_threads";
+import { everyTick } from "../../base/ticks.ts";
 import { type MachineSpec, mayLoadOnRetry } from "../../machine/load.ts";
+import type { Moment } from "../../page/frame.ts";
 import { loadFactory } from "../../replica/load-machine.ts";
+import { delay, nextIteration } from "../../timers.ts";
+import { unhandledError, type Violation } from "./checks/violation.ts";
 import { loadWorkload } from "./load-workload.ts";
 import { isObjectWorkload } from "./object-workload.ts";
 import { exportsClasses, loadSimulatedObject } from "./objects/load.ts";
 import { drawPlan, type PlanOptions } from "./plan.ts";
+import { Field, Pulse } from "./pulse.ts";
 import type { RunResult, Simulated } from "./run.ts";
 import { runChecked } from "./run-checked.ts";
+import { type Reduction, reducePlan } from "./shrink.ts";
+import { Trace } from "./trace.ts";
 
-/** Seeds for a thread of the pool to run. */
-export interface Task {
-  readonly seeds: readonly number[];
+const BEAT_MS = 50;
+
+/** What all runs of a simulation have in common. */
+export interface Setup {
   readonly machine: MachineSpec;
   readonly plan: PlanOptions;
-  /** Whether to run each seed twice and compare the results. */
-  readonly twice: boolean;
   /** Whether to check records of all peers against the reference. */
   readonly conformance: boolean;
-  /** See `WorldOptions`. */
+  /** See `CheckedMachines`. */
   readonly compareResults?: boolean | undefined;
+  readonly stuckMs?: number | undefined;
+}
+
+/** One run of a seed. */
+export interface Run {
+  readonly seed: number;
+  readonly reduction?: Reduction;
+  /** Overrides that of the setup. */
+  readonly conformance?: boolean;
+  /** What to record: this many lines of a trace, or the content of a page. Default: nothing. */
+  readonly record?: number | "page";
+  /** The step at which an earlier run lost its thread. This one ends before it, and so can return its recording. */
+  readonly stopAt?: number | undefined;
+}
+
+export interface RunOutput {
+  readonly result: RunResult;
+  /** Whether a second run must have the same hash. The methods of an object need not be deterministic. */
+  readonly mustRepeat?: boolean;
+  readonly trace?: readonly string[] | undefined;
+  readonly page?: { readonly moments: readonly Moment[]; readonly history: string } | undefined;
+}
+
+/** A run for a thread of the pool. */
+export interface Task {
+  readonly setup: Setup;
+  readonly run: Run;
+  readonly pulse: SharedArrayBuffer;
   /** Flags with preloads of the app that were not run in this thread. */
   readonly leftOut: readonly string[];
 }
-
-/** What all runs of a simulation have in common. */
-export type Setup = Pick<Task, "machine" | "plan" | "conformance" | "compareResults">;
 
 /** Loads the state machine and its workload in this thread. */
 export async function loadSimulated(machine: MachineSpec, leftOut?: readonly string[]): Promise<Simulated> {
@@ -34,32 +66,53 @@ export async function loadSimulated(machine: MachineSpec, leftOut?: readonly str
   return { createMachine: createMachine ?? (await loadFactory(machine, leftOut)), workload };
 }
 
+/** Executes a run in this thread. */
+export async function execute(setup: Setup, simulated: Simulated, run: Run): Promise<RunOutput> {
+  const { seed, reduction, record, conformance = setup.conformance } = run;
+  const { compareResults } = setup;
+  const whole = drawPlan(seed, setup.plan);
+  const plan = reduction === undefined ? whole : reducePlan(whole, reduction);
+  const trace = typeof record === "number" ? new Trace(plan.peers, record) : undefined;
+  const page = record === "page" ? new (await import("./failure-page.ts")).MomentWatcher() : undefined;
+  return {
+    result: await runChecked(plan, simulated, { conformance, compareResults, watcher: trace ?? page }),
+    // The hash of a run covers its results.
+    mustRepeat: compareResults !== false && !("object" in simulated),
+    trace: trace?.lines,
+    page: page && { moments: page.latest, history: page.history },
+  };
+}
+
+/** A pool serves one simulation, so each of its threads loads the module once. */
+let loaded: Simulated | undefined;
+
 /**
- * Runs seeds in a thread of the pool.
- * @returns their results, in order; undefined if the state machine cannot be loaded here, but might be in a thread that
- * runs the app's preloads.
+ * Executes a run in a thread of the pool. An error that nothing handles fails the run, as it would end a real peer.
+ * @returns undefined if the module cannot be loaded here, but might be in a thread that runs the app's preloads.
  */
-export default async function work(task: Task): Promise<RunResult[] | undefined> {
-  const { seeds, machine, plan: options, twice, conformance, compareResults, leftOut } = task;
-  const simulated = await loadSimulated(machine, leftOut).catch((error: unknown) => {
+export default async function work({ setup, run, pulse, leftOut }: Task): Promise<RunOutput | undefined> {
+  Pulse.current = new Pulse(pulse);
+  Pulse.current.state[Field.thread] = threadId;
+  loaded ??= await loadSimulated(setup.machine, leftOut).catch((error: unknown) => {
     if (mayLoadOnRetry(error, leftOut)) return undefined;
     throw error;
   });
-  if (simulated === undefined) return undefined;
-  // The methods of an object run once, so they need not be deterministic. The hash of a run covers its results.
-  const isCompared = twice && compareResults !== false && !("object" in simulated);
-  const results: RunResult[] = [];
-  for (const seed of seeds) {
-    const plan = drawPlan(seed, options);
-    const result = await runChecked(plan, simulated, { conformance, compareResults });
-    results.push(isCompared ? compare(result, await runChecked(plan, simulated, { conformance: false })) : result);
+  if (loaded === undefined) return undefined;
+  Pulse.current.enter("none", 0);
+  let unhandled: Violation | undefined;
+  const onError = (error: unknown) => (unhandled ??= unhandledError(error));
+  // A thread whose event loop runs is not stuck. The check of a history reports no other progress.
+  const stopBeats = everyTick(BEAT_MS, () => Pulse.current.progress());
+  process.on("unhandledRejection", onError).on("uncaughtException", onError);
+  try {
+    const output = await execute(setup, loaded, run);
+    // Node.js reports rejections, and runs the callbacks that the run has left, only in the event loop.
+    await Promise.all([nextIteration(), delay(1)]);
+    if (unhandled === undefined || output.result.violation !== undefined) return output;
+    const violation = { check: unhandled.check, message: unhandled.message, atMs: output.result.seconds * 1_000 };
+    return { ...output, result: { ...output.result, violation } };
+  } finally {
+    process.off("unhandledRejection", onError).off("uncaughtException", onError);
+    stopBeats();
   }
-  return results;
-}
-
-/** The result of a seed that was run twice. It has a violation if the two runs differ. */
-function compare(one: RunResult, other: RunResult): RunResult {
-  if (one.violation !== undefined || other.hash === one.hash) return one;
-  const message = `seed ${one.seed} was run twice, with the different hashes ${one.hash} and ${other.hash}: the cause is nondeterminism. Does the workload keep state or draw random numbers of its own, or does a query or a snapshot use process.hrtime() or node:crypto?`;
-  return { ...one, violation: { check: "determinism", message, atMs: one.seconds * 1_000 } };
 }

@@ -23,7 +23,10 @@ export interface Workload<Command = unknown, Result = unknown> {
    * answer, or the `Error` that was thrown. Default: none.
    */
   readonly model?: Model<unknown, unknown, unknown>;
-  /** Checks a replica at the end of the run. @returns a description of what is wrong, or undefined if nothing is. */
+  /**
+   * Checks a replica at the end of the run. `machine` has the instance's fields and methods.
+   * @returns a description of what is wrong, or undefined if nothing is. Throwing fails the seed too.
+   */
   check?(machine: { query(query: unknown): unknown }): string | undefined;
 }
 

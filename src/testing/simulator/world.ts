@@ -2,7 +2,6 @@ import { crc32 } from "node:zlib";
 import { createRaft as createTraced, type RaftFactory } from "../../actors/recording/traced-raft.ts";
 import type { Delivery, Packet } from "../../actors/transport/wire.ts";
 import type { ChannelReply, ChannelRequest } from "../../client/protocol.ts";
-import type { AnyStateMachine } from "../../machine/state-machine.ts";
 import type { TraceStep } from "../../monitoring/trace.ts";
 import { membersOf } from "../../raft/configurations.ts";
 import type { PeerId } from "../../raft/message.ts";
@@ -12,7 +11,7 @@ import type { Violation as Illegal } from "../linearizability/check.ts";
 import type { KeyValueInput } from "../linearizability/key-value.ts";
 import { Checker } from "./checks/checker.ts";
 import { Leases } from "./checks/leases.ts";
-import { Violation } from "./checks/violation.ts";
+import type { CheckedMachines } from "./checks/states.ts";
 import type { FaultEnvironment } from "./compound-faults.ts";
 import { Draw } from "./draw.ts";
 import { EventQueue } from "./event-queue.ts";
@@ -21,13 +20,14 @@ import { inflict } from "./inflict.ts";
 import { Operator } from "./operator.ts";
 import type { Plan } from "./plan.ts";
 import type { Process, Reports } from "./process.ts";
+import { Pulse } from "./pulse.ts";
 import { RareCrashes } from "./rare-crashes.ts";
 import { type AppOptions, CHANNEL_MS, SimApp } from "./sim-app.ts";
 import { Clients, PROBER } from "./sim-client.ts";
 import { copyOf, SimNetwork } from "./sim-network.ts";
 import { type Death, SimPeer } from "./sim-peer.ts";
 import { TraceHash } from "./trace-hash.ts";
-import type { NextStep, Workload } from "./workload.ts";
+import type { NextStep } from "./workload.ts";
 
 /** Receives a run's events as they happen. */
 export interface Watcher {
@@ -48,17 +48,10 @@ interface Supervision {
   reportsOf(id: PeerId): Reports;
 }
 
-export interface WorldOptions {
+export interface WorldOptions extends CheckedMachines {
   /** With it, the world has no clients of its own, and nothing happens until a peer is started. */
   readonly supervision?: Supervision | undefined;
   readonly plan: Plan;
-  readonly createMachine: () => AnyStateMachine;
-  /** The machine of the full replay. Default: one from `createMachine`. */
-  readonly reference?: AnyStateMachine;
-  /** Whether the replicas' results and answers are compared with those of the full replay. Default: true. */
-  readonly compareResults?: boolean | undefined;
-  /** Whether equal states must have equal snapshots, as those of the built-in machines must. Default: false. */
-  readonly exactSnapshots?: boolean | undefined;
   readonly next: NextStep;
   /**
    * Creates the algorithm for each incarnation of a peer, which `options.id` and `options.incarnation` identify. With a
@@ -178,6 +171,7 @@ export class World {
    */
   run(until: number, isDone?: () => boolean): void {
     for (;;) {
+      Pulse.current.step(this.queue.now);
       const more = this.queue.step(until);
       if (this.#violation !== undefined) throw this.#violation;
       if (!more || isDone?.()) return;
@@ -458,13 +452,5 @@ export class World {
 
   #note(peer: SimPeer | undefined, text: string): void {
     this.#options.watcher?.note(peer?.id, this.queue.now, text);
-  }
-
-  /** Runs the workload's own check on all replicas. @throws Violation if it finds something wrong. */
-  checkMachines(check: NonNullable<Workload["check"]>): void {
-    for (const { process, id } of this.peers) {
-      const wrong = process === undefined ? undefined : check(process.machine);
-      if (wrong !== undefined) throw new Violation("the machine's own check", `${id}: ${wrong}`);
-    }
   }
 }

@@ -1,7 +1,9 @@
 import { inspect } from "node:util";
 import { decode } from "../../../machine/codec.ts";
 import { inspectShort } from "../../inspect-short.ts";
+import { isMistakable, warnOfMistakenStates } from "../../linearizability/custom-model.ts";
 import type { Model } from "../../linearizability/model.ts";
+import { Pulse } from "../pulse.ts";
 import { inLogOrder } from "./cause.ts";
 import { decodeOutcome, describeInput, type Outcome } from "./outcome.ts";
 import type { AskedQuery, LoggedCommand, Replay } from "./replay.ts";
@@ -19,8 +21,10 @@ export function checkModel(
   asked: readonly AskedQuery[],
   replay: Replay,
 ): void {
+  const returned = new Set<unknown>();
   const states = new Map<string | undefined, unknown>();
   const step = (kind: "command" | "query", index: number, encoded: Uint8Array, outcome: Outcome) => {
+    Pulse.current.progress();
     const input = decode(encoded);
     const { result, threw } = decodeOutcome(outcome);
     const output = threw === undefined ? result : Object.assign(new Error(threw.message), { name: threw.name });
@@ -39,6 +43,7 @@ export function checkModel(
     } catch (error) {
       throw violation(`on which the model throws ${inspect(error)}`);
     }
+    if (isMistakable(after)) returned.add(after);
     if (after === undefined) throw violation(`which the model does not allow in its state ${inspectShort(before)}`);
   };
   const commands = log.map(({ context: { index }, command, outcome }) => ({ index, query: command, outcome }));
@@ -50,4 +55,5 @@ export function checkModel(
       if (!usesClockOrRandom) step("query", one.index, one.query, outcome);
     } else step("command", one.index, one.query, one.outcome);
   }
+  warnOfMistakenStates(model, returned);
 }

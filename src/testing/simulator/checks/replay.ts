@@ -15,6 +15,7 @@ import type { AnyStateMachine, ApplyContext, StateMachine, StateReader } from ".
 import { DurableState } from "../../../replica/durable-state.ts";
 import { Replica } from "../../../replica/replica.ts";
 import type { GradualTable } from "../../../storage/store.ts";
+import { Pulse } from "../pulse.ts";
 import { mismatchOf, type Outcome, outcomeOf } from "./outcome.ts";
 import { chunksOf, type StateImage, snapshotOf } from "./state-image.ts";
 
@@ -116,6 +117,7 @@ export class Replay {
 
   /** Answers a query with the time and the random numbers that the replica saw. */
   answer(asked: AskedQuery): Answered {
+    Pulse.current.progress();
     this.asked.push(asked);
     runAt(asked.at, () => this.#prepare(asked));
     return runAt(asked.at, () => {
@@ -165,6 +167,7 @@ export class Replay {
     // Otherwise the steps of a command would be crash points of the peer that applied last.
     watchSteps(() => {});
     for (let next = this.#log[this.#count]; next && next.context.index <= index; next = this.#log[this.#count]) {
+      Pulse.current.progress();
       this.#count++;
       yield next;
     }

@@ -6,6 +6,7 @@ import { construct } from "../../../machine/command-clock.ts";
 import { restoreSnapshot, takeSnapshot } from "../../../machine/contract/snapshots.ts";
 import type { StateMachine } from "../../../machine/state-machine.ts";
 import { compareOutcomes, type Mismatch } from "../../difference.ts";
+import { Pulse } from "../pulse.ts";
 import { alignedTo, decodeSnapshot, decompress, withoutOrder } from "./snapshot-formats.ts";
 
 /** A machine's whole state: its snapshot, or the entries of a durable one. */
@@ -29,6 +30,7 @@ export function snapshotOf(machine: StateMachine, meanwhile?: () => void): Uint8
 
 /** Like `snapshotOf`, but keeps the chunks apart. */
 export function chunksOf(machine: StateMachine, meanwhile?: () => void): Uint8Array[] {
+  Pulse.current.progress();
   const chunks = construct(() => takeSnapshot(machine));
   meanwhile?.();
   return construct(() => [...chunks]);

@@ -1,6 +1,6 @@
 import { messageOf, unlessThrown } from "../../../base/thrown.ts";
 import type { ChannelReply } from "../../../client/protocol.ts";
-import { decodeResults } from "../../../machine/codec.ts";
+import { decodeResults, packTransient } from "../../../machine/codec.ts";
 import { isDurable } from "../../../machine/load.ts";
 import type { AnyStateMachine, StateMachine } from "../../../machine/state-machine.ts";
 import { compareOutcomes } from "../../difference.ts";
@@ -21,15 +21,24 @@ const LIVE_VIEW =
   "The cause is the snapshot: it is not a frozen view. A generator's body goes on only when its chunks are read, so copy " +
   "the state in snapshot() itself, and return a generator over the copy.";
 
+/** The next comparison of a large state waits one entry for this many of its bytes, which bounds the cost per entry. */
+const BYTES_PER_ENTRY = 128;
+const LARGE_BYTES = 4_096;
+
 /** A watched machine, of either kind. */
 export type WatchedMachine = WatchedInMemory | WatchedDurable;
 
-/** The state machine of a run, and how strictly its replicas are compared. See `WorldOptions`. */
+/** The state machine of a run, and how strictly its replicas are compared. */
 export interface CheckedMachines {
   readonly createMachine: () => AnyStateMachine;
+  /** The machine of the full replay. Default: one from `createMachine`. */
   readonly reference?: AnyStateMachine;
+  /** Whether the replicas' results and answers are compared with those of the full replay. Default: true. */
   readonly compareResults?: boolean | undefined;
+  /** Whether equal states must have equal snapshots, as those of the built-in machines must. Default: false. */
   readonly exactSnapshots?: boolean | undefined;
+  /** Whether large states are compared less often than small ones. Default: false. */
+  readonly samplesLargeStates?: boolean;
 }
 
 /** The record of a command's first application by any replica. */
@@ -48,6 +57,8 @@ export class States implements Observer {
   readonly #applied = new Map<number, AppliedCommand>();
   /** The checksum of the first state that was seen before an entry. */
   readonly #checksums = new Map<number, number>();
+  /** Below this entry, states are compared only where `#checksums` has one, or after a restore. */
+  #nextSample = 0;
   readonly #answers: QueryAnswers;
   /** Reproduces the states whose checksums differ. It answers no queries. */
   #replay: Replay | undefined;
@@ -134,14 +145,19 @@ export class States implements Observer {
   }
 
   /** Checks that replicas have equal states before the same entry, including those restored from a snapshot. */
-  compare(machine: Watched, before: number): void {
+  compare(machine: Watched, before: number, occasion: "interval" | "restore" | "end" = "end"): void {
+    const isSampled = occasion === "end" || before >= this.#nextSample || this.#checksums.has(before);
+    if (occasion === "interval" && !isSampled) return;
     // A snapshot that throws is reported when a peer takes one. It must not become the outcome of the next command.
     const image = machine instanceof WatchedDurable ? machine.image() : unlessThrown(() => machine.image());
     if (image === undefined) return;
     const checksum = checksumOf(image);
-    const known = this.#checksums.get(before) ?? checksum;
-    this.#checksums.set(before, known);
-    if (known === checksum) return;
+    if (isSampled && !this.#checksums.has(before)) {
+      this.#checksums.set(before, checksum);
+      const bytes = this.#machines.samplesLargeStates ? packTransient(image).length : 0;
+      if (bytes >= LARGE_BYTES) this.#nextSample = before + bytes / BYTES_PER_ENTRY;
+    }
+    if (this.#checksums.get(before) === checksum) return;
     if (this.#replay === undefined || this.#replay.lastIndex >= before) this.#replay = this.#newReplay();
     const replay = this.#replay.advanceTo(before - 1);
     this.#try(() => {

@@ -1,3 +1,5 @@
+import { printed } from "../../../base/thrown.ts";
+
 /** The names of the simulator's checks. docs/reference/simulator.md describes what is checked. */
 export type CheckName =
   | "election safety"
@@ -41,6 +43,7 @@ export type CheckName =
   | "linearizability"
   | "liveness"
   | "catching up"
+  | "every call returns"
   | "no crash of the code"
   | "the machine's own check"
   | "determinism"
@@ -55,6 +58,10 @@ export class Violation extends Error {
     super(message);
     this.check = check;
   }
+}
+
+export function unhandledError(error: unknown): Violation {
+  return new Violation("no crash of the code", `an unhandled error would end a real thread: ${printed(error)}`);
 }
 
 /** @throws Violation unless `condition` holds. */

@@ -6,6 +6,7 @@ import { beginRestoration, restoreSnapshot, takeSnapshot } from "../../../machin
 import { acceptsEncoded, type EncodedMachine, preparesQueries, restoresGradually } from "../../../machine/offers.ts";
 import { isReplicaLocal } from "../../../machine/replica-local.ts";
 import type {
+  AnyStateMachine,
   ApplyContext,
   DurableStateMachine,
   Restoration,
@@ -13,6 +14,8 @@ import type {
   StateReader,
   StateWriter,
 } from "../../../machine/state-machine.ts";
+import type { MachineCall } from "../../../threads/machine-calls.ts";
+import { Pulse } from "../pulse.ts";
 import { BEGIN_MS } from "../sim-clock.ts";
 import type { Suspect } from "./cause.ts";
 import { type Outcome, outcomeOf } from "./outcome.ts";
@@ -27,7 +30,7 @@ export interface Observer {
   applied(machine: Watched, command: LoggedCommand): void;
   answered(machine: Watched, query: AskedQuery, outcome: Outcome): void;
   /** The machine has applied all commands before this entry. */
-  compare(machine: Watched, before: number): void;
+  compare(machine: Watched, before: number, occasion: "interval" | "restore"): void;
 }
 
 export interface WatchOptions {
@@ -41,7 +44,9 @@ export interface WatchOptions {
  * The state machine of a replica. It forwards all calls, and shows them and their outcomes to an observer. Calls other
  * than commands see the peer's virtual time and seeded random numbers, so that a replay can repeat them.
  */
-export abstract class Watched {
+export abstract class Watched<Inner extends AnyStateMachine = AnyStateMachine> {
+  readonly inner: Inner;
+  readonly appliesSince?: number;
   readonly who: string;
   readonly #observer: Observer;
   /** The last command that was applied, or the last entry of the snapshot that replaced the state since. */
@@ -58,10 +63,16 @@ export abstract class Watched {
   /** How many calls other than commands were made. */
   #calls = 0;
 
-  constructor(who: string, observer: Observer, { wall = () => BEGIN_MS }: WatchOptions) {
+  constructor(inner: Inner, who: string, observer: Observer, { wall = () => BEGIN_MS }: WatchOptions) {
+    this.inner = inner;
+    if (inner.appliesSince !== undefined) this.appliesSince = inner.appliesSince;
     this.#wall = wall;
     this.who = who;
     this.#observer = observer;
+  }
+
+  get version(): number {
+    return this.inner.version ?? 0;
   }
 
   abstract image(): StateImage;
@@ -84,13 +95,17 @@ export abstract class Watched {
   protected watch(command: unknown, context: ApplyContext, apply: () => unknown): unknown {
     this.#compare(context);
     // Encode the command first, since the machine may mutate it.
-    return this.#note(pack(command), context, settle(apply));
+    return this.#note(
+      pack(command),
+      context,
+      Pulse.current.during("apply", context.index, () => settle(apply)),
+    );
   }
 
   /** @param command decodes the command. It is called only if the machine accepts the command as bytes. */
   protected watchEncoded(command: () => unknown, context: ApplyContext, apply: () => unknown): unknown {
     this.#compare(context);
-    const settled = settle(apply);
+    const settled = Pulse.current.during("apply", context.index, () => settle(apply));
     if ("value" in settled && settled.value === undefined) return undefined;
     return this.#note(pack(command()), context, settled);
   }
@@ -99,7 +114,7 @@ export abstract class Watched {
     // A workload's own check may ask what no client could send.
     const encoded = settle(() => encode(query, "query", Number.POSITIVE_INFINITY));
     const at = this.#nextCall();
-    const settled = settle(() => runAt(at, answer));
+    const settled = Pulse.current.during("query", this.lastIndex, () => settle(() => runAt(at, answer)));
     const isComparable = "value" in settled ? !isReplicaLocal(settled.value) : !isDiskError(settled);
     if ("value" in encoded && isComparable) {
       const asked = { index: this.lastIndex, query: encoded.value, at };
@@ -114,8 +129,8 @@ export abstract class Watched {
   }
 
   /** Makes a call that is neither a command nor a query. */
-  protected inVirtualTime<Result>(call: () => Result): Result {
-    return runAt(this.#nextCall(), call);
+  protected inVirtualTime<Result>(kind: MachineCall, call: () => Result): Result {
+    return Pulse.current.during(kind, this.lastIndex, () => runAt(this.#nextCall(), call));
   }
 
   /** The index is negative, so that the call draws other random numbers than any command. */
@@ -128,10 +143,11 @@ export abstract class Watched {
     const isDue = Math.floor(this.lastIndex / COMPARE_EVERY) < Math.floor(index / COMPARE_EVERY);
     // A command that the machine does not accept as bytes is passed a second time, decoded.
     if (!isDue || this.#comparedAt === index) return;
+    const occasion = this.#comparedAt === 0 && this.#began > 0 ? "restore" : "interval";
     this.#comparedAt = index;
     // The comparison may run other machines, which must not use this command's clock and random numbers.
     endCommand();
-    this.#observer.compare(this, index);
+    this.#observer.compare(this, index, occasion);
     beginCommand(context);
   }
 
@@ -164,33 +180,25 @@ function isDiskError(settled: Settled<unknown>): boolean {
   return "error" in settled && settled.error instanceof RaftError && settled.error.code.startsWith("ERR_STORAGE_");
 }
 
-export class WatchedInMemory extends Watched implements StateMachine {
-  readonly #inner: StateMachine;
+export class WatchedInMemory extends Watched<StateMachine> implements StateMachine {
   readonly #encoded: EncodedMachine | undefined;
-  readonly appliesSince?: number;
   readonly beginRestore?: () => Restoration;
   readonly prepareQuery?: (query: unknown) => Iterator<unknown> | undefined;
 
   constructor(inner: StateMachine, who: string, observer: Observer, options: WatchOptions) {
-    super(who, observer, options);
-    this.#inner = inner;
-    if (inner.appliesSince !== undefined) this.appliesSince = inner.appliesSince;
+    super(inner, who, observer, options);
     this.#encoded = !options.decodes && acceptsEncoded(inner) ? inner : undefined;
     if (restoresGradually(inner)) this.beginRestore = () => beginRestoration(inner);
     if (preparesQueries(inner)) {
       this.prepareQuery = (query) => {
-        const steps = this.inVirtualTime(() => prepareQuery(inner, query));
-        return steps && this.#timed(steps);
+        const steps = this.inVirtualTime("query", () => prepareQuery(inner, query));
+        return steps && this.#timed("query", steps);
       };
     }
   }
 
-  get version(): number {
-    return this.#inner.version ?? 0;
-  }
-
   apply(command: unknown, context: ApplyContext): unknown {
-    return this.watch(command, context, () => this.#inner.apply(command, context));
+    return this.watch(command, context, () => this.inner.apply(command, context));
   }
 
   applyEncoded(bytes: Uint8Array, start: number, end: number, context: ApplyContext): unknown {
@@ -201,61 +209,52 @@ export class WatchedInMemory extends Watched implements StateMachine {
   }
 
   query(query: unknown): unknown {
-    return this.watchQuery(query, () => this.#inner.query(query));
+    return this.watchQuery(query, () => this.inner.query(query));
   }
 
   snapshot(): Iterable<Uint8Array> {
-    return this.#timed(this.inVirtualTime(() => takeSnapshot(this.#inner)[Symbol.iterator]()));
+    return this.#timed(
+      "snapshot",
+      this.inVirtualTime("snapshot", () => takeSnapshot(this.inner)[Symbol.iterator]()),
+    );
   }
 
   /** Takes each step of an iterator in virtual time. */
-  #timed<Item>(steps: Iterator<Item>): IterableIterator<Item> {
+  #timed<Item>(kind: MachineCall, steps: Iterator<Item>): IterableIterator<Item> {
     const timed: IterableIterator<Item> = {
       [Symbol.iterator]: () => timed,
-      next: () => this.inVirtualTime(() => steps.next()),
-      return: (value) => this.inVirtualTime(() => steps.return?.(value) ?? { done: true, value }),
+      next: () => this.inVirtualTime(kind, () => steps.next()),
+      return: (value) => this.inVirtualTime(kind, () => steps.return?.(value) ?? { done: true, value }),
     };
     return timed;
   }
 
   restore(chunks: Iterable<Uint8Array>): void {
-    this.inVirtualTime(() => restoreSnapshot(this.#inner, chunks));
+    this.inVirtualTime("restore", () => restoreSnapshot(this.inner, chunks));
   }
 
   image(): StateImage {
-    return snapshotOf(this.#inner);
+    return Pulse.current.during("snapshot", this.lastIndex, () => snapshotOf(this.inner));
   }
 }
 
-export class WatchedDurable extends Watched implements DurableStateMachine {
+export class WatchedDurable extends Watched<DurableStateMachine> implements DurableStateMachine {
   readonly durable = true;
-  readonly appliesSince?: number;
-  readonly #inner: DurableStateMachine;
   /** The state that the machine was opened with. */
   #state: StateReader | undefined;
-
-  constructor(inner: DurableStateMachine, who: string, observer: Observer, options: WatchOptions) {
-    super(who, observer, options);
-    this.#inner = inner;
-    if (inner.appliesSince !== undefined) this.appliesSince = inner.appliesSince;
-  }
-
-  get version(): number {
-    return this.#inner.version ?? 0;
-  }
 
   opened(state: StateReader, index: number): unknown {
     this.#state = state;
     if (index > 0) this.beginsAt(index);
-    return this.inVirtualTime(() => this.#inner.opened?.(state, index));
+    return this.inVirtualTime("restore", () => this.inner.opened?.(state, index));
   }
 
   apply(command: unknown, context: ApplyContext, state: StateWriter): unknown {
-    return this.watch(command, context, () => this.#inner.apply(command, context, state));
+    return this.watch(command, context, () => this.inner.apply(command, context, state));
   }
 
   query(query: unknown, state = this.#state): unknown {
-    return state === undefined ? undefined : this.watchQuery(query, () => this.#inner.query(query, state));
+    return state === undefined ? undefined : this.watchQuery(query, () => this.inner.query(query, state));
   }
 
   image(): StateImage {

@@ -1,6 +1,7 @@
 import { inspect } from "node:util";
 import { RaftError, type RaftErrorCode } from "../../../base/errors.ts";
 import { isObject } from "../../../base/is-object.ts";
+import { headlineOf } from "../../../base/thrown.ts";
 import type { QueryOptions } from "../../../client/call-options.ts";
 import type { Catalog } from "../../../object/classes/catalog.ts";
 import { describe } from "../../../object/classes/catalog.ts";
@@ -16,6 +17,7 @@ import type { Classes } from "../../../object/values/classes.ts";
 import { deserialize, serialize } from "../../../object/values/copy.ts";
 import { Misuse } from "../../../object/values/refusal.ts";
 import type { Completion } from "../../history.ts";
+import { countCall } from "../call-counts.ts";
 import { Violation } from "../checks/violation.ts";
 import type { AnyCall, ObjectOutput } from "../object-workload.ts";
 import type { Execution, TracedCall } from "./call-checks.ts";
@@ -136,7 +138,7 @@ export class App {
 
   /** Makes a call and checks its outcome. @returns whether it received its method's result or error. */
   async call({ method: name, args }: AnyCall, options: ObjectReadOptions): Promise<boolean> {
-    const { object, scheduler, checks, history } = this.#shared;
+    const { object, scheduler, checks, counts, history } = this.#shared;
     const [className, method] = splitCall(object.catalog, name);
     const { classes: theirs, reads } = object.catalog.get(className) as ObjectClass;
     const description = this.#target.descriptions.get(className) as Description;
@@ -166,6 +168,7 @@ export class App {
       }
       output = { thrown };
     }
+    countCall(counts[isRead ? "queries" : "commands"], "thrown" in output ? headlineOf(output.thrown) : undefined);
     this.#end(call, { outcome: "ok", output });
     return true;
   }

@@ -28,8 +28,6 @@ export class Apps {
   readonly #keyed: { readonly call: AnyCall; readonly idempotencyKey: string }[] = [];
   #started = 0;
   #count = 0;
-  /** How many calls have received their method's result or error. */
-  completed = 0;
 
   constructor(shared: Shared) {
     const { scheduler, plan, object } = shared;
@@ -163,10 +161,7 @@ export class Apps {
     const { scheduler } = this.#shared;
     const { call, idempotencyKey } = this.#drawCall();
     app.call(call, { ...options, idempotencyKey }).then(
-      (isAnswered) => {
-        if (isAnswered) this.completed++;
-        onEnd(isAnswered);
-      },
+      onEnd,
       // Arguments that cannot be copied are a misuse.
       (error: unknown) =>
         scheduler.report(error instanceof Misuse ? new Violation("the machine's own check", error.message) : error),

@@ -2,9 +2,11 @@ import { classIn, idIn, SINGLETON } from "../../../object/common/object-names.ts
 import ObjectStore from "../../../object/store/object-store.ts";
 import { type Command, type Query, RELEASE } from "../../../object/store/protocol.ts";
 import { Misuse } from "../../../object/values/refusal.ts";
+import { noCalls } from "../call-counts.ts";
 import { checkHistory } from "../checks/linearizability.ts";
-import { Violation } from "../checks/violation.ts";
+import { unhandledError, Violation } from "../checks/violation.ts";
 import type { Plan } from "../plan.ts";
+import { Pulse } from "../pulse.ts";
 import type { Scenario, ScenarioOptions } from "../scenario.ts";
 import type { NextStep } from "../workload.ts";
 import { World } from "../world.ts";
@@ -53,12 +55,14 @@ export function objectScenario(worldPlan: Plan, object: SimulatedObject, more: S
   /** The methods that have run since the last event. */
   let latest = { at: 0, methods: new Set<string>() };
   const onRun = (methods: readonly string[]) => {
+    Pulse.current.progress();
     if (latest.at !== world.queue.now) latest = { at: world.queue.now, methods: new Set() };
     for (const method of methods) latest.methods.add(`${method}()`);
   };
   const taskPlan = drawTaskPlan(worldPlan.seed, worldPlan.electionMs[1] + 4 * worldPlan.saveMs[1]);
   const attempts = new AttemptChecks();
-  const apps = new Apps({ object, plan, taskPlan, scheduler, ledger, checks, attempts, history, onRun });
+  const counts = noCalls();
+  const apps = new Apps({ object, plan, taskPlan, scheduler, ledger, checks, attempts, history, counts, onRun });
 
   // A promise callback that changes the state after its method has returned gets a `Misuse`, which nobody handles.
   const onRejection = (reason: unknown) => {
@@ -66,7 +70,7 @@ export function objectScenario(worldPlan: Plan, object: SimulatedObject, more: S
       const message = `${[...latest.methods].join(" or ")}: ${reason.message}`;
       scheduler.report(new Violation("the machine's own check", message));
     } else if (process.listenerCount("unhandledRejection") === 1) {
-      scheduler.report(reason);
+      scheduler.report(unhandledError(reason));
     }
   };
   const watching = async (work: () => Promise<void>) => {
@@ -76,7 +80,7 @@ export function objectScenario(worldPlan: Plan, object: SimulatedObject, more: S
   let timersRunBy = 0;
   return {
     world,
-    completed: () => apps.completed,
+    counts,
     run: (until, isDone) => watching(() => scheduler.run(until, isDone)),
     finish: (timeoutMs) =>
       watching(async () => {

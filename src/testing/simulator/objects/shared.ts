@@ -1,3 +1,4 @@
+import type { CallCounts } from "../call-counts.ts";
 import type { AttemptChecks } from "./attempt-checks.ts";
 import type { CallChecks } from "./call-checks.ts";
 import type { CallHistory } from "./call-history.ts";
@@ -14,6 +15,7 @@ export interface Shared {
   readonly ledger: Ledger;
   readonly checks: CallChecks;
   readonly attempts: AttemptChecks;
+  readonly counts: Record<"commands" | "queries", CallCounts>;
   readonly history: CallHistory;
   /** Called with the methods of each batch. */
   readonly onRun: (methods: readonly string[]) => void;
