@@ -12,7 +12,10 @@ import { checkOptions, type SimulateOptions } from "./simulate.ts";
  */
 export async function drawFailure(
   failure: SimulationFailure,
-  options: SimulateOptions = {},
+  options: Pick<
+    SimulateOptions,
+    "machine" | "forMs" | "peers" | "conformance" | "compareResults" | "quiesce" | "threads" | "stuckMs"
+  > = {},
   command = `flotilla simulate ${failure.replay}`,
 ): Promise<string> {
   const { task } = checkOptions({ ...options, quiesce: failure.quiesce ?? options.quiesce });

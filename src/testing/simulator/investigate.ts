@@ -52,8 +52,8 @@ export async function investigate(
     if (result.violation?.check === check) failed = result;
     return result;
   };
-  // Non-determinism shows only when two runs are compared, so such a failure cannot be shrunk.
-  const canShrink = how.shrink && check !== undefined && check !== "determinism";
+  // Non-determinism shows only when two runs are compared, and each run that hangs takes `stuckMs`.
+  const canShrink = how.shrink && check !== undefined && check !== "determinism" && check !== "every call returns";
   const reduction = canShrink && how.earlierResult !== undefined ? await shrink(plan, how.earlierResult, rerun) : all;
   const record = how.traceLines ?? TRACE_LINES;
   const traceUpTo = (stopAt?: number) => run({ seed, reduction, conformance, record, stopAt });

@@ -56,8 +56,6 @@ export async function shrink(
   };
   const endAfterFailure = () => attempt({ ...best, untilMs: Math.min(best.untilMs, Math.ceil(atMs) + 1) });
 
-  // A run that hangs ends the search, so try the smallest plan first.
-  if (failed.violation?.check === "every call returns") await attempt({ ...best, keep: [], quiet: true });
   // If the check failed during the faults, end them right after the failure. If it failed later, try ever shorter
   // durations.
   if (atMs < plan.forMs) await endAfterFailure();

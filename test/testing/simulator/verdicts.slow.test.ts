@@ -71,12 +71,13 @@ describe("on a thread", { timeout: 180_000 }, () => {
     ["durable", "process.exit(3)", /exited with code 3 while applying the entry at index \d+, in apply/],
     ["counter", "for (;;);", /stuck for 2000 ms while applying/],
     ["object", "for (;;);", /stuck/],
-  ] as const)("a %s that runs %s fails, with a shrunk trace and a page", async (kind, apply, message) => {
+  ] as const)("a %s that runs %s fails, with a trace and a page", async (kind, apply, message) => {
     const options = { machine: KINDS[kind]({ apply }), forMs: 500, stuckMs: apply.startsWith("for") ? 2_000 : 0 };
     const [failure] = (await simulate({ ...ON_A_THREAD, ...options })).failures;
     if (failure === undefined) expect.unreachable();
     expect(failure.result.violation?.message).toMatch(message);
-    expect(failure.reduction).toMatchObject({ keep: [], quiet: true });
+    // A run that hangs is not shrunk.
+    expect(failure.reduction.quiet).toBe(options.stuckMs === 0);
     expect(failure.trace.length).toBeGreaterThan(3);
     expect(await drawFailure(failure, options)).toContain('"step"');
   });
