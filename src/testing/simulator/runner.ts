@@ -4,6 +4,7 @@ import { RaftError } from "../../base/errors.ts";
 import { messageOf } from "../../base/thrown.ts";
 import { describeCall } from "../../threads/machine-calls.ts";
 import type { Pool } from "../../threads/pool.ts";
+import { flagsWithPreloads } from "../../threads/preloads.ts";
 import { noCalls } from "./call-counts.ts";
 import { Field, Pulse } from "./pulse.ts";
 import type { Simulated } from "./run.ts";
@@ -32,7 +33,7 @@ export function createRunner(setup: Setup, threads: number, signal?: AbortSignal
     const { startPool } = await import("../../threads/pool.ts");
     if (isDestroyed) throw new RaftError("ERR_STOPPED", "the simulation has ended");
     const { common, preloads } = appFlags();
-    const flags = at === 0 ? common : [...common, ...preloads];
+    const flags = at === 0 ? common : flagsWithPreloads(preloads);
     const pool = pools[at] ?? startPool("testing/simulator/worker", threads, YOUNG_GENERATION_MB, flags);
     pools[at] = pool;
     return (await runWatched(pool, { setup, run, leftOut: at === 0 ? preloads : [] }, signal)) ?? runInPool(run, 1);
