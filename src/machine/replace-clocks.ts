@@ -11,7 +11,16 @@ export const COMMAND_READINGS: Readings = {
 };
 
 /** What objects' methods read. They run on one thread only, so their randomness is real. */
-export const METHOD_READINGS: Readings = { wall: commandTime, now: commandTime };
+export function methodReadings(): Readings {
+  let latest = 0;
+  // Their time follows a clock that is set back, but `performance.now` is monotonic.
+  const now = () => {
+    const time = commandTime();
+    latest = Math.max(latest, time ?? 0);
+    return time === undefined ? undefined : latest;
+  };
+  return { wall: commandTime, now };
+}
 
 const MACHINE_READINGS: Readings = { ...COMMAND_READINGS, wall: () => commandTime() ?? wallBetweenCommands?.() };
 
@@ -24,10 +33,9 @@ const proxies = new SourceProxies(() => readings ?? COMMAND_READINGS);
  * Replaces this thread's clocks and random number sources with ones that are deterministic while a command runs, and
  * behave as usual otherwise. Call it before loading the user's module, which may capture these functions.
  */
-export function replaceClocks(given = MACHINE_READINGS): void {
-  if (readings !== undefined) return;
+export function replaceClocks(given = readings ?? MACHINE_READINGS): void {
+  if (readings === undefined) installProxies();
   readings = given;
-  installProxies();
 }
 
 /** Puts the replacements in place. {@link replaceClocks} repeats it, for the sources that a preload has added. */

@@ -77,13 +77,15 @@ describe.each([
     vi.stubEnv("NODE_OPTIONS", flags);
     const options = { peers: 1, reuseThreads: true };
     await using app = await open<{ Sources: typeof Sources }>(fixture(`classes.mjs${search}`), options);
+    let latest = 0;
     for (const days of [3, -3]) {
       await app.supervisor.faults.clock({ offsetMs: days * DAY_MS });
       // Seeded numbers would repeat within a millisecond.
       const readings = await Promise.all(Array.from({ length: 50 }, () => app.Sources.get("a", PATIENT).read()));
       for (const reading of readings) {
         expect(daysAhead(reading.time)).toBe(days);
-        expect(reading).toMatchObject({ performanceNow: reading.time, wrongClocks: [] });
+        latest = Math.max(latest, reading.time);
+        expect(reading).toMatchObject({ performanceNow: latest, wrongClocks: [] });
       }
       expectDistinct(readings);
     }

@@ -1,7 +1,7 @@
 import { receiveMessageOnPort } from "node:worker_threads";
 import { beginCommand, endCommand } from "../../machine/command-clock.ts";
 import { mayLoadOnRetry } from "../../machine/load.ts";
-import { METHOD_READINGS, replaceClocks } from "../../machine/replace-clocks.ts";
+import { methodReadings, replaceClocks } from "../../machine/replace-clocks.ts";
 import { MachineCalls } from "../../threads/machine-calls.ts";
 import { flushOutput } from "../../threads/output.ts";
 import type { Parent } from "../../threads/parent.ts";
@@ -32,7 +32,7 @@ async function main(data: RunnerData, app: Parent): Promise<void> {
   const reply = (message: RunnerReply) => app.send(message);
   let catalog: Catalog;
   try {
-    replaceClocks(METHOD_READINGS);
+    replaceClocks(methodReadings());
     calls.enter("load", NO_REQUEST);
     catalog = await importCatalog(module, isMany, leftOut);
   } catch (error) {
