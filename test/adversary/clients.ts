@@ -1,0 +1,47 @@
+import { History } from "../../src/testing/index.ts";
+import type { Input } from "./oracle.ts";
+import type { Run } from "./run.ts";
+
+export const KEYS = ["a", "b", "c"];
+
+/** The ways to call a cluster. `reads` is the share of queries, and `peer` is a random peer for each call. */
+const CLIENTS = [
+  { name: "plain", via: "cluster", reads: 0.25, consistency: "linearizable" },
+  { name: "session", via: "session", reads: 0.25, consistency: "linearizable" },
+  { name: "direct", via: "peer", reads: 0.25, consistency: "linearizable" },
+  { name: "reader", via: "peer", reads: 1, consistency: "linearizable" },
+  { name: "lease", via: "peer", reads: 1, consistency: "lease" },
+] as const;
+
+/** Clients that append unique words to a few keys, and read them, until they are stopped. */
+export class Clients {
+  readonly history = new History<Input, unknown>();
+  /** Whether the gaps between calls are long enough for the cluster to quiesce. */
+  isIdle = false;
+  readonly #loops: Promise<void>[];
+  #isStopped = false;
+
+  constructor(run: Run) {
+    this.#loops = CLIENTS.map((client) => this.#loop(run, client).catch(run.tolerate));
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await Promise.all(this.#loops);
+  }
+
+  async #loop(run: Run, { name, via, reads, consistency }: (typeof CLIENTS)[number]): Promise<void> {
+    const { cluster, draw } = run;
+    const session = cluster.session();
+    for (let count = 0; !this.#isStopped; count++) {
+      const target = { cluster, session, peer: run.pick(cluster.peers) }[via];
+      const key = run.pick(KEYS);
+      const timeoutMs = run.pick([30, 200, 800]);
+      const input: Input = draw.chance(reads) ? { op: "get", key } : { op: "append", key, value: `${name}${count} ` };
+      const call = () =>
+        input.op === "get" ? target.query(input, { timeoutMs, consistency }) : target.propose(input, { timeoutMs });
+      await this.history.record(name, input, call).catch(run.tolerate);
+      await run.sleep(this.isIdle ? 900 : draw.integer(1, 90));
+    }
+  }
+}
