@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -25,6 +25,7 @@ const MS = 300;
 
 test("a peer behind a closed fence opens no store, saves nothing, and answers nobody", async () => {
   const path = join(mkdtempSync(join(tmpdir(), "flotilla-fence-")), "a");
+  mkdirSync(path);
   const words = () => new SharedArrayBuffer(4);
   const shared = {
     gates: createGates(),
@@ -115,7 +116,7 @@ test("a peer behind a closed fence opens no store, saves nothing, and answers no
 
   await new Promise((resolve) => thread.once("online", resolve));
   await delay(MS);
-  expect(existsSync(path)).toBe(false);
+  expect(readdirSync(path)).toEqual([]);
   await openUntil(() => replies.some((reply) => reply.kind === "leader" && reply.leader === "a"));
   await openUntil(() => notices.includes("up"));
 
