@@ -61,6 +61,11 @@ export function startPool<Task, Result>(
       ...resourceLimits,
     },
   });
+  let hasAborted = false;
+  pool.on("error", (error) => {
+    // A thread with a full heap stalls first, and may die of it while it is being terminated.
+    if (!hasAborted || error.code !== "ERR_WORKER_OUT_OF_MEMORY") throw error;
+  });
   return {
     async run(task, signal, watch) {
       // Piscina adds a listener to each task's signal. Many tasks may share one signal, and Node warns about too many
@@ -74,6 +79,7 @@ export function startPool<Task, Result>(
       try {
         return await pool.run(task, { signal: own.signal });
       } finally {
+        hasAborted ||= own.signal.aborted;
         settled.abort();
         forgetAbort(signal, abort);
       }

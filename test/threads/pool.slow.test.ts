@@ -1,4 +1,5 @@
-import { expect, onTestFinished, test } from "vitest";
+import { Piscina } from "piscina";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { isSource } from "../../src/home.ts";
 import { startPool } from "../../src/threads/pool.ts";
 
@@ -8,4 +9,16 @@ test("the threads of a pool start from source", async () => {
   onTestFinished(() => pool.destroy());
   const limits = { maxSteps: 1_000 };
   expect(await pool.run({ name: "key-value", partitions: [[]], limits }, undefined)).toHaveLength(1);
+});
+
+test("a thread that runs out of memory after its task was aborted does not end the process", async () => {
+  const run = vi.spyOn(Piscina.prototype, "run");
+  onTestFinished(() => run.mockRestore());
+  const pool = startPool("testing/linearizability/worker", 1);
+  onTestFinished(() => pool.destroy());
+  await expect(pool.run({}, AbortSignal.abort())).rejects.toThrow("aborted");
+  const fail = (code: string) => () =>
+    (run.mock.contexts[0] as Piscina).emit("error", Object.assign(new Error(code), { code }));
+  expect(fail("ERR_WORKER_OUT_OF_MEMORY")).not.toThrow();
+  expect(fail("OTHER")).toThrow("OTHER");
 });

@@ -4,7 +4,6 @@ import { RaftError } from "../../base/errors.ts";
 import { messageOf } from "../../base/thrown.ts";
 import { describeCall } from "../../threads/machine-calls.ts";
 import type { Pool } from "../../threads/pool.ts";
-import { flagsWithPreloads } from "../../threads/preloads.ts";
 import { noCalls } from "./call-counts.ts";
 import { Field, Pulse } from "./pulse.ts";
 import type { Simulated } from "./run.ts";
@@ -31,6 +30,7 @@ export function createRunner(setup: Setup, threads: number, signal?: AbortSignal
   }
   async function runInPool(run: Run, at = pools.length > 1 ? 1 : 0): Promise<RunOutput> {
     const { startPool } = await import("../../threads/pool.ts");
+    const { flagsWithPreloads } = await import("../../threads/preloads.ts");
     if (isDestroyed) throw new RaftError("ERR_STOPPED", "the simulation has ended");
     const { common, preloads } = appFlags();
     const flags = at === 0 ? common : flagsWithPreloads(preloads);
@@ -73,7 +73,7 @@ async function runWatched(pool: Threads, task: Omit<Task, "pulse">, signal: Abor
     const { current } = pulse;
     const where = current.call === "none" ? "in the module's code" : `while ${describeCall(current)}`;
     const message = isStuck
-      ? `the thread was stuck for ${limitMs()} ms ${where}. Look for an endless loop, or raise stuckMs (--stuck)`
+      ? `the thread was stuck for ${limitMs()} ms ${where}. Look for an endless loop or a full heap, or raise stuckMs (--stuck)`
       : `the thread ${exitCode === undefined ? "ran out of memory" : `exited with code ${exitCode}`} ${where}`;
     if (current.call === "load") throw new RaftError("ERR_MACHINE_MODULE", `${machine.module}: ${message}`);
     const check = exitCode === undefined ? "every call returns" : "no crash of the code";
