@@ -6,6 +6,8 @@ export interface Host {
   readonly random: Random;
   /** Milliseconds since the start of the simulation. Hosts that have the same function have the same clock. */
   readonly now: () => number;
+  /** What `faults.clock` adds to the wall clock. Default 0. */
+  readonly wallOffsetMs?: () => number;
   /** @returns a function that cancels the task. */
   after(ms: number, task: () => void): () => void;
   /** Whether the code may do real I/O. The timers that Node.js sets for that, as in `fetch`, then stay real. */

@@ -7,7 +7,7 @@ export { COMMAND_READINGS } from "../../machine/replace-clocks.ts";
 const HOST_READINGS: Readings = {
   wall() {
     const host = currentHost();
-    return host && Math.floor(BEGIN_MS + host.now());
+    return host && Math.floor(BEGIN_MS + host.now()) + (host.wallOffsetMs?.() ?? 0);
   },
   now: () => currentHost()?.now(),
   random: () => currentHost()?.random(),

@@ -41,6 +41,7 @@ export class ClockRuns {
     const host = {
       random: seededRandom(hashSeed(this.#seed, "run", this.#runs++)),
       now: this.#now,
+      wallOffsetMs: () => this.#time.wallOffsetMs,
       allowsIo: true,
       hasEnded: false,
       outer: currentHost(),

@@ -289,3 +289,9 @@ test("an iterator of ticks from an earlier run continues in the time of its call
     10, 10, 0, 10,
   ]);
 });
+
+test("Date within a run has the offset of faults.clock", async () => {
+  await using cluster = await simulateCluster();
+  await cluster.faults.clock({ offsetMs: DAY_MS });
+  await cluster.clock.run(async () => expect(Date.now()).toBe(cluster.clock.now()));
+});
