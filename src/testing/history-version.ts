@@ -103,3 +103,14 @@ export function withOriginals<Value>(value: Value, seen = new Map<object, object
   seen.set(value, copy);
   return fill(copy, value, (part) => withOriginals(part, seen)) as Value;
 }
+
+/** Whether a recorded value has a copy in the place of a class's instance. */
+export function hasCopiedInstance(value: unknown): boolean {
+  const parts = new Set([value]);
+  for (const part of parts) {
+    if (!isObject(part) || !originalsOfCopies.has(part)) continue;
+    if (classesOf(part).length > 0) return true;
+    for (const child of partsOf(part)) parts.add(child);
+  }
+  return false;
+}

@@ -192,3 +192,19 @@ test("a model that reads a changed instance's private field from outside gets th
   expect((await checkLinearizable(history, { name: "five", init: () => 0, step })).verdict).toBe("ok");
   expect(String(warn.mock.calls)).toContain("failed on their copies");
 });
+
+test("an illegal verdict has a warning exactly if the model saw the copy of an instance", async () => {
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  onTestFinished(() => warn.mockRestore());
+  for (const [job, warnings] of [
+    [{}, 0],
+    [new Cart(), 1],
+  ] as const) {
+    const history = new History<object[], unknown>();
+    recorded([job], history);
+    Object.assign(job, { isDone: true });
+    const step = (state: number, [input]: object[]) => (input === job ? state : undefined);
+    expect((await checkLinearizable(history, { name: "same", init: () => 0, step })).verdict).toBe("illegal");
+    expect(warn).toHaveBeenCalledTimes(warnings);
+  }
+});

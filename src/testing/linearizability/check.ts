@@ -5,7 +5,7 @@ import { lenientOptions } from "../../base/option-names.ts";
 import { processWarning } from "../../base/process-warning.ts";
 import { nextIteration } from "../../timers.ts";
 import type { Operation } from "../history.ts";
-import { withOriginals } from "../history-version.ts";
+import { hasCopiedInstance, withOriginals } from "../history-version.ts";
 import { inspectShort } from "../inspect-short.ts";
 import { forSearch, warnOfMistakenStates } from "./custom-model.ts";
 import { checkSupported } from "./missing-operation.ts";
@@ -113,7 +113,18 @@ export async function checkLinearizable<State, Input, Output>(
 ): Promise<CheckResult<Input, Output>> {
   CHECK.check(options, processWarning);
   const operations = [...history];
-  return decide(operations, model, options).catch(async (error: unknown) => {
+  try {
+    const result = await decide(operations, model, options);
+    if (
+      result.verdict === "illegal" &&
+      operations.some(({ input, output }) => [input, output].some(hasCopiedInstance))
+    ) {
+      const message = "checkLinearizable: instances changed after they were recorded, so the model saw copies";
+      const advice = "If it relies on their identity, as with === or a WeakMap, record ids or plain data instead";
+      processWarning(new RaftError("ERR_INVALID_HISTORY", `${message}. ${advice}.`));
+    }
+    return result;
+  } catch (error) {
     // Reading a private field of a copy throws a TypeError. One with another cause is thrown again.
     if (!(error instanceof TypeError)) throw error;
     const live = operations.map((op) => ({ ...op, input: withOriginals(op.input), output: withOriginals(op.output) }));
@@ -121,7 +132,7 @@ export async function checkLinearizable<State, Input, Output>(
     const message = "checkLinearizable: the model saw changed instances as they are now, as it failed on their copies";
     processWarning(new RaftError("ERR_INVALID_HISTORY", `${message} (${error.message}). Record plain data instead.`));
     return result;
-  });
+  }
 }
 
 async function decide<State, I, O>(history: Operation<I, O>[], model: Model<State, I, O>, options: CheckOptions) {
