@@ -40,6 +40,7 @@ it.each([
   ["counter", "[m.total === m.query(), m.unit, m.label()].join()", "true,items,items"],
   ["durable", "[m.unit, m.query('key')].join()", "items,stored"],
   ["counter", "{ throw new Error('oversold'); }", "oversold"],
+  ["counter", "[]", "check returned []. It must be synchronous, and return undefined if all is right"],
 ] as const)("the check of a %s fails its seed with %s", async (kind, body, message) => {
   const { failures } = await simulate({ ...HERE, machine: KINDS[kind]({ workload: `check: (m) => ${body}` }) });
   expect(failures).toMatchObject([{ seed: 1, result: { violation: { message: `p1: ${message}` } } }]);
@@ -49,6 +50,11 @@ it.each(["counter", "durable", "object"] as const)("warns if every command of a 
   const { commands, warnings } = await simulate({ ...HERE, machine: KINDS[kind]({ apply: "typo" }) });
   expect(commands).toMatchObject({ succeeded: 0, errors: [{ count: commands.threw }] });
   expect(warnings).toEqual(["every command threw, most often ReferenceError: typo is not defined"]);
+});
+
+it("the check of an object fails its seed with a description", async () => {
+  const { failures } = await simulate({ ...HERE, machine: object({ workload: "check: () => 'oversold'" }) });
+  expect(failures).toMatchObject([{ seed: 1, result: { violation: { message: "oversold" } } }]);
 });
 
 it("warns if every query throws, but not if some commands do", async () => {

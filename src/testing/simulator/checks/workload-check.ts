@@ -1,4 +1,5 @@
 import { isInstance, messageOf } from "../../../base/thrown.ts";
+import { inspectShort } from "../../inspect-short.ts";
 import { Pulse } from "../pulse.ts";
 import type { Workload } from "../workload.ts";
 import type { WatchedMachine } from "./states.ts";
@@ -14,7 +15,9 @@ export function checkReplica(workload: Workload, id: string, machine: WatchedMac
     if (isInstance(error, Violation)) throw error;
     wrong = messageOf(error);
   }
-  if (wrong !== undefined) throw new Violation("the machine's own check", `${id}: ${wrong}`);
+  if (wrong === undefined) return;
+  const misuse = `check returned ${inspectShort(wrong)}. It must be synchronous, and return undefined if all is right`;
+  throw new Violation("the machine's own check", `${id}: ${typeof wrong === "string" ? wrong : misuse}`);
 }
 
 /** The user's instance, with the replica's `query`, which supplies virtual time and a durable machine's state. */

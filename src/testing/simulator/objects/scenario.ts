@@ -103,7 +103,9 @@ function checkStored(object: SimulatedObject, ledger: Ledger, time: number): voi
   for (const name of ledger.objects())
     byClass.get(classIn(name))?.set(idIn(name), instantiate(object, name, ledger.rows(name)));
   try {
-    workload.check(byClass.get(SINGLETON)?.get("") ?? Object.fromEntries(byClass), time);
+    const wrong: unknown = workload.check(byClass.get(SINGLETON)?.get("") ?? Object.fromEntries(byClass), time);
+    // The check of a state machine reports in this way.
+    if (typeof wrong === "string" && wrong !== "") throw new Error(wrong);
   } catch (error) {
     throw new Violation("the machine's own check", error instanceof Error ? error.message : String(error));
   }
