@@ -455,7 +455,9 @@ export class Membership {
   /** If this fails, the folder is deleted when the peer is retired. */
   async #discard(id: PeerId): Promise<void> {
     const discard = async () => {
-      await this.#options.peers.get(id)?.stop(false);
+      const peer = this.#options.peers.get(id);
+      // Its removal may have to wait for a quorum, and a start meanwhile would report its store as lost.
+      await Promise.all([peer?.stop(false), peer?.retire()]);
       await this.#options.deleteFolder(id);
     };
     await withTimeout(discard(), UNDO_MS).catch(() => {});

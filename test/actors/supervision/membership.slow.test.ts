@@ -188,6 +188,20 @@ describe("a peer that cannot catch up", () => {
     expect(supervisor.configuration).toMatchObject({ voters: ["p1", "p2", "p3"], learners: [] });
   });
 
+  it("cannot be started once its folder is deleted, while its removal waits for a quorum", async () => {
+    const supervisor = await partitioned();
+    const added = raftError(supervisor.addPeer());
+    await until("p4 is a learner", () => supervisor.configuration.learners.includes("p4"));
+    const learner = supervisor.peer("p4");
+    await supervisor.faults.partition(["p1"], ["p2"], ["p3"]);
+    await learner.stop();
+    await added;
+    await until("its folder is deleted", () => !foldersOf(supervisor).includes("p4"));
+    expect(await raftError(learner.start())).toMatchObject({ code: "ERR_UNKNOWN_PEER" });
+    await supervisor.faults.heal();
+    await until("it is removed", () => supervisor.peers.length === 3);
+  });
+
   it("does not delay stop(), and a repeated call after the next start finishes the job", async () => {
     const directory = temporaryFolder();
     const first = await startCluster({ directory });
