@@ -70,7 +70,7 @@ describe("the choice of sleep and deferral", () => {
     for (const failure of failures) {
       const { seed, quiesce, reduction, replay, result } = failure;
       expect(replay.split(" ")).toContain(quiesce ? "--quiesce" : "--no-quiesce");
-      const again = await simulate({ ...options, seeds: [seed, seed], quiesce, reduction });
+      const again = await simulate({ ...options, seeds: [seed, seed], quiesce, reduction, threads: 0 });
       expect(again.failures[0]?.result).toEqual(result);
       expect(await drawFailure(failure, options)).toMatch(/"(kind|type)":"broken"/);
     }
