@@ -20,6 +20,7 @@ export type HealthLimits = Readonly<Record<keyof HealthOptions, number>>;
 /** What one check has found. */
 export type Findings = Partial<Omit<Health, "status">>;
 
+/** One part of a health check. It is abandoned shortly after `timeoutMs`. */
 export type Check<Result = Findings> = (limits: HealthLimits) => Promise<Result>;
 
 /** The checks of a cluster, or of an app on top of one. None of them writes. */

@@ -16,6 +16,7 @@ const READY_MS = 3_000;
 /** How long the steps of a replacement may then delay other changes. */
 const STEPS_MS = 10_000;
 
+/** What a {@link Finisher} needs from `Membership`. */
 export interface FinisherOptions {
   readonly successions: Successions;
   readonly leadership: Leadership;

@@ -82,6 +82,7 @@ export function wantedAfter(wanted: WantedState, call: PeerCall, restarts: boole
   return call === "pause" ? "paused" : "up";
 }
 
+/** The calls that change a peer's wanted state. */
 export type PeerCall = "start" | "stop" | "pause" | "resume" | "crash";
 
 /** The error of a call that has waited for a start, which failed. */

@@ -18,7 +18,9 @@ import { LockRefused, withReaderLock } from "./lock-limit.ts";
  * - A process that opens the store while the last user closes it waits for that user, and then initializes nothing.
  */
 
+/** lmdb's options, with the store's folder. */
 export type LmdbOptions = RootDatabaseOptions & { readonly path: string };
+/** An environment's root database, which holds its tables. */
 export type Root = RootDatabase<Uint8Array, string | number>;
 type RootClass = new (name: null, options: object) => Root;
 

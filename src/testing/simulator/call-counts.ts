@@ -10,6 +10,7 @@ export interface CallCounts {
 
 const MAX_ERRORS = 50;
 
+/** New counts, all 0. */
 export function noCalls(): Record<"commands" | "queries", CallCounts> {
   return { commands: { succeeded: 0, threw: 0, errors: [] }, queries: { succeeded: 0, threw: 0, errors: [] } };
 }
@@ -20,6 +21,7 @@ export function countCall(counts: CallCounts, error?: string): void {
   else addCounts(counts, { succeeded: 0, threw: 1, errors: [{ error, count: 1 }] });
 }
 
+/** Adds the second counts to `sum`. */
 export function addCounts(sum: CallCounts, { succeeded, threw, errors }: CallCounts): void {
   sum.succeeded += succeeded;
   sum.threw += threw;
@@ -30,6 +32,7 @@ export function addCounts(sum: CallCounts, { succeeded, threw, errors }: CallCou
   }
 }
 
+/** A warning with the commonest error if every call threw, and otherwise none. */
 export function warningsOfErrors(kind: "command" | "query", { succeeded, errors }: CallCounts): string[] {
   const [commonest] = errors.toSorted((one, other) => other.count - one.count);
   return commonest && succeeded === 0 ? [`every ${kind} threw, most often ${commonest.error}`] : [];

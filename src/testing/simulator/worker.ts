@@ -40,6 +40,7 @@ export interface Run {
   readonly stopAt?: number | undefined;
 }
 
+/** The result of a run, with what `Run.record` has asked for. */
 export interface RunOutput {
   readonly result: RunResult;
   /** Whether a second run must have the same hash. The methods of an object need not be deterministic. */

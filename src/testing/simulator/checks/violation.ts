@@ -60,6 +60,7 @@ export class Violation extends Error {
   }
 }
 
+/** The violation for an uncaught exception or an unhandled rejection. */
 export function unhandledError(error: unknown): Violation {
   return new Violation("no crash of the code", `an unhandled error would end a real thread: ${printed(error)}`);
 }
