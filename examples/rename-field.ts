@@ -19,8 +19,8 @@ export class Expanded {
   amount = 0;
   total = 0; // only for the previous release
 
-  migrate(_from: number, old: { total: number }): void {
-    this.amount = old.total;
+  migrate(): void {
+    this.amount = this.total;
   }
   add(price: number): void {
     this.amount += price;
@@ -37,7 +37,7 @@ export class Contracted {
   amount = 0;
 
   migrate(_from: number, old: { total: number }): void {
-    this.amount = old.total;
+    if ("total" in old) this.amount = old.total;
   }
   add(price: number): void {
     this.amount += price;

@@ -12,7 +12,10 @@ import { SMALL_LENGTH, SmallState } from "../state/small-state.ts";
 import type { Rules, State } from "../state/state.ts";
 import type { RowPage } from "../store/protocol.ts";
 import { storedFormOf } from "../store/stored-form.ts";
-import { adopt, declarationAfterChange, declaring, type Migrate } from "./adoption.ts";
+import { inheritsMember } from "../values/classes.ts";
+import { adopt } from "./adoption.ts";
+import { declarationAfterChange, declaring } from "./declaring.ts";
+import type { Migrator } from "./migrate.ts";
 
 /** An estimate of the memory of an entry without its state, in bytes. */
 const ENTRY_BYTES = 280;
@@ -23,11 +26,10 @@ const NO_NAMES: readonly string[] = [];
 const WHOLE_START = `${WHOLE_KEY}\t`;
 
 /** Runs the user's code that initializes an instance. */
-export interface Loader {
+export interface Loader extends Migrator {
   construct(object: CachedObject): object;
   /** Called once the instance has its stored fields, and before it gets new ones or is migrated. */
   beforeAdoption(): void;
-  readonly migrate: Migrate;
 }
 
 /**
@@ -209,10 +211,11 @@ export class CachedObject {
    * Applies the buffered changes to the instance. If another executor has migrated or converted it, or a row cannot be
    * decoded, the instance is unsound. So is one of a higher version, which may no longer be compatible, and one that
    * has lost a declared field: other releases may have raised its version and lowered it again.
+   * @returns whether the instance has changed and is sound.
    */
-  catchUp(): void {
+  catchUp(): boolean {
     const { state, rows } = this.#content;
-    if (state === undefined || rows.length === 0 || !state.isSound) return;
+    if (state === undefined || rows.length === 0 || !state.isSound) return false;
     const { version, declared } = state;
     const changes = this.#takeRows();
     changes((key) => {
@@ -225,6 +228,16 @@ export class CachedObject {
     }
     const hasLostField = state.declared !== declared && declared.some((name) => !state.declared.includes(name));
     if (state.version !== version || this.#isNewer || hasLostField) state.isSound = false;
+    return state.isSound;
+  }
+
+  /** The stored fields that hide a member of its class or of a listed one. A constructor's own fields are meant to. */
+  takeHidingFields(): string[] {
+    const { instance } = this.state as State;
+    const { hiding } = this.class.classes;
+    const fields = [...Object.keys(instance).filter((field) => inheritsMember(instance, field)), ...hiding];
+    if (hiding.size > 0) hiding.clear();
+    return fields.filter((field) => !this.#content.ownFields.includes(field));
   }
 
   /** Splits a small object into rows. None of its methods may be running. @returns a function that undoes this. */
@@ -278,7 +291,7 @@ export class CachedObject {
     try {
       content.state ??= this.#construct(loader);
       loader.beforeAdoption();
-      const hasMigrated = adopt(content.state, this.class, content.initial ?? {}, loader.migrate);
+      const hasMigrated = adopt(content.state, this.class, content.initial ?? {}, loader);
       content.isAdopted = true;
       if (hasMigrated) this.inBatch = "replaced";
       else if (this.inBatch !== "replaced") this.inBatch = "adopted";

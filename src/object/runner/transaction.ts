@@ -258,7 +258,7 @@ export class Transaction {
     }
     if (isFirstUse) {
       if (object.revertLateChanges()) this.#reportLateChange(object);
-      object.catchUp();
+      if (object.catchUp()) this.#reportHiding(object);
     }
     if (object.next !== null && this.#frames.length > 0 && !this.#isProbing) this.#host.onMiss(object);
     const isSound = object.state?.isSound !== false;
@@ -437,13 +437,14 @@ export class Transaction {
         return instance;
       },
       beforeAdoption: () => migration?.watch(object),
-      migrate: (migrate, args) => {
-        host.enter(() => invoke(migrate, "migrate", (object.state as State).instance, args, this));
-      },
+      migrate: (migrate, args) =>
+        host.enter(() => invoke(migrate, "migrate", (object.state as State).instance, args, this)),
+      warn: (problem) => this.#warn(object, problem),
     };
     try {
       return this.#loading(object, () => {
         object.instantiate(loader);
+        if (exists) this.#reportHiding(object);
         return migration?.finish({ object: object.name, method: "migrate" }).concat(this.effects) ?? this.effects;
       });
     } catch (error) {
@@ -475,12 +476,19 @@ export class Transaction {
     this.effects = [];
   }
 
+  #warn({ name, title }: CachedObject, problem: string): void {
+    this.#host.warnings.once(`${classIn(name)} ${problem}`, "ERR_MACHINE_MODULE", `${title}: ${problem}`);
+  }
+
+  #reportHiding(object: CachedObject): void {
+    const advice = "increase `version` and delete the field in migrate(), or use another name";
+    for (const field of object.takeHidingFields())
+      this.#warn(object, `the stored field ${field} hides the getter, setter or method of that name: ${advice}`);
+  }
+
   #reportLateChange({ title, class: { name } }: CachedObject): void {
-    this.#host.warnings.once(
-      `late ${name}`,
-      "ERR_MACHINE_MODULE",
-      `${title} ${AFTER_RETURN}. The change was discarded`,
-    );
+    const message = `${title} ${AFTER_RETURN}. The change was discarded`;
+    this.#host.warnings.once(`late ${name}`, "ERR_MACHINE_MODULE", message);
   }
 
   #transact(state: State, frame: Frame, args: Invocation["args"]): Outcome {

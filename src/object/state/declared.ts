@@ -1,4 +1,5 @@
 import type { Declaration } from "./rows.ts";
+import type { State } from "./state.ts";
 
 /*
  * `Declaration.declared` has three kinds of entries:
@@ -13,6 +14,9 @@ import type { Declaration } from "./rows.ts";
 
 /** Stands in place of a version for a field that a method has added. It is below every version. */
 export const METHOD = -1;
+
+/** A version that drops `total` declares `total@dropped`. To code that does not know this, that is a deleted field. */
+export const DROPPED = "@dropped";
 
 /** A constructor of this version, or a {@link METHOD}, has given the object this field. */
 export type Declarer = readonly [field: string, version: number];
@@ -31,4 +35,19 @@ export function parseDeclared({ version, declared }: Declaration, isField: (name
 export function formatDeclared(declarers: readonly Declarer[], own: number): string[] {
   const entryOf = ([field, by]: Declarer) => (by === own ? field : `${field}@${by === METHOD ? "method" : by}`);
   return [...new Set(declarers.map(entryOf))];
+}
+
+/** The stored records, and one for each field that a method has added, and that this class or a lower version declares. */
+export function declarersOf({ instance, version = 0, declared }: State, initial: object): Declarer[] {
+  const isField = (name: string) => Object.hasOwn(instance, name) || Object.hasOwn(initial, name);
+  const stored = parseDeclared({ version, declared }, isField);
+  const added = [...Object.keys(initial), ...stored.map(([field]) => field)].filter(
+    (field) => Object.hasOwn(instance, field) && versionsOf(field, stored).every((by) => by < version),
+  );
+  return [...stored, ...added.map((field): Declarer => [field, METHOD])];
+}
+
+/** The versions that have declared a field. */
+export function versionsOf(field: string, declarers: readonly Declarer[]): number[] {
+  return declarers.filter(([name, by]) => name === field && by !== METHOD).map(([, version]) => version);
 }

@@ -18,20 +18,26 @@ export function copyExactly(
   standIn = instance,
 ): readonly unknown[] {
   if (!values.some(isObject)) return values;
+  const copies = copyGraph(values, classes, (part) => (part === instance ? standIn : undefined));
+  return values.map((value) => copies.get(value as object) ?? value);
+}
+
+/** Like {@link copyExactly}. An object with a stand-in is not copied. @returns the copies by their originals. */
+export function copyGraph(values: readonly unknown[], classes: Classes, standInFor: (part: object) => unknown) {
   const encoder = new LinkingEncoder(classes);
   const copies: object[] = [];
   const decoder = new Decoder(classes, (id) => copies[id] as object);
-  const ids = values.map((value) => (isObject(value) ? encoder.link(value) : undefined));
+  for (const value of values) if (isObject(value)) encoder.link(value);
   const bodies: Json[] = [];
   // The loop also visits the objects that it adds.
   for (const original of encoder.ids.keys()) {
-    const body = original === instance || isConstant(original, classes) ? undefined : encoder.bodyOf(original);
+    const body = standInFor(original) || isConstant(original, classes) ? undefined : encoder.bodyOf(original);
     bodies.push(body);
-    copies.push(body !== undefined ? decoder.allocate(body) : original === instance ? standIn : original);
+    copies.push(body !== undefined ? decoder.allocate(body) : (standInFor(original) ?? original));
   }
-  if (overlapIn(encoder.views) !== undefined) return values;
+  if (overlapIn(encoder.views) !== undefined) return new Map<object, object>();
   for (const [id, body] of bodies.entries()) if (body !== undefined) decoder.fill(copies[id] as object, body);
-  return ids.map((id, at) => (id === undefined ? values[at] : copies[id]));
+  return new Map(Array.from(encoder.ids, ([original, id]) => [original, copies[id] as object]));
 }
 
 /**
@@ -75,7 +81,7 @@ function isConstant(value: object, classes: Classes): boolean {
 }
 
 /** Encodes every object by reference. */
-class LinkingEncoder extends Encoder {
+export class LinkingEncoder extends Encoder {
   readonly ids = new Map<object, number>();
   readonly views: NodeJS.TypedArray[] = [];
 

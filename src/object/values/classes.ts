@@ -22,6 +22,8 @@ export interface Codec {
 
 /** The user's classes whose instances may be stored and sent, by the names under which they are stored. */
 export class Classes {
+  /** The stored fields that hide a member of their class, as `Line.total`, until a runner has warned of them. */
+  readonly hiding = new Set<string>();
   readonly #prototypes = new Map<string, object>();
   readonly #names = new Map<object, string>();
   readonly #codecs = new Map<object, Codec>();
@@ -147,6 +149,14 @@ function opaquePlaceholderOf(name: string): object {
   // With `encoded` in the prototype, the decoder defines that property instead of assigning it.
   const target = { encoded: "", [inspect.custom]: () => `[${name}${ENCODED}]` };
   return new Proxy(target, { get, set: (_, key) => refuse(key) });
+}
+
+/** Whether the object's class, or a base class, has a getter, a setter or a method of this name. */
+export function inheritsMember(object: object, name: string): boolean {
+  const owner: object | null = Object.getPrototypeOf(object);
+  if (owner === null || !(name in owner) || Object.getPrototypeOf(owner) === null) return false;
+  const found = Object.getOwnPropertyDescriptor(owner, name);
+  return found === undefined ? inheritsMember(owner, name) : "get" in found || typeof found.value === "function";
 }
 
 /** The name of the class with this prototype; empty if it is the prototype of no class. */

@@ -305,27 +305,27 @@ test("a migrateAll that fails for an object or is aborted leaves the warning, an
 test.each([
   ["small", 0],
   ["large", 100_000],
-])("a cached %s object gets a field again that other releases have dropped at the same version", async (_, length) => {
-  await using run = start();
-  class Padded extends Old {
-    padding = "x".repeat(length);
-  }
-  class Noted extends Padded {
-    note = "";
-    hasNote(): boolean {
-      return Object.hasOwn(this, "note");
+])(
+  "a cached %s object is refused for a field that other releases have dropped at the same version",
+  async (_, length) => {
+    await using run = start();
+    class Padded extends Old {
+      padding = "x".repeat(length);
     }
-  }
-  class Next extends Padded {
-    static version = 1;
-    static compatibleSince = 0;
-    migrate(): void {}
-  }
-  const [noted, next, old] = [await run.open(Noted), await run.open(Next), await run.open(Padded)];
-  // The migration drops the field, and the old release then lowers the version again.
-  for (const release of [noted, next, old]) await release.get("1").add();
-  expect(await (noted.get("1") as unknown as Noted).hasNote()).toBe(true);
-});
+    class Noted extends Padded {
+      note = "";
+    }
+    class Next extends Padded {
+      static version = 1;
+      static compatibleSince = 0;
+      migrate(): void {}
+    }
+    const [noted, next, old] = [await run.open(Noted), await run.open(Next), await run.open(Padded)];
+    // The migration drops the field, and the old release then lowers the version again.
+    for (const release of [noted, next, old]) await release.get("1").add();
+    await expect(noted.get("1").add()).rejects.toThrow("The object lacks the field note");
+  },
+);
 
 test("whatever three releases do, also during a migrateAll, the gauge is 1 while an object is behind", async () => {
   const step = fc.tuple(fc.nat(2), fc.constantFrom("add", "add", "delete", "migrateAll"), fc.nat(3), fc.nat(40));
