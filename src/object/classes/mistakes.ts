@@ -7,6 +7,7 @@ import { type ClassFields, whyMissing } from "./class-fields.ts";
 import { readHistorySetting, staticHistoryOf } from "./history-setting.ts";
 import type { IndexDefinition } from "./index-definition.ts";
 import { stepsOf } from "./index-key.ts";
+import { seemsToKeepStateOutside } from "./outside-state.ts";
 import { declaresIndexes, ignoredStatics } from "./statics.ts";
 import { isTypo } from "./typo.ts";
 
@@ -32,6 +33,11 @@ export function mistakesOfClass(className: string, loaded: ObjectClass): string[
   }
   if (className === SINGLETON && readHistorySetting(staticHistoryOf(loaded.Class))) {
     problems.push("`static history` has no effect with replicate(); remove it, or use open()");
+  }
+  for (const [name, prototype] of loaded.classes.withoutCodec) {
+    if (!seemsToKeepStateOutside(prototype)) continue;
+    const problem = `${name} seems to keep contents outside its fields, as in a WeakMap, and those are not stored`;
+    problems.push(`${problem}; list it in \`static classes\` as { class, encode, decode }`);
   }
   const paths = loaded.indexes.flatMap((index) =>
     index.fields.flatMap((path) => {

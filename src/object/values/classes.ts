@@ -51,6 +51,11 @@ export class Classes {
     return [...this.#codecs.values()];
   }
 
+  /** The classes whose instances are stored field by field. */
+  get withoutCodec(): [name: string, prototype: object][] {
+    return [...this.#prototypes].filter(([, prototype]) => !this.#codecs.has(prototype));
+  }
+
   get hasCodecs(): boolean {
     return this.#codecs.size > 0;
   }

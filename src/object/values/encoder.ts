@@ -2,6 +2,7 @@ import { isDeepStrictEqual, types } from "node:util";
 import { isPlainDate } from "../../base/is-plain-date.ts";
 import { type Classes, type Codec, classNameOf } from "./classes.ts";
 import { ENCODED, type Json, type Lock, type Tagged } from "./format.ts";
+import { checkContents } from "./hidden-contents.ts";
 import { Refusal, STUB_NAME, stepOf } from "./refusal.ts";
 
 /** An object that is nested deeper is encoded by reference, so that no depth overflows the stack. */
@@ -86,7 +87,11 @@ export abstract class Encoder {
     }
     if (prototype === null) return { $: "dictionary", of: this.#fields(value, depth, links, true) };
     const name = prototype === Object.prototype ? undefined : this.#nameOf(prototype);
-    if (name !== undefined) return { $: "instance", class: name, of: this.#fields(value, depth, links, false) };
+    if (name !== undefined) {
+      const fields = this.#fields(value, depth, links, false);
+      checkContents(value, name, fields);
+      return { $: "instance", class: name, of: fields };
+    }
     if (!isObjectPrototype(prototype)) {
       if (this.#isExact || !isEmptyChain(prototype)) return this.#builtIn(value, depth);
       return { $: "dictionary", of: this.#fields(value, depth, links, true) };

@@ -1,0 +1,31 @@
+import { readFields } from "./declared-fields.ts";
+import { sourceOf } from "./syntax.ts";
+
+/** A call with `this` as its first argument: of a WeakMap's method, or of a function that is no compiler's helper. */
+const PASSES_THIS =
+  /(\.[gs]et|\)|(?<![\w$.#])(?!_(_|class|define|call|assert))[\w$]+)\(\s*this\s*[,)](?![^()]*\)\.call\()/;
+/** Calls that ordinary constructors make too: `define(this, "name", value)` and `validate(this);`. */
+const ORDINARY_CALL = /\(this(,\s*["'`]|\)\s*[;}\n])/g;
+
+/**
+ * Whether a class seems to keep contents outside its instances, with the instance as the key. No program can tell whether
+ * an object is a key of some WeakMap, so this is a guess from the source, and justifies only a warning.
+ */
+export function seemsToKeepStateOutside(prototype: object): boolean {
+  const constructors: string[] = [];
+  const members: string[] = [];
+  for (let owner = prototype; Object.getPrototypeOf(owner) !== null; owner = Object.getPrototypeOf(owner)) {
+    for (const key of Reflect.ownKeys(owner)) {
+      const parts = Object.values(Object.getOwnPropertyDescriptor(owner, key) as PropertyDescriptor);
+      const sources = parts.filter((part) => typeof part === "function").map(sourceOf);
+      (key === "constructor" ? constructors : members).push(...sources);
+    }
+  }
+  // A method that both reads and fills a WeakMap probably uses it as a cache.
+  if (members.some((source) => source.includes(".get(this)") && !source.includes(".set(this"))) return true;
+  if (!members.some((source) => PASSES_THIS.test(source))) return false;
+  const withoutMembers = members.reduce((rest, source) => rest.replace(source, ""), constructors.join());
+  const construction = withoutMembers.replace(ORDINARY_CALL, "");
+  if (PASSES_THIS.test(construction)) return true;
+  return !/\bthis\b/.test(construction) && readFields(prototype).names.size === 0;
+}
