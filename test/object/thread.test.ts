@@ -43,6 +43,11 @@ test("the clock stands still during a call, at the real time", async () => {
   expect(before[0]).toBeLessThanOrEqual(Date.now());
 });
 
+test("each call has an async context of its own", async () => {
+  const seen = await Promise.all(["ada", "bob", "eve"].map((name) => thing.object.logIn(name)));
+  expect(seen).toEqual([undefined, undefined, undefined]);
+});
+
 test("instances of listed classes are arguments and results", async () => {
   const doubled = await thing.object.double(new Money(2));
   expect([doubled.constructor.name, doubled.cents]).toEqual(["Money", 4]);

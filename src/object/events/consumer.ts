@@ -5,6 +5,7 @@ import { RaftError, type RaftErrorCode } from "../../base/errors.ts";
 import { headlineOf, messageOf } from "../../base/thrown.ts";
 import type { Session } from "../../client/session.ts";
 import { clearInterval, clearTimeout, delay, performance, setInterval, setTimeout } from "../../timers.ts";
+import { currentContext } from "../common/async-context.ts";
 import { randomId } from "../common/ids.ts";
 import { NEW_EVENTS } from "../executor/commit-feed.ts";
 import { FAILURE, type Failure, type FeatureHost } from "../executor/feature-host.ts";
@@ -214,7 +215,9 @@ export class RunningConsumer<Event> implements EventConsumer {
       const { name } = this.#seen;
       const count = (failure?: Failure) => observe?.("consumer", name, performance.now() - attempt.began, failure);
       try {
-        const handled = isSkipped ? undefined : this.#handler(eventAt(page, at, descriptions), { signal });
+        const handle = () => this.#handler(eventAt(page, at, descriptions), { signal });
+        // In a copy of the context, so that the handler's `enterWith` does not reach later events.
+        const handled = isSkipped ? undefined : currentContext().runInAsyncScope(handle);
         const isHandled = await this.#await(attempt, handled, signal);
         if (!isSkipped) count();
         return isHandled;

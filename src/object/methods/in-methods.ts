@@ -129,6 +129,7 @@ export function schedule<Target, Name extends MethodName<Target>>(
 /**
  * Within a timer's method, and the methods that it calls: the time for which this run was scheduled. It stays the same
  * however late the run is, and in every retry. For the callback of a task, it is the time at which the task ended.
+ * If a call has passed an `at` in the past, it is the time of that call.
  * @returns undefined in a call that no timer has made, and in a constructor or `migrate`.
  * @throws TypeError outside a method.
  */

@@ -31,7 +31,7 @@ const WHEN = strictOptions<ScheduleOptions>("schedule: ", {
 /** When a timer is set, in milliseconds since 1970. */
 export interface Times {
   readonly now: number;
-  /** When the running timer was due; `now` in a call. After downtime it is long before `now`. */
+  /** When the running timer was first due; `now` in a call. After downtime or a retry it is long before `now`. */
   readonly due: number;
 }
 

@@ -1,6 +1,6 @@
 import { invariant, RaftError } from "../../base/errors.ts";
 import { isObject } from "../../base/is-object.ts";
-import { emptyContext } from "../common/async-context.ts";
+import { currentContext, emptyContext } from "../common/async-context.ts";
 import { MAX_INTERRUPTIONS } from "../common/limits.ts";
 import { classIn, idIn } from "../common/object-names.ts";
 import { perThread, type Scope } from "../common/per-thread.ts";
@@ -155,7 +155,7 @@ export class OpenBatch implements TransactionHost, KeySource {
   #completed = 0;
   /** Whether it has assumed that an object is absent or a key is free. */
   #hasAssumed = false;
-  /** When the running timer was due. */
+  /** When the running timer was first due, however late its retry is. */
   #due: number | undefined;
   #isEntered = false;
   #length = 0;
@@ -284,8 +284,8 @@ export class OpenBatch implements TransactionHost, KeySource {
     try {
       const entered =
         enter === undefined ? code : () => enter(this.#position, code, this.#hasAssumed || this.transaction.isProbing);
-      const context = this.#lane === "timers" ? emptyContext() : this.#call?.context;
-      return context === undefined ? entered() : context.runInAsyncScope(entered);
+      const context = this.#lane === "timers" ? emptyContext() : (this.#call?.context ?? currentContext());
+      return context.runInAsyncScope(entered);
     } finally {
       this.#thread.scope = undefined;
       this.#isEntered = false;
@@ -410,7 +410,7 @@ export class OpenBatch implements TransactionHost, KeySource {
     const now = this.#environment.wallNow();
     const [toRun, start] = [queue.current(next), this.effects.length];
     if (outcome === undefined && toRun !== undefined) {
-      this.#due = next.due;
+      this.#due = Math.min(next.due, Math.ceil(toRun[2].at));
       outcome = this.#attempt(invocationOf(toRun), callTimer);
       this.#due = undefined;
     }

@@ -451,7 +451,7 @@ export class RunningWorker implements TaskWorker {
       const attempt = new Attempt(this.#attemptHost, key, lease, task);
       attempt.heldUntil = heldUntil;
       this.#running.set(key, attempt);
-      void attempt.run();
+      void emptyContext().runInAsyncScope(() => attempt.run());
     }
     if (this.#cancelExpiry === undefined) this.#expire();
   }

@@ -276,7 +276,7 @@ export class Oracle {
       const now = this.#now();
       const start = Number(when.at ?? now + (when.in ?? when.every ?? 0));
       // A time that has passed means now, unless it is still ahead of the timer that is catching up.
-      const due = start > (this.#runningTimer?.due ?? now) ? start : now;
+      const due = start > (this.#runningTimer?.at ?? now) ? start : now;
       const at = when.every === undefined ? due : firstAfter(due, start, when.every) - when.every;
       this.#add(() => {
         if (when.key !== undefined) this.#cancel((timer) => timer.id === id && timer.when.key === when.key);

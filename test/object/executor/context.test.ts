@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { expect, test, vi } from "vitest";
-import { objectOf, schedule } from "../../../src/index.ts";
+import { emit, enqueue, objectOf, RetryLater, schedule } from "../../../src/index.ts";
 import { openInMemory } from "../../../src/testing/memory/open-in-memory.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 
@@ -15,6 +15,12 @@ class Page {
   editLater(): void {
     schedule(this, "pollute", { in: 1 });
     schedule(this, "edit", { in: 1 });
+  }
+  publish(): void {
+    for (const at of [1, 2, 3]) {
+      emit(at);
+      enqueue("mail", at);
+    }
   }
   pollute(): void {
     user.enterWith("a timer");
@@ -39,6 +45,33 @@ test("a timer runs in no context, whoever has opened the objects, set it or woke
   await user.run("setter", () => app.Page.get("a").editLater());
   await user.run("waker", () => app.clock.advance(1));
   expect(await app.Page.get("a").read()).toEqual([undefined]);
+});
+
+test.each([1, 10])("each attempt of a task has an empty context, with concurrency %i", async (concurrency) => {
+  await using app = await openInMemory({ Page });
+  const seen: unknown[] = [];
+  const handler = () => {
+    seen.push(user.getStore());
+    user.enterWith("a task");
+    if (seen.length <= 3) throw new RetryLater(10);
+  };
+  await user.run("starter", () => app.work("mail", handler, { concurrency }));
+  await user.run("caller", () => app.Page.get("a").publish());
+  await app.clock.advance(10);
+  expect(seen).toEqual(Array(6).fill(undefined));
+});
+
+test("each event is handled in a copy of the context that has started the consumer", async () => {
+  await using app = await openInMemory({ Page });
+  const seen: unknown[] = [];
+  const handler = () => {
+    seen.push(user.getStore());
+    user.enterWith("an event");
+  };
+  await user.run("starter", () => app.consume("audit", handler));
+  await user.run("caller", () => app.Page.get("a").publish());
+  await app.clock.idle();
+  expect(seen).toEqual(Array(3).fill("starter"));
 });
 
 test("a timer runs in no context if the library was loaded during a request", async () => {
