@@ -1,5 +1,6 @@
 import { readdir, readFile, stat } from "node:fs/promises";
 import { expect, test } from "vitest";
+import { codeBlocks } from "./code-blocks.ts";
 
 const ROOT = new URL("../", import.meta.url);
 
@@ -28,13 +29,6 @@ const MODULES = (
     ),
   )
 ).flat();
-
-/** The code of all blocks in TypeScript. */
-function codeBlocks(markdown: string): string[] {
-  return [...markdown.matchAll(/^```(\w+)\n(.*?)^```$/gms)].flatMap(([, kind, code]) =>
-    kind === "ts" ? [code ?? ""] : [],
-  );
-}
 
 /** The anchors that GitHub gives the headings of a page. */
 function anchorsOf(markdown: string): string[] {

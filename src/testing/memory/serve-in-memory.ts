@@ -44,11 +44,14 @@ export async function serveInMemory<Classes extends ClassesByName & Openable<Cla
   all: InMemoryOptions,
 ): Promise<Objects<Classes> & { readonly clock: TestClock }> {
   OPEN.check(all);
+  if (all.from !== undefined && !stores.has(all.from?.clock)) {
+    const expected = "a result of openInMemory (to try stored data, restore a backup, and pass its directory to open)";
+    throw invalidOption("from", expected, all.from);
+  }
   const { from, now: start = from?.clock.now() ?? wallNow(), logger, maxCommandBytes, ...options } = all;
   let time = types.isDate(start) ? start.getTime() : start;
   if (!(Number.isSafeInteger(time) && time >= 0))
     throw invalidOption("now", "a Date, or milliseconds since 1970", start);
-  if (from !== undefined && !stores.has(from.clock)) throw invalidOption("from", "a result of openInMemory", from);
   const now = () => time;
   const settings = { ...parseOptions({ logger, maxCommandBytes }), ...parseObjectOptions(options) };
   const catalog = readCatalog(classes, true);
