@@ -8,6 +8,9 @@ import { codeBlocks } from "../code-blocks.ts";
 // Runs the code of the pages on timers and migrations. Each case has an object that no call loads, and a timer that is
 // retried late.
 
+// biome-ignore lint/suspicious/noExplicitAny: the classes come from the pages at run time.
+type Untyped = any;
+
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
 /** A Monday. */
 const START = Date.UTC(2030, 0, 7);
@@ -38,7 +41,7 @@ function evaluate(code: string, result: string, variables = {}) {
 }
 
 /** Starts a release, after stopping the previous one. */
-async function deploy(classes, from = undefined, downMs = 0) {
+async function deploy(classes: Untyped, from?: Untyped, downMs = 0): Promise<Untyped> {
   await from?.stop();
   const app = await openInMemory(classes, { from, logger, now: (from?.clock.now() ?? START) + downMs });
   onTestFinished(() => app.stop());
@@ -46,7 +49,7 @@ async function deploy(classes, from = undefined, downMs = 0) {
 }
 
 /** Makes a timer's method throw while `outage.error` is set, and record the due time of each success since `START`. */
-function watch(Class, method: string) {
+function watch(Class: Untyped, method: string) {
   const outage = { error: new Error("out of order") as Error | undefined, runs: [] as number[] };
   const original = Class.prototype[method];
   Class.prototype[method] = function () {
@@ -66,7 +69,7 @@ async function startTimer(statement: string, method: string, members = "") {
   return { app, outage, Patient };
 }
 
-async function retryFailed(app): Promise<void> {
+async function retryFailed(app: Untyped): Promise<void> {
   await app.retryTimers({ state: "failed" });
   await app.clock.idle();
 }
@@ -158,12 +161,12 @@ for (const [how, error, retry] of [
 }
 
 /** Adds methods to a release, with which a timer calls a method, but fails throughout the first day. */
-function withTimer(Class) {
+function withTimer(Class: Untyped) {
   Object.assign(Class.prototype, {
-    later(...call: unknown[]) {
-      schedule(this, "late", { in: 0 }, ...call);
+    later(this: Untyped, ...call: unknown[]) {
+      (schedule as Untyped)(this, "late", { in: 0 }, ...call);
     },
-    late(method: string, argument: unknown) {
+    late(this: Untyped, method: string, argument: unknown) {
       if (Date.now() < START + DAY) throw new Error("out of order");
       this[method](argument);
     },
@@ -171,17 +174,28 @@ function withTimer(Class) {
   return Class;
 }
 
-/** Starts a first release with three objects, on which `add(100)` was called. The timer of "late" has failed to add 10. */
-async function firstRelease(Order) {
-  const app = await deploy({ Order: withTimer(Order) });
+/**
+ * Starts a release with three objects, on which `add(100)` was called. The timer of "late" has failed to add 10.
+ * A fourth, "ancient", has been idle since before the class had its field.
+ */
+async function firstRelease(Order: Untyped) {
+  class Ancient {
+    isPlaced = false;
+    place() {
+      this.isPlaced = true;
+    }
+  }
+  const earlier = await deploy({ Order: Ancient });
+  await earlier.Order.get("ancient").place();
+  const app = await deploy({ Order: withTimer(Order) }, earlier);
   for (const id of ["busy", "idle", "late"]) await app.Order.get(id).add(100);
   await app.Order.get("late").later("add", 10);
   await app.clock.advance(DAY);
   return app;
 }
 
-function duesIn(app): Promise<unknown[]> {
-  return Promise.all(["busy", "idle", "late"].map((id) => app.Order.get(id).due()));
+function duesIn(app: Untyped): Promise<unknown[]> {
+  return Promise.all(["busy", "idle", "late", "ancient"].map((id) => app.Order.get(id).due()));
 }
 
 recipe(
@@ -196,13 +210,13 @@ recipe(
     }
     class Order extends (await evaluate(code, "Warehouse")) {
       add(count: number) {
-        this.stocks.get("nail").count += count;
+        (this as Untyped).stocks.get("nail").count += count;
       }
     }
     const app = await deploy({ Order: withTimer(Order) }, await firstRelease(Before));
     await retryFailed(app);
     expect(await app.Order.fields("late")).toEqual({ stocks: new Map([["nail", { count: 110 }]]) });
-    expect(await evaluate(migrateAll, "{ objects, failed }", { app })).toEqual({ objects: 3, failed: [] });
+    expect(await evaluate(migrateAll, "{ objects, failed }", { app })).toEqual({ objects: 4, failed: [] });
     expect(await app.Order.fields("idle")).toEqual({ stocks: new Map([["nail", { count: 100 }]]) });
   },
 );
@@ -221,7 +235,7 @@ recipe(
     app = await deploy({ Order: Original }, app);
     await app.Order.get("busy").add(1);
     await retryFailed(app);
-    expect(await duesIn(await deploy({ Order }, app))).toEqual(["101 EUR", "100 EUR", "110 EUR"]);
+    expect(await duesIn(await deploy({ Order }, app))).toEqual(["101 EUR", "100 EUR", "110 EUR", "0 EUR"]);
   },
 );
 
@@ -245,7 +259,7 @@ for (const path of [
           await app.Order.get("busy").add(1);
           if (at === retryAt) await retryFailed(app);
         }
-        expect(await duesIn(app)).toEqual([100 + steps.length, 100, 110]);
+        expect(await duesIn(app)).toEqual([100 + steps.length, 100, 110, 0]);
       }
     },
   );

@@ -216,7 +216,7 @@ export class RunningConsumer<Event> implements EventConsumer {
       const count = (failure?: Failure) => observe?.("consumer", name, performance.now() - attempt.began, failure);
       try {
         const handle = () => this.#handler(eventAt(page, at, descriptions), { signal });
-        // In a copy of the context, so that the handler's `enterWith` does not reach later events.
+        // In a copy of the context, so that the handler's `enterWith` does not reach later attempts.
         const handled = isSkipped ? undefined : currentContext().runInAsyncScope(handle);
         const isHandled = await this.#await(attempt, handled, signal);
         if (!isSkipped) count();

@@ -61,17 +61,18 @@ test.each([1, 10])("each attempt of a task has an empty context, with concurrenc
   expect(seen).toEqual(Array(6).fill(undefined));
 });
 
-test("each event is handled in a copy of the context that has started the consumer", async () => {
-  await using app = await openInMemory({ Page });
+test("each attempt of a consumer has a copy of the context that has started it", async () => {
+  await using app = await openInMemory({ Page }, { logger: { debug() {}, info() {}, warn() {}, error() {} } });
   const seen: unknown[] = [];
   const handler = () => {
     seen.push(user.getStore());
     user.enterWith("an event");
+    if (seen.length === 1) throw new Error("once");
   };
   await user.run("starter", () => app.consume("audit", handler));
   await user.run("caller", () => app.Page.get("a").publish());
   await app.clock.idle();
-  expect(seen).toEqual(Array(3).fill("starter"));
+  expect(seen).toEqual(Array(4).fill("starter"));
 });
 
 test("a timer runs in no context if the library was loaded during a request", async () => {

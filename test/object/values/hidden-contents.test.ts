@@ -3,7 +3,7 @@ import { describe, expect, test, vi } from "vitest";
 import { openInMemory } from "../../../src/testing/memory/open-in-memory.ts";
 
 /** An app whose class lists `Day`, and the warnings of its start. */
-async function listing(Day) {
+async function listing(Day: ReturnType<typeof classOf>) {
   class Booking {
     static classes = { Day };
     day: unknown = null;
