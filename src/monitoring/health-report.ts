@@ -32,7 +32,8 @@ export type ProblemCode =
   | "timers-failed"
   | "timers-overdue"
   | "consumer-lag"
-  | "class-unmigrated";
+  | "class-unmigrated"
+  | "index-unavailable";
 
 /** Something that needs an operator's attention. */
 export interface HealthProblem {
@@ -46,6 +47,8 @@ export interface HealthProblem {
   readonly queue?: string;
   /** The name of the class that it concerns, if any. */
   readonly class?: string;
+  /** The name of the index that it concerns, if any. */
+  readonly index?: string;
   /** The method that it concerns, if any, as in "Invoice.collect". */
   readonly method?: string;
   /** The name of the consumer that it concerns, if any. */

@@ -81,7 +81,7 @@ export async function open<Classes extends ClassesByName & Openable<Classes>>(
   const code = { source, isMany: true, argument: undefined };
   if ("etcd" in options) {
     const { serveOnHosts } = await import("./serving/on-hosts.ts");
-    const { served, engine } = await serveOnHosts(code, options, settings, NO_UPGRADE);
+    const { served, engine } = await serveOnHosts(code, options, settings, NO_UPGRADE, checkClassNames);
     return objectsOf(served, { host: engine });
   }
   const { served, engines } = await serveInDirectory(code, options, settings, NO_UPGRADE, checkClassNames);

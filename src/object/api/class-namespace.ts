@@ -274,9 +274,9 @@ export class ClassObjects<Class extends Replicable> {
    * which reflects all calls that have resolved before, and runs no method and no `migrate`. If objects
    * may need {@link migrateAll}, the first query logs a warning. While the index is being built
    * it waits for up to `timeoutMs`, by default 5 seconds.
-   * @throws RaftError `ERR_INDEX_UNAVAILABLE` if the build takes longer, or objects have duplicate or invalid keys;
-   * `ERR_LIMIT_EXCEEDED` if the fields of one object have more than 2 Mi characters; `ERR_INVALID_OPTION`; and as
-   * `Session.query` does.
+   * @throws RaftError `ERR_INDEX_UNAVAILABLE` if the build takes longer, objects have duplicate or invalid keys, or
+   * another release has redefined the index; `ERR_LIMIT_EXCEEDED` if the fields of one object have more than 2 Mi
+   * characters; `ERR_INVALID_OPTION`; and as `Session.query` does.
    */
   find<
     Name extends IndexName<Class>,
@@ -383,6 +383,7 @@ export class ClassObjects<Class extends Replicable> {
   /**
    * Resolves when an index is built, and no object has a duplicate or invalid key. From then on it answers queries, and
    * if it is unique, no call of any process can store a duplicate. Without `timeoutMs` it waits as long as the build takes.
+   * A unique index sees only stored fields, so it logs a warning if objects may need {@link migrateAll}.
    * After an upgrade it also waits for the verification of a unique index, but resolves if `timeoutMs` passes during that.
    * @throws RaftError `ERR_INDEX_UNAVAILABLE` if objects have duplicate or invalid keys, in which case its `objects` lists
    * the first ten, or if the build takes longer than `timeoutMs`; `ERR_INVALID_OPTION`; the errors of `Session`.
@@ -393,7 +394,8 @@ export class ClassObjects<Class extends Replicable> {
   ): Promise<void> {
     WAIT_FOR_INDEX.check(options);
     const limits = { timeoutMs: Number.POSITIVE_INFINITY, ...waitOptionsOf(options) };
-    await this.#gated(limits, () => waitForIndex(this.#served, this.#name, index, limits));
+    const { layouts } = await this.#gated(limits, () => waitForIndex(this.#served, this.#name, index, limits));
+    this.#migration.checkUnique(index, layouts);
   }
 
   /**

@@ -17,6 +17,7 @@ import { callBuiltin } from "../executor/stubs.ts";
 import { ConsumerWatch } from "../health/consumer-watch.ts";
 import { findOutages, type Outage, SERIES_MS } from "../health/outages.ts";
 import { type ExplainedOutage, workProblems } from "../health/work-problems.ts";
+import { unavailableIndexes } from "../indexes/unavailable.ts";
 import type { HandleTarget } from "../serving/forwarder.ts";
 import type { Served } from "../serving/serve.ts";
 import { HOUR_MS, MINUTE_MS, type Resolution, stepAt } from "../store/activity/format.ts";
@@ -57,6 +58,7 @@ export class HealthCheck {
         "The tasks and timers": this.#forwarded(checkWork),
         "The consumers": this.#forwarded((served, limits) => this.#checkConsumers(served, limits)),
         "The migrations": this.#forwarded(checkMigrations),
+        "The indexes": this.#forwarded(checkIndexes),
       },
       stallCause: () => this.#served.backend.session.stallCause,
     };
@@ -161,4 +163,14 @@ async function checkMigrations(served: Served, { timeoutMs }: HealthLimits): Pro
     };
   };
   return { problems: names.filter((_, at) => isPending[at]).map(problemOf) };
+}
+
+async function checkIndexes(served: Served, { timeoutMs }: HealthLimits): Promise<Findings> {
+  const unavailable = await unavailableIndexes(served, served.descriptions.keys(), { timeoutMs });
+  const problems = unavailable.map(({ className, name, error }) => {
+    const message = `The index ${name} of the class ${className} cannot be queried`;
+    const advice = `Queries fail because ${error.message}.`;
+    return { ...warning("index-unavailable", message, advice), class: className, index: name };
+  });
+  return { problems };
 }

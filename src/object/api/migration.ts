@@ -9,6 +9,7 @@ import { idIn, nameOf } from "../common/object-names.ts";
 import { ask } from "../executor/store-reads.ts";
 import { callBuiltin } from "../executor/stubs.ts";
 import type { AskIndex } from "../indexes/queries.ts";
+import { unavailableIndexes } from "../indexes/unavailable.ts";
 import { fieldsOf } from "../methods/plan-query.ts";
 import type { Served } from "../serving/serve.ts";
 import { parseWhole } from "../state/whole.ts";
@@ -24,8 +25,10 @@ import {
   type Query,
 } from "../store/protocol.ts";
 
-/** How many objects are loaded at a time. Calls that arrive meanwhile wait for these. */
-const STEP = 256;
+/** The limits of a step, in objects and in stored characters. Calls that arrive during a step wait for it. */
+const FIRST_STEP = 8;
+const MAX_STEP = 256;
+const STEP_LENGTH = 1 << 20;
 const PROGRESS_MS = 2_000;
 /** How many failures a result lists. */
 const MAX_FAILED = 1_000;
@@ -36,6 +39,8 @@ export interface MigrationResult {
   readonly objects: number;
   /** The first 1,000 objects whose constructor or `migrate` has thrown. They are unchanged. */
   readonly failed: readonly { readonly id: string; readonly error: RaftError }[];
+  /** The indexes that cannot be queried afterwards, except those that are being built. Absent if there are none. */
+  readonly unavailableIndexes?: readonly { readonly name: string; readonly error: RaftError }[];
 }
 
 /** The migration that an object awaits. */
@@ -66,9 +71,16 @@ export class Migration {
       const answer = await askIndex(query);
       if ("refusal" in answer) return answer;
       const text = answer.layouts ?? (this.#hasLayouts ? undefined : (this.#checked ?? (await this.#read(options))));
-      if (text !== undefined && text !== this.#checked) this.#check(text);
+      if (text !== undefined && text !== this.#checked) this.#warnIfBehind(text);
+      this.#checked = text ?? this.#checked;
       return answer;
     };
+  }
+
+  /** Warns if the index is unique, and objects in these layouts may get other keys when they are migrated. */
+  checkUnique(index: string, text = this.#hasLayouts ? undefined : UNKNOWN_LAYOUTS): void {
+    if (text === undefined || !this.#class.indexes.some(({ name, unique }) => unique && name === index)) return;
+    this.#warnIfBehind(text, `the unique index ${index} may accept a duplicate, since `);
   }
 
   /** Whether an object may have an older version, or lack a field. @throws the errors of `Session`. */
@@ -94,10 +106,19 @@ export class Migration {
     };
   }
 
-  /** Loads each object, which stores its migration and its new fields. */
+  /** Implements `migrateAll`. */
   async run(signal: AbortSignal | undefined): Promise<MigrationResult> {
-    const { session, refresh, warn } = this.#served;
     const options = signal === undefined ? {} : { signal };
+    const result = await this.#runPass(options);
+    const found = await unavailableIndexes(this.#served, [this.#name], options);
+    const lasting = found.filter(({ isBuilding }) => !isBuilding).map(({ name, error }) => ({ name, error }));
+    for (const { error } of lasting) this.#served.warnOnce(error);
+    return lasting.length === 0 ? result : { ...result, unavailableIndexes: lasting };
+  }
+
+  /** Loads each object, which stores its migration and its new fields. */
+  async #runPass(options: Pick<QueryOptions, "signal">): Promise<MigrationResult> {
+    const { session, refresh, warn } = this.#served;
     const { version, constructed } = this.#class;
     // Unless the fields are fixed, only an object's own constructor can tell whether it lacks one.
     const mayLack = constructed.isFixed ? await this.isPending(options) : (await this.#read(options)) !== undefined;
@@ -140,12 +161,11 @@ export class Migration {
   }
 
   /** Warns if objects in these layouts are not migrated. */
-  #check(text: LayoutsText): void {
-    this.#checked = text;
+  #warnIfBehind(text: LayoutsText, consequence = ""): void {
     const layouts: Layouts = JSON.parse(text);
     if (!this.#isBehind(layouts)) return;
     const [subject, message] = unmigratedWarning(this.#name, layouts.completed);
-    this.#served.warnOnce(new RaftError("ERR_MACHINE_MODULE", message), subject);
+    this.#served.warnOnce(new RaftError("ERR_MACHINE_MODULE", consequence + message), consequence + subject);
   }
 
   #isBehind({ listed }: Layouts): boolean {
@@ -160,13 +180,18 @@ export class Migration {
         if (error.code !== "ERR_MACHINE_MODULE") throw error;
         if (failed.length < MAX_FAILED) failed.push({ id: idIn(object), error });
       });
+    const prefix = nameOf(this.#name, "");
+    let limit = FIRST_STEP;
     let objects = 0;
     let reportedAt = performance.now();
     for (let last: string | undefined; ; ) {
-      const query: Query = { ask: "objects", prefix: nameOf(this.#name, ""), after: last, limit: STEP };
+      const query: Query = { ask: "objects", prefix, after: last, limit, maxLength: STEP_LENGTH };
       const names: string[] = await ask(served.session, query, options);
       if (names.length === 0) return { objects, failed, last };
       await Promise.all(names.map(load));
+      // A migration may enlarge its objects, so the next limit follows from how many of these fit into a step now.
+      const fitting: string[] = await ask(served.session, query, options);
+      limit = Math.min(MAX_STEP, 2 * Math.max(1, fitting.length));
       objects += names.length;
       last = names.at(-1);
       if (performance.now() - reportedAt < PROGRESS_MS) continue;

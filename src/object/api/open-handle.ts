@@ -97,19 +97,13 @@ export function checkClassNames(names: readonly string[]): void {
   throw new RaftError("ERR_MACHINE_MODULE", message);
 }
 
-/** @throws RaftError `ERR_MACHINE_MODULE` if the name of a class is taken, after stopping the objects. */
+/** The handle of objects whose names have passed {@link checkClassNames}. */
 export async function objectsOf<Classes extends ClassesByName, Extra extends object>(
   served: Served,
   extra: Extra,
 ): Promise<Objects<Classes> & Extra> {
   const all = new AllObjects(served);
   const names = [...served.descriptions.keys()];
-  try {
-    checkClassNames(names);
-  } catch (error) {
-    await all.stop();
-    throw error;
-  }
   for (const name of names.filter((name) => YIELDING.includes(name))) {
     const problem = `classes: the class ${name} hides the method app.${name}()`;
     const advice = `If it has no stored objects, list it under another name; otherwise call the method as Object.getPrototypeOf(app).${name}.call(app, ...)`;

@@ -44,6 +44,10 @@ export function isSameIndex(one: IndexDefinition, other: IndexDefinition): boole
   return one.unique === other.unique && one.each === other.each && one.fields.join("\0") === other.fields.join("\0");
 }
 
+export function definitionText({ fields, unique, each }: IndexDefinition): string {
+  return JSON.stringify({ fields, unique, each });
+}
+
 export function isPath(path: unknown): path is string {
   return typeof path === "string" && path.split(".").every((step) => STEP.test(step));
 }

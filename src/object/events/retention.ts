@@ -3,7 +3,7 @@ import { RaftError } from "../../base/errors.ts";
 import type { Session } from "../../client/session.ts";
 import { OPEN_MS } from "../executor/executor.ts";
 import { ask } from "../executor/store-reads.ts";
-import { EXPIRE, EXPIRY_FORMAT, type Expire, HEAD, type Head, type Query } from "../store/protocol.ts";
+import { EXPIRE, EXPIRY_FORMAT, type Expire, type Query } from "../store/protocol.ts";
 
 /** The bounds on the pause between two sweeps. Each takes a local read, and a command only if something has expired. */
 const MIN_PAUSE_MS = 1_000;
@@ -29,11 +29,9 @@ export class Retention {
     this.#signal = signal;
   }
 
-  /** The first sweep, which precedes this process's calls. @throws RaftError `ERR_INVALID_OPTION`, and as `Session` does. */
-  async open(): Promise<void> {
-    const { format = 0 } = await ask<Head>(this.#session, HEAD, { timeoutMs: OPEN_MS });
+  /** @throws RaftError `ERR_INVALID_OPTION` if the events of a store with this format cannot expire. */
+  checkFormat(format: number): void {
     if (format < EXPIRY_FORMAT) throw new RaftError("ERR_INVALID_OPTION", OLD_OWNER);
-    await this.sweep();
   }
 
   /** Removes all events and receipts that have expired. @throws as `Session` does. */

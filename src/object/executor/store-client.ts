@@ -3,7 +3,7 @@ import { callError, causeOf } from "../../client/call-errors.ts";
 import type { Proposed, QueryOptions } from "../../client/call-options.ts";
 import { pack } from "../../machine/codec.ts";
 import type { StateRecord } from "../../machine/offers.ts";
-import { queriesForHolders, queryForPages, unchangedPages } from "../runner/lookups.ts";
+import { holdersAt, queriesForHolders, queryForPages, unchangedPages } from "../runner/lookups.ts";
 import type { Batch, FailedSearch, Source, Work } from "../runner/runner.ts";
 import { isSameLayout } from "../store/layouts.ts";
 import {
@@ -99,7 +99,7 @@ export class StoreClient {
   /** See `Head.history`. Its own commits do not update it. */
   history: Head["history"];
   /** The entries that `areFree` has looked up, and in which version. */
-  #found = { version: ABSENT, holders: new Map<string, string | null>() };
+  #found = { version: ABSENT, holders: new Map<string, readonly string[]>() };
   /** By request, the answers that `answerAhead` has got, and for which version. */
   #answered = { version: ABSENT, answers: new Map<string, unknown>() };
   /** The version of the last view, if the replica was asked to hold it. */
@@ -163,11 +163,11 @@ export class StoreClient {
     const { holders, version: expected } = this.#found;
     for (const query of queriesForHolders(keys)) {
       const read = await this.#channel.read(query, { consistency: "local", timeoutMs: timeouts.timeoutMs() });
-      const { version, ids } = read.answer as Holders;
-      if (version !== expected) return undefined;
-      for (const [at, key] of query.keys.entries()) holders.set(key, ids[at] ?? null);
+      const answer = read.answer as Holders;
+      if (answer.version !== expected) return undefined;
+      for (const [at, key] of query.keys.entries()) holders.set(key, holdersAt(answer, at));
     }
-    return keys.every((key) => holders.get(key) === null);
+    return keys.every((key) => holders.get(key)?.length === 0);
   }
 
   async head(classes: readonly string[], options: QueryOptions): Promise<Head> {

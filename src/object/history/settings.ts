@@ -9,7 +9,7 @@ import { HEAD, type Head, HISTORY_FORMAT, HISTORY_STATUS } from "../store/protoc
 
 /**
  * Stores what the classes declare in `static history`, where it differs. A class without the declaration keeps its setting.
- * @throws RaftError `ERR_MACHINE_MODULE` if the directory's owner cannot record; the errors of `Session`.
+ * @throws the errors of `Session`.
  */
 export async function declareHistory(host: FeatureHost): Promise<void> {
   const { session, descriptions } = host;
@@ -18,8 +18,8 @@ export async function declareHistory(host: FeatureHost): Promise<void> {
     history === undefined ? [] : [{ name, history }],
   );
   if (declared.length === 0) return;
-  if (declared.some(({ history }) => history)) await requireHistory(host, options);
-  else if ((await ask<Head>(session, HEAD, options)).history === undefined) return;
+  const isRecording = declared.some(({ history }) => history);
+  if (!isRecording && (await ask<Head>(session, HEAD, options)).history === undefined) return;
   const { recorded, logs } = await ask<HistoryStatus>(session, HISTORY_STATUS, options);
   for (const { name, history } of declared) {
     const stored = recorded.includes(name) && logs.find((log) => log.class === name)?.keepMs;

@@ -22,6 +22,12 @@ export async function findPage(ask: AskIndex, className: string, index: string, 
   return { items, next: last === undefined ? undefined : cursorOf(last) };
 }
 
+/** The cheapest query of an index. @throws as {@link findPage} does. */
+export async function probe(ask: AskIndex, className: string, index: string): Promise<FoundPage> {
+  const { query } = planPage(className, index, { limit: 1, select: [] });
+  return unlessRefused(await ask(query), query) as FoundPage;
+}
+
 /** @throws as {@link findPage} does. */
 export async function countAll(
   ask: AskIndex,

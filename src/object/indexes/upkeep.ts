@@ -1,23 +1,26 @@
+import { type Clock, sleep } from "../../base/clock.ts";
 import { RaftError } from "../../base/errors.ts";
 import { DEFAULT_OPTIONS } from "../../client/call.ts";
 import { causeOf, isTransient, restated } from "../../client/call-errors.ts";
 import { invalidTimeout, type QueryOptions } from "../../client/call-options.ts";
 import { delay, nextIteration, performance } from "../../timers.ts";
-import { isSameIndex } from "../classes/index-definition.ts";
+import { definitionText, isSameIndex } from "../classes/index-definition.ts";
 import { randomId } from "../common/ids.ts";
 import { unbuiltIndex } from "../common/read-only.ts";
 import { OPEN_MS } from "../executor/executor.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { ask } from "../executor/store-reads.ts";
+import { CHECK_OPTIONS, NEW_ENTRIES, watchOf } from "../executor/store-watch.ts";
 import { oldOwner } from "../store/format-errors.ts";
 import { GROUPS_FORMAT } from "../store/group-protocol.ts";
-import { findIndex, nextToBuild } from "../store/indexes.ts";
+import { buildProgress, findIndex, nextToBuild } from "../store/indexes.ts";
 import {
   DEFINE_INDEX,
   DEFINE_VERIFIED_INDEX,
   DROP_INDEX,
   EACH_FORMAT,
   FILTER_FORMAT,
+  type FoundPage,
   HEAD,
   type Head,
   INDEX_FORMAT,
@@ -30,7 +33,7 @@ import {
   VERIFICATION_FORMAT,
   VERIFY_STEP,
 } from "../store/protocol.ts";
-import { type AskIndex, findPage } from "./queries.ts";
+import { type AskIndex, probe } from "./queries.ts";
 
 // Defines, builds, verifies and removes the indexes of a process. The steps are commands, so any process can continue them.
 
@@ -40,6 +43,8 @@ const POLL_MS = 20;
 const RETRY_MS = 200;
 /** After how long without progress a read-only process concludes that nobody builds an index. */
 const STALLED_MS = 4_000;
+/** After how long without progress a process continues the build of another one. */
+const TAKEOVER_MS = 1_000;
 
 /** The queries that came after the first format with indexes, by their `ask`. */
 const LATER_QUERIES: Readonly<Record<string, { readonly name: string; readonly format: number }>> = {
@@ -48,34 +53,40 @@ const LATER_QUERIES: Readonly<Record<string, { readonly name: string; readonly f
   groups: { name: "totals by group", format: GROUPS_FORMAT },
 };
 
-/**
- * Stores the indexes that the classes declare, unless the store has them. After an import it builds the unique ones, so that
- * they are enforced from the first call. A read-only process only compares the definitions.
- * @returns all stored indexes.
- * @throws RaftError `ERR_MACHINE_MODULE` if one is stored with another definition; the errors of `Session`.
- */
-export async function defineIndexes(host: FeatureHost): Promise<readonly StoredIndex[]> {
-  const { session, descriptions } = host;
-  const options = { timeoutMs: OPEN_MS };
-  const { format = 0, indexes = [] } = await ask<Head>(session, HEAD, options);
-  const define = format < VERIFICATION_FORMAT ? DEFINE_INDEX : DEFINE_VERIFIED_INDEX;
-  let all = indexes;
+/** @throws RaftError `ERR_MACHINE_MODULE` if the store is too old for a declared index, or has another definition. */
+export function checkIndexes({ descriptions }: FeatureHost, { format = 0, indexes = [] }: Head): void {
   for (const [className, { indexes: declared }] of descriptions) {
     for (const definition of declared) {
       if (format < INDEX_FORMAT) throw oldOwner("indexes");
       if (format < EACH_FORMAT && definition.each !== undefined) throw oldOwner("indexes with `each`");
-      if (findIndex(all, className, definition.name) === undefined) {
-        if (host.isReadOnly) continue;
-        all = await send(session, [define, randomId(), className, definition], options);
-      }
-      const stored = findIndex(all, className, definition.name) as StoredIndex;
-      if (isSameIndex(stored, definition)) continue;
-      const problem = `the index ${stored.name} of ${className} is stored as ${JSON.stringify({ fields: stored.fields, unique: stored.unique, each: stored.each })}`;
+      const stored = findIndex(indexes, className, definition.name);
+      if (stored === undefined || isSameIndex(stored, definition)) continue;
       const advice = `give the new definition another name, and remove the old one with dropIndex(${JSON.stringify(stored.name)})`;
-      throw new RaftError("ERR_MACHINE_MODULE", `${problem}: ${advice}`);
+      throw new RaftError("ERR_MACHINE_MODULE", `${titleOf(stored)} is stored as ${definitionText(stored)}: ${advice}`);
     }
   }
-  if (host.isReadOnly) return all;
+}
+
+/**
+ * Stores the indexes that the classes declare, unless the store has them. After an import it builds the unique ones, so that
+ * they are enforced from the first call.
+ * @param head one that has passed {@link checkIndexes}.
+ * @returns all stored indexes.
+ * @throws as `checkIndexes` does, if another process defines an index meanwhile; the errors of `Session`.
+ */
+export async function defineIndexes(host: FeatureHost, head: Head): Promise<readonly StoredIndex[]> {
+  const { session, descriptions } = host;
+  const options = { timeoutMs: OPEN_MS };
+  const { format = 0, indexes = [] } = head;
+  const define = format < VERIFICATION_FORMAT ? DEFINE_INDEX : DEFINE_VERIFIED_INDEX;
+  let all = indexes;
+  for (const [className, { indexes: declared }] of descriptions) {
+    for (const definition of declared) {
+      if (findIndex(all, className, definition.name) !== undefined) continue;
+      all = await send(session, [define, randomId(), className, definition], options);
+      checkIndexes(host, { ...head, indexes: all });
+    }
+  }
   // An import before format 11 does not set `isAwaited`. Only an import leaves a build that has not begun.
   const awaited = all.filter(({ unique, isAwaited, visited }) => isAwaited || (unique && visited === 0));
   const isPending = ({ id, phase }: StoredIndex) => phase === "building" && awaited.some((index) => index.id === id);
@@ -135,7 +146,7 @@ export async function finishIndexes(host: FeatureHost, indexes: readonly StoredI
       }
     }
   };
-  await stepWhile(({ phase }) => phase !== "ready", buildStep);
+  await stepWhile(isUnfinished, buildStep);
   const unverified = new Set(all.filter(needsVerification).map(({ id }) => id));
   const warnOf = (isUnverified: boolean) =>
     warnOfProblems(
@@ -159,9 +170,40 @@ export async function finishIndexes(host: FeatureHost, indexes: readonly StoredI
 }
 
 /**
+ * Continues the builds and removals that other processes have abandoned, until the objects stop. It sends nothing while
+ * the log stands still, and never rejects.
+ * @param mayPoll whether it is to read the store at all.
+ */
+export async function resumeIndexes(host: FeatureHost, clock: Clock, mayPoll: () => boolean): Promise<void> {
+  const { session, stopping: signal } = host;
+  let before: number | undefined;
+  while (!signal.aborted) {
+    await sleep(clock, TAKEOVER_MS, signal);
+    if (signal.aborted || !mayPoll()) continue;
+    let checks = 0;
+    // The wait also ends at the next log entry, so that the pause limits the reads while the log grows.
+    const check = async () => {
+      const { indexes = [] } = await ask<Head>(session, HEAD, { ...CHECK_OPTIONS, signal });
+      return indexes.some(isUnfinished) || ++checks > 1 ? indexes : undefined;
+    };
+    const all = await watchOf(session)
+      .until(NEW_ENTRIES, signal, check)
+      .catch(() => []);
+    const progress = all.some(isUnfinished) ? buildProgress(all) : undefined;
+    if (progress !== undefined && progress === before) await finishIndexes(host, all);
+    before = progress;
+  }
+}
+
+function isUnfinished({ phase }: StoredIndex): boolean {
+  return phase !== "ready";
+}
+
+/**
  * Waits until an index answers queries, and its keys are checked in every later commit. For a unique index that includes
  * its verification, as far as `timeoutMs` allows: the index serves meanwhile, so that is no reason to fail.
  * It starts over after a transient error, so only `timeoutMs` and `signal` limit how long an outage may last.
+ * @returns its answer to `probe`.
  * @throws as `findPage` does.
  */
 export async function waitForIndex(
@@ -169,7 +211,7 @@ export async function waitForIndex(
   className: string,
   name: string,
   options: Pick<QueryOptions, "timeoutMs" | "signal">,
-): Promise<void> {
+): Promise<FoundPage> {
   const { timeoutMs = Number.POSITIVE_INFINITY } = options;
   const invalid = invalidTimeout(timeoutMs);
   if (invalid !== undefined) throw invalid;
@@ -194,7 +236,7 @@ async function enforceIndex(
   name: string,
   options: Pick<QueryOptions, "timeoutMs" | "signal">,
   until: number,
-): Promise<void> {
+): Promise<FoundPage> {
   const query = askIndex(host, options, until - performance.now());
   if (host.isReadOnly) return probe(query, className, name);
   // The problems of an index count only once it is verified, since they may be stale.
@@ -209,7 +251,7 @@ async function enforceIndex(
   // store's version, so change it: that batch then has a conflict, and runs again. No index has the empty name.
   await send(host.session, [DROP_INDEX, randomId(), className, ""], options);
   host.refresh();
-  await probe(query, className, name);
+  return probe(query, className, name);
 }
 
 type Progress = (message: string) => void;
@@ -262,11 +304,6 @@ function titleOf({ class: className, name }: StoredIndex): string {
   return `the index ${name} of ${className}`;
 }
 
-/** The cheapest query of an index. */
-async function probe(query: AskIndex, className: string, name: string): Promise<void> {
-  await findPage(query, className, name, { limit: 1, select: [] });
-}
-
 /**
  * Sends the requests of one query. While the index is being built it waits, for up to `patienceMs`. A read-only
  * process waits only while another one may be building it.
@@ -279,14 +316,13 @@ export function askIndex(
   const until = performance.now() + patienceMs;
   const { consistency: _, ...limits } = options;
   return async (query) => {
+    const declared = descriptions.get(query.class)?.indexes.find(({ name }) => name === query.index);
     for (let progress = -1, progressAt = 0; ; await delay(POLL_MS)) {
       const { answer } = await session
-        .read<Awaited<ReturnType<AskIndex>>>(query, options)
+        .read<Awaited<ReturnType<AskIndex>>>({ ...query, declared }, options)
         .catch((error) => explainOldOwner(error, session, query, limits));
-      if (isReadOnly && "refusal" in answer && answer.refusal === "unknown") {
-        const isDeclared = descriptions.get(query.class)?.indexes.some(({ name }) => name === query.index);
-        if (isDeclared) throw unbuiltIndex(query.class, query.index);
-      }
+      if (isReadOnly && declared !== undefined && "refusal" in answer && answer.refusal === "unknown")
+        throw unbuiltIndex(query.class, query.index);
       if (!isBuilding(answer)) return answer;
       if (answer.progress !== progress) progressAt = performance.now();
       if (isReadOnly && (isAlone() || performance.now() - progressAt > STALLED_MS))

@@ -84,6 +84,10 @@ export function refusalError(refusal: IndexRefusal, { class: className, index }:
   switch (refusal.refusal) {
     case "unknown":
       return invalidOption("index", `one that ${className} has (${refusal.names.join(", ") || "none"})`, index);
+    case "redefined": {
+      const message = `${title} was dropped, and another release has defined it as ${refusal.definition}`;
+      return new RaftError("ERR_INDEX_UNAVAILABLE", `${message}: give each definition a name of its own`);
+    }
     case "too deep": {
       const message = `${title} has only the fields ${refusal.fields.join(", ")}, but the query needs more`;
       return new RaftError("ERR_INVALID_OPTION", `${message}: from, to and prefix apply to the field after \`where\``);

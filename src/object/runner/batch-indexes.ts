@@ -36,7 +36,7 @@ export class BatchIndexes {
   readonly #source: KeySource;
   readonly #byClass = new Map<string, StoredIndex[]>();
   /** What is known of the store's entries, or assumed. */
-  readonly #holders: Map<string, string | null>;
+  readonly #holders: Map<string, readonly string[]>;
   /** The exclusive keys of each object whose keys the batch may have changed. They override its keys in the store. */
   readonly #keys = new Map<string, readonly string[]>();
   /** For each exclusive key, the objects that have had it in this batch. Migrations can give it to several at once. */
@@ -108,18 +108,17 @@ export class BatchIndexes {
   #check(claims: readonly Claim[], keys: ReadonlyMap<string, readonly string[]>): void {
     const unknown = claims.map(([, , key]) => key).filter((key) => !this.#holders.has(key));
     const found = unknown.length > 0 ? this.#source.holdersOf(unknown) : undefined;
-    for (const key of unknown) this.#holders.set(key, found?.get(key) ?? null);
-    for (const [, , key] of claims) if (this.#holders.get(key) === null) this.freeKeys.add(key);
+    for (const key of unknown) this.#holders.set(key, found?.get(key) ?? []);
+    for (const [, , key] of claims) if (this.#holders.get(key)?.length === 0) this.freeKeys.add(key);
     const claimed = new Map<string, string>();
     for (const [object, index, key] of claims) {
-      const id = this.#holders.get(key) ?? undefined;
-      const stored = id === undefined ? id : nameOf(index.class, id);
-      const candidates = [claimed.get(key), stored, ...(this.#claimants.get(key) ?? [])];
+      const stored = (this.#holders.get(key) ?? []).map((id) => nameOf(index.class, id));
+      const candidates = [claimed.get(key), ...stored, ...(this.#claimants.get(key) ?? [])];
       const holds = (name: string) => (keys.get(name) ?? this.#keys.get(name))?.includes(key) !== false;
       const other = candidates.find((name) => name !== undefined && name !== object.name && holds(name));
       if (other !== undefined) throw duplicateKey(object, index, other);
-      // The store passes a key that its holder has given up to a duplicate, of which only it knows.
-      if (stored !== undefined && index.problems > 0) this.#source.requireFirst();
+      // The store lists only the first duplicates of a key, and an earlier store lists none.
+      if (stored.length > 1 || (stored.length > 0 && index.problems > 0)) this.#source.requireFirst();
       claimed.set(key, object.name);
     }
   }
@@ -146,17 +145,26 @@ export class BatchIndexes {
   }
 }
 
-function invalidKey({ title }: CachedObject, { name }: StoredIndex, { problem, excess }: Placement): Error {
-  const message = `${title} does not fit the index ${name}: ${problem}`;
+function invalidKey(object: CachedObject, { name }: StoredIndex, { problem, excess }: Placement): Error {
+  const message = `${object.title} does not fit the index ${name}: ${problem}`;
   const advice = {
     length: "index a hash or a prefix in a field of its own",
     elements: "divide them among several objects",
   };
-  if (excess !== undefined) return new RaftError("ERR_LIMIT_EXCEEDED", `${message}; ${advice[excess]}`);
-  return new Misuse(`${message}; ${KEYS}`);
+  if (excess !== undefined)
+    return new RaftError("ERR_LIMIT_EXCEEDED", `${message}; ${advice[excess]}${dropAdvice(object, name)}`);
+  return new Misuse(`${message}; ${KEYS}${dropAdvice(object, name)}`);
 }
 
-function duplicateKey({ title }: CachedObject, { name, fields }: StoredIndex, other: string): RaftError {
-  const message = `${title} would have the same ${fields.join(" and ")} as ${classIn(other)} ${quote(idIn(other))}`;
-  return new RaftError("ERR_DUPLICATE_KEY", `${message}, which the unique index ${name} does not allow`);
+function duplicateKey(object: CachedObject, { name, fields }: StoredIndex, other: string): RaftError {
+  const message = `${object.title} would have the same ${fields.join(" and ")} as ${classIn(other)} ${quote(idIn(other))}`;
+  const rule = `which the unique index ${name} does not allow`;
+  return new RaftError("ERR_DUPLICATE_KEY", `${message}, ${rule}${dropAdvice(object, name)}`);
+}
+
+/** An index outlives its declaration, so the reader of an error may not find it in the class. */
+function dropAdvice(object: CachedObject, index: string): string {
+  if (object.class.indexes.some(({ name }) => name === index)) return "";
+  const call = `app.${classIn(object.name)}.dropIndex(${JSON.stringify(index)})`;
+  return `. The class does not declare that index: if no running release does, remove it with ${call}`;
 }

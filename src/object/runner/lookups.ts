@@ -56,11 +56,11 @@ export class Lookups {
 
   /** Undefined as for `search`. */
   holdersOf(keys: readonly string[]): Holders | undefined {
-    const holders = new Map<string, string | null>();
+    const holders = new Map<string, readonly string[]>();
     for (const query of queriesForHolders(keys)) {
       const answer = this.#readNow?.(query) as HoldersAnswer | undefined;
       if (answer?.version !== this.#version) return undefined;
-      for (const [at, key] of query.keys.entries()) holders.set(key, answer.ids[at] ?? null);
+      for (const [at, key] of query.keys.entries()) holders.set(key, holdersAt(answer, at));
     }
     return holders;
   }
@@ -70,6 +70,11 @@ export function* queriesForHolders(keys: readonly string[]): Generator<Query & {
   for (let from = 0; from < keys.length; from += KEYS_PER_REQUEST) {
     yield { ask: "holders", keys: keys.slice(from, from + KEYS_PER_REQUEST) };
   }
+}
+
+/** The ids of the objects that have the key at this position of the query. */
+export function holdersAt({ ids, duplicates }: HoldersAnswer, at: number): readonly string[] {
+  return ids[at] == null ? [] : [ids[at], ...(duplicates?.[at] ?? [])];
 }
 
 export function queryForPages(since: Version, objects: readonly Cursor[]): Query {

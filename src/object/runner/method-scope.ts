@@ -89,14 +89,15 @@ export class MethodScope implements Scope {
       if (mistake !== undefined) batch.warnings.once(mistake, "ERR_INVALID_OPTION", mistake);
     }
     const stored = batch.indexes?.forQuery(name, index);
-    if (batch.isReadOnly && stored === undefined && loaded.indexes.some((declared) => declared.name === index))
+    const declared = loaded.indexes.find((definition) => definition.name === index);
+    if (batch.isReadOnly && stored === undefined && declared !== undefined)
       throw transaction.abort(unbuiltIndex(name, index));
     return findInMethod(plan, {
       index: stored,
       classes: loaded.classes,
       overrides: transaction.overriding(batch.cache.used.filter((object) => classIn(object.name) === name)),
       ask: (query) => {
-        const answer = batch.search(query);
+        const answer = batch.search({ ...query, declared });
         if (!("refusal" in answer) && answer.layouts !== undefined) this.#checkLayouts(name, answer.layouts);
         return answer;
       },

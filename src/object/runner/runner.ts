@@ -89,8 +89,8 @@ export type Outcome =
  */
 export type Strategy = "optimistic" | "pessimistic" | "serial";
 
-/** By entry of a unique index, the id of its object; null if it is free. */
-export type Holders = ReadonlyMap<string, string | null>;
+/** By entry of a unique index, the ids of the objects with its key; none if it is free. */
+export type Holders = ReadonlyMap<string, readonly string[]>;
 
 /** The input of a batch, timers first. All of it reflects the version that the runner has. */
 export interface Work {

@@ -13,11 +13,13 @@ export async function serveOnHosts(
   options: HostOptions,
   settings: ObjectSettings,
   upgrade: Upgrade,
+  checkNames?: (names: readonly string[]) => void,
 ): Promise<{ readonly served: Served; readonly engine: Host }> {
   const parsed = parseHostOptions(options);
   const { stuckMs } = parsed;
   const loaded = await loadClasses(code, settings.cacheBytes, parsed);
   try {
+    checkNames?.([...loaded.descriptions.keys()]);
     const storeOptions = withObjectStore(options, stuckMs, { isShared: true });
     const start = settings.readOnly ? (await import("./read-only-host.ts")).startReadOnlyHost : startStoreHost;
     const engine = await start(storeOptions).catch(async (error: unknown) => {

@@ -26,10 +26,10 @@ import { checkDataKind, FIRST_OBJECT } from "../format/data-kind.ts";
 import { takeUpgradeSteps } from "../format/upgrade-steps.ts";
 import { declareHistory } from "../history/settings.ts";
 import { runSweeps } from "../history/sweeper.ts";
-import { defineIndexes, finishIndexes } from "../indexes/upkeep.ts";
+import { checkIndexes, defineIndexes, finishIndexes, resumeIndexes } from "../indexes/upkeep.ts";
 import type { LoadedClasses } from "../runner/load-classes.ts";
 import { oldOwner } from "../store/format-errors.ts";
-import { HEAD, type Head, LAYOUT_FORMAT } from "../store/protocol.ts";
+import { HEAD, type Head, HISTORY_FORMAT, LAYOUT_FORMAT } from "../store/protocol.ts";
 import { FailureLog, timerFailureOf } from "./failure-log.ts";
 import type { ObjectSettings } from "./options.ts";
 import type { PurgeScope } from "./purge-scope.ts";
@@ -228,17 +228,21 @@ export async function serve(
     }),
   };
   try {
-    const { answer: first } = await session.read<string[]>(FIRST_OBJECT, { timeoutMs: OPEN_MS });
-    checkDataKind(first, !descriptions.has(SINGLETON));
-    await checkCompatibleSince(served);
-    const indexes = descriptions.has(SINGLETON) ? [] : await defineIndexes(served);
+    const head = await checkStore(served);
+    const keepsIndexes = !isReadOnly && !descriptions.has(SINGLETON);
+    const indexes = keepsIndexes ? await defineIndexes(served, head) : [];
     if (!isReadOnly) await takeUpgradeSteps(served, clock);
     if (!isReadOnly) await declareHistory(served);
-    await served.retention?.open();
+    await served.retention?.sweep();
     await executor.open();
     void emptyContext().runInAsyncScope(() => served.retention?.run());
     if (!isReadOnly) {
-      void emptyContext().runInAsyncScope(() => finishIndexes(served, indexes));
+      void emptyContext().runInAsyncScope(async () => {
+        await finishIndexes(served, indexes);
+        // Only a process that runs timers follows the log while it is idle. Any other learns of a build from its calls.
+        const mayPoll = () => runTimers || store.indexes.some(({ phase }) => phase === "building");
+        if (keepsIndexes && isAlone === undefined) await resumeIndexes(served, clock, mayPoll);
+      });
       void emptyContext().runInAsyncScope(() => runSweeps(served, executor.commitFeed, store.history !== undefined));
     }
     if (descriptions.has(SINGLETON))
@@ -260,11 +264,21 @@ function withoutCommands(session: Backend["session"]): Backend["session"] {
   };
 }
 
-/** An earlier owner would let its own executor misread objects that have a `compatibleSince`. */
-async function checkCompatibleSince({ session, descriptions }: Served): Promise<void> {
-  if ([...descriptions.values()].every(({ compatibleSince }) => compatibleSince === undefined)) return;
-  const { format = 0 } = (await session.read<Head>(HEAD, { timeoutMs: OPEN_MS })).answer;
-  if (format < LAYOUT_FORMAT) throw oldOwner("`compatibleSince`");
+/** Makes all checks of `open` against the store. It precedes the first command, so that a refusal changes nothing. */
+async function checkStore(served: Served): Promise<Head> {
+  const { session, descriptions, isReadOnly } = served;
+  const { answer: first } = await session.read<string[]>(FIRST_OBJECT, { timeoutMs: OPEN_MS });
+  checkDataKind(first, !descriptions.has(SINGLETON));
+  const { answer: head } = await session.read<Head>(HEAD, { timeoutMs: OPEN_MS });
+  const { format = 0 } = head;
+  for (const { compatibleSince, history } of descriptions.values()) {
+    // An earlier owner would let its own executor misread such objects.
+    if (compatibleSince !== undefined && format < LAYOUT_FORMAT) throw oldOwner("`compatibleSince`");
+    if (history && !isReadOnly && format < HISTORY_FORMAT) throw oldOwner("history");
+  }
+  if (!descriptions.has(SINGLETON)) checkIndexes(served, head);
+  served.retention?.checkFormat(format);
+  return head;
 }
 
 /** The session of the executor and all its waiters. They must use this one object to share a watch. */

@@ -1,15 +1,18 @@
 import type { StateReader } from "../../machine/state-machine.ts";
+import { definitionText, isSameIndex } from "../classes/index-definition.ts";
 import { MAX_FOUND_LENGTH } from "../common/limits.ts";
 import { EntryReader } from "./entry-reader.ts";
-import { findIndex, indexesIn } from "./indexes.ts";
+import { buildProgress, findIndex, indexesIn } from "./indexes.ts";
 import { DUPLICATE, entryPrefix, problemPrefix } from "./keys.ts";
-import type { FindQuery, FoundPage, IndexRange, IndexRefusal, StoredIndex, Version } from "./protocol.ts";
+import type { FindQuery, FoundPage, Holders, IndexRange, IndexRefusal, StoredIndex, Version } from "./protocol.ts";
 
 /** A step that reads objects ends after this many entries, or once it has read this many characters. */
 export const STEP_ENTRIES = 1_000;
 export const STEP_LENGTH = 1 << 20;
 /** How many problems a refusal describes. */
 const MAX_EXAMPLES = 10;
+/** How many duplicates of one key an answer lists. */
+const MAX_DUPLICATES = 32;
 
 export function find(state: StateReader, query: FindQuery, version: Version): FoundPage | IndexRefusal {
   const index = usableIndex(state, query);
@@ -35,6 +38,22 @@ export function find(state: StateReader, query: FindQuery, version: Version): Fo
   return { items, last: undefined, version };
 }
 
+export function readHolders(state: StateReader, keys: readonly string[], version: Version): Holders {
+  const ids = keys.map((key) => (state.get(key) as string | undefined) ?? null);
+  const faulty = ids.some((id) => id !== null) ? indexesIn(state).filter(({ problems }) => problems !== 0) : [];
+  if (faulty.length === 0) return { version, ids };
+  return { version, ids, duplicates: keys.map((key) => duplicatesOf(state, faulty, key)) };
+}
+
+function duplicatesOf(state: StateReader, indexes: readonly StoredIndex[], entry: string): string[] {
+  const index = indexes.find(({ id }) => entry.startsWith(entryPrefix(id)));
+  if (index === undefined) return [];
+  const prefix = problemPrefix(index.id) + DUPLICATE + entry.slice(entryPrefix(index.id).length);
+  const ids: string[] = [];
+  for (const [, problem] of state.entries({ prefix })) if (ids.push((problem as [string])[0]) === MAX_DUPLICATES) break;
+  return ids;
+}
+
 /** The first problems of an index: the id of an object, and what is wrong with its key or which object has it too. */
 function examplesOf(state: StateReader, { id }: StoredIndex) {
   const prefix = problemPrefix(id);
@@ -51,7 +70,7 @@ function examplesOf(state: StateReader, { id }: StoredIndex) {
 /** The index of a query, if it can answer. */
 export function usableIndex(
   state: StateReader,
-  { class: className, index: name, depth }: IndexRange,
+  { class: className, index: name, depth, declared }: IndexRange,
 ): StoredIndex | IndexRefusal {
   const all = indexesIn(state);
   const index = findIndex(all, className, name);
@@ -59,14 +78,9 @@ export function usableIndex(
     const names = all.flatMap((other) => (other.class === className && other.phase !== "dropping" ? [other.name] : []));
     return { refusal: "unknown", names };
   }
+  if (declared && !isSameIndex(index, declared)) return { refusal: "redefined", definition: definitionText(index) };
   if (depth > index.fields.length) return { refusal: "too deep", fields: index.fields };
-  if (index.phase === "building") {
-    return {
-      refusal: "building",
-      visited: index.visited,
-      progress: all.reduce((sum, { visited }) => sum + visited, 0),
-    };
-  }
+  if (index.phase === "building") return { refusal: "building", visited: index.visited, progress: buildProgress(all) };
   return index.problems === 0
     ? index
     : { refusal: "faulty", count: index.problems, examples: examplesOf(state, index) };

@@ -81,6 +81,11 @@ export function nextToBuild(all: readonly StoredIndex[]): StoredIndex | undefine
   return building.find(({ isAwaited }) => isAwaited) ?? building[0];
 }
 
+/** A number that changes with each step of any build. */
+export function buildProgress(all: readonly StoredIndex[]): number {
+  return all.reduce((sum, { visited }) => sum + visited, 0);
+}
+
 export function findIndex(all: readonly StoredIndex[], className: string, name: string): StoredIndex | undefined {
   return all.find((index) => index.class === className && index.name === name && index.phase !== "dropping");
 }

@@ -88,17 +88,31 @@ function readPage(state: StateReader, object: string, from: string): RowPage {
   return [object, from, rows, null];
 }
 
-/** The names of the objects that begin with `prefix`. It reads one row of each, and seeks past the others. */
-export function listObjects(state: StateReader, prefix: string, after: string | undefined, limit: number): string[] {
+/**
+ * The names of the objects that begin with `prefix`. It reads one row of each, and seeks past the others.
+ * @param maxLength makes it read all rows, and end with the object that brings them to this many characters.
+ */
+export function listObjects(
+  state: StateReader,
+  prefix: string,
+  after: string | undefined,
+  limit: number,
+  maxLength?: number,
+): string[] {
   const objects: string[] = [];
-  for (let isLarge = true; isLarge && objects.length < limit; ) {
+  let length = 0;
+  for (let mustSeek = true; mustSeek && objects.length < limit; ) {
     const last = objects.at(-1) ?? after;
     const from = last === undefined ? "" : `${ROW_PREFIX}${last}\x01`;
-    isLarge = false;
-    for (const [key] of state.entries({ prefix: ROW_PREFIX + prefix, from })) {
+    mustSeek = false;
+    for (const [key, text] of state.entries({ prefix: ROW_PREFIX + prefix, from })) {
       const end = key.indexOf("\0");
-      isLarge = key.slice(end + 1) !== WHOLE_KEY;
-      if (objects.push(key.slice(ROW_PREFIX.length, end)) === limit || isLarge) break;
+      const object = key.slice(ROW_PREFIX.length, end);
+      if (object !== objects.at(-1) && objects.push(object) === limit) return objects;
+      length += key.length + (text as string).length;
+      if (maxLength !== undefined && length >= maxLength) return objects;
+      mustSeek = maxLength === undefined && key.slice(end + 1) !== WHOLE_KEY;
+      if (mustSeek) break;
     }
   }
   return objects;

@@ -26,7 +26,7 @@ import { readHistoryPage } from "./history/pages.ts";
 import { EMPTY_LEDGER, ledgerIn } from "./history/records.ts";
 import { dropHistory, setHistory } from "./history/settings.ts";
 import { erasedEventsIn, historyStatus, sweepHistory } from "./history/sweep.ts";
-import { find } from "./index-reads.ts";
+import { find, readHolders } from "./index-reads.ts";
 import { verifyIndexes } from "./index-verification.ts";
 import { advanceIndexes, areKeysFree, defineIndex, dropIndex, IndexUpdate, indexesIn } from "./indexes.ts";
 import { FAILED_TASK_PREFIX, FORMAT, HEIR, OPENED, VERSION } from "./keys.ts";
@@ -67,7 +67,6 @@ import {
   HELD_STEP,
   type Head,
   HISTORY_FORMAT,
-  type Holders,
   INDEX_STEP,
   type IndexCommand,
   isRecentTimer,
@@ -297,7 +296,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
         return changedQueues === undefined ? head : { ...head, changedQueues };
       }
       case "objects":
-        return listObjects(state, query.prefix, query.after, query.limit);
+        return listObjects(state, query.prefix, query.after, query.limit, query.maxLength);
       case "timers":
         return listTimers(state, query.object, query.from);
       case "events":
@@ -324,10 +323,8 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
         return readBacklog(state, this.#floors.of(versionOf(state)), query.from);
       case "expiry":
         return nextExpiry(state, query.retentionMs);
-      case "holders": {
-        const ids = query.keys.map((key) => (state.get(key) as string | undefined) ?? null);
-        return { version: versionOf(state), ids } satisfies Holders;
-      }
+      case "holders":
+        return readHolders(state, query.keys, versionOf(state));
       case "layouts":
         return layoutsText(state, query.class) ?? null;
       case "find":

@@ -501,8 +501,14 @@ export type Query =
       readonly now?: number;
       readonly listsPaused?: true;
     }
-  /** Answered with the names of up to `limit` objects, in order. */
-  | { readonly ask: "objects"; readonly prefix: string; readonly after: string | undefined; readonly limit: number }
+  /** Answered with the names of up to `limit` objects; see `listObjects`. An earlier store ignores `maxLength`. */
+  | {
+      readonly ask: "objects";
+      readonly prefix: string;
+      readonly after: string | undefined;
+      readonly limit: number;
+      readonly maxLength?: number;
+    }
   /** Answered with a {@link TimerPage}: the timers of one object, or all that have failed permanently. */
   | { readonly ask: "timers"; readonly object: string | undefined; readonly from: string }
   /** Answered with an {@link EventPage}. `format` is the one that the reader knows; those before format 12 omit it. */
@@ -552,12 +558,16 @@ export const ERASED_EVENT = "";
 export interface Holders {
   readonly version: Version;
   readonly ids: readonly (string | null)[];
+  /** For each entry, the first other objects with its key. An earlier store omits it, as does one without any. */
+  readonly duplicates?: readonly (readonly string[])[];
 }
 
 /** The keys of an index from `from` up to, but not including, `to`; see classes/index-key.ts. */
 export interface IndexRange {
   readonly class: string;
   readonly index: string;
+  /** The definition that the reader expects, if any. An earlier store ignores it. */
+  readonly declared?: IndexDefinition | undefined;
   /** How many fields the bounds have. */
   readonly depth: number;
   readonly from: string;
@@ -609,6 +619,7 @@ export type GroupStep = CountStep & GroupChanges;
 /** Why a query of an index has no answer. `progress` changes with each step of any build. */
 export type IndexRefusal =
   | { readonly refusal: "unknown"; readonly names: readonly string[] }
+  | { readonly refusal: "redefined"; readonly definition: string }
   | { readonly refusal: "too deep"; readonly fields: readonly string[] }
   | { readonly refusal: "too large"; readonly id: string }
   | { readonly refusal: "no number"; readonly id: string; readonly problem: string }

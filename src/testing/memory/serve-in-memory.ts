@@ -2,7 +2,7 @@ import { types } from "node:util";
 import { type Clock, NODE_CLOCK } from "../../base/clock.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { strictOptions } from "../../base/option-names.ts";
-import { type Objects, objectsOf } from "../../object/api/open-handle.ts";
+import { checkClassNames, type Objects, objectsOf } from "../../object/api/open-handle.ts";
 import { describe, readCatalog } from "../../object/classes/catalog.ts";
 import type { ClassesByName, Openable } from "../../object/classes/types.ts";
 import { queueObject, SINGLETON } from "../../object/common/object-names.ts";
@@ -55,6 +55,7 @@ export async function serveInMemory<Classes extends ClassesByName & Openable<Cla
   const now = () => time;
   const settings = { ...parseOptions({ logger, maxCommandBytes }), ...parseObjectOptions(options) };
   const catalog = readCatalog(classes, true);
+  checkClassNames([...catalog.keys()]);
   const { cacheBytes } = settings;
   const enter = <Result>(_position: number, code: () => Result) => withReadings({ wall: now }, code);
   const runner = new InstanceRunner({

@@ -155,7 +155,7 @@ test("the holders of keys in a later version are not taken for those of the exec
   const timeouts = { timeoutMs: () => 1, progress() {} };
   expect([await store.areFree(["key"], timeouts), store.holders]).toEqual([undefined, new Map()]);
   store.version = "later";
-  expect([await store.areFree(["key"], timeouts), store.holders]).toEqual([false, new Map([["key", "a"]])]);
+  expect([await store.areFree(["key"], timeouts), store.holders]).toEqual([false, new Map([["key", ["a"]]])]);
 });
 
 test("a method in another thread gets no answer, and no error, if its request fails", async () => {
