@@ -240,7 +240,7 @@ export class Oracle {
     if (before.version > version) throw CANNOT_LOAD;
     this.#commit(() => {
       const stored = this.#load(id, before);
-      const old: object = { ...stored.instance };
+      const old = oldOf(stored.instance, Object.keys(before.instance));
       Reflect.deleteProperty(stored.instance, "legacy");
       try {
         stored.instance.migrate(before.version, old);
@@ -297,4 +297,13 @@ export class Oracle {
 /** The first of `start`, `start + every` and so on that is later than `time`, which is not before `start`. */
 function firstAfter(time: number, start: number, every: number): number {
   return start + (Math.floor((time - start) / every) + 1) * every;
+}
+
+/** The argument of `migrate`: a deep copy of the stored fields. What the dropped field holds stays shared. */
+function oldOf(instance: Cell, fields: readonly string[]): object {
+  const shared = new Map<unknown, unknown>([[instance, instance]]);
+  // Copying the dropped field collects its objects.
+  copy(Reflect.get(instance, "legacy"), shared);
+  for (const original of shared.keys()) shared.set(original, original);
+  return copy(Object.fromEntries(fields.map((field) => [field, Reflect.get(instance, field)])), shared);
 }
