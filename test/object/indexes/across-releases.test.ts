@@ -1,42 +1,47 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { find, objectOf } from "../../../src/index.ts";
+import { find, type Health, objectOf } from "../../../src/index.ts";
 import { indexesIn } from "../../../src/object/store/indexes.ts";
 import { DEFINE_VERIFIED_INDEX, DROP_INDEX } from "../../../src/object/store/protocol.ts";
 import { MemoryCluster, poseAsFormat7 } from "../memory-cluster.ts";
 
 class Plain {
-  static reads = ["lookUp"];
-  name = null;
+  static reads = ["lookUp"] as const;
+  name: unknown = null;
+  age = 0;
   team = "a";
-  rename(name) {
+  rename(name: unknown) {
     this.name = name;
   }
-  handOver(id) {
-    objectOf(this.constructor, id).rename(this.name);
+  handOver(id: string): void {
+    objectOf(this.constructor as typeof Plain, id).rename(this.name);
     this.name = null;
   }
-  lookUp() {
-    return find(this.constructor, "byName").items.length;
+  lookUp(): number {
+    return find(this.constructor as typeof Unique, "byName").items.length;
   }
 }
 
-const UNIQUE = { fields: ["name"], unique: true };
-const declaring = (statics) => Object.assign(class extends Plain {}, statics);
-const Unique = declaring({ indexes: { byName: UNIQUE } });
+const UNIQUE = { fields: ["name"], unique: true } as const;
+const declaring = (statics: object): typeof Plain => Object.assign(class extends Plain {}, statics);
+
+class Unique extends Plain {
+  static indexes = { byName: UNIQUE };
+}
 
 class LowerCase extends Unique {
   static version = 1;
   migrate() {
-    this.name = this.name.toLowerCase();
+    this.name = String(this.name).toLowerCase();
   }
 }
 
 const UNAVAILABLE = { code: "ERR_INDEX_UNAVAILABLE" };
 const PROBLEM = { code: "index-unavailable", class: "User", index: "byName" };
-const indexProblems = async (app) => (await app.health()).problems.filter(({ index }) => index !== undefined);
+const indexProblems = async (app: { health(): Promise<Health> }) =>
+  (await app.health()).problems.filter(({ index }) => index !== undefined);
 
 /** A store in which a release has left users with these names, and with the ids "0", "1" and so on. */
-async function storeWith(User, names) {
+async function storeWith(User: typeof Plain, names: unknown[]) {
   const cluster = new MemoryCluster();
   onTestFinished(() => cluster.store.stop());
   await using app = await cluster.openMany({ User });
@@ -91,7 +96,7 @@ test.each([2, 40])("a key that %i objects share is taken until the last gives it
   const releases = ids.slice(0, -1).map((id) => app.User.get(id).rename(null));
   await expect(app.User.get("0").rename("ada")).rejects.toMatchObject({ code: "ERR_DUPLICATE_KEY" });
   await Promise.all(releases);
-  await app.User.get(ids.at(-1)).handOver("0");
+  await app.User.get(ids.at(-1) as string).handOver("0");
   expect(await app.User.count("byName", { where: ["ada"] })).toBe(1);
 });
 
@@ -153,7 +158,7 @@ test.each([
   class Padded extends Plain {
     static version = 1;
     migrate() {
-      this.name = this.name.padEnd(400_000);
+      this.name = String(this.name).padEnd(400_000);
       migrated++;
     }
     progress() {
