@@ -4,9 +4,13 @@ import { MemoryCluster } from "../memory-cluster.ts";
 
 // Fields that releases add, drop or replace, and what `migrate` sees of them.
 
-function release(fields, statics = {}, members = {}) {
+// biome-ignore lint/suspicious/noExplicitAny: each release has other fields
+type Fields = any;
+type Migration = (self: Fields, old: Fields) => unknown;
+
+function release(fields: object, statics: Fields = {}, members = {}) {
   class Base {}
-  if (statics.version) Base.prototype.migrate = () => {};
+  if (statics.version) Object.assign(Base.prototype, { migrate() {} });
   Object.defineProperties(Base.prototype, Object.getOwnPropertyDescriptors(members));
   class Cart extends Base {
     padding = "";
@@ -14,7 +18,7 @@ function release(fields, statics = {}, members = {}) {
       super();
       Object.assign(this, structuredClone(fields));
     }
-    set(values) {
+    set(values: object) {
       Object.assign(this, values);
     }
     read() {
@@ -32,17 +36,17 @@ describe.each([
   ["large", "open"],
   ["small", "replicate"],
 ])("a %s object of %s", (size, api) => {
-  async function start(fields, statics = {}) {
+  async function start(fields: object, statics = {}) {
     const cluster = new MemoryCluster();
     onTestFinished(() => cluster.store.stop());
-    async function deploy(...parts) {
+    async function deploy(...parts: Parameters<typeof release>): Promise<Fields> {
       const Cart = release(...parts);
       return api === "open" ? (await cluster.openMany({ Cart })).Cart.get("1") : (await cluster.open(Cart)).object;
     }
     const first = await deploy(fields, statics);
     await first.set({ padding: "x".repeat(size === "large" ? 5_000 : 1) });
-    const read = async (...parts) => (await deploy(...parts)).read();
-    const expectWarnings = (...texts) =>
+    const read = async (...parts: Parameters<typeof release>): Promise<Fields> => (await deploy(...parts)).read();
+    const expectWarnings = (...texts: string[]) =>
       expect(cluster.warnings).toEqual(texts.map((text) => expect.stringContaining(text)));
     return { first, deploy, read, expectWarnings };
   }
@@ -107,20 +111,20 @@ describe.each([
   test("warns of a dropped field that is declared again, unless migrate assigns it", async () => {
     const { read, expectWarnings } = await start({ credit: 500, total: 0 });
     await read({}, { version: 1 });
-    function migrate() {
+    function migrate(this: Fields) {
       this.total = 0;
     }
     await read({ credit: 0, total: 0 }, { version: 2 }, { migrate });
     expectWarnings("the field credit gets its initial value, since a migration has dropped");
   });
 
-  test.each([
+  test.each<[string, Migration]>([
     ["reads old.bonus", (_, old) => void old.bonus],
     ["returns a value", () => ({ points: 1 })],
     ["through both", (self, old) => void [self.list.push(1), old.list.push(2)]],
   ])("warns of migrate: %s", async (warning, code) => {
     const { read, expectWarnings } = await start({ list: [] });
-    function migrate(_from, old) {
+    function migrate(this: Fields, _from: number, old: Fields) {
       return code(this, old);
     }
     await read({ list: [], bonus: 0 }, COMPATIBLE, { migrate });
@@ -136,7 +140,7 @@ describe.each([
   test("refills a collection that a dropped field holds too, and still shares it after a rename", async () => {
     const list = [1, 2];
     const { read } = await start({ list, alias: list });
-    function migrate(_from, old) {
+    function migrate(this: Fields, _from: number, old: Fields) {
       this.renamed = old.alias;
       this.list.length = 0;
       for (const item of old.list) this.list.push(10 * item);
@@ -147,14 +151,14 @@ describe.each([
   });
 
   /** Migrates a stock whose first item is also in `best`. @returns the fields as another process loads them. */
-  async function migrated(kept, code) {
+  async function migrated(kept: string[], code: Migration) {
     const length = size === "large" ? 300 : 2;
     const stock = new Map(Array.from({ length }, (_, at) => [at, { count: 7, tags: ["a"] }]));
     const { read, expectWarnings } = await start({ stock, best: stock.get(0) });
-    function migrate(_from, old) {
+    function migrate(this: Fields, _from: number, old: Fields) {
       code(this, old);
     }
-    const next = [Object.fromEntries(kept.map((field) => [field, null])), { version: 1 }, { migrate }];
+    const next = [Object.fromEntries(kept.map((field) => [field, null])), { version: 1 }, { migrate }] as const;
     const cached = await read(...next);
     const loaded = await read(...next);
     expect(loaded).toEqual(cached);
