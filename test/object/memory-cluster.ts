@@ -84,6 +84,7 @@ export class MemoryCluster {
       holdsTimers = (): boolean => false,
       stuckMs = 60_000,
       answersAtOnce = false,
+      warnings = this.warnings,
       archive = undefined as { wait?: "none" | "work" | "all" } | undefined,
     },
   ) {
@@ -97,7 +98,7 @@ export class MemoryCluster {
       archived: (request) => this.archived(request),
       stop: async () => {},
     };
-    const warn = (message: string) => void this.warnings.push(message);
+    const warn = (message: string) => void warnings.push(message);
     const logger = { debug: warn, info: warn, warn, error: warn };
     const settings = { maxCommandBytes: commandBytes, maxPendingBytes: 64 << 20, idempotencyMs: 60_000 };
     const loaded =
