@@ -1,8 +1,9 @@
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { FolderBucket } from "../../src/archive/folder-bucket.ts";
 import { openArchiver } from "../../src/archive/open-archiver.ts";
 import { openWriters } from "../../src/archive/open-writers.ts";
 import { readCluster } from "../../src/directory/stored-cluster.ts";
+import { lockDirectory } from "../../src/storage/lock/directory-lock.ts";
 import { delay } from "../../src/timers.ts";
 import { startCluster } from "../actors/fixtures/cluster.ts";
 import { newPlace } from "./fixtures/clusters.ts";
@@ -23,6 +24,8 @@ test("the first base of a user's state machine that is slow to be listed does no
     if (name.startsWith("bases/")) await delay(1_100);
     return create.call(this, name, ...rest);
   });
+  const lock = await lockDirectory(directory);
+  onTestFinished(() => lock.release());
   const identity = readCluster(directory);
   const stored = async () => ({ identity, present: { [identity.cluster]: directory } });
   const archiver = await openArchiver({

@@ -12,6 +12,7 @@ import { withTimeout } from "../../src/base/with-timeout.ts";
 import { newIdentity } from "../../src/directory/identity.ts";
 import { IDENTITY_FILE, readIdentity, writeIdentity } from "../../src/directory/identity-file.ts";
 import { beginRestore } from "../../src/directory/unfinished-restore.ts";
+import { lockDirectory } from "../../src/storage/lock/directory-lock.ts";
 import { temporaryFolder } from "../storage/fixtures/stores.ts";
 import { World } from "./fixtures/world.ts";
 
@@ -130,6 +131,8 @@ test("the archiver of a directory without a readable store opens, so that the st
   const [identity, url] = [newIdentity(["a"]), join(path, "archive")];
   writeIdentity(path, identity);
   const stored = async () => ({ identity, present: { [identity.cluster]: path } });
+  const lock = await lockDirectory(path);
+  onTestFinished(() => lock.release());
   await (await openWriters(stored)).record(url, { term: 1, lastIndex: 2 });
   const opening = openArchiver({
     settings: { ...SETTINGS, url, restore: false },
