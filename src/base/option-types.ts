@@ -1,0 +1,62 @@
+/** The values that an option may have. The tables of option-names.ts map each name to one of these. */
+export interface OptionType {
+  /** Completes "expected ..." in a message. */
+  readonly expected: string;
+  readonly accepts: (value: unknown) => boolean;
+  /** Selects the other values that only get a warning, since released programs may rely on them. Default: none. */
+  readonly tolerates?: (value: unknown) => boolean;
+  /** Whether `undefined` is checked like any other value. By default it means that the option is absent. */
+  readonly isRequired?: boolean;
+}
+
+export function optionType(expected: string, accepts: OptionType["accepts"]): OptionType {
+  return { expected, accepts };
+}
+
+export function required(type: OptionType): OptionType {
+  return { ...type, isRequired: true };
+}
+
+/** A type whose wrong values only get a warning: all of them, or those that `tolerates` selects. */
+export function tolerant(type: OptionType, tolerates: OptionType["accepts"] = () => true): OptionType {
+  return { ...type, tolerates };
+}
+
+/** A number in an inclusive range. */
+export function numberIn(expected: string, min: number, max = Number.POSITIVE_INFINITY): OptionType {
+  return optionType(expected, (value) => typeof value === "number" && value >= min && value <= max);
+}
+
+/** An integer in an inclusive range. */
+export function integerIn(expected: string, min: number, max = Number.MAX_SAFE_INTEGER): OptionType {
+  const { accepts } = numberIn(expected, min, max);
+  return optionType(expected, (value) => Number.isInteger(value) && accepts(value));
+}
+
+/** One of two or more strings. */
+export function oneOf(...words: readonly string[]): OptionType {
+  const quoted = words.map((word) => `"${word}"`);
+  return optionType(`${quoted.slice(0, -1).join(", ")} or ${quoted.at(-1)}`, (value) =>
+    words.includes(value as string),
+  );
+}
+
+export function text(expected: string): OptionType {
+  return optionType(expected, (value) => typeof value === "string");
+}
+
+export const BOOLEAN = optionType("true or false", (value) => typeof value === "boolean");
+export const FUNCTION = optionType("a function", (value) => typeof value === "function");
+export const MILLISECONDS = numberIn("a number of milliseconds, 0 or more", 0);
+/** A falsy value means no signal. There is no `instanceof`, which would refuse a signal of another realm. */
+export const SIGNAL = optionType(
+  "an AbortSignal",
+  (value) => !value || FUNCTION.accepts(Object(value).addEventListener),
+);
+/** A boolean for which other values only get a warning. Read it with {@link isOn}. */
+export const FLAG = tolerant(BOOLEAN);
+
+/** Whether a {@link FLAG} is set. Text such as "false", as from an environment variable, means what it says. */
+export function isOn(flag: unknown): boolean {
+  return typeof flag === "string" ? !/^(false|no?|off|0|)$/i.test(flag.trim()) : Boolean(flag);
+}
