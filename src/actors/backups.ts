@@ -5,7 +5,9 @@ import type { BackupOptions, BackupResult } from "../backup/make-backup.ts";
 import type { RestoreResult } from "../backup/make-cluster.ts";
 import type { RaftError } from "../base/errors.ts";
 import { invalidOption } from "../base/invalid-option.ts";
+import { isUrl, localPath } from "../base/local-path.ts";
 import { lenientOptions } from "../base/option-names.ts";
+import type { PeerRef } from "../base/peer-ref.ts";
 import { processWarning } from "../base/process-warning.ts";
 import { parseOptions } from "../options/supervisor-options.ts";
 
@@ -28,7 +30,7 @@ export interface RestoreOptions {
    * The peers of the new cluster: their number or their names, as in `SupervisorOptions.peers`. They may differ from
    * those of the old cluster. Default: the voters of the restored time, or numbered peers if there are more or fewer directories.
    */
-  readonly peers?: number | readonly string[] | undefined;
+  readonly peers?: number | readonly PeerRef[] | undefined;
   /** Cancels the restore with `ERR_ABORTED`. Nothing of the new cluster is left behind. */
   readonly signal?: AbortSignal | undefined;
   /**
@@ -65,8 +67,8 @@ export interface RestoreOptions {
  * - `ERR_ABORTED` if the signal is aborted.
  */
 export async function backup(
-  directory: string | readonly string[],
-  target: string | Writable,
+  directory: string | URL | readonly (string | URL)[],
+  target: string | URL | Writable,
   options: BackupOptions = {},
 ): Promise<BackupResult> {
   BACKUP.check(options, processWarning);
@@ -100,7 +102,7 @@ export async function backup(
  */
 export async function restore(
   source: string | URL | AsyncIterable<Uint8Array>,
-  directory: string | readonly string[],
+  directory: string | URL | readonly (string | URL)[],
   options: RestoreOptions = {},
 ): Promise<RestoreResult> {
   RESTORE.check(options, processWarning);
@@ -112,7 +114,7 @@ export async function restore(
     const { restoreFromArchive } = await import("./archive-restore.ts");
     return restoreFromArchive(url, directory, { peers: names, signal, at, takeOver, onProgress, onWarning });
   }
-  const file: string | URL | AsyncIterable<Uint8Array> = source;
+  const file = !source || typeof source !== "object" || isUrl(source) ? localPath("source", source) : source;
   if (at !== undefined || takeOver)
     throw invalidOption("source", "an existing archive, since at or takeOver is given", file);
   const { makeCluster } = await import("../backup/make-cluster.ts");

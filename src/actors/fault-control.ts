@@ -1,3 +1,4 @@
+import type { PeerRef } from "../base/peer-ref.ts";
 import type { Batch } from "../raft/entry.ts";
 import type { AppendEntries, Message, MessageType, PeerId } from "../raft/message.ts";
 import type { DiskFault } from "./shared/disk-faults.ts";
@@ -7,21 +8,22 @@ import type { LabrpcProfile } from "./transport/labrpc.ts";
 /**
  * Injects faults into the network between the peers, and between clients and peers. Each promise resolves once the
  * change has taken effect, and rejects with `ERR_UNKNOWN_PEER` or `ERR_INVALID_OPTION` if an argument is invalid.
+ * @typeParam Ref what names a peer: its id or its handle.
  */
-export interface Faults {
+export interface Faults<Ref = PeerRef> {
   /**
    * Blocks both directions between peers that share no group. Peers that are in no group form one more group. Replaces
    * the previous partition; calling it without groups removes the partition.
    */
-  partition(...groups: readonly (readonly PeerId[])[]): Promise<void>;
+  partition(...groups: readonly (readonly Ref[])[]): Promise<void>;
   /** Blocks all links of a peer in both directions, until `connect` or `heal`. */
-  isolate(id: PeerId): Promise<void>;
+  isolate(id: Ref): Promise<void>;
   /** Undoes `isolate`. Links to peers that are isolated themselves stay blocked. */
-  connect(id: PeerId): Promise<void>;
+  connect(id: Ref): Promise<void>;
   /** Removes every partition, isolation and rule, including those of clients, and releases every hold. A `labrpc` profile stays in effect. */
   heal(): Promise<void>;
   /** Sets the rule for one direction of one link. `{}` removes it. */
-  link(from: PeerId, to: PeerId, rule: LinkRule): Promise<void>;
+  link(from: Ref, to: Ref, rule: LinkRule): Promise<void>;
   /** Sets the rule for all links between peers. `{}` removes it. */
   all(rule: LinkRule): Promise<void>;
   /**
@@ -30,13 +32,13 @@ export interface Faults {
    * its call has timed out or was aborted. `duplicate` copies queries and the commands of sessions, but not a plain
    * `propose`, which is applied at most once; the first such call causes a warning.
    */
-  client(name: string, reach: readonly PeerId[] | LinkRule): Promise<void>;
+  client(name: string, reach: readonly Ref[] | LinkRule): Promise<void>;
   /** Emulates the unreliable network of MIT's Raft lab. `undefined` turns the emulation off. */
   labrpc(profile: LabrpcProfile | undefined): Promise<void>;
 }
 
 /** The faults of a `Supervisor` and of the test clusters: those of the network, and those that script a single event. */
-export interface ScriptedFaults extends Faults {
+export interface ScriptedFaults<Ref = PeerRef> extends Faults<Ref> {
   /**
    * Keeps the matching messages between peers, until the test delivers or drops each. A blocked link loses a message first.
    * Otherwise the oldest hold that matches gets it, in place of the link's rule. A held link supports no lease.
@@ -47,7 +49,7 @@ export interface ScriptedFaults extends Faults {
    * Sets the fault of a peer's disk, which outlasts restarts. `{}` ends it, and `heal` does not. A failed write crashes the
    * peer as a real one does, and the option `restart` decides what follows. Free space is not faked.
    */
-  disk(id: PeerId, fault: DiskFault): Promise<void>;
+  disk(id: Ref, fault: DiskFault): Promise<void>;
   /**
    * Sets the offset of the cluster's wall clock. `{}` ends it, and `heal` does not. It applies to entries, queries,
    * sessions, alarms, and objects' timers and tasks, but not to the app's `Date`, the archive, locks or attached
@@ -66,9 +68,9 @@ export interface ClockFault {
 /** Selects the messages of a hold. Each field is one value or a list, and an omitted one matches all. */
 export interface HoldMatch<Type extends MessageType = MessageType> {
   /** The sender. */
-  readonly from?: PeerId | readonly PeerId[] | undefined;
+  readonly from?: PeerRef | readonly PeerRef[] | undefined;
   /** The receiver. */
-  readonly to?: PeerId | readonly PeerId[] | undefined;
+  readonly to?: PeerRef | readonly PeerRef[] | undefined;
   /** The kind of message, such as `AppendEntries` or `RequestVoteReply`. */
   readonly type?: Type | readonly Type[] | undefined;
 }

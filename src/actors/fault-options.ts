@@ -1,7 +1,9 @@
 import { invalidOption } from "../base/invalid-option.ts";
-import { type OptionNames, strictOptions } from "../base/option-names.ts";
-import type { ClockFault } from "./fault-control.ts";
+import { type OptionNames, strictOptions, type Warn } from "../base/option-names.ts";
+import { isPeerRef, type PeerRef, peerIdOf } from "../base/peer-ref.ts";
+import type { ClockFault, ScriptedFaults } from "./fault-control.ts";
 import type { DiskFault } from "./shared/disk-faults.ts";
+import type { LinkRule } from "./transport/faults.ts";
 
 const DISK = strictOptions<DiskFault>("disk: ", { delayMs: true, fail: true });
 const CLOCK = strictOptions<ClockFault>("clock: ", { offsetMs: true });
@@ -9,6 +11,38 @@ const CLOCK = strictOptions<ClockFault>("clock: ", { offsetMs: true });
 const MAX_DELAY_MS = 60_000;
 /** Fifty years, which keeps the clock after 1970. */
 const MAX_OFFSET_MS = 50 * 365.25 * 86_400_000;
+
+/** Lets faults that take ids take handles too. It leaves invalid arguments for them to refuse. */
+export function takingHandles(faults: ScriptedFaults<string>, warn: Warn): ScriptedFaults {
+  return {
+    ...faults,
+    partition: (...groups) => faults.partition(...groups.map(idsOf<never>)),
+    isolate: takingOnePeer("isolate", faults.isolate, warn),
+    connect: takingOnePeer("connect", faults.connect, warn),
+    heal(...extra: unknown[]) {
+      const peer = extra.flat().find(isPeerRef);
+      if (peer)
+        warn(invalidOption("heal", "no argument, since it heals all peers (connect takes one)", peerIdOf(peer)));
+      return faults.heal();
+    },
+    link: (from, to, rule) => faults.link(peerIdOf(from), peerIdOf(to), rule),
+    client: (name, reach) => faults.client(name, idsOf<LinkRule>(reach)),
+    disk: (peer, fault) => faults.disk(peerIdOf(peer), fault),
+  };
+}
+
+/** Lets a function take a handle for its id, and warn of a second peer. `map` and `forEach` pass a collection last. */
+export function takingOnePeer<Result>(name: string, act: (id: string) => Result, warn: Warn) {
+  return (peer: PeerRef, ...extra: PeerRef[]): Result => {
+    if (isPeerRef(extra.at(-1)))
+      warn(invalidOption(name, "one peer for each call (the others are ignored)", [peer, ...extra].map(peerIdOf)));
+    return act(peerIdOf(peer));
+  };
+}
+
+function idsOf<Other>(peers: readonly PeerRef[] | Other): readonly string[] | Other {
+  return Array.isArray(peers) ? peers.map(peerIdOf) : ((isPeerRef(peers) ? peerIdOf(peers) : peers) as Other);
+}
 
 /** Copies the argument of `faults.disk`. @throws RaftError `ERR_INVALID_OPTION` */
 export function parseDiskFault(fault: DiskFault): DiskFault {

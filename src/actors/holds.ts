@@ -4,6 +4,7 @@ import { RaftError } from "../base/errors.ts";
 import { Fifo } from "../base/fifo.ts";
 import { invalidOption } from "../base/invalid-option.ts";
 import { strictOptions, type Warn } from "../base/option-names.ts";
+import { peerIdOf } from "../base/peer-ref.ts";
 import { aborted } from "../client/call-errors.ts";
 import type { Message, MessageType, PeerId } from "../raft/message.ts";
 import type { HeldMessage, Hold, HoldMatch } from "./fault-control.ts";
@@ -137,7 +138,8 @@ export class Holds {
 
   #filterOf(match: HoldMatch): HoldFilter {
     MATCH.check(match);
-    const filter = { from: listOf(match.from), to: listOf(match.to), type: listOf(match.type) };
+    const [from, to] = [match.from, match.to].map((peers) => listOf(peers)?.map(peerIdOf));
+    const filter = { from, to, type: listOf(match.type) };
     for (const id of [...(filter.from ?? []), ...(filter.to ?? [])]) this.#backend.checkPeer(id);
     if (filter.from?.length === 1 && filter.from.join() === filter.to?.join()) {
       throw invalidOption("hold: to", "another peer than the sender", match.to);
@@ -156,7 +158,7 @@ export class Holds {
   }
 }
 
-function listOf<Value extends string>(given: Value | readonly Value[] | undefined): Value[] | undefined {
+function listOf<Value>(given: Value | readonly Value[] | undefined): Value[] | undefined {
   return given === undefined ? undefined : ([given].flat() as Value[]);
 }
 

@@ -1,8 +1,9 @@
 import * as v from "valibot";
 import { invalidOption } from "../base/invalid-option.ts";
-import { MAX_PEERS, peerName } from "../directory/peer-names.ts";
+import { isPeerRef, type PeerRef, peerIdOf } from "../base/peer-ref.ts";
+import { MAX_PEERS } from "../directory/peer-names.ts";
 import { numberThat, optionsObject, parseStrictly } from "../options/parse-strictly.ts";
-import { path } from "../options/schema.ts";
+import { path, peerRef } from "../options/schema.ts";
 import type { PeerId } from "../raft/message.ts";
 
 /** The cancellation and the timeout of a membership change, a leadership transfer or `Supervisor.snapshot`. */
@@ -20,9 +21,9 @@ export interface ChangeOptions {
 /** The new peer of `Supervisor.replacePeer`. */
 export interface NewPeerOptions {
   /** Its name, which no peer of this cluster has ever had. Default: the next unused `p<n>`. */
-  readonly id?: PeerId | undefined;
+  readonly id?: PeerRef | undefined;
   /** Where its folder is created: one of the cluster's `directories`, or a new one. */
-  readonly directory?: string | undefined;
+  readonly directory?: string | URL | undefined;
 }
 
 /** The new peer of `Supervisor.addPeer`. */
@@ -39,8 +40,8 @@ const change = {
 };
 
 const newPeer = {
-  id: v.optional(peerName),
-  directory: v.optional(path),
+  id: v.optional(peerRef),
+  directory: v.optional(path("directory")),
 };
 
 // Each of these throws RaftError `ERR_INVALID_OPTION`.
@@ -49,16 +50,17 @@ export function parseChangeOptions(options: unknown): ChangeOptions {
   return parse(change, options);
 }
 
-export function parseNewPeer(options: unknown): NewPeerOptions {
+export function parseNewPeer(options: unknown) {
   return parse(newPeer, options);
 }
 
-export function parseAddedPeer(options: unknown): AddPeerOptions {
+export function parseAddedPeer(options: unknown) {
   return parse({ ...newPeer, learner: v.optional(v.boolean("true or false")) }, options);
 }
 
-export function checkId(name: string, id: unknown): void {
-  if (typeof id !== "string") throw invalidOption(name, "the name of a peer", id);
+export function parseId(name: string, peer: unknown): PeerId {
+  if (isPeerRef(peer)) return peerIdOf(peer);
+  throw invalidOption(name, "the name or the handle of a peer", peer);
 }
 
 export function checkVoterCount(voters: number): void {

@@ -1,9 +1,9 @@
 import { statSync } from "node:fs";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
-import { fileURLToPath } from "node:url";
 import { RaftError } from "../base/errors.ts";
 import { invalidOption } from "../base/invalid-option.ts";
+import { isUrl, pathOfUrl } from "../base/local-path.ts";
 import { unlessThrown } from "../base/thrown.ts";
 
 const EXPECTED = "s3://bucket/prefix, or the path or file: URL of a folder";
@@ -46,16 +46,14 @@ export function isArchiveSource(source: unknown): source is string | URL {
   return S3.test(text) || FILE.test(text) || OTHER_URL.test(text);
 }
 
-/** Recognizes a URL by its `href`, since it may come from another realm. */
 function textOf(input: unknown): string | undefined {
-  const text = typeof input === "object" && input !== null && "href" in input ? input.href : input;
+  const text = isUrl(input) ? input.href : input;
   return typeof text === "string" ? text.trim() : undefined;
 }
 
 function pathOf(text: string): string | undefined {
-  // A URL has no relative form: file:archive would be /archive.
-  if (FILE.test(text)) return /^file:[/\\]/i.test(text) ? unlessThrown(() => resolve(fileURLToPath(text))) : undefined;
-  return resolve(text.replace(/^~(?=$|[/\\])/, () => homedir()));
+  const path = FILE.test(text) ? pathOfUrl(text) : text.replace(/^~(?=$|[/\\])/, () => homedir());
+  return path === undefined ? undefined : resolve(path);
 }
 
 /** @param rest what follows the scheme. @param isEncoded whether it comes from a URL object, which escapes characters. */

@@ -1,6 +1,7 @@
 import type { Readable, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { RaftError } from "../base/errors.ts";
+import { localPath } from "../base/local-path.ts";
 import type { StoredCluster } from "../directory/stored-cluster.ts";
 import { type Directories, findCluster, pathsOf } from "../directory/stored-cluster.ts";
 import type { PeerId } from "../raft/message.ts";
@@ -67,7 +68,7 @@ export interface BackupResult {
  */
 export async function makeBackup(
   directories: Directories,
-  target: string | Writable,
+  target: string | URL | Writable,
   { overwrite = false, salvage = false, signal }: BackupOptions,
   {
     machine,
@@ -75,7 +76,7 @@ export async function makeBackup(
   }: { readonly machine?: string | undefined; readonly stored?: (() => Promise<StoredCluster>) | undefined } = {},
 ): Promise<BackupResult> {
   try {
-    const output = typeof target === "string" ? new FileOutput(target, overwrite) : new StreamOutput(target);
+    const output = isStream(target) ? new StreamOutput(target) : new FileOutput(localPath("target", target), overwrite);
     const locks: DirectoryLock[] = [];
     try {
       const find = stored ?? (async () => (salvage ? findRemains : findCluster)(directories));
@@ -97,6 +98,11 @@ export async function makeBackup(
   } catch (error) {
     throw storageError(`${pathsOf(directories).join(", ")} cannot be backed up`, error);
   }
+}
+
+/** A stream of Node.js or of the web, which `pipeline` accepts too. */
+function isStream(target: unknown): target is Writable {
+  return typeof target === "function" || ["write", "writable", "getWriter"].some((name) => name in Object(target));
 }
 
 /**

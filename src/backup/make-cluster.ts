@@ -68,7 +68,7 @@ type Purpose = "restore" | "move" | ArchiveOrigin;
 /** The members of a new cluster. @param peers those that were asked for. Default: those of the old cluster. */
 export function membersAfter(old: Members, directories: Directories, peers: readonly PeerId[] | undefined): Members {
   if (peers !== undefined) return { peers, began: undefined };
-  const isFitting = typeof directories === "string" || old.peers.length === directories.length;
+  const isFitting = !Array.isArray(directories) || old.peers.length === directories.length;
   return { peers: isFitting ? old.peers : numberedPeers(directories.length), began: old.began };
 }
 
@@ -125,7 +125,7 @@ async function lockAndFill(
   const members = membersAfter(origin?.members ?? backup.header, directories, peers);
   const [names, began] = [members.peers, members.began?.slice()];
   const archive = origin && { ...origin, takesAnyPeers: peers === undefined };
-  if (typeof directories === "string") {
+  if (!Array.isArray(directories)) {
     const identity = { ...newIdentity(names), cluster, began };
     return inDirectory(paths[0], (lock) =>
       fill(new Map([[identity.cluster, { path: paths[0], lock }]]), identity, names, backup, signal, archive),

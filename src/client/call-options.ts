@@ -1,6 +1,6 @@
 import type { RaftError } from "../base/errors.ts";
 import { invalidOption } from "../base/invalid-option.ts";
-import type { PeerId } from "../raft/message.ts";
+import type { PeerRef } from "../base/peer-ref.ts";
 import { CONSISTENCIES, type Consistency } from "./protocol.ts";
 
 /** The options of all calls that wait for an answer. */
@@ -34,7 +34,7 @@ export interface QueryOptions extends WaitOptions {
    */
   readonly consistency?: Consistency;
   /** The peers that may answer. Default: all. */
-  readonly via?: readonly PeerId[];
+  readonly via?: readonly PeerRef[];
   /** The peer answers only after it has applied the entry of this index. Default 0. */
   readonly minIndex?: number;
 }

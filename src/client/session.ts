@@ -1,6 +1,7 @@
 import type { RaftError } from "../base/errors.ts";
 import { invalidOption } from "../base/invalid-option.ts";
 import { lenientOptions, type Warn } from "../base/option-names.ts";
+import { peerIdOf } from "../base/peer-ref.ts";
 import { encodeWithHeadroom } from "../machine/codec.ts";
 import { SESSION_HEADER_BYTES } from "../machine/sessions.ts";
 import { Call, type CallOptions, DEFAULT_OPTIONS, type Reject } from "./call.ts";
@@ -44,7 +45,7 @@ export class Session {
     if (typeof expireMs !== "number" || !(expireMs >= 1)) {
       throw invalidOption("expireMs", "a number of milliseconds, 1 or more", expireMs);
     }
-    const route = { to: undefined, via: via && [...via], client };
+    const route = { to: undefined, via: via?.map(peerIdOf), client };
     this.#host = host;
     this.#pipeline = new SessionPipeline(host, route, expireMs, (index) => this.#observe(index));
     this.#queryOptions = { ...DEFAULT_OPTIONS, kind: "linearizable", route, retryMs: host.retryMs };

@@ -2,6 +2,7 @@ import { existsSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { type ErrorData, fromErrorData } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
+import { localPath } from "../base/local-path.ts";
 import { isSamePath } from "../base/real-path.ts";
 import { codeOf } from "../storage/files/sync.ts";
 import { refuseOtherBoot } from "./boot-marker.ts";
@@ -10,7 +11,7 @@ import { type Identity, peerOf } from "./identity.ts";
 import { findIdentity } from "./identity-file.ts";
 
 /** One or more of a cluster's directories. The others are looked for where they were last. */
-export type Directories = string | readonly string[];
+export type Directories = string | URL | readonly (string | URL)[];
 
 /** A recorded peer. Its `path` means nothing if its directory is absent. */
 export interface StoredPeer extends PeerDirectory {
@@ -20,7 +21,7 @@ export interface StoredPeer extends PeerDirectory {
 
 /** @throws RaftError `ERR_INVALID_OPTION` if there is no directory. */
 export function pathsOf(directories: Directories): [string, ...string[]] {
-  const [first, ...others] = new Set([directories].flat().map((path) => resolve(path)));
+  const [first, ...others] = new Set([directories].flat().map((path) => resolve(localPath("directory", path))));
   if (first === undefined) throw new RaftError("ERR_INVALID_OPTION", "expected at least one directory, got []");
   return [first, ...others];
 }

@@ -2,8 +2,8 @@ import type { ScriptedFaults } from "../actors/fault-control.ts";
 import type { Peer } from "../actors/peer-handle.ts";
 import type { Supervisor } from "../actors/supervisor.ts";
 import { RaftError } from "../base/errors.ts";
+import { type PeerRef, peerIdOf } from "../base/peer-ref.ts";
 import type { ClusterEvents } from "../monitoring/event-feed.ts";
-import type { PeerId } from "../raft/message.ts";
 import { type Address, isLoopback, metricsAddresses } from "./addresses.ts";
 import { Passwords } from "./auth/passwords.ts";
 import { gateway, metricsGateway } from "./gateway/gateway.ts";
@@ -98,8 +98,8 @@ export class Etcd {
   }
 
   /** The URL of one peer's port. @throws RaftError `ERR_UNKNOWN_PEER` */
-  host(id: PeerId): string {
-    return this.#endpoints.of(id).url;
+  host(id: PeerRef): string {
+    return this.#endpoints.of(peerIdOf(id)).url;
   }
 
   /**
@@ -119,8 +119,8 @@ export class Etcd {
    * Makes a peer's port unreachable, closing existing and new connections, or reachable again. The peer keeps running.
    * @throws RaftError `ERR_UNKNOWN_PEER`
    */
-  setReachable(id: PeerId, isReachable: boolean): void {
-    this.#endpoints.of(id).front.setReachable(isReachable);
+  setReachable(id: PeerRef, isReachable: boolean): void {
+    this.#endpoints.of(peerIdOf(id)).front.setReachable(isReachable);
   }
 
   /** Resolves with the leader, as soon as one is known. */

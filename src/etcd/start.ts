@@ -1,12 +1,12 @@
-import { fileURLToPath } from "node:url";
 import { SharedCluster, Supervisor } from "../actors/supervisor.ts";
 import { notingTakeover } from "../archive/takeover-note.ts";
 import { RaftError } from "../base/errors.ts";
 import { invalidOption } from "../base/invalid-option.ts";
+import { localPath } from "../base/local-path.ts";
 import { lenientOptions, strictOptions } from "../base/option-names.ts";
 import { warningsTo } from "../monitoring/logger.ts";
 import { parseStrictly } from "../options/parse-strictly.ts";
-import { isUrl, optionsSchema } from "../options/schema.ts";
+import { optionsSchema } from "../options/schema.ts";
 import { parseOptions, type SupervisorOptions } from "../options/supervisor-options.ts";
 import { Etcd } from "./etcd.ts";
 import { limitsOf } from "./limits.ts";
@@ -83,8 +83,7 @@ function clusterOptions(options: StartOptions): SupervisorOptions {
 }
 
 function pathOf(snapshot: unknown): string {
-  if (typeof snapshot === "string" && snapshot !== "") return snapshot;
-  if (isUrl(snapshot) && snapshot.href.startsWith("file:")) return fileURLToPath(snapshot.href);
+  if (snapshot !== "") return localPath("snapshot", snapshot);
   throw invalidOption("snapshot", "the path or file: URL of an etcd snapshot or a backup", snapshot);
 }
 

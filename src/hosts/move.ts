@@ -39,7 +39,7 @@ const MOVE_FROM = lenientOptions<MoveFromEtcdOptions>("moveFromEtcd: ", { signal
  * respond for 15 seconds.
  */
 export async function moveToEtcd(
-  directory: string | readonly string[],
+  directory: string | URL | readonly (string | URL)[],
   etcd: EtcdOptions,
   options: { readonly signal?: AbortSignal } = {},
 ): Promise<MoveResult> {
@@ -86,7 +86,7 @@ export interface MoveFromEtcdOptions {
  */
 export async function moveFromEtcd(
   etcd: EtcdOptions,
-  directory: string | readonly string[],
+  directory: string | URL | readonly (string | URL)[],
   options: MoveFromEtcdOptions = {},
 ): Promise<RestoreResult> {
   MOVE_FROM.check(options, processWarning);

@@ -4,7 +4,9 @@ import { pathToFileURL } from "node:url";
 import * as v from "valibot";
 import type { ArchiveSettings } from "../archive/archived-log.ts";
 import { archiveUrl } from "../archive/location.ts";
+import { isUrl, localPath } from "../base/local-path.ts";
 import { overlap } from "../base/nested-paths.ts";
+import { isPeerRef, peerIdOf } from "../base/peer-ref.ts";
 import { MAX_PEERS, numberedPeers, peerName } from "../directory/peer-names.ts";
 import type { MachineSpec } from "../machine/load.ts";
 import type { Logger } from "../monitoring/logger.ts";
@@ -29,17 +31,29 @@ function milliseconds(min: number) {
 
 const wholeBytes = integerIn(0, Number.MAX_SAFE_INTEGER, "a whole number of bytes");
 
-/** A path, which is resolved against the working directory. */
-export const path = v.pipe(
-  v.string("a path"),
-  v.minLength(1, "a path"),
-  v.transform((relative) => resolve(relative)),
+/** A `file:` URL, or a path, which is resolved against the working directory. @param name the option's name. */
+export function path(name: string) {
+  return v.pipe(
+    v.custom<URL | string>(isLocation, "a path"),
+    v.transform((location) => resolve(localPath(name, location))),
+  );
+}
+
+function isLocation(input: unknown): boolean {
+  return isUrl(input) || (typeof input === "string" && input !== "");
+}
+
+/** A peer's name, or a handle that stands for it. */
+export const peerRef = v.pipe(
+  v.unknown(),
+  v.transform((peer) => (isPeerRef(peer) ? peerIdOf(peer) : peer)),
+  peerName,
 );
 
 const EXPECTED_PATHS = `an array of 1 to ${MAX_PEERS} paths`;
 
 const paths = v.pipe(
-  v.array(path, EXPECTED_PATHS),
+  v.array(path("directories"), EXPECTED_PATHS),
   where((all) => all.length >= 1 && all.length <= MAX_PEERS, EXPECTED_PATHS),
   where(
     (all) => all.every((one, at) => all.every((other, to) => at === to || !overlap(one, other))),
@@ -56,7 +70,7 @@ const EXPECTED_PEERS = `a count from 1 to ${MAX_PEERS}, or as many names`;
 const peerCount = v.pipe(integerIn(1, MAX_PEERS, EXPECTED_PEERS), v.transform(numberedPeers));
 
 const peerNames = v.pipe(
-  v.array(peerName, EXPECTED_PEERS),
+  v.array(peerRef, EXPECTED_PEERS),
   where((names) => names.length >= 1 && names.length <= MAX_PEERS, EXPECTED_PEERS),
   where(
     // Some file systems treat "a" and "A" as the same folder.
@@ -65,17 +79,10 @@ const peerNames = v.pipe(
   ),
 );
 
-/**
- * Whether the value is a URL. `instanceof` is not enough, since test environments such as jsdom define their own `URL`.
- */
-export function isUrl(input: unknown): input is URL {
-  return typeof input === "object" && input !== null && "href" in input && typeof input.href === "string";
-}
-
 const EXPECTED_MODULE = "the file: or data: URL, or the path, of a module that exports a class by default";
 
 export const machineModule = v.pipe(
-  v.custom<URL | string>((input) => isUrl(input) || (typeof input === "string" && input !== ""), EXPECTED_MODULE),
+  v.custom<URL | string>(isLocation, EXPECTED_MODULE),
   v.transform((module) => {
     if (isUrl(module)) return module.href;
     // A single letter before the colon is a Windows drive, not a scheme.
@@ -177,7 +184,7 @@ export const optionsSchema = optionsObject("", {
     v.lazy((input): v.GenericSchema<unknown, string[]> => (Array.isArray(input) ? peerNames : peerCount)),
     3,
   ),
-  directory: v.optional(path),
+  directory: v.optional(path("directory")),
   directories: v.optional(paths),
   attach: v.optional(v.boolean("true or false"), false),
   archive: v.optional(
@@ -234,7 +241,7 @@ export const optionsSchema = optionsObject("", {
   repair: v.optional(v.boolean("true or false"), false),
   stuckMs: v.optional(milliseconds(0), 10_000),
   trace: v.optional(v.custom<TraceLevel>(isTrace, 'true, "results", "applied" or false'), false),
-  record: v.optional(path),
+  record: v.optional(path("record")),
   logCacheBytes: v.optional(wholeBytes),
   cacheBytes: v.optional(wholeBytes),
   logger: v.optional(v.custom<Logger>(isLogger, "an object with the functions debug, info, warn and error")),

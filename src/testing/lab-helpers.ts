@@ -1,11 +1,13 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Faults } from "../actors/fault-control.ts";
+import { takingOnePeer } from "../actors/fault-options.ts";
 import type { Peer } from "../actors/peer-handle.ts";
 import type { PeerStatus } from "../actors/shared/status-table.ts";
 import type { Counters } from "../actors/transport/network.ts";
 import { deferred } from "../base/deferred.ts";
 import { RaftError } from "../base/errors.ts";
 import { lenientOptions, type Warn } from "../base/option-names.ts";
+import { type PeerRef, peerIdOf } from "../base/peer-ref.ts";
 import type { PeerId } from "../raft/message.ts";
 import { asApplied } from "./applied-log.ts";
 import { inspectShort } from "./inspect-short.ts";
@@ -105,17 +107,17 @@ export interface LabHelpers {
    * Proposes a command to this peer only, and resolves as soon as it is in the peer's log, without waiting for the
    * commit. Resolves with undefined if the peer is not the leader or is down. The lab calls this Start.
    */
-  begin(id: PeerId, command: unknown): Promise<Began | undefined>;
+  begin(id: PeerRef, command: unknown): Promise<Began | undefined>;
   /** Isolates a peer from all others. */
-  disconnect(id: PeerId): Promise<void>;
+  disconnect(id: PeerRef): Promise<void>;
   /** Reconnects a peer to all other connected peers. */
-  connect(id: PeerId): Promise<void>;
+  connect(id: PeerRef): Promise<void>;
   /** Isolates a peer and terminates its thread. */
-  crash(id: PeerId): Promise<void>;
+  crash(id: PeerRef): Promise<void>;
   /** Restarts a peer from its store, crashing it first if it is running. It stays isolated until `connect`. */
-  restart(id: PeerId): Promise<void>;
+  restart(id: PeerRef): Promise<void>;
   /** Returns how many requests were delivered to a peer since the cluster started; without `id`, to all peers, including removed ones. */
-  rpcCount(id?: PeerId): Promise<number>;
+  rpcCount(id?: PeerRef): Promise<number>;
   /** Returns the cluster's totals since it started. */
   totals(): Promise<Totals>;
   /**
@@ -138,7 +140,7 @@ type LabPeer = Pick<Peer, "id" | "crash" | "start"> & {
 /** What the helpers need of a cluster, on threads or in virtual time. */
 interface LabCluster<Handle extends LabPeer> {
   readonly peers: readonly Handle[];
-  readonly faults: Pick<Faults, "isolate" | "connect">;
+  readonly faults: Pick<Faults<PeerId>, "isolate" | "connect">;
   readonly warn: Warn;
   peer(id: PeerId): Handle;
   counters(): Promise<
@@ -174,9 +176,9 @@ export function labHelpers<Handle extends LabPeer>(
     return { count: peersAt(index).length, command: entry?.command, term: entry?.term };
   }
 
-  async function begin(id: PeerId, command: unknown): Promise<Began | undefined> {
+  async function begin(id: PeerRef, command: unknown): Promise<Began | undefined> {
     watch.check();
-    const peer = cluster.peer(id);
+    const peer = cluster.peer(peerIdOf(id));
     const appended = deferred<Began>();
     const proposed = peer.propose(command, { onAppended: appended.resolve }).then(
       () => undefined,
@@ -184,7 +186,7 @@ export function labHelpers<Handle extends LabPeer>(
     );
     const began = await Promise.race([appended.promise, proposed]);
     proposed.catch((error: unknown) => watch.onIgnored(error));
-    if (began !== undefined) watch.leads(id, began.term);
+    if (began !== undefined) watch.leads(peer.id, began.term);
     return began;
   }
 
@@ -217,9 +219,23 @@ export function labHelpers<Handle extends LabPeer>(
     await cluster.peer(id).crash();
   }
 
+  async function connect(id: PeerId): Promise<void> {
+    watch.check();
+    await cluster.faults.connect(id);
+  }
+
+  async function restart(id: PeerId): Promise<void> {
+    await crash(id);
+    await cluster.peer(id).start();
+  }
+
   return {
     connected,
     begin,
+    disconnect: takingOnePeer("disconnect", disconnect, cluster.warn),
+    connect: takingOnePeer("connect", connect, cluster.warn),
+    crash: takingOnePeer("crash", crash, cluster.warn),
+    restart: takingOnePeer("restart", restart, cluster.warn),
 
     async checkOneLeader() {
       const deadline = clock.now() + MAX_ELECTION_MS;
@@ -310,23 +326,10 @@ export function labHelpers<Handle extends LabPeer>(
       throw watch.error(`${what()} within ${MAX_ONE_MS} ms. Connected peers: ${names(connected)}.`);
     },
 
-    disconnect,
-    crash,
-
-    async connect(id) {
-      watch.check();
-      await cluster.faults.connect(id);
-    },
-
-    async restart(id) {
-      await crash(id);
-      await cluster.peer(id).start();
-    },
-
     async rpcCount(id) {
       watch.check();
       const { byPeer, receivedByRemoved = 0 } = await cluster.counters();
-      if (id !== undefined) return byPeer[cluster.peer(id).id]?.received ?? 0;
+      if (id !== undefined) return byPeer[cluster.peer(peerIdOf(id)).id]?.received ?? 0;
       return Object.values(byPeer).reduce((sum, { received }) => sum + received, receivedByRemoved);
     },
 

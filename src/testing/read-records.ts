@@ -2,6 +2,7 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { RaftRecord } from "../actors/recording/record.ts";
 import { RECORD_SUFFIX, readRecord } from "../actors/recording/record-file.ts";
+import { localPath } from "../base/local-path.ts";
 
 /**
  * Reads the records that the peers of one cluster wrote to a folder with the option `record`. There is one record per
@@ -9,10 +10,11 @@ import { RECORD_SUFFIX, readRecord } from "../actors/recording/record-file.ts";
  * record.
  * @throws RaftError `ERR_STORAGE_CORRUPT` if a file is not a record; the system's error if the folder does not exist.
  */
-export function readRecords(folder: string): readonly RaftRecord[] {
-  return readdirSync(folder)
+export function readRecords(folder: string | URL): readonly RaftRecord[] {
+  const path = localPath("readRecords: folder", folder);
+  return readdirSync(path)
     .filter((name) => name.endsWith(RECORD_SUFFIX))
-    .map((name) => readRecord(join(folder, name)))
+    .map((name) => readRecord(join(path, name)))
     .filter((record) => record !== undefined)
     .sort((one, other) => incarnationOf(one) - incarnationOf(other));
 }

@@ -1,7 +1,7 @@
 import type { PeerOf } from "../actors/peer-handle.ts";
 import type { SupervisorOf } from "../actors/supervisor.ts";
+import type { PeerRef } from "../base/peer-ref.ts";
 import type { AnyStateMachine, CommandOf } from "../machine/state-machine.ts";
-import type { PeerId } from "../raft/message.ts";
 import type { Began, LabHelpers } from "./lab-helpers.ts";
 
 /** The class of a state machine, in memory or durable. */
@@ -50,5 +50,5 @@ export interface TestClusterOf<Machine>
   /** See {@link LabHelpers.one}. */
   one(command: CommandOf<Machine>, expectedPeers: number, options?: { readonly retry?: boolean }): Promise<number>;
   /** See {@link LabHelpers.begin}. */
-  begin(id: PeerId, command: CommandOf<Machine>): Promise<Began | undefined>;
+  begin(id: PeerRef, command: CommandOf<Machine>): Promise<Began | undefined>;
 }

@@ -280,7 +280,7 @@ test("the peers of a restored directory need not be named", async () => {
 test.each([
   [{ snapshoot: "a" }, "snapshoot: no such option: did you mean snapshot?"],
   [{ hosts: "a" }, "hosts: no such option: did you mean host?"],
-  [{ snapshot: 5 }, /^snapshot: expected the path .* got 5$/],
+  [{ snapshot: 5 }, /^snapshot: expected a path.* got 5$/],
   [{ snapshot: "missing.db" }, "missing.db cannot be restored: ENOENT"],
   [{ snapshot: "missing.db", peers: 0 }, "peers: expected a count"],
 ])("the options %o are refused", async (options, message) => {

@@ -1,11 +1,12 @@
 import { availableParallelism } from "node:os";
 import * as v from "valibot";
 import { invalidOption } from "../../base/invalid-option.ts";
+import { isUrl } from "../../base/local-path.ts";
 import { lenientOptions } from "../../base/option-names.ts";
 import { processWarning } from "../../base/process-warning.ts";
 import type { MachineSpec } from "../../machine/load.ts";
 import { parseStrictly } from "../../options/parse-strictly.ts";
-import { isUrl, machineModule } from "../../options/schema.ts";
+import { machineModule } from "../../options/schema.ts";
 import { addCounts, type CallCounts, noCalls, warningsOfErrors } from "./call-counts.ts";
 import type { SimulationFailure } from "./investigate.ts";
 import type { RunResult } from "./run.ts";

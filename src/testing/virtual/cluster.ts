@@ -1,4 +1,5 @@
 import type { ScriptedFaults } from "../../actors/fault-control.ts";
+import { takingHandles } from "../../actors/fault-options.ts";
 import type { ChangeOptions } from "../../actors/membership-options.ts";
 import { Peer } from "../../actors/peer-handle.ts";
 import { collectMetrics } from "../../actors/peer-metrics.ts";
@@ -8,6 +9,7 @@ import type { Outcome } from "../../base/deferred.ts";
 import { RaftError } from "../../base/errors.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { lenientOptions } from "../../base/option-names.ts";
+import type { PeerRef } from "../../base/peer-ref.ts";
 import { messageOf } from "../../base/thrown.ts";
 import { BaseEngine } from "../../client/base-engine.ts";
 import type { QueryOptions } from "../../client/call-options.ts";
@@ -66,7 +68,7 @@ class VirtualCluster extends BaseEngine {
     this.#backend = backend;
     this.seed = seed;
     this.cluster = backend.id;
-    this.faults = backend.faults();
+    this.faults = takingHandles(backend.faults(), backend.client.warn);
     this.#looks = new Looks(time.clock);
     this.peers = settings.peers.map((id) => this.#handleOf(id));
     for (const peer of this.peers) virtualClocks.set(peer, time.clock);
@@ -104,7 +106,7 @@ class VirtualCluster extends BaseEngine {
     });
   }
 
-  peer(id: PeerId): Peer {
+  peer(id: PeerRef): Peer {
     return findPeer(this.peers, id);
   }
 
