@@ -7,19 +7,20 @@ import type { RaftError } from "../base/errors.ts";
 import { invalidOption } from "../base/invalid-option.ts";
 import { isUrl, localPath } from "../base/local-path.ts";
 import { lenientOptions } from "../base/option-names.ts";
+import { BOOLEAN, FLAG, FUNCTION, SIGNAL, tolerant } from "../base/option-types.ts";
 import type { PeerRef } from "../base/peer-ref.ts";
 import { processWarning } from "../base/process-warning.ts";
 import { parseOptions } from "../options/supervisor-options.ts";
 
 /** The names of {@link BackupOptions}. */
-export const BACKUP = lenientOptions<BackupOptions>("backup: ", { overwrite: true, salvage: true, signal: true });
+export const BACKUP = lenientOptions<BackupOptions>("backup: ", { overwrite: FLAG, salvage: FLAG, signal: SIGNAL });
 const RESTORE = lenientOptions<RestoreOptions>("restore: ", {
   peers: true,
-  signal: true,
+  signal: SIGNAL,
   at: true,
-  takeOver: true,
-  onProgress: true,
-  onWarning: true,
+  takeOver: BOOLEAN,
+  onProgress: tolerant(FUNCTION),
+  onWarning: tolerant(FUNCTION),
 });
 
 // These functions import their implementations lazily, to keep them out of an app's startup.
@@ -107,7 +108,6 @@ export async function restore(
 ): Promise<RestoreResult> {
   RESTORE.check(options, processWarning);
   const { peers, signal, at, takeOver = false, onProgress, onWarning = processWarning } = options;
-  if (typeof takeOver !== "boolean") throw invalidOption("takeOver", "true or false", takeOver);
   const names = peers === undefined ? undefined : parseOptions({ peers }).peers;
   if (isArchiveSource(source)) {
     const url = archiveUrl("source", source);

@@ -2,6 +2,7 @@ import type { Readable, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { RaftError } from "../base/errors.ts";
 import { localPath } from "../base/local-path.ts";
+import { isOn } from "../base/option-types.ts";
 import type { StoredCluster } from "../directory/stored-cluster.ts";
 import { type Directories, findCluster, pathsOf } from "../directory/stored-cluster.ts";
 import type { PeerId } from "../raft/message.ts";
@@ -69,12 +70,15 @@ export interface BackupResult {
 export async function makeBackup(
   directories: Directories,
   target: string | URL | Writable,
-  { overwrite = false, salvage = false, signal }: BackupOptions,
+  options: BackupOptions,
   {
     machine,
     stored,
   }: { readonly machine?: string | undefined; readonly stored?: (() => Promise<StoredCluster>) | undefined } = {},
 ): Promise<BackupResult> {
+  const { signal } = options;
+  const overwrite = isOn(options.overwrite);
+  const salvage = isOn(options.salvage);
   try {
     const output = isStream(target) ? new StreamOutput(target) : new FileOutput(localPath("target", target), overwrite);
     const locks: DirectoryLock[] = [];

@@ -1,4 +1,5 @@
 import { RaftError } from "./errors.ts";
+import { isObject } from "./is-object.ts";
 import { intendedName, similarName } from "./misspelling.ts";
 import type { OptionType } from "./option-types.ts";
 
@@ -80,17 +81,23 @@ export class OptionNames {
    * @throws RaftError `ERR_INVALID_OPTION`, which quotes the value, or the name and the most similar option.
    */
   check(options: unknown, warn?: Warn): void {
-    if (typeof options === "object" && options !== null) {
+    this.checkNames(options, warn);
+    if (isObject(options)) this.checkValues(options, warn);
+  }
+
+  /** The first half of {@link check}. */
+  checkNames(options: unknown, warn?: Warn): void {
+    if (isObject(options))
       for (const name in options) if (!this.#known.has(name)) this.#checkUnknown(options, name, warn);
-      if (options.constructor !== Object && VALUE_CLASSES.includes(classOf(options)))
-        this.#reportBareValue(options, warn);
-      for (const { name, type } of this.#types) {
-        const value = (options as Record<string, unknown>)[name];
-        if ((value !== undefined || type.isRequired) && !type.accepts(value))
-          this.#reportValue(name, type, value, warn);
-      }
-    } else if (this.#types.some(({ type }) => type.isRequired)) throw this.#notAnObject(options, "");
-    else this.#reportBareValue(options, warn);
+    if (isBareValue(options)) this.#reportBareValue(options, warn);
+  }
+
+  /** The second half of {@link check}. */
+  checkValues(options: object, warn?: Warn): void {
+    for (const { name, type } of this.#types) {
+      const value = (options as Record<string, unknown>)[name];
+      if ((value !== undefined || type.isRequired) && !type.accepts(value)) this.#reportValue(name, type, value, warn);
+    }
   }
 
   #reportValue(name: string, type: OptionType, value: unknown, warn: Warn | undefined): void {
@@ -100,8 +107,9 @@ export class OptionNames {
   }
 
   #reportBareValue(value: unknown, warn: Warn | undefined): void {
+    const needsObject = this.#isStrict || this.#types.some(({ type }) => type.isRequired);
     // A call that ignores its signal still has the right result.
-    if (this.#isStrict && classOf(value) !== "AbortSignal") throw this.#notAnObject(value, "");
+    if (needsObject && classOf(value) !== "AbortSignal") throw this.#notAnObject(value, "");
     if (value === undefined || value === null) return;
     if (warn === undefined || this.#isIndex(value, warn) || !this.#isFirstWarning(warn, NOT_AN_OBJECT)) return;
     const advice = this.#bareNumber && typeof value === "number" ? `: write { ${this.#bareNumber}: ${value} }` : "";
@@ -152,6 +160,15 @@ export class OptionNames {
   }
 }
 
+/** Whether `map` or `forEach` has passed these two arguments. Functions with a `bareNumber` need to ask. */
+export function isMapping(index: unknown, array: unknown): boolean {
+  return typeof index === "number" && Array.isArray(array);
+}
+
+function isBareValue(options: unknown): boolean {
+  return !isObject(options) || (options.constructor !== Object && VALUE_CLASSES.includes(classOf(options)));
+}
+
 function classOf(value: unknown): string {
   return Object(value).constructor?.name || "Object";
 }
@@ -159,7 +176,8 @@ function classOf(value: unknown): string {
 /** A short form of Node's `inspect`, which this module cannot import since the Raft algorithm depends on it. */
 function quote(value: unknown, depth = 0): string {
   if (typeof value === "string") return `'${JSON.stringify(value.slice(0, 200)).slice(1, -1)}'`;
-  if (Object(value) !== value) return typeof value === "bigint" ? `${value}n` : String(value);
+  if (Object(value) !== value || value instanceof RegExp)
+    return typeof value === "bigint" ? `${value}n` : String(value);
   const isArray = Array.isArray(value);
   if (depth > 1 || !(isArray || classOf(value) === "Object")) return `[${classOf(value)}]`;
   const entries = Object.entries(value as object).slice(0, MAX_LISTED);

@@ -45,6 +45,10 @@ export function text(expected: string): OptionType {
   return optionType(expected, (value) => typeof value === "string");
 }
 
+export function isStrings(value: unknown): boolean {
+  return Array.isArray(value) && value.every((item) => typeof item === "string");
+}
+
 export const BOOLEAN = optionType("true or false", (value) => typeof value === "boolean");
 export const FUNCTION = optionType("a function", (value) => typeof value === "function");
 export const MILLISECONDS = numberIn("a number of milliseconds, 0 or more", 0);

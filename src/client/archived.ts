@@ -2,11 +2,10 @@ import { forgetAbort, whenAborted } from "../base/abort.ts";
 import { deferred } from "../base/deferred.ts";
 import { type ErrorData, fromErrorData } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
-import { invalidOption } from "../base/invalid-option.ts";
 import { strictOptions } from "../base/option-names.ts";
 import { clearTimeout, performance, setTimeout } from "../timers.ts";
 import { aborted, late } from "./call-errors.ts";
-import { invalidTimeout, WAIT_NAMES } from "./call-options.ts";
+import { WAIT_NAMES } from "./call-options.ts";
 import type { StallCause } from "./stall-cause.ts";
 
 /** The options of `archived`. */
@@ -46,10 +45,7 @@ const GRACE_MS = 500;
 export function parseArchivedOptions(options: ArchivedOptions): ArchiveRequest {
   ARCHIVED.check(options);
   const { timeoutMs = TIMEOUT_MS, signal } = options;
-  const invalid = invalidTimeout(timeoutMs);
-  if (invalid !== undefined) throw invalid;
   if (!signal) return { timeoutMs };
-  if (typeof signal.addEventListener !== "function") throw invalidOption("signal", "an AbortSignal", signal);
   if (signal.aborted) throw aborted(signal);
   return { timeoutMs, signal };
 }

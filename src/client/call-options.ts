@@ -1,5 +1,4 @@
-import type { RaftError } from "../base/errors.ts";
-import { invalidOption } from "../base/invalid-option.ts";
+import { MILLISECONDS, numberIn, optionType, SIGNAL, tolerant } from "../base/option-types.ts";
 import type { PeerRef } from "../base/peer-ref.ts";
 import { CONSISTENCIES, type Consistency } from "./protocol.ts";
 
@@ -59,34 +58,15 @@ export type QueryInput = { readonly [Name in keyof QueryOptions]?: QueryOptions[
 // The checks of these options are for callers without TypeScript.
 
 /** The names of the options of a session's commands. */
-export const WAIT_NAMES = { timeoutMs: true, signal: true };
+export const WAIT_NAMES = { timeoutMs: MILLISECONDS, signal: SIGNAL };
 /** The names of the options of a session's queries. */
-export const QUERY_NAMES = { ...WAIT_NAMES, consistency: true, via: true, minIndex: true };
-
-/** The error of an invalid `timeoutMs`, if it is one. */
-export function invalidTimeout(timeoutMs: unknown): RaftError | undefined {
-  if (typeof timeoutMs === "number" && timeoutMs >= 0) return undefined;
-  return invalidOption("timeoutMs", "a number of milliseconds, 0 or more", timeoutMs);
-}
-
-/** The error of an invalid `onAppended`, if it is one. */
-export function invalidOnAppended(onAppended: unknown): RaftError | undefined {
-  if (onAppended === undefined || onAppended === null || typeof onAppended === "function") return undefined;
-  return invalidOption("onAppended", "a function", onAppended);
-}
-
-/** The error of an invalid `client` or `via`, if there is one. */
-export function invalidRoute({ client, via }: { readonly client?: unknown; readonly via?: unknown }) {
-  if (client !== undefined && typeof client !== "string") return invalidOption("client", "a name", client);
-  if (via === undefined || (Array.isArray(via) && via.length > 0)) return undefined;
-  return invalidOption("via", "the names of one peer or more", via);
-}
-
-/** The error of an invalid `consistency` or `minIndex`, if there is one. */
-export function invalidFreshness({ consistency, minIndex }: QueryInput): RaftError | undefined {
-  if (consistency !== undefined && !CONSISTENCIES.includes(consistency)) {
-    return invalidOption("consistency", `one of ${CONSISTENCIES.join(", ")}`, consistency);
-  }
-  if (minIndex === undefined || (typeof minIndex === "number" && minIndex >= 0)) return undefined;
-  return invalidOption("minIndex", "an index, 0 or more", minIndex);
-}
+export const QUERY_NAMES = {
+  ...WAIT_NAMES,
+  consistency: optionType(`one of ${CONSISTENCIES.join(", ")}`, (value) =>
+    CONSISTENCIES.includes(value as Consistency),
+  ),
+  via: optionType("the names of one peer or more", (via) => Array.isArray(via) && via.length > 0),
+  minIndex: numberIn("an index, 0 or more", 0),
+};
+/** The limits of a call on objects. Some such calls never listen to their signal, and so succeed with a wrong one. */
+export const OBJECT_WAIT_NAMES = { ...WAIT_NAMES, signal: tolerant(SIGNAL) };

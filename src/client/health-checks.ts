@@ -1,6 +1,6 @@
 import type { RaftError } from "../base/errors.ts";
-import { invalidOption } from "../base/invalid-option.ts";
 import { strictOptions } from "../base/option-names.ts";
+import { MILLISECONDS } from "../base/option-types.ts";
 import { withTimeout } from "../base/with-timeout.ts";
 import type { ClusterCondition } from "../monitoring/cluster-condition.ts";
 import { clusterProblems } from "../monitoring/cluster-problems.ts";
@@ -9,7 +9,7 @@ import { DEFAULT_OPTIONS } from "./call.ts";
 import { late } from "./call-errors.ts";
 import type { StallCause } from "./stall-cause.ts";
 
-const HEALTH = strictOptions<HealthOptions>("health: ", { overdueMs: true, timeoutMs: true });
+const HEALTH = strictOptions<HealthOptions>("health: ", { overdueMs: MILLISECONDS, timeoutMs: MILLISECONDS });
 const OVERDUE_MS = 600_000;
 /** A request that times out names its cause. This is how long its rejection may take. */
 const GRACE_MS = 250;
@@ -62,10 +62,6 @@ export async function runHealthChecks(checks: HealthChecks, options: HealthOptio
 function parseLimits(options: HealthOptions): HealthLimits {
   HEALTH.check(options);
   const { overdueMs = OVERDUE_MS, timeoutMs = DEFAULT_OPTIONS.timeoutMs } = options;
-  for (const [name, value] of Object.entries({ overdueMs, timeoutMs })) {
-    if (!(typeof value === "number" && value >= 0))
-      throw invalidOption(name, "a number of milliseconds, 0 or more", value);
-  }
   return { overdueMs, timeoutMs };
 }
 

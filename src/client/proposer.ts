@@ -2,7 +2,9 @@ import { whenAborted } from "../base/abort.ts";
 import { backoff } from "../base/backoff.ts";
 import { type Clock, NODE_CLOCK } from "../base/clock.ts";
 import { invariant, type RaftError, type RaftErrorCode } from "../base/errors.ts";
+import { invalidOption } from "../base/invalid-option.ts";
 import type { Warn } from "../base/option-names.ts";
+import { MILLISECONDS } from "../base/option-types.ts";
 import type { Applied } from "../machine/apply.ts";
 import type { PeerDebugState } from "../monitoring/debug-state.ts";
 import type { AppliedEntry, TraceStep } from "../monitoring/trace.ts";
@@ -10,7 +12,6 @@ import { type ByteRange, wholeOf } from "../raft/entry.ts";
 import type { PeerId } from "../raft/message.ts";
 import { type Call, type CallOptions, strayOf } from "./call.ts";
 import { abandoned, aborted, callError, peerEnded, suspected, timedOut, withUnknownOutcome } from "./call-errors.ts";
-import { invalidTimeout } from "./call-options.ts";
 import { Channel, type ChannelOwner, type PeerReport, type Port } from "./channel.ts";
 import { DeadlineTimer } from "./deadline-timer.ts";
 import { type Leader, Leaders } from "./leaders.ts";
@@ -488,4 +489,9 @@ function takeReply(channel: Channel, call: Call, id: number): boolean {
   if (call.channel !== channel || call.id !== id) return false;
   call.channel = undefined;
   return true;
+}
+
+/** Internal callers compute their timeouts, which no table of options checks. A call with NaN would never end. */
+function invalidTimeout(timeoutMs: number): RaftError | undefined {
+  return MILLISECONDS.accepts(timeoutMs) ? undefined : invalidOption("timeoutMs", MILLISECONDS.expected, timeoutMs);
 }

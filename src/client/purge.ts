@@ -2,12 +2,12 @@ import { forgetAbort, whenAborted } from "../base/abort.ts";
 import { deferred } from "../base/deferred.ts";
 import { type ErrorData, errorData, fromErrorData } from "../base/error-data.ts";
 import type { RaftError } from "../base/errors.ts";
-import { invalidOption } from "../base/invalid-option.ts";
 import { strictOptions } from "../base/option-names.ts";
+import { FUNCTION } from "../base/option-types.ts";
 import type { PeerId } from "../raft/message.ts";
 import { clearTimeout, delay, performance, setTimeout, wallNow } from "../timers.ts";
 import { aborted, late } from "./call-errors.ts";
-import { invalidTimeout, WAIT_NAMES } from "./call-options.ts";
+import { WAIT_NAMES } from "./call-options.ts";
 import type { StallCause } from "./stall-cause.ts";
 
 /** The options of `purge`. */
@@ -69,7 +69,7 @@ interface PurgeContext {
   readonly stallCause: () => StallCause;
 }
 
-const PURGE = strictOptions<PurgeOptions>("purge: ", { ...WAIT_NAMES, onProgress: true });
+const PURGE = strictOptions<PurgeOptions>("purge: ", { ...WAIT_NAMES, onProgress: FUNCTION });
 const TIMEOUT_MS = 600_000;
 const POLL_MS = 50;
 /** An obstacle is reported when it has lasted this long, and explains a timeout if it was seen this recently. */
@@ -108,9 +108,6 @@ export class Purge {
   static async run<Result>(options: PurgeOptions, context: PurgeContext, procedure: (purge: Purge) => Promise<Result>) {
     PURGE.check(options);
     const { timeoutMs = TIMEOUT_MS, signal, onProgress = () => {} } = options;
-    const invalid = invalidTimeout(timeoutMs);
-    if (invalid !== undefined) throw invalid;
-    if (typeof onProgress !== "function") throw invalidOption("onProgress", "a function", onProgress);
     if (signal?.aborted) throw aborted(signal);
     const ended = deferred<Result>();
     const purge = new Purge(context, ended.reject, (progress) => {

@@ -1,5 +1,4 @@
 import type { RaftError } from "../base/errors.ts";
-import { invalidOption } from "../base/invalid-option.ts";
 import { lenientOptions, type Warn } from "../base/option-names.ts";
 import { peerIdOf } from "../base/peer-ref.ts";
 import { encodeWithHeadroom } from "../machine/codec.ts";
@@ -42,9 +41,6 @@ export class Session {
 
   /** @internal Use `supervisor.session()`. */
   constructor(host: SessionHost, { client, via, expireMs = HOUR_MS }: SessionOptions) {
-    if (typeof expireMs !== "number" || !(expireMs >= 1)) {
-      throw invalidOption("expireMs", "a number of milliseconds, 1 or more", expireMs);
-    }
     const route = { to: undefined, via: via?.map(peerIdOf), client };
     this.#host = host;
     this.#pipeline = new SessionPipeline(host, route, expireMs, (index) => this.#observe(index));

@@ -1,5 +1,6 @@
 import { invalidOption } from "../base/invalid-option.ts";
 import { strictOptions } from "../base/option-names.ts";
+import { MILLISECONDS } from "../base/option-types.ts";
 import type { ObjectHandle } from "../index.ts";
 import { Runs } from "./actions/started-actions.ts";
 import { appOf } from "./data/app.ts";
@@ -39,7 +40,7 @@ export interface Dashboard {
   listen(options?: DashboardListenOptions): Promise<DashboardServer>;
 }
 
-const NAMES = strictOptions<DashboardOptions>("dashboard: ", { basePath: true, overdueMs: true });
+const NAMES = strictOptions<DashboardOptions>("dashboard: ", { basePath: true, overdueMs: MILLISECONDS });
 
 /**
  * Creates the dashboard of an app. It does nothing between requests, except to finish the actions that users have begun.
@@ -49,8 +50,6 @@ const NAMES = strictOptions<DashboardOptions>("dashboard: ", { basePath: true, o
 export function dashboard(app: ObjectHandle, options: DashboardOptions = {}): Dashboard {
   NAMES.check(options);
   const { overdueMs } = options;
-  if (overdueMs !== undefined && !(typeof overdueMs === "number" && overdueMs >= 0))
-    throw invalidOption("dashboard: overdueMs", "a number of milliseconds, 0 or more", overdueMs);
   const base = options.basePath === undefined ? undefined : parseBasePath(options.basePath);
   const api = appOf(app);
   const respond = responderOf({ app: api, runs: new Runs(), overdueMs });

@@ -1,6 +1,7 @@
 import type { TlsOptions } from "node:tls";
 import { invalidOption } from "../base/invalid-option.ts";
 import { lenientOptions, type NamesOf, type Warn } from "../base/option-names.ts";
+import { BOOLEAN, isStrings, optionType } from "../base/option-types.ts";
 import { type LimitOptions, limitsOf } from "./limits.ts";
 import type { KeptHistory } from "./member/auto-compaction.ts";
 
@@ -41,16 +42,18 @@ export interface ServeOptions {
   readonly limits?: LimitOptions | undefined;
 }
 
+const STRINGS = optionType("an array of strings", (list) => list === null || isStrings(list));
+
 /** The names of {@link ServeOptions}. */
 export const SERVE_NAMES: NamesOf<ServeOptions> = {
   host: true,
   port: true,
   tls: true,
-  advertise: true,
-  hostWhitelist: true,
-  cors: true,
-  metricsUrls: true,
-  gateway: true,
+  advertise: STRINGS,
+  hostWhitelist: STRINGS,
+  cors: STRINGS,
+  metricsUrls: STRINGS,
+  gateway: BOOLEAN,
   keepHistory: true,
   limits: true,
 };
@@ -63,16 +66,9 @@ const KEPT_HISTORY = lenientOptions("keepHistory.", { revisions: true, ms: true 
  * @throws RaftError `ERR_INVALID_OPTION`
  */
 export function checkServeOptions(options: ServeOptions, warn: Warn): void {
-  for (const name of ["advertise", "hostWhitelist", "cors", "metricsUrls"] as const) {
-    const list: unknown = options[name] ?? [];
-    if (!Array.isArray(list) || list.some((item) => typeof item !== "string")) {
-      throw invalidOption(name, "an array of strings", list);
-    }
-  }
   const origin = options.cors?.find((one) => one !== "*" && one !== "null" && !one.includes("://"));
   if (origin !== undefined) throw invalidOption("cors", 'origins such as "http://localhost:3000", or "*"', origin);
-  const { keepHistory, gateway = true } = options;
-  if (typeof gateway !== "boolean") throw invalidOption("gateway", "true or false", gateway);
+  const { keepHistory } = options;
   KEPT_HISTORY.check(keepHistory, warn);
   const { revisions, ms } = Object(keepHistory);
   if (keepHistory !== undefined && !((ms ?? revisions) >= 0)) {

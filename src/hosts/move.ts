@@ -4,6 +4,7 @@ import { makeCluster, type RestoreResult } from "../backup/make-cluster.ts";
 import { NODE_CLOCK } from "../base/clock.ts";
 import { RaftError } from "../base/errors.ts";
 import { lenientOptions } from "../base/option-names.ts";
+import { SIGNAL } from "../base/option-types.ts";
 import { processWarning } from "../base/process-warning.ts";
 import { findCluster } from "../directory/stored-cluster.ts";
 import { EtcdError } from "../etcd/errors.ts";
@@ -27,8 +28,8 @@ export type { MoveResult };
 const REACH_MS = 3_000;
 const POLL_MS = 200;
 
-const MOVE_TO = lenientOptions("moveToEtcd: ", { signal: true });
-const MOVE_FROM = lenientOptions<MoveFromEtcdOptions>("moveFromEtcd: ", { signal: true, peers: true });
+const MOVE_TO = lenientOptions("moveToEtcd: ", { signal: SIGNAL });
+const MOVE_FROM = lenientOptions<MoveFromEtcdOptions>("moveFromEtcd: ", { signal: SIGNAL, peers: true });
 
 /**
  * Moves a stopped cluster, including its sessions, from its directory to an empty prefix in etcd, where `Host.start`

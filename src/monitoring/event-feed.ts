@@ -1,7 +1,7 @@
 import { forgetAbort, whenAborted } from "../base/abort.ts";
 import { AsyncQueue } from "../base/async-queue.ts";
-import { invalidOption } from "../base/invalid-option.ts";
 import { lenientOptions, type Warn } from "../base/option-names.ts";
+import { BOOLEAN, numberIn, SIGNAL } from "../base/option-types.ts";
 import type { PeerId } from "../raft/message.ts";
 import { performance } from "../timers.ts";
 import type { ClusterEvent } from "./cluster-event.ts";
@@ -10,7 +10,11 @@ import { EventMeter } from "./meter.ts";
 
 /** The default of `maxUnread`. Without `trace`, a cluster takes hours to produce that many events. */
 const DEFAULT_MAX_UNREAD = 10_000;
-const EVENTS = lenientOptions<EventsOptions>("events: ", { signal: true, maxUnread: true, trace: true });
+const EVENTS = lenientOptions<EventsOptions>("events: ", {
+  signal: SIGNAL,
+  maxUnread: numberIn("a number, 1 or more", 1),
+  trace: BOOLEAN,
+});
 
 /** The options of `Supervisor.events`. */
 export interface EventsOptions {
@@ -70,10 +74,6 @@ export class EventFeed {
   read(options: EventsOptions, isOver: boolean, warn: Warn): ClusterEvents {
     EVENTS.check(options, warn);
     const { signal, maxUnread = DEFAULT_MAX_UNREAD, trace = false } = options;
-    if (typeof maxUnread !== "number" || !(maxUnread >= 1)) {
-      throw invalidOption("maxUnread", "a number, 1 or more", maxUnread);
-    }
-    if (typeof trace !== "boolean") throw invalidOption("trace", "true or false", trace);
     const onAbort = () => queue.end();
     const onEnd = () => {
       this.#readers.delete(queue);

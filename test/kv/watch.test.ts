@@ -124,10 +124,10 @@ describe("a watch", () => {
   );
 
   it.each([
-    [{ after: Number.NaN }, "after: expected an index, 0 or more, got NaN"],
-    [{ after: -1 }, "after: expected an index, 0 or more, got -1"],
+    [{ after: Number.NaN }, "watch: after: expected an index, 0 or more, got NaN"],
+    [{ after: -1 }, "watch: after: expected an index, 0 or more, got -1"],
     [{ after: "1" }, "after: expected an index, or the position of a change, got '1'"],
-    [{ prefix: /k/ }, "prefix: expected a string, got /k/"],
+    [{ prefix: /k/ }, "watch: prefix: expected a string, got /k/"],
   ])("is refused %o", (options, message) => {
     const watcher = watcherOf(() => undefined);
     expect(() => watchChanges(watcher, options as KvWatchOptions)).toThrow(

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { lenientOptions, strictOptions } from "../../src/base/option-names.ts";
+import { FLAG, integerIn, oneOf, required } from "../../src/base/option-types.ts";
 
 const NAMES = { timeoutMs: true, idempotencyKey: true, from: true, maxCommandBytes: true, seeds: true };
 
@@ -49,6 +50,11 @@ describe("lenient options", () => {
     expect(warningsOf(names, "ab", "cd")).toEqual(['f: options: expected an object, got "ab", so it has no effect']);
   });
 
+  test("tell the indexes of map from other numbers", () => {
+    expect(warningsOf(names, 0, 1, 2, 0, 1)).toEqual([]);
+    expect(warningsOf(names, 0, 1, 500)).toEqual(["f: options: expected an object, got 500, so it has no effect"]);
+  });
+
   test("stop warning about arbitrary keys, and still refuse a misspelling", () => {
     const many = Object.fromEntries(Array.from({ length: 500 }, (_, at) => [`key${at}`, 1]));
     expect(warningsOf(names, many)).toHaveLength(100);
@@ -65,5 +71,28 @@ describe("strict options", () => {
 
   test("only warn about a name that they ignore", () => {
     expect(warningsOf(names, { machine: undefined }, { machine: 1 }, { machine: 2 })).toHaveLength(1);
+  });
+});
+
+describe("types", () => {
+  const names = lenientOptions("f: ", { size: required(integerIn("a size", 1)), mode: oneOf("a", "b"), flag: FLAG });
+  const cyclic: unknown[] = [];
+  cyclic.push(cyclic);
+
+  test.each([
+    [undefined, "f: options: expected an object, got undefined"],
+    [{}, "f: size: expected a size, got undefined"],
+    [{ sise: 1 }, "did you mean size?"],
+    [{ size: 1n }, "got 1n"],
+    [{ size: cyclic }, "got [ [ [Array] ] ]"],
+    [{ size: Object.create(null) }, "got {}"],
+    [Object.create({ size: 1, mode: "c" }), `f: mode: expected "a" or "b", got 'c'`],
+  ])("refuse case %#", (options, message) => {
+    expect(() => names.check(options)).toThrow(message);
+  });
+
+  test("warn once of a value that they tolerate", () => {
+    const all = [undefined, true, 1, "true"].map((flag) => ({ size: 1, flag }));
+    expect(warningsOf(names, ...all)).toEqual(["f: flag: expected true or false, got 1"]);
   });
 });

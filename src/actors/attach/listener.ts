@@ -2,8 +2,8 @@ import { randomUUID } from "node:crypto";
 import { access } from "node:fs/promises";
 import type { Socket } from "node:net";
 import { errorData } from "../../base/error-data.ts";
+import { MILLISECONDS } from "../../base/option-types.ts";
 import type { ArchiveAnswer } from "../../client/archived.ts";
-import { invalidTimeout } from "../../client/call-options.ts";
 import type { ChannelRequest } from "../../client/protocol.ts";
 import type { PurgeStep } from "../../client/purge.ts";
 import { MAX_COMMAND_BYTES } from "../../options/schema.ts";
@@ -177,7 +177,7 @@ class Connection implements Guest {
   handle(message: GuestMessage): boolean {
     const service = this.#service;
     if (message.kind === "request" && isValidRequest(message.request)) this.#forward(message.channel, message.request);
-    else if (message.kind === "archived" && invalidTimeout(message.timeoutMs ?? 0) === undefined) {
+    else if (message.kind === "archived" && MILLISECONDS.accepts(message.timeoutMs ?? 0)) {
       const { timeoutMs, onlyIfBehind, isReadOnly } = message;
       void this.#answer(message, (signal) =>
         service.archived(timeoutMs, signal, onlyIfBehind === true, isReadOnly === true),

@@ -1,7 +1,8 @@
 import { isObject } from "../../base/is-object.ts";
+import { strictOptions } from "../../base/option-names.ts";
 import { type SearchedIndex, typedRange } from "../../base/typed-range.ts";
 import type { IndexValue, PageOptions } from "../../object/classes/index-types.ts";
-import { MAX_PAGE } from "../../object/common/limits.ts";
+import { MAX_PAGE, PAGE_SIZE } from "../../object/common/limits.ts";
 import { indexesOf } from "../../object/data/export.ts";
 import { STAND_INS } from "../../object/data/stand-ins.ts";
 import type { StoredObjects } from "../../object/data/stored-objects.ts";
@@ -37,6 +38,8 @@ export interface Item extends Pick<Whole, "fields" | "shared"> {
   readonly id: string;
 }
 
+const PAGE = strictOptions("", { limit: PAGE_SIZE });
+
 /** The hint for a query that finds nothing. */
 export const NO_MATCH = `no objects. To give 5 or a date as a string, quote it: '"5"'\n`;
 
@@ -50,6 +53,7 @@ export async function* showQuery(
   const ask: AskIndex = (query) => stored.ask(query);
   const options = await optionsOf(stored, className, values);
   if (values.count) return yield `${await countAll(ask, className, index, options)}\n`;
+  PAGE.checkValues(options);
   const page = await findPage(ask, className, index, options);
   const items = page.items.map(([id, text]) => itemOf(id, text, select));
   for (const name of select ?? []) {
@@ -69,6 +73,7 @@ export async function* allItems(stored: StoredObjects, className: string, values
   let { after, limit: left = Number.POSITIVE_INFINITY } = options;
   do {
     const limit = Math.min(left, MAX_PAGE);
+    PAGE.checkValues({ limit });
     const page = await findPage((query) => stored.ask(query), className, index, { ...options, after, limit });
     for (const [id, text] of page.items) yield itemOf(id, text, select);
     left -= page.items.length;

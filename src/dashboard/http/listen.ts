@@ -1,7 +1,7 @@
 import { createServer } from "node:http";
 import { RaftError } from "../../base/errors.ts";
-import { invalidOption } from "../../base/invalid-option.ts";
 import { strictOptions } from "../../base/option-names.ts";
+import { BOOLEAN, integerIn, optionType } from "../../base/option-types.ts";
 import { admitted, closeServer, listenLocally, newToken } from "../../base/secret-url.ts";
 import type { Respond } from "./incoming.ts";
 import { handle } from "./node.ts";
@@ -24,7 +24,11 @@ export interface DashboardServer extends AsyncDisposable {
   close(): Promise<void>;
 }
 
-const NAMES = strictOptions<DashboardListenOptions>("listen: ", { port: true, canWrite: true, name: true });
+const NAMES = strictOptions<DashboardListenOptions>("listen: ", {
+  port: integerIn("a whole number from 0 to 65535", 0, 65_535),
+  canWrite: BOOLEAN,
+  name: optionType("a user's name", (name) => typeof name === "string" && name.trim() !== ""),
+});
 
 /** Implements `Dashboard.listen`. */
 export async function listen(
@@ -34,11 +38,6 @@ export async function listen(
 ): Promise<DashboardServer> {
   NAMES.check(options);
   const { port = 0, canWrite = false, name = "dashboard" } = options;
-  if (!(Number.isInteger(port) && port >= 0 && port <= 65_535))
-    throw invalidOption("listen: port", "a whole number from 0 to 65535", port);
-  if (typeof canWrite !== "boolean") throw invalidOption("listen: canWrite", "true or false", canWrite);
-  if (typeof name !== "string" || name.trim() === "") throw invalidOption("listen: name", "a user's name", name);
-
   const token = newToken();
   const server = createServer((request, response) => {
     void handle(request, response, `/${token}`, async (incoming) =>

@@ -1,7 +1,8 @@
 import { invalidOption } from "../../base/invalid-option.ts";
 import { strictOptions } from "../../base/option-names.ts";
+import { oneOf, optionType, text } from "../../base/option-types.ts";
 import { parseTime } from "../../base/parse-time.ts";
-import { WAIT_NAMES, type WaitOptions } from "../../client/call-options.ts";
+import { OBJECT_WAIT_NAMES, type WaitOptions } from "../../client/call-options.ts";
 import { merged } from "../store/activity/figures.ts";
 import { type ActivityKind, type Figures, HOUR_MS, KEPT_MS, MINUTE_MS, stepAt } from "../store/activity/format.ts";
 import type { Activity } from "./activity.ts";
@@ -43,9 +44,17 @@ export interface ActivityRow {
 
 const DAY_MS = 24 * HOUR_MS;
 const KINDS: readonly ActivityKind[] = ["call", "timer", "task", "consumer"];
-const ACTIVITY = strictOptions<ActivityOptions>(
+/** The options of `activity`. */
+export const ACTIVITY = strictOptions<ActivityOptions>(
   "activity: ",
-  { ...WAIT_NAMES, from: true, to: true, stepMs: true, kind: true, name: true },
+  {
+    ...OBJECT_WAIT_NAMES,
+    from: true,
+    to: true,
+    stepMs: optionType("a multiple of 60,000, such as 3_600_000 for an hour", isStep),
+    kind: oneOf(...KINDS),
+    name: text('a name such as "Invoice.collect", or that of a queue'),
+  },
   { mistaken: { since: "from", until: "to", queue: "name", method: "name", type: "kind" } },
 );
 
@@ -74,18 +83,11 @@ function rowOf(at: number, [kind, name, count, failed, , , durations]: Figures):
 }
 
 function parseOptions(options: ActivityOptions, now: number) {
-  ACTIVITY.check(options);
   const { from: start, to: end, stepMs, kind, name, ...limits } = options;
   // The clocks of other processes may be a little ahead.
   const to = end === undefined ? now + MINUTE_MS : parseTime("activity: to", end);
   const from = start === undefined ? Math.min(to, now) - DAY_MS : parseTime("activity: from", start);
   if (end !== undefined && to < from) throw invalidOption("activity: to", "a time that is not before `from`", end);
-  if (stepMs !== undefined && !isStep(stepMs))
-    throw invalidOption("activity: stepMs", "a multiple of 60,000, such as 3_600_000 for an hour", stepMs);
-  if (kind !== undefined && !KINDS.includes(kind))
-    throw invalidOption("activity: kind", '"call", "timer", "task" or "consumer"', kind);
-  if (name !== undefined && typeof name !== "string")
-    throw invalidOption("activity: name", 'a name such as "Invoice.collect", or that of a queue', name);
   return { from, to, stepMs, kind, name, limits };
 }
 

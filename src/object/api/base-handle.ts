@@ -2,8 +2,9 @@ import { RaftError } from "../../base/errors.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { isObject } from "../../base/is-object.ts";
 import { lenientOptions, strictOptions } from "../../base/option-names.ts";
+import { numberIn, oneOf } from "../../base/option-types.ts";
 import { type ArchivedOptions, parseArchivedOptions } from "../../client/archived.ts";
-import { WAIT_NAMES, type WaitOptions } from "../../client/call-options.ts";
+import { OBJECT_WAIT_NAMES, type WaitOptions } from "../../client/call-options.ts";
 import type { PurgeOptions, PurgeResult } from "../../client/purge.ts";
 import type { Health, HealthOptions } from "../../monitoring/health-report.ts";
 import { type Logger, logText } from "../../monitoring/logger.ts";
@@ -11,7 +12,7 @@ import type { Metric } from "../../monitoring/metrics.ts";
 import { MAX_TIMER_MS } from "../../timers.ts";
 import type { Activity } from "../activity/activity.ts";
 import { type RecentCalls, readRecentCalls } from "../activity/recent-calls.ts";
-import { type ActivityOptions, type ActivityRow, readRows } from "../activity/rows.ts";
+import { ACTIVITY, type ActivityOptions, type ActivityRow, readRows } from "../activity/rows.ts";
 import { checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES } from "../common/limits.ts";
 import { nameOf, SINGLETON } from "../common/object-names.ts";
 import { checkWritable } from "../common/read-only.ts";
@@ -68,12 +69,15 @@ import {
 
 const LEASE_MS = 5_000;
 const LEVELS: readonly (keyof Logger)[] = ["debug", "info", "warn", "error"];
-const CONSUMERS = strictOptions("consumers: ", WAIT_NAMES);
-const RECENT_CALLS = strictOptions("recentCalls: ", WAIT_NAMES);
-const CONSUME = lenientOptions<ConsumeOptions>("consume: ", { leaseMs: true, from: true });
+const CONSUMERS = strictOptions("consumers: ", OBJECT_WAIT_NAMES);
+const RECENT_CALLS = strictOptions("recentCalls: ", OBJECT_WAIT_NAMES);
+const CONSUME = lenientOptions<ConsumeOptions>("consume: ", {
+  leaseMs: numberIn("a number of milliseconds, 100 or more", 100, MAX_TIMER_MS),
+  from: oneOf("oldest", "now"),
+});
 const ENQUEUE = strictOptions<TaskOptions & ObjectCallOptions>("enqueue: ", {
   ...TASK_NAMES,
-  ...WAIT_NAMES,
+  ...OBJECT_WAIT_NAMES,
   idempotencyKey: true,
   by: true,
 });
@@ -116,10 +120,6 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
     const { leaseMs = LEASE_MS, from = "oldest" } = options;
     const served = this.#served;
     if (typeof handler !== "function") throw invalidOption("handler", "a function", handler);
-    if (!(typeof leaseMs === "number" && leaseMs >= 100 && leaseMs <= MAX_TIMER_MS)) {
-      throw invalidOption("leaseMs", "a number of milliseconds, 100 or more", leaseMs);
-    }
-    if (from !== "oldest" && from !== "now") throw invalidOption("from", '"oldest" or "now"', from);
     const registered = await sendConsume(served.session, from === "now" ? "join" : "register", "", named(name));
     if (registered === null) throw invalidOption("from", '"oldest" while an earlier flotilla owns the directory', from);
     if (this.#stopped !== undefined) throw new RaftError("ERR_STOPPED", STOPPED);
@@ -186,7 +186,7 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
     input: InputOf<Queue>,
     options: TaskOptions & ObjectCallOptions = {},
   ): Promise<string> {
-    ENQUEUE.check(options);
+    ENQUEUE.check(options, this.#served.warnOnce);
     const plan = planTask(input, options, NO_CLASSES);
     return callBuiltin(this.#served, "enqueue", checkQueue(queue), options, [JSON.stringify(plan)], [input]);
   }
@@ -389,6 +389,7 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
    * @throws RaftError `ERR_INVALID_OPTION`, also with the option `activity: false`; as `Session.query` does.
    */
   async activity(options: ActivityOptions = {}): Promise<ActivityRow[]> {
+    ACTIVITY.check(options, this.#served.warnOnce);
     return this.#readActivity(options, (activity, now) => readRows(activity, options, now));
   }
 
@@ -398,7 +399,7 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
    * @throws RaftError as {@link activity} does.
    */
   async recentCalls(name: string, options: Pick<ObjectCallOptions, "timeoutMs" | "signal"> = {}): Promise<RecentCalls> {
-    RECENT_CALLS.check(options);
+    RECENT_CALLS.check(options, this.#served.warnOnce);
     if (typeof name !== "string") throw invalidOption("recentCalls: name", 'a name such as "Invoice.collect"', name);
     return this.#readActivity(options, (activity, now) => readRecentCalls(activity, name, options, now));
   }
@@ -416,7 +417,7 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
    * @throws RaftError `ERR_INVALID_OPTION`, and as `Session.query` does.
    */
   async consumers(options: Pick<ObjectCallOptions, "timeoutMs" | "signal"> = {}): Promise<ConsumerInfo[]> {
-    CONSUMERS.check(options);
+    CONSUMERS.check(options, this.#served.warnOnce);
     const { session } = this.#served;
     return gated(session, options, () => readConsumers(session, options));
   }
@@ -455,7 +456,7 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
    * @throws RaftError as a call does.
    */
   async cancelTimer(timer: TimerAddress | TimerInfo): Promise<void> {
-    await this.#changeTimer("due" in timer && timer.due === undefined ? "discard" : "cancel", timer);
+    await this.#changeTimer(isObject(timer) && "due" in timer && timer.due === undefined ? "discard" : "cancel", timer);
   }
 
   /**
@@ -551,7 +552,9 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
     return running;
   }
 
-  #changeTimer(action: "retry" | "cancel" | "discard", { class: name, id, key }: TimerAddress): Promise<void> {
+  #changeTimer(action: "retry" | "cancel" | "discard", timer: TimerAddress): Promise<void> {
+    if (!isObject(timer)) throw invalidOption("timer", "{ class, id, key }, such as an item of listTimers()", timer);
+    const { class: name, id, key } = timer;
     const object =
       name === SINGLETON ? name : nameOf(checkName("class", name, MAX_NAME_BYTES), checkName("id", id, MAX_ID_BYTES));
     return callBuiltin(this.#served, action, object, {}, [checkName("key", key, MAX_KEY_BYTES)]);

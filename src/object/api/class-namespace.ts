@@ -1,6 +1,7 @@
 import { RaftError } from "../../base/errors.ts";
-import { lenientOptions, strictOptions } from "../../base/option-names.ts";
-import { WAIT_NAMES } from "../../client/call-options.ts";
+import { isMapping, lenientOptions, strictOptions } from "../../base/option-names.ts";
+import { BOOLEAN, tolerant } from "../../base/option-types.ts";
+import { OBJECT_WAIT_NAMES, QUERY_NAMES } from "../../client/call-options.ts";
 import type { Description } from "../classes/description.ts";
 import type {
   FieldsOf,
@@ -19,7 +20,7 @@ import type {
 } from "../classes/index-types.ts";
 import { mistakeOfPath, mistakeOfSelect } from "../classes/mistakes.ts";
 import type { EventOf, Methods, ReadName, Replicable } from "../classes/types.ts";
-import { checkLimit, checkName, checkPrefix, MAX_ID_BYTES, MAX_NAME_BYTES, MAX_PAGE } from "../common/limits.ts";
+import { checkName, checkPrefix, MAX_ID_BYTES, MAX_NAME_BYTES, MAX_PAGE, PAGE_SIZE } from "../common/limits.ts";
 import { idIn, nameOf } from "../common/object-names.ts";
 import { checkWritable } from "../common/read-only.ts";
 import type { ObjectEvent, ObjectEventsOptions } from "../events/read-events.ts";
@@ -48,23 +49,23 @@ import { readTimers, type TimerInfo } from "../timers/timer-info.ts";
 import { warnOfOptions } from "./ignored-arguments.ts";
 import { Migration, type MigrationResult, type PendingMigration } from "./migration.ts";
 
-const READ_NAMES = { ...WAIT_NAMES, consistency: true };
+const READ_NAMES = { ...OBJECT_WAIT_NAMES, consistency: tolerant(QUERY_NAMES.consistency, (value) => !value) };
 const EXISTS = lenientOptions<Omit<ObjectReadOptions, "idempotencyKey" | "by">>("exists: ", READ_NAMES);
 const FIELDS = strictOptions<Omit<ObjectReadOptions, "idempotencyKey" | "by">>("fields: ", READ_NAMES);
-const WRITE_NAMES = { ...WAIT_NAMES, idempotencyKey: true, by: true, storeResult: true };
+const WRITE_NAMES = { ...OBJECT_WAIT_NAMES, idempotencyKey: true, by: true, storeResult: BOOLEAN };
 const PATCH = strictOptions<ObjectWriteOptions>("patch: ", WRITE_NAMES);
 const DELETE = lenientOptions<ObjectWriteOptions>("delete: ", WRITE_NAMES);
 const ERASE = strictOptions<ObjectWriteOptions>("erase: ", WRITE_NAMES);
-const LAST_POSITION = strictOptions("lastPosition: ", WAIT_NAMES);
-const PENDING = strictOptions("pendingMigration: ", WAIT_NAMES);
-const DROP = strictOptions("dropHistory: ", WAIT_NAMES);
-const LIST = strictOptions<ListOptions>("list: ", { ...READ_NAMES, prefix: true, after: true, limit: true });
+const LAST_POSITION = strictOptions("lastPosition: ", OBJECT_WAIT_NAMES);
+const PENDING = strictOptions("pendingMigration: ", OBJECT_WAIT_NAMES);
+const DROP = strictOptions("dropHistory: ", OBJECT_WAIT_NAMES);
+const LIST = strictOptions<ListOptions>("list: ", { ...READ_NAMES, prefix: true, after: true, limit: PAGE_SIZE });
 const COUNT = strictOptions<CountOptions>("count: ", { ...READ_NAMES, ...RANGE_NAMES });
 const SUM = strictOptions<CountOptions>("sum: ", { ...READ_NAMES, ...RANGE_NAMES });
 const GROUPS = strictOptions<GroupOptions>("groups: ", { ...READ_NAMES, ...RANGE_NAMES, by: true, sum: true });
 const FIND = strictOptions<FindOptions>("find: ", { ...READ_NAMES, ...PAGE_NAMES });
-const WAIT_FOR_INDEX = strictOptions("waitForIndex: ", WAIT_NAMES);
-const MIGRATE_ALL = strictOptions("migrateAll: ", { signal: true });
+const WAIT_FOR_INDEX = strictOptions("waitForIndex: ", OBJECT_WAIT_NAMES);
+const MIGRATE_ALL = strictOptions("migrateAll: ", { signal: OBJECT_WAIT_NAMES.signal });
 
 /** The options of {@link ClassObjects.list}. */
 export interface ListOptions extends Omit<ObjectReadOptions, "idempotencyKey" | "by"> {
@@ -136,7 +137,7 @@ export class ClassObjects<Class extends Replicable> {
     id: string,
     options: Omit<ObjectReadOptions, "idempotencyKey" | "by"> = {},
   ): Promise<FieldsOf<Class> | undefined> {
-    FIELDS.check(options);
+    FIELDS.check(options, this.#served.warnOnce);
     const text = await callBuiltin<string | undefined>(this.#served, "fields", this.#objectOf(id), options);
     return text === undefined ? undefined : (fieldsOf(text, undefined, this.#description.classes) as FieldsOf<Class>);
   }
@@ -150,7 +151,7 @@ export class ClassObjects<Class extends Replicable> {
     id: string,
     options: Pick<ObjectCallOptions, "timeoutMs" | "signal"> = {},
   ): Promise<PendingMigration | undefined> {
-    PENDING.check(options);
+    PENDING.check(options, this.#served.warnOnce);
     return this.#migration.pendingOf(this.#objectOf(id), waitOptionsOf(options));
   }
 
@@ -163,7 +164,7 @@ export class ClassObjects<Class extends Replicable> {
    * an entry that can never be taken back exactly, overlapping paths, or a path through a prototype; the errors of a call.
    */
   async patch(id: string, changes: readonly PatchChange[], options: ObjectWriteOptions = {}): Promise<void> {
-    PATCH.check(options);
+    PATCH.check(options, this.#served.warnOnce);
     const [object, edits, limits] = [this.#objectOf(id), editsOf(changes), waitOptionsOf(options)];
     const check = laterMigrationCheck(object, changes, limits);
     // The check must see the migration that the patch itself would cause.
@@ -193,7 +194,7 @@ export class ClassObjects<Class extends Replicable> {
    * @returns whether the object existed.
    */
   async erase(id: string, options: ObjectWriteOptions = {}): Promise<boolean> {
-    ERASE.check(options);
+    ERASE.check(options, this.#served.warnOnce);
     return callBuiltin(this.#served, "erase", this.#objectOf(id), options);
   }
 
@@ -204,7 +205,7 @@ export class ClassObjects<Class extends Replicable> {
    * @throws RaftError `ERR_INVALID_OPTION`, and as `Session.query` does.
    */
   history(id: string, options: HistoryOptions = {}): AsyncGenerator<HistoryEntry, void, undefined> {
-    HISTORY.check(options);
+    HISTORY.check(options, this.#served.warnOnce);
     return readHistory(this.#served, this.#name, checkName("id", id, MAX_ID_BYTES), options);
   }
 
@@ -215,7 +216,7 @@ export class ClassObjects<Class extends Replicable> {
    * the position is beyond the last one, or a restore has discarded it; and as {@link history} does.
    */
   changes(options: ChangesOptions = {}): AsyncGenerator<HistoryEntry, void, undefined> {
-    CHANGES.check(options);
+    CHANGES.check(options, this.#served.warnOnce);
     return readHistory(this.#served, this.#name, undefined, options);
   }
 
@@ -225,7 +226,7 @@ export class ClassObjects<Class extends Replicable> {
    * @throws RaftError `ERR_INVALID_OPTION`, and as `Session.query` does.
    */
   async lastPosition(options: Pick<ObjectCallOptions, "timeoutMs" | "signal"> = {}): Promise<number> {
-    LAST_POSITION.check(options);
+    LAST_POSITION.check(options, this.#served.warnOnce);
     const limits = waitOptionsOf(options);
     return (await this.#gated(limits, () => ask<Head>(this.#served.session, HEAD, limits))).history?.last ?? 0;
   }
@@ -237,7 +238,7 @@ export class ClassObjects<Class extends Replicable> {
   async dropHistory(options: Pick<ObjectCallOptions, "timeoutMs" | "signal"> = {}): Promise<void> {
     const { session, backend, stopping: signal } = this.#served;
     checkWritable(this.#served, "dropHistory");
-    DROP.check(options);
+    DROP.check(options, this.#served.warnOnce);
     const limits = waitOptionsOf(options);
     await requireHistory(this.#served, limits);
     await this.#gated(limits, () => session.propose([DROP_HISTORY, this.#name] satisfies DropHistory, limits), true);
@@ -251,9 +252,8 @@ export class ClassObjects<Class extends Replicable> {
    * @throws RaftError `ERR_INVALID_OPTION`, and as `Session.query` does.
    */
   async list(options: ListOptions = {}): Promise<IdPage> {
-    LIST.check(options);
+    LIST.check(options, this.#served.warnOnce);
     const { prefix = "", after, limit = MAX_PAGE, ...rest } = options;
-    checkLimit(limit);
     checkPrefix(prefix);
     // No id is that long or has a NUL, which in the store's keys would match the end of an id.
     if (prefix.length > MAX_ID_BYTES || prefix.includes("\0")) return { ids: [], next: undefined };
@@ -320,7 +320,7 @@ export class ClassObjects<Class extends Replicable> {
     index: Name,
     options: CountOptions<Where, NextOf<KeyOf<Class, Name>, Where>, FilterOf<Class>> = {},
   ): Promise<number> {
-    COUNT.check(options);
+    COUNT.check(options, this.#served.warnOnce);
     const count = await this.#gated(options, () =>
       countAll(this.#askIndex(options), this.#name, index, options as CountOptions),
     );
@@ -345,7 +345,7 @@ export class ClassObjects<Class extends Replicable> {
     path: Path,
     options: CountOptions<Where, NextOf<KeyOf<Class, Name>, Where>, FilterOf<Class>> = {},
   ): Promise<SumAt<Class, Path>> {
-    SUM.check(options);
+    SUM.check(options, this.#served.warnOnce);
     const sum = await this.#gated(options, () =>
       sumAll(this.#askIndex(options), this.#name, index, path, options as CountOptions),
     );
@@ -370,7 +370,7 @@ export class ClassObjects<Class extends Replicable> {
     index: Name,
     options: GroupOptions<Where, NextOf<KeyOf<Class, Name>, Where>, FilterOf<Class>, By, Path>,
   ): Promise<Group<GroupKey<Class, Name, By>, Path extends undefined ? undefined : SumAt<Class, Path>>[]> {
-    GROUPS.check(options);
+    GROUPS.check(options, this.#served.warnOnce);
     const plan = planGroups(this.#name, index, options as GroupOptions);
     const limits = waitOptionsOf(options);
     const groups = await this.#gated(limits, () => groupAll(this.#askIndex(limits), plan));
@@ -392,7 +392,7 @@ export class ClassObjects<Class extends Replicable> {
     index: IndexName<Class>,
     options: Pick<ObjectCallOptions, "timeoutMs" | "signal"> = {},
   ): Promise<void> {
-    WAIT_FOR_INDEX.check(options);
+    WAIT_FOR_INDEX.check(options, this.#served.warnOnce);
     const limits = { timeoutMs: Number.POSITIVE_INFINITY, ...waitOptionsOf(options) };
     const { layouts } = await this.#gated(limits, () => waitForIndex(this.#served, this.#name, index, limits));
     this.#migration.checkUnique(index, layouts);
@@ -424,7 +424,7 @@ export class ClassObjects<Class extends Replicable> {
    */
   async migrateAll(options: Pick<ObjectCallOptions, "signal"> = {}): Promise<MigrationResult> {
     checkWritable(this.#served, "migrateAll");
-    MIGRATE_ALL.check(options);
+    MIGRATE_ALL.check(options, this.#served.warnOnce);
     return this.#gated(options, () => this.#migration.run(options.signal), true);
   }
 
@@ -438,9 +438,10 @@ export class ClassObjects<Class extends Replicable> {
    */
   events<Event = EventOf<InstanceType<Class>>>(
     id: string,
-    options: ObjectEventsOptions = {},
-  ): AsyncGenerator<ObjectEvent<Event>, void, undefined> {
-    EVENTS.check(options, this.#served.warnOnce);
+    options?: ObjectEventsOptions,
+  ): AsyncGenerator<ObjectEvent<Event>, void, undefined>;
+  events(id: string, options: ObjectEventsOptions = {}, mapped?: unknown) {
+    if (!isMapping(options, mapped)) EVENTS.check(options, this.#served.warnOnce);
     return this.#subscriptions.subscribe(this.#objectOf(id), options);
   }
 
@@ -468,7 +469,7 @@ export class ClassObjects<Class extends Replicable> {
   }
 
   async #find<Fields>(index: string, options: FindOptions = {}): Promise<IndexPage<Fields>> {
-    FIND.check(options);
+    FIND.check(options, this.#served.warnOnce);
     const { select } = options;
     const askPage = this.#pages.over(this.#askIndex(options));
     const page = await this.#gated(options, () => findPage(askPage, this.#name, index, options));

@@ -1,5 +1,5 @@
 import { strictOptions } from "../../base/option-names.ts";
-import { WAIT_NAMES } from "../../client/call-options.ts";
+import { OBJECT_WAIT_NAMES } from "../../client/call-options.ts";
 import type { StateRecord } from "../../machine/offers.ts";
 import { gated } from "../executor/archive-gate.ts";
 import { ask } from "../executor/store-reads.ts";
@@ -13,7 +13,7 @@ import { NO_CLASSES } from "../values/classes.ts";
 import { serialize } from "../values/copy.ts";
 import type { Limits } from "./work-scans.ts";
 
-const SCOPE = strictOptions<Limits>("purgeScope: ", WAIT_NAMES);
+const SCOPE = strictOptions<Limits>("purgeScope: ", OBJECT_WAIT_NAMES);
 const IN_MEMORY = { storage: "memory", hasArchive: false, compactsEtcd: false } as const;
 /** How many pages of receipts are examined. */
 const MAX_PAGES = 2;
@@ -23,7 +23,7 @@ const BULK_PROGRESS = /^\[\[\d+,(true|false)(,-?\d+)+\]\]$/;
 
 /** Implements `ObjectHandle.purgeScope`. */
 export async function readPurgeScope(served: HandleTarget, limits: Limits): Promise<PurgeScope> {
-  SCOPE.check(limits);
+  SCOPE.check(limits, served.warnOnce);
   const newest = await served.forwarder?.repeatable(limits, async ({ backend }) => backend.storage);
   const until = await gated(served.session, limits, () => lastResultExpiry(served, limits));
   const resultsUntil = until === undefined ? undefined : new Date(until);

@@ -39,7 +39,7 @@ export class ReplicatedObject<Class extends Replicable> extends ObjectHandle<Eve
   /** The methods listed in `reads`. `consistency` sets how fresh the answers must be; see `QueryOptions`. */
   with(options: ObjectReadOptions): Methods<InstanceType<Class>, ReadName<Class>>;
   with(options: ObjectReadOptions): Methods<InstanceType<Class>> {
-    WITH.check(options, this.#served.warnOnce);
+    WITH.checkNames(options, this.#served.warnOnce);
     return remoteMethods(this.#served, options) as Methods<InstanceType<Class>>;
   }
 

@@ -1,6 +1,7 @@
 import { invalidOption } from "../../base/invalid-option.ts";
 import { isObject } from "../../base/is-object.ts";
 import { strictOptions } from "../../base/option-names.ts";
+import { integerIn, oneOf, optionType, text } from "../../base/option-types.ts";
 import { parseTime } from "../../base/parse-time.ts";
 import { isWellFormed } from "../../machine/well-formed.ts";
 import { errorGroupOf } from "../common/error-group.ts";
@@ -49,21 +50,21 @@ export type WorkKind = WorkFilter["kind"];
 
 const SHARED = {
   key: true,
-  state: true,
+  state: oneOf("waiting", "retrying", "scheduled", "running", "failed"),
   origin: true,
-  error: true,
-  errorGroup: true,
-  asOf: true,
+  error: optionType('a part of an error\'s text, such as "503"', isErrorPart),
+  errorGroup: text("the text of an error"),
+  asOf: integerIn("the `asOf` of a count's details", 0),
   from: true,
   to: true,
 };
+const METHOD = optionType("the name of a method", (name) => typeof name === "string" && name !== "");
 const MISTAKEN = { mistaken: { status: "state", id: "origin", since: "from", until: "to" } };
 const NAMES = {
   task: strictOptions<TaskFilter>("filter.", { queue: true, ...SHARED }, MISTAKEN),
-  timer: strictOptions<TimerFilter>("filter.", { class: true, method: true, ...SHARED }, MISTAKEN),
+  timer: strictOptions<TimerFilter>("filter.", { class: true, method: METHOD, ...SHARED }, MISTAKEN),
 };
 const ORIGIN = strictOptions<NonNullable<WorkConditions["origin"]>>("filter.origin.", { class: true, id: true });
-const STATES: readonly WorkFilter["state"][] = ["waiting", "retrying", "scheduled", "running", "failed"];
 /** No stored error is longer. */
 const MAX_ERROR_LENGTH = 32_768;
 
@@ -73,14 +74,6 @@ export function parseFilter(kind: WorkKind, filter: TaskFilter & TimerFilter): W
     throw invalidOption("filter", 'an object such as { state: "failed" }', filter);
   NAMES[kind].check(filter);
   const { queue, class: className, key, state, origin, error, method, errorGroup, asOf } = filter;
-  if (state !== undefined && !STATES.includes(state))
-    throw invalidOption("filter.state", '"waiting", "retrying", "scheduled", "running" or "failed"', state);
-  if (method !== undefined && (typeof method !== "string" || method === ""))
-    throw invalidOption("filter.method", "the name of a method", method);
-  if (errorGroup !== undefined && typeof errorGroup !== "string")
-    throw invalidOption("filter.errorGroup", "the text of an error", errorGroup);
-  if (asOf !== undefined && !(Number.isSafeInteger(asOf) && asOf >= 0))
-    throw invalidOption("filter.asOf", "the `asOf` of a count's details", asOf);
   const [from, to] = (["from", "to"] as const).map((name) =>
     filter[name] === undefined ? undefined : parseTime(`filter.${name}`, filter[name]),
   );
@@ -93,7 +86,7 @@ export function parseFilter(kind: WorkKind, filter: TaskFilter & TimerFilter): W
     ...(key !== undefined && { key: checkName("filter.key", key, MAX_KEY_BYTES) }),
     ...(state !== undefined && { state }),
     ...(origin !== undefined && { origin: parseOrigin(origin) }),
-    ...(error !== undefined && { error: checkError(error) }),
+    ...(error !== undefined && { error }),
     ...(from !== undefined && { from }),
     ...(to !== undefined && { to }),
     ...(method !== undefined && { method }),
@@ -129,8 +122,6 @@ function checkClass(path: string, name: unknown): string {
   return checkName(path, name, MAX_NAME_BYTES);
 }
 
-function checkError(text: unknown): string {
-  if (typeof text === "string" && text.trim() !== "" && text.length <= MAX_ERROR_LENGTH && isWellFormed(text))
-    return text;
-  throw invalidOption("filter.error", 'a part of an error\'s text, such as "503"', text);
+function isErrorPart(part: unknown): boolean {
+  return typeof part === "string" && part.trim() !== "" && part.length <= MAX_ERROR_LENGTH && isWellFormed(part);
 }

@@ -1,7 +1,8 @@
 import { invalidOption } from "../../base/invalid-option.ts";
 import { strictOptions } from "../../base/option-names.ts";
-import { WAIT_NAMES, type WaitOptions } from "../../client/call-options.ts";
-import { checkLimit, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES, MAX_PAGE } from "../common/limits.ts";
+import { BOOLEAN } from "../../base/option-types.ts";
+import { OBJECT_WAIT_NAMES, type WaitOptions } from "../../client/call-options.ts";
+import { MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES, MAX_PAGE, PAGE_SIZE } from "../common/limits.ts";
 import { gated } from "../executor/archive-gate.ts";
 import { isRefusal } from "../executor/store-client.ts";
 import { ask } from "../executor/store-reads.ts";
@@ -41,8 +42,13 @@ export type Limits = Pick<WaitOptions, "signal" | "timeoutMs">;
 const FILTERS = "filters of tasks and timers";
 const DEFAULT_LIMIT = 100;
 const MAX_CURSOR_BYTES = MAX_NAME_BYTES + MAX_ID_BYTES + MAX_KEY_BYTES + "/\0".length;
-const COUNT = strictOptions<WorkCountOptions>("", { ...WAIT_NAMES, after: true, details: true });
-const SCAN = strictOptions<WorkScanOptions>("", { ...WAIT_NAMES, after: true, limit: true, missed: true });
+const COUNT = strictOptions<WorkCountOptions>("", { ...OBJECT_WAIT_NAMES, after: true, details: BOOLEAN });
+const SCAN = strictOptions<WorkScanOptions>("", {
+  ...OBJECT_WAIT_NAMES,
+  after: true,
+  limit: PAGE_SIZE,
+  missed: BOOLEAN,
+});
 const LISTED = { task: listedTask, timer: listedTimer };
 
 type Listed<Kind extends WorkKind> = ReturnType<(typeof LISTED)[Kind]>;
@@ -68,10 +74,8 @@ export async function scanStep<Kind extends WorkKind>(
   filter: WorkConditions,
   options: WorkScanOptions,
 ): Promise<WorkPage<Listed<Kind>>> {
-  SCAN.check(options);
+  SCAN.check(options, served.warnOnce);
   const { after, limit = DEFAULT_LIMIT, missed = false, ...limits } = options;
-  if (typeof missed !== "boolean") throw invalidOption("missed", "true or false", missed);
-  checkLimit(limit);
   const step = { filter: parseFilter(kind, filter), from: nameIn(after), now: served.backend.clock.wall() };
   const { timers, next } = await read<TimerPage>(served, { ask: "list work", ...step, limit }, limits);
   const missedBy = missed && kind === "timer" && missedRunsAt(step.now);
@@ -89,9 +93,8 @@ export async function countStep(
   filter: WorkConditions,
   options: WorkCountOptions,
 ): Promise<WorkCount> {
-  COUNT.check(options);
+  COUNT.check(options, served.warnOnce);
   const { after, details = false, ...limits } = options;
-  if (typeof details !== "boolean") throw invalidOption("details", "true or false", details);
   const step = { filter: parseFilter(kind, filter), from: nameIn(after), now: served.backend.clock.wall() };
   const count = await read<WorkCount>(served, { ask: "count work", ...step, details }, limits);
   return { ...count, next: cursorOf(count.next) };

@@ -2,6 +2,7 @@ import { inspect } from "node:util";
 import { exceedsBytes } from "../../base/bytes.ts";
 import { RaftError } from "../../base/errors.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
+import { integerIn } from "../../base/option-types.ts";
 import { isWellFormed } from "../../machine/well-formed.ts";
 
 // The stated limits of objects. Together, a class name, an id and a timer's key fit into a key of the store.
@@ -63,8 +64,5 @@ export function quote(value: unknown): string {
   return inspect(value, { depth: 1, maxStringLength: 60, breakLength: Number.POSITIVE_INFINITY });
 }
 
-/** @throws RaftError `ERR_INVALID_OPTION` unless the option `limit` is the size of a page. */
-export function checkLimit(limit: number): void {
-  if (Number.isInteger(limit) && limit >= 1 && limit <= MAX_PAGE) return;
-  throw invalidOption("limit", `a whole number from 1 to ${MAX_PAGE}`, limit);
-}
+/** The type of the option `limit`. */
+export const PAGE_SIZE = integerIn(`a whole number from 1 to ${MAX_PAGE}`, 1, MAX_PAGE);

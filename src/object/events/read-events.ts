@@ -1,8 +1,9 @@
 import { RaftError } from "../../base/errors.ts";
-import { invalidOption } from "../../base/invalid-option.ts";
 import { lenientOptions } from "../../base/option-names.ts";
+import { integerIn } from "../../base/option-types.ts";
 import { unlessTransient } from "../../client/call-errors.ts";
 import type { QueryOptions } from "../../client/call-options.ts";
+import { OBJECT_WAIT_NAMES } from "../../client/call-options.ts";
 import { delay } from "../../timers.ts";
 import type { Description } from "../classes/description.ts";
 import { classesOf } from "../classes/description.ts";
@@ -55,8 +56,8 @@ export interface ObjectEventsOptions {
 /** The names of {@link ObjectEventsOptions}. Ignoring `from` or `since` would silently skip the earlier events. */
 export const EVENTS = lenientOptions<ObjectEventsOptions>(
   "events: ",
-  { after: true, signal: true },
-  { mistaken: { from: "after", since: "after" } },
+  { after: integerIn("the position of an event, 0 or more", 0), signal: OBJECT_WAIT_NAMES.signal },
+  { mistaken: { from: "after", since: "after" }, bareNumber: "after" },
 );
 
 /**
@@ -68,7 +69,6 @@ export async function* readEvents<Event>(
   descriptions: ReadonlyMap<string, Description>,
   { after, signal }: ObjectEventsOptions,
 ): AsyncGenerator<AddressedEvent<Event>, void, undefined> {
-  checkPosition(after);
   const start = (head: EventPage) => (after === undefined ? head.last : numberAt(head, after));
   for await (const read of readPages(session, start, signal))
     yield* eventsIn<Event>(session, descriptions, read, signal);
@@ -133,12 +133,6 @@ export function eventAt<Event>(
   } catch (cause) {
     throw new DecodeError("event", address, cause);
   }
-}
-
-/** @throws RaftError `ERR_INVALID_OPTION` */
-export function checkPosition(after: number | undefined): void {
-  if (after === undefined || (Number.isSafeInteger(after) && after >= 0)) return;
-  throw invalidOption("after", "the position of an event, 0 or more", after);
 }
 
 /**

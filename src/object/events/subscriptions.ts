@@ -5,7 +5,6 @@ import { callBuiltin, type Target } from "../executor/stubs.ts";
 import { positionOf } from "../store/positions.ts";
 import { EventTail } from "./event-tail.ts";
 import {
-  checkPosition,
   eventAt,
   eventsIn,
   fetchWithRetry,
@@ -27,7 +26,6 @@ export class Subscriptions {
 
   subscribe<Event>(object: string, options: ObjectEventsOptions): AsyncGenerator<ObjectEvent<Event>, void, undefined> {
     const { after, signal } = options;
-    checkPosition(after);
     const latest = after === undefined ? unlessAborted(latestNumber(this.#served, signal), signal) : undefined;
     return this.#read(object, latest, options);
   }

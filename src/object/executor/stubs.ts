@@ -1,8 +1,8 @@
 import { RaftError } from "../../base/errors.ts";
-import { invalidOption } from "../../base/invalid-option.ts";
 import { strictOptions } from "../../base/option-names.ts";
+import { BOOLEAN } from "../../base/option-types.ts";
 import { messageOf } from "../../base/thrown.ts";
-import { invalidFreshness, invalidTimeout, WAIT_NAMES } from "../../client/call-options.ts";
+import { OBJECT_WAIT_NAMES, QUERY_NAMES } from "../../client/call-options.ts";
 import type { Description } from "../classes/description.ts";
 import { checkName, MAX_KEY_BYTES } from "../common/limits.ts";
 import { classIn, idIn, methodName, SINGLETON } from "../common/object-names.ts";
@@ -41,8 +41,15 @@ interface Addressed {
 
 const NO_OPTIONS: ObjectReadOptions = {};
 /** The names of {@link ObjectReadOptions}. */
-export const CALL_NAMES = { ...WAIT_NAMES, consistency: true, idempotencyKey: true, by: true };
+export const CALL_NAMES = {
+  ...OBJECT_WAIT_NAMES,
+  consistency: QUERY_NAMES.consistency,
+  idempotencyKey: true,
+  by: true,
+};
 const GET = strictOptions<ObjectReadOptions & ObjectWriteOptions>("get: ", { ...CALL_NAMES, storeResult: true });
+/** A wrong value rejects each call through a stub, and does not fail the creation of the stub. */
+const CALL = strictOptions("", { ...CALL_NAMES, storeResult: BOOLEAN });
 
 /** The app-side stubs for the methods of the object of `replicate`. Each copies its arguments immediately. */
 export function remoteMethods(target: Target, options: ObjectReadOptions = NO_OPTIONS): Stubs {
@@ -73,7 +80,7 @@ export function stubMaker(
     });
   }
   return (object, options = NO_OPTIONS) => {
-    if (options !== NO_OPTIONS) GET.check(options);
+    if (options !== NO_OPTIONS) GET.checkNames(options, target.warn);
     const stubs: Stubs & Addressed = Object.create(prototype);
     stubs[ADDRESS] = [object, options];
     return stubs;
@@ -157,10 +164,7 @@ function nameInReceipts({ executor }: Target, object: string): string {
 }
 
 function checkOptions(options: ObjectReadOptions & ObjectWriteOptions): void {
-  const { timeoutMs = 0, storeResult = true } = options;
-  if (typeof storeResult !== "boolean") throw invalidOption("storeResult", "true or false", storeResult);
-  const invalid = invalidTimeout(timeoutMs) ?? invalidFreshness(options);
-  if (invalid !== undefined) throw invalid;
+  CALL.checkValues(options);
   if (options.by !== undefined) checkName("by", options.by, MAX_KEY_BYTES);
 }
 

@@ -1,9 +1,10 @@
 import { RaftError } from "../../base/errors.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { strictOptions } from "../../base/option-names.ts";
+import { BOOLEAN, integerIn } from "../../base/option-types.ts";
 import { parseTime } from "../../base/parse-time.ts";
 import { unlessTransient } from "../../client/call-errors.ts";
-import { invalidTimeout, type QueryOptions, WAIT_NAMES } from "../../client/call-options.ts";
+import { OBJECT_WAIT_NAMES, type QueryOptions } from "../../client/call-options.ts";
 import { delay } from "../../timers.ts";
 import { classesOf } from "../classes/description.ts";
 import { gated } from "../executor/archive-gate.ts";
@@ -43,9 +44,20 @@ export interface ChangesOptions extends HistoryOptions {
   readonly follow?: boolean | undefined;
 }
 
-const HISTORY_NAMES = { ...WAIT_NAMES, from: true, to: true, before: true, reverse: true, changedOnly: true };
+const HISTORY_NAMES = {
+  ...OBJECT_WAIT_NAMES,
+  from: true,
+  to: true,
+  before: integerIn("the position of an entry, 1 or more", 1),
+  reverse: BOOLEAN,
+  changedOnly: BOOLEAN,
+};
 export const HISTORY = strictOptions<HistoryOptions>("history: ", HISTORY_NAMES);
-export const CHANGES = strictOptions<ChangesOptions>("changes: ", { ...HISTORY_NAMES, after: true, follow: true });
+export const CHANGES = strictOptions<ChangesOptions>("changes: ", {
+  ...HISTORY_NAMES,
+  after: integerIn("the position of an entry, 0 or more", 0),
+  follow: BOOLEAN,
+});
 
 /** The delay before a follower repeats a query that has failed. */
 const RETRY_MS = 20;
@@ -63,16 +75,8 @@ export function readHistory(
   options: ChangesOptions,
 ): AsyncGenerator<HistoryEntry, void, undefined> {
   const { after, before, reverse = false, follow = false, changedOnly = false, signal, timeoutMs } = options;
-  if (after !== undefined && !(Number.isSafeInteger(after) && after >= 0))
-    throw invalidOption("after", "the position of an entry, 0 or more", after);
-  if (before !== undefined && !(Number.isSafeInteger(before) && before >= 1))
-    throw invalidOption("before", "the position of an entry, 1 or more", before);
   if (before !== undefined && follow) throw invalidOption("before", "no value with `follow`", before);
-  for (const [name, value] of Object.entries({ reverse, follow, changedOnly }))
-    if (typeof value !== "boolean") throw invalidOption(name, "true or false", value);
   if (reverse && follow) throw invalidOption("reverse", "false with `follow`", reverse);
-  const invalid = invalidTimeout(timeoutMs ?? 0);
-  if (invalid !== undefined) throw invalid;
   const [from, to] = (["from", "to"] as const).map((name) =>
     options[name] === undefined ? undefined : parseTime(name, options[name]),
   );

@@ -2,7 +2,7 @@ import { type Clock, sleep } from "../../base/clock.ts";
 import { RaftError } from "../../base/errors.ts";
 import { DEFAULT_OPTIONS } from "../../client/call.ts";
 import { causeOf, isTransient, restated } from "../../client/call-errors.ts";
-import { invalidTimeout, type QueryOptions } from "../../client/call-options.ts";
+import type { QueryOptions } from "../../client/call-options.ts";
 import { delay, nextIteration, performance } from "../../timers.ts";
 import { definitionText, isSameIndex } from "../classes/index-definition.ts";
 import { randomId } from "../common/ids.ts";
@@ -213,8 +213,6 @@ export async function waitForIndex(
   options: Pick<QueryOptions, "timeoutMs" | "signal">,
 ): Promise<FoundPage> {
   const { timeoutMs = Number.POSITIVE_INFINITY } = options;
-  const invalid = invalidTimeout(timeoutMs);
-  if (invalid !== undefined) throw invalid;
   const until = performance.now() + timeoutMs;
   for (; ; await delay(POLL_MS)) {
     const leftMs = Math.max(0, Math.ceil(until - performance.now()));

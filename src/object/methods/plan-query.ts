@@ -2,18 +2,19 @@ import { crc32 } from "node:zlib";
 import { RaftError } from "../../base/errors.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { isObject } from "../../base/is-object.ts";
+import { BOOLEAN, isStrings, optionType } from "../../base/option-types.ts";
 import { isWellFormed } from "../../machine/well-formed.ts";
 import { isPath } from "../classes/index-definition.ts";
 import { type EncodedFilter, encodePrefix, encodeValue, isTooLong } from "../classes/index-key.ts";
 import type { PageOptions, RangeOptions } from "../classes/index-types.ts";
 import {
-  checkLimit,
   checkPrefix,
   MAX_FILTER_PATHS,
   MAX_FILTER_VALUES,
   MAX_FOUND_LENGTH,
   MAX_ID_BYTES,
   MAX_INDEX_KEY_BYTES,
+  PAGE_SIZE,
   quote,
 } from "../common/limits.ts";
 import type { Fields } from "../state/properties.ts";
@@ -25,7 +26,13 @@ import type { Classes } from "../values/classes.ts";
 
 /** The names of {@link RangeOptions} and {@link PageOptions}. */
 export const RANGE_NAMES = { where: true, from: true, to: true, prefix: true, filter: true };
-export const PAGE_NAMES = { ...RANGE_NAMES, reverse: true, limit: true, after: true, select: true };
+export const PAGE_NAMES = {
+  ...RANGE_NAMES,
+  reverse: BOOLEAN,
+  limit: PAGE_SIZE,
+  after: true,
+  select: optionType("the names of fields", isStrings),
+};
 
 /** The size of a filter's encoded values. It keeps a request below the smallest limit on a query. */
 const MAX_FILTER_BYTES = 256 << 10;
@@ -44,11 +51,6 @@ export interface PagePlan {
 /** @throws RaftError `ERR_INVALID_OPTION`, `ERR_LIMIT_EXCEEDED` */
 export function planPage(className: string, index: string, options: PageOptions): PagePlan {
   const { reverse = false, limit = DEFAULT_PAGE, after, select, where = [] } = options;
-  if (typeof reverse !== "boolean") throw invalidOption("reverse", "true or false", reverse);
-  checkLimit(limit);
-  if (select !== undefined && !(Array.isArray(select) && select.every((name) => typeof name === "string"))) {
-    throw invalidOption("select", "the names of fields", select);
-  }
   const range = planRange(className, index, options);
   const subject = JSON.stringify([className, index, where.map(encodeValue), reverse]);
   const ask = range.filter === undefined ? "find" : "search";

@@ -1,6 +1,7 @@
 import { types } from "node:util";
 import { RaftError } from "../../base/errors.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
+import { optionType } from "../../base/option-types.ts";
 import { checkName, MAX_KEY_BYTES, MAX_NAME_BYTES, MAX_TIMER_BYTES } from "../common/limits.ts";
 import { queueObject } from "../common/object-names.ts";
 import { type RetryPolicy, readRetryPolicy } from "../schedules/retry.ts";
@@ -24,7 +25,7 @@ export interface TaskOptions {
 export type TaskPlan = Omit<Task, "at" | "due"> & { readonly delayMs: number; readonly notBefore: number };
 
 /** The names of {@link TaskOptions}. */
-export const TASK_NAMES = { in: true, at: true, group: true, retry: true };
+export const TASK_NAMES = { in: optionType("a number of milliseconds", isMs), at: true, group: true, retry: true };
 const MAX_MS = 4e15;
 
 /**
@@ -46,7 +47,6 @@ export function planTask(input: unknown, options: TaskOptions, classes: Classes)
   const { in: delayMs = 0, at = 0, group, retry } = options;
   const notBefore = types.isDate(at) ? at.getTime() : at;
   if (options.in !== undefined && options.at !== undefined) throw invalid("options", "`in` or `at`, not both", options);
-  if (!isMs(delayMs)) throw invalid("in", "a number of milliseconds", delayMs);
   if (!isMs(notBefore)) throw invalid("at", "a Date, or milliseconds since 1970", at);
   return {
     method: "",

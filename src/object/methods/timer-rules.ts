@@ -3,6 +3,7 @@ import { RaftError } from "../../base/errors.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { isObject } from "../../base/is-object.ts";
 import { strictOptions } from "../../base/option-names.ts";
+import { BOOLEAN } from "../../base/option-types.ts";
 import { describeThrown, detailsOf, isInstance, printed, STORED_LENGTH, withDetails } from "../../base/thrown.ts";
 import { checkName, MAX_KEY_BYTES } from "../common/limits.ts";
 import { type CronRule, nextOccurrence } from "../schedules/cron.ts";
@@ -22,8 +23,8 @@ const WHEN = strictOptions<ScheduleOptions>("schedule: ", {
   every: true,
   cron: true,
   timeZone: true,
-  skipMissed: true,
-  keepNext: true,
+  skipMissed: BOOLEAN,
+  keepNext: BOOLEAN,
   key: true,
   retry: true,
 });
@@ -48,9 +49,7 @@ export function planTimer(
   const options: ScheduleOptions = isObject(when) ? when : {};
   WHEN.check(options);
   const { every, cron, skipMissed = false, retry, key = (every ?? cron) === undefined ? undefined : method } = options;
-  if (typeof skipMissed !== "boolean") throw invalid("skipMissed", "true or false", skipMissed);
   const { keepNext = cron !== undefined } = options;
-  if (typeof keepNext !== "boolean") throw invalid("keepNext", "true or false", keepNext);
   if (keepNext && (every ?? cron) === undefined) throw invalid("when", "`keepNext` only with `every` or `cron`", when);
   const timing = cron === undefined ? planDelay(options, when, times) : planCron(options, cron, times.now);
   const repeats = (every ?? cron) !== undefined && { skipsMissed: skipMissed };

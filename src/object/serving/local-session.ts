@@ -1,7 +1,7 @@
 import { forgetAbort, whenAborted } from "../../base/abort.ts";
 import { deferred } from "../../base/deferred.ts";
 import { RaftError } from "../../base/errors.ts";
-import { invalidFreshness, invalidTimeout, type Proposed, type QueryOptions } from "../../client/call-options.ts";
+import type { Proposed, QueryOptions } from "../../client/call-options.ts";
 import { machineThrew } from "../../client/machine-threw.ts";
 import { type Applied, answerQuery, applyCommand } from "../../machine/apply.ts";
 import { decode, decodeResults, encode, encodeResults } from "../../machine/codec.ts";
@@ -45,9 +45,7 @@ export class LocalSession {
    * @throws RaftError `ERR_INVALID_OPTION`, `ERR_ABORTED`, and as `propose` does.
    */
   async read<Answer>(query: unknown, options: QueryOptions = {}): Promise<{ answer: Answer; index: number }> {
-    const { minIndex = 0, timeoutMs = 0, signal } = options;
-    const invalid = invalidFreshness(options) ?? invalidTimeout(timeoutMs);
-    if (invalid !== undefined) throw invalid;
+    const { minIndex = 0, signal } = options;
     const received = decode(encode(query, "query", this.#maxBytes));
     while (this.#index < minIndex && !this.#isStopped && !signal?.aborted) await this.#nextCommand(signal);
     this.#checkRunning();

@@ -1,4 +1,5 @@
 import { RaftError } from "../../../base/errors.ts";
+import { invalidOption } from "../../../base/invalid-option.ts";
 import { isObject } from "../../../base/is-object.ts";
 import { strictOptions } from "../../../base/option-names.ts";
 import { quote } from "../../common/limits.ts";
@@ -46,7 +47,11 @@ const CHANGE = strictOptions<PatchChange>("patch: a change's ", {
  * Pass the changes of an entry themselves: for copies of them, `patch` compares only the values.
  */
 export function invertChanges(changes: readonly PatchChange[]): PatchChange[] {
-  const own = changes.flatMap((change) => (change as { readonly recorded?: PatchChange[] }).recorded ?? change);
+  if (!Array.isArray(changes))
+    throw invalidOption("invertChanges: changes", "an array, such as entry.changes", changes);
+  const own: PatchChange[] = changes.flatMap(
+    (change) => (change as { readonly recorded?: PatchChange[] }).recorded ?? change,
+  );
   const removals = own.filter((change) => !("after" in change));
   const others = own.filter((change) => "after" in change);
   return [...others.reverse(), ...removals].map((change) => {
