@@ -1,8 +1,8 @@
 import { fileURLToPath } from "node:url";
 import { defineConfig, type Plugin } from "vitest/config";
 import { parseCLI } from "vitest/node";
+import { hashOf } from "./scripts/builds/inputs.mjs";
 import { CORE } from "./test/built/core.ts";
-import { hashOf } from "./test/built/inputs.ts";
 import { sharingTests } from "./test/built/isolation.ts";
 import { PUBLISHED } from "./test/built/published.ts";
 import { chooseSeed } from "./test/built/seed.ts";
@@ -43,22 +43,26 @@ const replacements: Plugin = {
   // A cached module has its imports resolved. Vitest's key has its text and the names of its project's plugins, but
   // neither their code nor the compiler's options.
   configureVitest({ experimental_defineCacheKeyGenerator: addToCacheKey }) {
-    const settings = hashOf(ROOT, ["vitest.config.ts", "tsconfig.json", "test/built/tsconfig.json"]);
+    const settings = hashOf(
+      ROOT,
+      ["vitest.config.ts", "tsconfig.json", "test/built/tsconfig.json"],
+      ROOT + process.version,
+    );
     addToCacheKey(() => settings);
   },
   resolveId(specifier, importer) {
     if (importer?.endsWith("/test/built/fast-check.ts")) return undefined;
     // The examples import the package by its name, and a fresh clone has no dist/.
     if (specifier === "flotilla" && importer?.includes("/examples/")) {
-      return fileURLToPath(new URL("src/index.ts", import.meta.url));
+      return `${ROOT}src/index.ts`;
     }
     if (/^flotilla\/(raft|storage)$/.test(specifier) && importer?.includes("/examples/")) {
-      return fileURLToPath(new URL(`${specifier.replace("flotilla", "src")}/index.ts`, import.meta.url));
+      return `${ROOT}${specifier.replace("flotilla", "src")}/index.ts`;
     }
     const found = REPLACED.find(
       ([folder, file]) => importer?.startsWith(`${ROOT}${folder}/`) && specifier.endsWith(file),
     );
-    return found && fileURLToPath(new URL(`test/built/${found[2]}`, import.meta.url));
+    return found && `${ROOT}test/built/${found[2]}`;
   },
 };
 

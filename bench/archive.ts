@@ -12,7 +12,7 @@ import { compareWithFirst, folderOption, runScript, SCRIPT_TIMES } from "./helpe
 
 await runScript({
   name: "archive",
-  summary: "what the service's archive costs, beside SQLite with Litestream; needs a build, minio and litestream",
+  summary: "what the service's archive costs, beside SQLite with Litestream; needs minio and litestream",
   options: {
     rivals: folderOption("where `npm install better-sqlite3@12` was run"),
     parts: option(someOf(["traffic", "rate", "recovery"]), "what is measured", "traffic,rate,recovery"),

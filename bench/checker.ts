@@ -1,11 +1,17 @@
-import { checkLinearizable } from "../src/testing/linearizability/check.ts";
-import { keyValueModel } from "../src/testing/linearizability/key-value.ts";
 import { generateHistory, type Workload } from "../test/testing/history-workload.ts";
+import { importBuilt } from "./helpers/measured.mjs";
 
 // Measures how long `checkLinearizable` takes for linearizable histories of a map, and for the same histories with one
 // stale read:
 //
 //     npx tsx bench/checker.ts
+
+const { checkLinearizable } = await importBuilt<typeof import("../src/testing/linearizability/check.ts")>(
+  "testing/linearizability/check",
+);
+const { keyValueModel } = await importBuilt<typeof import("../src/testing/linearizability/key-value.ts")>(
+  "testing/linearizability/key-value",
+);
 
 const WORKLOADS: readonly (Omit<Workload, "seed"> & { readonly title: string })[] = [
   { title: "20 clients, 50 keys, 3 % unknown", operations: 50_000, keys: 50, clients: 20, unknown: 0.03 },

@@ -1,14 +1,15 @@
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
 import { CLIENT_COUNT, combinations, listOf, option, someOf, TIMES } from "../src/cli/bench/harness/options.ts";
 import { interleave } from "../src/cli/bench/harness/rounds.ts";
 import { UsageError } from "../src/cli/usage.ts";
 import type { Cluster, Setup } from "./compare-builds/cluster-process.ts";
+import { entryPointsOf } from "./helpers/checkouts.mjs";
 import { runScript } from "./helpers/script.ts";
 import { forkSubject, startEach } from "./helpers/subject.ts";
 
 // Each clone gets a process with a cluster of three peers. Name a clone twice to see the noise. A folder that ends in
-// `dist` is measured as built, and any other from its source.
+// `dist` is measured as it is, and any other is built on demand.
 
 const ROUND_SECONDS = 1 / 8;
 const PROGRAM = new URL("compare-builds/cluster-process.ts", import.meta.url);
@@ -26,11 +27,11 @@ await runScript({
   async run(context, { warmUpSeconds, seconds, ...lists }) {
     const { positionals: clones, signal } = context;
     if (clones.length < 2) throw new UsageError(`expected the folders of two clones or more, got "${clones}"`);
+    const builds = await entryPointsOf(clones);
     for (const parameters of combinations(lists)) {
       context.progress(`${parameters.load}, ${parameters.outstanding} outstanding`);
       await using folder = await subfolder(context);
-      await using clusters = await startEach(clones, (clone, at) => {
-        const build = resolve(clone, resolve(clone).endsWith("dist") ? "index.js" : "src/index.ts");
+      await using clusters = await startEach(builds, (build, at) => {
         const setup: Setup = { ...parameters, build, directory: join(folder.path, `${at}`), seconds: ROUND_SECONDS };
         return forkSubject<Cluster>(PROGRAM, setup, { signal });
       });

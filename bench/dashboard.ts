@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { pathToFileURL } from "node:url";
 import { forEachIndex } from "../src/cli/bench/harness/clients.ts";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
 import { integer, option, RUNS } from "../src/cli/bench/harness/options.ts";
 import { measure } from "../src/cli/bench/harness/rounds.ts";
 import type * as entry from "../src/dashboard/index.ts";
-import { BUILD, loadBuild } from "./helpers/build.ts";
+import { loadBuild } from "./helpers/build.ts";
+import { BUILD, importBuilt } from "./helpers/measured.mjs";
 import { runScript } from "./helpers/script.ts";
 
 const OUTSTANDING = 2_000;
@@ -38,7 +38,7 @@ const PAGES = {
 
 await runScript({
   name: "dashboard",
-  summary: "the time of each kind of page, and whether its scans finish; needs a build",
+  summary: "the time of each kind of page, and whether its scans finish",
   options: {
     objects: option(integer(), "number of objects", "500000", "2000"),
     tasks: option(integer(), "number of failed tasks", "100000", "1000"),
@@ -46,7 +46,7 @@ await runScript({
   },
   async run(context, { objects, tasks, runs }) {
     const { open, PermanentError } = await loadBuild(BUILD);
-    const { dashboard }: typeof entry = await import(new URL("dashboard/index.js", pathToFileURL(BUILD)).href);
+    const { dashboard } = await importBuilt<typeof entry>("dashboard/index");
     await using folder = await subfolder(context);
     await using app = await open({ Patient }, { directory: folder.path, logger: SILENT });
     await forEachIndex(objects, OUTSTANDING, (at) => app.Patient.get(String(at)).register(`030 ${at}`));

@@ -1,8 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { integer, option, someOf } from "../src/cli/bench/harness/options.ts";
 import { fill, type Row, rowsOf } from "./etcd-large/rows.ts";
 import { Server } from "./etcd-large/server.ts";
+import { checkDist } from "./helpers/checkouts.mjs";
+import { PACKAGE } from "./helpers/measured.mjs";
 import { compareWithFirst, folderOption, ROUNDS, runScript } from "./helpers/script.ts";
 import { startEach } from "./helpers/subject.ts";
 
@@ -12,17 +13,18 @@ const NOTE =
 
 await runScript({
   name: "etcd-large",
-  summary: "a large store beside the etcd in the PATH, one member each; needs Linux and a build",
+  summary: "a large store beside the etcd in the PATH, one member each; needs Linux",
   options: {
     keys: option(integer(), "keys of 1 KB in the store; with fewer, all rows shrink in proportion", "100000", "1000"),
     rows: option(someOf(NAMES), "what is measured", NAMES.join()),
-    checkout: folderOption("the checkout whose dist is measured", fileURLToPath(new URL("..", import.meta.url))),
+    checkout: folderOption("another built checkout to measure, instead of this one"),
     before: folderOption("a checkout with an earlier build, as a baseline"),
     runs: ROUNDS,
     limit: option(integer(1, 1e6), "the seconds after which a run is abandoned", "60"),
   },
   async run(context, { keys, rows, checkout, before, runs, limit }) {
-    const checkouts = Object.entries({ flotilla: checkout, etcd: undefined, ...(before && { before }) });
+    for (const other of [checkout, before]) if (other !== undefined) await checkDist(other);
+    const checkouts = Object.entries({ flotilla: checkout ?? PACKAGE, etcd: undefined, ...(before && { before }) });
     await using servers = await startEach(checkouts, ([name, path]) => Server.create(name, path, context.folder));
     const filled: Server[] = [];
     for (const server of servers) {

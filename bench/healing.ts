@@ -8,7 +8,8 @@ import { closedLoop, openLoop } from "../src/cli/bench/harness/loops.ts";
 import { number, option, RUNS, someOf, type Values } from "../src/cli/bench/harness/options.ts";
 import { measure, repeat } from "../src/cli/bench/harness/rounds.ts";
 import type { Supervisor } from "../src/index.ts";
-import { BUILD, loadBuild } from "./helpers/build.ts";
+import { loadBuild } from "./helpers/build.ts";
+import { BUILD } from "./helpers/measured.mjs";
 import { runScript, SCRIPT_TIMES } from "./helpers/script.ts";
 import { scrubOrThrow } from "./helpers/scrub-pass.ts";
 
@@ -24,7 +25,7 @@ type Setting = Values<typeof OPTIONS>;
 
 await runScript({
   name: "healing",
-  summary: "what clients notice of the replacement of a peer, and of scrubbing; needs a build",
+  summary: "what clients notice of the replacement of a peer, and of scrubbing",
   options: OPTIONS,
   async run(context, setting) {
     const flotilla = await loadBuild(BUILD);

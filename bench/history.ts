@@ -4,8 +4,9 @@ import type { BenchContext } from "../src/cli/bench/harness/bench.ts";
 import type { Sample } from "../src/cli/bench/harness/figures.ts";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
 import { CLIENT_COUNT, integer, listOf, option } from "../src/cli/bench/harness/options.ts";
-import { BUILD } from "./helpers/build.ts";
+import { buildOf } from "./helpers/checkouts.mjs";
 import { compile } from "./helpers/compile.ts";
+import { BUILD } from "./helpers/measured.mjs";
 import { compareWithFirst, folderOption, PROFILE, runScript, SCRIPT_TIMES } from "./helpers/script.ts";
 import { forkSubject, startEach } from "./helpers/subject.ts";
 import type { Setup } from "./history/accounts.ts";
@@ -21,7 +22,7 @@ const RECORDED: Contestant = { ...PLAIN, series: "history", recorded: "accounts"
 
 await runScript({
   name: "history",
-  summary: "the cost of the history of objects, beside SQLite with an audit trigger; needs a build",
+  summary: "the cost of the history of objects, beside SQLite with an audit trigger",
   options: {
     rivals: folderOption("where `npm install better-sqlite3@12` was run"),
     before: folderOption("a checkout with an earlier build; compares only classes without history"),
@@ -53,7 +54,9 @@ await runScript({
         const options = { execArgv: profile, signal: context.signal };
         return { ...contestant, ...(await forkSubject<AccountsSubject>(program, setup, options)) };
       };
-      await using subjects = await startEach(contestantsFor(rivals, before), (contestant) => start(contestant));
+      await using subjects = await startEach(contestantsFor(rivals, before && (await buildOf(before))), (contestant) =>
+        start(contestant),
+      );
       for (const outstanding of sizes.outstanding) {
         const load = `deposits, ${outstanding} outstanding`;
         await compareAll({ objects, load }, subjects, ({ deposits }, seconds) => deposits({ outstanding, seconds }));
@@ -67,9 +70,10 @@ await runScript({
   },
 });
 
+/** @param before the entry point of an earlier build. */
 function contestantsFor(rivals: string | undefined, before: string | undefined): Contestant[] {
   if (before !== undefined) {
-    const earlier = { ...PLAIN, series: "before", path: join(before, "dist/index.js") };
+    const earlier = { ...PLAIN, series: "before", path: before };
     return [earlier, PLAIN, { ...PLAIN, series: "beside a history", recorded: "others" }];
   }
   if (rivals === undefined) return [RECORDED, PLAIN];

@@ -2,7 +2,8 @@ import { join, resolve } from "node:path";
 import { forEachIndex, runBurst } from "../src/cli/bench/harness/clients.ts";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
 import { parseInteger } from "../src/cli/usage.ts";
-import { BUILD, loadBuild } from "./helpers/build.ts";
+import { loadBuild } from "./helpers/build.ts";
+import { BUILD } from "./helpers/measured.mjs";
 import { compareWithFirst, runScript, SCRIPT_TIMES } from "./helpers/script.ts";
 import { openDatabase } from "./objects/database.ts";
 
@@ -59,7 +60,7 @@ function sqlite(rivals: string, folder: string): Subject {
 
 await runScript({
   name: "indexes",
-  summary: "indexes beside SQLite, in one process; needs a build",
+  summary: "indexes beside SQLite, in one process",
   positionals: "<folder in which `npm install better-sqlite3@12` was run> [objects...]",
   options: SCRIPT_TIMES,
   async run(context, { runs, seconds, warmUpSeconds }) {

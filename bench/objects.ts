@@ -3,8 +3,9 @@ import { join } from "node:path";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
 import { option, someOf } from "../src/cli/bench/harness/options.ts";
 import { UsageError } from "../src/cli/usage.ts";
-import { BUILD } from "./helpers/build.ts";
+import { buildOf } from "./helpers/checkouts.mjs";
 import { compile } from "./helpers/compile.ts";
+import { BUILD } from "./helpers/measured.mjs";
 import { compareWithFirst, folderOption, PROFILE, runScript, SCRIPT_TIMES } from "./helpers/script.ts";
 import { CASES } from "./objects/cases.ts";
 import { CONTESTANTS, type ContestantName } from "./objects/subject.ts";
@@ -12,7 +13,7 @@ import { createTrial } from "./objects/trial.ts";
 
 await runScript({
   name: "objects",
-  summary: "the speed and size of replicated objects, each run in a fresh process; needs a build",
+  summary: "the speed and size of replicated objects, each run in a fresh process",
   positionals: `[cases...]
 
 Cases: ${Object.keys(CASES).join(", ")}.
@@ -33,10 +34,10 @@ Contestants:
   },
   async run(context, { contestants: names, before, rivals, runs, profile, ...times }) {
     const cases = selectCases(context.positionals);
-    const places: Record<ContestantName, [path: string | undefined, advice: string]> = {
-      direct: [BUILD, "run `npm run build` first"],
-      url: [BUILD, "run `npm run build` first"],
-      before: [before && join(before, "dist/index.js"), "--before must name a built checkout"],
+    const places: Record<ContestantName, [path: string | undefined, advice?: string]> = {
+      direct: [BUILD],
+      url: [BUILD],
+      before: [before && (await buildOf(before)), "--before must name a built checkout"],
       sqlite: [
         rivals && join(rivals, "node_modules/better-sqlite3"),
         "--rivals must name a folder with better-sqlite3@12",

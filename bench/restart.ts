@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { integer, listOf, option, someOf } from "../src/cli/bench/harness/options.ts";
-import { BUILD } from "./helpers/build.ts";
 import { compile } from "./helpers/compile.ts";
+import { BUILD } from "./helpers/measured.mjs";
 import { compareWithFirst, ROUNDS, runScript } from "./helpers/script.ts";
 import { forkSubject } from "./helpers/subject.ts";
 import type { App, Setup } from "./takeover/app-process.ts";
@@ -10,7 +10,7 @@ const NOTE = "A restart is timed in a new process, from the call of open until t
 
 await runScript({
   name: "restart",
-  summary: "how long an app takes to restart, over the size of its data; needs a build",
+  summary: "how long an app takes to restart, over the size of its data",
   options: {
     objects: option(listOf(integer()), "how many objects of 1 KB are stored", "1000,300000", "100,1000"),
     ends: option(someOf(["stop", "kill"]), "how the previous process ends", "stop,kill"),

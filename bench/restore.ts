@@ -3,14 +3,15 @@ import { join } from "node:path";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
 import { integer, option } from "../src/cli/bench/harness/options.ts";
 import type { Setup, Shop } from "./archive/shop-process.ts";
-import { BUILD } from "./helpers/build.ts";
+import { buildOf } from "./helpers/checkouts.mjs";
 import { compile } from "./helpers/compile.ts";
+import { BUILD } from "./helpers/measured.mjs";
 import { compareWithFirst, folderOption, ROUNDS, runScript } from "./helpers/script.ts";
 import { forkSubject } from "./helpers/subject.ts";
 
 await runScript({
   name: "restore",
-  summary: "the CPU time from an empty directory until three peers have an archive's state; needs a build, and Linux",
+  summary: "the CPU time from an empty directory until three peers have an archive's state; needs Linux",
   options: {
     baseline: folderOption("another checkout with a build, which writes the archive and is measured too"),
     orders: option(integer(), "how many are in the base", "20000", "500"),
@@ -19,7 +20,7 @@ await runScript({
   },
   async run(context, { baseline, orders, writes, runs }) {
     await compile(context.folder, ["archive/shop-process.ts"]);
-    const builds = { "this build": BUILD, ...(baseline && { baseline: join(baseline, "dist/index.js") }) };
+    const builds = { "this build": BUILD, ...(baseline && { baseline: await buildOf(baseline) }) };
     const startShop = (path: string, directory: string) => {
       const setup: Setup = { series: "flotilla", path, directory, orders, textBytes: 0, env: {} };
       const program = join(context.folder, "shop-process.mjs");

@@ -3,11 +3,12 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import { checkDist } from "./helpers/checkouts.mjs";
 
 /*
  * Measures the CPU time of a start, ten commands and a stop, with `reuseThreads` and without. Each process runs 15
  * clusters, and reports the mean from the sixth on. It includes all threads and finished child processes, and needs
- * Linux. The two kinds of process alternate. Build the package with `npm run build` first, and then run:
+ * Linux. The two kinds of process alternate.
  *
  *     node bench/reused-threads.mjs [rounds] [folder of the built package that runs without the option]
  */
@@ -69,7 +70,7 @@ async function measure({ name, root, options, folder }) {
   return (cpuMs() - began) / MEASURED;
 }
 
-function compare(rounds, baseline) {
+function compare(rounds, root, baseline) {
   // Inside the repository, where tsx is installed.
   const folder = mkdtempSync(join(ROOT, ".bench-"));
   const inProcess = (task) =>
@@ -79,7 +80,7 @@ function compare(rounds, baseline) {
     for (let round = 1; round <= rounds; round++) {
       for (const name of Object.keys(CASES)) {
         const fresh = inProcess({ name, root: baseline, options: {} });
-        const reused = inProcess({ name, root: ROOT, options: { reuseThreads: true } });
+        const reused = inProcess({ name, root, options: { reuseThreads: true } });
         const times = `${fresh.toFixed(0)} ms on new threads, ${reused.toFixed(0)} ms on reused ones`;
         console.log(`round ${round}, ${name}: ${times}, a ratio of ${(reused / fresh).toFixed(2)}`);
       }
@@ -89,6 +90,10 @@ function compare(rounds, baseline) {
   }
 }
 
-const [first = "3", baseline = ROOT] = process.argv.slice(2);
-if (first.startsWith("{")) console.log(await measure(JSON.parse(first)));
-else compare(Number(first), resolve(baseline));
+if (process.argv[2]?.startsWith("{")) console.log(await measure(JSON.parse(process.argv[2])));
+else {
+  const { PACKAGE } = await import("./helpers/measured.mjs");
+  const [rounds = "3", baseline = PACKAGE] = process.argv.slice(2);
+  await checkDist(baseline);
+  compare(Number(rounds), PACKAGE, resolve(baseline));
+}

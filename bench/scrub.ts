@@ -5,7 +5,8 @@ import { LONG_TIMEOUT, puts } from "../src/cli/bench/harness/key-value.ts";
 import { cpuSecondsOf, timed } from "../src/cli/bench/harness/meter.ts";
 import { integer, option } from "../src/cli/bench/harness/options.ts";
 import { measure } from "../src/cli/bench/harness/rounds.ts";
-import { BUILD, loadBuild } from "./helpers/build.ts";
+import { loadBuild } from "./helpers/build.ts";
+import { BUILD } from "./helpers/measured.mjs";
 import { runScript } from "./helpers/script.ts";
 import { scrubOrThrow } from "./helpers/scrub-pass.ts";
 
@@ -16,7 +17,7 @@ const NOTE =
 
 await runScript({
   name: "scrub",
-  summary: "what one pass of scrubbing costs; needs Linux and a build",
+  summary: "what one pass of scrubbing costs; needs Linux",
   options: { keys: option(integer(), "keys with values of 256 bytes", "200000", "2000") },
   async run(context, { keys }) {
     const { Supervisor, durableKeyValueMap } = await loadBuild(BUILD);

@@ -2,8 +2,9 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
 import { integer, listOf, option, someOf } from "../src/cli/bench/harness/options.ts";
-import { BUILD } from "./helpers/build.ts";
+import { buildOf } from "./helpers/checkouts.mjs";
 import { compile } from "./helpers/compile.ts";
+import { BUILD } from "./helpers/measured.mjs";
 import { compareWithFirst, folderOption, PROFILE, runScript, SCRIPT_TIMES } from "./helpers/script.ts";
 import { forkSubject } from "./helpers/subject.ts";
 import { POSTGRES_WRITES } from "./service/postgres.ts";
@@ -15,7 +16,7 @@ const require = createRequire(import.meta.url);
 
 await runScript({
   name: "service",
-  summary: "a service for orders beside SQLite and PostgreSQL, each run in a fresh process; needs Linux and a build",
+  summary: "a service for orders beside SQLite and PostgreSQL, each run in a fresh process; needs Linux",
   options: {
     rivals: folderOption("where `npm install better-sqlite3@12` was run"),
     before: folderOption("a checkout with an earlier build"),
@@ -36,7 +37,7 @@ await runScript({
     const pg = require.resolve("pg");
     const paths = Object.entries({
       flotilla: BUILD,
-      ...(before && { before: join(before, "dist/index.js") }),
+      ...(before && { before: await buildOf(before) }),
       ...(rivals && { sqlite: join(rivals, "node_modules/better-sqlite3") }),
       ...(postgres && Object.fromEntries(Object.keys(POSTGRES_WRITES).map((series) => [series, pg]))),
     });

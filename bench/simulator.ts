@@ -1,16 +1,18 @@
 import { parseArgs } from "node:util";
 import { median } from "../src/cli/quantiles.ts";
-import { KeyValueMap } from "../src/kv/map/key-value.ts";
 import { DEFAULT_LIMITS } from "../src/raft/options.ts";
-import { drawPlan, type Plan } from "../src/testing/simulator/plan.ts";
-import { runPlan } from "../src/testing/simulator/run.ts";
+import type { Plan } from "../src/testing/simulator/plan.ts";
+import { importBuilt } from "./helpers/measured.mjs";
 
 // Measures how many seconds of virtual time the simulator runs in a second of CPU time: in one thread, with all
 // checks, for five peers with the default timing, their faults, and 20 commands a second. The CPU time is that of the
-// whole process, with the threads that compile and collect garbage. Compiled code is a little faster (`npm run build`,
-// and dist/ in place of src/).
+// whole process, with the threads that compile and collect garbage.
 //
 //     npx tsx bench/simulator.ts [--seeds 80] [--for 60000] [--warm 20]
+
+const { KeyValueMap } = await importBuilt<typeof import("../src/kv/map/key-value.ts")>("kv/map/key-value");
+const { drawPlan } = await importBuilt<typeof import("../src/testing/simulator/plan.ts")>("testing/simulator/plan");
+const { runPlan } = await importBuilt<typeof import("../src/testing/simulator/run.ts")>("testing/simulator/run");
 
 const { values } = parseArgs({
   options: {

@@ -1,7 +1,8 @@
 import { join } from "node:path";
 import { integer, listOf, option, someOf } from "../src/cli/bench/harness/options.ts";
-import { BUILD } from "./helpers/build.ts";
+import { buildOf } from "./helpers/checkouts.mjs";
 import { compile } from "./helpers/compile.ts";
+import { BUILD } from "./helpers/measured.mjs";
 import { compareWithFirst, folderOption, ROUNDS, runScript } from "./helpers/script.ts";
 import { forkSubject } from "./helpers/subject.ts";
 import type { App, Setup } from "./takeover/app-process.ts";
@@ -11,7 +12,7 @@ const NOTE = "The pause is the longest call of an attached process, which writes
 
 await runScript({
   name: "takeover",
-  summary: "how long calls pause when the owner of a directory ends; needs a build",
+  summary: "how long calls pause when the owner of a directory ends",
   options: {
     objects: option(listOf(integer()), "how many objects of 1 KB are stored", "1000,200000", "100,1000"),
     changes: option(integer(0), "scattered writes just before the end, which fill the stores' buffers", "0"),
@@ -21,7 +22,7 @@ await runScript({
   },
   async run(context, { objects: sizes, changes, ends, checkout, runs }) {
     await compile(context.folder, ["takeover/app-process.ts"]);
-    const build = checkout === undefined ? BUILD : join(checkout, "dist/index.js");
+    const build = checkout === undefined ? BUILD : await buildOf(checkout);
     const start = (objects: number) => {
       const setup: Setup = { build, directory: join(context.folder, `${objects}`), objects, attach: true };
       return forkSubject<App>(join(context.folder, "app-process.mjs"), setup, { execArgv: [], signal: context.signal });

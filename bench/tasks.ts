@@ -2,15 +2,15 @@ import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
 import { integer, option } from "../src/cli/bench/harness/options.ts";
-import { BUILD } from "./helpers/build.ts";
 import { compile } from "./helpers/compile.ts";
+import { BUILD } from "./helpers/measured.mjs";
 import { compareWithFirst, folderOption, PROFILE, ROUNDS, runScript } from "./helpers/script.ts";
 import { forkSubject } from "./helpers/subject.ts";
 import type { Setup, TaskSubject } from "./tasks/queue-process.ts";
 
 await runScript({
   name: "tasks",
-  summary: "empty tasks beside BullMQ, each run in a fresh process; needs Linux and a build",
+  summary: "empty tasks beside BullMQ, each run in a fresh process; needs Linux",
   options: {
     rivals: folderOption("where `npm install bullmq@6.9.0 ioredis@6.2.0` was run; needs redis-server in the PATH"),
     tasks: option(integer(), "how many a run enqueues and completes", "100000", "1000"),

@@ -1,13 +1,15 @@
 import assert from "node:assert/strict";
-import { KvClient } from "flotilla/kv";
-import { simulateCluster, spawnCluster } from "flotilla/testing";
+import { importBuilt } from "./helpers/measured.mjs";
 
 /*
  * Compares the CPU time of the README's test on threads and in virtual time, in interleaved rounds. The first round
- * includes loading the code. Build the package with `npm run build` first, and then run:
+ * includes loading the code.
  *
  *     node bench/test-clusters.mjs [rounds]
  */
+
+const { KvClient } = await importBuilt("kv");
+const { simulateCluster, spawnCluster } = await importBuilt("testing/index");
 
 async function cpuMs(start) {
   const began = process.cpuUsage();

@@ -1,12 +1,14 @@
-import { Supervisor } from "flotilla";
-import { KvClient } from "flotilla/kv";
+import { importBuilt } from "./helpers/measured.mjs";
 
 /*
  * Measures which share of their rate commands keep beside 1,000 watches of different keys, in interleaved rounds. The
- * commands change the watched keys in turn. Build the package with `npm run build` first, and then run:
+ * commands change the watched keys in turn.
  *
  *     node bench/watches.mjs [rounds] [milliseconds of a measurement]
  */
+
+const { Supervisor } = await importBuilt("index");
+const { KvClient } = await importBuilt("kv");
 
 const WATCHES = 1_000;
 const [rounds = 7, durationMs = 1_000] = process.argv.slice(2).map(Number);

@@ -1,7 +1,7 @@
 // Builds the package before it is packed, whether for the registry or for a project that installs it from git.
-import { spawnSync } from "node:child_process";
-import { existsSync, readdirSync, statSync } from "node:fs";
 import { isAbsolute, relative, sep } from "node:path";
+import { updateDist } from "./builds/dist.mjs";
+import { exitWith } from "./builds/steps.mjs";
 
 /**
  * npm and Yarn also run `prepare` after every install in this repository, where no build is wanted. When another
@@ -15,20 +15,4 @@ function isOwnInstall() {
   return !isAbsolute(path) && path.split(sep)[0] !== "..";
 }
 
-/** Folders are compared too, because removing a file changes only its folder's modification time. */
-function isBuilt() {
-  if (!existsSync("dist/index.js")) return false;
-  const builtAt = statSync("dist/index.js").mtimeMs;
-  const sources = ["package.json", "tsconfig.json", "tsconfig.build.json", "src"];
-  for (const name of readdirSync("scripts")) sources.push(`scripts/${name}`);
-  for (const name of readdirSync("src", { recursive: true })) sources.push(`src/${name}`);
-  return sources.every((source) => statSync(source).mtimeMs < builtAt);
-}
-
-if (!isOwnInstall() && !isBuilt()) {
-  if (!existsSync("node_modules/typescript")) {
-    console.error("Cannot build flotilla from source: its devDependencies have to be installed first.");
-    process.exit(1);
-  }
-  process.exit(spawnSync("npm run build", { stdio: "inherit", shell: true }).status ?? 1);
-}
+if (!isOwnInstall()) await updateDist().catch(exitWith);

@@ -5,7 +5,7 @@ import type { BenchContext } from "../../src/cli/bench/harness/bench.ts";
 import { subfolder } from "../../src/cli/bench/harness/folder.ts";
 import { type Program, startProcess } from "../../src/cli/bench/harness/process.ts";
 import { type Minio, s3Env } from "../../test/archive/fixtures/minio.ts";
-import { BUILD } from "../helpers/build.ts";
+import { BUILD } from "../helpers/measured.mjs";
 import { type Forked, forkSubject } from "../helpers/subject.ts";
 import type { Setup, Shop } from "./shop-process.ts";
 

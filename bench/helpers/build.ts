@@ -1,8 +1,5 @@
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { pathToFileURL } from "node:url";
 import type * as flotilla from "../../src/index.ts";
-
-/** The entry point of this checkout's build, which `npm run build` writes. */
-export const BUILD = fileURLToPath(new URL("../../dist/index.js", import.meta.url));
 
 export type Flotilla = typeof flotilla;
 

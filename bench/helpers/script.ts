@@ -16,8 +16,8 @@ export const SCRIPT_TIMES = {
 };
 
 /** An option that names a folder. Its value is an absolute path, or undefined. */
-export function folderOption(help: string, usual = "") {
-  return option((_, text) => (text === "" ? undefined : resolve(text)), help, usual);
+export function folderOption(help: string) {
+  return option((_, text) => (text === "" ? undefined : resolve(text)), help);
 }
 
 /** The option `--profile`. Its value is the flags for a contestant's Node. */

@@ -71,12 +71,17 @@ export async function startEach<Item, Subject extends AsyncDisposable>(
   return Object.assign(subjects, { [Symbol.asyncDispose]: dispose });
 }
 
+/** The setup that {@link forkSubject} has passed to this process. */
+export function setupOf<Setup>(): Setup {
+  return JSON.parse(process.argv[2] ?? "");
+}
+
 /** Opens the subject of this process, and serves the calls of the parent until it disconnects. */
 export async function serveSubject<Setup>(
   open: (setup: Setup) => Promise<{ stop(): Promise<unknown> }>,
 ): Promise<void> {
   const disconnected = once(process, "disconnect");
-  const subject = await open(JSON.parse(process.argv[2] ?? ""));
+  const subject = await open(setupOf<Setup>());
   const send = (result: unknown) => process.connected && process.send?.(enclose({ result }));
   // Errors are left unhandled: they are printed and crash the process, which the parent reports.
   const onCall = async ({ method, argument }: { method: string; argument: never }) => {

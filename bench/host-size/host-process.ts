@@ -1,10 +1,15 @@
 import { forEachIndex } from "../../src/cli/bench/harness/clients.ts";
 import { startSpan } from "../../src/cli/bench/harness/meter.ts";
 import type { EtcdOptions } from "../../src/hosts/options.ts";
-import { BUILD, loadBuild } from "../helpers/build.ts";
-import { serveSubject } from "../helpers/subject.ts";
+import { loadBuild } from "../helpers/build.ts";
+import { serveSubject, setupOf } from "../helpers/subject.ts";
 
-const { open, schedule } = await loadBuild(BUILD);
+export interface Setup {
+  readonly build: string;
+  readonly etcd: EtcdOptions;
+}
+
+const { open, schedule } = await loadBuild(setupOf<Setup>().build);
 const CALLS = 1_000;
 const CACHE_BYTES = 1 << 20;
 
@@ -22,7 +27,7 @@ class Account {
 
 export type Host = Awaited<ReturnType<typeof openHost>>;
 
-async function openHost(etcd: EtcdOptions) {
+async function openHost({ etcd }: Setup) {
   const starting = startSpan();
   const app = await open({ Account }, { etcd, cacheBytes: CACHE_BYTES });
   const started = { "start ms": starting().seconds * 1_000, "memory MB": process.memoryUsage.rss() / 1e6 };

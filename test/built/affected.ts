@@ -1,4 +1,4 @@
-import { posix, sep } from "node:path";
+import { posix } from "node:path";
 import { testsReaching } from "./test-files.ts";
 
 /** The rules of scripts/layers.mjs: what each part of `src` may import, and the parts that all may import. */
@@ -34,7 +34,6 @@ export function affectedTests(root: string, changed: readonly string[], layering
     return changed.includes(test) || others.some((path) => SETUP.test(path) || folderOf(path) === folder);
   };
   return testsReaching(root, others.map(mentionOf))
-    .map(({ path, reaches }) => ({ path: path.replaceAll(sep, "/"), reaches }))
     .filter(({ path, reaches }) => reaches || isAffected(path))
     .map(({ path }) => path)
     .sort();

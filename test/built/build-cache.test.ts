@@ -3,8 +3,8 @@ import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { reserveBuild } from "./build-cache.ts";
-import { hashOf } from "./inputs.ts";
+import { reserveBuild } from "../../scripts/builds/cache.mjs";
+import { hashOf } from "../../scripts/builds/inputs.mjs";
 
 function project() {
   const root = mkdtempSync(join(tmpdir(), "flotilla-builds-"));

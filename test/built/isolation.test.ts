@@ -31,12 +31,12 @@ test.each([
     "isolating.ts": code,
     "types-only.test.ts": 'import type { A } from "./isolating.ts";',
   };
-  expect(sharingAmong(files)).toEqual([join("test", "types-only.test.ts")]);
+  expect(sharingAmong(files)).toEqual(["test/types-only.test.ts"]);
 });
 
 test("the source isolates no test, since it leaves nothing behind", () => {
   const files = { "a.test.ts": 'import "../src/a.ts";', "../src/a.ts": 'process.on("exit", stop);' };
-  expect(sharingAmong(files)).toEqual([join("test", "a.test.ts")]);
+  expect(sharingAmong(files)).toEqual(["test/a.test.ts"]);
 });
 
 test("the graders' tests share a process", () => {

@@ -1,4 +1,4 @@
-import { dirname, join } from "node:path";
+import { dirname } from "node:path";
 import { testsReaching } from "./test-files.ts";
 
 /** Code that needs a new process, or leaves something behind for the next test file. Vitest itself restores spies. */
@@ -20,6 +20,6 @@ const ISOLATING = [
  */
 export function sharingTests(root: string): string[] {
   return testsReaching(root, ISOLATING)
-    .filter(({ path, reaches }) => !reaches && dirname(path) !== join("test", "lab"))
+    .filter(({ path, reaches }) => !reaches && dirname(path) !== "test/lab")
     .map(({ path }) => path);
 }

@@ -1,20 +1,25 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { dirname, join, sep } from "node:path";
+import { dirname, join, posix, sep } from "node:path";
 
 /** An import or re-export of a module's values. It captures the specifier, if that is relative. */
 const IMPORT = /^(?:import|export) (?!type )(?:[^;"]* from )?"(\.[^"]*\.ts)"/gm;
+
+/** The paths of test files have forward slashes also on Windows, since in a glob a backslash is an escape. */
+export function withSlashes(path: string): string {
+  return path.replaceAll(sep, "/");
+}
 
 /** All test files. @returns paths relative to `root`. */
 export function testFiles(root: string): string[] {
   return readdirSync(join(root, "test"), { recursive: true, encoding: "utf8" })
     .filter((name) => name.endsWith(".test.ts"))
-    .map((name) => join("test", name));
+    .map((name) => `test/${withSlashes(name)}`);
 }
 
 /** @param names for each folder in `test`, the names of files without `.test.ts`, separated by white space. */
 export function pathsOf(names: Readonly<Record<string, string>>): string[] {
   return Object.entries(names).flatMap(([folder, list]) =>
-    list.split(/\s+/).map((name) => join("test", folder, `${name}.test.ts`)),
+    list.split(/\s+/).map((name) => posix.join("test", folder, `${name}.test.ts`)),
   );
 }
 

@@ -30,7 +30,8 @@ it("peers save the live bytes of one moment, and warn once for all their starts"
   expect(warnings.filter((message) => message.includes("state machine"))).toEqual([WARNING]);
 });
 
-it("an error's fields reach the owner and an attached process", async () => {
+// Windows has no `attach`.
+it.skipIf(process.platform === "win32")("an error's fields reach the owner and an attached process", async () => {
   const directory = await newDirectory();
   const options = { peers: 1, machine, logger: { debug() {}, info() {}, warn() {}, error() {} } };
   for (const cluster of [await share(directory, options), await share(directory, options)]) {

@@ -1,9 +1,10 @@
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { smallCheckout } from "../package/small-checkout.ts";
 
 const SCRIPTS = fileURLToPath(new URL("../../scripts", import.meta.url));
 
@@ -13,17 +14,11 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(root, { recursive: true, force: true }));
 
-/** Gives a script the paths of Windows. It imports the script last, since the module loader needs the real ones. */
+/** Gives a script the paths of Windows. Only that script gets them, since the module loader needs the real ones. */
 const AS_ON_WINDOWS = String.raw`
-import { readFileSync } from "node:fs";
-import { syncBuiltinESMExports } from "node:module";
-import path from "node:path";
-const code = readFileSync(process.argv[2], "base64");
-const { isAbsolute, relative, sep } = path.win32;
-Object.assign(path, { isAbsolute, relative, sep });
-syncBuiltinESMExports();
+import { win32 } from "node:path";
+export const { isAbsolute, relative, sep } = win32;
 process.cwd = () => "C:\\code\\flotilla";
-await import("data:text/javascript;base64," + code);
 `;
 
 test.each([
@@ -34,8 +29,13 @@ test.each([
   ["C:\\code", true],
   ["D:\\code\\flotilla", true],
 ])("with the paths of Windows, an install in %s builds the package: %s", (from, builds) => {
-  writeFileSync(join(root, "windows.mjs"), AS_ON_WINDOWS);
-  const { stderr } = spawnSync(process.execPath, ["windows.mjs", join(SCRIPTS, "prepare.mjs")], {
+  const { write } = smallCheckout(root);
+  write("scripts/windows.mjs", AS_ON_WINDOWS);
+  write(
+    "scripts/prepare.mjs",
+    readFileSync(join(SCRIPTS, "prepare.mjs"), "utf8").replace("node:path", "./windows.mjs"),
+  );
+  const { stderr } = spawnSync(process.execPath, ["scripts/prepare.mjs"], {
     cwd: root,
     env: { npm_lifecycle_event: "prepare", INIT_CWD: from },
     encoding: "utf8",

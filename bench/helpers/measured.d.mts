@@ -1,0 +1,3 @@
+export const PACKAGE: string;
+export const BUILD: string;
+export function importBuilt<Module>(path: string): Promise<Module>;

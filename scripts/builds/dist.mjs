@@ -1,0 +1,48 @@
+// `dist` is a copy of the full build, which is made in the cache. So overlapping and killed builds cannot mix their
+// files, and `dist` is up to date exactly if it equals the cached build of the current source.
+import { cp, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { ensureBuild, reserveBuild } from "./cache.mjs";
+import { hashOf, ROOT, SOURCES } from "./inputs.mjs";
+import { bundle, compile, trim } from "./steps.mjs";
+
+const CACHE = join(ROOT, ".build/full");
+const COPY_ATTEMPTS = 5;
+const hashInputs = () => hashOf(ROOT, SOURCES);
+const hashDist = (folder) => hashOf(folder, ["dist"]);
+
+/** Makes `dist` in the folder `target` a complete build of the current source. */
+export async function updateDist(target = ROOT) {
+  const folder = await ensureBuild(CACHE, hashInputs, build, hashDist);
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await copyDist(folder, target);
+    } catch (error) {
+      if (attempt === COPY_ATTEMPTS) throw error;
+      // Another run may be copying too. A random delay lets one of them finish.
+      await sleep(Math.random() * 1_000 * attempt);
+    }
+  }
+}
+
+async function copyDist(folder, target) {
+  if (hashDist(target) === hashDist(folder)) return;
+  const dist = join(target, "dist");
+  await rm(dist, { recursive: true, force: true });
+  await cp(join(folder, "dist"), dist, { recursive: true });
+  if (hashDist(target) !== hashDist(folder)) throw new Error(`Another process keeps changing ${dist}.`);
+}
+
+/** Whether the repository's `dist` is a complete build of the current source. */
+export function isDistCurrent() {
+  const { folder, make } = reserveBuild(CACHE, hashInputs, build, hashDist);
+  return make === undefined && hashDist(ROOT) === hashDist(folder);
+}
+
+async function build(folder) {
+  const dist = join(folder, "dist");
+  await compile("tsconfig.build.json", dist);
+  await trim(dist);
+  await bundle(dist);
+}

@@ -1,0 +1,101 @@
+import { execFile } from "node:child_process";
+import { cpSync, existsSync, mkdtempSync, readdirSync, realpathSync, renameSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { expect, onTestFinished, test } from "vitest";
+import { ROOT } from "../../scripts/builds/inputs.mjs";
+import { smallCheckout } from "./small-checkout.ts";
+
+// Tests `npm start`, `npm run bench` and the builds that they run on.
+
+const run = promisify(execFile);
+const ECHO = 'console.log(process.argv.slice(2).join("|"));';
+
+/** An installed checkout without git, whose command prints its arguments. */
+function installed() {
+  const temporary = realpathSync(mkdtempSync(join(tmpdir(), "flotilla-clone-")));
+  onTestFinished(() => rmSync(temporary, { recursive: true }));
+  const root = join(temporary, "my clone #1");
+  const checkout = smallCheckout(root);
+  cpSync(join(root, "typescript"), join(root, "node_modules/typescript"), { recursive: true });
+  checkout.write("src/cli/main.js", ECHO);
+  checkout.write("src/cli/bench/benches.js", 'export const BENCHES = [{ name: "throughput" }, { name: "reads" }];');
+  const script = async (name: string, args: string[] = [], fault = "") => {
+    const options = { cwd: root, env: { ...process.env, AFTER_COMPILING: fault } };
+    return (await run(process.execPath, [`scripts/${name}.mjs`, ...args], options)).stdout.trim();
+  };
+  return { ...checkout, root, script };
+}
+
+test("`npm start` passes on arguments and the exit code, and builds only after a change", async () => {
+  const { root, script, write, builds } = installed();
+  expect(await script("start")).toBe("demo");
+  expect(await script("start", ["--directory", "a b"])).toBe("demo|--directory|a b");
+  expect(builds()).toBe(1);
+  write("src/cli/main.js", "process.exitCode = 3;");
+  await expect(script("start")).rejects.toMatchObject({ code: 3 });
+  expect(existsSync(join(root, "dist"))).toBe(false);
+});
+
+test("a build that has failed, was killed or has lost a file is not used", async () => {
+  const { root, script, builds } = installed();
+  await expect(script("start", [], 'console.log("bad syntax"); process.exit(1)')).rejects.toThrow("bad syntax");
+  await expect(script("start", [], 'process.kill(process.ppid, "SIGKILL")')).rejects.toMatchObject({ stdout: "" });
+  expect(await script("start")).toBe("demo");
+  const folders = readdirSync(join(root, ".build/quick"));
+  expect(folders).toHaveLength(1);
+  rmSync(join(root, `.build/quick/${folders[0]}/dist/index.js`));
+  await script("start");
+  expect(builds()).toBe(4);
+});
+
+test("a source that changes during the build is built again", async () => {
+  const edit = 'fs.writeFileSync("src/cli/main.js", "console.log(`edited`)")';
+  expect(await installed().script("start", [], edit)).toBe("edited");
+});
+
+test("one Ctrl-C that arrives twice lets the command clean up", async () => {
+  const { script, write } = installed();
+  const main = `
+    const alive = setInterval(() => {}, 1_000);
+    process.once("SIGINT", () => {
+      process.kill(process.pid, "SIGINT");
+      clearInterval(alive);
+      console.log("clean");
+    });
+    process.kill(process.pid, "SIGINT");`;
+  write("src/cli/main.js", main);
+  expect(await script("start")).toBe("clean");
+});
+
+test("`npm run bench` runs a short default, or what is named", async () => {
+  const { script, write } = installed();
+  write("bench/own.mjs", ECHO);
+  expect(await script("bench", ["--peers", "3"])).toBe("bench|throughput|--quick|--peers|3");
+  expect(await script("bench", ["bench/reads.ts", "throughput"])).toBe("bench|reads|throughput");
+  expect(await script("bench", ["--quick", "reads"])).toBe("bench|--quick|reads");
+  expect(await script("bench", ["own", "7"])).toBe("7");
+  await expect(script("bench", ["raeds"])).rejects.toThrow(/no benchmark "raeds".*reads.*own/s);
+});
+
+test("`--dist` refuses a missing, partial or stale build, and packing replaces it", async () => {
+  const { root, script } = installed();
+  for (const spoil of [
+    () => {},
+    () => rmSync(join(root, "dist/cli/main.js")),
+    () => renameSync(join(root, "src/index.js"), join(root, "src/renamed.js")),
+  ]) {
+    spoil();
+    await expect(script("bench", ["--dist"])).rejects.toThrow("run: npm run build");
+    await Promise.all([script("prepare"), script("build")]);
+    expect(await script("bench", ["reads", "--dist"])).toBe("bench|reads");
+  }
+  expect(readdirSync(join(root, "dist"))).toEqual(["cli", "renamed.js"]);
+});
+
+test("the quick build of this repository runs a benchmark", async () => {
+  const { stdout } = await run(process.execPath, ["scripts/bench.mjs", "start", "--runs", "1"], { cwd: ROOT });
+  expect(stdout).toMatch(/first commit ms/);
+  expect(stdout).not.toContain("source, with tsx");
+});
