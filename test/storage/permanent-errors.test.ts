@@ -8,7 +8,9 @@ const withCode = (code: string | number) => Object.assign(new Error("no"), { cod
 it.each(["EROFS", "ENOTDIR", "EISDIR", "ELOOP", "ENAMETOOLONG"] as const)(
   "%s is lasting: as a name as in Node, as a number as in LMDB, or as a cause",
   (name) => {
-    for (const error of [withCode(name), withCode(constants.errno[name])]) {
+    // On Windows, LMDB's numbers are not those of errno.
+    const codes = process.platform === "win32" ? [name] : [name, constants.errno[name]];
+    for (const error of codes.map(withCode)) {
       expect(isPermanent(error)).toBe(true);
       expect(isPermanent(new RaftError("ERR_STORAGE_FAILED", "no", { cause: error }))).toBe(true);
     }
