@@ -1,3 +1,4 @@
+import { SIGNAL } from "../base/option-types.ts";
 import { forgetAbort, whenAborted } from "../base/abort.ts";
 import type { Outcome } from "../base/deferred.ts";
 import { RaftError } from "../base/errors.ts";
@@ -18,7 +19,7 @@ import {
 import { decodeFrames, TYPE_CODES } from "./transport/wire.ts";
 
 const MATCH = strictOptions<HoldMatch>("hold: ", { from: true, to: true, type: true });
-const NEXT = strictOptions("next: ", { signal: true });
+const NEXT = strictOptions("next: ", { signal: SIGNAL });
 
 /** What holds need from a cluster, on threads or simulated. */
 export interface HoldBackend {
@@ -165,9 +166,7 @@ function listOf<Value>(given: Value | readonly Value[] | undefined): Value[] | u
 function signalOf(options: { readonly signal?: AbortSignal | undefined }): AbortSignal | undefined {
   NEXT.check(options);
   if (options instanceof AbortSignal) throw invalidOption("next", "an object, such as { signal }", options);
-  const { signal } = options;
-  if (signal && typeof signal.addEventListener !== "function") throw invalidOption("signal", "an AbortSignal", signal);
-  return signal;
+  return options.signal;
 }
 
 function withoutPayload(message: Message) {

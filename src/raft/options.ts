@@ -1,3 +1,6 @@
+import { objectWith } from "../base/object-type.ts";
+import { isObject } from "../base/is-object.ts";
+import { FUNCTION, isOn, optionType, required, text, tolerant } from "../base/option-types.ts";
 import { RaftError } from "../base/errors.ts";
 import { lenientOptions } from "../base/option-names.ts";
 import type { Random } from "../base/random.ts";
@@ -136,51 +139,67 @@ export interface ResolvedRaftOptions extends RaftOptions {
 /**
  * Fills in the options that are missing or undefined.
  * @param incarnation that of the stored state, if it has one.
- * @throws RaftError `ERR_INVALID_OPTION` if a required option is missing, or a lease could outlast the followers' refusal to vote.
+ * @throws RaftError `ERR_INVALID_OPTION` if an option is missing or invalid, or a lease could outlast the followers' refusal to vote.
  */
 export function resolveOptions(options: RaftOptions, incarnation: number | undefined): ResolvedRaftOptions {
+  // A warning would be a side effect, so an unknown name that is no misspelling passes silently.
+  RAFT_OPTIONS.check(options);
   const { heartbeatMs, electionMs, leaseMs = 0 } = options;
-  const refusal = (name: keyof RaftOptions, expected: string, advice = "") =>
-    new RaftError("ERR_INVALID_OPTION", `Raft: ${name}: expected ${expected}, got ${options[name]}${advice}`);
-  if (typeof options.id !== "string") throw refusal("id", "the name of this peer");
-  if (typeof options.random !== "function") throw refusal("random", "a function, such as seededRandom(1)");
-  if (!(heartbeatMs >= 0)) throw refusal("heartbeatMs", "milliseconds");
-  if (!(electionMs?.[0] <= electionMs?.[1])) throw refusal("electionMs", "[min, max] in milliseconds");
-  if (leaseMs > electionMs[0]) {
-    throw refusal("leaseMs", `at most electionMs[0], which is ${electionMs[0]}`, ". A longer lease allows stale reads");
+  if (leaseMs > Number(electionMs[0])) {
+    const problem = `expected at most electionMs[0], which is ${electionMs[0]}, got ${leaseMs}`;
+    throw new RaftError("ERR_INVALID_OPTION", `Raft: leaseMs: ${problem}. A longer lease allows stale reads`);
   }
   const given = Object.entries({ ...options, incarnation: options.incarnation ?? incarnation });
   return {
     ...DEFAULT_LIMITS,
     ...snapshotTails(DEFAULT_SNAPSHOT_EVERY),
     commitNewsMs: piggybackMs(heartbeatMs),
-    ...Object.fromEntries(given.filter(([, value]) => value !== undefined)),
+    ...Object.fromEntries(given.filter(([, value]) => value !== undefined && value !== null).map(parseOption)),
   } as ResolvedRaftOptions;
 }
 
-/** The names of {@link RaftOptions}. */
-export const RAFT_OPTIONS = lenientOptions<RaftOptions>("Raft: ", {
-  id: true,
-  heartbeatMs: true,
-  electionMs: true,
-  maxElectionBackoff: true,
-  maxMessageBytes: true,
-  maxInflightMessages: true,
-  maxInflightBytes: true,
-  commitNewsMs: true,
-  majorityFirstMs: true,
-  maxDeferredBytes: true,
-  snapshotTail: true,
-  snapshotTailMax: true,
-  snapshotTailBytes: true,
-  streamedTailMs: true,
-  cacheBytes: true,
-  leaseMs: true,
-  probeMs: true,
+/** Text such as "10" or "false", as from an environment variable, means what it says. */
+function parseOption([name, value]: [string, unknown]): [string, unknown] {
+  if (name === "electionMs") return [name, Array.from(value as unknown[], Number)];
+  if (name === "coldStart") return [name, isOn(value)];
+  return [name, [NUMBER, POSITIVE, INTERVAL].includes(Reflect.get(TYPES, name)) ? Number(value) : value];
+}
+
+const NUMBER = optionType("a number", (value) => !Number.isNaN(Number(value)));
+const POSITIVE = optionType("a number above 0", (value) => Number(value) > 0);
+const INTERVAL = required(optionType("milliseconds", (value) => Number(value) >= 0));
+const RANGE = optionType("[min, max] in milliseconds", (it) => isObject(it) && +Object(it)[0] <= +Object(it)[1]);
+
+const TYPES = {
+  id: required(text("the name of this peer")),
+  heartbeatMs: INTERVAL,
+  electionMs: required(RANGE),
+  maxElectionBackoff: NUMBER,
+  maxMessageBytes: NUMBER,
+  maxInflightMessages: POSITIVE,
+  maxInflightBytes: POSITIVE,
+  commitNewsMs: NUMBER,
+  majorityFirstMs: NUMBER,
+  maxDeferredBytes: NUMBER,
+  snapshotTail: NUMBER,
+  snapshotTailMax: NUMBER,
+  snapshotTailBytes: NUMBER,
+  streamedTailMs: NUMBER,
+  cacheBytes: NUMBER,
+  leaseMs: NUMBER,
+  probeMs: NUMBER,
   coldStart: true,
-  incarnation: true,
+  incarnation: NUMBER,
   noopData: true,
-  noopTime: true,
-  random: true,
-  onEvicted: true,
+  noopTime: NUMBER,
+  random: required({ ...FUNCTION, expected: "a function, such as seededRandom(1)" }),
+  onEvicted: tolerant(FUNCTION, (value) => value === null),
+};
+
+/** The names and types of {@link RaftOptions}. */
+export const RAFT_OPTIONS = lenientOptions<RaftOptions>("Raft: ", TYPES);
+/** The types of the constructor's other arguments. */
+export const RAFT_ARGUMENTS = lenientOptions("Raft: ", {
+  stored: objectWith("a store's state, such as store.state", "hardState", "terms"),
+  now: required(optionType("a time in milliseconds", Number.isFinite)),
 });

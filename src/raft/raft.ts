@@ -1,3 +1,4 @@
+import { RAFT_ARGUMENTS } from "./options.ts";
 import { invariant } from "../base/errors.ts";
 import { advanceCommit } from "./commit.ts";
 import { extendDeferral, setWaiting } from "./deferral.ts";
@@ -20,7 +21,7 @@ import { initialState, type Stored, type StoreReader } from "./initial-state.ts"
 import { Log } from "./log.ts";
 import { changeMembership, isCaughtUp, type MembershipChange, type Refusal } from "./membership.ts";
 import { type Message, NO_ROUND, type PeerId } from "./message.ts";
-import { RAFT_OPTIONS, type RaftOptions, resolveOptions } from "./options.ts";
+import { type RaftOptions, resolveOptions } from "./options.ts";
 import { stayAwake, wake } from "./quiescence.ts";
 import {
   addRead,
@@ -71,12 +72,11 @@ export class Raft {
   #saving: { hardState: HardState | undefined; lastIndex: number } | undefined;
 
   /**
-   * @throws RaftError `ERR_INVALID_OPTION` for a misspelt or missing option, or if `leaseMs` exceeds the minimum election timeout;
+   * @throws RaftError `ERR_INVALID_OPTION` for an invalid option or argument, or if `leaseMs` exceeds the minimum election timeout;
    * InvariantError if the stored log and snapshot are inconsistent.
    */
   constructor(options: RaftOptions, stored: Stored, reader: StoreReader, now: number) {
-    // A warning would be a side effect, so an unknown name that is no misspelling passes silently.
-    RAFT_OPTIONS.check(options);
+    RAFT_ARGUMENTS.check({ stored, now });
     const resolved = resolveOptions(options, stored.incarnation);
     const { cacheBytes, onEvicted } = resolved;
     const { snapshot } = stored;

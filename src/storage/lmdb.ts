@@ -1,3 +1,7 @@
+import { localPath } from "../base/local-path.ts";
+import { FLAG, isOn, oneOf, required, tolerant } from "../base/option-types.ts";
+import { objectWith } from "../base/object-type.ts";
+import { STORE_OPTIONS } from "./store-options.ts";
 import { rmSync } from "node:fs";
 import { RaftError } from "../base/errors.ts";
 import { lenientOptions } from "../base/option-names.ts";
@@ -25,13 +29,11 @@ import type { Records, RecordWrite } from "./tables/records.ts";
 import type { Watermark } from "./watermark.ts";
 
 const OPEN = lenientOptions<LmdbStoreOptions>("LmdbStore.open: ", {
-  identity: true,
-  configuration: true,
-  born: true,
+  ...STORE_OPTIONS,
   path: true,
-  durability: true,
-  flushesAtClose: true,
-  gate: true,
+  durability: tolerant(required(oneOf("disk", "process")), (value) => value === undefined),
+  flushesAtClose: FLAG,
+  gate: objectWith("a gate, such as noGate", "run"),
   isSoleWriter: true,
   mustExist: true,
   watermark: true,
@@ -39,9 +41,9 @@ const OPEN = lenientOptions<LmdbStoreOptions>("LmdbStore.open: ", {
 });
 
 /** The options of {@link LmdbStore.open}: where the store is, and how durable its saves are. */
-export interface LmdbStoreOptions extends StoreOptions {
+export interface LmdbStoreOptions<Path extends string | URL = string> extends StoreOptions {
   /** The store's folder, which must contain nothing else. It is created if it does not exist. */
-  readonly path: string;
+  readonly path: Path;
   /**
    * With `process`, the operating system decides when to write to the disk. Saves are faster, but a power failure can
    * destroy the whole store, unless it was closed before.
@@ -94,13 +96,15 @@ export class LmdbStore extends RecordStore {
    * Loads lmdb in this thread, and opens or creates the store. On failure, nothing is left open. An instance that
    * still has the store open, in any process, is fenced off: its saves throw, and its `close` writes nothing.
    * @throws RaftError `ERR_STORAGE_LOST` if the store is missing, belongs to another peer, or has a newer format;
-   * `ERR_INVALID_OPTION` if it was created for other voters; `ERR_STORAGE_CORRUPT` if it is damaged; `ERR_STORAGE_FULL`
+   * `ERR_INVALID_OPTION` for a bad option or other voters; `ERR_STORAGE_CORRUPT` if it is damaged; `ERR_STORAGE_FULL`
    * if the disk has less than 1 MiB free; `ERR_STORAGE_FAILED`, with the cause, for any other failure;
    * `ERR_DIVERGED` if scrubbing has marked it.
    */
-  static async open(options: LmdbStoreOptions): Promise<LmdbStore> {
-    OPEN.check(options, processWarning);
-    const { path, durability, identity, born } = options;
+  static async open(given: LmdbStoreOptions<string | URL>): Promise<LmdbStore> {
+    OPEN.check(given, processWarning);
+    const path = localPath("LmdbStore.open: path", given.path);
+    const options = { ...given, path, durability: given.durability ?? "disk", born: isOn(given.born) };
+    const { durability, identity, born } = options;
     let records: Records | undefined;
     let bookmark: BookmarkWriter | undefined;
     try {
@@ -164,7 +168,7 @@ export class LmdbStore extends RecordStore {
       .close()
       .finally(() => bookmark.close())
       .then(async () => {
-        if (durability === "process" && flushesAtClose && !isSuperseded) {
+        if (durability === "process" && isOn(flushesAtClose) && !isSuperseded) {
           // Flush even after a loss, unless the data file is gone: a store that lost only another file is reopened.
           if (this.#loss === undefined || !isBlank(path)) await flushDataFile(path);
         }

@@ -1,3 +1,6 @@
+import { isOn, numberIn, tolerant } from "../base/option-types.ts";
+import { objectWith } from "../base/object-type.ts";
+import { STORE_OPTIONS } from "./store-options.ts";
 import { lenientOptions } from "../base/option-names.ts";
 import { processWarning } from "../base/process-warning.ts";
 import { SortedKeys } from "../base/sorted-keys.ts";
@@ -17,11 +20,9 @@ import type {
 } from "./tables/records.ts";
 
 const OPEN = lenientOptions<MemoryStoreOptions>("MemoryStore.open: ", {
-  identity: true,
-  configuration: true,
-  born: true,
-  disk: true,
-  replaceBytes: true,
+  ...STORE_OPTIONS,
+  disk: objectWith("a MemoryDisk", "commit"),
+  replaceBytes: tolerant(numberIn("a number of bytes", 0)),
 });
 
 /** The options of {@link MemoryStore.open}. */
@@ -41,7 +42,8 @@ export class MemoryStore extends RecordStore {
   static open(options: MemoryStoreOptions): MemoryStore {
     OPEN.check(options, processWarning);
     try {
-      return new MemoryStore(options.disk, openRecords(options.disk, options), options.replaceBytes);
+      const opened = openRecords(options.disk, { ...options, born: isOn(options.born) });
+      return new MemoryStore(options.disk, opened, options.replaceBytes);
     } catch (error) {
       throw storageError("the store in memory cannot be opened", error);
     }

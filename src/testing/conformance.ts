@@ -1,3 +1,4 @@
+import { checkArgument, LIST } from "./arguments.ts";
 import { RaftError } from "../base/errors.ts";
 import { processWarning } from "../base/process-warning.ts";
 import { type Conformance, checkCluster } from "./reference/check.ts";
@@ -17,6 +18,7 @@ import type { IncarnationRecord } from "./reference/trace.ts";
  * The process gets a warning if there are no records, or if they are of several clusters.
  */
 export function checkConformance(records: readonly IncarnationRecord[]): Conformance {
+  checkArgument("checkConformance: records", records, LIST);
   const clusters = new Set(records.map(({ start }) => start.cluster));
   const named = [...clusters].filter((cluster) => cluster !== undefined);
   if (records.length === 0)

@@ -1,3 +1,4 @@
+import { checkArgument, HISTORY } from "./arguments.ts";
 import type { ClientId } from "./history.ts";
 import { type CallField, readCall } from "./history-file/calls.ts";
 import { readItems } from "./history-file/items.ts";
@@ -74,6 +75,7 @@ export function readHistory(input: string | Uint8Array): { operations: KeyValueO
  * @throws TypeError if an operation is not one of the key-value map's.
  */
 export function formatHistory(history: Iterable<KeyValueOperation>): string {
+  checkArgument("formatHistory: history", history, HISTORY);
   let text = "";
   for (const operation of history) text += `${toJsonText(toFields(operation))}\n`;
   return text;

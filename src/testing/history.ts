@@ -1,8 +1,14 @@
+import { processWarning } from "../base/process-warning.ts";
+import { lenientOptions } from "../base/option-names.ts";
+import { FUNCTION, oneOf, required } from "../base/option-types.ts";
+import { checkArgument } from "./arguments.ts";
 import { RaftError } from "../base/errors.ts";
 import { performance } from "../timers.ts";
 import { currentHost } from "./globals/host.ts";
 import { preserve } from "./history-version.ts";
 import { inspectShort } from "./inspect-short.ts";
+
+const COMPLETE = lenientOptions("complete: ", { outcome: required(oneOf("ok", "failed", "unknown")), output: true });
 
 /** The name of a client. A client makes one call at a time. */
 export type ClientId = string | number;
@@ -93,6 +99,7 @@ export class History<Input, Output> implements Iterable<Operation<Input, Output>
    * @throws RaftError `ERR_INVALID_HISTORY` if the call was already completed, or belongs to another history.
    */
   complete(invocation: Invocation, completion: Completion<Output>): void {
+    COMPLETE.check(completion, processWarning);
     const at = this.#open.get(invocation);
     const operation = at === undefined ? undefined : this.#operations[at];
     if (at === undefined || operation === undefined) throw invalid("cannot complete a call that is not in flight");
@@ -110,6 +117,7 @@ export class History<Input, Output> implements Iterable<Operation<Input, Output>
    * @throws whatever `perform` rejects with.
    */
   async record(client: ClientId, input: Input, perform: () => Promise<Output>): Promise<Output> {
+    checkArgument("record: perform", perform, FUNCTION);
     const invocation = this.invoke(client, input);
     try {
       const output = await perform();

@@ -1,3 +1,5 @@
+import { checkArgument, NUMERIC } from "./arguments.ts";
+import { FLAG, isOn, optionType } from "../base/option-types.ts";
 import { isDeepStrictEqual } from "node:util";
 import type { Faults } from "../actors/fault-control.ts";
 import { takingOnePeer } from "../actors/fault-options.ts";
@@ -13,7 +15,8 @@ import { asApplied } from "./applied-log.ts";
 import { inspectShort } from "./inspect-short.ts";
 import type { ClusterWatch } from "./watch.ts";
 
-const ONE = lenientOptions("one: ", { retry: true });
+const ONE = lenientOptions("one: ", { retry: FLAG });
+const INDEX = optionType("the index of an entry", Number.isInteger);
 
 /** How long an election may take. The lab demands a new leader within five seconds of the failure of the old one. */
 const MAX_ELECTION_MS = 5_000;
@@ -172,6 +175,7 @@ export function labHelpers<Handle extends LabPeer>(
   const statuses = () => Promise.all(connectedPeers().map((peer) => cluster.status?.(peer.id) ?? peer.status()));
 
   function committedAt(index: number): Committed {
+    checkArgument("index", index, INDEX);
     const entry = log.at(index);
     return { count: peersAt(index).length, command: entry?.command, term: entry?.term };
   }
@@ -284,6 +288,7 @@ export function labHelpers<Handle extends LabPeer>(
     },
 
     async wait(index, count, startTerm) {
+      checkArgument("wait: count", count, NUMERIC);
       const deadline = clock.now() + MAX_WAIT_MS;
       for (;;) {
         watch.check();
@@ -304,7 +309,7 @@ export function labHelpers<Handle extends LabPeer>(
 
     async one(command, expectedPeers, options = {}) {
       ONE.check(options, cluster.warn);
-      const { retry = false } = options;
+      checkArgument("one: expectedPeers", expectedPeers, NUMERIC);
       const deadline = clock.now() + MAX_ONE_MS;
       const what = () => `The command ${inspectShort(command)} should have been applied by ${expectedPeers} peers`;
       while (clock.now() < deadline) {
@@ -317,7 +322,7 @@ export function labHelpers<Handle extends LabPeer>(
         const { index, term } = began;
         const seen = await watch.until(MAX_AGREEMENT_MS, () => agreement(index, command, expectedPeers));
         if (seen === "agreed") return index;
-        if (retry) continue;
+        if (isOn(options.retry)) continue;
         const at = `index ${index} of term ${term}`;
         if (seen === "lost") throw watch.error(`${what()} at ${at}, but another entry was applied there.`);
         const by = names(peersAt(index));

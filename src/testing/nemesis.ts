@@ -1,3 +1,8 @@
+import { oneOf } from "../base/option-types.ts";
+import { isDeepStrictEqual } from "node:util";
+import { type PeerRef, peerIdOf } from "../base/peer-ref.ts";
+import { FUNCTION, optionType, required, SIGNAL, tolerant } from "../base/option-types.ts";
+import { checkArgument, CLUSTER, LIST, NUMERIC } from "./arguments.ts";
 import type { Supervisor } from "../actors/supervisor.ts";
 import { DRAWN_RULES, type LinkRule } from "../actors/transport/faults.ts";
 import { NODE_CLOCK, sleep } from "../base/clock.ts";
@@ -10,12 +15,13 @@ import type { PeerId } from "../raft/message.ts";
 import { majority } from "../raft/quorum.ts";
 import { virtualClockOf } from "./cluster-clocks.ts";
 
+const GAP = optionType("[min, max] in milliseconds", (gap) => Array.isArray(gap) && NUMERIC.accepts(gap[1] - gap[0]));
 const DRAW = lenientOptions<NemesisOptions>(
   "drawNemesis: ",
-  { seed: true, peers: true, clients: true, forMs: true, gapMs: true },
+  { seed: true, peers: required(LIST), clients: LIST, forMs: true, gapMs: GAP },
   { ignored: ["seeds"] },
 );
-const RUN = lenientOptions("runNemesis: ", { signal: true, onFault: true });
+const RUN = lenientOptions("runNemesis: ", { signal: SIGNAL, onFault: tolerant(FUNCTION, (it) => it === null) });
 
 /**
  * How a partition divides the peers:
@@ -31,34 +37,34 @@ export type PartitionShape = "halves" | "one" | "minority" | "bridge" | "ring";
 /**
  * A fault that is injected into a cluster. All except `crash` stay in effect until another fault ends or replaces them.
  */
-export type NemesisFault =
+export type NemesisFault<Ref = PeerId> =
   | {
       readonly kind: "partition";
       readonly shape: PartitionShape;
-      readonly groups: readonly (readonly PeerId[])[];
+      readonly groups: readonly (readonly Ref[])[];
     }
   /** Blocks all messages from the peers `from` to the peers `to`, and none in the other direction. */
-  | { readonly kind: "one-way"; readonly from: readonly PeerId[]; readonly to: readonly PeerId[] }
+  | { readonly kind: "one-way"; readonly from: readonly Ref[]; readonly to: readonly Ref[] }
   /** Applies `rule` to all links between peers. */
   | { readonly kind: "lossy" | "slow" | "duplicating" | "reordering"; readonly rule: LinkRule }
   /** Limits a client to the peers of `reach`, or applies that rule to its links to all peers. */
-  | { readonly kind: "client"; readonly client: string; readonly reach: readonly PeerId[] | LinkRule }
+  | { readonly kind: "client"; readonly client: string; readonly reach: readonly Ref[] | LinkRule }
   /** Crashes, pauses or resumes all these peers at once. */
-  | { readonly kind: "crash" | "pause" | "resume"; readonly peers: readonly PeerId[] }
+  | { readonly kind: "crash" | "pause" | "resume"; readonly peers: readonly Ref[] }
   /** Removes all network faults, including those of clients. Paused peers stay paused. */
   | { readonly kind: "heal" };
 
 /** A fault and the time at which it is injected, in milliseconds from the start of the schedule. */
-export interface NemesisStep {
+export interface NemesisStep<Ref = PeerId> {
   readonly atMs: number;
-  readonly fault: NemesisFault;
+  readonly fault: NemesisFault<Ref>;
 }
 
 /** Options of {@link drawNemesis}. */
 export interface NemesisOptions {
   /** The same seed and options give the same schedule. */
   readonly seed: number;
-  readonly peers: readonly PeerId[];
+  readonly peers: readonly PeerRef[];
   /** The clients whose links to the peers also get faults. Default: none. */
   readonly clients?: readonly string[];
   /** The length of the schedule, in milliseconds. */
@@ -96,11 +102,12 @@ type DrawnKind = keyof typeof WEIGHTS;
 export function drawNemesis(options: NemesisOptions): readonly NemesisStep[] {
   DRAW.check(options, processWarning);
   const { seed, peers, clients = [], forMs, gapMs = [50, 800] } = options;
+  checkArgument("drawNemesis: seed", seed, tolerant(NUMERIC));
   checkLength(forMs, gapMs);
   const random = seededRandom(seed);
   const steps: NemesisStep[] = [];
   for (let atMs = between(random, gapMs); atMs < forMs; atMs += between(random, gapMs)) {
-    const fault = drawFault(random, drawKind(random), peers, clients);
+    const fault = drawFault(random, drawKind(random), Array.from(peers, peerIdOf), clients);
     if (fault === undefined) continue;
     steps.push({ atMs, fault });
     if (fault.kind === "pause") {
@@ -115,7 +122,7 @@ function checkLength(forMs: number, gapMs: readonly [min: number, max: number]):
     invalidOption("drawNemesis: forMs", `a finite number of milliseconds${advice}`, forMs);
   if (forMs === Number.POSITIVE_INFINITY) throw invalid();
   if (forMs === null || !(forMs >= 0)) processWarning(invalid(" (the schedule is empty without one)"));
-  else if (forMs > 0 && gapMs[0] + gapMs[1] <= 0) {
+  else if (forMs > 0 && Number(gapMs[0]) + Number(gapMs[1]) <= 0) {
     throw invalidOption("drawNemesis: gapMs", "[min, max] in milliseconds, with a max above 0", gapMs);
   }
 }
@@ -131,21 +138,25 @@ function checkLength(forMs: number, gapMs: readonly [min: number, max: number]):
  */
 export async function runNemesis(
   supervisor: Pick<Supervisor, "faults" | "peer" | "peers"> & Partial<Pick<Supervisor, "configuration">>,
-  steps: readonly NemesisStep[],
+  steps: readonly NemesisStep<PeerRef>[],
   options: { readonly signal?: AbortSignal; readonly onFault?: (fault: NemesisFault) => void } = {},
 ): Promise<void> {
+  checkArgument("runNemesis: cluster", supervisor, CLUSTER);
+  checkArgument("runNemesis: steps", steps, LIST);
   RUN.check(options, processWarning);
   const { signal, onFault } = options;
   const clock = virtualClockOf(supervisor) ?? NODE_CLOCK;
   const from = clock.now();
   try {
     for (const { atMs, fault } of steps) {
+      checkArgument("runNemesis: atMs", atMs, tolerant(NUMERIC));
+      checkArgument("runNemesis: fault.kind", fault?.kind, oneOf(...Object.keys(WEIGHTS), "resume"));
       const wait = atMs - (clock.now() - from);
       if (wait > 0) await sleep(clock, wait, signal);
       if (signal?.aborted) break;
       const current = without(supervisor.configuration?.removed ?? [], fault);
       await inflict(supervisor, current);
-      onFault?.(current);
+      onFault?.(isDeepStrictEqual(current, fault) ? (fault as NemesisFault) : current);
     }
   } finally {
     await supervisor.faults.heal();
@@ -153,14 +164,17 @@ export async function runNemesis(
   }
 }
 
-/** The same fault without these peers. */
-function without(removed: readonly PeerId[], fault: NemesisFault): NemesisFault {
-  if (removed.length === 0) return fault;
-  const rest = (ids: readonly PeerId[]) => ids.filter((id) => !removed.includes(id));
-  if ("groups" in fault) return { ...fault, groups: fault.groups.map(rest) };
-  if ("from" in fault) return { ...fault, from: rest(fault.from), to: rest(fault.to) };
+/** The same fault without these peers, and with ids for handles. */
+function without(removed: readonly PeerId[], fault: NemesisFault<PeerRef>): NemesisFault {
+  const rest = (peers: readonly PeerRef[]) => {
+    checkArgument(`runNemesis: the peers of "${fault.kind}"`, peers, LIST);
+    return Array.from(peers, peerIdOf).filter((id) => !removed.includes(id));
+  };
+  if (fault.kind === "partition") return { ...fault, groups: fault.groups.map(rest) };
+  if (fault.kind === "one-way") return { ...fault, from: rest(fault.from), to: rest(fault.to) };
   if ("peers" in fault) return { ...fault, peers: rest(fault.peers) };
-  return "reach" in fault && Array.isArray(fault.reach) ? { ...fault, reach: rest(fault.reach) } : fault;
+  if (fault.kind !== "client") return fault;
+  return { ...fault, reach: Array.isArray(fault.reach) ? rest(fault.reach) : (fault.reach as LinkRule) };
 }
 
 async function inflict(supervisor: Pick<Supervisor, "faults" | "peer">, fault: NemesisFault): Promise<void> {
@@ -287,5 +301,5 @@ function shuffle<T>(random: Random, values: readonly T[]): T[] {
 }
 
 function between(random: Random, [min, max]: readonly [number, number]): number {
-  return min + random() * (max - min);
+  return Number(min) + random() * (max - min);
 }

@@ -1,3 +1,5 @@
+import { FUNCTION } from "../base/option-types.ts";
+import { checkArgument, CLUSTER } from "./arguments.ts";
 import type { Supervisor } from "../actors/supervisor.ts";
 import { monotonicNow } from "../base/monotonic.ts";
 import type { ClusterEvent } from "../monitoring/cluster-event.ts";
@@ -37,6 +39,8 @@ export async function timeline(
   cluster: Pick<Supervisor, "peers" | "events">,
   write: (line: string) => void,
 ): Promise<void> {
+  checkArgument("timeline: cluster", cluster, CLUSTER);
+  checkArgument("timeline: write", write, FUNCTION);
   const now = virtualClockOf(cluster)?.now ?? monotonicNow;
   const begin = now();
   const ids = cluster.peers.map(({ id }) => id);

@@ -1,3 +1,4 @@
+import { BOOLEAN, numberIn, optionType } from "../../base/option-types.ts";
 import { inspect } from "node:util";
 import { RaftError } from "../../base/errors.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
@@ -23,12 +24,13 @@ export interface LinkRule {
 /** For how many milliseconds `reorder` holds a message back. */
 export const REORDER_MS: readonly [min: number, max: number] = [1, 20];
 
+const PROBABILITY = numberIn("a probability from 0 to 1", 0, 1);
 const RULE = strictOptions<LinkRule>("rule.", {
-  drop: true,
-  delayMs: true,
-  duplicate: true,
-  reorder: true,
-  blocked: true,
+  drop: PROBABILITY,
+  delayMs: optionType(`[min, max] in milliseconds, 0 <= min <= max <= ${MAX_TIMER_MS}`, isDelay),
+  duplicate: PROBABILITY,
+  reorder: PROBABILITY,
+  blocked: BOOLEAN,
 });
 /** The rules of `drawNemesis`. Nobody chose their faults, so one that cannot apply to a call causes no warning. */
 export const DRAWN_RULES = new WeakSet<LinkRule>();
@@ -226,28 +228,8 @@ function checkRule(rule: LinkRule): LinkRule {
     throw invalidOption("rule", "an object such as { drop: 0.1 }", rule);
   }
   RULE.check(rule);
-  const checked: Record<string, unknown> = {};
-  for (const [name, value] of Object.entries(rule) as [keyof LinkRule, unknown][]) {
-    if (value === undefined) continue;
-    const expected = expectationFor(name, value);
-    if (expected !== undefined) throw invalidOption(name, expected, value);
-    checked[name] = name === "delayMs" ? [...(value as readonly number[])] : value;
-  }
-  return checked;
-}
-
-/** Describes the values that a field accepts. Undefined if `value` is one of them. */
-function expectationFor(name: keyof LinkRule, value: unknown): string | undefined {
-  switch (name) {
-    case "drop":
-    case "duplicate":
-    case "reorder":
-      return typeof value === "number" && value >= 0 && value <= 1 ? undefined : "a probability from 0 to 1";
-    case "delayMs":
-      return isDelay(value) ? undefined : `[min, max] in milliseconds, 0 <= min <= max <= ${MAX_TIMER_MS}`;
-    case "blocked":
-      return typeof value === "boolean" ? undefined : "a boolean";
-  }
+  const fields = Object.entries(rule).filter(([, value]) => value !== undefined);
+  return Object.fromEntries(fields.map(([name, value]) => [name, name === "delayMs" ? [...value] : value]));
 }
 
 function isDelay(value: unknown): boolean {

@@ -1,3 +1,4 @@
+import { BOOLEAN } from "../../base/option-types.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { strictOptions, type Warn } from "../../base/option-names.ts";
 import type { Random } from "../../base/random.ts";
@@ -21,7 +22,7 @@ interface LabrpcPlan {
   readonly drop: boolean;
 }
 
-const PROFILE = strictOptions<LabrpcProfile>("labrpc: ", { unreliable: true, longDelays: true, longReordering: true });
+const PROFILE = strictOptions<LabrpcProfile>("labrpc: ", { unreliable: BOOLEAN, longDelays: BOOLEAN, longReordering: BOOLEAN });
 const EXPECTED = "a profile such as { unreliable: true }, or undefined to end the emulation";
 const AT_ONCE: LabrpcPlan = { delayMs: 0, drop: false };
 
@@ -61,8 +62,5 @@ export function checkLabrpcProfile(profile: LabrpcProfile): LabrpcProfile {
   if (profile === null || (typeof profile === "string" && profile !== ""))
     throw invalidOption("labrpc", EXPECTED, profile);
   PROFILE.check({ ...profile });
-  for (const [name, value] of Object.entries(profile)) {
-    if (value !== undefined && typeof value !== "boolean") throw invalidOption(name, "a boolean", value);
-  }
   return { ...profile };
 }

@@ -1,6 +1,8 @@
+import { optionType } from "../../base/option-types.ts";
+import { checkArgument, HISTORY } from "../arguments.ts";
+import { FUNCTION, integerIn, numberIn, SIGNAL } from "../../base/option-types.ts";
 import { availableParallelism } from "node:os";
 import { RaftError } from "../../base/errors.ts";
-import { invalidOption } from "../../base/invalid-option.ts";
 import { lenientOptions } from "../../base/option-names.ts";
 import { processWarning } from "../../base/process-warning.ts";
 import { nextIteration } from "../../timers.ts";
@@ -14,11 +16,12 @@ import { isBuiltIn } from "./models.ts";
 import { checkPartition, type Exhausted, type Limits, now, type PartitionResult } from "./partition.ts";
 import type { Task } from "./worker.ts";
 
+const MODEL = optionType("a model with the functions init and step, such as keyValueModel", (model) => [Object(model).init, Object(model).step].every(FUNCTION.accepts));
 const CHECK = lenientOptions<CheckOptions>("checkLinearizable: ", {
-  timeoutMs: true,
-  maxSteps: true,
-  threads: true,
-  signal: true,
+  timeoutMs: numberIn("a number of 0 or more", 0),
+  maxSteps: numberIn("a number of 0 or more", 0),
+  threads: integerIn("a whole number of 0 or more", 0),
+  signal: SIGNAL,
 });
 
 /** Options of {@link checkLinearizable}. */
@@ -112,6 +115,8 @@ export async function checkLinearizable<State, Input, Output>(
   options: CheckOptions = {},
 ): Promise<CheckResult<Input, Output>> {
   CHECK.check(options, processWarning);
+  checkArgument("checkLinearizable: history", history, HISTORY);
+  checkArgument("checkLinearizable: model", model, MODEL);
   const operations = [...history];
   try {
     const result = await decide(operations, model, options);
@@ -139,8 +144,8 @@ async function decide<State, I, O>(history: Operation<I, O>[], model: Model<Stat
   const { signal } = options;
   signal?.throwIfAborted();
   const limits = {
-    deadline: now() + positive("timeoutMs", options.timeoutMs),
-    maxSteps: positive("maxSteps", options.maxSteps),
+    deadline: now() + (options.timeoutMs ?? Number.POSITIVE_INFINITY),
+    maxSteps: (options.maxSteps ?? Number.POSITIVE_INFINITY),
   };
   const partitions = split(history, model);
   const threads = threadsFor(model, options.threads);
@@ -156,15 +161,7 @@ async function decide<State, I, O>(history: Operation<I, O>[], model: Model<Stat
   return conclude(partitions, results);
 }
 
-function positive(name: string, value = Number.POSITIVE_INFINITY): number {
-  if (typeof value === "number" && value >= 0) return value;
-  throw invalidOption(name, "a number of 0 or more", value);
-}
-
 function threadsFor(model: object, wanted: number | undefined): number {
-  if (wanted !== undefined && !(Number.isSafeInteger(wanted) && wanted >= 0)) {
-    throw invalidOption("threads", "a whole number of 0 or more", wanted);
-  }
   if (!isBuiltIn(model as Model<never, never, never>)) return 0;
   return wanted ?? availableParallelism();
 }

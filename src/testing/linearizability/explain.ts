@@ -1,3 +1,5 @@
+import { objectWith } from "../../base/object-type.ts";
+import { checkArgument, DESCRIBER } from "../arguments.ts";
 import type { Operation } from "../history.ts";
 import { inspectShort } from "../inspect-short.ts";
 import type { Violation } from "./check.ts";
@@ -25,6 +27,8 @@ export function explain<State, Input, Output>(
   violation: Violation<Input, Output>,
   model: Model<State, Input, Output>,
 ): string {
+  checkArgument("explain: violation", violation, objectWith("one of a result's violations", "culprit"));
+  checkArgument("explain: model", model, DESCRIBER);
   const { partition, culprit, completed, order, state, prefix, isShortest } = violation;
   const describeLine = (operation: Operation<Input, Output>) =>
     `  client ${operation.client}: ${describeOperation(operation, model as Model<never, Input, Output>)}, ${span(operation, end)}`;

@@ -1,3 +1,4 @@
+import { checkArgument, DESCRIBER, LIST } from "../arguments.ts";
 import type { Operation } from "../history.ts";
 import type { Violation } from "./check.ts";
 import { describeOperation } from "./explain.ts";
@@ -27,6 +28,8 @@ export function drawHistory<State, Input, Output>(
   violations: readonly Violation<Input, Output>[],
   model: Model<State, Input, Output>,
 ): string {
+  checkArgument("drawHistory: violations", violations, LIST);
+  checkArgument("drawHistory: model", model, DESCRIBER);
   return `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><title>Not linearizable</title><style>${STYLE}
 ${DRAWING_STYLE}</style></head><body>

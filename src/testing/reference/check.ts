@@ -44,6 +44,7 @@ export function checkCluster(records: readonly IncarnationRecord[]): Conformance
 
 /** Describes a rejection in two lines: what the peer did, and which rule forbids it. */
 export function explainRejection({ peer, incarnation, step, rule, section, reason }: Rejection): string {
+  if (rule === undefined) throw new TypeError("explainRejection: expected result.rejection, got no rejection");
   const where = step === undefined ? "" : `, step ${step}`;
   return `${peer}, incarnation ${incarnation}${where}: ${reason}\n${rule}: ${section}`;
 }

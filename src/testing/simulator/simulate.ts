@@ -1,3 +1,5 @@
+import { checkArgument, LIST } from "../arguments.ts";
+import { BOOLEAN, FLAG, FUNCTION, integerIn, isOn, numberIn, SIGNAL, tolerant } from "../../base/option-types.ts";
 import { availableParallelism } from "node:os";
 import * as v from "valibot";
 import { invalidOption } from "../../base/invalid-option.ts";
@@ -14,24 +16,29 @@ import { createRunner } from "./runner.ts";
 import type { Reduction } from "./shrink.ts";
 
 // `seed` is an option of `spawnCluster` and `drawNemesis`, which also take `peers`.
+const MAX_SEED = 2 ** 32 - 1;
+/** A day. */
+const MAX_MS = 86_400_000;
+const integer = (min: number, max: number) => integerIn(`a whole number from ${min} to ${max}`, min, max);
+
 const SIMULATE = lenientOptions<SimulateOptions>(
   "simulate: ",
   {
-    seeds: true,
+    seeds: { ...LIST, expected: "[first, last]" },
     machine: true,
-    forMs: true,
-    peers: true,
-    conformance: true,
-    compareResults: true,
-    traceLines: true,
+    forMs: numberIn(`a number of milliseconds from 1 to ${MAX_MS}`, 1, MAX_MS),
+    peers: integer(1, 7),
+    conformance: FLAG,
+    compareResults: BOOLEAN,
+    traceLines: integer(1, 1_000_000),
     quiesce: true,
-    threads: true,
-    stuckMs: true,
-    maxFailures: true,
-    shrink: true,
+    threads: integer(0, 1_024),
+    stuckMs: integer(0, MAX_MS),
+    maxFailures: integer(1, MAX_SEED),
+    shrink: FLAG,
     reduction: true,
-    signal: true,
-    onResult: true,
+    signal: SIGNAL,
+    onResult: tolerant(FUNCTION, (value) => value === null),
   },
   { ignored: ["seed"] },
 );
@@ -110,9 +117,6 @@ export interface SimulationReport {
   readonly warnings: readonly string[];
 }
 
-const MAX_SEED = 2 ** 32 - 1;
-/** A day. */
-const MAX_MS = 86_400_000;
 /** How many seeds are run twice to check that a user's machine is deterministic. */
 const SEEDS_RUN_TWICE = 5;
 
@@ -151,7 +155,7 @@ export async function simulate(options: SimulateOptions = {}): Promise<Simulatio
     const again = reduction === undefined ? [...failed.keys()].sort((one, other) => one - other) : [first];
     for (const seed of again) {
       const { investigate } = await import("./investigate.ts");
-      const how = { shrink: (options.shrink ?? true) && seed === again[0], reduction, traceLines };
+      const how = { shrink: isOn(options.shrink ?? true) && seed === again[0], reduction, traceLines };
       const failure = await investigate(seed, task, { ...how, earlierResult: failed.get(seed) }, runner);
       if (reduction !== undefined) results.push(failure.result);
       if (failure.result.violation !== undefined) failures.push(failure);
@@ -191,6 +195,7 @@ function reportOf(results: readonly RunResult[], failures: readonly SimulationFa
 export function checkOptions(options: SimulateOptions) {
   SIMULATE.check(options, processWarning);
   REDUCTION.check(options.reduction, processWarning);
+  const conformance = isOn(options.conformance);
   const {
     seeds = [1, 100],
     forMs = 60_000,
@@ -199,34 +204,24 @@ export function checkOptions(options: SimulateOptions) {
     stuckMs,
     maxFailures = 1,
     machine,
-    quiesce = options.conformance ? false : ("drawn" as const),
+    quiesce = conformance ? false : ("drawn" as const),
     compareResults = true,
   } = options;
   const [first, last] = seeds;
-  integer("seeds", first, 0, MAX_SEED);
-  integer("seeds", last, 0, MAX_SEED);
+  for (const seed of [first, last]) checkArgument("seeds", seed, integer(0, MAX_SEED));
   if (last < first)
     throw invalidOption("seeds", "a non-empty range, with the first seed no greater than the last", seeds);
   if (options.reduction !== undefined && first !== last)
     throw invalidOption("reduction", "a single seed with it", seeds);
-  if (typeof forMs !== "number" || !(forMs >= 1 && forMs <= MAX_MS)) {
-    throw invalidOption("forMs", `a number of milliseconds from 1 to ${MAX_MS}`, forMs);
-  }
   const untilMs = options.reduction?.untilMs ?? forMs;
   if (typeof untilMs !== "number" || !(untilMs >= 1 && untilMs <= forMs)) {
     throw invalidOption("reduction.untilMs", `a number of milliseconds from 1 to forMs, which is ${forMs}`, untilMs);
   }
-  if (peers !== undefined) integer("peers", peers, 1, 7);
-  integer("threads", threads, 0, 1_024);
-  if (stuckMs !== undefined) integer("stuckMs", stuckMs, 0, MAX_MS);
-  integer("maxFailures", maxFailures, 1, MAX_SEED);
-  if (options.traceLines !== undefined) integer("traceLines", options.traceLines, 1, 1_000_000);
-  if (typeof compareResults !== "boolean") throw invalidOption("compareResults", "true or false", compareResults);
-  if (quiesce && options.conformance) throw invalidOption("quiesce", "false, since conformance is true", quiesce);
+  if (quiesce && conformance) throw invalidOption("quiesce", "false, since conformance is true", quiesce);
   const spec = specOf(machine);
   // Membership changes test the algorithm. For a user's own module, they would only make failures harder to read.
   const plan = { forMs, peers, quiesce, mayChange: spec.module === undefined };
-  const task = { machine: spec, plan, conformance: options.conformance ?? false, compareResults, stuckMs };
+  const task = { machine: spec, plan, conformance, compareResults, stuckMs };
   return { seeds, task, threads, maxFailures };
 }
 
@@ -239,9 +234,4 @@ function specOf(machine: SimulateOptions["machine"]): MachineSpec {
 
 function hrefOf(module: unknown): string {
   return parseStrictly(MODULE, { machine: module }).machine;
-}
-
-function integer(name: string, value: unknown, min: number, max: number): void {
-  if (Number.isInteger(value) && (value as number) >= min && (value as number) <= max) return;
-  throw invalidOption(name, `a whole number from ${min} to ${max}`, value);
 }

@@ -1,3 +1,4 @@
+import { SIGNAL } from "../../base/option-types.ts";
 import type { ScriptedFaults } from "../../actors/fault-control.ts";
 import { takingHandles } from "../../actors/fault-options.ts";
 import type { ChangeOptions } from "../../actors/membership-options.ts";
@@ -29,7 +30,7 @@ import { Looks } from "./looks.ts";
 import { type ClusterSettings, settingsOf } from "./settings.ts";
 import { SimulatedPeers } from "./simulated-peers.ts";
 
-const LEADER = lenientOptions("leader: ", { signal: true });
+const LEADER = lenientOptions("leader: ", { signal: SIGNAL });
 /** How much longer `advance` may take, so that the commands of the alarms that have just rung are applied. */
 const RINGING_MS = 1_000;
 
