@@ -1,6 +1,6 @@
-import { numberIn, oneOf } from "../base/option-types.ts";
 import { invalidOption } from "../base/invalid-option.ts";
 import { type OptionNames, strictOptions, type Warn } from "../base/option-names.ts";
+import { numberIn, oneOf } from "../base/option-types.ts";
 import { isPeerRef, type PeerRef, peerIdOf } from "../base/peer-ref.ts";
 import type { ClockFault, ScriptedFaults } from "./fault-control.ts";
 import type { DiskFault } from "./shared/disk-faults.ts";

@@ -1,10 +1,10 @@
-import { SIGNAL } from "../base/option-types.ts";
 import { forgetAbort, whenAborted } from "../base/abort.ts";
 import type { Outcome } from "../base/deferred.ts";
 import { RaftError } from "../base/errors.ts";
 import { Fifo } from "../base/fifo.ts";
 import { invalidOption } from "../base/invalid-option.ts";
 import { strictOptions, type Warn } from "../base/option-names.ts";
+import { SIGNAL } from "../base/option-types.ts";
 import { peerIdOf } from "../base/peer-ref.ts";
 import { aborted } from "../client/call-errors.ts";
 import type { Message, MessageType, PeerId } from "../raft/message.ts";

@@ -9,7 +9,7 @@ import { interruptible } from "./interrupt.ts";
 import { isDirectory, withoutUnmounted } from "./is-directory.ts";
 import { printAll, stderr, stdoutStream } from "./output.ts";
 import { inTemporaryFolder } from "./temporary-folder.ts";
-import { parseWithArguments, printAnswer, UsageError } from "./usage.ts";
+import { asPath, parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
 const HELP = `flotilla backup <directory>... <file>: copies a cluster to one file
 flotilla backup --etcd <addresses> --prefix <prefix> <file>: copies the data of hosts
@@ -42,7 +42,7 @@ export async function backup(args: string[]): Promise<number> {
   });
   if (values.help) return printAnswer(HELP);
   const isOnEtcd = Object.keys(ETCD_OPTIONS).some((option) => option in values);
-  const [sources, file] = [positionals.slice(0, -1), positionals.at(-1)];
+  const [sources, file] = [positionals.slice(0, -1).map(asPath), positionals.map(asPath).at(-1)];
   if (file === undefined && !isOnEtcd) throw new UsageError("backup: a directory is missing");
   refuseArchives("backup", sources);
   if (file === undefined || (sources.length === 0 && !isOnEtcd))

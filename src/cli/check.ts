@@ -13,7 +13,7 @@ import { keyValueModel } from "../testing/linearizability/key-value.ts";
 import { drawHistory } from "../testing/linearizability/picture.ts";
 import { interruptible } from "./interrupt.ts";
 import { isAllWritten, stderr, stdout } from "./output.ts";
-import { parseNumber, parseWithArguments, printAnswer, UsageError } from "./usage.ts";
+import { asPath, parseNumber, parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
 const HELP = `flotilla check <history>: checks whether a history of a key-value map is linearizable
 
@@ -61,7 +61,7 @@ async function checkFile(args: string[]): Promise<number> {
     help: { type: "boolean", default: false },
   });
   if (values.help) return printAnswer(HELP);
-  const [file, ...others] = positionals;
+  const [file, ...others] = positionals.map(asPath);
   if (file === undefined) throw new UsageError("check: a file is missing");
   if (others.length > 0) throw new UsageError(`check: expected one file, got also "${others.join('", "')}"`);
   const limit =

@@ -14,7 +14,7 @@ import { type FoundStore, type FoundStores, findStores } from "./inspect/stores.
 import { verdictInText, verdictOf } from "./inspect/verdict.ts";
 import { isDirectory, isFile, withoutUnmounted } from "./is-directory.ts";
 import { stdout } from "./output.ts";
-import { parseWithArguments, printAnswer, UsageError } from "./usage.ts";
+import { asSource, parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
 const HELP = `flotilla inspect <directory>...: shows what is in the stores of a cluster, and whether they are sound
 flotilla inspect <file>: shows the same for a backup; "-" reads it from stdin
@@ -48,7 +48,7 @@ export async function inspect(args: string[]): Promise<number> {
     help: { type: "boolean", default: false },
   });
   if (values.help) return printAnswer(HELP);
-  const [directory, ...others] = withoutUnmounted(positionals);
+  const [directory, ...others] = withoutUnmounted(positionals.map(asSource));
   if (directory === undefined) throw new UsageError("inspect: a directory is missing");
   if (isArchive(directory)) {
     if (others.length > 0) throw new UsageError(`inspect: expected one archive, got also "${others[0]}"`);

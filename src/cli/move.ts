@@ -5,7 +5,7 @@ import { interruptible } from "./interrupt.ts";
 import { isDirectory, withoutUnmounted } from "./is-directory.ts";
 import { stdout } from "./output.ts";
 import { parsePeers, resumedInText } from "./restore.ts";
-import { parseWithArguments, printAnswer, UsageError } from "./usage.ts";
+import { asPath, parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
 const HELP = `flotilla move <directory>... --etcd <addresses> --prefix <prefix>: moves a stopped cluster to etcd
 
@@ -33,7 +33,7 @@ export async function move(args: string[]): Promise<number> {
   });
   if (values.help) return printAnswer(HELP);
   // A cluster is moved back only into directories that all exist.
-  const [first, ...others] = values.back ? positionals : withoutUnmounted(positionals);
+  const [first, ...others] = values.back ? positionals.map(asPath) : withoutUnmounted(positionals.map(asPath));
   if (first === undefined) throw new UsageError("move: a directory is missing");
   refuseArchives("move", [first]);
   const stray = others.find((path) => !isDirectory(path));

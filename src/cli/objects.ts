@@ -15,7 +15,7 @@ import { inArchive, inBackup, inDirectories, type Source } from "./objects/sourc
 import { exportTo, importFrom } from "./objects/transfer.ts";
 import { printAll, stderr } from "./output.ts";
 import { parsePeers } from "./restore.ts";
-import { parseWithArguments, printAnswer, UsageError } from "./usage.ts";
+import { asSource, parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
 const HELP = `flotilla objects <directory>: shows the classes, indexes, timers, queues, failures and consumers of open() or replicate()
 flotilla objects <directory> <class>: lists the ids of a class; "" shows the object of replicate()
@@ -88,7 +88,7 @@ export async function objects(args: string[]): Promise<number> {
     help: { type: "boolean" },
   });
   if (values.help) return printAnswer(HELP);
-  const [directory, ...address] = positionals;
+  const [directory, ...address] = positionals.map((argument, at) => (at === 0 ? asSource(argument) : argument));
   if (directory === undefined) throw new UsageError("objects: a directory is missing");
   checkUsage(values, address);
   const history = values.history && parseHistoryView(address, values);

@@ -1,7 +1,7 @@
 import { rebuildPeers } from "../backup/rebuild.ts";
 import { refuseArchives } from "./archives.ts";
 import { stdout } from "./output.ts";
-import { parseWithArguments, printAnswer, UsageError } from "./usage.ts";
+import { asPath, parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
 const HELP = `flotilla rebuild <directory> <peer>...: creates new stores for peers that have lost theirs
 
@@ -23,7 +23,7 @@ Exit codes: 0 all of these peers have new stores, 1 it failed, 2 wrong usage.
 export async function rebuild(args: string[]): Promise<number> {
   const { values, positionals } = parseWithArguments(args, { help: { type: "boolean", default: false } });
   if (values.help) return printAnswer(HELP);
-  const [directory, ...others] = positionals;
+  const [directory, ...others] = positionals.map(asPath);
   const directories = others.filter((word) => /[\\/]/.test(word));
   const lost = others.filter((word) => !directories.includes(word));
   if (directory === undefined) throw new UsageError("rebuild: a directory is missing");

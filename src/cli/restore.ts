@@ -10,7 +10,7 @@ import { isArchive, isUrl, needsArchive, reportingToStderr } from "./archives.ts
 import { interruptible } from "./interrupt.ts";
 import { isDirectory } from "./is-directory.ts";
 import { stdout } from "./output.ts";
-import { parseWithArguments, printAnswer, UsageError } from "./usage.ts";
+import { asPath, asSource, parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
 const HELP = `flotilla restore <file> <directory>...: creates a new cluster from a backup or from a snapshot of etcd
 flotilla restore <archive> <directory>...: creates one from an archive, which is s3://bucket/prefix or its folder
@@ -49,7 +49,7 @@ export async function restore(args: string[]): Promise<number> {
     help: { type: "boolean", default: false },
   });
   if (values.help) return printAnswer(HELP);
-  const [file, directory, ...others] = positionals;
+  const [file, directory, ...others] = positionals.map((argument, at) => (at === 0 ? asSource : asPath)(argument));
   if (file === undefined) throw new UsageError("restore: a backup is missing");
   if (directory === undefined) throw new UsageError("restore: a directory is missing");
   if (isUrl(directory)) throw new UsageError("restore: expected the path of a directory last, got a URL");

@@ -1,5 +1,7 @@
+import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { type ParseArgsConfig, parseArgs } from "node:util";
+import { localPath } from "../base/local-path.ts";
 import { stdout } from "./output.ts";
 
 /** A mistake in the command line. */
@@ -35,14 +37,25 @@ const DASHES = /^[\u2010-\u2015\u2212]+/;
 /** The `~` in `--directory=~/data`. Shells expand it only at the start of an argument. */
 const HOME = /(?<=^--[a-z-]+=)~(?=$|\/)/;
 
+/** An option that takes a path, joined with its value if that is a `file:` URL. */
+const PATH_OPTION =
+  /^--([a-z-]+-file|cacert|cert|data-dir|directory|export|html|import|init(-kv)?|key|kv|machine|page|raft|report)=file:/;
+
+/** Converts an argument that is a `file:` URL to its path. */
+export const asPath = (argument: string) => localPath("path", argument);
+
+/** The same for an argument that may be an archive, as a URL that names nothing is. */
+export const asSource = (argument: string) => (existsSync(asPath(argument)) ? asPath(argument) : argument);
+
 /**
- * Expands `~` after `--option=` to the home directory.
+ * Expands `~` after `--option=` to the home directory, and converts the `file:` URLs of options to paths.
  * @throws UsageError for an option that starts with a typographic dash.
  */
 function normalize(args: readonly string[]): string[] {
   const end = args.includes("--") ? args.indexOf("--") : args.length;
   return args.map((arg, at) => {
     if (at >= end) return arg;
+    if (PATH_OPTION.test(arg) || PATH_OPTION.test(`${args[at - 1]}=${arg}`)) return arg.replace(/file:.*/s, asPath);
     if (!DASHES.test(arg)) return arg.replace(HOME, () => homedir());
     throw new UsageError(`"${arg}" begins with a dash that is not a hyphen: write ${arg.replace(DASHES, "--")}`);
   });

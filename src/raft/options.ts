@@ -1,8 +1,8 @@
-import { objectWith } from "../base/object-type.ts";
-import { isObject } from "../base/is-object.ts";
-import { FUNCTION, isOn, optionType, required, text, tolerant } from "../base/option-types.ts";
 import { RaftError } from "../base/errors.ts";
+import { isObject } from "../base/is-object.ts";
+import { objectWith } from "../base/object-type.ts";
 import { lenientOptions } from "../base/option-names.ts";
+import { FUNCTION, isOn, optionType, required, text, tolerant } from "../base/option-types.ts";
 import type { Random } from "../base/random.ts";
 import type { Batch } from "./entry.ts";
 import type { PeerId } from "./message.ts";

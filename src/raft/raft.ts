@@ -1,4 +1,3 @@
-import { RAFT_ARGUMENTS } from "./options.ts";
 import { invariant } from "../base/errors.ts";
 import { advanceCommit } from "./commit.ts";
 import { extendDeferral, setWaiting } from "./deferral.ts";
@@ -21,7 +20,7 @@ import { initialState, type Stored, type StoreReader } from "./initial-state.ts"
 import { Log } from "./log.ts";
 import { changeMembership, isCaughtUp, type MembershipChange, type Refusal } from "./membership.ts";
 import { type Message, NO_ROUND, type PeerId } from "./message.ts";
-import { type RaftOptions, resolveOptions } from "./options.ts";
+import { RAFT_ARGUMENTS, type RaftOptions, resolveOptions } from "./options.ts";
 import { stayAwake, wake } from "./quiescence.ts";
 import {
   addRead,

@@ -1,11 +1,11 @@
-import { isOn, numberIn, tolerant } from "../base/option-types.ts";
 import { objectWith } from "../base/object-type.ts";
-import { STORE_OPTIONS } from "./store-options.ts";
 import { lenientOptions } from "../base/option-names.ts";
+import { isOn, numberIn, tolerant } from "../base/option-types.ts";
 import { processWarning } from "../base/process-warning.ts";
 import { SortedKeys } from "../base/sorted-keys.ts";
 import { PackedTable } from "./packed-table.ts";
 import type { StoreOptions } from "./store.ts";
+import { STORE_OPTIONS } from "./store-options.ts";
 import { storageError } from "./tables/codec.ts";
 import { openRecords } from "./tables/opening.ts";
 import { RecordStore } from "./tables/record-store.ts";

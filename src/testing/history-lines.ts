@@ -1,3 +1,4 @@
+import { objectWith } from "../base/object-type.ts";
 import { checkArgument, HISTORY } from "./arguments.ts";
 import type { ClientId } from "./history.ts";
 import { type CallField, readCall } from "./history-file/calls.ts";
@@ -43,6 +44,7 @@ type Fields = Readonly<Partial<Record<CallField, unknown>>>;
  * missing or invalid, an operation is unknown, a call ends before it begins, or two calls of one client overlap.
  */
 export function parseHistory(input: string | Uint8Array): KeyValueOperation[] {
+  checkArgument("parseHistory: input", input, objectWith("the text or the bytes of a file", "length"));
   return readHistory(input).operations;
 }
 

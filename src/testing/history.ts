@@ -1,9 +1,9 @@
-import { processWarning } from "../base/process-warning.ts";
+import { RaftError } from "../base/errors.ts";
 import { lenientOptions } from "../base/option-names.ts";
 import { FUNCTION, oneOf, required } from "../base/option-types.ts";
-import { checkArgument } from "./arguments.ts";
-import { RaftError } from "../base/errors.ts";
+import { processWarning } from "../base/process-warning.ts";
 import { performance } from "../timers.ts";
+import { checkArgument } from "./arguments.ts";
 import { currentHost } from "./globals/host.ts";
 import { preserve } from "./history-version.ts";
 import { inspectShort } from "./inspect-short.ts";

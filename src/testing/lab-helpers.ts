@@ -1,5 +1,3 @@
-import { checkArgument, NUMERIC } from "./arguments.ts";
-import { FLAG, isOn, optionType } from "../base/option-types.ts";
 import { isDeepStrictEqual } from "node:util";
 import type { Faults } from "../actors/fault-control.ts";
 import { takingOnePeer } from "../actors/fault-options.ts";
@@ -9,9 +7,11 @@ import type { Counters } from "../actors/transport/network.ts";
 import { deferred } from "../base/deferred.ts";
 import { RaftError } from "../base/errors.ts";
 import { lenientOptions, type Warn } from "../base/option-names.ts";
+import { FLAG, isOn, optionType } from "../base/option-types.ts";
 import { type PeerRef, peerIdOf } from "../base/peer-ref.ts";
 import type { PeerId } from "../raft/message.ts";
 import { asApplied } from "./applied-log.ts";
+import { checkArgument, NUMERIC } from "./arguments.ts";
 import { inspectShort } from "./inspect-short.ts";
 import type { ClusterWatch } from "./watch.ts";
 

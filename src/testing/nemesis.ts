@@ -1,18 +1,17 @@
-import { oneOf } from "../base/option-types.ts";
 import { isDeepStrictEqual } from "node:util";
-import { type PeerRef, peerIdOf } from "../base/peer-ref.ts";
-import { FUNCTION, optionType, required, SIGNAL, tolerant } from "../base/option-types.ts";
-import { checkArgument, CLUSTER, LIST, NUMERIC } from "./arguments.ts";
 import type { Supervisor } from "../actors/supervisor.ts";
 import { DRAWN_RULES, type LinkRule } from "../actors/transport/faults.ts";
 import { NODE_CLOCK, sleep } from "../base/clock.ts";
 import { RaftError } from "../base/errors.ts";
 import { invalidOption } from "../base/invalid-option.ts";
 import { lenientOptions } from "../base/option-names.ts";
+import { FUNCTION, oneOf, optionType, required, SIGNAL, tolerant } from "../base/option-types.ts";
+import { type PeerRef, peerIdOf } from "../base/peer-ref.ts";
 import { processWarning } from "../base/process-warning.ts";
 import { type Random, seededRandom } from "../base/random.ts";
 import type { PeerId } from "../raft/message.ts";
 import { majority } from "../raft/quorum.ts";
+import { CLUSTER, checkArgument, LIST, NUMERIC } from "./arguments.ts";
 import { virtualClockOf } from "./cluster-clocks.ts";
 
 const GAP = optionType("[min, max] in milliseconds", (gap) => Array.isArray(gap) && NUMERIC.accepts(gap[1] - gap[0]));
@@ -21,7 +20,10 @@ const DRAW = lenientOptions<NemesisOptions>(
   { seed: true, peers: required(LIST), clients: LIST, forMs: true, gapMs: GAP },
   { ignored: ["seeds"] },
 );
-const RUN = lenientOptions("runNemesis: ", { signal: SIGNAL, onFault: tolerant(FUNCTION, (it) => it === null) });
+const RUN = lenientOptions("runNemesis: ", {
+  signal: tolerant(SIGNAL),
+  onFault: tolerant(FUNCTION, (it) => it === null),
+});
 
 /**
  * How a partition divides the peers:

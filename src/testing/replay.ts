@@ -8,8 +8,10 @@ import {
   type RecordStart,
 } from "../actors/recording/record.ts";
 import { RecordedRaft } from "../actors/recording/recorded-raft.ts";
+import { objectWith } from "../base/object-type.ts";
 import { parseBatch } from "../raft/entry.ts";
 import type { Message } from "../raft/message.ts";
+import { checkArgument } from "./arguments.ts";
 import { type Difference, findDifference } from "./difference.ts";
 import { MemoryRecord } from "./memory-record.ts";
 import { ReplayError } from "./replay-error.ts";
@@ -21,6 +23,7 @@ import { ReplayedEnvironment } from "./replayed-environment.ts";
  * @throws ReplayError at the first step that differs from the record.
  */
 export function replay(record: RaftRecord): void {
+  checkArgument("replay: record", record, objectWith("one of the records of readRecords", "start", "steps"));
   const { steps } = record;
   const start = withConfigurations(record.start);
   const digests = new Digests();

@@ -1,11 +1,11 @@
-import { FUNCTION } from "../base/option-types.ts";
-import { checkArgument, CLUSTER } from "./arguments.ts";
 import type { Supervisor } from "../actors/supervisor.ts";
 import { monotonicNow } from "../base/monotonic.ts";
+import { FUNCTION } from "../base/option-types.ts";
 import type { ClusterEvent } from "../monitoring/cluster-event.ts";
 import type { TraceStep } from "../monitoring/trace.ts";
 import type { PeerId } from "../raft/message.ts";
 import { clearInterval, setInterval } from "../timers.ts";
+import { CLUSTER, checkArgument } from "./arguments.ts";
 import { virtualClockOf } from "./cluster-clocks.ts";
 
 /**

@@ -1,6 +1,6 @@
-import { BOOLEAN } from "../../base/option-types.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { strictOptions, type Warn } from "../../base/option-names.ts";
+import { BOOLEAN } from "../../base/option-types.ts";
 import type { Random } from "../../base/random.ts";
 
 /**
@@ -22,7 +22,11 @@ interface LabrpcPlan {
   readonly drop: boolean;
 }
 
-const PROFILE = strictOptions<LabrpcProfile>("labrpc: ", { unreliable: BOOLEAN, longDelays: BOOLEAN, longReordering: BOOLEAN });
+const PROFILE = strictOptions<LabrpcProfile>("labrpc: ", {
+  unreliable: BOOLEAN,
+  longDelays: BOOLEAN,
+  longReordering: BOOLEAN,
+});
 const EXPECTED = "a profile such as { unreliable: true }, or undefined to end the emulation";
 const AT_ONCE: LabrpcPlan = { delayMs: 0, drop: false };
 

@@ -1,11 +1,10 @@
-import { optionType } from "../../base/option-types.ts";
-import { checkArgument, HISTORY } from "../arguments.ts";
-import { FUNCTION, integerIn, numberIn, SIGNAL } from "../../base/option-types.ts";
 import { availableParallelism } from "node:os";
 import { RaftError } from "../../base/errors.ts";
 import { lenientOptions } from "../../base/option-names.ts";
+import { FUNCTION, integerIn, numberIn, optionType, SIGNAL } from "../../base/option-types.ts";
 import { processWarning } from "../../base/process-warning.ts";
 import { nextIteration } from "../../timers.ts";
+import { checkArgument, HISTORY } from "../arguments.ts";
 import type { Operation } from "../history.ts";
 import { hasCopiedInstance, withOriginals } from "../history-version.ts";
 import { inspectShort } from "../inspect-short.ts";
@@ -16,7 +15,9 @@ import { isBuiltIn } from "./models.ts";
 import { checkPartition, type Exhausted, type Limits, now, type PartitionResult } from "./partition.ts";
 import type { Task } from "./worker.ts";
 
-const MODEL = optionType("a model with the functions init and step, such as keyValueModel", (model) => [Object(model).init, Object(model).step].every(FUNCTION.accepts));
+const MODEL = optionType("a model with the functions init and step, such as keyValueModel", (model) =>
+  [Object(model).init, Object(model).step].every(FUNCTION.accepts),
+);
 const CHECK = lenientOptions<CheckOptions>("checkLinearizable: ", {
   timeoutMs: numberIn("a number of 0 or more", 0),
   maxSteps: numberIn("a number of 0 or more", 0),
@@ -145,7 +146,7 @@ async function decide<State, I, O>(history: Operation<I, O>[], model: Model<Stat
   signal?.throwIfAborted();
   const limits = {
     deadline: now() + (options.timeoutMs ?? Number.POSITIVE_INFINITY),
-    maxSteps: (options.maxSteps ?? Number.POSITIVE_INFINITY),
+    maxSteps: options.maxSteps ?? Number.POSITIVE_INFINITY,
   };
   const partitions = split(history, model);
   const threads = threadsFor(model, options.threads);

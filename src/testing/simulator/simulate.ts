@@ -1,14 +1,14 @@
-import { checkArgument, LIST } from "../arguments.ts";
-import { BOOLEAN, FLAG, FUNCTION, integerIn, isOn, numberIn, SIGNAL, tolerant } from "../../base/option-types.ts";
 import { availableParallelism } from "node:os";
 import * as v from "valibot";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { isUrl } from "../../base/local-path.ts";
 import { lenientOptions } from "../../base/option-names.ts";
+import { BOOLEAN, FLAG, FUNCTION, integerIn, isOn, numberIn, SIGNAL, tolerant } from "../../base/option-types.ts";
 import { processWarning } from "../../base/process-warning.ts";
 import type { MachineSpec } from "../../machine/load.ts";
 import { parseStrictly } from "../../options/parse-strictly.ts";
 import { machineModule } from "../../options/schema.ts";
+import { checkArgument, LIST } from "../arguments.ts";
 import { addCounts, type CallCounts, noCalls, warningsOfErrors } from "./call-counts.ts";
 import type { SimulationFailure } from "./investigate.ts";
 import type { RunResult } from "./run.ts";
@@ -31,7 +31,7 @@ const SIMULATE = lenientOptions<SimulateOptions>(
     conformance: FLAG,
     compareResults: BOOLEAN,
     traceLines: integer(1, 1_000_000),
-    quiesce: true,
+    quiesce: FLAG,
     threads: integer(0, 1_024),
     stuckMs: integer(0, MAX_MS),
     maxFailures: integer(1, MAX_SEED),
@@ -196,6 +196,7 @@ export function checkOptions(options: SimulateOptions) {
   SIMULATE.check(options, processWarning);
   REDUCTION.check(options.reduction, processWarning);
   const conformance = isOn(options.conformance);
+  const quiesce = options.quiesce === undefined && !conformance ? ("drawn" as const) : isOn(options.quiesce);
   const {
     seeds = [1, 100],
     forMs = 60_000,
@@ -204,7 +205,6 @@ export function checkOptions(options: SimulateOptions) {
     stuckMs,
     maxFailures = 1,
     machine,
-    quiesce = conformance ? false : ("drawn" as const),
     compareResults = true,
   } = options;
   const [first, last] = seeds;

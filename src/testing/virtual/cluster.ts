@@ -1,4 +1,3 @@
-import { SIGNAL } from "../../base/option-types.ts";
 import type { ScriptedFaults } from "../../actors/fault-control.ts";
 import { takingHandles } from "../../actors/fault-options.ts";
 import type { ChangeOptions } from "../../actors/membership-options.ts";
@@ -10,6 +9,7 @@ import type { Outcome } from "../../base/deferred.ts";
 import { RaftError } from "../../base/errors.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { lenientOptions } from "../../base/option-names.ts";
+import { SIGNAL, tolerant } from "../../base/option-types.ts";
 import type { PeerRef } from "../../base/peer-ref.ts";
 import { messageOf } from "../../base/thrown.ts";
 import { BaseEngine } from "../../client/base-engine.ts";
@@ -30,7 +30,7 @@ import { Looks } from "./looks.ts";
 import { type ClusterSettings, settingsOf } from "./settings.ts";
 import { SimulatedPeers } from "./simulated-peers.ts";
 
-const LEADER = lenientOptions("leader: ", { signal: SIGNAL });
+const LEADER = lenientOptions("leader: ", { signal: tolerant(SIGNAL) });
 /** How much longer `advance` may take, so that the commands of the alarms that have just rung are applied. */
 const RINGING_MS = 1_000;
 
