@@ -9,7 +9,7 @@ try {
 
   // The first leader is cut off. It appends a command to its log, but cannot send it to anyone.
   const first = await cluster.checkOneLeader();
-  await cluster.disconnect(first.id);
+  await cluster.disconnect(first);
   await cluster.begin(first.id, put(2));
 
   // The other two elect a new leader and commit another command at the same index.
@@ -17,11 +17,11 @@ try {
 
   // The new leader is cut off and the first one comes back. Its extra entry must be overwritten.
   const second = await cluster.checkOneLeader();
-  await cluster.disconnect(second.id);
-  await cluster.connect(first.id);
+  await cluster.disconnect(second);
+  await cluster.connect(first);
   await cluster.one(put(4), 2, { retry: true });
 
-  await cluster.connect(second.id);
+  await cluster.connect(second);
   await cluster.one(put(5), 3, { retry: true });
   console.log(`applied the lost command: ${(await cluster.appliedBy(put(2))).length} peers`);
 } finally {

@@ -7,12 +7,12 @@ try {
 
   // Cuts the leader off. The other four elect a new leader and apply the next command.
   const old = await cluster.checkOneLeader();
-  await cluster.disconnect(old.id);
+  await cluster.disconnect(old);
   const leader = await cluster.checkOneLeader();
   await cluster.one({ op: "put", key: "a", value: 2 }, 4);
 
   // The old leader may accept a command before it learns of the new one, and then lose it. `retry` proposes it again.
-  await cluster.connect(old.id);
+  await cluster.connect(old);
   await cluster.one({ op: "put", key: "a", value: 3 }, 5, { retry: true });
 
   // Prints "true 3": there was a new leader, and the old one has caught up.

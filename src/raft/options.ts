@@ -162,10 +162,12 @@ export function resolveOptions(options: RaftOptions, incarnation: number | undef
 function parseOption([name, value]: [string, unknown]): [string, unknown] {
   if (name === "electionMs") return [name, Array.from(value as unknown[], Number)];
   if (name === "coldStart") return [name, isOn(value)];
-  return [name, [NUMBER, POSITIVE, INTERVAL].includes(Reflect.get(TYPES, name)) ? Number(value) : value];
+  return [name, [NUMBER, NUMBER_OR_OFF, POSITIVE, INTERVAL].includes(Reflect.get(TYPES, name)) ? Number(value) : value];
 }
 
 const NUMBER = optionType("a number", (value) => !Number.isNaN(Number(value)));
+/** NaN, as from an unset variable, leaves a feature off. */
+const NUMBER_OR_OFF = tolerant(NUMBER, Number.isNaN);
 const POSITIVE = optionType("a number above 0", (value) => Number(value) > 0);
 const INTERVAL = required(optionType("milliseconds", (value) => Number(value) >= 0));
 const RANGE = optionType("[min, max] in milliseconds", (it) => isObject(it) && +Object(it)[0] <= +Object(it)[1]);
@@ -179,15 +181,15 @@ const TYPES = {
   maxInflightMessages: POSITIVE,
   maxInflightBytes: POSITIVE,
   commitNewsMs: NUMBER,
-  majorityFirstMs: NUMBER,
-  maxDeferredBytes: NUMBER,
+  majorityFirstMs: NUMBER_OR_OFF,
+  maxDeferredBytes: NUMBER_OR_OFF,
   snapshotTail: NUMBER,
   snapshotTailMax: NUMBER,
   snapshotTailBytes: NUMBER,
   streamedTailMs: NUMBER,
   cacheBytes: NUMBER,
-  leaseMs: NUMBER,
-  probeMs: NUMBER,
+  leaseMs: NUMBER_OR_OFF,
+  probeMs: NUMBER_OR_OFF,
   coldStart: true,
   incarnation: NUMBER,
   noopData: true,

@@ -75,8 +75,8 @@ export class Raft {
    * InvariantError if the stored log and snapshot are inconsistent.
    */
   constructor(options: RaftOptions, stored: Stored, reader: StoreReader, now: number) {
+    const resolved = resolveOptions(options, stored?.incarnation);
     RAFT_ARGUMENTS.check({ stored, now });
-    const resolved = resolveOptions(options, stored.incarnation);
     const { cacheBytes, onEvicted } = resolved;
     const { snapshot } = stored;
     const log = new Log(stored, (from, maxBytes) => reader.read(from, maxBytes), cacheBytes, onEvicted);

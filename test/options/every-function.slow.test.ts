@@ -28,7 +28,7 @@ const NOT_OPTIONS = [
 ];
 
 /** Options whose values are objects of another kind. */
-const NOT_NESTED = ["logger", "identity", "configuration", "gate", "disk", "sink", "digests", "from"];
+const NOT_NESTED = ["logger", "identity", "configuration", "gate", "disk", "sink", "digests", "from", "to", "id"];
 
 /** Options that are refused whatever their settings are. */
 const REFUSED = ["simulateCluster(options).archive", "simulateCluster(options).scrub"];
@@ -41,6 +41,7 @@ const declared = declaredOptions()
 
 /** Stands for an argument that is not read before the options are checked. */
 const UNUSED = {} as never;
+const RAFT = { id: "a", heartbeatMs: 10, electionMs: [50, 100], random: () => 0 } as const;
 
 class Account {
   static indexes = { byName: ["name"] } as const;
@@ -223,7 +224,7 @@ beforeAll(async () => {
       "moveToEtcd(options)": (options) => moveToEtcd(cluster.directory, UNUSED, options),
       "openPage(options)": (options) => openPage(cluster, options),
       "RecordedRaft(options)": (options) => new testing.RecordedRaft(options, UNUSED, UNUSED, UNUSED, UNUSED),
-      "RecordedRaft(targets)": (options) => new testing.RecordedRaft(UNUSED, UNUSED, UNUSED, UNUSED, options),
+      "RecordedRaft(targets)": (options) => new testing.RecordedRaft(RAFT, UNUSED, UNUSED, UNUSED, options),
       "TestClusterOf.propose(options)": (options) => simulated.propose(1, options),
       "TestClusterOf.query(options)": (options) => simulated.query(1, options),
       "TestClusterOf.session(options)": (options) => simulated.session(options),

@@ -115,8 +115,8 @@ describe("simulate", { timeout: 300_000 }, () => {
       "seeds: expected a non-empty range, with the first seed no greater than the last, got [ 5, 4 ]",
     ],
     [{ seeds: [-1, 4] }, "seeds: expected a whole number from 0 to 4294967295, got -1"],
-    [{ forMs: 0 }, "forMs: expected a number of milliseconds from 1 to 86400000, got 0"],
-    [{ peers: 8 }, "peers: expected a whole number from 1 to 7, got 8"],
+    [{ forMs: 0 }, "simulate: forMs: expected a number of milliseconds from 1 to 86400000, got 0"],
+    [{ peers: 8 }, "simulate: peers: expected a whole number from 1 to 7, got 8"],
     [
       { machine: "https://example.com/machine.js" },
       "machine: expected the file: or data: URL, or the path, of a module that exports a class by default, got 'https://example.com/machine.js'",
