@@ -95,6 +95,13 @@ test("docs/guides/testing.md begins with a suite that runs here, and shows its s
   expect(machine).toBe(await asUser("fixtures/locks.ts"));
 });
 
+test("the guide to state machines shows examples that other tests run, and overloads that one compiles", async () => {
+  const [counter, overloads, ...others] = codeBlocks(await read("docs/guides/state-machines.md"));
+  const shown = await Promise.all(["counter", "ledger", "wallet"].map((name) => read(`examples/${name}-machine.ts`)));
+  expect([counter, ...others]).toEqual(shown);
+  expect((await read("test/package/types/overloads.test-d.ts")).replace(/^ {2}/gm, "")).toContain(overloads);
+});
+
 test("the API page of flotilla/raft begins with examples/raft-by-hand.ts, which another test runs", async () => {
   const [first] = codeBlocks(await read("docs/reference/api/flotilla.raft.md"));
   expect(first).toBe(await read("examples/raft-by-hand.ts"));
@@ -150,7 +157,6 @@ test.each([
   ["guides/lab.md", ["lab-rejoin.ts"]],
   ["guides/page.md", ["live-page.ts"]],
   ["guides/simulating.md", ["simulate.ts"]],
-  ["guides/state-machines.md", ["counter-machine.ts", "ledger-machine.ts", "wallet-machine.ts"]],
   ["guides/tutorial.md", ["tutorial/order.ts", "tutorial/order.test.ts", "tutorial/server.ts"]],
   ["guides/objects.md", ["many-objects.ts"]],
   ["guides/tasks.md", ["tasks.ts"]],

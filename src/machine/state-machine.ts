@@ -1,3 +1,5 @@
+import type { Inputs, Outputs, OverloadsOf } from "./overloads.ts";
+
 /** A command's position in the log. All peers pass the same context with the same command. */
 export interface ApplyContext {
   /** The index of the command's log entry. Indexes ascend with gaps, since some log entries hold no command. */
@@ -214,17 +216,21 @@ export type AnyStateMachine = StateMachine | DurableStateMachine;
 export type StateMachineClass = new (options?: unknown) => AnyStateMachine;
 
 /** The commands that a state machine accepts. */
-export type CommandOf<Machine> = Machine extends { apply(command: infer Command, ...others: never[]): unknown }
-  ? Command
-  : never;
+export type CommandOf<Machine> =
+  | (Machine extends { apply(command: infer Command, ...others: never[]): unknown } ? Command : never)
+  | Inputs<OverloadsOf<Machine, "apply">>;
 
 /** What its `apply` returns. */
-export type ResultOf<Machine> = Machine extends { apply(...args: never[]): infer Result } ? Result : never;
+export type ResultOf<Machine> =
+  | (Machine extends { apply(...args: never[]): infer Result } ? Result : never)
+  | Outputs<OverloadsOf<Machine, "apply">>;
 
 /** The queries that it accepts. */
-export type QueryOf<Machine> = Machine extends { query(query: infer Query, ...others: never[]): unknown }
-  ? Query
-  : never;
+export type QueryOf<Machine> =
+  | (Machine extends { query(query: infer Query, ...others: never[]): unknown } ? Query : never)
+  | Inputs<OverloadsOf<Machine, "query">>;
 
 /** What its `query` returns. */
-export type AnswerOf<Machine> = Machine extends { query(...args: never[]): infer Answer } ? Answer : never;
+export type AnswerOf<Machine> =
+  | (Machine extends { query(...args: never[]): infer Answer } ? Answer : never)
+  | Outputs<OverloadsOf<Machine, "query">>;
