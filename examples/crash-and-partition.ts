@@ -11,8 +11,8 @@ test("no write is lost in a crash or a partition", async () => {
   await (await cluster.checkOneLeader()).crash();
   await kv.append("log", "b");
 
-  const { id } = await cluster.checkOneLeader();
-  await cluster.disconnect(id); // the other four elect a new leader
+  const leader = await cluster.checkOneLeader();
+  await cluster.disconnect(leader); // the other four elect a new leader
   await kv.append("log", "c");
 
   assert.equal((await kv.get("log"))?.value, "abc");

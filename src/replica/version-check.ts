@@ -6,6 +6,8 @@ import type { AppliedState } from "../storage/store.ts";
 
 // Decides, before a start changes anything, whether the state machine may apply what is stored.
 
+const IN_DEVELOPMENT = "If the data is only from development, you can simply delete it";
+
 /** The versions in one store. */
 export interface StoredVersions {
   /** Names the store in errors. */
@@ -110,7 +112,8 @@ export function refuseCommands(
   if (commands < appliesSince) {
     return (
       `${problem}, but version ${version} has appliesSince = ${appliesSince}. Start the previous release, or another that ` +
-      `applies version ${commands}, ${snapshot}, and then start this one. Or keep the old rules, and set appliesSince = ${commands}`
+      `applies version ${commands}, ${snapshot}, and then start this one. Or keep the old rules, and set appliesSince = ${commands}. ` +
+      IN_DEVELOPMENT
     );
   }
   if (!isDurable || !canMigrate || commands >= (stateVersion ?? commands)) return undefined;
@@ -147,7 +150,7 @@ function refuseState(machine: Declaration, { name, state }: StoredVersions): Raf
   if (state.version > version) return refusal("run the state machine and the release that wrote it, or a later one");
   const isOutdated = isVersioned ? state.version < appliesSince : state.index > 0 && state.version < version;
   if (!isDurable || canMigrate || !isOutdated) return undefined;
-  return refusal("add a migrate method, which may be empty if the format is unchanged");
+  return refusal(`add a migrate method, which may be empty if the format is unchanged. ${IN_DEVELOPMENT}`);
 }
 
 /** A running store after its next write-back, if its state machine is durable and has no `appliesSince`. */

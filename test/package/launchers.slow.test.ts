@@ -1,9 +1,9 @@
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { stripVTControlCharacters } from "node:util";
+import { promisify, stripVTControlCharacters } from "node:util";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { APP_KINDS, checkLauncher, edit, launchersOf } from "./launchers.ts";
 import { makeProject, type Project } from "./project.ts";
@@ -50,4 +50,19 @@ it("the README's first app runs under --watch through edits of both its files", 
   expect(await nextRun()).toEqual(["12"]);
   await edit(join(cwd, "counter.ts"), "return this.total", 'return "total: " + this.total');
   expect(await nextRun()).toEqual(["total: 19"]);
+});
+
+it("the README's apps share a folder, and following the comment on versions never recomputes the total", async () => {
+  const cwd = join(project.folder, "readme");
+  await cp(new URL("../../examples/first-app", import.meta.url), cwd, { recursive: true });
+  await cp(new URL("../../examples/quickstart.ts", import.meta.url), join(cwd, "cart.ts"));
+  const outputOf = async (file: string) =>
+    stripVTControlCharacters((await promisify(execFile)(process.execPath, ["--import", "tsx", file], { cwd })).stdout);
+  expect(await outputOf("app.ts")).toBe("5\n");
+  expect(await outputOf("cart.ts")).toBe("lines in ada's cart: 1\n");
+
+  await edit(join(cwd, "counter.ts"), "+= amount", "+= 2 * amount");
+  await edit(join(cwd, "counter.ts"), "version = 1; // raise both", "version = 2; // raise both");
+  await edit(join(cwd, "counter.ts"), "appliesSince = 1", "appliesSince = 2");
+  await expect(outputOf("app.ts")).rejects.toThrow("only from development, you can simply delete it");
 });
