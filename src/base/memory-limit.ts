@@ -7,6 +7,7 @@ const MIB = 1 << 20;
 const AMPLE_BYTES = 2_048 * MIB;
 /** No size shrinks by more than this many halvings. */
 const MAX_HALVINGS = 4;
+const YOUNG_GENERATION_MB = 24;
 
 /** The key under which a thread passes the limit on to those that it starts, so that all of them agree. */
 const KEY = "flotilla.memoryLimit";
@@ -31,12 +32,14 @@ export function fitted(usualBytes: number): number {
 }
 
 /**
- * The heap limits of a new thread; none from 2 GiB on. The young generation is small, since every busy thread fills its
- * own. `--max-semi-space-size` overrides that.
+ * The heap limits of a new thread. The young generation is small, since every busy thread fills its own, and V8 would
+ * let each grow to 48 MB or more. `--max-semi-space-size` overrides that.
  *
  * The old generation must get no limit here: if one large allocation crosses it, V8 aborts the process, not the thread.
  * A full young generation only causes a collection.
+ * @param usualMb the young generation's size if memory is ample.
  */
-export function heapLimits(): ResourceLimits {
-  return memoryLimit() >= AMPLE_BYTES ? {} : { maxYoungGenerationSizeMb: Math.max(3, Math.floor(fitted(24))) };
+export function heapLimits(usualMb = YOUNG_GENERATION_MB): ResourceLimits {
+  const allowedMb = memoryLimit() >= AMPLE_BYTES ? usualMb : Math.max(3, Math.floor(fitted(YOUNG_GENERATION_MB)));
+  return { maxYoungGenerationSizeMb: Math.min(usualMb, allowedMb) };
 }

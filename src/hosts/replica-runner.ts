@@ -15,9 +15,6 @@ import type { HostData, HostSettings, PurgeRequest, ReplicaEvent } from "./setti
 /** How long a stopping host may make no progress on its final snapshot before its thread is killed, in milliseconds. */
 const STOP_MS = 60_000;
 
-/** A replica's data all survives, which makes V8 grow the young generation to its limit, by default 48 MB. */
-const LIMITS = { maxYoungGenerationSizeMb: 12 };
-
 /** Errors that a restart would not fix. */
 const FATAL: ReadonlySet<string> = new Set([
   "ERR_INVALID_OPTION",
@@ -118,7 +115,6 @@ export class ReplicaRunner {
         name,
         stuckMs,
         preloads: this.#preloads,
-        resourceLimits: LIMITS,
         data: data satisfies Omit<HostData, "leftOut">,
         transferList: [port2],
         calls: new MachineCalls(this.#calls, 0),

@@ -55,11 +55,7 @@ export function startPool<Task, Result>(
     maxThreads: threads,
     workerData: { flotillaLoader: "probe" } satisfies LoaderData,
     ...options,
-    resourceLimits: {
-      ...(youngGenerationMb === undefined ? {} : { maxYoungGenerationSizeMb: youngGenerationMb }),
-      ...heapLimits(),
-      ...resourceLimits,
-    },
+    resourceLimits: { ...heapLimits(youngGenerationMb), ...resourceLimits },
   });
   let hasAborted = false;
   pool.on("error", (error) => {

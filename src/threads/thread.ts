@@ -20,6 +20,9 @@ export type ThreadModule =
   | "hosts/replica-thread"
   | "object/runner/runner-thread";
 
+/** The exceptions to the size in `heapLimits`. A host's data all survives, so it would only fill a larger one. */
+const YOUNG_GENERATION_MB: Partial<Record<ThreadModule, number>> = { "hosts/replica-thread": 12 };
+
 /** A worker that exchanges only flotilla's own messages with its thread, whose end of the channel is a `Parent`. */
 class OwnWorker extends Worker {
   override postMessage(message: unknown, transfer?: readonly TransferListItem[]): void {
@@ -39,16 +42,16 @@ class OwnWorker extends Worker {
  */
 export function spawnThread(
   module: ThreadModule,
-  options: WorkerOptions,
+  options: Omit<WorkerOptions, "resourceLimits">,
   flags: readonly string[] = appFlags().common,
 ): Worker {
   const url = ownModule(module);
   const loader = loaderForThreads();
   const program = loader === undefined ? url : asModule(`${loader} await import(${JSON.stringify(url.href)});`);
-  return forwardOutput(new OwnWorker(program, withLimits(options, flags)));
+  return forwardOutput(new OwnWorker(program, withLimits(module, options, flags)));
 }
 
-export interface RunOptions extends Pick<WorkerOptions, "name" | "workerData" | "transferList" | "resourceLimits"> {
+export interface RunOptions extends Pick<WorkerOptions, "name" | "workerData" | "transferList"> {
   /** The option `reuseThreads`. The thread's module must call `serveRuns`. */
   readonly reuseThreads?: boolean | undefined;
   /** The URL of the state machine or the classes that the thread will import. */
@@ -62,18 +65,18 @@ export function startRun(
   flags: readonly string[] = appFlags().common,
 ): ThreadLease {
   if (!reuseThreads) return spawnThread(module, options, flags);
-  const all = withLimits(options, flags);
+  const all = withLimits(module, options, flags);
   const { resourceLimits } = all;
   const workerData = { isReusable: true, flotillaLoader: options.workerData.flotillaLoader };
   // A thread caches its time zone.
   const key = [module, flags, resourceLimits, workerData, imports, imports && stampOf(imports), process.env["TZ"]];
-  const spawn = () => spawnThread(module, { name: `flotilla ${module}`, workerData, resourceLimits }, flags);
+  const spawn = () => spawnThread(module, { name: `flotilla ${module}`, workerData }, flags);
   return runInPool(JSON.stringify(key), spawn, all);
 }
 
-function withLimits(options: WorkerOptions, flags: readonly string[]) {
+function withLimits(module: ThreadModule, options: WorkerOptions, flags: readonly string[]) {
   const own = onlyWith(flags);
-  return { ...options, ...own, resourceLimits: { ...options.resourceLimits, ...heapLimits(), ...own.resourceLimits } };
+  return { ...options, ...own, resourceLimits: { ...heapLimits(YOUNG_GENERATION_MB[module]), ...own.resourceLimits } };
 }
 
 /** A text that changes when a module's file does, or the TypeScript file that tsx loads in its place. */

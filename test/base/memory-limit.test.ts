@@ -1,4 +1,6 @@
+import { execFile } from "node:child_process";
 import { once } from "node:events";
+import { promisify } from "node:util";
 import { Worker } from "node:worker_threads";
 import { afterEach, expect, inject, test, vi } from "vitest";
 import { fitted, heapLimits } from "../../src/base/memory-limit.ts";
@@ -7,6 +9,7 @@ import { parseHostOptions } from "../../src/hosts/options.ts";
 import { parseObjectOptions } from "../../src/object/serving/options.ts";
 import { parseOptions } from "../../src/options/supervisor-options.ts";
 import { spawnThread } from "../../src/threads/thread.ts";
+import { compiled } from "../built/compiled.ts";
 
 const MIB = 1 << 20;
 const limitTo = (bytes: number | undefined) => vi.spyOn(process, "constrainedMemory").mockReturnValue(bytes as number);
@@ -15,7 +18,8 @@ afterEach(() => vi.restoreAllMocks());
 test.each([0, undefined, 2 ** 64, 2_048 * MIB])("a limit of %s changes nothing", (limit) => {
   limitTo(limit);
   expect(fitted(64 * MIB)).toBe(64 * MIB);
-  expect(heapLimits()).toEqual({});
+  expect(heapLimits()).toEqual({ maxYoungGenerationSizeMb: 24 });
+  expect(heapLimits(192)).toEqual({ maxYoungGenerationSizeMb: 192 });
 });
 
 test.each([
@@ -52,6 +56,34 @@ test("a new thread gets a small young generation, and Node's own limit for the o
   const { resourceLimits } = worker;
   await worker.terminate();
   expect(resourceLimits).toMatchObject({ maxYoungGenerationSizeMb: 3 });
+});
+
+test("a memory limit never enlarges a young generation", () => {
+  limitTo(1_800 * MIB);
+  expect([12, 192].map((usualMb) => heapLimits(usualMb).maxYoungGenerationSizeMb)).toEqual([12, 24]);
+});
+
+test.each([
+  ["actors/peer/peer", 24],
+  ["actors/supervision/supervisor-thread", 24],
+  ["object/runner/runner-thread", 24],
+  ["hosts/replica-thread", 12],
+] as const)("without a limit, the young generation of %s has %d MB", async (module, megabytes) => {
+  limitTo(undefined);
+  const worker = spawnThread(module, {}).on("error", () => {});
+  const { resourceLimits } = worker;
+  await worker.terminate();
+  expect(resourceLimits).toMatchObject({ maxYoungGenerationSizeMb: megabytes });
+});
+
+test.each([
+  ["no flag", [], "", 24],
+  ["a flag on the command line", ["--max-semi-space-size=32"], "", 96],
+  ["a flag in NODE_OPTIONS", [], "--max-semi-space-size=32", 96],
+])("with %s, V8 gives a state machine the expected young generation", async (_, flags, NODE_OPTIONS, megabytes) => {
+  const args = ["--max-old-space-size=500", ...flags, compiled("test/base/fixtures/print-heap-limit.ts")];
+  const { stdout } = await promisify(execFile)(process.execPath, args, { env: { ...process.env, NODE_OPTIONS } });
+  expect(Number(stdout) / MIB).toBe(500 + megabytes);
 });
 
 test("a thread fits its own caches to the limit that its parent has read", async () => {

@@ -3,19 +3,12 @@ import { deferred } from "../../base/deferred.ts";
 import { RaftError } from "../../base/errors.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { createChannelMemory } from "../../client/channel-ends.ts";
-import { ownModule } from "../../home.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { takeGate } from "../../storage/gate.ts";
 import { SupervisedThread, type SupervisedThreadOptions } from "../../threads/supervised-thread.ts";
 import { GATE_TIMEOUT_MS, watchGate } from "../shared/gates.ts";
 import type { PeerAnswers, PeerControl, PeerData, PeerEvent, PeerRequest } from "../shared/protocol.ts";
 import { WatermarkCell } from "../shared/watermark-cell.ts";
-
-/**
- * The object store's changes survive until a write-back, which makes V8 grow the young generation to its limit, by
- * default 48 MB.
- */
-const OBJECT_LIMITS = { maxYoungGenerationSizeMb: 24 };
 
 type ThreadOptions = SupervisedThreadOptions<Exclude<PeerEvent, { kind: "answer" }>>;
 
@@ -76,7 +69,6 @@ export class PeerThread extends SupervisedThread<PeerEvent, PeerControl> {
       reuseThreads: data.settings.reuseThreads,
       imports: data.settings.machine.module,
       transferList: [rpc.port2, channel.port2],
-      resourceLimits: data.settings.machine.module === ownModule("object/store/object-store").href ? OBJECT_LIMITS : {},
       onExit: (exit) => {
         this.#hasExited = true;
         rpc.port1.close();
