@@ -115,3 +115,12 @@ describe.each(versionsOf("mill"))("the objects, timers, tasks and indexes of ver
         await checkMill(version, { etcd: { hosts: server.hosts, prefix } });
     }));
 });
+
+test("older code gets no default for a field that an earlier version may have dropped without a record", async () => {
+  class Customer extends customersOf(flotilla).FirstCustomer {
+    credit = 0;
+  }
+  const { directory } = partsIn(unpackAside("mill.09d8e6b.tar.br"));
+  await using mill = await flotilla.open({ ...millOf(flotilla), Customer }, { directory });
+  await expect(mill.Customer.get("ada").show()).rejects.toThrow(/lacks the field credit.*in a version above 1/);
+});

@@ -6,7 +6,7 @@ import { copyExactly } from "../state/exact-copy.ts";
 import { SmallState } from "../state/small-state.ts";
 import type { State } from "../state/state.ts";
 import { declaring } from "./declaring.ts";
-import { type Migrator, prepareMigrate } from "./migrate.ts";
+import { fieldsReadFromOld, type Migrator, prepareMigrate } from "./migrate.ts";
 
 /*
  * The rules for an object that another release of its class has stored. Its fields must not depend on which compatible
@@ -15,7 +15,7 @@ import { type Migrator, prepareMigrate } from "./migrate.ts";
  * - A field gets its initial value once. If it is recorded and missing, it was deleted.
  * - A compatible migration drops a field only if the class does not declare it, and only lower versions have.
  * - It never drops a field that a method has assigned while its class did not declare it (declaring.ts).
- * - Code is refused if a higher version has dropped or deleted a field that it declares.
+ * - Code is refused if a higher version has dropped or deleted a field that it declares, or may have.
  */
 
 const NEWER =
@@ -43,15 +43,16 @@ export function adopt(state: State, loaded: ObjectClass, initial: object, migrat
   let defaulted = from > version ? added : added.filter(wasDropped);
   state.transact(() => {
     if (from >= version) {
-      const { compatibleSince } = state.version === undefined ? loaded : state;
       addFields(instance, added, initial, loaded);
+      if (state.version === undefined) return declare(state, loaded, withImpliedDrops(instance, loaded, before), names);
+      const { compatibleSince } = state;
       return declare(state, { version: from, compatibleSince }, before, from > version ? added : names);
     }
     const { dropped, records } = planMigration(state, loaded, initial, before);
     const migrate = prepareMigrate(state, classes, dropped, before, migrator);
     for (const field of dropped) Reflect.deleteProperty(instance, field);
     addFields(instance, added, initial, loaded);
-    declare(state, loaded, records, names);
+    declare(state, loaded, withImpliedDrops(instance, loaded, records), names);
     const watch = new AssignmentWatch(instance, defaulted, classes);
     watch.during(() => declaring(state, classes, names, undefined, migrate));
     defaulted = defaulted.filter((field) => !watch.assigned.has(field));
@@ -59,7 +60,7 @@ export function adopt(state: State, loaded: ObjectClass, initial: object, migrat
   for (const field of defaulted) {
     const reason = wasDropped(field)
       ? "a migration has dropped its stored value: assign it in migrate(), or use a new name"
-      : `version ${from} has stored the object without it. If the field is not new, ${NEWER}`;
+      : `version ${from} has stored the object without it: declare it in that version too, or its migration drops it`;
     migrator.warn(`the field ${field} gets its initial value, since ${reason}`);
   }
   return from < version;
@@ -93,6 +94,18 @@ function declare(state: State, { version, compatibleSince }: Versions, records: 
   state.declare({ version, compatibleSince, declared });
 }
 
+/**
+ * For a compatible class, adds the marker of recorded drops, and a drop of each absent field that `migrate` reads. Older
+ * code must not add such a field, since the next migration would copy its initial value over the renamed one.
+ */
+function withImpliedDrops(instance: object, { version, compatibleSince }: Versions, records: Declarer[]): Declarer[] {
+  if (compatibleSince === undefined) return records;
+  const entries = ["", ...fieldsReadFromOld(instance)]
+    .filter((field) => !Object.hasOwn(instance, field) && versionsOf(field + DROPPED, records).length === 0)
+    .map((field): Declarer => [field + DROPPED, version]);
+  return [...records, ...entries];
+}
+
 /** The fields that a migration drops, and the records after it. */
 function planMigration(state: State, { version, compatibleSince }: Versions, initial: object, all: Declarer[]) {
   const { instance, version: from = version } = state;
@@ -124,8 +137,10 @@ function checkCompatible(state: State, { name, version }: ObjectClass, absent: s
   for (const field of absent) {
     const declarers = versionsOf(field, records);
     if (declarers.some((by) => by <= version)) continue;
-    const by = declarers.length > 0 ? from : Math.max(...versionsOf(String(field) + DROPPED, records));
+    const isUnknown = from > version && versionsOf(DROPPED, records).length === 0;
+    const by = declarers.length > 0 || isUnknown ? from : Math.max(...versionsOf(String(field) + DROPPED, records));
     if (by <= version) continue;
-    throw new Error(`${writtenBy(by)}. The object lacks the field ${field}, which this version declares: ${NEWER}`);
+    const advice = isUnknown ? `${NEWER}. If the field is new, add it in a version above ${from}` : NEWER;
+    throw new Error(`${writtenBy(by)}. The object lacks the field ${field}, which this version declares: ${advice}`);
   }
 }

@@ -352,9 +352,9 @@ export class CachedObject {
     const content = this.#content;
     const names = plainNamesOf(instance);
     content.ownFields = interned(names ?? Object.keys(instance));
-    // Primitives need not be copied, so a new object with only primitives needs no adoption.
-    if (!this.exists && names !== undefined && !holdsObjects(instance as Fields)) {
-      const { version, compatibleSince } = this.class;
+    // Primitives need not be copied, so a new object with only primitives needs no adoption, unless it records drops.
+    const { version, compatibleSince } = this.class;
+    if (!this.exists && compatibleSince === undefined && names !== undefined && !holdsObjects(instance as Fields)) {
       return SmallState.create(instance, this.#rules, { version, compatibleSince, declared: names });
     }
     content.initial =

@@ -15,7 +15,10 @@ import type { State } from "./state.ts";
 /** Stands in place of a version for a field that a method has added. It is below every version. */
 export const METHOD = -1;
 
-/** A version that drops `total` declares `total@dropped`. To code that does not know this, that is a deleted field. */
+/**
+ * A version that drops `total` declares `total@dropped`. To code that does not know this, that is a deleted field.
+ * The suffix alone marks an object whose drops are recorded: earlier builds dropped fields without a record.
+ */
 export const DROPPED = "@dropped";
 
 /** A constructor of this version, or a {@link METHOD}, has given the object this field. */

@@ -36,14 +36,14 @@ describe.each([
   ["large", "open"],
   ["small", "replicate"],
 ])("a %s object of %s", (size, api) => {
-  async function start(fields: object, statics = {}) {
+  async function start(fields: object, statics = {}, members = {}) {
     const cluster = new MemoryCluster();
     onTestFinished(() => cluster.store.stop());
     async function deploy(...parts: Parameters<typeof release>): Promise<Fields> {
       const Cart = release(...parts);
       return api === "open" ? (await cluster.openMany({ Cart })).Cart.get("1") : (await cluster.open(Cart)).object;
     }
-    const first = await deploy(fields, statics);
+    const first = await deploy(fields, statics, members);
     await first.set({ padding: "x".repeat(size === "large" ? 5_000 : 1) });
     const read = async (...parts: Parameters<typeof release>): Promise<Fields> => (await deploy(...parts)).read();
     const expectWarnings = (...texts: string[]) =>
@@ -121,7 +121,6 @@ describe.each([
   test.each<[string, Migration]>([
     ["reads old.bonus", (_, old) => void old.bonus],
     ["returns a value", () => ({ points: 1 })],
-    ["through both", (self, old) => void [self.list.push(1), old.list.push(2)]],
   ])("warns of migrate: %s", async (warning, code) => {
     const { read, expectWarnings } = await start({ list: [] });
     function migrate(this: Fields, _from: number, old: Fields) {
@@ -129,6 +128,47 @@ describe.each([
     }
     await read({ list: [], bonus: 0 }, COMPATIBLE, { migrate });
     expectWarnings(warning);
+  });
+
+  const migrating = (source: string) => new Function(`return { migrate${source} }`)();
+
+  test.each([
+    "(from, old) { this.amount = old.total; }",
+    "(f,o){this.amount=o?.total}",
+    "(from, old) { this.amount = old['total']; }",
+    "(from, { padding, total: sum = 0 }) { this.amount = sum; }",
+    "(from, old) { const { total } = old; this.amount = total; }",
+  ])("refuses the old name of a field in an object that was created after migrate%s", async (source) => {
+    const { read } = await start({ amount: 100 }, COMPATIBLE, migrating(source));
+    await expect(read({ total: 0 })).rejects.toThrow("lacks the field total");
+    expect(await read({ remark: "" })).toEqual({ amount: 100, remark: "" });
+  });
+
+  test("refuses a migration that changes a value through both this and old", async () => {
+    const { first, read } = await start({ line: { price: 2 } });
+    const members = migrating("(from, old) { old.line.cents = 200; delete this.line.price; }");
+    await expect(read({ line: {} }, { version: 1 }, members)).rejects.toThrow(/nothing was changed.*through both/);
+    expect(await first.read()).toEqual({ line: { price: 2 } });
+  });
+
+  test.each([
+    "this.items.some((item) => item === old.selected)",
+    "this.others.indexOf(old.others[0]) === 0",
+    "this.members.has([...old.members][0])",
+  ])("keeps identities for %s", async (test) => {
+    const selected = {};
+    const fields = { items: [selected], selected, others: [{}], members: new Set([{}]) };
+    const { read } = await start(fields);
+    const members = migrating(`(from, old) { this.isFound = ${test}; }`);
+    expect(await read(fields, { version: 1 }, members)).toMatchObject({ isFound: true });
+  });
+
+  test("keeps an item shared that one step takes from old, and the next one changes", async () => {
+    const { read, expectWarnings } = await start({ lines: [{ price: 2 }] });
+    const members = migrating("(from, old) { this.byName = { x: old.lines[0] }; this.lines[0].price *= 100; }");
+    const { lines, byName } = await read({ lines: [] }, { version: 1 }, members);
+    expect(byName.x).toBe(lines[0]);
+    expectWarnings("both stay one object");
   });
 
   test("passes old to a migrate that does not name it", async () => {

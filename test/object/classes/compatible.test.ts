@@ -85,7 +85,10 @@ describe.each([
     expect(lineIn(cluster)).toEqual(before);
 
     await one.set({ total: 4 });
-    expect(lineIn(cluster)).toMatchObject({ version: 1, declared: ["total", "padding", "price@2", "migrations@2"] });
+    expect(lineIn(cluster)).toMatchObject({
+      version: 1,
+      declared: ["total", "padding", "@dropped@2", "price@2", "migrations@2"],
+    });
     expect(lineIn(cluster).fields["price"]).toEqual(before.fields["price"]);
     expect(await two.cents()).toBe(400);
     expect(await two.fields()).toEqual({ total: 4, migrations: 2, note: "not declared" });
