@@ -100,11 +100,11 @@ export class LmdbStore extends RecordStore {
    * if the disk has less than 1 MiB free; `ERR_STORAGE_FAILED`, with the cause, for any other failure;
    * `ERR_DIVERGED` if scrubbing has marked it.
    */
-  static async open(given: LmdbStoreOptions<string | URL>): Promise<LmdbStore> {
-    OPEN.check(given, processWarning);
-    const path = localPath("LmdbStore.open: path", given.path);
-    const options = { ...given, path, durability: given.durability ?? "disk", born: isOn(given.born) };
-    const { durability, identity, born } = options;
+  static async open(options: LmdbStoreOptions<string | URL>): Promise<LmdbStore> {
+    OPEN.check(options, processWarning);
+    const path = localPath("LmdbStore.open: path", options.path);
+    const resolved = { ...options, path, durability: options.durability ?? "disk", born: isOn(options.born) };
+    const { durability, identity, born } = resolved;
     let records: Records | undefined;
     let bookmark: BookmarkWriter | undefined;
     try {
@@ -114,8 +114,8 @@ export class LmdbStore extends RecordStore {
         throw new RaftError("ERR_DIVERGED", `the store at ${path} cannot be used: ${divergence}. Replace the peer`);
       }
       if (!born) removeUnfinished(path);
-      options.beforeWrite?.(false);
-      prepareFolder(path, { mustExist: born || options.mustExist === true });
+      resolved.beforeWrite?.(false);
+      prepareFolder(path, { mustExist: born || resolved.mustExist === true });
       if (isBlank(path)) rmSync(bookmarkFile(path), { force: true });
       else {
         const [problem] = checkPagesNow(path, "ends").problems;
@@ -125,14 +125,14 @@ export class LmdbStore extends RecordStore {
       const held = new HeldFiles();
       bookmark = new BookmarkWriter(path);
       const admit = (tables: Pick<Records, "get">) =>
-        tables.get("meta", "format") !== undefined && identify(tables, options);
-      records = await openJournaled({ ...options, bookmark }, held, admit);
-      const opened = openRecords(records, options, options.watermark);
+        tables.get("meta", "format") !== undefined && identify(tables, resolved);
+      records = await openJournaled({ ...resolved, bookmark }, held, admit);
+      const opened = openRecords(records, resolved, resolved.watermark);
       if (!born) syncNewFolder(path);
       for (const file of [dataFile, lockFile, slotFile, bookmarkFile]) held.opened(file(path));
       if (durability === "disk") held.opened(journalFile(path));
       const store = new LmdbStore(records, opened);
-      store.#folder = { options, records, held, bookmark };
+      store.#folder = { options: resolved, records, held, bookmark };
       return store;
     } catch (error) {
       // The original error is more informative than one from closing.
