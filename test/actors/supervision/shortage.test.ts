@@ -31,7 +31,7 @@ function eventsAfter(error: RaftError): Set<string> {
 
 it.each([
   causedBy("ERR_STORAGE_FAILED", "EMFILE"),
-  causedBy("ERR_STORAGE_FAILED", constants.errno.ENOMEM),
+  causedBy("ERR_STORAGE_FAILED", process.platform === "win32" ? "ENOMEM" : constants.errno.ENOMEM),
   causedBy("ERR_MACHINE_MODULE", "ENFILE"),
   causedBy("ERR_STOPPED", "ERR_WORKER_INIT_FAILED"),
   new RaftError("ERR_STORAGE_FAILED", "lmdb.node: cannot open shared object file: Too many open files"),
