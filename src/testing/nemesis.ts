@@ -1,4 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
+import type { Faults } from "../actors/fault-control.ts";
+import type { Peer } from "../actors/peer-handle.ts";
 import type { Supervisor } from "../actors/supervisor.ts";
 import { DRAWN_RULES, type LinkRule } from "../actors/transport/faults.ts";
 import { NODE_CLOCK, sleep } from "../base/clock.ts";
@@ -139,7 +141,8 @@ function checkLength(forMs: number, gapMs: readonly [min: number, max: number]):
  * @throws whatever the supervisor's methods throw. Pausing a peer that is down is not an error.
  */
 export async function runNemesis(
-  supervisor: Pick<Supervisor, "faults" | "peer" | "peers"> & Partial<Pick<Supervisor, "configuration">>,
+  supervisor: { readonly faults: Faults<PeerId>; peer(id: PeerId): Peer } & Pick<Supervisor, "peers"> &
+    Partial<Pick<Supervisor, "configuration">>,
   steps: readonly NemesisStep<PeerRef>[],
   options: { readonly signal?: AbortSignal; readonly onFault?: (fault: NemesisFault) => void } = {},
 ): Promise<void> {
@@ -179,7 +182,7 @@ function without(removed: readonly PeerId[], fault: NemesisFault<PeerRef>): Neme
   return { ...fault, reach: Array.isArray(fault.reach) ? rest(fault.reach) : (fault.reach as LinkRule) };
 }
 
-async function inflict(supervisor: Pick<Supervisor, "faults" | "peer">, fault: NemesisFault): Promise<void> {
+async function inflict(supervisor: Parameters<typeof runNemesis>[0], fault: NemesisFault): Promise<void> {
   const { faults } = supervisor;
   switch (fault.kind) {
     case "partition":
@@ -202,11 +205,9 @@ async function inflict(supervisor: Pick<Supervisor, "faults" | "peer">, fault: N
       await Promise.all(fault.peers.map((id) => supervisor.peer(id).pause().catch(ignorePeerDown)));
       return;
     case "crash":
-    case "resume": {
-      const { kind } = fault;
-      await Promise.all(fault.peers.map((id) => supervisor.peer(id)[kind]()));
+    case "resume":
+      await Promise.all(fault.peers.map((id) => supervisor.peer(id)[fault.kind]()));
       return;
-    }
     default:
       fault satisfies never;
   }
