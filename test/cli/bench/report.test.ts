@@ -73,6 +73,25 @@ function folder(): string {
   return path;
 }
 
+test("a rival has one colour in all charts, which no other line of a chart has", () => {
+  const versus = (operation: string, names: string[]) =>
+    names
+      .flatMap((name) => over("versus", name, "operations/s", [1, 2]))
+      .map((result) => ({ ...result, parameters: { ...result.parameters, operation } }));
+  const legends = drawCharts([
+    ...over("throughput", "flotilla", "commits/s", [1, 2]),
+    ...versus("put", ["flotilla", "c-raft", "etcd", "ra"]),
+    ...versus("read", ["ra", "flotilla", "etcd"]),
+  ]).map(({ svg }) =>
+    Array.from(svg.matchAll(/<line stroke="(#\w+)"[^>]*><text[^>]*>([\w-]+)/g), ([, color, name]) => ({ color, name })),
+  );
+  expect(legends.map((legend) => new Set(legend.map(({ color }) => color)).size)).toEqual([5, 5, 3]);
+  for (const rival of ["c-raft", "etcd", "ra"]) {
+    const lines = legends.flat().filter(({ name }) => name === rival);
+    expect(new Set(lines.map(({ color }) => color)).size, rival).toBe(1);
+  }
+});
+
 test("one chart has lines for flotilla, the limit and the rivals", () => {
   const [throughput, latency] = drawCharts(DOCUMENT.results);
   for (const chart of [throughput, latency]) {

@@ -32,8 +32,9 @@ export function drawCharts(all: readonly BenchResult[]): DrawnChart[] {
     ...distributions(of("throughput"), "Latencies in a closed loop", "commands"),
     ...others.flatMap(([bench, own]) => distributions(own, `Latencies of ${bench}`)),
   ];
+  const contestants = [...new Set(of("versus").map(({ series }) => series))];
   return charts.flatMap((chart) => {
-    const svg = drawChart(chart);
+    const svg = drawChart(chart, contestants);
     const name = chart.title
       .toLowerCase()
       .replace(/[^a-z0-9]+/g, "-")
@@ -48,7 +49,6 @@ function logAxis(label: string): Axis {
 
 /** Throughput and latency of flotilla, the pipeline without Raft, and rivals: a chart for each set of parameters. */
 function overOutstanding(results: readonly BenchResult[]): Chart[] {
-  const rates = ["commits/s", "operations/s"];
   const found = results.filter(
     ({ bench, parameters }) =>
       ["throughput", "limit", "versus"].includes(bench) &&
@@ -62,21 +62,19 @@ function overOutstanding(results: readonly BenchResult[]): Chart[] {
   // Beside curves, a chart of single points would only clutter the report.
   const curves = groups.filter(([, members]) => new Set(members.map((one) => one.parameters["outstanding"])).size > 1);
   return (curves.length > 0 ? curves : groups).flatMap(([group, members]) => {
-    const lines = (names: readonly string[]) =>
+    const chart = (title: string, unit: string, figures: readonly string[]): Chart => ({
+      title: `${title}: ${group}`,
+      x: logAxis("commands outstanding"),
+      y: logAxis(unit),
       // flotilla is measured by several benchmarks and gets a line for each.
-      linesOf(members, ({ bench, series }) => `${series} (${bench})`, "outstanding", names).map((line) => ({
+      lines: linesOf(members, ({ bench, series }) => `${series} (${bench})`, "outstanding", figures).map((line) => ({
         ...line,
         isDashed: !line.name.startsWith("flotilla"),
-      }));
-    const x = logAxis("commands outstanding");
+      })),
+    });
     return [
-      {
-        title: `Throughput over outstanding commands: ${group}`,
-        x,
-        y: logAxis("commits a second"),
-        lines: lines(rates),
-      },
-      { title: `Latency over outstanding commands, median: ${group}`, x, y: logAxis("ms"), lines: lines(["p50 ms"]) },
+      chart("Throughput over outstanding commands", "commits a second", ["commits/s", "operations/s"]),
+      chart("Latency over outstanding commands, median", "ms", ["p50 ms"]),
     ];
   });
 }
@@ -145,12 +143,9 @@ function restarts(results: readonly BenchResult[]): Chart[] {
       x: logAxis(label),
       y: logAxis("ms"),
       lines: groupBy(found, ({ parameters }) => `${parameters["machine"]} map`).flatMap(([name, own]) =>
-        ["takes part ms", "applied all ms"].map((figure) => ({
-          name: `${name}: ${figure.replace(" ms", "")}`,
-          remark: incidentKinds(own),
-          isDashed: figure === "takes part ms",
-          points: pointsOf(own, by, [figure]),
-        })),
+        ["takes part", "applied all"].flatMap((stage) =>
+          linesOf(own, () => `${name}: ${stage}`, by, [`${stage} ms`], stage === "takes part"),
+        ),
       ),
     };
   });
@@ -167,6 +162,7 @@ function linesOf(
   return groupBy(results, nameOf).map(([name, own]) => ({
     name,
     remark: incidentKinds(own),
+    contestant: own.find(({ bench }) => bench === "versus")?.series,
     isDashed,
     points: pointsOf(own, parameter, figures),
   }));

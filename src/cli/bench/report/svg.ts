@@ -4,6 +4,8 @@ export interface Line {
   readonly name: string;
   /** Follows the name in the legend. */
   readonly remark?: string;
+  /** Who was measured, if the line is part of a comparison. */
+  readonly contestant?: string | undefined;
   /** The points, ascending in x. */
   readonly points: readonly Point[];
   /** Dashed lines show a baseline: a limit, or a rival. */
@@ -42,9 +44,10 @@ const STYLE = "text{font:12px system-ui,sans-serif;fill:#333}.label{font-weight:
 
 /**
  * Draws a chart as SVG, with a legend below it. Screen readers read its title.
+ * @param contestants those of the whole report. Each has the same colour in every chart.
  * @returns undefined when there is nothing to draw.
  */
-export function drawChart({ title, x, y, lines }: Chart): string | undefined {
+export function drawChart({ title, x, y, lines }: Chart, contestants: readonly string[] = []): string | undefined {
   const drawn = lines
     .map((line) => ({ ...line, points: line.points.filter((point) => [point.x, point.y].every(Number.isFinite)) }))
     .filter(({ points }) => points.length > 0);
@@ -54,13 +57,16 @@ export function drawChart({ title, x, y, lines }: Chart): string | undefined {
   const heights = all.flatMap(({ y: value, low = value, high = value }) => [value, low, high]).filter(Number.isFinite);
   const across = scaleOf(x, positions, LEFT, WIDTH - RIGHT);
   const up = scaleOf(y, heights, HEIGHT - BOTTOM, TOP);
+  const reserved = drawn.map(({ contestant = "" }) => COLORS[contestants.indexOf(contestant)]);
+  const free = COLORS.filter((color) => !reserved.includes(color));
+  const colors = reserved.map((color, at) => color ?? free.shift() ?? COLORS[at % COLORS.length]);
   const body = [
     ...across.ticks.map(({ at, text }) => verticalTick(across.at(at), text)),
     ...up.ticks.map(({ at, text }) => horizontalTick(up.at(at), text)),
     `<text class="label" x="${(LEFT + WIDTH - RIGHT) / 2}" y="${HEIGHT - 8}" text-anchor="middle">${escapeText(x.label)}</text>`,
     `<text class="label" transform="translate(14 ${(HEIGHT - BOTTOM + TOP) / 2}) rotate(-90)" text-anchor="middle">${escapeText(y.label)}</text>`,
-    ...drawn.map((line, at) => drawLine(line, COLORS[at % COLORS.length] ?? "#000", across.at, up.at)),
-    ...drawn.map((line, at) => legend(line, COLORS[at % COLORS.length] ?? "#000", HEIGHT + at * LEGEND_ROW)),
+    ...drawn.map((line, at) => drawLine(line, colors[at] ?? "#000", across.at, up.at)),
+    ...drawn.map((line, at) => legend(line, colors[at] ?? "#000", HEIGHT + at * LEGEND_ROW)),
   ];
   const height = HEIGHT + drawn.length * LEGEND_ROW + 6;
   return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${height}" role="img" aria-label="${escapeText(title)}">
@@ -83,12 +89,10 @@ function horizontalTick(y: number, text: string): string {
   return `<line class="grid" x1="${LEFT}" x2="${WIDTH - RIGHT}" y1="${y}" y2="${y}"/><text x="${LEFT - 6}" y="${y + 4}" text-anchor="end">${escapeText(text)}</text>`;
 }
 
-function drawLine(
-  { name, points, isDashed = false }: Line,
-  color: string,
-  across: (value: number) => number,
-  up: (value: number) => number,
-): string {
+/** Converts a value to a coordinate. */
+type Projection = (value: number) => number;
+
+function drawLine({ name, points, isDashed = false }: Line, color: string, across: Projection, up: Projection): string {
   const path = points.map(({ x, y }) => `${across(x)},${up(y)}`).join(" ");
   const dashes = isDashed ? ' stroke-dasharray="6 4"' : "";
   const spreads = points.flatMap(({ x, low, high }) =>
