@@ -141,6 +141,13 @@ test("the table of options has every option, and no other", async () => {
   expect(named.sort()).toEqual(Object.keys(optionsSchema.entries).sort());
 });
 
+test("the table of entry points has every one, and no other", async () => {
+  const rows = (await read("docs/reference/entry-points.md")).matchAll(/^\| `flotilla(.*?)`/gm);
+  const named = Array.from(rows, ([, path]) => `.${path}`);
+  const { exports } = JSON.parse(await read("package.json"));
+  expect(new Set([...named, "./package.json"])).toEqual(new Set(Object.keys(exports)));
+});
+
 test("the table of errors has every code, and no other", async () => {
   const table = await read("docs/reference/errors.md");
   const firstCells = table.split("\n").map((line) => line.split("|")[1] ?? "");
