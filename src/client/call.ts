@@ -116,6 +116,15 @@ export class Call {
     return this.options.kind === "propose";
   }
 
+  /**
+   * When it may be sent again although an earlier attempt may take effect. A query changes nothing, and a session
+   * ignores duplicates. An idempotent command fails with its peer, so that its caller can check if it is still needed.
+   */
+  get repeatable(): "always" | "on-new-leader" | "never" {
+    if (!this.isCommand || this.options.pipeline !== undefined) return "always";
+    return this.options.isIdempotent ? "on-new-leader" : "never";
+  }
+
   /** Whether a caller still waits. */
   get isAwaited(): boolean {
     return this.resolve !== undefined;

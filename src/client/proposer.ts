@@ -294,12 +294,11 @@ export class Proposer implements ChannelOwner {
     const cause = peerEnded(channel.peer, this.stallCause("propose"));
     for (const call of this.pending.all()) {
       if (call.channel !== channel) continue;
-      const { pipeline, retryMs } = call.options;
-      const maxDeaths = retryMs === undefined ? MAX_DEATHS.plain : MAX_DEATHS.inSession;
+      const maxDeaths = call.options.retryMs === undefined ? MAX_DEATHS.plain : MAX_DEATHS.inSession;
       call.channel = undefined;
-      if (call.id === 0 || pipeline !== undefined) call.state = "unrouted";
-      else if (call.isCommand) this.fail(call, abandoned(call, cause));
-      else if (++call.deaths >= maxDeaths) this.fail(call, suspected(channel.peer, call.deaths));
+      if (call.id === 0) call.state = "unrouted";
+      else if (call.repeatable !== "always") this.fail(call, abandoned(call, cause));
+      else if (!call.isCommand && ++call.deaths >= maxDeaths) this.fail(call, suspected(channel.peer, call.deaths));
       else call.state = "unrouted";
     }
     this.#follow(leader);
@@ -337,9 +336,8 @@ export class Proposer implements ChannelOwner {
   /** Sends a second copy of a request, if a fault says so. */
   #duplicate(call: Call, channel: Channel, client: string): void {
     if (call.state !== "sent") return;
-    const { data, isCommand, options } = call;
-    const isIdempotent = !isCommand || options.pipeline !== undefined;
-    const delayMs = this.#network.delayOfCopy(client, channel.peer, isIdempotent, this.#warn);
+    const { data } = call;
+    const delayMs = this.#network.delayOfCopy(client, channel.peer, call.repeatable === "always", this.#warn);
     if (delayMs === undefined) return;
     // The copy may be applied even if the original is refused.
     call.indeterminate++;
@@ -367,7 +365,7 @@ export class Proposer implements ChannelOwner {
   }
 
   #enqueue(call: Call, channel: Channel): void {
-    invariant(call.indeterminate === 0 || !call.isCommand || mayMove(call), () => "a plain command is sent twice");
+    invariant(call.indeterminate === 0 || call.repeatable !== "never", () => "a plain command is sent twice");
     const { peer, inFlightBytes } = channel;
     if (this.#hasRoom(channel, call)) channel.add(call);
     else this.#refused(call, callError("ERR_OVERLOADED", `${peer} has not answered ${inFlightBytes} bytes of calls`));
@@ -480,8 +478,8 @@ export class Proposer implements ChannelOwner {
 }
 
 /** Whether a call may go to a second peer while the first still has it. */
-function mayMove({ options, isCommand }: Call): boolean {
-  return isCommand ? options.pipeline !== undefined || options.isIdempotent === true : options.route.to === undefined;
+function mayMove({ options, isCommand, repeatable }: Call): boolean {
+  return isCommand ? repeatable !== "never" : options.route.to === undefined;
 }
 
 /** Notes that an attempt has its reply. @returns whether it is the call's latest. */

@@ -111,6 +111,18 @@ async function turns(): Promise<void> {
 }
 
 describe("a proposer", () => {
+  it("moves an idempotent command to a new leader, and fails it when its peer dies", async () => {
+    const { start, submit } = setUp();
+    const [p1, p2] = [start("p1"), start("p2")];
+    const call = submit("propose", { isIdempotent: true });
+    p1.leads(1, "p1");
+    await vi.waitFor(() => expect(p1.commands()).toEqual(["x"]), 20_000);
+    p2.leads(2, "p2");
+    await vi.waitFor(() => expect(p2.commands()).toEqual(["x"]), 20_000);
+    p2.dies();
+    await expect(call).rejects.toMatchObject({ outcome: "unknown" });
+  });
+
   it("keeps a command until a leader is known, and sends it only to that peer", async () => {
     const { start, submit } = setUp();
     const [p1, p2] = [start("p1"), start("p2")];
