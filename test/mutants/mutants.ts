@@ -921,15 +921,15 @@ const TASKS: readonly Mutant[] = [
     "{ ...free, due: now }",
     "{ ...free, due: now, failures: (task.failures ?? 0) + 1 }",
   ]),
-  mutant(TASK_STORE, "tasks: a permanent error is retried", ['report[2] === "failed for good"', "false"]),
-  mutant(TASK_STORE, "tasks: a result is not delivered", ["this.#callBack(key, task.onSuccess, report[3], now);", ""]),
+  mutant(TASK_STORE, "tasks: a permanent error is retried", ['state === "failed for good"', "false"]),
+  mutant(TASK_STORE, "tasks: a result is not delivered", ["this.#callBack(key, task.onSuccess, outcome, now);", ""]),
   mutant(TASK_STORE, "tasks: a final error is not delivered", [
     "this.#callBack(key, task.onFailure, JSON.stringify([[error]]), now);",
     "",
   ]),
   mutant(TASK_STORE, "tasks: a task outlives its result, and delivers another", [
-    "this.#callBack(key, task.onSuccess, report[3], now); this.#remove(object, key, task);",
-    "this.#callBack(key, task.onSuccess, report[3], now);",
+    "this.#callBack(key, task.onSuccess, outcome, now); this.#remove(object, key, task);",
+    "this.#callBack(key, task.onSuccess, outcome, now);",
   ]),
   mutant(TASK_STORE, "tasks: a cancelled task delivers its result", [
     "this.#set(object, key, { ...task, isCancelled: true });",

@@ -10,17 +10,9 @@ import { removeHidden } from "../history/sweeper.ts";
 import { removeStaleEntries } from "../indexes/upkeep.ts";
 import type { Served } from "../serving/serve.ts";
 import { hasUnreachableRows } from "../state/unreachable.ts";
+import { exchangeOf } from "../store/exchange.ts";
 import { RECEIPT_PREFIX, ROW_PREFIX, TIMER_PREFIX } from "../store/keys.ts";
-import {
-  EXCHANGE,
-  type Exchange,
-  HEAD,
-  HELD_STEP,
-  type Head,
-  RELEASE,
-  type Receipt,
-  type Task,
-} from "../store/protocol.ts";
+import { HEAD, HELD_STEP, type Head, RELEASE, type Receipt, type Task } from "../store/protocol.ts";
 import { pagesOf, splitKey } from "../store/records.ts";
 import type { Callbacks } from "../store/redaction.ts";
 
@@ -105,7 +97,7 @@ async function redactCancelledTasks(served: Served, limits: Limits): Promise<voi
     const [object, key] = splitKey(TIMER_PREFIX, stored);
     if (lease !== undefined && (due as number) <= served.backend.clock.wall()) {
       // The report is dated back, since it counts only within the lease.
-      const release: Exchange = [EXCHANGE, queueIn(object), 0, lease, 0, [[key, lease, "released"]], 0];
+      const release = exchangeOf({ queue: queueIn(object), lease, reports: [[key, lease, "released"]] });
       await served.session.propose(release, limits);
     } else {
       const callbacks: Callbacks = { ...(onSuccess && { onSuccess }), ...(onFailure && { onFailure }) };

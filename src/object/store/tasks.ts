@@ -7,6 +7,7 @@ import { failingSince, nextAttempt, postponed } from "../schedules/retry.ts";
 import type { Json } from "../values/format.ts";
 import { mapReferences } from "../values/references.ts";
 import { type Floors, lowerFloor, setGroupFloor } from "./due-floors.ts";
+import { type ExchangeFields, fieldsOf } from "./exchange.ts";
 import { callbackKey, cancelledKey, GROUP_PREFIX, groupKey, sortable, waitingPrefix } from "./keys.ts";
 import { isPaused, setPaused } from "./pauses.ts";
 import {
@@ -54,12 +55,13 @@ const EXPIRED: TaskError = {
 
 /** Applies a worker's command. @param time the log's. */
 export function exchange(state: StateWriter, floors: Floors, command: Exchange, time: number): Exchanged {
-  const [, queue, now] = command;
-  const [object, terms] = [queueObject(queue), command[9]];
+  const fields = fieldsOf(command);
+  const { queue, now, terms } = fields;
+  const object = queueObject(queue);
   if (terms?.rate !== undefined) declareRate(state, object, terms.rate);
   const tasks = new Tasks(state, floors);
   const mayLease = !isPaused(state, object);
-  const exchanged = tasks.exchange(command, time, mayLease);
+  const exchanged = tasks.exchange(fields, time, mayLease);
   tasks.finish();
   if (terms === undefined) return exchanged;
   const opens = opensAt(state, object);
@@ -158,16 +160,16 @@ export class Tasks {
   }
 
   /** Applies a worker's reports, and then leases it the tasks that are due. @param time the log's. */
-  exchange(command: Exchange, time: number, mayLease: boolean): Exchanged {
-    const [, queue, now, , leaseMs, reports, wanted, releasesLost] = command;
+  exchange(fields: ExchangeFields, time: number, mayLease: boolean): Exchanged {
+    const { queue, now, leaseMs, reports, wanted, releasesLost } = fields;
     const object = queueObject(queue);
     const lost: string[] = [];
     for (const report of reports) {
       beginStep();
-      const [key, held] = report;
+      const [key, held, state] = report;
       const task = this.#get(object, key);
       const isHeld = task?.lease === held && now < (task.due as number);
-      const mayBeRunning = releasesLost && report[2] === "running";
+      const mayBeRunning = releasesLost && state === "running";
       if (isHeld && task.isCancelled && !mayBeRunning) this.#remove(object, key, task);
       if (isHeld && !task.isCancelled) this.#take(object, task, report, now, leaseMs);
       else lost.push(key);
@@ -175,18 +177,15 @@ export class Tasks {
     const leased: [key: string, task: Task][] = [];
     let hasMore = false;
     withinRate(this.#state, object, time, (allowed) => {
-      hasMore = mayLease && this.#lease(command, Math.min(wanted, PAGE_TIMERS, allowed), leased);
+      hasMore = mayLease && this.#lease(fields, Math.min(wanted, PAGE_TIMERS, allowed), leased);
       return leased.length;
     });
     return { leased, lost, hasMore, hasCalledBack: this.#hasCalledBack };
   }
 
   /** Looks at up to `limit` due tasks, and appends those that it leases. @returns whether there were any. */
-  #lease(
-    [, queue, now, lease, leaseMs, , , , countsAllBytes]: Exchange,
-    limit: number,
-    leased: [string, Task][],
-  ): boolean {
+  #lease(fields: ExchangeFields, limit: number, leased: [string, Task][]): boolean {
+    const { queue, now, lease, leaseMs, countsAllBytes } = fields;
     const measure = countsAllBytes ? bytesOf : argumentLength;
     const object = queueObject(queue);
     const due = limit === 0 ? [] : dueNames(this.#state, [classIn(object)], this.#floors, now, limit);
@@ -212,9 +211,10 @@ export class Tasks {
       if (pending !== 0 || failed !== 0) addToSizes(this.#state, object, [pending, failed]);
   }
 
+  /** `outcome` is the result or the error, and `detail` the delay of a postponement or the stack of a failure. */
   #take(object: string, task: Task, report: Report, now: number, leaseMs: number): void {
-    const [key] = report;
-    switch (report[2]) {
+    const [key, , state, outcome, detail] = report;
+    switch (state) {
       case "running":
         this.#set(object, key, { ...task, due: now + leaseMs });
         break;
@@ -224,18 +224,18 @@ export class Tasks {
         break;
       }
       case "succeeded":
-        this.#callBack(key, task.onSuccess, report[3], now);
+        this.#callBack(key, task.onSuccess, outcome, now);
         this.#remove(object, key, task);
         break;
       case "postponed": {
         const { lease: _lease, ...free } = task;
-        const later = postponed(task, report[4], now);
-        if (later === undefined) this.#fail(object, key, task, report[3], true, now);
+        const later = postponed(task, detail, now);
+        if (later === undefined) this.#fail(object, key, task, outcome, true, now);
         else this.#set(object, key, { ...free, ...later });
         break;
       }
       default:
-        this.#fail(object, key, task, report[3], report[2] === "failed for good", now, report[4]);
+        this.#fail(object, key, task, outcome, state === "failed for good", now, detail);
     }
   }
 

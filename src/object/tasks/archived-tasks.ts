@@ -1,7 +1,7 @@
 import { classIn, queueObject } from "../common/object-names.ts";
 import type { ArchiveGate } from "../executor/archive-gate.ts";
 import { ask, type Reader } from "../executor/store-reads.ts";
-import { type Exchanged, type Needs, STORE_FORMAT, type View } from "../store/protocol.ts";
+import { type Exchanged, type Needs, STORE_FORMAT, type Task, type View } from "../store/protocol.ts";
 
 /** No store has this version, so a view lists no changes since. */
 const NO_VERSION = "-";
@@ -15,7 +15,8 @@ export async function readDue(
 ) {
   const needs = { objects: [], receipts: [], classes: [classIn(queueObject(queue))], ...due };
   const query = { ask: "view", since: NO_VERSION, format: STORE_FORMAT, ...needs } as const;
-  return (await ask<View>(session, query, { signal })).timers;
+  const { timers } = await ask<View>(session, query, { signal });
+  return timers.map(([, key, task]) => [key, task as Task] as const);
 }
 
 /**
@@ -38,9 +39,10 @@ export class ArchivedTasks {
     now: number,
     signal: AbortSignal,
   ): Promise<ArchivedTasks> {
-    const timers = await readDue(session, queue, { dueBy: now }, signal);
-    if (timers.length > 0) await gate.beforeWork(signal);
-    return new ArchivedTasks(new Set(timers.map(([, key]) => key)), timers.at(-1)?.[2].due ?? now);
+    const tasks = await readDue(session, queue, { dueBy: now }, signal);
+    if (tasks.length > 0) await gate.beforeWork(signal);
+    const [, last] = tasks.at(-1) ?? [];
+    return new ArchivedTasks(new Set(tasks.map(([key]) => key)), last?.due ?? now);
   }
 
   private constructor(keys: Set<string>, dueBy: number) {
@@ -55,7 +57,7 @@ export class ArchivedTasks {
 
   /** Forgets those that now come after another task, since leasing that one would use up the queue's rate. */
   async recheck(session: Reader, queue: string, signal: AbortSignal): Promise<void> {
-    const keys = (await readDue(session, queue, { dueBy: this.dueBy }, signal)).map(([, key]) => key);
+    const keys = (await readDue(session, queue, { dueBy: this.dueBy }, signal)).map(([key]) => key);
     const other = keys.findIndex((key) => !this.#keys.has(key));
     this.#keys = new Set(other < 0 ? keys : keys.slice(0, other));
   }

@@ -131,11 +131,11 @@ export class Attempt {
   }
 
   /** A `PermanentError` that the handler throws for `onFailure` is an outcome that the app expects, such as a declined card. */
-  #failureOf(report: Report, thrown: unknown): Failure | undefined {
-    if (report[2] !== "failed" && report[2] !== "failed for good") return undefined;
+  #failureOf([, , state, cause]: Report, thrown: unknown): Failure | undefined {
+    if (state !== "failed" && state !== "failed for good") return undefined;
     if (isPermanent(thrown) && !this.#hasReturned && this.#task.onFailure !== undefined) return FAILURE;
-    const error = withDetails(`${report[3].name}: ${report[3].message}`, detailsOf(report[3]));
-    const isKept = this.#task.onFailure === undefined && (report[2] === "failed for good" || this.#isLast);
+    const error = withDetails(`${cause.name}: ${cause.message}`, detailsOf(cause));
+    const isKept = this.#task.onFailure === undefined && (state === "failed for good" || this.#isLast);
     const source = classIn(queueObject(this.#host.queue));
     return { fault: { source, item: isKept ? undefined : this.key, error, isRetry: this.number > 1 } };
   }

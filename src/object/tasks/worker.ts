@@ -9,19 +9,9 @@ import type { TaskTaker } from "../executor/direct-leases.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { CHECK_OPTIONS, watchOf } from "../executor/store-watch.ts";
 import type { Rate } from "../schedules/rate.ts";
+import { type ExchangeFields, exchangeOf, featuresOf } from "../store/exchange.ts";
 import { oldOwner } from "../store/format-errors.ts";
-import {
-  EXCHANGE,
-  type Exchange,
-  type Exchanged,
-  FULL_SIZE_FORMAT,
-  type Head,
-  type Query,
-  RATE_FORMAT,
-  type Report,
-  type Task,
-  TERMS_FORMAT,
-} from "../store/protocol.ts";
+import { type Exchanged, type Head, type Query, RATE_FORMAT, type Report } from "../store/protocol.ts";
 import { PAGE_TIMERS } from "../store/timers.ts";
 import { ArchivedTasks, readDue } from "./archived-tasks.ts";
 import { Attempt, type AttemptHost, type TaskHandler } from "./attempt.ts";
@@ -64,8 +54,7 @@ export async function declareRate(
   rate: Rate | null,
   format: number,
 ): Promise<void> {
-  if (format >= RATE_FORMAT)
-    await session.propose([EXCHANGE, queue, 0, "", 0, [], 0, true, true, { rate }] satisfies Exchange);
+  if (format >= RATE_FORMAT) await session.propose(exchangeOf({ queue, ...featuresOf(format), terms: { rate } }));
   else if (rate !== null) throw oldOwner("rates");
 }
 
@@ -327,24 +316,13 @@ export class RunningWorker implements TaskWorker {
     const now = this.#clock.wall();
     const date = Math.min(now, archived?.dueBy ?? now);
     const heldUntil = now + leaseMs * TRUSTED_SHARE;
-    const request = [
-      EXCHANGE,
-      this.queue,
-      date,
-      lease,
-      leaseMs + (now - date),
-      reports,
-      wanted,
-      true,
-      format >= FULL_SIZE_FORMAT,
-    ] as const;
-    const command: Exchange = format >= TERMS_FORMAT ? [...request, {}] : request;
+    const request = { now: date, lease, leaseMs: leaseMs + (now - date), reports, wanted, ...featuresOf(format) };
     // From here on the watch lowers it again, for changes that the result may not reflect.
     this.#nextDue = Number.POSITIVE_INFINITY;
     const handover = { lease, leasedAt: now, sentAt, isApplied: true };
     // If the command fails, this remains, since it may have leased tasks all the same.
     if (wanted > 0) this.#handover = { ...handover, tasks: undefined, needsArchive: archived !== undefined };
-    const { result } = await this.#propose(command);
+    const { result } = await this.#propose(request);
     if (wanted > 0) this.#handover = undefined;
     this.#reports.splice(0, ended.length);
     if (mustRenew || this.#running.size === 0) this.#renewAt = sentAt + leaseMs * RENEWAL_SHARE;
@@ -364,7 +342,8 @@ export class RunningWorker implements TaskWorker {
     if (tasks.length > 0) this.#handover = { ...handover, tasks, needsArchive: others.length > 0 };
   }
 
-  #propose(command: Exchange): Promise<{ readonly result: Exchanged }> {
+  #propose(fields: Partial<ExchangeFields>): Promise<{ readonly result: Exchanged }> {
+    const command = exchangeOf({ queue: this.queue, ...fields });
     return this.#host.session.propose<Exchanged>(command, { timeoutMs: COMMAND_MS, signal: this.#over.signal });
   }
 
@@ -411,10 +390,10 @@ export class RunningWorker implements TaskWorker {
 
   /** The tasks that a command with an unknown outcome has leased. An empty command first settles that outcome. */
   async #findLeased({ lease, leasedAt }: Handover): Promise<Exchanged["leased"]> {
-    await this.#propose([EXCHANGE, this.queue, 0, lease, 0, [], 0]);
+    await this.#propose({ lease });
     const dueBy = leasedAt + this.#settings.leaseMs;
     const due = await readDue(this.#host.session, this.queue, { dueBy, lease }, this.#over.signal);
-    return due.flatMap(([, key, task]) => ((task as Task).lease === lease ? [[key, task] as const] : []));
+    return due.filter(([, task]) => task.lease === lease);
   }
 
   /** Waits briefly with leased tasks if they have used up a rate, which a release does not return. @returns whether they are archived. */
@@ -434,7 +413,7 @@ export class RunningWorker implements TaskWorker {
     const date = Math.min(now, leasedAt);
     const reports = tasks.map(([key]): Report => [key, lease, state]);
     const leaseMs = this.#settings.leaseMs + (now - date);
-    const { lost } = (await this.#propose([EXCHANGE, this.queue, date, lease, leaseMs, reports, 0])).result;
+    const { lost } = (await this.#propose({ now: date, lease, leaseMs, reports })).result;
     Object.assign(handover, { tasks: tasks.filter(([key]) => !lost.includes(key)), leasedAt: now, sentAt });
     this.#nextDue = 0;
   }
@@ -537,18 +516,15 @@ export class RunningWorker implements TaskWorker {
   }
 
   #onEnd(attempt: Attempt, report: Report, thrown: unknown): void {
-    const { key, number } = attempt;
+    const [key, lease, state, error] = report;
     this.#retire(attempt);
     // An earlier store can only count the attempt.
-    const isUnknown = report[2] === "postponed" && (this.#format ?? 0) < RATE_FORMAT;
-    this.#reports.push(isUnknown ? [key, attempt.lease, "failed", report[3]] : report);
+    const isUnknown = state === "postponed" && (this.#format ?? 0) < RATE_FORMAT;
+    this.#reports.push(isUnknown ? [key, lease, "failed", error] : report);
     this.#wake();
-    if (report[2] !== "failed" && report[2] !== "failed for good") return;
-    const message = `attempt ${number} of the task ${key} in the queue ${quote(this.queue)} has failed: ${report[3].message}`;
-    this.#warn(
-      new RaftError("ERR_MACHINE_THREW", message, { cause: thrown }),
-      `${report[3].name}: ${report[3].message}`,
-    );
+    if (state !== "failed" && state !== "failed for good") return;
+    const message = `attempt ${attempt.number} of the task ${key} in the queue ${quote(this.queue)} has failed: ${error.message}`;
+    this.#warn(new RaftError("ERR_MACHINE_THREW", message, { cause: thrown }), `${error.name}: ${error.message}`);
   }
 
   #lose(key: string): void {
