@@ -11,7 +11,7 @@ import { ask } from "../executor/store-reads.ts";
 import { callBuiltin } from "../executor/stubs.ts";
 import { receiptKeyOf } from "../runner/idempotency.ts";
 import type { Served } from "../serving/serve.ts";
-import { isUnfinished } from "../store/bulk-step.ts";
+import { progressIn } from "../store/bulk-step.ts";
 import { RECEIPT_PREFIX } from "../store/keys.ts";
 import { type Receipt, SINCE_FORMAT, type TaskAction, UPGRADE_STEP } from "../store/protocol.ts";
 import type {
@@ -109,8 +109,8 @@ async function beginningOf(served: Served, key: string, limits: Limits): Promise
   const [record] = await ask<StateRecord[]>(served.session, query, limits);
   const receipt = record?.[1] as Receipt | undefined;
   if (receipt === undefined || receipt[0] < served.backend.clock.wall()) return undefined;
-  const [progress] = JSON.parse(receipt[2]);
-  return isUnfinished(progress) ? progress[3] : undefined;
+  const { isDone, latest } = progressIn(receipt);
+  return isDone ? undefined : latest;
 }
 
 /** How the steps name their items. An earlier owner knows only the numbers of their records. */

@@ -6,6 +6,7 @@ import { ask } from "../executor/store-reads.ts";
 import type { HandleTarget } from "../serving/forwarder.ts";
 import type { PurgeScope } from "../serving/purge-scope.ts";
 import type { Served } from "../serving/serve.ts";
+import { mayBeProgress } from "../store/bulk-step.ts";
 import { EXPIRY_PREFIX, integerAt, RECEIPT_PREFIX, sortable } from "../store/keys.ts";
 import type { Receipt } from "../store/protocol.ts";
 import { pagesOf } from "../store/records.ts";
@@ -18,8 +19,6 @@ const IN_MEMORY = { storage: "memory", hasArchive: false, compactsEtcd: false } 
 /** How many pages of receipts are examined. */
 const MAX_PAGES = 2;
 const PLAIN_RESULTS = [undefined, null, true, false].map((value) => serialize(value, "", NO_CLASSES));
-/** See `Progress` in store/bulk-step.ts. */
-const BULK_PROGRESS = /^\[\[\d+,(true|false)(,-?\d+)+\]\]$/;
 
 /** Implements `ObjectHandle.purgeScope`. */
 export async function readPurgeScope(served: HandleTarget, limits: Limits): Promise<PurgeScope> {
@@ -45,7 +44,7 @@ async function lastResultExpiry({ session, backend, idempotencyMs }: Served, lim
   let [last, pages] = [Number.NEGATIVE_INFINITY, 0];
   for await (const page of records(RECEIPT_PREFIX)) {
     for (const [expires, , result] of page.map(([, receipt]) => receipt as Receipt))
-      if (!PLAIN_RESULTS.includes(result) && !BULK_PROGRESS.test(result)) last = Math.max(last, expires);
+      if (!PLAIN_RESULTS.includes(result) && !mayBeProgress(result)) last = Math.max(last, expires);
     if (++pages > MAX_PAGES) break;
   }
   if (pages <= MAX_PAGES) return last >= now ? last : undefined;

@@ -3,7 +3,7 @@ import { randomId } from "../common/ids.ts";
 import { quote } from "../common/limits.ts";
 import { nameOf, queueObject, SINGLETON } from "../common/object-names.ts";
 import { forEachLine } from "../state/lines.ts";
-import { isUnfinished } from "../store/bulk-step.ts";
+import { mayBeProgress, progressIn } from "../store/bulk-step.ts";
 import type { KeptEvents, StoredEvent } from "../store/event-log.ts";
 import { newIndex } from "../store/indexes.ts";
 import * as keys from "../store/keys.ts";
@@ -216,9 +216,12 @@ export class LineRecords {
 
   #receipt(line: ReceiptLine): StateRecord[] {
     const { key, expires, fingerprint, result } = line;
-    const receipt: Receipt = [expires, fingerprint, copyText(result, line)];
-    // An unfinished bulk action tells later work by its higher numbers.
-    if (isUnfinished(result)) this.#lastTimer = Math.max(this.#lastTimer ?? 0, result[3]);
+    const text = copyText(result, line);
+    const receipt: Receipt = [expires, fingerprint, text];
+    // An unfinished bulk action tells later work by its higher numbers. A gap is harmless if enough numbers remain.
+    const progress = mayBeProgress(text) ? progressIn(receipt) : undefined;
+    if (progress?.isDone === false && progress.latest < Number.MAX_SAFE_INTEGER / 2)
+      this.#lastTimer = Math.max(this.#lastTimer ?? 0, progress.latest);
     this.#once(keys.RECEIPT_PREFIX + key, () => `the receipt ${quote(key)}`);
     return [
       [keys.RECEIPT_PREFIX + key, receipt],

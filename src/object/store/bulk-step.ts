@@ -1,5 +1,6 @@
 import { beginStep } from "../../machine/command-clock.ts";
 import type { StateWriter } from "../../machine/state-machine.ts";
+import type { Receipt } from "./protocol.ts";
 import { putReceipt, readReceipts } from "./receipts.ts";
 import type { Tasks } from "./tasks.ts";
 import { latestNumber, readSlot, sinceFor, type Timers } from "./timers.ts";
@@ -19,11 +20,15 @@ import type { BulkAnswer, BulkItem, BulkStep } from "./work-protocol.ts";
 /** `passed` is the number of the last item so far, and `latest` the highest one in the store when the action began. */
 type Progress = readonly [count: number, isDone: boolean, passed: number, latest: number];
 
-/** Whether the result in a receipt can be the progress of an action that has not ended. */
-export function isUnfinished(result: unknown): result is Progress {
-  if (!Array.isArray(result) || result.length !== 4) return false;
-  // The counter of timers must be able to continue from `latest`.
-  return result[1] === false && Number.isInteger(result[3]) && result[3] < Number.MAX_SAFE_INTEGER / 2;
+/** Decodes the result in the receipt of a bulk action. */
+export function progressIn([, , result]: Receipt) {
+  const [[count, isDone, passed, latest]]: [Progress] = JSON.parse(result);
+  return { count, isDone, passed, latest };
+}
+
+/** For a scan of all receipts, whose keys are hashes. A method's result can have exactly this form too. */
+export function mayBeProgress(result: string): boolean {
+  return /^\[\[\d+,(true|false),(-1|\d+),\d+\]\]$/.test(result);
 }
 
 /** What a step shares with the other effects of its commit. `now` is the executor's wall clock. */
@@ -43,12 +48,14 @@ export function takeBulkStep(context: CommitContext, step: BulkStep): BulkAnswer
   const [stored] = readReceipts(state, [key]);
   const receipt = stored && stored[0] >= now ? stored : undefined;
   if (receipt !== undefined && receipt[1] !== fingerprint) return false;
-  const [before, isDone, passed, latest]: Progress =
-    receipt === undefined ? [step.count, false, -1, timers.latest ?? latestNumber(state)] : JSON.parse(receipt[2])[0];
-  if (isDone) return { count: before, isDone };
+  const before = receipt
+    ? progressIn(receipt)
+    : { count: step.count, isDone: false, passed: -1, latest: timers.latest ?? latestNumber(state) };
+  if (before.isDone) return { count: before.count, isDone: true };
+  const { passed, latest } = before;
   // A cancelled item is gone, so it cannot be handled twice.
   const items = step.items.filter(([, , number]) => step.action === "cancel" || (number > passed && number <= latest));
-  const count = before + handle(items);
+  const count = before.count + handle(items);
   const progress: Progress = [count, step.isLast, items.at(-1)?.[2] ?? passed, latest];
   putReceipt(state, key, [now + retentionMs, fingerprint, JSON.stringify([progress])]);
   return { count, isDone: step.isLast };
