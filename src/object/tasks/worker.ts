@@ -76,11 +76,25 @@ interface Handover {
   /** When the lease began or was renewed, on the wall clock and on the monotonic one. */
   leasedAt: number;
   sentAt: number;
-  /** Whether the tasks may run. Undefined while their commit is in flight. */
-  isApplied?: boolean;
-  /** Whether they may be missing from the archive. */
-  needsArchive?: boolean;
+  /** Tasks whose commit is in flight, or that the archive may lack, become `runnable` or `refused`. */
+  state: "committing" | "unarchived" | "runnable" | "refused";
 }
+
+/**
+ * What a worker does about new tasks. In every state it reports the attempts that end, and renews the others' leases.
+ *
+ *     state      entered when                                     left when
+ *     ---------  -----------------------------------------------  ----------------------------------------------
+ *     releasing  `stopMs` has passed, so handlers are aborted     it ends: all is reported, or after FAREWELL_MS
+ *     draining   `stop()` is called                               it ends: all is reported
+ *     handover   it may hold a lease under which nothing runs     those tasks have begun, or are released
+ *     archiving  tasks are due, with `archive.wait`               the archive has them, or the wait has failed
+ *     paused     an exchange has taken nearly as long as a lease  other workers have had time to renew theirs
+ *     leasing    no other state applies                           another applies
+ *
+ * The first state that applies is the worker's. Only while it is `leasing` does it ask for tasks, or accept any.
+ */
+type WorkerState = "releasing" | "draining" | "handover" | "archiving" | "paused" | "leasing";
 
 /**
  * Runs the tasks of one queue; see store/tasks.ts. One command at a time reports the attempts that have ended, renews the
@@ -149,17 +163,9 @@ export class RunningWorker implements TaskWorker {
       this.#held.free(attempt);
       this.#wake();
     };
-    this.#attemptHost = {
-      queue,
-      handler,
-      clock,
-      descriptions,
-      observe,
-      onEnd,
-      onLateEnd,
-      timeoutMs: settings.timeoutMs,
-    };
-    this.#held = new HeldSlots(clock, settings.timeoutMs, (attempt) => this.#onHoldExpiry(attempt));
+    const { timeoutMs } = settings;
+    this.#attemptHost = { queue, handler, clock, descriptions, observe, onEnd, onLateEnd, timeoutMs };
+    this.#held = new HeldSlots(clock, timeoutMs, (attempt) => this.#onHoldExpiry(attempt));
     this.ended = emptyContext().runInAsyncScope(() => this.#run());
   }
 
@@ -188,7 +194,7 @@ export class RunningWorker implements TaskWorker {
   stop(): Promise<void> {
     if (this.#isStopping) return this.ended;
     // Tasks whose commit is still in flight need no time to run, since they are released.
-    const onlyAwaitsCommit = this.#running.size === 0 && this.#handover && this.#handover.isApplied === undefined;
+    const onlyAwaitsCommit = this.#running.size === 0 && this.#handover?.state === "committing";
     const stopMs = onlyAwaitsCommit ? 0 : this.#settings.stopMs;
     this.#stopAt = this.#clock.now() + stopMs;
     void this.ended.then(this.#clock.after(stopMs + FAREWELL_MS, () => this.#giveUp()));
@@ -210,9 +216,15 @@ export class RunningWorker implements TaskWorker {
     return Number.isFinite(this.#stopAt);
   }
 
+  get #state(): WorkerState {
+    if (this.#isStopping) return this.#clock.now() < this.#stopAt ? "draining" : "releasing";
+    if (this.#handover !== undefined) return "handover";
+    if (this.#archived === "finding") return "archiving";
+    return this.#clock.now() < this.#pausedUntil ? "paused" : "leasing";
+  }
+
   get #room(): number {
-    if (this.#isStopping || this.#handover !== undefined || this.#archived === "finding") return 0;
-    if (this.#clock.now() < this.#pausedUntil) return 0;
+    if (this.#state !== "leasing") return 0;
     return Math.min(PAGE_TIMERS, this.#settings.concurrency - this.#running.size - this.#held.size);
   }
 
@@ -220,13 +232,13 @@ export class RunningWorker implements TaskWorker {
     const clock = this.#clock;
     void this.#watch();
     while (!this.#over.signal.aborted && (!this.#isStopping || this.isBusy)) {
-      if (clock.now() >= this.#stopAt) this.#releaseAll();
+      if (this.#state === "releasing") this.#releaseAll();
       this.#followClock();
       const mustRenew = this.#running.size > 0 && clock.now() >= this.#renewAt;
       const mayLease = this.#room > 0 && this.#nextDue <= clock.wall() && this.#passGate();
-      const isHandedOver = this.#handover?.isApplied !== undefined;
-      if (this.#reports.length === 0 && !mustRenew && !mayLease && !isHandedOver) await this.#sleep();
-      else if (!(await this.#tryExchange(mustRenew))) break;
+      const handover = this.#handover?.state === "committing" ? undefined : this.#handover;
+      if (this.#reports.length === 0 && !mustRenew && !mayLease && handover === undefined) await this.#sleep();
+      else if (!(await this.#tryExchange(mustRenew, handover))) break;
     }
     this.#releaseAll();
     this.#held.freeAll();
@@ -272,13 +284,13 @@ export class RunningWorker implements TaskWorker {
   }
 
   /** @returns false if the cluster has stopped, or a stopping worker has waited long enough. */
-  async #tryExchange(mustRenew: boolean): Promise<boolean> {
+  async #tryExchange(mustRenew: boolean, handover: Handover | undefined): Promise<boolean> {
     const { leaseMs } = this.#settings;
     const began = this.#clock.wall();
     const onlyLeases = this.#reports.length === 0 && !mustRenew;
     this.#isExchanging = true;
     try {
-      if (this.#handover?.isApplied !== undefined) await this.#endHandover(this.#handover);
+      if (handover !== undefined) await this.#endHandover(handover);
       // A lease that is requested during an outage may be granted when this process has ended.
       else if (onlyLeases && this.#clock.now() > this.#answeredAt + RECHECK_MS) await this.#readHead(PROBE_OPTIONS);
       else await this.#exchange(mustRenew);
@@ -319,9 +331,9 @@ export class RunningWorker implements TaskWorker {
     const request = { now: date, lease, leaseMs: leaseMs + (now - date), reports, wanted, ...featuresOf(format) };
     // From here on the watch lowers it again, for changes that the result may not reflect.
     this.#nextDue = Number.POSITIVE_INFINITY;
-    const handover = { lease, leasedAt: now, sentAt, isApplied: true };
+    const handover = { lease, leasedAt: now, sentAt };
     // If the command fails, this remains, since it may have leased tasks all the same.
-    if (wanted > 0) this.#handover = { ...handover, tasks: undefined, needsArchive: archived !== undefined };
+    if (wanted > 0) this.#handover = { ...handover, tasks: undefined, state: archived ? "unarchived" : "runnable" };
     const { result } = await this.#propose(request);
     if (wanted > 0) this.#handover = undefined;
     this.#reports.splice(0, ended.length);
@@ -339,7 +351,7 @@ export class RunningWorker implements TaskWorker {
     const isLate = this.#clock.wall() >= now + leaseMs * RENEWAL_SHARE;
     if (!isLate) this.#begin(runnable, lease, heldUntil);
     const tasks = isLate ? result.leased : others;
-    if (tasks.length > 0) this.#handover = { ...handover, tasks, needsArchive: others.length > 0 };
+    if (tasks.length > 0) this.#handover = { ...handover, tasks, state: others.length > 0 ? "unarchived" : "runnable" };
   }
 
   #propose(fields: Partial<ExchangeFields>): Promise<{ readonly result: Exchanged }> {
@@ -356,13 +368,14 @@ export class RunningWorker implements TaskWorker {
     const leasedAt = this.#clock.wall();
     if (this.#host.session.gate !== undefined) return undefined;
     if (this.#hasRate !== false || tasks.length > this.#room || this.#nextDue <= leasedAt) return undefined;
-    const handover: Handover = { tasks, lease: this.#nextLease(), leasedAt, sentAt: this.#clock.now() };
+    const lease = this.#nextLease();
+    const handover: Handover = { tasks, lease, leasedAt, sentAt: this.#clock.now(), state: "committing" };
     this.#handover = handover;
     const settle = (isApplied: boolean) => {
-      handover.isApplied = isApplied;
+      handover.state = isApplied ? "runnable" : "refused";
       this.#wake();
     };
-    return { lease: handover.lease, due: leasedAt + this.#settings.leaseMs, settle };
+    return { lease, due: leasedAt + this.#settings.leaseMs, settle };
   };
 
   /** Begins the tasks of a handover, or releases those that may not run. It stays if its lease needs another renewal. */
@@ -372,10 +385,10 @@ export class RunningWorker implements TaskWorker {
     // The callers of a commit get their results before a handler runs.
     await sleep(clock, 0);
     handover.tasks ??= await this.#findLeased(handover);
-    if (handover.needsArchive && handover.tasks.length > 0) handover.isApplied = await this.#awaitArchive();
-    handover.needsArchive = false;
+    if (handover.state === "unarchived")
+      handover.state = handover.tasks.length === 0 || (await this.#awaitArchive()) ? "runnable" : "refused";
     const isLate = clock.wall() >= handover.leasedAt + renewalMs;
-    const mayRun = handover.isApplied && clock.now() < this.#stopAt && !(isLate && this.#isStopping);
+    const mayRun = handover.state === "runnable" && this.#state !== "releasing" && !(isLate && this.#isStopping);
     if (!mayRun || isLate) await this.#reportUnbegun(handover, mayRun ? "running" : "released");
     const { tasks, lease, leasedAt, sentAt } = handover;
     if (mayRun && tasks.length > 0) {
