@@ -12,6 +12,7 @@ import { Finisher, type FinisherOptions } from "./finisher.ts";
 import { describe, Leadership, type LeadershipOptions, unknownPeer } from "./leadership.ts";
 import { type Limits, Operation, stallMsOf } from "./operation.ts";
 import type { PeerLifecycle } from "./peer-lifecycle.ts";
+import type { PeerRoster } from "./peer-roster.ts";
 import { type Replaced, type Replacement, Replacer } from "./replacer.ts";
 import { type NewPeer, Successions, type SuccessionsOptions } from "./successions.ts";
 
@@ -27,6 +28,7 @@ type Claim = (record: Succession) => boolean;
 
 export interface MembershipOptions
   extends Omit<LeadershipOptions & SuccessionsOptions, "configuration" | "leadership">,
+    Pick<PeerRoster, "create" | "retire" | "progressOf">,
     Pick<FinisherOptions, "awaitArchive"> {
   readonly settings: Pick<Settings, "heartbeatMs" | "electionMs" | "isReadOnly">;
   /** The voters of the cluster's first configuration. */
@@ -34,16 +36,10 @@ export interface MembershipOptions
   readonly peers: ReadonlyMap<PeerId, PeerLifecycle>;
   /** The ids that `cluster.json` had retired at the start. */
   readonly retired: readonly PeerId[];
-  /** Records a peer in `cluster.json`, and puts it among `peers` without starting it. */
-  readonly create: (id: PeerId, directory: string | undefined, replaces: Predecessor | undefined) => Promise<void>;
   /** See `ClusterDirectories.recordIntent`. */
   readonly record: (intent: Intent) => Promise<void>;
   /** See `ClusterDirectories.deleteFolder`. */
   readonly deleteFolder: (id: PeerId) => Promise<void>;
-  /** Stops a peer, removes it from `peers` and retires it. Idempotent. @returns the path of the kept folder. */
-  readonly retire: (id: PeerId, keepFolder: boolean) => Promise<string | undefined>;
-  /** A number that changes while a peer receives, restores or writes data. */
-  readonly progressOf: (id: PeerId) => number;
   /** Called when `configuration` has changed. */
   readonly onConfiguration: () => void;
 }

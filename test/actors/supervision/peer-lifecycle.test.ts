@@ -56,7 +56,7 @@ function lifecycle(emit: (event: EventData) => void, restart: PeerLifecycleOptio
     wakeups: words(),
     statusTable: new StatusTable(createStatusTable(firstRoster(["p1"])), firstRoster(["p1"])),
     startsCold: true,
-    onConfiguration() {},
+    onNotice() {},
     calls: new MachineCalls(createMachineCalls(1), 0),
     claims: {
       claim: async () => ({ id: "p1", path: "p1", store: "store", born: true, hold: "hold" }),

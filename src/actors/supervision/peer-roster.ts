@@ -1,0 +1,217 @@
+import { dirname } from "node:path";
+import { RaftError } from "../../base/errors.ts";
+import type { ClusterDirectories } from "../../directory/cluster-directories.ts";
+import type { Predecessor } from "../../directory/intents.ts";
+import type { PeerDirectory } from "../../directory/stored-cluster.ts";
+import type { PeerId } from "../../raft/message.ts";
+import { MachineCalls } from "../../threads/machine-calls.ts";
+import { Preloads } from "../../threads/preloads.ts";
+import { clearTimeout, setTimeout } from "../../timers.ts";
+import { DiskFaults } from "../shared/disk-faults.ts";
+import type { HoldNotice, Notification, SupervisorData } from "../shared/protocol.ts";
+import { StatusTable } from "../shared/status-table.ts";
+import { FaultTable } from "../transport/faults.ts";
+import { type LinkMemory, LinkTable, withRingsFor } from "../transport/link-memory.ts";
+import { Network } from "../transport/network.ts";
+import { firstRoster, POSITIONS, type Roster, type Slot } from "../transport/roster.ts";
+import { TYPE_CODES } from "../transport/wire.ts";
+import { claimsOf } from "./directory-claims.ts";
+import { KnownWatermarks } from "./known-watermarks.ts";
+import { unknownPeer } from "./leadership.ts";
+import { PeerLifecycle, type PeerLifecycleOptions, type PeerNotice } from "./peer-lifecycle.ts";
+
+interface RosterHost extends Pick<PeerLifecycleOptions, "firstElection" | "versions" | "emit"> {
+  readonly verifierOf: (peer: PeerDirectory) => PeerLifecycleOptions["verify"];
+  readonly onNotice: (id: PeerId, notice: PeerNotice) => void;
+  /** Called when a peer has been created or retired. */
+  readonly onChange: () => void;
+}
+
+/**
+ * The peers that a supervisor runs, and the tables that list them. Only this class adds or removes a peer. Positions in
+ * shared memory are reused with their ring buffers, so the memory depends on the largest number of peers at one time.
+ */
+export class PeerRoster {
+  readonly peers = new Map<PeerId, PeerLifecycle>();
+  /** The directory of each peer, by the path that it had when the peer was created or the cluster started. */
+  readonly peerDirectories = new Map<PeerId, string>();
+  readonly statusTable: StatusTable;
+  readonly links: LinkTable;
+  readonly faults: FaultTable;
+  readonly network: Network;
+  readonly watermarks: KnownWatermarks;
+  readonly #data: SupervisorData;
+  readonly #directories: ClusterDirectories;
+  readonly #host: RosterHost;
+  readonly #preloads: Preloads;
+  #slots: Roster;
+  /** Has ring buffers between the positions of all slots. */
+  #linkMemory: LinkMemory;
+  #lastSerial: number;
+  /** The positions of the slots, and those that a wedged thread may still write to. */
+  readonly #taken: Set<number>;
+
+  constructor(data: SupervisorData, directories: ClusterDirectories, host: RosterHost) {
+    const { shared, settings } = data;
+    const ids = data.peers.map(({ id }) => id);
+    this.#data = data;
+    this.#directories = directories;
+    this.#host = host;
+    this.#slots = firstRoster(ids);
+    this.#linkMemory = shared.links;
+    this.#lastSerial = ids.length;
+    this.#taken = new Set(this.#slots.map(({ position }) => position));
+    this.watermarks = new KnownWatermarks(directories);
+    this.links = new LinkTable(shared.links, this.#slots);
+    this.faults = new FaultTable(ids);
+    this.network = new Network({
+      peers: ids,
+      faults: this.faults,
+      direct: this.links,
+      seed: settings.seed,
+      schedule: (delayMs, task) => {
+        const timer = setTimeout(task, delayMs);
+        return () => clearTimeout(timer);
+      },
+      deliver: (to, delivery) => {
+        const transfer = delivery.kind === "packet" ? [delivery.bytes.buffer] : [];
+        this.peers.get(to)?.deliver(delivery, transfer);
+      },
+      onHold: (report) => data.control.postMessage({ kind: "hold", report } satisfies HoldNotice),
+    });
+    this.statusTable = new StatusTable(shared.statusTable, this.#slots);
+    this.#preloads = new Preloads(data.preloads, settings.reuseThreads ? settings.machine.module : undefined);
+    for (const [at, peer] of data.peers.entries()) this.#manage(peer, this.#slots[at] as Slot, true);
+  }
+
+  get ids(): PeerId[] {
+    return [...this.peers.keys()];
+  }
+
+  /** The slots of `peers`, without that of a peer that is still being recorded. */
+  get slots(): Roster {
+    return this.#slots.filter(({ id }) => this.peers.has(id));
+  }
+
+  peer(id: PeerId): PeerLifecycle {
+    const peer = this.peers.get(id);
+    if (peer !== undefined) return peer;
+    throw unknownPeer(id, this.ids);
+  }
+
+  /** Records a peer in `cluster.json`, and adds it without starting it. */
+  async create(id: PeerId, directory: string | undefined, replaces: Predecessor | undefined): Promise<void> {
+    const slot = this.#allocateSlot(id);
+    const folder = await this.#directories.record(id, directory, replaces).catch((error: unknown) => {
+      this.#freeSlot(id, true);
+      throw error;
+    });
+    this.statusTable.reset(slot);
+    new DiskFaults(this.#data.shared.diskFaults).set(slot.position, {});
+    this.#manage(folder, slot, false);
+    this.#propagate();
+    this.network.add(id);
+  }
+
+  /** Stops a peer, removes it and retires its id. Idempotent. @returns the path of the kept folder. */
+  async retire(id: PeerId, keepFolder: boolean): Promise<string | undefined> {
+    const peer = this.peers.get(id);
+    if (peer !== undefined) {
+      // A wedged thread is left behind. The network ignores it.
+      await peer.retire();
+      this.peers.delete(id);
+      this.peerDirectories.delete(id);
+      this.network.remove(id);
+      this.#freeSlot(id, !peer.hasThread);
+      this.#propagate();
+    }
+    return this.#directories.retire(id, keepFolder);
+  }
+
+  /** A number that changes while a peer receives, restores or writes data. */
+  progressOf(id: PeerId): number {
+    const slot = this.#slots.find((candidate) => candidate.id === id);
+    if (slot === undefined) return 0;
+    const { links } = this;
+    const chunks = this.ids.map((to) => links.arrived(links.link(id, to), TYPE_CODES.InstallSnapshotReply));
+    const { current, count } = new MachineCalls(this.#data.shared.calls, slot.position);
+    // A peer that is cut off may answer local queries forever.
+    const calls = current.call === "none" || current.call === "query" ? 0 : count;
+    const { lastIndex, lastApplied } = this.statusTable.status(id);
+    return chunks.reduce((sum, arrived) => sum + arrived, calls + lastIndex + lastApplied);
+  }
+
+  /** Creates the life cycle of a peer, without starting it. */
+  #manage(folder: PeerDirectory, { position }: Slot, startsCold: boolean): void {
+    const { id, path, store, born } = folder;
+    const { cluster, control, former, initial, settings, shared } = this.#data;
+    const peer = new PeerLifecycle({
+      id,
+      position,
+      startsCold,
+      restart: settings.restart,
+      claims: claimsOf(this.#directories, id),
+      watermarks: this.watermarks,
+      verify: this.#host.verifierOf(folder),
+      firstElection: this.#host.firstElection,
+      versions: this.#host.versions,
+      data: () => ({
+        id,
+        roster: this.#slots,
+        path,
+        identity: { cluster, peer: id, store },
+        configuration: { voters: initial },
+        former,
+        born,
+        settings,
+        shared: { ...shared, links: this.#linkMemory },
+      }),
+      preloads: this.#preloads,
+      gates: new Int32Array(shared.gates),
+      pauses: new Int32Array(shared.pauses),
+      wakeups: new Int32Array(shared.wakeups),
+      statusTable: this.statusTable,
+      calls: new MachineCalls(shared.calls, position),
+      stuckMs: settings.stuckMs,
+      network: this.network,
+      channel: (port, memory) =>
+        control.postMessage({ kind: "channel", peer: id, port, memory } satisfies Notification, [port]),
+      onNotice: (notice) => this.#host.onNotice(id, notice),
+      // The thread of a removed peer may have been wedged, and exit only now.
+      emit: (event) => void (this.peers.has(id) && this.#host.emit(event)),
+    });
+    this.peers.set(id, peer);
+    this.peerDirectories.set(id, dirname(path));
+  }
+
+  /** Propagates a new roster to every thread, and to this thread's tables. */
+  #propagate(): void {
+    const roster = this.#slots;
+    this.statusTable.setRoster(roster);
+    this.links.setRoster(roster);
+    this.faults.setPeers(this.ids);
+    for (const peer of this.peers.values()) peer.setRoster({ kind: "roster", roster, links: this.#linkMemory });
+    this.#host.onChange();
+  }
+
+  /** @throws RaftError `ERR_MEMBERSHIP` if no position is free. */
+  #allocateSlot(id: PeerId): Slot {
+    let position = 0;
+    while (this.#taken.has(position)) position++;
+    if (position >= POSITIONS) {
+      throw new RaftError("ERR_MEMBERSHIP", `${id} cannot be added: too many threads are wedged. Restart the process`);
+    }
+    const slot = { id, position, serial: ++this.#lastSerial };
+    this.#linkMemory = withRingsFor(this.#linkMemory, position + 1);
+    this.#taken.add(position);
+    this.#slots = [...this.#slots, slot];
+    return slot;
+  }
+
+  /** @param hasExited whether the peer has no thread. Otherwise its position is never used again. */
+  #freeSlot(id: PeerId, hasExited: boolean): void {
+    const slot = this.#slots.find((candidate) => candidate.id === id);
+    if (slot !== undefined && hasExited) this.#taken.delete(slot.position);
+    this.#slots = this.#slots.filter((other) => other !== slot);
+  }
+}
