@@ -13,12 +13,12 @@ export class PendingCalls {
   /** Two clients of one process may share it. */
   meter = new CallMeter();
   readonly #calls = new Numbered<Call>();
-  readonly #maxBytes: number;
+  readonly maxBytes: number;
   #count = 0;
   #bytes = 0;
 
   constructor(maxBytes: number) {
-    this.#maxBytes = maxBytes;
+    this.maxBytes = maxBytes;
   }
 
   /** The number of the app's requests that await an answer. */
@@ -33,8 +33,8 @@ export class PendingCalls {
 
   /** The error for a call that would exceed the limit; undefined if it fits, or is alone: a session's header adds to its size. */
   overloaded(call: Call): RaftError | undefined {
-    if (call.weight === 0 || this.#count === 0 || this.bytes + call.bytes <= this.#maxBytes) return undefined;
-    const message = `${this.bytes} bytes of calls are waiting already, of ${this.#maxBytes} allowed`;
+    if (call.weight === 0 || this.#count === 0 || this.bytes + call.bytes <= this.maxBytes) return undefined;
+    const message = `${this.bytes} bytes of calls are waiting already, of ${this.maxBytes} allowed`;
     return callError("ERR_OVERLOADED", message);
   }
 

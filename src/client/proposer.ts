@@ -96,7 +96,6 @@ export class Proposer implements ChannelOwner {
   readonly #channels = new Map<PeerId, Channel>();
   readonly #leaders = new Leaders<Channel>();
   readonly #sleepers: Sleepers;
-  readonly #maxPendingBytes: number;
   readonly #network: ClientFaults;
   readonly #events: ProposerEvents;
   readonly #warn: Warn;
@@ -115,7 +114,6 @@ export class Proposer implements ChannelOwner {
     this.pending = new PendingCalls(maxPendingBytes);
     this.#sleepers = new Sleepers(this.pending);
     this.clock = clock;
-    this.#maxPendingBytes = maxPendingBytes;
     this.#network = network;
     this.#events = events;
     this.#warn = warn;
@@ -374,7 +372,7 @@ export class Proposer implements ChannelOwner {
   /** Queries, such as those of watches, take no room from commands. */
   #hasRoom({ inFlightBytes, commandBytes }: Channel, call: Call): boolean {
     const bytes = call.isCommand ? commandBytes : inFlightBytes;
-    return bytes === 0 || bytes + call.bytes <= this.#maxPendingBytes;
+    return bytes === 0 || bytes + call.bytes <= this.pending.maxBytes;
   }
 
   /** @param leader undefined unless it is new. */
