@@ -29,12 +29,19 @@ export function pathOfUrl(text: string): string | undefined {
 export function localPath(name: string, input: unknown): string {
   if (typeof input === "string" && !/^file:/i.test(input)) return input;
   const text = isUrl(input) ? input.href : input;
+  const path = typeof text === "string" ? pathOfUrl(text) : undefined;
+  if (path !== undefined && holdsData(String(text)) && holdsData(path)) {
+    // Earlier versions refused a URL object, so only text can mean the relative path.
+    const [used, other] = text === input ? [resolve(String(text)), path] : [path, resolve(String(text))];
+    const problem = `${name}: ${text} is taken as the path ${used}, but ${other} has data too`;
+    warn(new RaftError("ERR_INVALID_OPTION", `${problem}. Check both, and pass the path of the right one`));
+    return used;
+  }
   if (typeof text === "string" && (holdsData(text) || (text === input && !FILE_URL.test(text)))) {
     const advice = FILE_URL.test(text) ? "Move its data to where the URL points" : "A URL begins with file:///";
     warn(new RaftError("ERR_INVALID_OPTION", `${name}: ${text} is taken as the path ${resolve(text)}. ${advice}`));
     return resolve(text);
   }
-  const path = typeof text === "string" ? pathOfUrl(text) : undefined;
   // A URL of another scheme may contain a password.
   const quoted = isUrl(input) ? input.href.replace(/\/\/.*@/, "//") : input;
   if (path === undefined) throw invalidOption(name, "a path, or a URL such as file:///absolute/path", quoted);

@@ -28,7 +28,7 @@ interface Exceptions {
 const MAX_LISTED = 8;
 /** The most warnings for one function and receiver, in case a program passes objects with arbitrary keys. */
 const MAX_WARNINGS = 100;
-/** Stands for a bare value in place of the options, among the names that were warned about. */
+/** Precedes the class of a bare value in place of the options, among the names that were warned about. */
 const NOT_AN_OBJECT = "\0";
 /** Classes whose instances are values, which have no own property that would reveal them in place of the options. */
 const VALUE_CLASSES = ["AbortSignal", "Date", "Map", "Promise", "RegExp", "Set", "URL"];
@@ -111,7 +111,8 @@ export class OptionNames {
     // A call that ignores its signal still has the right result.
     if (needsObject && classOf(value) !== "AbortSignal") throw this.#notAnObject(value, "");
     if (value === undefined || value === null) return;
-    if (warn === undefined || this.#isIndex(value, warn) || !this.#isFirstWarning(warn, NOT_AN_OBJECT)) return;
+    if (warn === undefined || this.#isIndex(value, warn) || !this.#isFirstWarning(warn, NOT_AN_OBJECT + classOf(value)))
+      return;
     const advice = this.#bareNumber && typeof value === "number" ? `: write { ${this.#bareNumber}: ${value} }` : "";
     warn(this.#notAnObject(value, `, so it has no effect${advice}`));
   }

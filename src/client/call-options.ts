@@ -65,7 +65,7 @@ export const QUERY_NAMES = {
   consistency: optionType(`one of ${CONSISTENCIES.join(", ")}`, (value) =>
     CONSISTENCIES.includes(value as Consistency),
   ),
-  via: optionType("the names of one peer or more", (via) => Array.isArray(via) && via.length > 0),
+  via: optionType("an array of one peer or more", (via) => Array.isArray(via) && via.length > 0),
   minIndex: numberIn("an index, 0 or more", 0),
 };
 /** The limits of a call on objects. Some such calls never listen to their signal, and so succeed with a wrong one. */

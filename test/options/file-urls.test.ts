@@ -44,6 +44,11 @@ test.skipIf(process.platform === "win32")("a folder named file: is used while it
   writeFileSync(join(directory, "cluster.json"), "");
   expect(parseOptions({ directory }).directory).toBe(resolve(directory));
   expect(warn).toHaveBeenCalledExactlyOnceWith(expect.stringContaining("Move its data"), expect.anything());
+
+  mkdirSync("data/p1", { recursive: true });
+  expect(parseOptions({ directory }).directory).toBe(resolve(directory));
+  expect(warn).toHaveBeenLastCalledWith(expect.stringContaining(`${resolve("data")} has data too`), expect.anything());
+  expect(parseOptions({ directory: url("data") }).directory).toBe(resolve("data"));
 });
 
 test("a supervisor and its backups take URLs and handles", async () => {

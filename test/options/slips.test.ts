@@ -82,6 +82,7 @@ test.each<[string, () => unknown]>([
 
 test.each<[string, () => unknown]>([
   ["put: options: expected an object, got 0, so it has no effect: write { version: 0 }", () => kv.put("k", 1, slip(0))],
+  ["delete: options: expected an object, got true", () => kv.delete("other", slip(true))],
   ["write { version: 1 }", () => kv.delete("k", slip(1))],
   ["write { after: 0 }", () => app.Item.events("a", slip(0))],
   ["get: options: expected an object, got 5000", () => kv.get("k", slip(5_000))],
@@ -93,6 +94,10 @@ test.each<[string, () => unknown]>([
 ])("works, and warns with: %s", async (text, call) => {
   await call();
   expect(warnings()).toEqual([expect.stringContaining(text)]);
+});
+
+test("a promise in place of a peer is named", async () => {
+  await expect(cluster.faults.isolate(slip(cluster.leader()))).rejects.toThrow("await it");
 });
 
 test("overwrite as text means what it says", async () => {
