@@ -32,7 +32,7 @@ afterEach(async () => {
 });
 
 test.each<[string, () => unknown]>([
-  ['no peer is named "Promise', () => call(cluster.begin, Promise.resolve())],
+  ['no peer is named "a promise: await it"', () => call(cluster.begin, Promise.resolve())],
   ["index: expected", () => call(cluster.committed, { index: 1 })],
   ["wait: count: expected", () => call(cluster.wait, 1)],
   ["one: expectedPeers: expected", () => call(cluster.one, GET)],
