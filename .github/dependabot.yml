@@ -1,0 +1,30 @@
+version: 2
+updates:
+  - package-ecosystem: npm
+    directory: /
+    schedule:
+      interval: weekly
+    groups:
+      development:
+        dependency-type: development
+        update-types: [minor, patch]
+    ignore:
+      # Their major versions follow the oldest Node.js that flotilla supports.
+      - dependency-name: "@types/node"
+        update-types: ["version-update:semver-major"]
+      - dependency-name: hono
+        update-types: ["version-update:semver-major"]
+
+  - package-ecosystem: npm
+    directory: /scripts/api
+    schedule:
+      interval: monthly
+    ignore:
+      # TypeDoc needs the JavaScript API of TypeScript 6.
+      - dependency-name: typescript
+        update-types: ["version-update:semver-major"]
+
+  - package-ecosystem: github-actions
+    directory: /
+    schedule:
+      interval: monthly

@@ -1,0 +1,36 @@
+name: Soak
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  soak:
+    runs-on: ubuntu-latest
+    timeout-minutes: 150
+    container:
+      image: node:24-bookworm
+      options: --init --privileged
+    env:
+      FLOTILLA_TEST_REQUIRE_PROGRAMS: "1"
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+      - run: .ci/install-programs /usr/local
+      - run: npm ci
+      - run: npm run soak -- --for 2h
+      # A seed does not repeat the timing of threads, so the logs may be the only evidence.
+      - if: failure()
+        run: tar -czf failures.tgz /tmp/soak-*
+      - if: failure()
+        uses: actions/upload-artifact@v6
+        with:
+          path: failures.tgz
