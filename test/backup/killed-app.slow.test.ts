@@ -5,11 +5,12 @@ import { expect, it } from "vitest";
 import { restore } from "../../src/actors/backups.ts";
 import { PATIENT, Recorder, raftError, startCluster, temporaryFolder } from "../actors/fixtures/cluster.ts";
 import { command } from "../built/command.ts";
+import { soakSeed } from "../built/seed.ts";
 import { backups } from "../soak/backups.ts";
 import { until } from "../soak/load.ts";
 
 it("a backup has all acknowledged commands, under load, while peers crash, and after the app was killed", async () => {
-  const figures = await backups({ times: 1, seed: 1, dist: false });
+  const figures = await backups({ times: 1, seed: soakSeed(), dist: false });
   expect(figures["acknowledged, and there"]).toBeGreaterThan(0);
 });
 

@@ -31,6 +31,7 @@ test("a range in FLOTILLA_TEST_SEED replaces the seeds of a test with one case f
   expect(seeds(2, 7, { FLOTILLA_TEST_SEED: "42" })).toEqual([7, 8]);
   expect(seeds(2, 7, { FLOTILLA_TEST_SEED: "42-42" })).toEqual([42]);
   expect(seeds(2, 7, { FLOTILLA_TEST_SEED: "0-2" })).toEqual([0, 1, 2]);
+  expect(seeds(2, 7, { FLOTILLA_TEST_SEED: "42+" })).toEqual([42, 43]);
   expect(() => seeds(2, 7, { FLOTILLA_TEST_SEED: "5-3" })).toThrow('got "5-3"');
 });
 

@@ -1,11 +1,18 @@
 import { spawnSync } from "node:child_process";
 
-/** What FLOTILLA_TEST_SEED names: one seed, as in `42`, or a range, as in `1-500`. Undefined if it is not set. */
-function chosenSeeds({ FLOTILLA_TEST_SEED: chosen }: NodeJS.ProcessEnv): { first: number; last?: number } | undefined {
+interface ChosenSeeds {
+  readonly first: number;
+  readonly last?: number;
+  readonly isOpen?: boolean;
+}
+
+/** What FLOTILLA_TEST_SEED names, if it is set: a seed (`42`), a range (`1-500`) or an open range (`42+`). */
+function chosenSeeds({ FLOTILLA_TEST_SEED: chosen }: NodeJS.ProcessEnv): ChosenSeeds | undefined {
   if (!chosen) return undefined;
+  if (/^\d{1,10}\+$/.test(chosen)) return { first: Number.parseInt(chosen, 10), isOpen: true };
   const [, first, last] = /^(\d{1,10})(?:-(\d{1,10}))?$/.exec(chosen) ?? [];
   if (Number(last ?? first) >= Number(first)) return { first: Number(first), ...(last && { last: Number(last) }) };
-  throw new Error(`FLOTILLA_TEST_SEED: expected a number such as 42 or a range such as 1-500, got "${chosen}"`);
+  throw new Error(`FLOTILLA_TEST_SEED: expected a number such as 42 or a range such as 1-500 or 42+, got "${chosen}"`);
 }
 
 function range(first: number, count: number): number[] {
@@ -25,9 +32,16 @@ export function chooseSeed(env = process.env, cwd = process.cwd()): number {
 
 /**
  * For a test with one case for each seed: the range that FLOTILLA_TEST_SEED names, else `count` seeds from `first` on.
- * A single seed does not replace them, so that it draws exactly what the commit with that seed does.
+ * An open range replaces only `first`. A single seed replaces nothing, so that it draws exactly what the commit with
+ * that seed does.
  */
 export function seeds(count: number, first = 1, env = process.env): number[] {
   const chosen = chosenSeeds(env);
+  if (chosen?.isOpen) return range(chosen.first, count);
   return chosen?.last === undefined ? range(first, count) : range(chosen.first, chosen.last - chosen.first + 1);
+}
+
+/** The seed of a test that plays the same run on every commit, and another one in each turn of the soak. */
+export function soakSeed(): number {
+  return seeds(1)[0] as number;
 }

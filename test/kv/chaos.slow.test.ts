@@ -1,4 +1,5 @@
 import { expect, it } from "vitest";
+import { soakSeed } from "../built/seed.ts";
 import { chaos } from "../soak/chaos.ts";
 
 it.each([
@@ -7,7 +8,7 @@ it.each([
 ])(
   "with the map %s, stays linearizable under all kinds of faults, and all peers reach the same state",
   async (_, durable) => {
-    const figures = await chaos({ minutes: 8 / 60, seed: 1, dist: false, out: undefined, durable });
+    const figures = await chaos({ minutes: 8 / 60, seed: soakSeed(), dist: false, out: undefined, durable });
     expect(figures["get, ok"]).toBeGreaterThan(0);
     expect(figures["append, ok"]).toBeGreaterThan(0);
   },

@@ -48,7 +48,8 @@ export async function snapshotCrashes({ times, seed, dist }: SoakOptions) {
         return statuses.every(({ state }) => state === "up");
       });
       const victim = pick(supervisor.peers, random);
-      if (random() < BEHIND_PART) {
+      // Even a short run must install a snapshot.
+      if (random() < BEHIND_PART || round === 1) {
         behind++;
         await fallBehind(supervisor, victim);
         await sleep(random() * MAX_DELAY_MS);

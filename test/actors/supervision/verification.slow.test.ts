@@ -7,6 +7,7 @@ import { peerOf } from "../../../src/directory/identity.ts";
 import { readIdentity, writeIdentity } from "../../../src/directory/identity-file.ts";
 import type { EventData } from "../../../src/monitoring/cluster-event.ts";
 import { LmdbStore, noGate } from "../../../src/storage/index.ts";
+import { soakSeed } from "../../built/seed.ts";
 import { useReusedThreads } from "../../built/thread.ts";
 import { flippedBits } from "../../soak/flipped-bits.ts";
 import { until } from "../../soak/load.ts";
@@ -194,7 +195,7 @@ describe("a verification", () => {
 
 describe("stores with flipped bits", () => {
   it("neither crash the app nor cause wrong answers, and the majority continues", async () => {
-    const figures = await flippedBits({ times: 2, seed: 1, dist: false });
+    const figures = await flippedBits({ times: 2, seed: soakSeed(), dist: false });
     expect(Object.keys(figures)).toHaveLength(3);
   });
 });
