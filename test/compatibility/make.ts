@@ -26,8 +26,6 @@ const KINDS: Readonly<Record<string, Kind>> = {
   "own-killed": { machine: "own", durability: "disk", isKilled: true },
 };
 
-const COMMANDS = ["", "demo", "lab", "simulate", "bench", "inspect", "check", "rebuild"];
-
 const run = promisify(execFile);
 const [given] = process.argv.slice(2);
 if (given === undefined) throw new Error("expected the path of a checkout in which flotilla is built");
@@ -60,6 +58,7 @@ async function makeDirectory(name: string, kind: Kind): Promise<void> {
   // Tries later and later kills until one leaves a half-written snapshot.
   for (let killAfterMs = 10; ; killAfterMs = (killAfterMs + 7) % 60) {
     const written = await fill({ ...kind, directory, killAfterMs, flotilla: `${built}/index.js` });
+    await removeLock(directory);
     if (!kind.isKilled || (await isSnapshotHalfTaken(directory))) {
       const stored: Stored = { ...kind, ...written };
       await writeFile(join(version, `${name}.json`), `${JSON.stringify(stored)}\n`);
@@ -67,6 +66,13 @@ async function makeDirectory(name: string, kind: Kind): Promise<void> {
       return;
     }
     await rm(directory, { recursive: true });
+  }
+}
+
+/** The lock of a killed process names its machine, for which another one would wait. Its socket cannot be copied. */
+async function removeLock(directory: string): Promise<void> {
+  for (const name of await readdir(directory)) {
+    if (name === "lock" || name.startsWith(".lock-")) await rm(join(directory, name));
   }
 }
 
@@ -98,12 +104,14 @@ async function makeDeclarations(): Promise<void> {
 
 /** Saves the help text of each command. */
 async function makeHelp(): Promise<void> {
-  const texts = COMMANDS.map(async (command) => {
+  const helpOf = async (command = "") => {
     const args = [command, "--help"].filter(Boolean);
     const { stdout } = await run(process.execPath, [join(checkout, "dist/cli/main.js"), ...args]);
     return `$ flotilla ${args.join(" ")}\n${stdout}`;
-  });
-  await writeFile(join(version, "help.txt"), (await Promise.all(texts)).join("\n"));
+  };
+  const main = await helpOf();
+  const texts = await Promise.all(Array.from(main.matchAll(/^ {2}(\w+) {2}/gm), ([, command]) => helpOf(command)));
+  await writeFile(join(version, "help.txt"), [main, ...texts].join("\n"));
 }
 
 async function fill(options: WriterOptions): Promise<Written> {

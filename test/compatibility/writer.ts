@@ -79,10 +79,10 @@ await until(async () => {
   return entry.version === versions.get(COUNTED);
 });
 const { lastApplied } = await leader.status();
-for (const peer of running) await until(async () => (await peer.status()).lastApplied === lastApplied);
+for (const peer of running) await until(async () => (await peer.status()).lastApplied >= lastApplied);
 await takeSnapshots();
 await counted;
-for (const peer of running) await until(async () => (await peer.status()).lastApplied === lastApplied + 1);
+for (const peer of running) await until(async () => (await peer.status()).lastApplied > lastApplied);
 await supervisor.faults.heal();
 await writeAll(short);
 
