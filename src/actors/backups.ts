@@ -8,7 +8,7 @@ import { invalidOption } from "../base/invalid-option.ts";
 import { isUrl, localPath } from "../base/local-path.ts";
 import { lenientOptions } from "../base/option-names.ts";
 import { BOOLEAN, FLAG, FUNCTION, SIGNAL, tolerant } from "../base/option-types.ts";
-import type { PeerRef } from "../base/peer-ref.ts";
+import type { WithRefs } from "../base/peer-ref.ts";
 import { processWarning } from "../base/process-warning.ts";
 import { parseOptions } from "../options/supervisor-options.ts";
 
@@ -31,7 +31,7 @@ export interface RestoreOptions {
    * The peers of the new cluster: their number or their names, as in `SupervisorOptions.peers`. They may differ from
    * those of the old cluster. Default: the voters of the restored time, or numbered peers if there are more or fewer directories.
    */
-  readonly peers?: number | readonly PeerRef[] | undefined;
+  readonly peers?: number | readonly [] | undefined;
   /** Cancels the restore with `ERR_ABORTED`. Nothing of the new cluster is left behind. */
   readonly signal?: AbortSignal | undefined;
   /**
@@ -104,7 +104,7 @@ export async function backup(
 export async function restore(
   source: string | URL | AsyncIterable<Uint8Array>,
   directory: string | URL | readonly (string | URL)[],
-  options: RestoreOptions = {},
+  options: WithRefs<RestoreOptions> = {},
 ): Promise<RestoreResult> {
   RESTORE.check(options, processWarning);
   const { peers, signal, at, takeOver = false, onProgress, onWarning = processWarning } = options;

@@ -8,9 +8,9 @@ import type { LabrpcProfile } from "./transport/labrpc.ts";
 /**
  * Injects faults into the network between the peers, and between clients and peers. Each promise resolves once the
  * change has taken effect, and rejects with `ERR_UNKNOWN_PEER` or `ERR_INVALID_OPTION` if an argument is invalid.
- * @typeParam Ref what names a peer: its id or its handle.
+ * @typeParam Ref what names a peer: its id by default. A cluster's `faults` also take its handle.
  */
-export interface Faults<Ref = PeerRef> {
+export interface Faults<Ref extends PeerRef = PeerId> {
   /**
    * Blocks both directions between peers that share no group. Peers that are in no group form one more group. Replaces
    * the previous partition; calling it without groups removes the partition.
@@ -38,13 +38,13 @@ export interface Faults<Ref = PeerRef> {
 }
 
 /** The faults of a `Supervisor` and of the test clusters: those of the network, and those that script a single event. */
-export interface ScriptedFaults<Ref = PeerRef> extends Faults<Ref> {
+export interface ScriptedFaults<Ref extends PeerRef = PeerId> extends Faults<Ref> {
   /**
    * Keeps the matching messages between peers, until the test delivers or drops each. A blocked link loses a message first.
    * Otherwise the oldest hold that matches gets it, in place of the link's rule. A held link supports no lease.
    * @param match default: all messages.
    */
-  hold<Type extends MessageType = MessageType>(match?: HoldMatch<Type>): Promise<Hold<Type>>;
+  hold<Type extends MessageType = MessageType>(match?: HoldMatch<Type, Ref>): Promise<Hold<Type>>;
   /**
    * Sets the fault of a peer's disk, which outlasts restarts. `{}` ends it, and `heal` does not. A failed write crashes the
    * peer as a real one does, and the option `restart` decides what follows. Free space is not faked.
@@ -66,11 +66,11 @@ export interface ClockFault {
 }
 
 /** Selects the messages of a hold. Each field is one value or a list, and an omitted one matches all. */
-export interface HoldMatch<Type extends MessageType = MessageType> {
+export interface HoldMatch<Type extends MessageType = MessageType, Ref extends PeerRef = PeerId> {
   /** The sender. */
-  readonly from?: PeerRef | readonly PeerRef[] | undefined;
+  readonly from?: Ref | readonly Ref[] | undefined;
   /** The receiver. */
-  readonly to?: PeerRef | readonly PeerRef[] | undefined;
+  readonly to?: Ref | readonly Ref[] | undefined;
   /** The kind of message, such as `AppendEntries` or `RequestVoteReply`. */
   readonly type?: Type | readonly Type[] | undefined;
 }

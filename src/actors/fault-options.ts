@@ -16,7 +16,7 @@ const DISK = strictOptions<DiskFault>("disk: ", { delayMs: DELAY, fail: oneOf("f
 const CLOCK = strictOptions<ClockFault>("clock: ", { offsetMs: OFFSET });
 
 /** Lets faults that take ids take handles too. It leaves invalid arguments for them to refuse. */
-export function takingHandles(faults: ScriptedFaults<string>, warn: Warn): ScriptedFaults {
+export function takingHandles(faults: ScriptedFaults, warn: Warn): ScriptedFaults<PeerRef> {
   return {
     ...faults,
     partition: (...groups) => faults.partition(...groups.map(idsOf<never>)),

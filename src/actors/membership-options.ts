@@ -1,6 +1,6 @@
 import * as v from "valibot";
 import { invalidOption } from "../base/invalid-option.ts";
-import { isPeerRef, type PeerRef, peerIdOf } from "../base/peer-ref.ts";
+import { isPeerRef, peerIdOf } from "../base/peer-ref.ts";
 import { MAX_PEERS } from "../directory/peer-names.ts";
 import { numberThat, optionsObject, parseStrictly } from "../options/parse-strictly.ts";
 import { path, peerRef } from "../options/schema.ts";
@@ -21,9 +21,9 @@ export interface ChangeOptions {
 /** The new peer of `Supervisor.replacePeer`. */
 export interface NewPeerOptions {
   /** Its name, which no peer of this cluster has ever had. Default: the next unused `p<n>`. */
-  readonly id?: PeerRef | undefined;
+  readonly id?: PeerId | undefined;
   /** Where its folder is created: one of the cluster's `directories`, or a new one. */
-  readonly directory?: string | URL | undefined;
+  readonly directory?: string | undefined;
 }
 
 /** The new peer of `Supervisor.addPeer`. */

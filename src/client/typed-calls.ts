@@ -1,4 +1,5 @@
-import type { Inputs, OutputFor, Overloaded, OverloadsOf } from "../machine/overloads.ts";
+import type { WithRefs } from "../base/peer-ref.ts";
+import type { Inputs, LastOutput, OutputFor, Overloaded, OverloadsOf } from "../machine/overloads.ts";
 import type { AnswerOf, CommandOf, QueryOf, ResultOf } from "../machine/state-machine.ts";
 import type { AlarmOptions } from "./alarm.ts";
 import type { Proposed, ProposeOptions, QueryOptions, WaitOptions, WatchOptions } from "./call-options.ts";
@@ -21,8 +22,14 @@ interface Signatures<K extends Kind, Input, Output, Options, List = []> {
   // the machine's type, but not replace it. The second takes any explicit type argument.
   plain<T extends Output = Output>(input: Input, options?: Options): Returned<T>[K];
   plain<T>(input: Input, options?: Options): Returned<T>[K];
-  // The first signature needs two type arguments, so a call that gives one skips it. The second is repeated from
-  // `plain`, since TypeScript accepts a mock that is not generic only for a method with several signatures.
+  // A call that gives one type argument skips the signatures that need two. Each method has two signatures, since
+  // TypeScript otherwise refuses a mock that is not generic. An input of type `any` gets the last overload's output.
+  exact<Given, T extends LastOutput<List>>(
+    input: 0 extends 1 & Given ? Given : never,
+    options?: Options,
+  ): Returned<T>[K];
+  exact<_, T extends Output>(input: Input, options?: Options): Returned<T>[K];
+  // For a union of inputs that no single overload accepts.
   overloaded<Given extends Inputs<List>, T extends OutputFor<List, Given, Output>>(
     input: Overloaded<List, Given>,
     options?: Options,
@@ -30,13 +37,18 @@ interface Signatures<K extends Kind, Input, Output, Options, List = []> {
   overloaded<T extends Output = Output>(input: Input, options?: Options): Returned<T>[K];
 }
 
+/** One signature for each overload, so that TypeScript chooses among them as it does in a direct call. */
+type EachOverload<K extends Kind, Options, List, Left = List> = Left extends [[infer In, infer Out], ...infer Rest]
+  ? Signatures<K, In, Out, Options, List>["exact"] & EachOverload<K, Options, List, Rest>
+  : unknown;
+
 /**
  * A machine without overloads gets only the plain signatures: with a third, TypeScript would not infer the parameters
  * of a mock. They are outside the condition, so that they can be called while the machine is still a type parameter.
  */
 type Call<K extends Kind, Input, Output, Options, List> = ([List] extends [[]]
   ? unknown
-  : Signatures<K, Input, Output, Options, List>["overloaded"]) &
+  : EachOverload<K, Options, List> & Signatures<K, Input, Output, Options, List>["overloaded"]) &
   Signatures<K, Input, Output, Options>["plain"];
 
 type CommandCall<M, Options> = Call<"propose", CommandOf<M>, ResultOf<M>, Options, OverloadsOf<M, "apply">>;
@@ -47,9 +59,9 @@ export interface TypedCalls<Machine> {
   /** See `Supervisor.propose`. The result has the type that `apply` returns for the command, or the type argument. */
   propose: CommandCall<Machine, ProposeOptions>;
   /** See `Supervisor.query`. The answer has the type that the machine returns for the query, or the type argument. */
-  query: QueryCall<Machine, "query", QueryOptions>;
+  query: QueryCall<Machine, "query", WithRefs<QueryOptions>>;
   /** See `Supervisor.session`. */
-  session(options?: SessionOptions): SessionOf<Machine>;
+  session(options?: WithRefs<SessionOptions>): SessionOf<Machine>;
 }
 
 /** The calls of a cluster or a host that follow a query, typed by a state machine. */
@@ -67,6 +79,6 @@ export interface TypedWatches<Machine> {
 /** A session whose commands, queries and results are typed by a state machine. */
 export interface SessionOf<Machine> extends Session {
   propose: CommandCall<Machine, Omit<WaitOptions, "client">>;
-  query: QueryCall<Machine, "query", Omit<QueryOptions, "client">>;
-  read: QueryCall<Machine, "read", Omit<QueryOptions, "client">>;
+  query: QueryCall<Machine, "query", WithRefs<Omit<QueryOptions, "client">>>;
+  read: QueryCall<Machine, "read", WithRefs<Omit<QueryOptions, "client">>>;
 }

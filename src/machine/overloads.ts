@@ -49,12 +49,22 @@ export type Inputs<List> = List extends [unknown, unknown][] ? List[number][0] :
 /** The union of their outputs. */
 export type Outputs<List> = List extends [unknown, unknown][] ? List[number][1] : never;
 
-/** For each member of the union `Input`, the output of the first overload that accepts it, or else `Otherwise`. */
+/** The output of the last one, which is usually the most general. */
+export type LastOutput<List> = List extends [...unknown[], [unknown, infer Output]] ? Output : never;
+
+type KeysOf<Union> = Union extends unknown ? keyof Union : never;
+
+/**
+ * For each member of the union `Input`, the output of the first overload that accepts it, or else `Otherwise`.
+ * An overload that lacks one of the input's properties yields to a later one.
+ */
 export type OutputFor<List, Input, Otherwise> = List extends [[infer Accepted, infer Output], ...infer Rest]
   ? [Input] extends [never]
     ? Otherwise
     : Input extends Accepted
-      ? Output
+      ? keyof Input extends KeysOf<Accepted>
+        ? Output
+        : OutputFor<Rest, Input, Output>
       : OutputFor<Rest, Input, Otherwise>
   : Otherwise;
 

@@ -1,6 +1,7 @@
 import type { SharedCluster, Supervisor } from "../actors/supervisor.ts";
 import { invalidOption } from "../base/invalid-option.ts";
 import { strictOptions } from "../base/option-names.ts";
+import type { WithRefs } from "../base/peer-ref.ts";
 import { checkHome } from "../home.ts";
 import type { Host } from "../hosts/host.ts";
 import type { HostOptions } from "../hosts/options.ts";
@@ -50,15 +51,15 @@ export async function open<Classes extends ClassesByName & Openable<Classes>>(
 ): Promise<Objects<Classes> & { readonly host: Host }>;
 export async function open<Classes extends ClassesByName & Openable<Classes>>(
   classes: Classes | URL | string,
-  options: OpenOptions & { readonly attach: true },
+  options: WithRefs<OpenOptions> & { readonly attach: true },
 ): Promise<Objects<Classes> & { readonly cluster: SharedCluster }>;
 export async function open<Classes extends ClassesByName & Openable<Classes>>(
   classes: Classes | URL | string,
-  options?: OpenOptions,
+  options?: WithRefs<OpenOptions>,
 ): Promise<Objects<Classes> & { readonly supervisor: Supervisor }>;
 export async function open<Classes extends ClassesByName & Openable<Classes>>(
   classes: Classes | URL | string,
-  all: OpenOptions | OpenOnHostsOptions = {},
+  all: WithRefs<OpenOptions> | OpenOnHostsOptions = {},
 ): Promise<Objects<Classes>> {
   checkHome();
   if (typeof all !== "object" || all === null) throw invalidOption("", "an object", all);

@@ -70,7 +70,7 @@ export interface Totals {
  * The log also has internal entries: entry 1 is the configuration, and each term begins with a no-op. The indices of
  * commands are therefore consecutive only within a term.
  */
-export interface LabHelpers {
+export interface LabHelpers<Ref extends PeerRef = PeerId> {
   /** The peers that are not isolated. The set changes with the membership and with `faults`. */
   readonly connected: ReadonlySet<PeerId>;
   /**
@@ -110,17 +110,17 @@ export interface LabHelpers {
    * Proposes a command to this peer only, and resolves as soon as it is in the peer's log, without waiting for the
    * commit. Resolves with undefined if the peer is not the leader or is down. The lab calls this Start.
    */
-  begin(id: PeerRef, command: unknown): Promise<Began | undefined>;
+  begin(id: Ref, command: unknown): Promise<Began | undefined>;
   /** Isolates a peer from all others. */
-  disconnect(id: PeerRef): Promise<void>;
+  disconnect(id: Ref): Promise<void>;
   /** Reconnects a peer to all other connected peers. */
-  connect(id: PeerRef): Promise<void>;
+  connect(id: Ref): Promise<void>;
   /** Isolates a peer and terminates its thread. */
-  crash(id: PeerRef): Promise<void>;
+  crash(id: Ref): Promise<void>;
   /** Restarts a peer from its store, crashing it first if it is running. It stays isolated until `connect`. */
-  restart(id: PeerRef): Promise<void>;
+  restart(id: Ref): Promise<void>;
   /** Returns how many requests were delivered to a peer since the cluster started; without `id`, to all peers, including removed ones. */
-  rpcCount(id?: PeerRef): Promise<number>;
+  rpcCount(id?: Ref): Promise<number>;
   /** Returns the cluster's totals since it started. */
   totals(): Promise<Totals>;
   /**
@@ -143,7 +143,7 @@ type LabPeer = Pick<Peer, "id" | "crash" | "start"> & {
 /** What the helpers need of a cluster, on threads or in virtual time. */
 interface LabCluster<Handle extends LabPeer> {
   readonly peers: readonly Handle[];
-  readonly faults: Pick<Faults<PeerId>, "isolate" | "connect">;
+  readonly faults: Pick<Faults, "isolate" | "connect">;
   readonly warn: Warn;
   peer(id: PeerId): Handle;
   counters(): Promise<
@@ -165,7 +165,7 @@ export function labHelpers<Handle extends LabPeer>(
   cluster: LabCluster<Handle>,
   watch: ClusterWatch,
   connected: ReadonlySet<PeerId>,
-): Omit<LabHelpers, "stop" | "checkOneLeader"> & { checkOneLeader(): Promise<Handle> } {
+): Omit<LabHelpers<PeerRef>, "stop" | "checkOneLeader"> & { checkOneLeader(): Promise<Handle> } {
   const { log, clock } = watch;
   let lastTried = 0;
 

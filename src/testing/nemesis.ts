@@ -8,7 +8,7 @@ import { RaftError } from "../base/errors.ts";
 import { invalidOption } from "../base/invalid-option.ts";
 import { lenientOptions } from "../base/option-names.ts";
 import { FUNCTION, oneOf, optionType, required, SIGNAL, tolerant } from "../base/option-types.ts";
-import { type PeerRef, peerIdOf } from "../base/peer-ref.ts";
+import { type PeerRef, peerIdOf, type WithRefs } from "../base/peer-ref.ts";
 import { processWarning } from "../base/process-warning.ts";
 import { type Random, seededRandom } from "../base/random.ts";
 import type { PeerId } from "../raft/message.ts";
@@ -68,7 +68,7 @@ export interface NemesisStep<Ref = PeerId> {
 export interface NemesisOptions {
   /** The same seed and options give the same schedule. */
   readonly seed: number;
-  readonly peers: readonly PeerRef[];
+  readonly peers: readonly PeerId[];
   /** The clients whose links to the peers also get faults. Default: none. */
   readonly clients?: readonly string[];
   /** The length of the schedule, in milliseconds. */
@@ -103,7 +103,7 @@ type DrawnKind = keyof typeof WEIGHTS;
  * `heal`. Without a number as `forMs`, the schedule is empty, and the process gets a warning.
  * @throws RaftError `ERR_INVALID_OPTION` for a misspelt option, or if the schedule would have no end.
  */
-export function drawNemesis(options: NemesisOptions): readonly NemesisStep[] {
+export function drawNemesis(options: WithRefs<NemesisOptions>): readonly NemesisStep[] {
   DRAW.check(options, processWarning);
   const { seed, peers, clients = [], forMs, gapMs = [50, 800] } = options;
   checkArgument("drawNemesis: seed", seed, tolerant(NUMERIC));
@@ -141,7 +141,7 @@ function checkLength(forMs: number, gapMs: readonly [min: number, max: number]):
  * @throws whatever the supervisor's methods throw. Pausing a peer that is down is not an error.
  */
 export async function runNemesis(
-  supervisor: { readonly faults: Faults<PeerId>; peer(id: PeerId): Peer } & Pick<Supervisor, "peers"> &
+  supervisor: { readonly faults: Faults; peer(id: PeerId): Peer } & Pick<Supervisor, "peers"> &
     Partial<Pick<Supervisor, "configuration">>,
   steps: readonly NemesisStep<PeerRef>[],
   options: { readonly signal?: AbortSignal; readonly onFault?: (fault: NemesisFault) => void } = {},

@@ -50,7 +50,7 @@ if (name === "ledger") {
   const load = (module: string) => import(pathToFileURL(join(checkout, "dist", module)).href);
   const format = name === "objects" ? ((await load("object/store/protocol.js")).STORE_FORMAT ?? 2) : 0;
   const machine = name === "etcd" ? (await load("etcd/index.js")).etcdMachine : undefined;
-  await STAGGERED_WRITERS[name](built, String(options.directory ?? ""), format, machine);
+  await STAGGERED_WRITERS[name](built, options.directory ?? "", format, machine);
 } else {
   const { object } = await replicate<typeof Spinner>(SPINNER, JSON.parse(json));
   await object.add("a");

@@ -24,7 +24,7 @@ function watcherOf(
   const session: Watcher["session"] = {
     lastSeen,
     async read<Answer>(query: unknown, { via, signal }: QueryOptions = {}) {
-      const found = reply(via?.[0] as string | undefined, (query as { after?: number }).after ?? -1);
+      const found = reply(via?.[0], (query as { after?: number }).after ?? -1);
       if (typeof found === "string") throw new RaftError(found, "not now");
       if (found !== undefined) return found as { answer: Answer; index: number };
       return new Promise<never>((_, reject) => {

@@ -2,7 +2,7 @@ import { Supervisor } from "../../actors/supervisor.ts";
 import { fillDirectory } from "../../backup/make-cluster.ts";
 import { RaftError } from "../../base/errors.ts";
 import { findIdentity } from "../../directory/identity-file.ts";
-import type { SupervisorOptions } from "../../options/supervisor-options.ts";
+import type { SupervisorInput } from "../../options/supervisor-options.ts";
 import { withSource } from "./source.ts";
 
 /** Matches the state machine's module, wherever it was installed, in a backup that records no kinds. */
@@ -14,7 +14,7 @@ const ETCD_MACHINE = /\/etcd\/machine\.[jt]s$/;
  * @throws RaftError `ERR_INVALID_OPTION` if the directory has other content; the errors of `withSource`, `restore` and
  * `Supervisor.start`.
  */
-export function startFrom(file: string, options: SupervisorOptions): Promise<Supervisor> {
+export function startFrom(file: string, options: SupervisorInput): Promise<Supervisor> {
   if (options.directories !== undefined) {
     const advice = `run \`flotilla restore ${file} <directory>...\` once, and omit the snapshot option`;
     throw new RaftError("ERR_INVALID_OPTION", `snapshot: not available with the option directories; ${advice}`);

@@ -3,7 +3,7 @@ import { notingTakeover, type OnTakeover } from "../../archive/takeover-note.ts"
 import { fitted } from "../../base/memory-limit.ts";
 import { realPathOf } from "../../base/real-path.ts";
 import type { StateMachine } from "../../machine/state-machine.ts";
-import { parseOptions, type SupervisorOptions } from "../../options/supervisor-options.ts";
+import { parseOptions, type SupervisorInput } from "../../options/supervisor-options.ts";
 import { readCatalog } from "../classes/catalog.ts";
 import type { Upgrade } from "../format/upgrade-options.ts";
 import { type Code, loadClasses } from "../runner/load-classes.ts";
@@ -25,7 +25,7 @@ const LOG_CACHE_BYTES = 4 << 20;
  */
 export async function serveInDirectory(
   code: Code,
-  options: SupervisorOptions,
+  options: SupervisorInput,
   settings: ObjectSettings,
   upgrade: Upgrade,
   checkNames?: (names: readonly string[]) => void,
@@ -40,15 +40,15 @@ export async function serveInDirectory(
   const archive = clusterOptions.archive === undefined ? undefined : parsed.archive;
   const tryObjects = async (state: Pick<StateMachine, "apply" | "query">) =>
     (await import("./try-objects.ts")).tryObjects(state, code, { ...parsed, ...settings });
-  const startCluster = async (own: SupervisorOptions, onTakeover: OnTakeover) => {
+  const startCluster = async (own: SupervisorInput, onTakeover: OnTakeover) => {
     if (readOnly !== undefined) return readOnly.checkFormat(parsed).then(() => Supervisor.start(own));
     const upgrading = { options: own, stuckMs, upgrade };
-    const start = (final: SupervisorOptions) => Supervisor.startPrepared(final, undefined, { tryObjects, onTakeover });
+    const start = (final: SupervisorInput) => Supervisor.startPrepared(final, undefined, { tryObjects, onTakeover });
     if (directories !== undefined) return startSpread(directories, upgrading, start);
     return directory === undefined ? start(own) : startUpgraded(directory, upgrading, code.isMany, start);
   };
   const startObjects = async (onTakeover: OnTakeover): Promise<Started> => {
-    const startOwner = (own: SupervisorOptions) => startCluster(own, onTakeover);
+    const startOwner = (own: SupervisorInput) => startCluster(own, onTakeover);
     // Attaching would create the directory.
     if (attach) await readOnly?.findDirectories(parsed);
     let engine: Supervisor | SharedCluster | undefined;

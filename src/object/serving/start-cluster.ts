@@ -3,7 +3,7 @@ import { errorTagOf } from "../../base/error-data.ts";
 import { unlessThrown } from "../../base/thrown.ts";
 import type { Identity } from "../../directory/identity.ts";
 import { findIdentity } from "../../directory/identity-file.ts";
-import type { SupervisorOptions } from "../../options/supervisor-options.ts";
+import type { SupervisorInput } from "../../options/supervisor-options.ts";
 import { readMarker, writeMarker } from "../format/format-marker.ts";
 import { seal } from "../format/seal.ts";
 import { mayBeFormat1 } from "../format/stored-format.ts";
@@ -11,7 +11,7 @@ import type { Upgrading } from "../format/upgrade-options.ts";
 import { STORE_FORMAT } from "../store/protocol.ts";
 
 /** Starts a cluster in directories that may be empty, and may then be restored from an archive. */
-type Start = (options: SupervisorOptions) => Promise<Supervisor>;
+type Start = (options: SupervisorInput) => Promise<Supervisor>;
 
 // The code in legacy/ is loaded only for data of an older format.
 // Data from format 2 on is valid as it is, and only needs a seal. Format 1 is converted before the cluster starts.
@@ -23,7 +23,7 @@ type Start = (options: SupervisorOptions) => Promise<Supervisor>;
  */
 export async function startUpgraded(
   directory: string,
-  upgrading: Upgrading<SupervisorOptions>,
+  upgrading: Upgrading<SupervisorInput>,
   isMany: boolean,
   start: Start,
 ): Promise<Supervisor> {
@@ -42,7 +42,7 @@ export async function startUpgraded(
  */
 export async function startSpread(
   directories: readonly string[],
-  upgrading: Upgrading<SupervisorOptions>,
+  upgrading: Upgrading<SupervisorInput>,
   start: Start,
 ): Promise<Supervisor> {
   const { options } = upgrading;
@@ -69,7 +69,7 @@ function identityIn(directory: string): Identity | undefined {
   return unlessThrown(() => findIdentity(directory));
 }
 
-async function convert(directory: string, { cluster }: Identity, upgrading: Upgrading<SupervisorOptions>) {
+async function convert(directory: string, { cluster }: Identity, upgrading: Upgrading<SupervisorInput>) {
   const { upgradeDirectory } = await import("../legacy/upgrade-directory.ts");
   await upgradeDirectory(directory, cluster, upgrading);
 }

@@ -52,7 +52,7 @@ const larger = { seat: 1, row: 2 };
 typeOf(await seats.query(either)).is<number | string[]>(true);
 typeOf((await seats.propose({ op })).result).is<boolean | { left: number } | undefined>(true);
 typeOf(await seats.query(larger)).is<string | undefined>(true);
-typeOf(await seats.query(JSON.parse(""))).is<number | string | string[] | undefined>(true);
+typeOf(await seats.query(JSON.parse(""))).is<string[]>(true);
 typeOf(await seats.query<Date>("free")).is<Date>(true);
 export const narrowed: string = await seats.query({ seat: 1 });
 
@@ -114,3 +114,20 @@ declare const many: SupervisorOf<{
   query(query: 24): "24";
 }>;
 typeOf(await Promise.all([many.query(1), many.query(16), many.query(24)])).is<["1", "16", "24"]>(true);
+
+// A literal skips an overload that lacks one of its properties, at any depth.
+declare const detailed: SupervisorOf<{
+  apply(command: { id: number }): number;
+  apply(command: { id: number; full: true }): string;
+  query(query: { id: number }): number;
+  query(query: { id: number; full: true }): string;
+  query(query: { where: { id: number } }): number[];
+  query(query: { where: { id: number; full: true } }): string[];
+}>;
+typeOf(await detailed.query({ id: 1 })).is<number>(true);
+typeOf(await detailed.query({ id: 1, full: true })).is<string>(true);
+typeOf(await detailed.query({ where: { id: 1, full: true } })).is<string[]>(true);
+await detailed.alarm({ id: 1 }, { id: 1, full: true }, { hasMore: (result) => result.length > 0 });
+
+// A type parameter chooses by its constraint.
+export const guestOf = async <Query extends { seat: number }>(query: Query) => (await hall.query(query))?.toUpperCase();
