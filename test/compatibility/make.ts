@@ -55,11 +55,11 @@ async function make(file: string, work: () => Promise<void>): Promise<void> {
 
 async function makeDirectory(name: string, kind: Kind): Promise<void> {
   const directory = join(temporary, "directory");
-  // Tries later and later kills until one leaves a half-written snapshot.
+  // Tries later and later kills until one leaves a half-written snapshot. A durable machine writes none.
   for (let killAfterMs = 10; ; killAfterMs = (killAfterMs + 7) % 60) {
     const written = await fill({ ...kind, directory, killAfterMs, flotilla: `${built}/index.js` });
     await removeLock(directory);
-    if (!kind.isKilled || (await isSnapshotHalfTaken(directory))) {
+    if (!kind.isKilled || kind.machine === "durable" || (await isSnapshotHalfTaken(directory))) {
       const stored: Stored = { ...kind, ...written };
       await writeFile(join(version, `${name}.json`), `${JSON.stringify(stored)}\n`);
       await pack(directory, name);

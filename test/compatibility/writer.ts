@@ -18,8 +18,8 @@ export interface WriterOptions extends Pick<Stored, "machine" | "durability" | "
 }
 
 const ELECTION_MS = [300, 600] as const;
-/** After this time a session sends a command without an answer again. */
-const RETRY_MS = 2 * ELECTION_MS[1];
+/** Long enough to change the faults while a request is under way. */
+const DELAY_MS = 1_000;
 const PATIENT = { timeoutMs: 60_000 };
 
 const options: WriterOptions = JSON.parse(process.argv[2] ?? "{}");
@@ -48,7 +48,11 @@ async function writeAll(keys: readonly string[]): Promise<void> {
 }
 
 async function until(isSo: () => Promise<boolean>): Promise<void> {
-  while (!(await isSo())) await sleep(1);
+  const deadline = performance.now() + PATIENT.timeoutMs;
+  while (!(await isSo())) {
+    if (performance.now() > deadline) throw new Error(`timed out waiting for ${isSo}`);
+    await sleep(1);
+  }
 }
 
 function say(line: string): void {
@@ -70,10 +74,12 @@ await writeAll([...short, ...long]);
 await session.propose({ op: "delete", key: "text/deleted" }, PATIENT);
 say("deleted text/deleted");
 
-// The answer to this command is late, so the session sends it again. Snapshots are taken in between. They must contain
+// The answer to this command is lost, so the session sends it again. Snapshots are taken in between. They must contain
 // the session, so that the repeated command is recognized.
-await supervisor.faults.client("writer", { delayMs: [0.75 * RETRY_MS, 0.75 * RETRY_MS] });
+await supervisor.faults.client("writer", { delayMs: [DELAY_MS, DELAY_MS] });
 const counted = writeNext(COUNTED);
+await sleep(1);
+await supervisor.faults.client("writer", { drop: 1 });
 await until(async () => {
   const entry = await supervisor.query<KeyValueEntry>({ op: "entry", key: COUNTED }, PATIENT);
   return entry.version === versions.get(COUNTED);
@@ -81,9 +87,9 @@ await until(async () => {
 const { lastApplied } = await leader.status();
 for (const peer of running) await until(async () => (await peer.status()).lastApplied >= lastApplied);
 await takeSnapshots();
+await supervisor.faults.heal();
 await counted;
 for (const peer of running) await until(async () => (await peer.status()).lastApplied > lastApplied);
-await supervisor.faults.heal();
 await writeAll(short);
 
 if (options.isKilled) {
