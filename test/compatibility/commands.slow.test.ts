@@ -34,10 +34,10 @@ function helpOf(version: string): [command: string, help: string][] {
 
 /**
  * The options in a help text, each with a value if it needs one. Options of benchmarks are indented further, and all
- * need one.
+ * need one. Lists of bare names are left out, since they do not say which need one.
  */
 function optionsIn(help: string): string[][] {
-  const listed = help.matchAll(/^( {2,4})(--[\w-]+)( <[^>]+>)?/gm);
+  const listed = help.matchAll(/^( {2,4})(--[\w-]+)(?=\s|, -\w)( <[^>]+>)?/gm);
   return [...listed].map(([, indent, option = "", value]) => (indent === "    " || value ? [option, "1"] : [option]));
 }
 
@@ -57,7 +57,7 @@ describe.each(VERSIONS)("the command line of %s", (version) => {
       await Promise.all(
         texts.map(async ([name, help]) => {
           const options = optionsIn(help);
-          const given = name === "" ? ["--help"] : [name, ...options.flat()];
+          const given = name === "" ? ["--help"] : [name, ...options.flat(), "--help"];
           const listed = optionsIn(await flotilla(given)).map(([option]) => option);
           expect(listed, `the options of flotilla ${name}`).toEqual(
             expect.arrayContaining(options.map(([option]) => option)),

@@ -34,7 +34,8 @@ const STRUCTURED = TypeFlags.Object | TypeFlags.Intersection;
 const NOTHING = TypeFlags.Undefined | TypeFlags.Null | TypeFlags.Void;
 const ANYTHING = TypeFlags.Any | TypeFlags.Unknown;
 /** Types that depend on type parameters. They are compared by their constraints. */
-const DEPENDENT = TypeFlags.TypeParameter | TypeFlags.IndexedAccess | TypeFlags.Conditional | TypeFlags.Index;
+const DEPENDENT =
+  TypeFlags.TypeParameter | TypeFlags.IndexedAccess | TypeFlags.Conditional | TypeFlags.Index | TypeFlags.Substitution;
 
 /**
  * Compares the types of a former version with today's. Additions are no breaks: new members, new optional options, and

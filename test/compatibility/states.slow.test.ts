@@ -47,10 +47,12 @@ test.each(STORED.filter(({ name }) => name === "objects-on-hosts"))(
 
 type Answer = [method: string, revision: number, base64: string];
 
-/** These versions left out the field `authRevision` of AuthStatus. It is 1 for their states, and all else is the same. */
+/** Early versions left out the field `authRevision` of AuthStatus. It is 1 for their states, and all else is the same. */
 function withAuthRevision([method, revision, base64]: Answer): Answer {
-  const added = Buffer.from(method === "AuthStatus" ? [3 << 3, 1] : []);
-  return [method, revision, Buffer.concat([Buffer.from(base64, "base64"), added]).toString("base64")];
+  const tag = 3 << 3;
+  const stored = Buffer.from(base64, "base64");
+  const added = Buffer.from(method === "AuthStatus" && !stored.includes(tag) ? [tag, 1] : []);
+  return [method, revision, Buffer.concat([stored, added]).toString("base64")];
 }
 
 test.each(STORED.filter(({ name }) => name === "etcd"))(

@@ -27,8 +27,11 @@ function unpackAside(version: string, name: string): string {
 function moveToThisBoot(directory: string): void {
   const path = join(directory, "cluster.json");
   const bootId = existsSync(BOOT_ID) ? readFileSync(BOOT_ID, "utf8").trim() : undefined;
-  writeFileSync(path, JSON.stringify({ ...JSON.parse(readFileSync(path, "utf8")), bootId }));
-  rmSync(join(directory, ".boot-id"), { force: true });
+  const identity = JSON.parse(readFileSync(path, "utf8"));
+  // Early versions have the boot's id in this file too.
+  if ("bootId" in identity) writeFileSync(path, JSON.stringify({ ...identity, bootId }));
+  if (bootId === undefined) rmSync(join(directory, ".boot-id"), { force: true });
+  else writeFileSync(join(directory, ".boot-id"), `${bootId}\n`);
 }
 
 /** Runs the command, which must succeed. @returns its output. */
