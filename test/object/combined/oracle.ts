@@ -1,7 +1,7 @@
 import type { ScheduleOptions } from "../../../src/object/methods/in-methods.ts";
 import type { Call, Id, Step } from "./history.ts";
 import { type Cell, cellClass, Planned, RELEASES, type Runtime } from "./releases.ts";
-import { copy, print } from "./values.ts";
+import { copy, isObject, print } from "./values.ts";
 
 // What the manual promises, on plain instances and one sorted list of timers. A call works on copies, so to undo it is
 // to forget them.
@@ -299,11 +299,25 @@ function firstAfter(time: number, start: number, every: number): number {
   return start + (Math.floor((time - start) / every) + 1) * every;
 }
 
-/** The argument of `migrate`: a deep copy of the stored fields. What the dropped field holds stays shared. */
+/**
+ * The argument of `migrate`: a deep copy of the stored fields. What the dropped field holds stays shared, and so does
+ * what is held in two places or as a key.
+ */
 function oldOf(instance: Cell, fields: readonly string[]): object {
+  const old = Object.fromEntries(fields.map((field) => [field, Reflect.get(instance, field)]));
+  const identified = [Reflect.get(instance, "legacy")];
+  const reached = new Set<object>([old]);
+  for (const holder of reached) {
+    const isKeyed = holder instanceof Map || holder instanceof Set;
+    if (isKeyed) identified.push(...holder.keys());
+    for (const child of isKeyed ? [...holder.entries()].flat() : Object.values(holder)) {
+      if (reached.has(child)) identified.push(child);
+      else if (isObject(child) && child !== instance) reached.add(child);
+    }
+  }
   const shared = new Map<unknown, unknown>([[instance, instance]]);
-  // Copying the dropped field collects its objects.
-  copy(Reflect.get(instance, "legacy"), shared);
+  // Copying them collects their objects.
+  copy(identified, shared);
   for (const original of shared.keys()) shared.set(original, original);
-  return copy(Object.fromEntries(fields.map((field) => [field, Reflect.get(instance, field)])), shared);
+  return copy(old, shared);
 }
