@@ -20,8 +20,7 @@ export type ThreadModule =
   | "hosts/replica-thread"
   | "object/runner/runner-thread";
 
-/** The exceptions to the size in `heapLimits`. A host's data all survives, so it would only fill a larger one. */
-const YOUNG_GENERATION_MB: Partial<Record<ThreadModule, number>> = { "hosts/replica-thread": 12 };
+type SpawnOptions = Omit<WorkerOptions, "resourceLimits"> & Pick<RunOptions, "imports">;
 
 /** A worker that exchanges only flotilla's own messages with its thread, whose end of the channel is a `Parent`. */
 class OwnWorker extends Worker {
@@ -42,7 +41,7 @@ class OwnWorker extends Worker {
  */
 export function spawnThread(
   module: ThreadModule,
-  options: Omit<WorkerOptions, "resourceLimits">,
+  options: SpawnOptions,
   flags: readonly string[] = appFlags().common,
 ): Worker {
   const url = ownModule(module);
@@ -61,22 +60,32 @@ export interface RunOptions extends Pick<WorkerOptions, "name" | "workerData" | 
 /** Like {@link spawnThread}, but with `reuseThreads` it takes an idle thread if one was started in the same way. */
 export function startRun(
   module: ThreadModule,
-  { reuseThreads, imports, ...options }: RunOptions,
+  { reuseThreads, ...options }: RunOptions,
   flags: readonly string[] = appFlags().common,
 ): ThreadLease {
   if (!reuseThreads) return spawnThread(module, options, flags);
   const all = withLimits(module, options, flags);
   const { resourceLimits } = all;
+  const { imports } = options;
   const workerData = { isReusable: true, flotillaLoader: options.workerData.flotillaLoader };
   // A thread caches its time zone.
   const key = [module, flags, resourceLimits, workerData, imports, imports && stampOf(imports), process.env["TZ"]];
-  const spawn = () => spawnThread(module, { name: `flotilla ${module}`, workerData }, flags);
+  const spawn = () => spawnThread(module, { name: `flotilla ${module}`, workerData, imports }, flags);
   return runInPool(JSON.stringify(key), spawn, all);
 }
 
-function withLimits(module: ThreadModule, options: WorkerOptions, flags: readonly string[]) {
+function withLimits(module: ThreadModule, { imports, ...options }: SpawnOptions, flags: readonly string[]) {
+  const limits = heapLimits(youngGenerationMb(module, imports));
   const own = onlyWith(flags);
-  return { ...options, ...own, resourceLimits: { ...heapLimits(YOUNG_GENERATION_MB[module]), ...own.resourceLimits } };
+  return { ...options, ...own, resourceLimits: { ...limits, ...own.resourceLimits } };
+}
+
+/** The exceptions to the size in `heapLimits`. */
+function youngGenerationMb(module: ThreadModule, imports: string | undefined): number | undefined {
+  // A host's data all survives, so it would only fill a larger one.
+  if (module === "hosts/replica-thread") return 12;
+  // A user's code may keep a large heap, and then loses a fifth of its rate with the usual size.
+  return imports === undefined || imports.startsWith(new URL(".", ownModule("home")).href) ? undefined : 48;
 }
 
 /** A text that changes when a module's file does, or the TypeScript file that tsx loads in its place. */

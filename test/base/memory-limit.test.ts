@@ -5,6 +5,7 @@ import { Worker } from "node:worker_threads";
 import { afterEach, expect, inject, test, vi } from "vitest";
 import { fitted, heapLimits } from "../../src/base/memory-limit.ts";
 import { limitsOf } from "../../src/etcd/limits.ts";
+import { ownModule } from "../../src/home.ts";
 import { parseHostOptions } from "../../src/hosts/options.ts";
 import { parseObjectOptions } from "../../src/object/serving/options.ts";
 import { parseOptions } from "../../src/options/supervisor-options.ts";
@@ -77,7 +78,7 @@ test.each([
 });
 
 test.each([
-  ["no flag", [], "", 24],
+  ["no flag", [], "", 48],
   ["a flag on the command line", ["--max-semi-space-size=32"], "", 96],
   ["a flag in NODE_OPTIONS", [], "--max-semi-space-size=32", 96],
 ])("with %s, V8 gives a state machine the expected young generation", async (_, flags, NODE_OPTIONS, megabytes) => {
@@ -92,4 +93,11 @@ test("a thread fits its own caches to the limit that its parent has read", async
   const module = JSON.stringify(new URL("src/base/memory-limit.js", inject("built")).href);
   const code = `import(${module}).then(({ fitted }) => require("node:worker_threads").parentPort.postMessage(fitted(64)))`;
   expect(await once(new Worker(code, { eval: true, execArgv: [] }), "message")).toEqual([8]);
+});
+
+test("a thread with one of flotilla's own machines has the usual young generation", async () => {
+  const worker = spawnThread("threads/task-thread", { imports: ownModule("object/store/object-store").href });
+  const { resourceLimits } = worker.on("error", () => {});
+  await worker.terminate();
+  expect(resourceLimits).toMatchObject(heapLimits());
 });
