@@ -99,6 +99,8 @@ export function onProcesses(isAlone: boolean): Platform {
       if (child?.kill("SIGKILL")) await once(child, "exit");
     },
     async transfer() {
+      // A process whose app has stopped would open the old directory again.
+      for (const process of [...children.keys()]) await this.kill(process);
       directory = await importOf(await exportOf(directory));
     },
     passTime: () => sleep(10).then(Date.now),
