@@ -6,7 +6,7 @@ import { strictOptions } from "../base/option-names.ts";
 import { FUNCTION } from "../base/option-types.ts";
 import type { PeerId } from "../raft/message.ts";
 import { clearTimeout, delay, performance, setTimeout, wallNow } from "../timers.ts";
-import { aborted, late } from "./call-errors.ts";
+import { aborted, causeOf, late } from "./call-errors.ts";
 import { WAIT_NAMES } from "./call-options.ts";
 import type { StallCause } from "./stall-cause.ts";
 
@@ -122,7 +122,8 @@ export class Purge {
     whenAborted(signal, onAbort);
     const timer = setTimeout(onTimeout, timeoutMs);
     try {
-      procedure(purge).then(ended.resolve, ended.reject);
+      // A purge may be repeated, so the outcome of a command in flight does not matter. `onProgress` may throw anything.
+      procedure(purge).then(ended.resolve, (error) => ended.reject(error && causeOf(error)));
       return await ended.promise;
     } finally {
       clearTimeout(timer);
