@@ -21,7 +21,16 @@ beforeAll(async () => {
   project = join(temporary, "project");
   const staged = join(temporary, "staged");
   await mkdir(staged);
-  for (const file of ["package.json", "README.md", "CHANGELOG.md", "LICENSE", "docs", "bench", "examples"])
+  for (const file of [
+    "package.json",
+    "README.md",
+    "CHANGELOG.md",
+    "SECURITY.md",
+    "LICENSE",
+    "docs",
+    "bench",
+    "examples",
+  ])
     await cp(join(ROOT, file), join(staged, file), { recursive: true });
   await run(process.execPath, ["scripts/build.mjs", staged], { cwd: ROOT });
   await run("npm", ["pack", "--ignore-scripts", "--offline", "--pack-destination", temporary], { cwd: staged });
@@ -93,6 +102,7 @@ describe("the package", { timeout: LONG_MS }, () => {
       "CHANGELOG.md",
       "LICENSE",
       "README.md",
+      "SECURITY.md",
       "bench",
       "dist",
       "docs",

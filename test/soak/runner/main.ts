@@ -28,6 +28,8 @@ const PROGRESS_MS = 30_000;
 
 function readOptions() {
   try {
+    const taken = ["for", "skip", "stuck", "list"].find((name) => `npm_config_${name}` in process.env);
+    if (taken !== undefined) throw new Error(`npm has taken --${taken} for itself. Put -- before the options`);
     const { values, positionals } = parseArgs({
       allowPositionals: true,
       options: {
@@ -50,7 +52,7 @@ function readOptions() {
       help: values.help,
     };
   } catch (error) {
-    console.error(`${(error as Error).message}\n${USAGE}`);
+    console.error(`${(error as Error).message.replace(/ To specify a positional.*/s, "")}\n${USAGE}`);
     return process.exit(2);
   }
 }

@@ -1,3 +1,4 @@
+import { spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
@@ -112,4 +113,11 @@ describe("a turn", () => {
     expect(await turn).toMatchObject({ verdict: "unfinished" });
     await expect.poll(() => socket.closed).toBe(true);
   });
+});
+
+test("an option that npm has taken for itself is refused", () => {
+  const args = ["--import", "tsx", "test/soak/runner/main.ts", "--list"];
+  const env = { ...process.env, npm_config_for: "2s" };
+  const { status, stderr } = spawnSync(process.execPath, args, { cwd: ROOT, env, encoding: "utf8" });
+  expect([status, stderr]).toEqual([2, expect.stringContaining("Put -- before the options")]);
 });
