@@ -68,11 +68,18 @@ export function loaded(release: Release, found: Stored | undefined, warn: Warn =
     if (!isNewer || added.includes(field)) own.declaredBy = Math.max(declaredBy, version, stored.version);
     past[field] = own;
   }
+  if (found === undefined) implyDrop(release, fields, past);
   const completed = { ...stored, fields, past };
   const next = stored.version < version ? migrated(release, completed, stored.fields, warn) : completed;
   for (const field of added) if (isNewer || past[field]?.droppedBy !== undefined) warn(field, "initial value");
   for (const name of Object.keys(release.members)) if (name in next.fields) warn(name, "hides");
   return next;
+}
+
+/** `migrate` reads `memo` by name, so an object without it counts as having dropped it. */
+function implyDrop({ version, since }: Release, fields: Fields, past: Record<string, Past>): void {
+  if (since === version || "memo" in fields) return;
+  past["memo"] = { ...past["memo"], droppedBy: past["memo"]?.droppedBy ?? version };
 }
 
 function migrated(release: Release, stored: Stored, oldFields: Fields, warn: Warn): Stored {
@@ -90,6 +97,7 @@ function migrated(release: Release, stored: Stored, oldFields: Fields, warn: War
       past[field] = { droppedBy: declaredBy === undefined ? droppedBy : version };
     }
   }
+  implyDrop(release, fields, past);
   const missed: string[] = [];
   const old = new Proxy(structuredClone(oldFields), {
     get(target, field: string) {
