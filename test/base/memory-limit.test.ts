@@ -5,12 +5,12 @@ import { Worker } from "node:worker_threads";
 import { afterEach, expect, inject, test, vi } from "vitest";
 import { fitted, heapLimits } from "../../src/base/memory-limit.ts";
 import { limitsOf } from "../../src/etcd/limits.ts";
-import { ownModule } from "../../src/home.ts";
 import { parseHostOptions } from "../../src/hosts/options.ts";
 import { parseObjectOptions } from "../../src/object/serving/options.ts";
 import { parseOptions } from "../../src/options/supervisor-options.ts";
 import { spawnThread } from "../../src/threads/thread.ts";
 import { compiled } from "../built/compiled.ts";
+import { ownModule } from "../built/home.ts";
 
 const MIB = 1 << 20;
 const limitTo = (bytes: number | undefined) => vi.spyOn(process, "constrainedMemory").mockReturnValue(bytes as number);

@@ -82,8 +82,9 @@ test("The helpers, the timeline and the nemesis follow the membership", async ()
   const { id } = await cluster.addPeer();
   await cluster.transferLeadership(id);
   expect(await cluster.checkOneLeader()).toBe(cluster.peer(id));
-  await expect(cluster.checkNoLeader()).rejects.toThrow(`${id} claims to be the leader`);
+  // The old leader has stepped down once it has applied an entry of the new one.
   await cluster.one(PUT, 4, RETRY);
+  await expect(cluster.checkNoLeader()).rejects.toThrow(`${id} claims to be the leader`);
 
   const ofSurvivors = async () =>
     Object.values((await cluster.counters()).byPeer).reduce((sum, one) => sum + one.received, 0);
