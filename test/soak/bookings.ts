@@ -77,8 +77,6 @@ async function bookings({ minutes, seed, dist }: TimedSoakOptions): Promise<Figu
     latencyMs: 300,
     random: seededRandom(seed + 1),
   });
-  const began = performance.now();
-  const progress = () => (performance.now() - began) / (minutes * 60_000);
   const route = seededRandom(seed);
   let release = 1;
   let keys = 0;
@@ -186,6 +184,9 @@ async function bookings({ minutes, seed, dist }: TimedSoakOptions): Promise<Figu
   }
 
   await call("Metronome", "only", "start");
+  // The start does not count, since on a busy machine it could use up a short run.
+  const began = performance.now();
+  const progress = () => (performance.now() - began) / (minutes * 60_000);
   const clients = Array.from({ length: CLIENTS }, (_, at) => client(seededRandom(seed * 1_000 + at)));
   await Promise.all([...clients, faults(seededRandom(-seed))]);
   const figures = await audit(paths, told, { transfers, stop }, dist);

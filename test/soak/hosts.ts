@@ -47,13 +47,12 @@ interface Run {
  * no host may fail. With `--compact` the hosts are root and compact; otherwise they have only the permission for their prefix.
  */
 export async function hosts(options: TimedSoakOptions): Promise<Figures> {
-  const until = performance.now() + options.minutes * 60_000;
   const etcd = await EtcdServers.start(MEMBERS, FLAGS);
   try {
     await etcd.enableAuth(PREFIX, PASSWORD);
     const run = await prepare(etcd, options);
     try {
-      return await playRounds(run, until, options);
+      return await playRounds(run, options);
     } catch (error) {
       // Calls fail too when a host has failed.
       throw run.failures[0] ?? error;
@@ -91,7 +90,7 @@ async function prepare(etcd: EtcdServers, { seed, dist, compact = false }: Timed
   return run;
 }
 
-async function playRounds(run: Run, until: number, { minutes, seed, dist }: TimedSoakOptions): Promise<Figures> {
+async function playRounds(run: Run, { minutes, seed, dist }: TimedSoakOptions): Promise<Figures> {
   const { checkLinearizable, explain, History, keyValueModel } = (await import(
     dist ? "../../dist/testing/index.js" : "../../src/testing/index.ts"
   )) as typeof testing;
@@ -100,9 +99,10 @@ async function playRounds(run: Run, until: number, { minutes, seed, dist }: Time
     return (input, timeoutMs) => process.call({ client, isPlain, input, timeoutMs });
   });
   const phaseMs = Math.min(PHASE_MS, (minutes * 60_000) / 3);
-  const left = () => until - performance.now();
   for (const process of run.processes) process.start();
   await allUp(run);
+  const until = performance.now() + minutes * 60_000;
+  const left = () => until - performance.now();
   let rounds = 0;
   do {
     const prefix = `${++rounds}/`;
