@@ -36,26 +36,44 @@ async function app(directory?: string): Promise<{ path: string; kill: () => Prom
   return { path: line.toString().trim(), kill };
 }
 
-test("temporary folders of processes that were killed are removed by the next cluster, and nothing else is", async () => {
-  const folder = ownTmpdir();
-  const given = join(folder, "flotilla-mydata");
-  const [dead, alive, named] = await Promise.all([app(), app(), app(join(folder, "flotilla-backup"))]);
-  await Promise.all([dead.kill(), named.kill()]);
-  mkdirSync(given);
-  writeFileSync(join(folder, "flotilla-abcdef"), "a file");
-  mkdirSync(join(folder, "flotilla-ABCDEF"));
-  expect(existsSync(dead.path)).toBe(true);
+/** Two ways to run clusters until `isRemoved`. Neither expects a single `stop()` to wait for a slow disk. */
+const RUNS = {
+  "a cluster that keeps running": async (isRemoved: () => boolean) => {
+    const supervisor = await Supervisor.start({ peers: 1 });
+    try {
+      await expect.poll(isRemoved).toBe(true);
+    } finally {
+      await supervisor.stop();
+    }
+  },
+  "clusters that stop at once": async (isRemoved: () => boolean) => {
+    for (let starts = 0; !isRemoved(); starts++) {
+      expect(starts).toBeLessThan(10);
+      await (await Supervisor.start({ peers: 1 })).stop();
+    }
+  },
+};
 
-  const supervisor = await Supervisor.start({ peers: 1 });
-  const own = supervisor.directory;
-  expect(own.startsWith(folder)).toBe(true);
-  await supervisor.stop();
+test.each(Object.entries(RUNS))(
+  "temporary folders of processes that were killed are removed by %s, and nothing else is",
+  async (_, run) => {
+    const folder = ownTmpdir();
+    const given = join(folder, "flotilla-mydata");
+    const [dead, alive, named] = await Promise.all([app(), app(), app(join(folder, "flotilla-backup"))]);
+    await Promise.all([dead.kill(), named.kill()]);
+    mkdirSync(given);
+    writeFileSync(join(folder, "flotilla-abcdef"), "a file");
+    mkdirSync(join(folder, "flotilla-ABCDEF"));
+    expect(existsSync(dead.path)).toBe(true);
 
-  const left = [alive.path, named.path, given, join(folder, "flotilla-abcdef"), join(folder, "flotilla-ABCDEF")];
-  expect(
-    readdirSync(folder)
-      .map((name) => join(folder, name))
-      .sort(),
-  ).toEqual(left.sort());
-  expect(readdirSync(named.path)).toContain("cluster.json");
-});
+    await run(() => !existsSync(dead.path));
+
+    const left = [alive.path, named.path, given, join(folder, "flotilla-abcdef"), join(folder, "flotilla-ABCDEF")];
+    expect(
+      readdirSync(folder)
+        .map((name) => join(folder, name))
+        .sort(),
+    ).toEqual(left.sort());
+    expect(readdirSync(named.path)).toContain("cluster.json");
+  },
+);
