@@ -8,6 +8,10 @@ import { temporaryFolder } from "../actors/fixtures/cluster.ts";
 const pathOf = (name: string) => fileURLToPath(new URL(name, import.meta.url));
 
 const FILES = {
+  "compared.test.js": `
+    import { expect, test } from "vitest";
+    const names = ["a", "b", "c", "d", "e"].map((letter) => letter.repeat(40));
+    test("compared", () => expect([...names, "surplus"]).toEqual(names));`,
   "vitest.config.mjs": `
     import { chooseSeed } from ${JSON.stringify(pathOf("seed.ts"))};
     const provide = { seed: process.env.FLOTILLA_TEST_SEED ? chooseSeed() : 77 };
@@ -39,10 +43,11 @@ test("each failed file is listed with a command, which draws the same cases agai
   const failures = run("npx vitest run", "first");
   const commands = (failures.match(/FLOTILLA_TEST_SEED=.*/g) ?? []).toSorted();
   expect(commands).toEqual(
-    ["drawn", "stray", "unloadable"].map(
+    ["compared", "drawn", "stray", "unloadable"].map(
       (name) => `FLOTILLA_TEST_SEED=77 npx vitest run --project "a, b" ${name}.test.js`,
     ),
   );
-  for (const message of ["drew 231,232", "nobody awaits it", "at the top"]) expect(failures).toContain(message);
-  expect(run(commands[0] as string, "second")).toMatch(/^Failed .*\n.*\n {2}× a drawn case\n +drew 231,232\n\n$/);
+  for (const message of ['+   "surplus"', "drew 231,232", "nobody awaits it", "at the top"])
+    expect(failures).toContain(message);
+  expect(run(commands[1] as string, "second")).toMatch(/^Failed .*\n.*\n {2}× a drawn case\n +drew 231,232\n\n$/);
 });

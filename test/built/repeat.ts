@@ -1,11 +1,15 @@
 import { appendFileSync } from "node:fs";
 import { relative, sep } from "node:path";
+import { stripVTControlCharacters } from "node:util";
+import type { TestError } from "vitest";
 import type { TestModule, TestProject } from "vitest/node";
 
 // The seed follows the commit, so the next commit may no longer draw the case that has failed.
 
 /** How many lines of an error's message are shown. */
 const MESSAGE_LINES = 4;
+/** How many differing lines of a comparison are shown. Its message abbreviates the values, as in `[ …(6) ]`. */
+const DIFF_LINES = 10;
 
 /**
  * Lists the failures at the end of a run, with the commands that repeat them. The list is also appended to the file
@@ -38,8 +42,12 @@ function failuresOf(module: TestModule): string[] {
   ];
 }
 
-function describe(subject: string, error: { readonly message?: string } | undefined): string {
-  const lines = String(error?.message).split("\n").slice(0, MESSAGE_LINES);
+function describe(subject: string, error: Partial<TestError> | undefined): string {
+  const diff = stripVTControlCharacters(error?.diff ?? "").split("\n");
+  const lines = [
+    ...String(error?.message).split("\n").slice(0, MESSAGE_LINES),
+    ...diff.filter((line) => /^[+-]/.test(line)).slice(0, DIFF_LINES),
+  ];
   return [`  × ${subject}`, ...lines.map((line) => `      ${line.slice(0, 300)}`)].join("\n");
 }
 
