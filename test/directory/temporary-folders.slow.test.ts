@@ -19,8 +19,8 @@ function ownTmpdir(): string {
   return path;
 }
 
-/** Starts an app with a cluster in `directory`. @returns the cluster's folder, and a function that kills the app. */
-async function app(directory?: string): Promise<{ path: string; kill: () => Promise<void> }> {
+/** Starts an app with a cluster in `directory`. @returns the cluster's folder, and functions that signal the app. */
+async function app(directory?: string): Promise<{ path: string; suspend: () => void; kill: () => Promise<void> }> {
   const options = JSON.stringify({ peers: 1, directory });
   const program = `import(${JSON.stringify(new URL("src/index.js", inject("built")).href)})
     .then(({ Supervisor }) => Supervisor.start(${options}))
@@ -33,7 +33,7 @@ async function app(directory?: string): Promise<{ path: string; kill: () => Prom
   };
   onTestFinished(kill);
   const [line] = (await once(child.stdout, "data")) as [Buffer];
-  return { path: line.toString().trim(), kill };
+  return { path: line.toString().trim(), suspend: () => child.kill("SIGSTOP"), kill };
 }
 
 /** Two ways to run clusters until `isRemoved`. Neither expects a single `stop()` to wait for a slow disk. */
@@ -60,7 +60,10 @@ test.each(Object.entries(RUNS))(
     const folder = ownTmpdir();
     const given = join(folder, "flotilla-mydata");
     const [dead, alive, named] = await Promise.all([app(), app(), app(join(folder, "flotilla-backup"))]);
-    await Promise.all([dead.kill(), named.kill()]);
+    // The other apps look for abandoned folders too, so they must not run once there is one.
+    alive.suspend();
+    await named.kill();
+    await dead.kill();
     mkdirSync(given);
     writeFileSync(join(folder, "flotilla-abcdef"), "a file");
     mkdirSync(join(folder, "flotilla-ABCDEF"));
