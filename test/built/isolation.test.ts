@@ -21,6 +21,7 @@ test.each([
   "vi.useFakeTimers();",
   'process.env["TZ"] = "UTC";',
   "process.memoryUsage();",
+  'vi.spyOn(process, "emitWarning");',
   'import { Session } from "node:inspector";',
   'import "./missing.ts";',
 ])("a test gets its own process if it reaches: %s", (code) => {

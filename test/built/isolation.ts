@@ -9,6 +9,8 @@ const ISOLATING = [
   /\bprocess\.(on|once|chdir|umask)\(|\bprocess\.env\S* = |\bsetFlagsFromString\b/,
   // Measurements of the process.
   /\b(memoryUsage|getHeapStatistics|resourceUsage|cpuUsage|getActiveResourcesInfo)\b|\/proc\/self\/|"node:inspector"/,
+  // Observations of warnings. Many are given once in a process, so an earlier file may have had them.
+  /\bprocess, "(emitWarning|warning)"/,
   // Observations of threads. Files that share a process also reuse threads.
   /\bprocess, "worker"|\bgetReport\b/,
 ];
