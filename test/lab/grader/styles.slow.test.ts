@@ -16,10 +16,13 @@ async function expectPasses(load: Load): Promise<void> {
   }
 }
 
+/** Two requests take it almost as long as its shortest election timeout. */
+const SLOW = { electionMs: 150, handlerMs: 30, saveMs: 40, applyMs: 300 };
+
 describe("a correct solution", () => {
   it.each<[string, object]>([
     ["loops.ts", {}],
-    ["loops.ts", { electionMs: 150, handlerMs: 30, saveMs: 40, applyMs: 300 }],
+    ["loops.ts", SLOW],
     ["loops.ts", { electionMs: 2000, handlerMs: 0, saveMs: 10, applyMs: 100 }],
     ["ticks.js", {}],
     ["ticks.js", { electionMs: 150, maxEntries: 1, sendsAtHeartbeats: true }],
@@ -29,4 +32,14 @@ describe("a correct solution", () => {
   });
 
   it.each(Object.entries(STYLES))("passes every script if it %s", (_, edits) => expectPasses(edited(edits)));
+
+  it("spoils no script by campaigning while it rejects a deposed leader", async () => {
+    const load = await fixture("loops.ts", SLOW);
+    for (const script of scripts.filter(({ name }) => name === "CompactedLog3D")) {
+      for (let seed = 0; seed < 20; seed++) {
+        expect(await play(script, load, seed), `seed ${seed}`).toMatchObject({ failure: undefined, attempt: 0 });
+      }
+    }
+    expect.assertions(20);
+  });
 });

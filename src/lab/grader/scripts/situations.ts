@@ -117,7 +117,8 @@ const KEEPING: readonly Check[] = [
       const { success } = await old.append({ after });
       s.forbid(success, `was in term ${leader.term}, but accepted entries from a leader of term ${old.term}.`);
       if (hasSnapshot) await old.install(after - 1);
-      await expectKept(s, leader, leader.log.length, "to a request of an earlier term");
+      // These requests do not reset the timer, so a slow peer may have left its leader's term by now.
+      await expectKept(s, s.leader(2, { log: leader.log }), leader.log.length, "to a request of an earlier term");
     },
   },
   {
