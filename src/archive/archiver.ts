@@ -421,6 +421,7 @@ export class Archiver {
     log.hold(sequence.head?.lastIndex ?? 0);
     this.#caughtUpAt = Math.max(this.#caughtUpAt, began);
     endRound();
+    if (this.#shippingFailures.last !== undefined) this.#upkeep.retryCheck();
     this.#shippingFailures.succeeded();
     for (const waiter of waiters) waiter.resolve();
   }

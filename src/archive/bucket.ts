@@ -20,8 +20,12 @@ export interface Bucket {
   get(name: string, signal?: AbortSignal): Promise<Uint8Array | undefined>;
   /** Creates a file durably, unless it exists. @returns false if it exists; it is then unchanged. */
   create(name: string, bytes: Uint8Array, signal?: AbortSignal): Promise<boolean>;
-  /** The names of a folder's files, without the folder, in ascending order. @param after only those greater than this. */
-  list(folder: string, after?: string, signal?: AbortSignal): AsyncIterable<string>;
+  /**
+   * The names of a folder's files, without the folder, in ascending order.
+   * @param after only those greater than this.
+   * @param wantsMore called after each page that has a successor. If it returns false, the listing ends there.
+   */
+  list(folder: string, after?: string, signal?: AbortSignal, wantsMore?: () => boolean): AsyncIterable<string>;
   /** Deletes files, in any order. Missing ones are ignored. */
   delete(names: readonly string[], signal?: AbortSignal): Promise<void>;
   /** The store's clock, in milliseconds since 1970. It may be a little behind. Undefined if the store does not tell. */

@@ -65,17 +65,20 @@ export async function readEnd(files: ArchiveFiles, own = 0): Promise<ArchiveEnd>
 export async function lastAfter(files: ArchiveFiles, after: number): Promise<number | undefined> {
   let last: number | undefined;
   let deadline: number | undefined;
-  for await (last of files.list("log", numberIn, padded(after))) {
+  let isLong = false;
+  const wantsMore = () => {
     deadline ??= files.clock.now() + PAGING_MS;
-    if (files.clock.now() < deadline) continue;
-    let taken = last;
-    for (let step = PROBES ** 4; step >= 1; step /= PROBES) {
-      const probes = Array.from({ length: PROBES }, (_, at) => files.get(segmentFile(taken + step * (at + 1))));
-      taken += step * ((await Promise.all(probes)).findLastIndex((file) => file !== undefined) + 1);
-    }
-    return (await lastAfter(files, taken)) ?? taken;
+    isLong = last !== undefined && files.clock.now() >= deadline;
+    return !isLong;
+  };
+  for await (const number of files.list("log", numberIn, padded(after), wantsMore)) last = number;
+  if (last === undefined || !isLong) return last;
+  let taken = last;
+  for (let step = PROBES ** 4; step >= 1; step /= PROBES) {
+    const probes = Array.from({ length: PROBES }, (_, at) => files.probe(segmentFile(taken + step * (at + 1))));
+    taken += step * ((await Promise.all(probes)).lastIndexOf(true) + 1);
   }
-  return last;
+  return (await lastAfter(files, taken)) ?? taken;
 }
 
 async function readTail(files: ArchiveFiles, listed: readonly BaseName[], last: number): Promise<ArchiveEnd> {
@@ -99,13 +102,12 @@ export function listBases(files: ArchiveFiles): Promise<BaseName[]> {
   return all(files.list("bases", baseIn));
 }
 
-/** Lists the log up to `until`. `missing` is the last number that is free although a later one is taken, or 0. */
-export async function listSegments(files: ArchiveFiles, after: number, until = Number.POSITIVE_INFINITY) {
+/** Lists the log. `missing` is the last number that is free although a later one is taken, or 0. */
+async function listSegments(files: ArchiveFiles, after: number) {
   let [last, missing] = [after, 0];
   for await (const number of files.list("log", numberIn, padded(after))) {
     if (number > last + 1) missing = number - 1;
     last = number;
-    if (last >= until) break;
   }
   return { last, missing };
 }

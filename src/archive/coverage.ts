@@ -3,6 +3,7 @@ import { type Batch, EntryKind, EntryReader } from "../raft/entry.ts";
 import type { ArchivedLog } from "./archived-log.ts";
 import { readEnd } from "./catalog.ts";
 import { type ArchiveFiles, DamagedFile } from "./files.ts";
+import { recordedLoss } from "./search.ts";
 import type { Writers } from "./writers.ts";
 
 const PAGE_BYTES = 1 << 20;
@@ -11,17 +12,20 @@ const PAGE_BYTES = 1 << 20;
  * How an archive relates to a directory's log. Entries that change no state, or are expendable, do not count.
  * - `complete`: it continues this directory's history, and has every command.
  * - `copy`: the directory is a restored or an outdated copy, which has nothing to send.
- * - `incomplete`: it lacks commands, or may, as after a takeover from this directory.
+ * - `incomplete`: it lacks commands, or may, as after a takeover from this directory or the loss of a file.
  */
 export type Coverage = "complete" | "copy" | "incomplete";
 
-/** Compares the archive with the log. This writes nothing. */
+/** Compares the archive with the log. This writes nothing to either. */
 export async function coverageOf(files: ArchiveFiles, writers: Writers, log: ArchivedLog): Promise<Coverage> {
-  const { tail } = await readEnd(files);
+  const { tail, bases } = await readEnd(files);
   if (tail instanceof DamagedFile || tail?.kind !== "log") return "incomplete";
   if (tail.cluster !== writers.cluster) return writers.lastUrl === undefined ? "copy" : "incomplete";
   if (!(await hasNoCommandAfter(tail.lastIndex, log))) return "incomplete";
-  return writers.owns(tail) ? "complete" : "copy";
+  if (!writers.owns(tail)) return "copy";
+  const base = bases.at(-1);
+  const loss = base && (await recordedLoss(files, writers, base));
+  return loss === undefined ? "complete" : "incomplete";
 }
 
 /** Why a read-only process waits for an archive that is incomplete. */

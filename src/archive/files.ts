@@ -21,10 +21,13 @@ const DELETES_IN_FLIGHT = 8;
 
 /** A file that is missing or fails its checksum. */
 export class DamagedFile extends RaftError {
+  /** The archive's URL, a slash, and the file's name. */
+  readonly where: string;
   readonly problem: "is missing" | "fails its checksum" | "does not continue the segment before it";
 
   constructor(where: string, problem: DamagedFile["problem"]) {
     super("ERR_STORAGE_CORRUPT", `${where} ${problem}`);
+    this.where = where;
     this.problem = problem;
   }
 }
@@ -37,7 +40,7 @@ export interface FilesOptions {
   readonly clock?: Clock | undefined;
 }
 
-/** Reads and writes the files of an archive, and repeats the requests that fail. Every method throws as `Bucket` does. */
+/** Reads and writes the files of an archive, and repeats the requests that fail. Its methods throw as `Bucket` does. */
 export class ArchiveFiles {
   readonly url: string;
   readonly clock: Clock;
@@ -58,6 +61,11 @@ export class ArchiveFiles {
     const bytes = await this.#request(() => this.#bucket.get(name, this.#options.signal));
     this.counts.read += bytes?.byteLength ?? 0;
     return bytes;
+  }
+
+  /** Whether one request finds a file. A refusal counts as no failure, since a missing key may get a 403. */
+  async probe(name: string): Promise<boolean> {
+    return (await this.#bucket.get(name, this.#options.signal).catch(() => undefined)) !== undefined;
   }
 
   /** @throws DamagedFile; RaftError as `decodeFile` does. */
@@ -107,11 +115,16 @@ export class ArchiveFiles {
     return this.#request(() => this.#bucket.create(name, new Uint8Array(), this.#options.signal));
   }
 
-  /** The files of a folder that `parse` recognizes, in order. A failed listing is continued after its last name. */
-  async *list<Item>(folder: string, parse: (name: string) => Item | undefined, after?: string): AsyncGenerator<Item> {
+  /** The files of `Bucket.list` that `parse` recognizes. A failed listing is continued after its last name. */
+  async *list<Item>(
+    folder: string,
+    parse: (name: string) => Item | undefined,
+    after?: string,
+    wantsMore?: () => boolean,
+  ): AsyncGenerator<Item> {
     for (let last = after, attempt = 0; ; attempt++) {
       try {
-        for await (const name of this.#bucket.list(folder, last, this.#options.signal)) {
+        for await (const name of this.#bucket.list(folder, last, this.#options.signal, wantsMore)) {
           [last, attempt] = [name, 0];
           this.counts.successes++;
           const item = parse(name);

@@ -1,8 +1,10 @@
 import { RaftError } from "../base/errors.ts";
 import { checkBase, findManifest } from "./base.ts";
-import { type ArchiveEnd, listAndProbe, listSegments } from "./catalog.ts";
+import { type ArchiveEnd, listAndProbe } from "./catalog.ts";
 import { type ArchiveFiles, DamagedFile } from "./files.ts";
-import { type BaseName, type Manifest, pieceFile, segmentFile } from "./format.ts";
+import { type BaseName, type Manifest, pieceFile } from "./format.ts";
+import { recordedLoss, recordLoss, searchLog, searchPieces } from "./search.ts";
+import type { Writers } from "./writers.ts";
 
 /** A base that was complete when it was listed. */
 export interface CompleteBase {
@@ -13,6 +15,7 @@ export interface CompleteBase {
 /** What a writer knows of the base from which a restore reaches the end of its archive. */
 export class LatestBase {
   readonly #files: ArchiveFiles;
+  readonly #writers: Writers;
   readonly #warn: (warning: RaftError) => void;
   /** The ids of the bases that lack a file. They stay listed, and must not become the latest again. */
   readonly #lost = new Set<string>();
@@ -20,8 +23,9 @@ export class LatestBase {
   /** Whether this run has found out if the store honours conditional writes. */
   #isProbed = false;
 
-  constructor(files: ArchiveFiles, warn: (warning: RaftError) => void) {
+  constructor(files: ArchiveFiles, writers: Writers, warn: (warning: RaftError) => void) {
     this.#files = files;
+    this.#writers = writers;
     this.#warn = warn;
   }
 
@@ -42,16 +46,24 @@ export class LatestBase {
     else await this.adopt(name, !unlisted.includes(name));
   }
 
-  /** Looks for missing pieces, and for missing segments up to `head`. That takes long, so it may run beside all else. */
-  async search(head: number): Promise<void> {
-    const [files, name] = [this.#files, this.#base?.name];
+  /**
+   * Looks for missing pieces, and for missing segments up to `head`. That takes long, so it may run beside all else.
+   * @param onLoss called as soon as a new base is needed.
+   */
+  async search(head: number, onLoss: () => void): Promise<void> {
+    const [files, writers, name] = [this.#files, this.#writers, this.#base?.name];
     if (name === undefined) return;
-    const manifest = await checkBase(files, name.id);
-    const missing = head > name.after ? (await listSegments(files, name.after, head)).missing : 0;
-    // Retention may have deleted a base that was superseded meanwhile. An emptied archive is left to `Sequence.check`.
-    if ((await this.isGone()) || this.#base?.name.id !== name.id) return;
-    if (manifest instanceof DamagedFile) this.#lose(name, manifest);
-    else if (missing > 0) this.#lose(name, new DamagedFile(`${files.url}/${segmentFile(missing)}`, "is missing"));
+    const report = async (damage: DamagedFile | undefined) => {
+      if (damage === undefined) return;
+      void recordLoss(files, writers, name, damage);
+      // Retention may have deleted a base that was superseded meanwhile. An emptied archive is left to `Sequence.check`.
+      if ((await this.isGone()) || this.#base?.name.id !== name.id) return;
+      this.#lose(name, damage);
+      onLoss();
+    };
+    const searches = [searchPieces(files, name), searchLog(files, writers, name, head)];
+    const outcomes = await Promise.allSettled(searches.map((search) => search.then(report)));
+    for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
   }
 
   /** Takes the base with which a segment has just begun a history, and lists it. */
@@ -68,6 +80,8 @@ export class LatestBase {
     if (!isListed) await this.#list(name);
     // The store is full, the writer restarts, and the probe is refused. Only retention frees space, and it waits for this.
     else if (!this.#isProbed) await this.#list(name).catch(() => {});
+    const loss = this.#lost.has(name.id) ? undefined : await recordedLoss(this.#files, this.#writers, name);
+    if (loss !== undefined) return this.#lose(name, loss);
     this.#base = this.#lost.has(name.id) ? undefined : { name, manifest };
   }
 

@@ -68,7 +68,7 @@ export class S3Bucket implements Bucket {
     });
   }
 
-  async *list(folder: string, after?: string, signal?: AbortSignal): AsyncIterable<string> {
+  async *list(folder: string, after?: string, signal?: AbortSignal, wantsMore = () => true): AsyncIterable<string> {
     const Prefix = `${this.#prefix}${folder}/`;
     const input = { Bucket: this.#bucket, Prefix, Delimiter: "/", StartAfter: after ? Prefix + after : undefined };
     let last = after ?? "";
@@ -88,7 +88,7 @@ export class S3Bucket implements Bucket {
       }
       yield* names;
       ContinuationToken = page.IsTruncated ? page.NextContinuationToken : undefined;
-    } while (ContinuationToken !== undefined);
+    } while (ContinuationToken !== undefined && wantsMore());
   }
 
   async delete(names: readonly string[], signal?: AbortSignal): Promise<void> {

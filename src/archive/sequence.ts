@@ -70,7 +70,7 @@ export class Sequence {
   constructor(options: SequenceOptions) {
     this.#options = options;
     this.#files = options.files;
-    this.#base = new LatestBase(options.files, options.warn);
+    this.#base = new LatestBase(options.files, options.writers, options.warn);
   }
 
   /** The last segment that is known to be written. Undefined if there is none, or the archive has not been read. */
@@ -127,8 +127,8 @@ export class Sequence {
   }
 
   /** See `LatestBase.search`. */
-  search(): Promise<void> {
-    return this.#base.search(this.head?.number ?? 0);
+  search(onLoss: () => void): Promise<void> {
+    return this.#base.search(this.head?.number ?? 0, onLoss);
   }
 
   /** Makes the next `check` read the end of the archive, and its latest base. */

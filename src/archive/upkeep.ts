@@ -70,6 +70,8 @@ export class Upkeep {
   #requestedIndex = 0;
   /** Ends the pause before the next look at whether a base is due. */
   #pause = new AbortController();
+  /** Ends the pause after the current check, if that fails. */
+  #checkBackoff = new AbortController();
 
   constructor(options: UpkeepOptions, shipping: Shipping) {
     this.#options = options;
@@ -78,7 +80,10 @@ export class Upkeep {
     this.#baseFailures = new FailureLog(`uploading a base to ${url}`, clock, report);
     this.checkFailures = new FailureLog(`deleting old files or finding missing ones in ${url}`, clock, report);
     this.#retentionMs = Math.min(HOUR_MS, Math.max(POLL_MS, (shipping.retainMs ?? DAY_MS) / 2));
-    whenAborted(shipping.ended, () => this.#pause.abort());
+    whenAborted(shipping.ended, () => {
+      this.#pause.abort();
+      this.#checkBackoff.abort();
+    });
   }
 
   /** Why a base is overdue. */
@@ -151,6 +156,11 @@ export class Upkeep {
       if (clock.now() >= deadline || ended.aborted || failures.last !== undefined) return;
       await sleep(clock, LEADER_POLL_MS, ended);
     }
+  }
+
+  /** Call it when an outage has ended. A check that has failed, or is in flight and fails, is repeated at once. */
+  retryCheck(): void {
+    this.#checkBackoff.abort();
   }
 
   /** Uploads a base, and appends a segment that begins a history with it, unless its number is taken. */
@@ -263,8 +273,8 @@ export class Upkeep {
       if (retainMs === undefined) return;
       writerClock.firstRetained = await enforceRetention(files, retainMs, writerClock.firstRetained, refused);
     };
-    const pause = async (ms = this.#retentionMs) => {
-      await sleep(clock, ms, ended);
+    const pause = async (ms = this.#retentionMs, signal = ended) => {
+      await sleep(clock, ms, signal);
       if (this.#shipping.failures.last !== undefined) return;
       // Here a writer learns that its base is no longer listed, and an idle one that it has been replaced.
       sequence.disconnect();
@@ -273,12 +283,18 @@ export class Upkeep {
     if (isEmpty) await pause();
     while (!ended.aborted) {
       await until(() => sequence.isConnected);
-      const searched = sequence.search().then(() => this.needsBase && this.#pause.abort());
+      this.#checkBackoff = new AbortController();
+      const searched = sequence.search(() => this.#pause.abort());
       const failure = (await Promise.allSettled([enforce(), searched])).find((one) => one.status === "rejected");
       if (ended.aborted) return;
       this.#pending.delete("retention");
-      if (failure === undefined) this.checkFailures.succeeded();
-      await pause(failure && Math.min(this.#retentionMs, backoff(RETRY_MS, this.checkFailures.failed(failure.reason))));
+      if (failure === undefined) {
+        this.checkFailures.succeeded();
+        await pause();
+      } else {
+        const attempt = this.checkFailures.failed(failure.reason);
+        await pause(Math.min(this.#retentionMs, backoff(RETRY_MS, attempt)), this.#checkBackoff.signal);
+      }
     }
   }
 }

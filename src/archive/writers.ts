@@ -39,6 +39,23 @@ interface Writer {
 /** The `retainMs` of the last writing owner. Earlier versions drop it when they save the list, so it is never older than theirs. */
 type Retention = { readonly url: string; readonly retainMs: number } | undefined;
 
+/** The state of a search for the missing files of a base; see search.ts. Earlier versions drop it too. */
+export interface Search {
+  /** The id of the base. */
+  readonly base: string;
+  /** The number of the segment after which the search resumes. */
+  readonly resumesAfter?: number | undefined;
+  /** The name of a file that it has found missing. */
+  readonly missing?: string | undefined;
+}
+
+interface Content {
+  readonly writers: readonly Writer[];
+  readonly retention?: Retention;
+  /** It has several only while the copies on different disks disagree. */
+  readonly searches?: readonly Search[] | undefined;
+}
+
 /** Where the list of writers is kept. */
 export interface WriterStorage {
   /** The copies that can be read. */
@@ -55,6 +72,7 @@ export class Writers {
   readonly #storage: WriterStorage;
   #writers: readonly Writer[];
   #retention: Retention;
+  #searches: Content["searches"];
   /** The latest term of this run that is durably recorded. */
   #savedTerm: number | undefined;
   /** Resolves when all saves so far have ended. */
@@ -79,11 +97,13 @@ export class Writers {
     const log = byId.size === 0 ? undefined : await readLog();
     const writers = Array.from(byId.values(), (writer) => (log ? { ...writer, ends: endsOf(writer, log) } : writer));
     const retentions = copies.map(({ retention }) => retention);
-    return new Writers(cluster, storage, writers, retentions.reduce(longer, retentions[0]));
+    const searches = onePerBase(copies.flatMap((copy) => copy.searches ?? []));
+    return new Writers(cluster, storage, { writers, retention: retentions.reduce(longer, retentions[0]), searches });
   }
 
-  private constructor(cluster: string, storage: WriterStorage, writers: readonly Writer[], retention: Retention) {
+  private constructor(cluster: string, storage: WriterStorage, { writers, retention, searches }: Content) {
     this.#retention = retention;
+    this.#searches = searches;
     this.cluster = cluster;
     this.#storage = storage;
     this.#writers = writers;
@@ -122,6 +142,20 @@ export class Writers {
     if (this.#retention.retainMs !== before) await this.save();
   }
 
+  /** What this run or an earlier one has recorded of its search for the files of a base. */
+  searchOf(base: string): Search | undefined {
+    return this.#searches?.find((search) => search.base === base);
+  }
+
+  /** Updates that, and forgets other bases. It never rejects. If the disks fail, the next segment's record saves it. */
+  async recordSearch(change: Search): Promise<void> {
+    const before = this.searchOf(change.base);
+    const search = { ...before, ...change };
+    if (search.resumesAfter === before?.resumesAfter && search.missing === before?.missing) return;
+    this.#searches = [search];
+    await this.save();
+  }
+
   /**
    * Records the last entry of a segment. Call it before that is created. It waits for the disk only once in each term:
    * if the process dies before a later entry is saved, the next start finds that in the log.
@@ -152,15 +186,15 @@ export class Writers {
   #write(): Promise<void> {
     this.#nextSave ??= this.#saved.then(async () => {
       this.#nextSave = undefined;
-      const [cluster, writers, retention] = [this.cluster, this.#writers, this.#retention];
-      if (writers.length > 0) await this.#storage.save(checkedText({ cluster, writers, retention }));
+      const content: Content = { writers: this.#writers, retention: this.#retention, searches: this.#searches };
+      if (content.writers.length > 0) await this.#storage.save(checkedText({ cluster: this.cluster, ...content }));
     });
     this.#saved = this.#nextSave.catch(() => {});
     return this.#nextSave;
   }
 }
 
-function contentOf(text: string, cluster: string): { writers: readonly Writer[]; retention?: Retention }[] {
+function contentOf(text: string, cluster: string): Content[] {
   const content = unlessThrown(() => JSON.parse(text));
   return content && isIntact(content) && content.cluster === cluster ? [content] : [];
 }
@@ -168,6 +202,13 @@ function contentOf(text: string, cluster: string): { writers: readonly Writer[];
 /** One of two disks may have been absent for a while. It is unknown which, so the one that deletes less counts. */
 function longer(one: Retention, other: Retention): Retention {
   return one && one.url === other?.url ? { ...one, retainMs: Math.max(one.retainMs, other.retainMs) } : undefined;
+}
+
+/** A disk that has recorded a loss overrides one that has not. */
+function onePerBase(searches: readonly Search[]): Content["searches"] {
+  const lossesLast = [...searches, ...searches.filter(({ missing }) => missing !== undefined)];
+  const byBase = new Map(lossesLast.map((search) => [search.base, search]));
+  return byBase.size === 0 ? undefined : [...byBase.values()];
 }
 
 /** Combines what two disks know of a run. One may have been absent for a while. */

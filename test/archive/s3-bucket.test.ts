@@ -63,6 +63,17 @@ it("follows the pages of a listing, also an empty one, and skips other files", a
   expect(await namesIn(bucket, "log")).toEqual(["1", "2"]);
 });
 
+it("asks whether to go on only after a page that has a successor", async () => {
+  const pages = [page(["1"], "1"), page(["2"])];
+  const { bucket } = await serve(({ url = "" }, response) =>
+    response.end(pages[Number(/token=(\d)/.exec(url)?.[1] ?? 0)]),
+  );
+  const wantsMore = vi.fn(() => true);
+  expect(await all(bucket.list("log", undefined, undefined, wantsMore))).toEqual(["1", "2"]);
+  expect(wantsMore).toHaveBeenCalledOnce();
+  expect(await all(bucket.list("log", undefined, undefined, () => false))).toEqual(["1"]);
+});
+
 it.each([
   ["in a page", [page(["2", "1"])]],
   ["between pages", [page(["2"], "1"), page(["1"])]],
