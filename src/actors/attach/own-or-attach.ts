@@ -1,5 +1,6 @@
 import { backoff } from "../../base/backoff.ts";
 import { RaftError } from "../../base/errors.ts";
+import { codeOf } from "../../storage/files/sync.ts";
 import { delay, performance } from "../../timers.ts";
 import { type Attachment, findOwner, type Search } from "./connect.ts";
 import { Relay, type RelayOptions } from "./relay.ts";
@@ -14,6 +15,8 @@ const PATIENCE_MS = [1_000, 16_000] as const;
 const GRACE_MS = 3_000;
 /** The delay between two rounds, with up to `spread` of random jitter, so that contenders do not collide again. */
 const PAUSE_MS = { least: 10, spread: 100 } as const;
+/** How often a missing directory is created again. The limit is for file systems that fail every write with ENOENT. */
+const MAX_CREATIONS = 32;
 /** What to do about an owner that has no socket, and about one whose socket refuses or closes connections. */
 const ADVICE = {
   nobody: "run both on the same machine and pass `attach: true` in both",
@@ -30,6 +33,7 @@ export interface Ownership<Supervisor> {
  * Attaches to the owner of existing directories, or becomes the owner. Their locks decide between several processes
  * that try. It waits as long as an owner is starting.
  * @param check throws if no cluster may be started in what was found. Nothing has been written then.
+ * @param create creates the only directory, if this process may do so. A refused first start removes it.
  * @returns undefined if the signal was aborted.
  * @throws RaftError `ERR_DIRECTORY_IN_USE` if the owner accepts no other processes; the errors of `start` and of
  * {@link findOwner}.
@@ -38,6 +42,7 @@ export async function ownOrAttach<Supervisor>(
   search: Search & RelayOptions,
   check: (surveys: readonly Survey[]) => void,
   start: () => Promise<Supervisor>,
+  create?: () => void,
 ): Promise<Ownership<Supervisor> | Attachment | undefined> {
   const { directories, signal } = search;
   /** The holder that had no socket in the last rounds, and since when. */
@@ -46,11 +51,15 @@ export async function ownOrAttach<Supervisor>(
   let surveys = await surveyAll(directories);
   while (!signal.aborted) {
     const holder = holderIn(surveys);
-    const found = await findOwner(search, surveys, backoff(PATIENCE_MS, unsureRounds));
+    const found = await findOwner(search, surveys, backoff(PATIENCE_MS, unsureRounds)).catch((error: Error) => {
+      if (create === undefined || !isMissing(error)) throw error;
+      return "nobody" as const;
+    });
     if (typeof found === "object") return found;
     if (signal.aborted) break;
     check(surveys);
-    const relay = await Relay.open(search, usable(surveys, directories));
+    const present = usable(surveys, directories);
+    const relay = await (create === undefined ? Relay.open(search, present) : openCreating(search, present, create));
     try {
       return { supervisor: await start(), relay };
     } catch (error) {
@@ -68,6 +77,28 @@ export async function ownOrAttach<Supervisor>(
     }
   }
   return undefined;
+}
+
+/**
+ * Opens the relay in a directory that may have been removed, before or after its survey. The socket then keeps it from
+ * being removed, and tells other processes to wait for this start.
+ */
+async function openCreating(options: RelayOptions, present: readonly string[], create: () => void): Promise<Relay> {
+  for (let creations = 0; ; creations++) {
+    try {
+      if (creations > 0) create();
+      return await Relay.open(options, options.directories);
+    } catch (error) {
+      if (isMissing(error as Error) && creations < MAX_CREATIONS) continue;
+      // The start explains why the directory cannot be read.
+      if (present.length === 0) return Relay.open(options, present);
+      throw error;
+    }
+  }
+}
+
+function isMissing(error: Error): boolean {
+  return codeOf(error.cause ?? error) === "ENOENT";
 }
 
 /** Names the holder of the first lock, which decides the ownership. Empty if there is none. */

@@ -69,8 +69,15 @@ export class Sockets {
     // A disk may answer reads from the cache although its writes hang.
     const trial = proofFile(directory, `${this.#name}.trial`);
     await writeFile(trial, "");
-    await rm(trial, { force: true });
-    if (this.#isClosed) return;
+    try {
+      if (!this.#isClosed) this.#bind(directory);
+    } finally {
+      // Until the socket exists, this file keeps a refused start from removing the directory.
+      await rm(trial, { force: true });
+    }
+  }
+
+  #bind(directory: string): void {
     this.#open.get(directory)?.close();
     this.#open.delete(directory);
     const open = () => openLivenessSocket(directory, this.#name, (socket) => this.#onConnection(socket, directory));
