@@ -1,12 +1,13 @@
 import { dirname } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { RaftError } from "../base/errors.ts";
-import { MOVED_ADVICE, salvageAdvice } from "../directory/advice.ts";
+import { MOVED_ADVICE, SILENT_ADVICE, salvageAdvice } from "../directory/advice.ts";
 import type { Identity } from "../directory/identity.ts";
 import { mergeIntents, settledVoters } from "../directory/intents.ts";
 import { type StoredCluster, type StoredPeer, storedPeersOf } from "../directory/stored-cluster.ts";
 import type { PeerId } from "../raft/message.ts";
 import { majority } from "../raft/quorum.ts";
+import { isSilence } from "../storage/inspection/hung-disk.ts";
 import { StoreReader } from "../storage/inspection/read-store.ts";
 import { CopyFailure, ReaderFailure } from "../storage/inspection/reading-child.ts";
 import { delay } from "../timers.ts";
@@ -29,8 +30,10 @@ export interface FoundCluster extends StoredCluster {
 export interface UnusableStore {
   /** The peer that it belongs to. */
   readonly peer: PeerId;
-  /** What is wrong with it. */
+  /** Why it was not used. */
   readonly problem: string;
+  /** Present if its disk did not answer. The store may then be intact. */
+  readonly isSilent?: true;
 }
 
 /** The store to back up. */
@@ -105,11 +108,8 @@ export class ClusterStores {
       }
       if (isLast) {
         const problems = unusable.map(({ problem }) => problem).join("; ");
-        const moved = peers.some(({ absence }) => absence !== undefined) ? `${MOVED_ADVICE}. ` : "";
-        const advice =
-          best === undefined
-            ? "No store is left to salvage. Make one readable, or restore a backup or the archive"
-            : `A majority of ${voters.join(", ")} is needed. ${salvageAdvice(Object.values(cluster.present))}`;
+        const moved = peers.some(({ absence }) => absence && !isSilence(absence)) ? `${MOVED_ADVICE}. ` : "";
+        const advice = adviceFor(cluster, unusable, best);
         const text = `${unusable.length} of ${peers.length} stores cannot be read: ${problems}. ${moved}${advice}`;
         const isUnread = unread.length > 0 && unread.length === unusable.length;
         throw new RaftError(isUnread ? "ERR_STORAGE_FAILED" : "ERR_STORAGE_CORRUPT", text);
@@ -127,6 +127,7 @@ export class ClusterStores {
     for (const peer of await withWatermarks(peers, this.reader)) {
       let problem = peer.absence?.message ?? this.#broken.get(peer.id);
       try {
+        if (isSilence(peer.absence)) throw peer.absence;
         if (problem === undefined && peer.born) {
           const log = await readStoredLog(identity.cluster, peer, options);
           problem = log.doubt ?? doubts?.get(dirname(peer.path));
@@ -135,10 +136,26 @@ export class ClusterStores {
       } catch (error) {
         if (this.#signal?.aborted || (error instanceof ReaderFailure && !(error instanceof CopyFailure))) throw error;
         if ((error as RaftError).code !== "ERR_STORAGE_CORRUPT") unread.push(error);
-        problem = (error as Error).message;
+        unusable.push({
+          peer: peer.id,
+          problem: (error as Error).message,
+          ...(isSilence(error) && { isSilent: true }),
+        });
+        continue;
       }
       if (problem !== undefined) unusable.push({ peer: peer.id, problem });
     }
     return { logs, unusable, unread };
   }
+}
+
+/** What to do if no majority of the stores can be read. */
+function adviceFor({ present }: FoundCluster, unusable: readonly UnusableStore[], best: StoredLog | undefined): string {
+  const hasSilent = unusable.some(({ isSilent }) => isSilent);
+  if (best === undefined)
+    return hasSilent
+      ? SILENT_ADVICE
+      : "No store is left to salvage. Make one readable, or restore a backup or the archive";
+  const needed = `A majority of ${best.configuration.voters.join(", ")} is needed`;
+  return [needed, ...(hasSilent ? [SILENT_ADVICE] : []), salvageAdvice(Object.values(present))].join(". ");
 }

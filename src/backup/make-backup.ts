@@ -151,7 +151,8 @@ async function write(
     // A salvage must be able to fall back to the next store, so it reads each one in full before it outputs any of it.
     const damage = salvage ? await findDamage(origin, best, reading) : undefined;
     if (damage !== undefined) {
-      stores.exclude(best, damage);
+      // A silent store is not damaged. The next choice leaves it out, and says why.
+      if (!(damage instanceof HungDisk)) stores.exclude(best, damage);
       continue;
     }
     const isReplaced = () => output.canRetry && hasGone(best.path, stores.reader);
@@ -184,12 +185,16 @@ async function write(
 type Reading = Pick<StoreInspection, "signal" | "hung">;
 
 /** Reads a backup from a store, and discards it. @returns why that failed, if it did. */
-async function findDamage(backup: BackupOrigin, { path }: StoredLog, reading: Reading): Promise<string | undefined> {
+async function findDamage(
+  backup: BackupOrigin,
+  { path }: StoredLog,
+  reading: Reading,
+): Promise<string | HungDisk | undefined> {
   try {
     return (await inspectStore(path, { depth: "ends", backup, ...reading })).problems[0];
   } catch (error) {
     if (reading.signal?.aborted || error instanceof ReaderFailure) throw error;
-    return (error as Error).message;
+    return error instanceof HungDisk ? error : (error as Error).message;
   }
 }
 

@@ -5,7 +5,7 @@ import { removeTree, renamePath } from "../base/busy-files.ts";
 import { RaftError } from "../base/errors.ts";
 import { isSamePath } from "../base/real-path.ts";
 import { unlessThrown } from "../base/thrown.ts";
-import { MOVED_ADVICE, salvageAdvice, withAdvice } from "../directory/advice.ts";
+import { MOVED_ADVICE, SILENT_ADVICE, salvageAdvice, withAdvice } from "../directory/advice.ts";
 import { prepareStores } from "../directory/boot-marker.ts";
 import { copyFor, homeOf, peersIn } from "../directory/copies.ts";
 import { shellWord } from "../directory/etcd-directory.ts";
@@ -19,6 +19,7 @@ import type { PeerId } from "../raft/message.ts";
 import { majority } from "../raft/quorum.ts";
 import { copyStore } from "../storage/backup/copy-store.ts";
 import { renameSynced } from "../storage/files/durable-files.ts";
+import { isSilence } from "../storage/inspection/hung-disk.ts";
 import { renewLockFile } from "../storage/lmdb/lmdb-file.ts";
 import { type DirectoryLock, lockAsOwner } from "../storage/lock/directory-lock.ts";
 import { storageError } from "../storage/tables/codec.ts";
@@ -107,6 +108,9 @@ async function rebuildLocked(
   const voters = best?.configuration.voters ?? Object.keys(identity.peers);
   const salvage = salvageAdvice(Object.values(cluster.present));
   const refusal = refusalOf(identity, voters, lost, failures.size > 0);
+  // Before any advice to give up a store, unless the named peers alone are too many.
+  const [, silence] = [...failures].find(([id, error]) => isSilence(error) && (refusal || voters.includes(id))) ?? [];
+  if (silence && !refusalOf(identity, voters, lost, false)) throw withAdvice(silence, SILENT_ADVICE);
   if (refusal !== undefined) throw withAdvice(refusal, `Name only peers whose stores are lost. ${salvage}`);
   const failed = [...failures.keys()].filter((id) => voters.includes(id));
   for (const id of failed) {

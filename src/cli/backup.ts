@@ -110,9 +110,10 @@ function skippedInText({ skipped }: BackupResult, directories: readonly string[]
 function salvageInText({ peer, lastIndex, salvage }: BackupResult): string {
   if (salvage === undefined) return "";
   const { hasMajority, unusable, committedIndex } = salvage;
-  const lines = unusable.map(
-    (store) => `${store.peer} is ${store.peer === peer ? "the last choice" : "unusable"}: ${store.problem}`,
-  );
+  const lines = unusable.map((store) => {
+    const state = store.isSilent ? "unread" : "unusable";
+    return `${store.peer} is ${store.peer === peer ? "the last choice" : state}: ${store.problem}`;
+  });
   if (hasMajority) {
     lines.push("a majority of the stores was read, so this is an ordinary backup: it has every acknowledged command");
   } else {
@@ -127,6 +128,8 @@ function salvageInText({ peer, lastIndex, salvage }: BackupResult): string {
         `entries ${committedIndex + 1}..${lastIndex} may include commands that were never committed; a restored cluster applies them all`,
       );
     }
+    if (unusable.some(({ isSilent }) => isSilent))
+      lines.push("an unread store may be intact, and have the missing commands: try again once its disk answers");
     lines.push("keep the old directories, and run flotilla restore with this backup and an empty directory");
   }
   return lines.map((line) => `${line}\n`).join("");

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { judgeStore } from "../backup/stored-logs.ts";
 import { messageOf } from "../base/thrown.ts";
 import { readWatermarks, type Watermarks } from "../directory/watermark-file.ts";
+import { isSilence } from "../storage/inspection/hung-disk.ts";
 import { hasGone, inspectStore } from "../storage/inspection/inspect-store.ts";
 import { StoreReader } from "../storage/inspection/read-store.ts";
 import { EMPTY_REPORT } from "../storage/inspection/store-report.ts";
@@ -113,9 +114,9 @@ async function inspectAll(reader: StoreReader, directory: string, others: string
 }
 
 async function inspectOne(reader: StoreReader, store: FoundStore, marks: Watermarks, range: Range): Promise<Inspected> {
-  const { peer, path, isNew } = store;
-  if (store.absence !== undefined)
-    return { peer, path, report: { ...EMPTY_REPORT, problems: [store.absence] }, entries: [] };
+  const { peer, path, isNew, absence, isSilent = false } = store;
+  if (absence !== undefined)
+    return { peer, path, report: { ...EMPTY_REPORT, problems: [absence] }, entries: [], isUnread: isSilent, isSilent };
   const entries: Entry[] = [];
   const onEntries = (read: readonly Parameters<typeof readEntry>[0][]) => {
     for (const entry of read) entries.push(readEntry(entry));
@@ -131,7 +132,14 @@ async function inspectOne(reader: StoreReader, store: FoundStore, marks: Waterma
     return { peer, path, report: { ...read, problems, remarks }, entries: range && entries, isIntact };
   } catch (error) {
     const problems = [messageOf(error)];
-    return { peer, path, report: { ...EMPTY_REPORT, problems }, entries: undefined, isUnread: true };
+    return {
+      peer,
+      path,
+      report: { ...EMPTY_REPORT, problems },
+      entries: undefined,
+      isUnread: true,
+      isSilent: isSilence(error),
+    };
   }
 }
 

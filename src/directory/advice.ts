@@ -4,6 +4,10 @@ import { shellWord } from "./etcd-directory.ts";
 /** For a command that has not found a directory where it was last. */
 export const MOVED_ADVICE = "If directories have moved since the cluster last ran, name all of them";
 
+/** For a command that needs a store whose disk is silent. */
+export const SILENT_ADVICE =
+  "A store whose disk does not answer may be intact. Try again once it answers, or unmount that disk if it has failed";
+
 /** The last resort for an error that says that a majority of the stores cannot be used. */
 export function salvageAdvice(directories: readonly string[] = []): string {
   const paths = directories.map(shellWord).join(" ") || "<directory>";

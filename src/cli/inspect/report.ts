@@ -18,6 +18,8 @@ export interface Inspected {
   readonly isIntact?: boolean;
   /** Whether the system kept it from being read, which says nothing about its content. */
   readonly isUnread?: boolean;
+  /** Whether it is unread because its disk does not answer. */
+  readonly isSilent?: boolean;
 }
 
 type Cluster = Pick<FoundStores, "directory" | "cluster" | "problems">;
@@ -67,11 +69,12 @@ export function inText({ directory, cluster, problems }: Cluster, stores: readon
     .join("\n");
 }
 
-function storeLines({ peer, path, report, entries }: Inspected): string[] {
+function storeLines({ peer, path, report, entries, isSilent }: Inspected): string[] {
   const { problems, remarks } = report;
   const lines = [...fields(report), ...problems.map((problem) => ["problem", problem] as const)];
   for (const remark of remarks) lines.push(["remark", remark]);
-  return [`${peer}: ${verdict(problems)} (${path})`, ...lines.map(fieldLine), ...(entries ?? []).map(entryLine)];
+  const heading = `${peer}: ${isSilent ? "UNKNOWN" : verdict(problems)} (${path})`;
+  return [heading, ...lines.map(fieldLine), ...(entries ?? []).map(entryLine)];
 }
 
 /** Writes the report on a backup as text. */

@@ -6,7 +6,7 @@ import { refuseOtherBoot } from "../../directory/boot-marker.ts";
 import { describeSpareUse, findIdentity, readIdentity } from "../../directory/identity-file.ts";
 import { findCluster, type StoredCluster, storedPeersOf } from "../../directory/stored-cluster.ts";
 import { refuseUnfinishedRestore } from "../../directory/unfinished-restore.ts";
-import { HungDisk, reach } from "../../storage/inspection/hung-disk.ts";
+import { HungDisk, isSilence, reach } from "../../storage/inspection/hung-disk.ts";
 import { isStore } from "../../storage/inspection/inspect-store.ts";
 import type { StoreIdentity } from "../../storage/store.ts";
 import { UsageError } from "../usage.ts";
@@ -21,6 +21,8 @@ export interface FoundStore {
   readonly isNew: boolean;
   /** Why its directory is absent, if it is. */
   readonly absence?: string | undefined;
+  /** Whether that is because its disk does not answer. */
+  readonly isSilent?: boolean;
   /** Why a start refuses its directory, although that is present. */
   readonly refusal?: string | undefined;
 }
@@ -82,7 +84,8 @@ function storesOf(found: StoredCluster): FoundStore[] {
   const { cluster } = found.identity;
   return storedPeersOf(found).map(({ id: peer, path, store, born, absence }) => {
     const refusal = absence === undefined && reach(dirname(path)) ? refusalOf(dirname(path)) : undefined;
-    return { peer, path, expected: { cluster, peer, store }, isNew: !born, absence: absence?.message, refusal };
+    const expected = { cluster, peer, store };
+    return { peer, path, expected, isNew: !born, absence: absence?.message, isSilent: isSilence(absence), refusal };
   });
 }
 
@@ -99,11 +102,11 @@ function foldersOf(stores: readonly FoundStore[]): string[] {
   return stores.flatMap(({ path, absence }) => (absence === undefined ? path : []));
 }
 
-/** The stores in a directory whose cluster.json is missing or broken. */
+/** The stores in a directory whose cluster.json is missing or broken. A folder that has hung may be one. */
 function storesWithoutIdentity(directory: string): FoundStore[] {
   return (reach(directory) ? readdirSync(directory) : [])
     .map((name) => join(directory, name))
-    .filter(isStore)
+    .filter((path) => !reach(path) || isStore(path))
     .map(unknownStore);
 }
 

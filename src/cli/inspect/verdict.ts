@@ -2,7 +2,7 @@ import { dirname, isAbsolute } from "node:path";
 import type { ConfigurationReport } from "../../actors/shared/protocol.ts";
 import { latestVoters } from "../../actors/supervision/first-start.ts";
 import { refusalOf } from "../../backup/rebuild.ts";
-import { MOVED_ADVICE } from "../../directory/advice.ts";
+import { MOVED_ADVICE, SILENT_ADVICE } from "../../directory/advice.ts";
 import { shellWord } from "../../directory/etcd-directory.ts";
 import { initialOf } from "../../directory/identity.ts";
 import { isQuorum } from "../../raft/quorum.ts";
@@ -28,10 +28,12 @@ export function verdictOf(found: FoundStores, stores: readonly Inspected[]): Ver
   const { stored, problems, code } = found;
   const sound = stores.filter(({ report }) => report.problems.length === 0);
   const refused = stores.filter((store) => !sound.includes(store) && !store.isUnread).map(({ peer }) => peer);
+  const hasSilent = stores.some(({ isSilent }) => isSilent);
   if (stored === undefined) {
     if (problems.length === 0) return undefined;
     const starts = code === "ERR_STORAGE_CORRUPT" || code === "ERR_STORAGE_LOST" ? false : null;
     if (code !== "ERR_STORAGE_CORRUPT") return { starts, refused, advice: `${problems[0]}.`, commands: [] };
+    if (hasSilent) return { starts, refused, advice: `${SILENT_ADVICE}.`, commands: [] };
     const { advice, commands } = salvage([found.directory], stores);
     return { starts, refused, advice: `If it has other directories, inspect those. ${advice}`, commands };
   }
@@ -42,7 +44,7 @@ export function verdictOf(found: FoundStores, stores: readonly Inspected[]): Ver
   const verdict = (advice: string, ...commands: string[]) => ({ starts, refused, advice, commands });
   if (stores.some(({ isUnread }) => isUnread)) {
     const advice = "Make all stores readable, and run this again. One that is lost for good needs flotilla rebuild.";
-    return { ...verdict(advice), starts: starts || null };
+    return { ...verdict(hasSilent ? `${SILENT_ADVICE}.` : advice), starts: starts || null };
   }
   if (starts && refused.length === 0) return { starts, refused, commands: [] };
   if (stores.some(({ report }) => describeLaterFormat(report.format) !== undefined))

@@ -5,6 +5,7 @@ import { fromErrorData } from "../../base/error-data.ts";
 import { RaftError } from "../../base/errors.ts";
 import type { Moment } from "../../base/moment.ts";
 import { isShortage } from "../../storage/files/shortage.ts";
+import { noAnswer } from "../../storage/inspection/hung-disk.ts";
 import { createFence, Fence } from "../../storage/lock/fence.ts";
 import type { Durability } from "../../storage/store.ts";
 import { Control } from "../../threads/control.ts";
@@ -214,6 +215,6 @@ export class Disk {
   }
 
   #hung(): RaftError {
-    return absent(this.path, "its disk does not answer");
+    return absent(this.path, "its disk does not answer", noAnswer());
   }
 }

@@ -1,14 +1,25 @@
 import { dirname } from "node:path";
 import { RaftError } from "../../base/errors.ts";
+import { codeOf } from "../files/sync.ts";
 
-/** After this many seconds without progress, a reading process is abandoned. */
+/** A reading process is abandoned once a single file operation has taken this many seconds. */
 export const HUNG_SECONDS = 10;
 
-/** A reading process was blocked at this directory or store. That says nothing about its content. */
+/** A reading process was blocked at this directory or store, or by its writer. That says nothing about its content. */
 export class HungDisk extends RaftError {
-  constructor(path: string) {
-    super("ERR_STORAGE_FAILED", `the disk of ${path} has not answered for ${HUNG_SECONDS} seconds`);
+  constructor(path: string, message = `the disk of ${path} has not answered for ${HUNG_SECONDS} seconds`) {
+    super("ERR_STORAGE_FAILED", message, { cause: noAnswer() });
   }
+}
+
+/** The cause of an error about a silent disk. Unlike the error's class, it reaches other threads and processes. */
+export function noAnswer(): Error {
+  return Object.assign(new Error("the disk does not answer"), { code: "NO_ANSWER" });
+}
+
+/** Whether a disk's silence has caused the error. */
+export function isSilence(error: unknown): boolean {
+  return error instanceof RaftError && codeOf(error.cause) === "NO_ANSWER";
 }
 
 /** Set only in a reading process: the paths that its parent has given up on, and how to tell it where the process is. */

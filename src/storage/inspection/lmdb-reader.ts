@@ -20,7 +20,6 @@ import { loadLmdb } from "../lmdb/load-lmdb.ts";
 import { waitForLocks, withReaderLock } from "../lmdb/lock-limit.ts";
 import { checkCount } from "../lmdb/record-count.ts";
 import type { MachineReads, NumberedTable, ReadableRecords, Table } from "../tables/records.ts";
-import { reach } from "./hung-disk.ts";
 
 /** How many value files a reader keeps open: half of a common limit. It opens the others for each value. */
 const MAX_OPEN_FILES = 512;
@@ -102,7 +101,7 @@ export async function openForReading(path: string, isShared = true): Promise<Rec
       keysFrom: (table, key, limit) => records.keysFrom(table, key, limit),
       uncheckedKeysFrom: (table, key, limit) => unchecked.keysFrom(table, key, limit),
       count: (table) => reader.size(table),
-      checkCount: () => checkCount(reader, () => reach(path)),
+      checkCount: () => checkCount(reader),
       fileOf(table, key) {
         const place = places.find(table, key);
         return basename(place === undefined ? dataFile(path) : valueFile(path, place.file));

@@ -200,6 +200,7 @@ function errorOf(task: ReadingTask, event: ReadingEvent & { kind: "failed" }): R
     const problem = `the store at ${task.path} must be read in a copy, which the temporary folder cannot take: ${message}`;
     return new CopyFailure("ERR_STORAGE_FAILED", `${problem}. Set TMPDIR to a writable folder with enough space`);
   }
+  if (code === "COMMITTING") return new HungDisk(task.path, failed(task, message).message);
   const cause = code === undefined ? undefined : Object.assign(new Error(message), { code });
   if (what === "store") return isFull ? full(task, message) : failed(task, message, cause);
   return new RaftError(isFull ? "ERR_STORAGE_FULL" : "ERR_STORAGE_FAILED", `the backup cannot be written: ${message}`);

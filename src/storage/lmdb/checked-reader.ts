@@ -120,10 +120,10 @@ export class CheckedReader implements ReadableRecords {
   }
 
   /** Counts the records of `machine` in a range, without checking their values. */
-  count(from: string, to: string, onProgress?: () => unknown): number {
+  count(from: string, to: string): number {
     let count = 0;
     this.#tree("machine").ascend(keyBytes(from), keyBytes(to), () => {
-      if (++count % 4_096 === 0) onProgress?.();
+      count++;
       return true;
     });
     return count;

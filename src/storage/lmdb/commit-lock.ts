@@ -24,6 +24,9 @@ const SLOT_BYTES = 8;
 const OPENER_SLOTS = 511;
 const FILE_BYTES = (1 + OPENER_SLOTS) * SLOT_BYTES;
 
+/** The store's writer has not finished its commit in time. */
+export class StalledCommit extends RaftError {}
+
 export function slotFile(path: string): string {
   return join(path, "turns");
 }
@@ -62,7 +65,7 @@ export class CommitLock {
 
 /**
  * Calls `open`, which opens or closes the store in the folder `path`, while no process is committing to it.
- * @throws RaftError `ERR_STORAGE_FAILED` if a commit does not finish; errors from `open` and the file system.
+ * @throws StalledCommit `ERR_STORAGE_FAILED` if a commit does not finish; errors from `open` and the file system.
  */
 export async function withoutCommits<T>(path: string, open: () => T): Promise<T> {
   // Without this file, the store was never opened for writing.
@@ -85,7 +88,7 @@ export async function withoutCommits<T>(path: string, open: () => T): Promise<T>
         return open();
       }
       if (wallNow() > deadline) {
-        throw new RaftError("ERR_STORAGE_FAILED", `process ${pid} has been committing to it for ${MAX_WAIT_MS} ms`);
+        throw new StalledCommit("ERR_STORAGE_FAILED", `process ${pid} has been committing to it for ${MAX_WAIT_MS} ms`);
       }
       await delay(POLL_MS);
     }

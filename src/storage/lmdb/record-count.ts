@@ -33,10 +33,10 @@ export function keepCount({ meta, machine }: Tables, writes: readonly RecordWrit
  * Counts the records of `machine`. @returns the problem, if their number is wrong.
  * @throws RaftError `ERR_STORAGE_CORRUPT` if the stored number or a page is damaged.
  */
-export function checkCount(reader: CheckedReader, onProgress?: () => unknown): string | undefined {
+export function checkCount(reader: CheckedReader): string | undefined {
   const expected = numberOf(KEY, reader.get("meta", KEY));
   if (expected === undefined) return undefined;
-  const found = reader.count("a", AFTER_RUNS, onProgress);
+  const found = reader.count("a", AFTER_RUNS);
   return found === expected ? undefined : `the table "machine" has ${found} records, but should have ${expected}`;
 }
 
