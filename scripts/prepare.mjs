@@ -1,6 +1,6 @@
 // Builds the package before it is packed, whether for the registry or for a project that installs it from git.
-import { isAbsolute, relative, sep } from "node:path";
 import { updateDist } from "./builds/dist.mjs";
+import { isInRepository } from "./builds/inputs.mjs";
 import { exitWith } from "./builds/steps.mjs";
 
 /**
@@ -9,10 +9,7 @@ import { exitWith } from "./builds/steps.mjs";
  */
 function isOwnInstall() {
   const { npm_lifecycle_event: event, INIT_CWD: from } = process.env;
-  if (event !== "prepare" || from === undefined) return false;
-  // The path is absolute if it leads to another drive.
-  const path = relative(process.cwd(), from);
-  return !isAbsolute(path) && path.split(sep)[0] !== "..";
+  return event === "prepare" && from !== undefined && isInRepository(from);
 }
 
 if (!isOwnInstall()) await updateDist().catch(exitWith);

@@ -7,9 +7,14 @@ import { ROOT } from "./inputs.mjs";
 
 const COMPILER = join(ROOT, "node_modules/typescript/bin/tsc");
 
+/** False before `npm ci`, and without the devDependencies. */
+export function hasCompiler() {
+  return existsSync(COMPILER);
+}
+
 /** @param project the path of a tsconfig.json, relative to the repository. */
 export async function compile(project, outDir, ...flags) {
-  if (!existsSync(COMPILER)) {
+  if (!hasCompiler()) {
     throw new Error(
       "Cannot build flotilla from source: its devDependencies have to be installed first, with `npm ci`.",
     );

@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { ROOT } from "../../scripts/builds/inputs.mjs";
 import { smallCheckout } from "./small-checkout.ts";
 
-// Tests `npm start`, `npm run bench` and the builds that they run on.
+// Tests `npm start`, `npm run bench`, `npx flotilla` and the builds that they run on.
 
 const run = promisify(execFile);
 const ECHO = 'console.log(process.argv.slice(2).join("|"));';
@@ -36,6 +36,24 @@ test("`npm start` passes on arguments and the exit code, and builds only after a
   write("src/cli/main.js", "process.exitCode = 3;");
   await expect(script("start")).rejects.toMatchObject({ code: 3 });
   expect(existsSync(join(root, "dist"))).toBe(false);
+});
+
+test("`npx flotilla` builds `dist` after a change, unless the clone is linked from elsewhere or pruned", async () => {
+  const { root, script, write, builds } = installed();
+  expect(await script("flotilla", ["lab", "3A"])).toBe("lab|3A");
+  expect(await script("flotilla", ["lab"])).toBe("lab");
+  expect(builds()).toBe(1);
+
+  write("src/cli/main.js", 'console.log("edited");');
+  const linked = await run(process.execPath, [join(root, "scripts/flotilla.mjs"), "lab"], { cwd: join(root, "..") });
+  expect(linked).toEqual({ stdout: "lab\n", stderr: "" });
+  expect(await script("flotilla")).toBe("edited");
+
+  write("src/cli/main.js", ECHO);
+  rmSync(join(root, "node_modules"), { recursive: true });
+  expect(await script("flotilla")).toBe("edited");
+  rmSync(join(root, "dist"), { recursive: true });
+  await expect(script("flotilla")).rejects.toThrow("with `npm ci`");
 });
 
 test("a build that has failed, was killed or has lost a file is not used", async () => {

@@ -30,6 +30,7 @@ beforeAll(async () => {
     "docs",
     "bench",
     "examples",
+    "scripts",
   ])
     await cp(join(ROOT, file), join(staged, file), { recursive: true });
   await run(process.execPath, ["scripts/build.mjs", staged], { cwd: ROOT });
@@ -108,7 +109,9 @@ describe("the package", { timeout: LONG_MS }, () => {
       "docs",
       "examples",
       "package.json",
+      "scripts",
     ]);
+    expect(await readdir(join(packed, "scripts"))).toEqual(["flotilla.mjs"]);
     const files = await readdir(join(packed, "dist"), { recursive: true });
     expect(files.filter((file) => /\.\w+$/.test(file) && !/\.(js|d\.ts)$/.test(file))).toEqual([
       "page/diagram.html",

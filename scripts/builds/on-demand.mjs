@@ -1,0 +1,28 @@
+// The build that `npx flotilla` runs on in a clone. It is `dist`, since a user's module that imports "flotilla" gets that.
+import { accessSync, constants, existsSync } from "node:fs";
+import { join } from "node:path";
+import { isDistCurrent, updateDist } from "./dist.mjs";
+import { isInRepository, ROOT } from "./inputs.mjs";
+import { exitWith, hasCompiler } from "./steps.mjs";
+
+/** Builds `dist` if it is missing or stale. Exits if that fails. */
+export async function buildOnDemand() {
+  if (isDeployed() || isDistCurrent()) return;
+  console.error("Building flotilla. The build is reused until a source changes.");
+  await updateDist().catch(exitWith);
+}
+
+/** A built clone is left as it is if another project links to it, or if it is pruned or read-only. */
+function isDeployed() {
+  if (!existsSync(join(ROOT, "dist/cli/main.js"))) return false;
+  return !isInRepository(process.cwd()) || !hasCompiler() || !isWritable(ROOT);
+}
+
+function isWritable(folder) {
+  try {
+    accessSync(folder, constants.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}
