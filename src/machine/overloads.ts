@@ -87,5 +87,6 @@ type Covering<Input, Given> = Input extends unknown ? ([Extract<Given, Input>] e
 /** The output for a parameter of the type {@link Matching}. */
 export type MatchingOutput<List, Given> = 0 extends 1 & Given ? Given : OutputFor<List, Writable<Given>, unknown>;
 
-/** Undoes the `readonly` that a `const` type parameter adds to literals. */
-type Writable<T> = T extends Date | ArrayBufferView ? T : { -readonly [Key in keyof T]: Writable<T[Key]> };
+/** Undoes the `readonly` that a `const` type parameter adds to literals. A mapped type would erase a method's signature. */
+type Writable<T> = T extends NoLiteral ? T : { -readonly [Key in keyof T]: Writable<T[Key]> };
+type NoLiteral = Date | ArrayBufferView | ReadonlyMap<unknown, unknown> | ReadonlySet<unknown> | CallableFunction;
