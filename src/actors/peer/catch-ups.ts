@@ -8,7 +8,7 @@ import type { LogHold } from "../../raft/snapshot-tail.ts";
  *
  * A catch-up begins when a follower replies while it needs a snapshot, so one that is down or cut off has none. It ends when
  * the follower has caught up, stops or is removed, or needs too much of the log. Silence does not end it, since a
- * follower is silent while it restores.
+ * follower is silent while it restores. Neither does a stop behind a partition, which the leader does not see.
  */
 export class CatchUps {
   readonly #raft: Pick<Raft, "progressOf" | "isCaughtUp" | "log">;
