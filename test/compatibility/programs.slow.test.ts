@@ -15,11 +15,16 @@ beforeAll(async () => {
 });
 afterAll(() => project[Symbol.asyncDispose]());
 
+const PROGRAMS = {
+  "4c49051": ["cluster", "machines", "key-value", "raft", "storage", "histories", "lab"],
+  "90eb0ef": ["objects", "engines"],
+};
+
 // Concurrent, since these programs mostly wait for elections and threads.
-test.concurrent.each(["cluster", "machines", "key-value", "raft", "storage", "histories", "lab"])(
-  "the program %s, written for 4c49051, runs to its end with the built package",
-  (name) =>
-    keep("programs", "4c49051", async () => {
+test.concurrent.each(Object.entries(PROGRAMS).flatMap(([version, names]) => names.map((name) => ({ name, version }))))(
+  "the program $name, written for $version, runs to its end with the built package",
+  ({ name, version }) =>
+    keep("programs", version, async () => {
       await promisify(execFile)(process.execPath, [`${name}.js`], { cwd: project.folder });
     }),
 );
