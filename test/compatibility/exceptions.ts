@@ -93,6 +93,49 @@ export const EXCEPTIONS: readonly Exception[] = [
       "both `old` and `this` is refused. Migrations of 3582db5f rely on the copies; see test/object/migrations/cases.js.",
   },
   {
+    versions: ["90eb0ef"],
+    reason:
+      "A record whose list `migrate` searches with `indexOf` or `includes` stays shared with `old` when an item is " +
+      "removed, as in 3582db5f, whose migrations would otherwise get the item back. So a loop over that list in `old` " +
+      'skips items, with a warning. Loop over a copy of the list in `this`. See "remove from a list within a record, ' +
+      'while looping over old" in test/object/migrations/cases.js.',
+  },
+  {
+    versions: ["e88c317", "90eb0ef"],
+    reason:
+      "A `migrate` that finds an item of `old` by identity, and then changes a typed array, an instance with `encode` " +
+      "or a sealed object in it, gets copies and a warning, so it does not find the item. Migrations of 3582db5f reset " +
+      'such a value and refill it from `old`. Find the item in `this`. See "find an item by identity, and change a ' +
+      'value with its own encoding".',
+  },
+  {
+    versions: ["e88c317", "3582db5"],
+    reason:
+      "If `migrate` empties a list in a record that it searches, `old` keeps the list's items, as in 90eb0ef3, since " +
+      "the same code begins a refill from `old`. So spreading that record of `old` brings them back, with a warning. " +
+      'Spread the record of `this`. See "empty a list for good, then add defaults from old".',
+  },
+  {
+    versions: ["90eb0ef"],
+    reason:
+      "A `migrate` that changes one item through both `this` and `old` is refused, as in 3582db5f, if it writes to a " +
+      "collection within an item after reading it through the other side. With shared items, such a loop may never " +
+      "end. Read and change only `this`.",
+  },
+  {
+    versions: ["e88c317", "3582db5", "90eb0ef"],
+    reason:
+      "`migrate` may be undone and run up to four times if it reads the objects of a kept field from `old`, or stores " +
+      "a frozen `old`. Only a further run reveals a write that restores the former value. A migration notices that if " +
+      "it prints, or changes a module's variable. Change nothing outside the object.",
+  },
+  {
+    versions: ["e88c317", "3582db5", "90eb0ef"],
+    reason:
+      "A `migrate` that reads a kept field from `old` and changes it in place logs a warning even if its result is " +
+      "correct, since that depends on what `old` shares with `this`. Read and change that field through `this`.",
+  },
+  {
     versions: ["e88c317", "3582db5"],
     reason:
       "Test clusters have `health`, `SimulationReport` has `soloCalls`, and `ProblemCode` and `CheckName` have new " +

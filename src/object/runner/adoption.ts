@@ -1,13 +1,14 @@
 import { isObject } from "../../base/is-object.ts";
 import type { ObjectClass } from "../classes/class-definition.ts";
-import { readsOfOld } from "../classes/reads-of-old.ts";
 import { AssignmentWatch } from "../state/assignments.ts";
 import { type Declarer, DROPPED, declarersOf, formatDeclared, METHOD, versionsOf } from "../state/declared.ts";
 import { copyExactly } from "../state/exact-copy.ts";
 import { SmallState } from "../state/small-state.ts";
 import type { State } from "../state/state.ts";
 import { declaring } from "./declaring.ts";
-import { type Migrator, prepareMigrate, transactRuns } from "./migrate.ts";
+import { type Migrator, prepareMigrate } from "./migration/migrate.ts";
+import { readsOfOld } from "./migration/reads-of-old.ts";
+import { transactRuns } from "./migration/runs.ts";
 
 /*
  * The rules for an object that another release of its class has stored. Its fields must not depend on which compatible

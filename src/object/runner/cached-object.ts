@@ -15,7 +15,7 @@ import { storedFormOf } from "../store/stored-form.ts";
 import { inheritsMember } from "../values/classes.ts";
 import { adopt } from "./adoption.ts";
 import { declarationAfterChange, declaring, reportUndeclared } from "./declaring.ts";
-import type { Migrator } from "./migrate.ts";
+import type { Migrator } from "./migration/migrate.ts";
 
 /** An estimate of the memory of an entry without its state, in bytes. */
 const ENTRY_BYTES = 280;

@@ -6,7 +6,7 @@ import { areSameNames } from "../state/properties.ts";
 import type { Declaration } from "../state/rows.ts";
 import type { State } from "../state/state.ts";
 import type { Classes } from "../values/classes.ts";
-import type { Migrator } from "./migrate.ts";
+import type { Migrator } from "./migration/migrate.ts";
 
 /**
  * What an adopted object must record once this code has changed it; undefined if it records that already. The fields of a

@@ -168,7 +168,7 @@ describe.each([
     const members = migrating("(from, old) { this.byName = { x: old.lines[0] }; this.lines[0].price *= 100; }");
     const { lines, byName } = await read({ lines: [] }, { version: 1 }, members);
     expect(byName.x).toBe(lines[0]);
-    expectWarnings("both stay one object");
+    expectWarnings("reads old.lines, which is unreliable");
   });
 
   test("passes old to a migrate that does not name it", async () => {
@@ -215,11 +215,15 @@ describe.each([
   });
 
   test("keeps nested values in old, which can be cloned, emitted and stored", async () => {
-    const { stock, backup } = await migrated(["stock", "best"], (self, old) => {
-      self.stock.get(1).tags.length = 0;
-      emit([old, structuredClone(old), JSON.stringify(old), "bonus" in old]);
-      self.backup = old;
-    });
+    const { stock, backup } = await migrated(
+      ["stock", "best"],
+      (self, old) => {
+        self.stock.get(1).tags.length = 0;
+        emit([old, structuredClone(old), JSON.stringify(old), "bonus" in old]);
+        self.backup = old;
+      },
+      "reads old.stock, which is unreliable",
+    );
     expect([stock.get(1).tags, backup.stock.get(1).tags]).toEqual([[], ["a"]]);
   });
 
@@ -229,7 +233,7 @@ describe.each([
       (_, old) => {
         for (const item of old.stock.values()) item.count++;
       },
-      "that change is stored in this.stock",
+      "read and change this.stock instead",
     );
     expect(stock.get(1).count).toBe(8);
     expect(stock.get(0)).toBe(best);

@@ -1,15 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { type Any, releases } from "./deploy.ts";
 
-const cases: Any[] = (await import(new URL("./cases.js", import.meta.url).href)).default;
-
-/** These rely on a change through `old` being stored. They get their result, and the warning too. */
-const THROUGH_OLD = [
-  "change the items through old",
-  "change the values of a Map through old, and add an entry through this",
-  "push through old",
-  "set a property of a record through old",
-];
+const { default: cases, endless } = await import(new URL("./cases.js", import.meta.url).href);
 
 describe.each([
   ["small", ""],
@@ -21,16 +13,20 @@ describe.each([
       load() {}
     };
 
-  test.for(cases)("%s", async ([name, First, Second, expected, warning]) => {
+  test.for<Any>(cases)("%s", async ([name, First, Second, expected, { warning, refusal, stored } = {} as Any]) => {
     const { open, deploy, warnings } = releases();
     const Next = Object.assign(padded(Second), Second.version === undefined && { version: 1 });
+    endless.loops = 0;
     await (await deploy(padded(First))).fill();
-    await (await deploy(Next)).load();
+    const loading = (await deploy(Next)).load();
+    await (refusal === undefined ? loading : expect(loading).rejects.toThrow(refusal));
+    expect(endless.loops).toBe(0);
+    if (refusal !== undefined) return;
+
     if ("use" in Second.prototype) await (await deploy(Next)).use();
     const fields = await (await open(Next)).Thing.fields("1");
-
-    const text = THROUGH_OLD.includes(name) ? "that change is stored" : warning;
-    expect(warnings).toEqual(text === undefined ? [] : [expect.stringContaining(text)]);
-    if (warning === undefined) expect(fields).toEqual({ ...expected, padding });
+    expect(warnings).toEqual(warning === undefined ? [] : [expect.stringContaining(warning)]);
+    expect(fields).toEqual({ ...(stored ?? expected), padding });
+    if (stored !== undefined) expect(warning, `"${name}" is silently wrong`).toBeDefined();
   });
 });

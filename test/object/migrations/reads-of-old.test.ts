@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { transformSync } from "esbuild";
 import { describe, expect, test } from "vitest";
-import { readsOfOld } from "../../../src/object/classes/reads-of-old.ts";
+import { readsOfOld } from "../../../src/object/runner/migration/reads-of-old.ts";
 import { type Any, releases } from "./deploy.ts";
 
 /** Each reads `total`, and provably nothing else. */

@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { inspect } from "node:util";
 import { expect, test } from "vitest";
 import { emit, schedule } from "../../../src/index.ts";
@@ -13,6 +14,9 @@ class Cart {
   static classes = { Counted: { class: Counted, encode, decode: () => new Counted() } };
   limit = 1;
   items: Any[] = [];
+  price = { amount: 3 };
+  scores = [1, 2];
+  hashes = [Uint8Array.of(1)];
   bulk = new Map<number, Counted>();
   fill(count = 0) {
     this.items.push({ id: "a" }, { id: "b" });
@@ -28,6 +32,14 @@ test.each<[string, number, (self: Any, old: Any) => unknown]>([
   ["tests for a field", 1, (_, old) => "items" in old],
   ["reads and changes items", 1, (self, old) => Object.assign(self.items[0], old.items[1])],
   ["only reads items", 3, (_, old) => old.items],
+  ["reads a list of numbers", 1, (_, old) => old.scores],
+  ["replaces a record", 1, (self, old) => Object.assign(self, { price: { ...old.price } })],
+  ["only reads a record", 3, (_, old) => old.price],
+  [
+    "changes a typed array that it finds by identity",
+    4,
+    (self, old) => self.hashes[0] === old.hashes[0] && self.hashes[0].fill(0),
+  ],
 ])("a migration that %s runs %i times", async (_, expected, code) => {
   let runs = 0;
   const { deploy } = releases();
@@ -86,6 +98,24 @@ test.each(["limit", "items"])(
     expect(counts[1]).toBe(counts[0]);
   },
 );
+
+test("warns once for each field that is read from old and changed in place", async () => {
+  const { open, warnings } = releases();
+  const ids = ["1", "2"];
+  const first = await open(Cart);
+  for (const id of ids) await first.Thing.get(id).fill();
+  class Next extends Cart {
+    static version = 1;
+    migrate(_from: number, old: Any) {
+      this.items[0].count = old.items.length;
+      this.price.amount = old.price.amount;
+      this.scores.push(old.scores.length, old.limit);
+    }
+  }
+  const next = await open(Next);
+  for (const id of ids) await next.Thing.get(id).view();
+  expect(warnings).toEqual(["items", "price"].map((field) => expect.stringContaining(`change this.${field} instead`)));
+});
 
 test("old prints its values", async () => {
   let text = "";
@@ -186,4 +216,27 @@ test("the manual's rename keeps the amount in a later migration", async () => {
   }
   expect(await (await deploy(Next)).due()).toBe(30);
   expect(warnings).toEqual([]);
+});
+
+test("the manual's migrations give no warning", async () => {
+  const page = readFileSync(new URL("../../../docs/guides/migrations.md", import.meta.url), "utf8");
+  const sources = page.match(/^class \w+ \{$.*?^\}$/gms) ?? [];
+  const stored: Record<string, object> = {
+    Warehouse: { items: new Map([["bolt", 7]]) },
+    Order: { total: 30 },
+  };
+  const classes: Any[] = sources.map((source) => new Function(`return ${source}`)());
+  expect(classes.map(({ name }) => name)).toEqual(Object.keys(stored));
+  for (const Next of classes) {
+    const { open, deploy, warnings } = releases();
+    class First {
+      fill() {
+        Object.assign(this, stored[Next.name]);
+      }
+    }
+    await (await deploy(First)).fill();
+    warnings.length = 0;
+    expect(await (await open(Next)).Thing.migrateAll()).toMatchObject({ objects: 1, failed: [] });
+    expect(warnings).toEqual([]);
+  }
 });

@@ -1,0 +1,27 @@
+import { inspect } from "node:util";
+import type { Fields } from "../../state/properties.ts";
+import { PROBED } from "../../values/classes.ts";
+
+/** An `old` that records which names are read from it. After `close` it is a plain object, unless it was locked. */
+export function observe(values: Fields): { old: object; reads: ReadonlySet<string>; close?: () => void } {
+  const reads = new Set<string>();
+  const get = (target: object, key: string | symbol, receiver: unknown) => {
+    if (key === inspect.custom) return () => values;
+    if (typeof key === "string" && !(key in target || PROBED.has(key))) reads.add(key);
+    return Reflect.get(target, key, receiver);
+  };
+  // Only its prototype is a proxy, so `old` can still be cloned.
+  const old: object = Object.create(new Proxy(Object.prototype, { get }));
+  for (const field of Object.keys(values)) {
+    const get = () => reads.add(field) && values[field];
+    const set = (value: unknown) => Reflect.set(values, field, value);
+    Object.defineProperty(old, field, { get, set, enumerable: true, configurable: true });
+  }
+  function close(): void {
+    Reflect.setPrototypeOf(old, Object.prototype);
+    for (const [field, value] of Object.entries(values))
+      if (Object.getOwnPropertyDescriptor(old, field)?.get)
+        Reflect.defineProperty(old, field, { value, writable: true });
+  }
+  return { old, reads, close };
+}
