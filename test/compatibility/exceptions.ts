@@ -83,7 +83,7 @@ export const EXCEPTIONS: readonly Exception[] = [
     reason:
       "If `old` escapes from a compatible class's `migrate`, or is read by a computed name, older code is refused for an " +
       "object that lacks a field which it declares, as in e88c317b. 3582db5f added the field's initial value, which the " +
-      "next migration could copy over the renamed value.",
+      "next migration could copy over the renamed value. `arguments` and a rest parameter count as escapes: name `old`.",
   },
   {
     versions: ["e88c317"],

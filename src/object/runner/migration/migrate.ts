@@ -6,10 +6,10 @@ import type { State } from "../../state/state.ts";
 import { type Outcome, watchFork } from "./compare.ts";
 import { forkFields } from "./fork.ts";
 import { hasConflict, merge } from "./merge.ts";
-import { observe } from "./observe.ts";
+import { observe, unobserved } from "./observe.ts";
 import { probe } from "./probe.ts";
 import { readsOfOld } from "./reads-of-old.ts";
-import { afterFirst, afterProbe, afterShared, Rerun, type Run } from "./runs.ts";
+import { afterProbe, afterRun, Rerun, type Run } from "./runs.ts";
 import { searchedFields } from "./searched-fields.ts";
 
 /** Runs the user's `migrate`, and logs each warning once for its class. */
@@ -37,7 +37,7 @@ export function prepareMigrate(state: State, loaded: ObjectClass, plan: Plan, ho
   const migrate: Method = Reflect.get(instance, "migrate");
   const { searched, refilled } = searchedFields(migrate);
   const fork = forkFor(run, instance, plan, searched, loaded);
-  const { old, reads, close } = run.reads ? { old: { ...fork.values }, reads: run.reads } : observe(fork.values);
+  const { old, reads, close } = run.reads === undefined ? observe(fork.values) : unobserved(fork.values, run.reads);
 
   function attempt(): { result?: unknown; failure?: { cause: unknown } } {
     try {
@@ -45,7 +45,7 @@ export function prepareMigrate(state: State, loaded: ObjectClass, plan: Plan, ho
     } catch (cause) {
       return { failure: { cause } };
     } finally {
-      close?.();
+      close();
     }
   }
 
@@ -71,12 +71,7 @@ export function prepareMigrate(state: State, loaded: ObjectClass, plan: Plan, ho
       hasConflict: isConflict,
       reads: storesLockedOld ? reads : undefined,
     };
-    const next =
-      run.step === "first"
-        ? afterFirst(summary, refilled)
-        : run.step === "shared"
-          ? afterShared(run, summary)
-          : undefined;
+    const next = afterRun(run, summary, refilled);
     if (next !== undefined) throw new Rerun(next);
 
     for (const key of reads) {

@@ -2,8 +2,20 @@ import { inspect } from "node:util";
 import type { Fields } from "../../state/properties.ts";
 import { PROBED } from "../../values/classes.ts";
 
+/** The argument `old`, the names that are read from it, and a function to call once `migrate` has run. */
+interface Old {
+  readonly old: object;
+  readonly reads: ReadonlySet<string>;
+  close(): void;
+}
+
+/** A plain `old`, which can be stored even if it is frozen. @param reads those of an earlier run. */
+export function unobserved(values: Fields, reads: ReadonlySet<string>): Old {
+  return { old: { ...values }, reads, close() {} };
+}
+
 /** An `old` that records which names are read from it. After `close` it is a plain object, unless it was locked. */
-export function observe(values: Fields): { old: object; reads: ReadonlySet<string>; close?: () => void } {
+export function observe(values: Fields): Old {
   const reads = new Set<string>();
   const get = (target: object, key: string | symbol, receiver: unknown) => {
     if (key === inspect.custom) return () => values;

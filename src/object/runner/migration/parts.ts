@@ -3,7 +3,7 @@ import { isObject } from "../../../base/is-object.ts";
 import { objectsOf } from "../../state/detach.ts";
 import type { Classes } from "../../values/classes.ts";
 
-/** Like `objectsIn` and several times as fast, for a value that was just loaded: it has no getter or hidden property. */
+/** Like `objectsIn` and several times as fast, for a value just loaded, which has no getter or hidden property. */
 export function childrenOf(part: object): object[] {
   if (ArrayBuffer.isView(part)) return [];
   if (types.isMap(part)) return [...Map.prototype.keys.call(part), ...Map.prototype.values.call(part)].filter(isObject);

@@ -36,7 +36,7 @@ export interface Run {
 }
 
 /** What a run other than a probe has done. */
-export interface Result {
+interface Result {
   /** The kept fields that it has read from `old`. */
   readonly kept: readonly Outcome[];
   /** Whether it has thrown, or has a conflict. */
@@ -67,8 +67,13 @@ export function transactRuns(state: State, work: (run: Run) => void, run = FIRST
   }
 }
 
-/** @param refilled see `searchedFields`. @returns the next run, or undefined if the first one stands. */
-export function afterFirst({ kept, hasFailed, hasConflict, reads }: Result, refilled: string[]): Run | undefined {
+/** @param refilled see `searchedFields`. @returns the next run, or undefined if this one stands. */
+export function afterRun(run: Run, result: Result, refilled: string[]): Run | undefined {
+  if (run.step === "first") return afterFirst(result, refilled);
+  return run.step === "shared" ? afterShared(run, result) : undefined;
+}
+
+function afterFirst({ kept, hasFailed, hasConflict, reads }: Result, refilled: string[]): Run | undefined {
   const fieldsWhere = (test: (outcome: Outcome) => boolean) => kept.filter(test).map(({ field }) => field);
   // A search needs only the items. The record around the list was shared too, so `old` had nothing to refill it from.
   const narrowed = fieldsWhere(({ field, isEmptied }) => isEmptied && refilled.includes(field));
@@ -84,7 +89,7 @@ export function afterFirst({ kept, hasFailed, hasConflict, reads }: Result, refi
   return reads === undefined ? undefined : { ...next, step: "last" };
 }
 
-/** @param hasThrown if only the probe has, it may have stopped before a write. */
+/** @param hasThrown whether the probe has thrown, and so may have stopped before a write. */
 export function afterProbe(run: Run, { edited, withWrittenItems, mayLoop }: Findings, hasThrown: boolean): Run {
   const mayShare = (field: string) => (run.hasFailed ? !mayLoop : !hasThrown && !withWrittenItems.includes(field));
   const items = run.items.filter(mayShare);
@@ -93,7 +98,7 @@ export function afterProbe(run: Run, { edited, withWrittenItems, mayLoop }: Find
 }
 
 /** @returns a repetition of the first run, or undefined if the shared one stands. */
-export function afterShared(run: Run, { kept, hasFailed }: Result): Run | undefined {
+function afterShared(run: Run, { kept, hasFailed }: Result): Run | undefined {
   const hasOpaqueEdit = kept.some(({ field, hasOpaqueEdit }) => hasOpaqueEdit && run.items.includes(field));
   if (run.hasFailed || !(hasFailed || hasOpaqueEdit)) return undefined;
   return { ...run, step: "last", items: [], narrowed: [], unreliable: [...run.unreliable, ...run.items] };
