@@ -196,6 +196,21 @@ test("calls beyond maxPendingBytes are refused, and the others go on", async () 
   expect(await stock.object.count("bolt")).toBe(ended.filter(({ status }) => status === "fulfilled").length);
 });
 
+test("a reader of events that begins during an overload starts right after the waiting calls", async () => {
+  await using stock = await replicate(Stock, { peers: 1, maxCommandBytes: 1_000, maxPendingBytes: 10_000 });
+  await stock.object.receive("early", 1);
+  const burst = Promise.allSettled([
+    stock.object.ship("early", 1),
+    ...Array.from({ length: 100 }, () => stock.object.receive("bolt", 1)),
+  ]);
+  const events = stock.events();
+  const first = events.next();
+  expect((await burst).at(-1)).toMatchObject({ reason: { code: "ERR_OVERLOADED" } });
+  await stock.object.ship("bolt", await stock.object.count("bolt"));
+  expect((await first).value?.event.low).toBe("bolt");
+  await events.return();
+});
+
 test("a loop of reads lets timers run", async () => {
   await using stock = await replicate(Stock, { peers: 1 });
   setTimeout(() => stock.object.receive("bolt", 1), 1);

@@ -45,8 +45,8 @@ export class ReplicatedObject<Class extends Replicable> extends ObjectHandle<Eve
   }
 
   /**
-   * The events that methods emit or yield, as they are committed, exactly once and in order. The iteration ends when
-   * the signal is aborted.
+   * The events that methods emit or yield, as they are committed, exactly once and in order. The iteration waits out an
+   * overload, and ends when the signal is aborted.
    * @typeParam Event their type. Default: what the generator methods yield.
    * @throws RaftError `ERR_INVALID_OPTION`; `ERR_UNKNOWN_POSITION` if the position belongs to another cluster;
    * `ERR_COMPACTED` if the next event is no longer kept; `ERR_STOPPED`.
@@ -60,7 +60,7 @@ export class ReplicatedObject<Class extends Replicable> extends ObjectHandle<Eve
   async *#events<Event>(options: ObjectEventsOptions): AsyncGenerator<ObjectEvent<Event>, void, undefined> {
     const { session, descriptions, warnOnce } = this.#served;
     EVENTS.check(options, warnOnce);
-    const { signal, after = await latestPosition(this.#served, signal) } = options;
+    const { signal, after = await latestPosition(this.#served, signal, { outlastsOverload: true }) } = options;
     const events = readEvents<Event>(session, descriptions, { after, signal });
     for await (const { class: _class, id: _id, ...event } of events) yield event;
   }

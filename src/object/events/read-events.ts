@@ -16,7 +16,7 @@ import { DecodeError } from "../values/decode-error.ts";
 import { identityAt } from "./identity.ts";
 
 /** The delay before a query is retried. */
-const RETRY_MS = 20;
+export const RETRY_MS = 20;
 
 /** An event that a method has emitted or yielded. */
 export interface ObjectEvent<Event> {

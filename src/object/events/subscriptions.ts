@@ -1,4 +1,5 @@
 import { isTransient } from "../../client/call-errors.ts";
+import { delay } from "../../timers.ts";
 import { SINGLETON } from "../common/object-names.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { callBuiltin, type Target } from "../executor/stubs.ts";
@@ -12,6 +13,7 @@ import {
   numberAt,
   type ObjectEvent,
   type ObjectEventsOptions,
+  RETRY_MS,
   readPages,
 } from "./read-events.ts";
 
@@ -73,30 +75,41 @@ export class Subscriptions {
 
 /**
  * The position of the latest event. It is taken now, in order with the calls, and not when an iteration begins.
+ * @param outlastsOverload whether it waits instead of rejecting with `ERR_OVERLOADED`.
  * @returns undefined if the signal is aborted.
  */
 export function latestPosition(
   served: Target & FeatureHost,
   signal: AbortSignal | undefined,
+  { outlastsOverload = false } = {},
 ): Promise<number | undefined> {
   const read = async () => {
-    const number = await latestNumber(served, signal);
+    const number = await latestNumber(served, signal, outlastsOverload);
     const { gaps = [] } = await fetchWithRetry(served.session, undefined, signal);
     return positionOf(gaps, number);
   };
   return unlessAborted(read(), signal);
 }
 
-async function latestNumber(served: Target & FeatureHost, signal: AbortSignal | undefined): Promise<number> {
+async function latestNumber(
+  served: Target & FeatureHost,
+  signal: AbortSignal | undefined,
+  outlastsOverload = false,
+): Promise<number> {
   for (;;) {
     try {
       return await callBuiltin<number>(served, "position", SINGLETON, {
         outlastsOutage: true,
+        outlastsOverload,
         ...(signal && { signal }),
       });
     } catch (error) {
       // It times out only in an executor that stops. The next call gets `ERR_STOPPED`, or follows a hot reload.
-      if (!isTransient(error) || error.code === "ERR_OVERLOADED") throw error;
+      if (!isTransient(error)) throw error;
+      if (error.code !== "ERR_OVERLOADED") continue;
+      if (!outlastsOverload) throw error;
+      // The requests that are held during a hot reload have a limit of their own.
+      await delay(RETRY_MS);
     }
   }
 }

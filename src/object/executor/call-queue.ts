@@ -74,6 +74,8 @@ export class QueuedCall implements Invocation {
     ObjectWriteOptions & {
       readonly patienceMs?: number;
       readonly outlastsOutage?: true;
+      /** Whether the call waits in line even if the queue is full. */
+      readonly outlastsOverload?: boolean;
       readonly precondition?: Precondition;
     };
   /** Undefined once it has run. */
@@ -190,7 +192,7 @@ export class CallQueue {
     const { signal } = call.options;
     if (signal?.aborted) throw aborted(signal);
     call.submittedAt = this.#clock.now();
-    if (this.#bytes + call.bytes > this.#maxBytes) {
+    if (this.#bytes + call.bytes > this.#maxBytes && !call.options.outlastsOverload) {
       const message = `${this.#bytes} bytes of calls are waiting already, of ${this.#maxBytes} allowed`;
       const thrown = callError("ERR_OVERLOADED", message);
       this.#count(call, { thrown });
