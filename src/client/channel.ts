@@ -22,6 +22,9 @@ const BATCH_LIMITS = {
   queries: { calls: 32, bytes: 64 << 10 },
 } as const;
 
+/** A peer that has not replied to a cancellation for this many milliseconds may hang. */
+const SILENCE_MS = 500;
+
 /** The client's end of an ordered, reliable connection to one incarnation of a peer. */
 export interface Port {
   /** Called once. `onClose` follows the last reply. */
@@ -79,6 +82,8 @@ export class Channel {
   readonly #unsent = { commands: [] as Call[], queries: [] as Call[] };
   /** The ids of withdrawn queries. The peer searches all its queries for each cancellation, so these are batched too. */
   #cancelled: number[] = [];
+  /** When the first query was withdrawn since the peer's last reply. */
+  #silentSince: number | undefined;
   /** Ordered by id. */
   readonly #inFlight: Batch[] = [];
   #inFlightBytes = 0;
@@ -110,6 +115,11 @@ export class Channel {
     return this.#inFlightBytes;
   }
 
+  /** Whether the peer seems to hang. One that is merely idle replies at once when a long poll is cancelled. */
+  get isSilent(): boolean {
+    return this.#silentSince !== undefined && this.#clock.now() - this.#silentSince >= SILENCE_MS;
+  }
+
   /** Sends an attempt at the end of this loop iteration, or sooner. */
   add(call: Call): void {
     call.channel = this;
@@ -127,6 +137,7 @@ export class Channel {
     if (call.id === 0) unsent.splice(unsent.indexOf(call), 1);
     else if (!call.isCommand) {
       this.#cancelled.push(call.id);
+      this.#silentSince ??= this.#clock.now();
       this.#scheduleFlush();
     }
   }
@@ -199,6 +210,7 @@ export class Channel {
   readonly #isLeader = (): boolean => this.#owner.isLeader(this);
 
   #onReply(reply: ChannelReply): void {
+    this.#silentSince = undefined;
     this.#owner.writes.onReply(this, reply);
     switch (reply.kind) {
       case "results":

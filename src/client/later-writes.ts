@@ -1,4 +1,5 @@
-import type { ChannelReply } from "./protocol.ts";
+import { isSamePath } from "../base/real-path.ts";
+import { appliedBy, type ChannelReply } from "./protocol.ts";
 
 /** A message with commands, which was sent while a watch was starting. */
 interface Sent {
@@ -6,10 +7,19 @@ interface Sent {
   readonly firstId: number;
   readonly count: number;
   readonly isWithLeader: () => boolean;
+  /** Whether it was sent to the leader. */
+  readonly wasWithLeader: boolean;
   /** Invariant: its commands can be applied only after this entry. */
   after: number;
   /** Whether `after` is final. */
   isPlaced: boolean;
+}
+
+/** Identifies a real cluster. A copy of a directory has the same id. */
+export interface ClusterIdentity {
+  readonly id: string;
+  /** Absolute paths. Undefined for a host. */
+  readonly directories?: readonly string[];
 }
 
 /** The running clients of real clusters, since a process may have several handles of one. */
@@ -20,21 +30,26 @@ const running = new Set<LaterWrites>();
  * It follows messages and not calls: the result of a resent command has the index of the duplicate, not of the change.
  */
 export class LaterWrites {
-  readonly #cluster: (() => string) | undefined;
-  readonly #starts = new Set<{ readonly seen: number; readonly sent: Sent[] }>();
-  /** The latest committed entry that a reply has shown. */
+  readonly #cluster: (() => ClusterIdentity) | undefined;
+  readonly #starts = new Set<{ seen: number; readonly sent: Sent[] }>();
+  /**
+   * An entry that precedes all future commands: the latest that a peer has applied, or the end of the leader's log.
+   * After a restart only the latter is of use, since no peer knows yet what is committed.
+   */
   #seen = 0;
+  /** The latest term whose leader has reported the end of its log. */
+  #term = 0;
 
   /** @param cluster undefined for a simulation, whose id follows from its seed. */
-  constructor(cluster: (() => string) | undefined) {
+  constructor(cluster: (() => ClusterIdentity) | undefined) {
     this.#cluster = cluster;
     if (cluster !== undefined) running.add(this);
   }
 
   /** Follows the commands that are sent until `end` is called. */
   follow() {
-    const id = this.#cluster?.();
-    const clients = [this, ...[...running].filter((other) => other !== this && other.#cluster?.() === id)];
+    const others = [...running].filter((other) => other !== this && isSame(this.#cluster?.(), other.#cluster?.()));
+    const clients = [this, ...others];
     const start = { seen: Math.max(...clients.map((client) => client.#seen)), sent: [] as Sent[] };
     for (const client of clients) client.#starts.add(start);
     return {
@@ -54,18 +69,18 @@ export class LaterWrites {
     return this.#starts.size > 0;
   }
 
-  onSend(message: Omit<Sent, "after" | "isPlaced">): void {
+  onSend(message: Omit<Sent, "wasWithLeader" | "after" | "isPlaced">): void {
     for (const { seen, sent } of this.#starts) {
       const after = Math.max(seen, this.#seen);
       // Once a message is known to precede this one, this one cannot matter.
       if (!sent.some((other) => other.isPlaced && other.after < after))
-        sent.push({ ...message, after, isPlaced: false });
+        sent.push({ ...message, wasWithLeader: message.isWithLeader(), after, isPlaced: false });
     }
   }
 
   onReply(channel: object, reply: ChannelReply): void {
-    if (reply.kind === "answers") this.#seen = Math.max(this.#seen, reply.index);
-    if (reply.kind === "results") this.#seen = Math.max(this.#seen, reply.index + reply.count - 1);
+    if (reply.kind === "leader" && reply.lastIndex !== undefined) this.#onLeader(reply.term, reply.lastIndex);
+    this.#seen = Math.max(this.#seen, appliedBy(reply));
     if (!this.isFollowing) return;
     for (const start of this.#starts) for (const sent of start.sent) if (sent.channel === channel) place(sent, reply);
   }
@@ -73,13 +88,37 @@ export class LaterWrites {
   stop(): void {
     running.delete(this);
   }
+
+  /** A leader appends after `lastIndex`. That lowers the bounds if it lacks uncommitted entries, or if etcd was restored. */
+  #onLeader(term: number, lastIndex: number): void {
+    if (term < this.#term) return;
+    const isFirst = this.#term === 0;
+    this.#term = term;
+    this.#seen = lastIndex;
+    for (const start of this.#starts) {
+      start.seen = Math.min(start.seen, lastIndex);
+      for (const sent of start.sent.filter(({ isPlaced }) => !isPlaced)) {
+        // What was sent before there was any leader cannot be in the log yet.
+        sent.after = isFirst && !sent.wasWithLeader ? lastIndex : Math.min(sent.after, lastIndex);
+      }
+    }
+  }
+}
+
+function isSame(one: ClusterIdentity | undefined, other: ClusterIdentity | undefined): boolean {
+  if (one === undefined || one.id !== other?.id) return false;
+  const [paths, otherPaths] = [one.directories, other.directories];
+  if (paths === undefined || otherPaths === undefined) return paths === otherPaths;
+  // Equal paths come first, since a disk may hang.
+  if (paths.some((path) => otherPaths.includes(path))) return true;
+  return paths.some((path) => otherPaths.some((otherPath) => isSamePath(path, otherPath)));
 }
 
 function place(sent: Sent, reply: ChannelReply): void {
-  // A peer replies to the commands that it has applied before it answers a query that reflects them.
-  if (reply.kind === "answers" && !sent.isPlaced) sent.after = Math.max(sent.after, reply.index);
+  // A peer replies to the commands that it has applied before it answers a query that reflects them, or reports them.
+  if (!("count" in reply) && !sent.isPlaced) sent.after = Math.max(sent.after, appliedBy(reply));
   if (!("count" in reply) || reply.firstId < sent.firstId || reply.firstId >= sent.firstId + sent.count) return;
-  // `#seen` is too high once etcd was restored, so a result has the last word.
+  // `#seen` may name an entry that was lost since, so a result has the last word.
   if (reply.kind === "results") sent.after = Math.min(sent.isPlaced ? sent.after : reply.index, reply.index - 1);
   // A deposed leader may append below what is committed, but such entries are never applied.
   else if (reply.kind === "appended") sent.after = sent.isPlaced ? sent.after : Math.max(sent.after, reply.index - 1);

@@ -14,7 +14,7 @@ import { type Call, type CallOptions, strayOf } from "./call.ts";
 import { abandoned, aborted, callError, peerEnded, suspected, timedOut, withUnknownOutcome } from "./call-errors.ts";
 import { Channel, type ChannelOwner, type PeerReport, type Port } from "./channel.ts";
 import { DeadlineTimer } from "./deadline-timer.ts";
-import { LaterWrites } from "./later-writes.ts";
+import { type ClusterIdentity, LaterWrites } from "./later-writes.ts";
 import { type Leader, Leaders } from "./leaders.ts";
 import { machineThrew } from "./machine-threw.ts";
 import { PendingCalls } from "./pending-calls.ts";
@@ -52,8 +52,8 @@ export const CLIENT_CLOCK: Clock = {
 
 /** What a proposer reports to its owner. */
 export interface ProposerEvents {
-  /** The id of a real cluster, which other clients of this process may share. */
-  readonly clusterId?: () => string;
+  /** Identifies a real cluster, which other clients of this process may share. */
+  readonly identity?: () => ClusterIdentity;
   /** Called with each call before it is admitted or refused. */
   readonly onCall?: (call: Call) => void;
   readonly onLeader?: (peer: PeerId, term: number) => void;
@@ -120,7 +120,7 @@ export class Proposer implements ChannelOwner {
     this.pending = new PendingCalls(maxPendingBytes);
     this.#sleepers = new Sleepers(this.pending);
     this.clock = clock;
-    this.writes = new LaterWrites(events.clusterId);
+    this.writes = new LaterWrites(events.identity);
     this.#network = network;
     this.#events = events;
     this.#warn = warn;
@@ -136,9 +136,10 @@ export class Proposer implements ChannelOwner {
     return this.#leaders.current?.channel === channel;
   }
 
-  /** Whether a call with these options would go to the leader now. */
+  /** Whether a call with these options would go to the leader now, and that shows no sign of hanging. */
   reachesLeader(options: CallOptions): boolean {
-    return this.leader !== undefined && this.#reaches({ options }, this.leader);
+    const { current } = this.#leaders;
+    return current !== undefined && !current.channel.isSilent && this.#reaches({ options }, current.peer);
   }
 
   /** The error with which all calls are rejected, once {@link end} was called. */
@@ -266,7 +267,7 @@ export class Proposer implements ChannelOwner {
     if (report.kind === "applied") this.#events.onApplied?.(channel.peer, report.incarnation, report.entries);
     else if (report.kind === "trace") this.#events.onTrace?.(channel.peer, report.incarnation, report.steps);
     else if (report.kind === "debug-state") this.#events.onDebugState?.(channel.peer, report.debugState);
-    else if (this.#ended === undefined) {
+    else if (this.#ended === undefined && !report.isRepeat) {
       this.#sleepers.onReport(channel, report.quiescentAt);
       this.#follow(this.#leaders.onView(channel, report.term, report.leader));
     }

@@ -38,6 +38,13 @@ export type ChannelRequest =
 /** About how many bytes of a peer's memory a waiting query takes beside its own. */
 export const QUERY_OVERHEAD_BYTES = 256;
 
+/** The last entry that the peer had applied, as far as this reply tells; 0 if it does not. */
+export function appliedBy(reply: ChannelReply): number {
+  if (reply.kind === "results") return reply.index + reply.count - 1;
+  if (reply.kind === "answers") return reply.index;
+  return reply.kind === "leader" ? (reply.applied ?? 0) : 0;
+}
+
 export type ChannelReply =
   | {
       readonly kind: "appended";
@@ -74,6 +81,12 @@ export type ChannelReply =
       readonly leader: PeerId | undefined;
       /** Set while the peer is a quiescent follower: its commit index. */
       readonly quiescentAt?: number;
+      /** The last entry that the peer has applied. This and `lastIndex` are undefined from an owner of an earlier version. */
+      readonly applied?: number;
+      /** Set if the peer is the leader: the end of its log. */
+      readonly lastIndex?: number;
+      /** Set if only these indexes are new. Attached processes of earlier versions would misread a new kind of reply. */
+      readonly isRepeat?: true;
     }
   | { readonly kind: "debug-state"; readonly debugState: PeerDebugState }
   | { readonly kind: "applied"; readonly incarnation: number; readonly entries: readonly AppliedEntry[] }

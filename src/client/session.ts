@@ -69,7 +69,7 @@ export class Session {
     return this.#host.proposer.writes;
   }
 
-  /** @internal Whether a query would go to the leader now. */
+  /** @internal Whether a query would go to the leader now, and that shows no sign of hanging. */
   get reachesLeader(): boolean {
     return this.#host.proposer.reachesLeader(this.#queryOptions);
   }

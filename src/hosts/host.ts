@@ -71,7 +71,7 @@ export class Host extends BaseEngine implements Engine {
     const restarts = new Restarts();
     const backend: Backend = {
       restarts,
-      clusterId: () => this.cluster,
+      identity: () => ({ id: this.cluster }),
       onFirstAnswer: (index) => restarts.add(index),
       onApplied: (peer, incarnation, entries) => client.publish({ type: "applied", peer, incarnation, entries }),
       // A local query does not wait for etcd.

@@ -1,6 +1,7 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import { Supervisor } from "../../src/actors/supervisor.ts";
 import type { Engine } from "../../src/client/engine.ts";
+import type { LaterWrites } from "../../src/client/later-writes.ts";
 import { startEtcd } from "../../src/etcd/index.ts";
 import { Host } from "../../src/hosts/host.ts";
 import { KvClient } from "../../src/kv/client.ts";
@@ -57,6 +58,21 @@ describe.each(Object.entries(ENGINES))("a state machine of %s", (_name, start) =
     }
     const { index } = await one.propose({ op: "put", key: "k", value: "last" });
     expect(await other.query({ op: "get", key: "k" }, { consistency: "local", minIndex: index })).toBe("last");
+  });
+
+  it("lets an idle client know the others' writes, so that a command without a reply is placed after them", async () => {
+    const [one, other] = await start();
+    const [busy, idle] = [one, other].map((engine) => engine.session().writes) as [LaterWrites, LaterWrites];
+    // Clients of one process share what they have seen, and those of two processes do not.
+    busy.stop();
+    const { index } = await one.propose({ op: "put", key: "k", value: 1 }, PATIENT);
+    const startOfWatch = () => {
+      const { before, end } = idle.follow();
+      idle.onSend({ channel: {}, firstId: 1, count: 1, isWithLeader: () => false });
+      end();
+      return before(Number.POSITIVE_INFINITY);
+    };
+    await expect.poll(startOfWatch, { timeout: 60_000 }).toBe(index);
   });
 
   it("applies the commands of a session in order", async () => {

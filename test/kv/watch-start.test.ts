@@ -1,8 +1,17 @@
-import { describe, expect, inject, it } from "vitest";
-import { LaterWrites } from "../../src/client/later-writes.ts";
+import { cp, symlink } from "node:fs/promises";
+import { describe, expect, inject, it, onTestFinished, vi } from "vitest";
+import type { LaterWrites } from "../../src/client/later-writes.ts";
+import { appliedBy } from "../../src/client/protocol.ts";
+import { Session } from "../../src/client/session.ts";
+import { type Peer, Supervisor } from "../../src/index.ts";
 import { KvClient } from "../../src/kv.ts";
 import { simulateCluster } from "../../src/testing/index.ts";
+import { nextIteration } from "../../src/timers.ts";
+import { newDirectory, share } from "../actors/attach/shared.ts";
 import { seeds } from "../built/seed.ts";
+
+/** Only catches a hang. */
+const PATIENT = { timeoutMs: 60_000 };
 
 describe("a watch without `after`", () => {
   it.for(seeds(2, inject("seed")))(
@@ -28,27 +37,96 @@ describe("a watch without `after`", () => {
     },
   );
 
-  it("takes the writes of other handles of the cluster into account, and waits until the leader has placed them", () => {
-    const [own, other, foreign] = ["a", "a", "b"].map((id) => new LaterWrites(() => id)) as [
-      LaterWrites,
-      LaterWrites,
-      LaterWrites,
-    ];
-    const channel = {};
-    let isWithLeader = true;
-    other.onReply(channel, { kind: "answers", firstId: 1, answers: new Uint8Array(), index: 5 });
-    const writes = own.follow();
-    expect(foreign.isFollowing).toBe(false);
-    other.onSend({ channel, firstId: 2, count: 1, isWithLeader: () => isWithLeader });
-    expect(writes.before(20)).toBeUndefined();
-    isWithLeader = false;
-    expect(writes.before(20)).toBe(5);
-    other.onReply(channel, { kind: "appended", firstId: 2, count: 1, index: 12, term: 1 });
-    expect([writes.before(20), writes.before(9)]).toEqual([11, 9]);
-    writes.end();
-    expect(other.isFollowing).toBe(false);
-    for (const client of [own, other, foreign]) client.stop();
+  it.for([
+    ["a dying leader", false],
+    ["a dying leader", true],
+    ["a paused follower", false],
+    ["a paused follower", true],
+    ["a follower that was paused before the election", false],
+  ] as const)("skips an earlier run's changes if a write meets %s (snapshot: %s)", async ([victim, hasSnapshot]) => {
+    const directory = await newDirectory();
+    {
+      await using earlier = await Supervisor.start({ directory });
+      await new KvClient(earlier).put("yesterday", 1);
+      if (hasSnapshot) await earlier.snapshot();
+    }
+    await using cluster = await Supervisor.start({ directory });
+    const leader = victim.endsWith("election") ? undefined : await cluster.leader();
+    const peer = cluster.peers.findLast((other) => (other === leader) === (victim === "a dying leader")) as Peer;
+    await peer.pause();
+    const kv = new KvClient(cluster);
+    const first = kv.watch().next();
+    peer.propose({ op: "put", key: "today", value: 0 }, PATIENT).catch(() => {});
+    await nextIteration();
+    if (peer === leader) await peer.crash();
+    await kv.put("today", 1, PATIENT);
+    expect((await first).value?.key).toBe("today");
   });
+
+  it.for(["before", "after"])("skips what another client wrote %s this one attached", async (when) => {
+    const directory = await newDirectory();
+    const owner = await share(directory);
+    const supervisor = owner.supervisor as Supervisor;
+    const early = when === "after" ? await share(directory) : undefined;
+    const leader = await supervisor.leader();
+    const onReply = early && vi.spyOn(early.session().writes as LaterWrites, "onReply");
+    const { index } = await owner.propose({ op: "put", key: "earlier", value: 1 }, PATIENT);
+    const isReported = () => onReply?.mock.calls.some(([, reply]) => appliedBy(reply) >= index) ?? true;
+    await expect.poll(isReported, { timeout: PATIENT.timeoutMs }).toBe(true);
+    await leader.pause();
+    const attached = early ?? (await share(directory));
+    // Clients of one process share what they have seen, and those of two processes do not.
+    for (const other of [owner, supervisor]) (other.session().writes as LaterWrites).stop();
+    const kv = new KvClient(attached);
+    const first = kv.watch().next();
+    const put = kv.put("later", 1, PATIENT);
+    await nextIteration();
+    await leader.crash();
+    await put;
+    expect((await first).value?.key).toBe("later");
+  });
+
+  it("follows the writes of the handles of its directory, and not those of a copy", async () => {
+    const [directory, copy] = [await newDirectory(), await newDirectory()];
+    await (await Supervisor.start({ directory, peers: 1 })).stop();
+    await cp(directory, copy, { recursive: true });
+    await symlink(directory, `${directory}-link`, "junction");
+    await using own = await Supervisor.start({ directory, peers: 1, attach: true });
+    const others = [await share(`${directory}-link`, { peers: 1 }), await share(copy, { peers: 1 })];
+    const writes = own.session().writes.follow();
+    const handles = [own.supervisor as Supervisor, ...others];
+    expect(handles.map((other) => (other.session().writes as LaterWrites).isFollowing)).toEqual([true, true, false]);
+    writes.end();
+  });
+});
+
+it("a watch gets the changes from a follower while the leader hangs and no other can be elected", async () => {
+  await using cluster = await simulateCluster({ peers: 3, seed: 1 });
+  const kv = new KvClient(cluster);
+  await kv.put("k", 1);
+  await cluster.clock.advance(1_000);
+  const leader = await cluster.leader();
+  await leader.pause();
+  await cluster.peers.find(({ id }) => id !== leader.id)?.stop();
+  const keys: unknown[] = [];
+  const watch = kv.watch({ after: 0 });
+  void watch.next().then(({ value }) => keys.push(value?.key));
+  await cluster.clock.advance(3_000);
+  expect(keys).toEqual(["k"]);
+  await watch.return();
+});
+
+it("an idle watch asks only the leader, once a second", async () => {
+  await using cluster = await simulateCluster({ peers: 3, seed: 1 });
+  const kv = new KvClient(cluster);
+  await kv.put("k", 1);
+  const read = vi.spyOn(Session.prototype, "read");
+  onTestFinished(() => read.mockRestore());
+  const watch = kv.watch({ after: kv.position });
+  void watch.next();
+  await cluster.clock.advance(7_500);
+  expect(read.mock.calls.map(([, options]) => options?.via)).toEqual(Array.from({ length: 8 }));
+  await watch.return();
 });
 
 it.for([

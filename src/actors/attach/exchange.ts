@@ -18,7 +18,13 @@ export interface Guest {
 export class Exchange {
   readonly #channels = new Map<number, SharedChannel>();
   readonly #guests = new Set<Guest>();
+  readonly #appliedBy: (peer: PeerId) => number;
   #nextChannel = 1;
+
+  /** @param appliedBy the last entry that a peer has applied, for guests that join late. Their watches start no earlier. */
+  constructor(appliedBy: (peer: PeerId) => number = () => 0) {
+    this.#appliedBy = appliedBy;
+  }
 
   /** Shares the channel to a new incarnation of a peer. @returns the port for the supervisor's own calls. */
   share(peer: PeerId, port: Port): Port {
@@ -31,7 +37,7 @@ export class Exchange {
         port.listen((reply) => {
           if ("firstId" in reply && reply.firstId < 0) return shared.route(reply);
           if (reply.kind === "leader") {
-            shared.view = reply;
+            if (!reply.isRepeat) shared.view = reply;
             this.#broadcast({ kind: "reply", channel, reply });
           }
           onReply(reply);
@@ -53,7 +59,8 @@ export class Exchange {
     this.#guests.add(guest);
     for (const [channel, { peer, view }] of this.#channels) {
       guest.receive({ kind: "opened", channel, peer });
-      if (view !== undefined) guest.receive({ kind: "reply", channel, reply: view });
+      if (view !== undefined)
+        guest.receive({ kind: "reply", channel, reply: { ...view, applied: this.#appliedBy(peer) } });
     }
   }
 
@@ -92,7 +99,7 @@ interface Forwarded {
 class SharedChannel {
   readonly peer: PeerId;
   /** The peer's latest report of its leader. */
-  view: ChannelReply | undefined;
+  view: Extract<ChannelReply, { kind: "leader" }> | undefined;
   readonly #channel: number;
   readonly port: Port;
   /** The request of each unanswered call, by the call's id at the peer. */

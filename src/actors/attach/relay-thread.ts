@@ -6,6 +6,7 @@ import type { PeerId } from "../../raft/message.ts";
 import { Control, type ControlApi, serve } from "../../threads/control.ts";
 import { AbortableCalls } from "../abortable-calls.ts";
 import type { Notification, RelayMessage } from "../shared/protocol.ts";
+import { StatusTable } from "../shared/status-table.ts";
 import { wake } from "../transport/wakeup.ts";
 import { Exchange } from "./exchange.ts";
 import { Listener } from "./listener.ts";
@@ -30,17 +31,22 @@ type Begin = Extract<RelayMessage, { kind: "begin" }>;
 /** Follows the supervisor's peers, and offers their channels on a listener. */
 class Relaying {
   readonly #listener: Listener;
-  readonly #exchange = new Exchange();
+  readonly #exchange: Exchange;
   readonly #ports = new Map<PeerId, Port>();
   readonly #wakeups: Int32Array;
   #members: Begin["members"];
 
   constructor(listener: Listener, { machine, maxPendingBytes, feed }: RelayData, begin: Begin) {
-    const { wakeups, members } = begin;
+    const { wakeups, statusTable, members } = begin;
     const supervisor = new AbortableCalls(new Control(feed));
     this.#listener = listener;
     this.#wakeups = new Int32Array(wakeups);
     this.#members = members;
+    this.#exchange = new Exchange((peer) =>
+      this.#positionOf(peer) === undefined
+        ? 0
+        : new StatusTable(statusTable, this.#members.roster).status(peer).lastApplied,
+    );
     listener.serve({
       exchange: this.#exchange,
       machine,
