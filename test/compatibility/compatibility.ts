@@ -275,8 +275,11 @@ export class Compatibility {
   #compareCalls(former: Type, today: Type, direction: Direction, kind: SignatureKind): readonly Break[] {
     const signatures = this.#checker.getSignaturesOfType(today, kind).filter(isPublic);
     const formerOnes = this.#checker.getSignaturesOfType(former, kind).filter(isPublic);
-    return formerOnes.flatMap((signature) => {
+    return formerOnes.flatMap((signature, at) => {
       if (signatures.length === 0) return [{ path: "()", what: "is gone" }];
+      // An overload usually keeps its position. Comparing all pairs of the typed calls would take minutes.
+      const inPlace = signatures[at];
+      if (inPlace !== undefined && this.#compareSignatures(signature, inPlace, direction).length === 0) return [];
       return fewest(signatures.map((other) => this.#compareSignatures(signature, other, direction)));
     });
   }
