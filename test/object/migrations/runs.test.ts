@@ -34,7 +34,7 @@ test.each<[string, number, (self: Any, old: Any) => unknown]>([
   ["only reads items", 3, (_, old) => old.items],
   ["reads a list of numbers", 1, (_, old) => old.scores],
   ["replaces a record", 1, (self, old) => Object.assign(self, { price: { ...old.price } })],
-  ["only reads a record", 3, (_, old) => old.price],
+  ["only reads a record", 1, (_, old) => old.price],
   [
     "changes a typed array that it finds by identity",
     4,

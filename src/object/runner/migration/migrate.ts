@@ -4,13 +4,13 @@ import type { Declarer } from "../../state/declared.ts";
 import { objectsOf } from "../../state/detach.ts";
 import type { State } from "../../state/state.ts";
 import { type Outcome, watchFork } from "./compare.ts";
+import { type FieldUses, fieldUses } from "./field-uses.ts";
 import { forkFields } from "./fork.ts";
 import { hasConflict, merge } from "./merge.ts";
 import { observe, unobserved } from "./observe.ts";
 import { probe } from "./probe.ts";
 import { readsOfOld } from "./reads-of-old.ts";
 import { afterProbe, afterRun, Rerun, type Run } from "./runs.ts";
-import { searchedFields } from "./searched-fields.ts";
 
 /** Runs the user's `migrate`, and logs each warning once for its class. */
 export interface Migrator {
@@ -35,8 +35,8 @@ const ABSENT = "an object that was idle since before that field was added lacks 
 export function prepareMigrate(state: State, loaded: ObjectClass, plan: Plan, host: Migrator, run: Run): () => void {
   const { instance, version: from = 0 } = state;
   const migrate: Method = Reflect.get(instance, "migrate");
-  const { searched, refilled } = searchedFields(migrate);
-  const fork = forkFor(run, instance, plan, searched, loaded);
+  const uses = fieldUses(migrate);
+  const fork = forkFor(run, instance, plan, uses, loaded);
   const { old, reads, close } = run.reads === undefined ? observe(fork.values) : unobserved(fork.values, run.reads);
 
   function attempt(): { result?: unknown; failure?: { cause: unknown } } {
@@ -71,7 +71,7 @@ export function prepareMigrate(state: State, loaded: ObjectClass, plan: Plan, ho
       hasConflict: isConflict,
       reads: storesLockedOld ? reads : undefined,
     };
-    const next = afterRun(run, summary, refilled);
+    const next = afterRun(run, summary, uses);
     if (next !== undefined) throw new Rerun(next);
 
     for (const key of reads) {
@@ -94,7 +94,7 @@ export function prepareMigrate(state: State, loaded: ObjectClass, plan: Plan, ho
   };
 }
 
-function forkFor(run: Run, instance: object, { dropped }: Plan, searched: string[], { classes }: ObjectClass) {
+function forkFor(run: Run, instance: object, { dropped }: Plan, { searched }: FieldUses, { classes }: ObjectClass) {
   const { names, isComplete } = readsOfOld(Object.getPrototypeOf(instance));
   const forked = Object.keys(instance).filter((field) => !isComplete || names.has(field));
   const whole = searched.filter((field) => !run.narrowed.includes(field));

@@ -1,5 +1,6 @@
 import type { State } from "../../state/state.ts";
 import type { Outcome } from "./compare.ts";
+import type { FieldUses } from "./field-uses.ts";
 import type { Findings } from "./probe.ts";
 
 /*
@@ -67,20 +68,24 @@ export function transactRuns(state: State, work: (run: Run) => void, run = FIRST
   }
 }
 
-/** @param refilled see `searchedFields`. @returns the next run, or undefined if this one stands. */
-export function afterRun(run: Run, result: Result, refilled: string[]): Run | undefined {
-  if (run.step === "first") return afterFirst(result, refilled);
+/** @returns the next run, or undefined if this one stands. */
+export function afterRun(run: Run, result: Result, uses: FieldUses): Run | undefined {
+  if (run.step === "first") return afterFirst(result, uses);
   return run.step === "shared" ? afterShared(run, result) : undefined;
 }
 
-function afterFirst({ kept, hasFailed, hasConflict, reads }: Result, refilled: string[]): Run | undefined {
+function afterFirst(
+  { kept, hasFailed, hasConflict, reads }: Result,
+  { touched, refilled }: FieldUses,
+): Run | undefined {
   const fieldsWhere = (test: (outcome: Outcome) => boolean) => kept.filter(test).map(({ field }) => field);
   // A search needs only the items. The record around the list was shared too, so `old` had nothing to refill it from.
   const narrowed = fieldsWhere(({ field, isEmptied }) => isEmptied && refilled.includes(field));
   const items = fieldsWhere(
     ({ copiedItems }) => copiedItems === "unchanged" || (copiedItems === "changed" && hasConflict),
   );
-  const watched = fieldsWhere(({ mayBeRestored }) => mayBeRestored && !hasFailed);
+  // This probe only decides on a warning. A migration that merely reads a record of `old` is spared the further runs.
+  const watched = fieldsWhere(({ field, mayBeRestored }) => mayBeRestored && touched.includes(field) && !hasFailed);
   // A migration that succeeds only with shared items depends on what `old` shares.
   const unreliable = fieldsWhere(({ field, isEdited }) => isEdited || (hasFailed && items.includes(field)));
   const next = { items, narrowed, watched, unreliable, hasFailed, reads };
