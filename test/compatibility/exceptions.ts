@@ -125,9 +125,10 @@ export const EXCEPTIONS: readonly Exception[] = [
   {
     versions: ["e88c317", "3582db5", "90eb0ef"],
     reason:
-      "`migrate` may be undone and run up to four times if it reads the objects of a kept field from `old`, or stores " +
-      "a frozen `old`. Only a further run reveals a write that restores the former value. A migration notices that if " +
-      "it prints, or changes a module's variable. Change nothing outside the object.",
+      "`migrate` may be undone and run up to four times if it reads a kept field's items from `old`, may write to " +
+      "a kept record that it reads there, or stores a frozen `old`. Only a further run reveals a write that restores the " +
+      "former value. A migration notices that if it prints, or changes a module's variable. Change nothing outside " +
+      "the object.",
   },
   {
     versions: ["e88c317", "3582db5", "90eb0ef"],
@@ -141,5 +142,31 @@ export const EXCEPTIONS: readonly Exception[] = [
       "Test clusters have `health`, `SimulationReport` has `soloCalls`, and `ProblemCode` and `CheckName` have new " +
       "members. Only a complete mock or an exhaustive `switch` notices that.",
     reported: ["SimulatedCluster.health is required"],
+  },
+  {
+    versions: ["e88c317", "3582db5"],
+    reason:
+      "A choice between two functions cannot be called, such as `propose` or `query`, or `spawnCluster` or " +
+      "`Supervisor.start`, since their type parameters differ. Equal ones would break unions with a program's own " +
+      "interface. Call each function in a branch of its own.",
+  },
+  {
+    versions: ["3582db5"],
+    reason:
+      "`bind` of a widened function takes only ids, so `faults.link.bind(faults, peer)` refuses a handle. Pass " +
+      "`peer.id`, or write an arrow function.",
+  },
+  {
+    versions: ["3582db5"],
+    reason:
+      "A generic wrapper over `Faults<R>` or `LabHelpers<R>` infers `string` for `R`, and then refuses handles. Give " +
+      "it the type argument `PeerRef`.",
+  },
+  {
+    versions: ["3582db5"],
+    reason:
+      "`flotilla check` takes any line after an error in Jepsen's history.txt for a part of that error, since errors " +
+      "span lines. 3582db5f refused such a file, whether it was damaged or not. Check history.edn instead, in which " +
+      "every event is delimited.",
   },
 ];
