@@ -11,7 +11,7 @@ interface Sent {
   readonly wasWithLeader: boolean;
   /** Invariant: its commands can be applied only after this entry. */
   after: number;
-  /** Whether `after` is final. */
+  /** Whether a reply has concerned it. From then on `after` does not rise. */
   isPlaced: boolean;
 }
 
@@ -122,6 +122,8 @@ function place(sent: Sent, reply: ChannelReply): void {
   if (reply.kind === "results") sent.after = Math.min(sent.isPlaced ? sent.after : reply.index, reply.index - 1);
   // A deposed leader may append below what is committed, but such entries are never applied.
   else if (reply.kind === "appended") sent.after = sent.isPlaced ? sent.after : Math.max(sent.after, reply.index - 1);
-  else if (reply.error.outcome !== "unknown" && reply.count === sent.count) sent.after = Number.POSITIVE_INFINITY;
+  // One that was placed keeps its place, since it stands in for the later messages that `onSend` has left out.
+  else if (!sent.isPlaced && reply.error.outcome !== "unknown" && reply.count === sent.count)
+    sent.after = Number.POSITIVE_INFINITY;
   sent.isPlaced = true;
 }

@@ -69,7 +69,7 @@ describe("a message that is sent after entry 10", () => {
     ],
     ["is ignored once it is refused", [refused("not-applied")], PRESENT],
     ["counts if its outcome is unknown", [refused("unknown"), answers(20)], 10],
-    ["counts if only a part is refused", [appended(15), refused("not-applied", { firstId: 8, count: 1 })], 14],
+    ["counts if only a part is refused", [refused("not-applied", { firstId: 8, count: 1 })], 10],
     [
       "ignores the replies to others",
       [results(15, { firstId: 6, count: 1 }), appended(16, { firstId: 9, count: 1 })],
@@ -77,6 +77,19 @@ describe("a message that is sent after entry 10", () => {
     ],
   ])("%s", ([, replies, start]) => {
     expect(send([answers(10)]).startAfter(replies)).toBe(start);
+  });
+
+  it("stands in for later messages once it is appended, even if it is superseded", () => {
+    const writes = new LaterWrites(undefined);
+    const { before } = writes.follow();
+    writes.onSend({ channel: CHANNEL, ...IDS, isWithLeader: () => false });
+    writes.onReply(CHANNEL, appended(11));
+    const successor = {};
+    writes.onReply(successor, leads(2, 12));
+    writes.onSend({ channel: successor, ...IDS, isWithLeader: () => true });
+    writes.onReply(successor, results(13));
+    writes.onReply(CHANNEL, refused("not-applied"));
+    expect(before(PRESENT)).toBeLessThan(13);
   });
 
   it("is not moved by another peer, which may have applied it", () => {
