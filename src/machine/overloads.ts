@@ -87,6 +87,17 @@ type Covering<Input, Given> = Input extends unknown ? ([Extract<Given, Input>] e
 /** The output for a parameter of the type {@link Matching}. */
 export type MatchingOutput<List, Given> = 0 extends 1 & Given ? Given : OutputFor<List, Writable<Given>, unknown>;
 
-/** Undoes the `readonly` that a `const` type parameter adds to literals. A mapped type would erase a method's signature. */
-type Writable<T> = T extends NoLiteral ? T : { -readonly [Key in keyof T]: Writable<T[Key]> };
-type NoLiteral = Date | ArrayBufferView | ReadonlyMap<unknown, unknown> | ReadonlySet<unknown> | CallableFunction;
+/** Undoes the `readonly` that a `const` type parameter adds to literals. */
+type Writable<T> = T extends NoLiteral ? T : T extends readonly unknown[] ? WritableList<T> : WritableRecord<T>;
+
+/** A mapped type would erase the signatures of methods, and turn a branded primitive into an object. */
+type NoLiteral = Primitive | Date | ArrayBufferView | Collection | CallableFunction;
+type Primitive = string | number | bigint | boolean | symbol;
+type Collection = ReadonlyMap<unknown, unknown> | ReadonlySet<unknown>;
+
+/** Only a tuple is mapped. Mapping an array is eager, and so never ends for a recursive type such as that of JSON. */
+type WritableList<T extends readonly unknown[]> = T[number][] extends T ? Writable<T[number]>[] : WritableMembers<T>;
+
+/** An instance with private members is left alone, since a mapped type would drop them. */
+type WritableRecord<T> = { [Key in keyof T]: T[Key] } extends T ? WritableMembers<T> : T;
+type WritableMembers<T> = { -readonly [Key in keyof T]: Writable<T[Key]> };
