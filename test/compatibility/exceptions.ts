@@ -133,6 +133,14 @@ export const EXCEPTIONS: readonly Exception[] = [
   {
     versions: ["e88c317", "3582db5", "90eb0ef"],
     reason:
+      "In the run that records writes, items have another prototype, which `isDeepStrictEqual` notices. If that makes " +
+      "`migrate` throw, or make or skip a write, it may get copies where it needs the items of `this`, or the reverse, " +
+      "with a warning. Nothing else reveals a property that is added and deleted without a throw. Read the items from " +
+      '`this`. See "refill an item that is strictly equal to a literal".',
+  },
+  {
+    versions: ["e88c317", "3582db5", "90eb0ef"],
+    reason:
       "A `migrate` that reads a kept field from `old` and changes it in place logs a warning even if its result is " +
       "correct, since that depends on what `old` shares with `this`. Read and change that field through `this`.",
   },

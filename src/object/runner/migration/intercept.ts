@@ -25,7 +25,8 @@ export function interceptUses(parts: readonly object[], onRead: Listener, onWrit
       return Reflect.get(target, key, part);
     },
     set(target, key, value, part) {
-      onWrite(part);
+      // No symbol is stored. lodash assigns to `Symbol.toStringTag` merely to learn the type of a Map or a Set.
+      if (typeof key !== "symbol") onWrite(part);
       return Reflect.set(target, key, value, part);
     },
   };
