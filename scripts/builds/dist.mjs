@@ -1,6 +1,7 @@
 // `dist` is a copy of the full build, which is made in the cache. So overlapping and killed builds cannot mix their
 // files, and `dist` is up to date exactly if it equals the cached build of the current source.
-import { cp, rm } from "node:fs/promises";
+import { randomUUID } from "node:crypto";
+import { cp, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ensureBuild, reserveBuild } from "./cache.mjs";
@@ -29,8 +30,16 @@ export async function updateDist(target = ROOT) {
 async function copyDist(folder, target) {
   if (hashDist(target) === hashDist(folder)) return;
   const dist = join(target, "dist");
-  await rm(dist, { recursive: true, force: true });
-  await cp(join(folder, "dist"), dist, { recursive: true });
+  // Copying takes seconds on a busy machine. Done in place, it would let overlapping runs remove each other's files.
+  const copy = join(target, `.build/dist-${randomUUID()}`);
+  try {
+    await cp(join(folder, "dist"), copy, { recursive: true });
+    if (hashDist(target) === hashDist(folder)) return;
+    await rm(dist, { recursive: true, force: true });
+    await rename(copy, dist);
+  } finally {
+    await rm(copy, { recursive: true, force: true });
+  }
   if (hashDist(target) !== hashDist(folder)) throw new Error(`Another process keeps changing ${dist}.`);
 }
 

@@ -68,6 +68,19 @@ test("a build that has failed, was killed or has lost a file is not used", async
   expect(builds()).toBe(4);
 });
 
+test("`npx flotilla` works although an overlapping run removes `dist` during each copy", async () => {
+  const { root, write } = installed();
+  const overlap = `
+    const fs = require("node:fs/promises");
+    const { cp } = fs;
+    fs.cp = (...args) => cp(...args).then(() => fs.rm("dist", { recursive: true, force: true }));
+    require("node:module").syncBuiltinESMExports();
+  `;
+  write("overlap.cjs", overlap);
+  const args = ["--require", "./overlap.cjs", "scripts/flotilla.mjs", "lab"];
+  expect((await run(process.execPath, args, { cwd: root })).stdout).toBe("lab\n");
+});
+
 test("a source that changes during the build is built again", async () => {
   const edit = 'fs.writeFileSync("src/cli/main.js", "console.log(`edited`)")';
   expect(await installed().script("start", [], edit)).toBe("edited");
