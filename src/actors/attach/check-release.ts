@@ -11,8 +11,8 @@ import type { VersionReport } from "../shared/protocol.ts";
 import type { Welcome } from "./messages.ts";
 import { surveyAll } from "./survey.ts";
 
-/** How long the scan of one store may take. */
-const SCAN_MS = 15_000;
+/** A store is left out if its disk is silent for this long. */
+const STALL_MS = 15_000;
 
 const WITH_ATTACH = "With attach, the previous release still serves, and its owner has `cluster.supervisor.snapshot()`";
 
@@ -40,8 +40,8 @@ export async function checkRelease(
 
 async function readVersions(path: string): Promise<Omit<VersionReport, "machine"> | undefined> {
   const answerer = { module: "actors/attach/versions-answerer", options: undefined };
-  const outcome = await withStallLimit(`reading the store at ${path}`, SCAN_MS, undefined, ({ signal }) =>
-    questionStore(path, answerer, signal, (ask) => ask("versions")),
+  const outcome = await withStallLimit(`reading the store at ${path}`, STALL_MS, undefined, ({ signal, onProgress }) =>
+    questionStore(path, answerer, signal, (ask) => ask("versions"), onProgress),
   );
   return "result" in outcome ? (outcome.result as Omit<VersionReport, "machine">) : undefined;
 }

@@ -9,7 +9,7 @@ import type { PeerId } from "../../raft/message.ts";
 import { readStore } from "../../storage/inspection/read-store.ts";
 import { damageOf } from "./verification.ts";
 
-/** A read that makes no progress for this long is aborted, so that a hung disk does not end all scrubbing. */
+/** A read whose disk is silent for this long is aborted, so that a hung disk does not end all scrubbing. */
 const STALL_MS = 60_000;
 
 /**
@@ -19,8 +19,8 @@ const STALL_MS = 60_000;
  * for another reason; `ERR_ABORTED` if the signal is aborted.
  */
 export function findDamage(peer: PeerId, path: string, signal: AbortSignal): Promise<RaftError | undefined> {
-  return withStallLimit(`reading the store at ${path}`, STALL_MS, signal, async (watch) => {
-    const { problems } = await readStore({ path, depth: "all", isPaced: true }, watch);
+  return withStallLimit(`reading the store at ${path}`, STALL_MS, signal, async ({ signal, onProgress }) => {
+    const { problems } = await readStore({ path, depth: "all", isPaced: true }, { signal, onAlive: onProgress });
     if (problems.length > 0) await refuseAbsent(peer, dirname(path));
     return damageOf(peer, path, problems);
   });

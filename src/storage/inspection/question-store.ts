@@ -18,6 +18,7 @@ export type Questioned<Result> =
 /**
  * Asks questions about a store, which may be in use or damaged. A child process answers all of them from one read
  * transaction. Meanwhile the store's writer cannot reuse space, so `use` should not wait for anything slow.
+ * @param onAlive as in `ReadingOptions`.
  * @throws what `use` throws; RaftError as `inspectStore` does.
  */
 export async function questionStore<Result>(
@@ -25,6 +26,7 @@ export async function questionStore<Result>(
   answerer: AnswererSpec,
   signal: AbortSignal,
   use: (ask: Ask) => Promise<Result>,
+  onAlive?: () => void,
 ): Promise<Questioned<Result>> {
   let waiting: { resolve(answer: unknown): void; reject(error: unknown): void } | undefined;
   let send: ((question: unknown) => void) | undefined;
@@ -42,7 +44,7 @@ export async function questionStore<Result>(
     waiting?.resolve(answer);
     waiting = undefined;
   };
-  const reading = inspectStore(path, { depth: "ends", answerer, signal, onAnswer })
+  const reading = inspectStore(path, { depth: "ends", answerer, signal, onAnswer, onAlive })
     .then(({ problems }) => {
       problem = problems[0] ?? "the process that reads it has ended early";
       throw corrupt(problem);

@@ -73,6 +73,7 @@ export class ReadingChild {
     const onEvent = onlyOwn((event: ReadingEvent) => {
       if (!isEvent(event)) return onEnd(readerFailed(task, `sent an invalid message: ${printed(event, 200)}`));
       silentSeconds = 0;
+      options.onAlive?.();
       switch (event.kind) {
         case "alive":
           reached = (task.call && event.path) ?? reached;

@@ -73,6 +73,8 @@ export interface ReadingOptions {
    * sooner.
    */
   readonly onProgress?: ((part: number) => void) | undefined;
+  /** Called about once a second or more often, unless the process is blocked, as by a hung disk. */
+  readonly onAlive?: (() => void) | undefined;
   /** Called when the process turns to the store, with the milliseconds that it had taken to start up. */
   readonly onBegun?: ((startMs: number) => void) | undefined;
   /** Called with the requested entries, in order. */
