@@ -133,10 +133,11 @@ export const EXCEPTIONS: readonly Exception[] = [
   {
     versions: ["e88c317", "3582db5", "90eb0ef"],
     reason:
-      "In the run that records writes, items have another prototype, which `isDeepStrictEqual` notices. If that makes " +
+      "In the run that records writes, items have another prototype, which `isDeepStrictEqual` notices if a helper " +
+      "calls it, or if the item holds a Map, a Set or a Date. If that makes " +
       "`migrate` throw, or make or skip a write, it may get copies where it needs the items of `this`, or the reverse, " +
       "with a warning. Nothing else reveals a property that is added and deleted without a throw. Read the items from " +
-      '`this`. See "refill an item that is strictly equal to a literal".',
+      '`this`. See "refill an item that a helper finds strictly equal to a literal".',
   },
   {
     versions: ["e88c317", "3582db5", "90eb0ef"],

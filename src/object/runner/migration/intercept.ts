@@ -9,14 +9,19 @@ type Listener = (part: object) => void;
  * Reports the uses of extensible objects, and lets each take effect: a refused write would go unnoticed in sloppy code
  * or within a `try`. Own properties become accessors, and a proxy as the prototype sees methods and new properties.
  * The objects themselves are no proxies, so they keep their identity, and can be cloned.
+ * @param keepsPrototypes whether to refuse new properties instead, except in a Map, a Set or a Date.
  * @returns a function that ends this, and returns the objects in which a property was deleted or redefined.
  */
-export function interceptUses(parts: readonly object[], onRead: Listener, onWrite: Listener): () => object[] {
+export function interceptUses(
+  parts: readonly object[],
+  onRead: Listener,
+  onWrite: Listener,
+  keepsPrototypes: boolean,
+): () => object[] {
   function onGet(part: object, key: PropertyKey): void {
     // The getter of `size` is also called by the listeners.
     if (key === "size") return;
-    const hasSlots = types.isMap(part) || types.isSet(part) || types.isDate(part);
-    if (hasSlots && WRITES.test(String(key))) onWrite(part);
+    if (hasSlots(part) && WRITES.test(String(key))) onWrite(part);
     else onRead(part);
   }
   const traps: ProxyHandler<object> = {
@@ -38,7 +43,8 @@ export function interceptUses(parts: readonly object[], onRead: Listener, onWrit
     proxies.set(prototype, proxy);
     const keys = Reflect.ownKeys(part).filter((key) => key !== "length" || !Array.isArray(part));
     const restores = keys.map((key) => interceptProperty(part, key, onGet, onWrite));
-    Reflect.setPrototypeOf(part, proxy);
+    if (keepsPrototypes && !hasSlots(part)) Object.preventExtensions(part);
+    else Reflect.setPrototypeOf(part, proxy);
     return () => {
       Reflect.setPrototypeOf(part, prototype);
       return restores.map((restore) => restore()).every(Boolean);
@@ -49,6 +55,10 @@ export function interceptUses(parts: readonly object[], onRead: Listener, onWrit
     const areIntact = restores.map((restore) => restore());
     return parts.filter((_, at) => !areIntact[at]);
   };
+}
+
+function hasSlots(part: object): boolean {
+  return types.isMap(part) || types.isSet(part) || types.isDate(part);
 }
 
 /** Under a proxy of this, a record still passes for a plain one, and an instance for one of its class. */

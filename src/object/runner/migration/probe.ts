@@ -20,7 +20,12 @@ export interface Findings {
  * Records the uses of the copied items of the `candidates`, and of all objects of the `watched` fields, on either side.
  * The transaction must be undone afterwards. @returns a function to call before that.
  */
-export function probe(fork: Fork, candidates: readonly string[], watched: readonly string[]): () => Findings {
+export function probe(
+  fork: Fork,
+  candidates: readonly string[],
+  watched: readonly string[],
+  keepsPrototypes: boolean,
+): () => Findings {
   const { instance, originals, pairs, classes } = fork;
   const itemsOf = (field: string) =>
     [...partsOf(itemsIn([originals[field]], instance), instance)].filter((item) => pairs.has(item));
@@ -56,7 +61,7 @@ export function probe(fork: Fork, candidates: readonly string[], watched: readon
     if (!Object.isExtensible(part) && !ArrayBuffer.isView(part)) Object.freeze(part);
   const all = new Set([...items, ...others].flatMap(({ parts }) => bothSides(parts)));
   const watchable = [...all].filter((part) => !isOpaque(part, classes));
-  const release = interceptUses(watchable, onRead, onWrite);
+  const release = interceptUses(watchable, onRead, onWrite, keepsPrototypes);
 
   return () => {
     for (const part of release()) written.add(part);
