@@ -89,7 +89,7 @@ export class LaterWrites {
     running.delete(this);
   }
 
-  /** A leader appends after `lastIndex`. That lowers the bounds if it lacks uncommitted entries, or if etcd was restored. */
+  /** A leader appends after `lastIndex`. The bounds fall if it lacks uncommitted entries, or etcd was restored. */
   #onLeader(term: number, lastIndex: number): void {
     if (term < this.#term) return;
     const isFirst = this.#term === 0;

@@ -81,11 +81,11 @@ export type ChannelReply =
       readonly leader: PeerId | undefined;
       /** Set while the peer is a quiescent follower: its commit index. */
       readonly quiescentAt?: number;
-      /** The last entry that the peer has applied. This and `lastIndex` are undefined from an owner of an earlier version. */
+      /** The last entry that the peer has applied. An owner of an earlier version omits this and `lastIndex`. */
       readonly applied?: number;
       /** Set if the peer is the leader: the end of its log. */
       readonly lastIndex?: number;
-      /** Set if only these indexes are new. Attached processes of earlier versions would misread a new kind of reply. */
+      /** Set if only these indexes are new. Guests of earlier versions would misread a new kind of reply. */
       readonly isRepeat?: true;
     }
   | { readonly kind: "debug-state"; readonly debugState: PeerDebugState }

@@ -21,7 +21,7 @@ export class Exchange {
   readonly #appliedBy: (peer: PeerId) => number;
   #nextChannel = 1;
 
-  /** @param appliedBy the last entry that a peer has applied, for guests that join late. Their watches start no earlier. */
+  /** @param appliedBy the last entry that a peer has applied, which bounds where a new guest's watches start. */
   constructor(appliedBy: (peer: PeerId) => number = () => 0) {
     this.#appliedBy = appliedBy;
   }

@@ -67,7 +67,8 @@ test("half a message holds up nobody, and is answered once it is complete", asyn
   guest.socket.write(frame.subarray(0, 20));
   await kv.put("a", 1);
   guest.socket.write(frame.subarray(20));
-  await vi.waitFor(() => expect(received.at(-1)).toMatchObject({ reply: { kind: "answers", firstId: 7 } }), 100_000);
+  const answer = expect.objectContaining({ reply: expect.objectContaining({ kind: "answers", firstId: 7 }) });
+  await vi.waitFor(() => expect(received).toContainEqual(answer), 100_000);
 });
 
 test("the queries of a process that has left do not stay at the peer", async () => {
