@@ -116,6 +116,37 @@ it("a watch gets the changes from a follower while the leader hangs and no other
   await watch.return();
 });
 
+it("a watch waits five seconds for each silent peer before it gives up changes that a follower lacks", async () => {
+  await using cluster = await simulateCluster({ peers: 3, seed: 1 });
+  const kv = new KvClient(cluster);
+  await kv.put("k", 1);
+  await cluster.clock.advance(1_000);
+  const leader = await cluster.leader();
+  const [lacking, stopped] = cluster.peers.filter(({ id }) => id !== leader.id);
+  await lacking?.snapshot();
+  await lacking?.stop();
+  await lacking?.start();
+  await cluster.clock.advance(3_000);
+  await stopped?.stop();
+  await leader.pause();
+  const outcomes: unknown[] = [];
+  const watch = () =>
+    kv
+      .watch({ after: 0 })
+      .next()
+      .then(
+        ({ value }) => value?.key,
+        ({ code }) => code,
+      );
+  void watch().then((outcome) => outcomes.push(outcome));
+  await cluster.clock.advance(20_000);
+  void watch().then((outcome) => outcomes.push(outcome));
+  await cluster.clock.advance(9_000);
+  await leader.resume();
+  await cluster.clock.advance(2_000);
+  expect(outcomes).toEqual(["ERR_COMPACTED", "k"]);
+});
+
 it("an idle watch asks only the leader, once a second", async () => {
   await using cluster = await simulateCluster({ peers: 3, seed: 1 });
   const kv = new KvClient(cluster);
