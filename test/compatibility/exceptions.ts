@@ -178,4 +178,16 @@ export const EXCEPTIONS: readonly Exception[] = [
       "span lines. 3582db5f refused such a file, whether it was damaged or not. Check history.edn instead, in which " +
       "every event is delimited.",
   },
+  {
+    versions: ["90eb0ef"],
+    reason:
+      "If the leader hangs and the peers that answer lack a watch's changes, the watch throws `ERR_COMPACTED` after " +
+      "about five seconds for each silent peer, as in 3582db5f. 90eb0ef3 waited for the leader. Read the keys again.",
+  },
+  {
+    versions: ["90eb0ef"],
+    reason:
+      "`inspect` lists a store whose disk is silent as `UNKNOWN` and not as refused, and a backup that lacks only such " +
+      "stores fails with `ERR_STORAGE_FAILED`, since they may be intact. The exit codes are the same.",
+  },
 ];
