@@ -15,6 +15,9 @@ import type { Kinds } from "../machine/kind-rules.ts";
  *     hosts/<host>                 the hosts that are up, with their leases; see presence.ts
  *
  * A generation is the revision of the guard. The log is the batches in the order of their revisions.
+ *
+ * A prefix is empty when its log is created, but other keys may appear later, such as those of "shop/log/eu/" under
+ * "shop/". So a range that is deleted ends at a known generation, and readers skip what is not a batch.
  */
 
 /** The format of the guard, the manifest and the batches. */
@@ -51,6 +54,12 @@ export class Layout {
   bytesOf(batch: string): number | undefined {
     const [, bytes] = /\+(\d+)$/.exec(batch) ?? [];
     return bytes === undefined ? undefined : Number(bytes);
+  }
+
+  /** Whether a key is the guard, the manifest or a batch. */
+  isOfLog(key: string): boolean {
+    if (key === this.guard || key === this.manifest) return true;
+    return key.startsWith(this.prefix) && /^log\/[\da-f]{14}\//.test(key.slice(this.prefix.length));
   }
 
   /** The generation in the key of a batch. */
@@ -98,6 +107,21 @@ export class Layout {
   get everything(): KeyRange {
     return startingWith(this.prefix);
   }
+
+  /** The keys that a move writes, with the generations before `end`, in order. */
+  moved(end: number): KeyRange[] {
+    return [only(this.head), this.batches(0, end), only(this.guard), only(this.manifest), this.chunks(0, end)];
+  }
+
+  /** The rest of the prefix. @param ranges in order, and disjoint. */
+  outside(ranges: readonly KeyRange[]): KeyRange[] {
+    const starts = [this.prefix, ...ranges.map(({ range_end }) => range_end)];
+    return starts.map((key, at) => ({ key, range_end: ranges[at]?.key ?? this.everything.range_end }));
+  }
+}
+
+function only(key: string): KeyRange {
+  return { key, range_end: `${key}\0` };
 }
 
 /** Text in UTF-8, with one character for each byte. */
@@ -111,8 +135,8 @@ export function asText(key: string): string {
 }
 
 function generations(prefix: string, first: number, end: number | undefined): KeyRange {
-  // "g" sorts after every hex digit, and before "guard" and "manifest".
-  return { key: prefix + digits(first), range_end: prefix + (end === undefined ? "g" : digits(end)) };
+  // A generation is below 2 ** 52, so its first digit is 0.
+  return { key: prefix + digits(first), range_end: prefix + (end === undefined ? "1" : digits(end)) };
 }
 
 /** Formats a number so that lexical order equals numeric order. */

@@ -279,7 +279,7 @@ export class LogReader {
         if (mod_revision <= this.#revision) continue;
         if (key === layout.head) this.#expected.head = Math.max(this.#expected.head, mod_revision);
         else if (key.startsWith(layout.hosts.key)) onHost(put.kv);
-        else if (key.startsWith(layout.log.key)) {
+        else if (layout.isOfLog(key)) {
           if (!this.#take(put)) {
             this.#skipped();
             return;

@@ -13,6 +13,7 @@ import type { PrefixClient } from "./stored-log.ts";
 
 /** The approximate size of one put. */
 const PUT_BYTES = 512 << 10;
+const OTHER_PREFIX = "Choose another prefix";
 
 /** What was moved. */
 export interface MoveResult {
@@ -90,11 +91,31 @@ export class Mover {
       }
       const former = found && decodeJson<Guard>(found.key, found.value);
       if (found === undefined || !isReplaceable(former, guard)) throw taken(other?.key ?? "", former, guard);
-      await requests.call("Txn", {
-        compare: [{ target: "MOD", result: "EQUAL", key: layout.guard, mod_revision: found.mod_revision }],
-        success: [{ request_delete_range: layout.everything }],
-      });
+      await this.#deleteMove(found.mod_revision);
     }
+  }
+
+  /**
+   * Deletes the keys of an earlier move, unless its guard has changed.
+   * @throws RaftError `ERR_INVALID_OPTION` if the prefix has other keys too. Nothing is deleted then.
+   */
+  async #deleteMove(generation: number): Promise<void> {
+    const { requests, layout } = this.#place;
+    const moved = layout.moved(generation + 1);
+    const others = layout.outside(moved);
+    const { responses } = await requests.call("Txn", {
+      compare: [
+        { target: "MOD", result: "EQUAL", key: layout.guard, mod_revision: generation },
+        ...others.map((range) => ({ target: "CREATE", result: "EQUAL", ...range, create_revision: 0 }) as const),
+      ],
+      success: moved.map((range) => ({ request_delete_range: range })),
+      failure: [{ key: layout.guard }, ...others].map((range) => ({
+        request_range: { ...range, limit: 1, keys_only: true },
+      })),
+    });
+    const [guard, ...found] = responses.map(({ response_range }) => response_range?.kvs[0]);
+    const other = found.find((kv) => kv !== undefined);
+    if (guard?.mod_revision === generation && other !== undefined) throw withAdvice(occupied(other.key), OTHER_PREFIX);
   }
 
   async #addBatch({ bytes }: Batch): Promise<void> {
@@ -168,7 +189,7 @@ function taken(key: string, found: Guard | undefined, { past }: Pick<Guard, "pas
   const isMoved = found?.past?.at(-1)?.cluster === past?.at(-1)?.cluster;
   const advice = isMoved
     ? "This cluster was already moved there completely. Start hosts on that prefix, or choose another one for a second copy"
-    : "Choose another prefix";
+    : OTHER_PREFIX;
   return withAdvice(occupied(key), advice);
 }
 

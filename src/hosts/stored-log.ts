@@ -14,8 +14,11 @@ import { decodeBatch, type Guard, type Layout, type Manifest } from "./layout.ts
 const LOG_READ_BYTES = 1 << 20;
 /** The assumed size of a batch whose key does not record it. */
 const UNKNOWN_BYTES = LOG_READ_BYTES / 2;
-/** How many keys one request lists. etcd reads their values too. */
-const LISTED_KEYS = 256;
+/** The fewest and the most keys that one request lists. The most make a response of about a megabyte. */
+const MIN_LISTED_KEYS = 256;
+const MAX_LISTED_KEYS = 16_384;
+/** About how many bytes of batches one request lists. etcd reads the values of the keys too. */
+const LISTED_BYTES = 32 << 20;
 
 /** A put in the log. */
 export type KeyValue = Pick<Message<"KeyValue">, "key" | "value" | "mod_revision" | "version">;
@@ -158,8 +161,9 @@ export async function* readPages(
   for (const page of pagesOf(keys, layout)) {
     const range = { key: page[0], range_end: `${page.at(-1)}\0`, ...between };
     const { kvs } = await requests.call("Range", range, true);
-    if (kvs.length < page.length) throw await missing(place, outline, "a part of the log");
-    yield kvs;
+    const batches = kvs.filter(({ key }) => layout.isOfLog(key));
+    if (batches.length < page.length) throw await missing(place, outline, "a part of the log");
+    yield batches;
   }
 }
 
@@ -198,12 +202,21 @@ export const stampCopies: typeof stampLog = (log, state, layout) =>
 
 async function listBatches({ requests, layout }: PrefixReader, generation: number): Promise<KeyValue[]> {
   const all: KeyValue[] = [];
+  let limit = MIN_LISTED_KEYS;
   for (let range = layout.batches(generation); ; ) {
-    const { kvs, more } = await requests.call("Range", { ...range, limit: LISTED_KEYS, keys_only: true });
-    all.push(...kvs);
+    const { kvs, more } = await requests.call("Range", { ...range, limit, keys_only: true }, limit > MIN_LISTED_KEYS);
+    for (const kv of kvs) if (layout.isOfLog(kv.key)) all.push(kv);
     if (!more) return all;
     range = { ...range, key: `${kvs.at(-1)?.key}\0` };
+    limit = limitAfter(kvs, layout);
   }
+}
+
+/** How many keys to list after a page. etcd counts all remaining keys for each request, so the pages must be few. */
+function limitAfter(page: readonly KeyValue[], layout: Layout): number {
+  const bytes = page.reduce((sum, { key }) => sum + (layout.bytesOf(key) ?? UNKNOWN_BYTES), 0);
+  const fitting = Math.floor((LISTED_BYTES * page.length) / bytes);
+  return Math.max(MIN_LISTED_KEYS, Math.min(fitting, 8 * page.length, MAX_LISTED_KEYS));
 }
 
 function pagesOf(keys: readonly string[], layout: Layout): string[][] {

@@ -7,7 +7,7 @@ import { decodeJson, encodeBatch, encodeJson, type Guard, Layout } from "../../s
 import { copyPrefix } from "../../src/hosts/live-backup.ts";
 import { Mover } from "../../src/hosts/move-in.ts";
 import { backupOf as moveOut } from "../../src/hosts/move-out.ts";
-import { type PrefixClient, Replaced, readBatches, readOutline } from "../../src/hosts/stored-log.ts";
+import { type PrefixClient, Replaced, readBatches, readOutline, readPages } from "../../src/hosts/stored-log.ts";
 import { EntryKind, packEntries, stampBatch } from "../../src/raft/entry.ts";
 import type { BackupPart, OpenBackup } from "../../src/storage/backup/read-backup.ts";
 import { ModelEtcd } from "./model-etcd.ts";
@@ -48,6 +48,28 @@ async function start(name: string): Promise<SimHost> {
 
 const put = (key: string, value: Uint8Array | string) => etcd.change("Put", { key, value: Buffer.from(value) });
 const keysIn = (range: { key: string; range_end: string }) => etcd.read(range).kvs.map(({ key }) => key);
+
+const NEIGHBOURS = [
+  "0",
+  "3/",
+  "head/",
+  "log/",
+  "log/0/",
+  "log/01/",
+  "log/3/",
+  "log/eu/",
+  "log/it/",
+  "state/",
+  "state/3/",
+].map((rest) => PREFIX + rest);
+
+/** Writes the keys of another app. @returns them. */
+function putNeighbour(prefix: string): string[] {
+  const other = new Layout(prefix);
+  const keys = [other.guard, other.head, other.batch(1, "h", 0, 5), other.chunk(1, 0)];
+  for (const key of keys) put(key, "other");
+  return keys;
+}
 
 /** Calls `act` before each request of `place`, which may send the request itself. */
 function beforeRequests(
@@ -90,6 +112,20 @@ describe("a host", () => {
     const { key, value } = etcd.read(layout.batches()).kvs[0] ?? expect.unreachable();
     put(key, change(value));
     expect((await start("h2")).failure).toMatchObject(lost("is not a batch that this version of flotilla can read"));
+  });
+
+  it.each(NEIGHBOURS)("neither reads nor deletes the keys of the prefix %s", async (prefix) => {
+    const host = await withCommand();
+    const keys = putNeighbour(prefix);
+    await settled(host.propose({ op: "put", key: "a", value: 2 }));
+    await time.pass(1_000);
+    expect([host.failure, etcd.counts.watches]).toEqual([undefined, 1]);
+    const second = await start("h2");
+    expect(await settled(second.query({ op: "get", key: "a" }))).toEqual({ result: 2 });
+    await settled(host.stop());
+    await settled(second.stop());
+    expect(etcd.read({ key: layout.manifest }).count).toBe(1);
+    expect(keysIn(layout.everything)).toEqual(expect.arrayContaining(keys));
   });
 
   it("stops when another state machine takes its prefix", async () => {
@@ -204,6 +240,17 @@ describe("reading a log", () => {
     expect((await read()).map(({ key }) => key)).toEqual(keys);
   });
 
+  it.each([
+    ["in growing pages if they are small", 16, [256, 2_048, 16_384]],
+    ["in small pages if they are large", 1 << 20, Array(10).fill(256)],
+  ])("lists batches %s", async (_, bytes, expected) => {
+    for (let number = 0; number < 2_500; number++) put(layout.batch(1, "h1", number, bytes), "");
+    const limits: unknown[] = [];
+    beforeRequests((_name, request) => "limit" in request && limits.push(request.limit));
+    await settled(readPages(place, await settled(readOutline(place)), 0).next());
+    expect(limits).toEqual(expected);
+  });
+
   it("fails if a batch is deleted after it was listed", async () => {
     const [, key = ""] = fill(3);
     beforeRequests((_name, _request, isLarge) => isLarge && etcd.change("DeleteRange", { key }));
@@ -250,6 +297,14 @@ describe("a move into a prefix", () => {
   it("fails if another move has taken the prefix", async () => {
     const take = () => put(layout.guard, encodeJson({ ...GUARD, isFilling: true }));
     await expect(move(backupOf("c1", 3, take))).rejects.toThrow("another move into the same prefix has begun");
+  });
+
+  it.each(NEIGHBOURS)("deletes nothing if it is repeated beside the prefix %s", async (prefix) => {
+    await move(backupOf("c1", 3));
+    putNeighbour(prefix);
+    const before = etcd.read(layout.everything).kvs;
+    await expect(move(backupOf("c1", 3))).rejects.toThrow(`found the key ${prefix}`);
+    expect(etcd.read(layout.everything).kvs).toEqual(before);
   });
 
   it("does not replace a complete move that does not name its source", async () => {
