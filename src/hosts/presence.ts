@@ -1,5 +1,6 @@
 import { type Clock, sleep } from "../base/clock.ts";
 import { unlessThrown } from "../base/thrown.ts";
+import { is } from "./etcd.ts";
 import type { GenerationStart } from "./generation-starts.ts";
 import { asText } from "./layout.ts";
 import type { Mark } from "./result-digest.ts";
@@ -22,6 +23,10 @@ export interface Report {
   readonly starts?: readonly GenerationStart[];
   /** Whether the host is stopping, and will append no more batches. */
   readonly isLeaving: boolean;
+  /** The generation in which the host's `snapshot()` last threw, unless a snapshot was stored since. */
+  readonly snapshotFailedIn?: number | undefined;
+  /** The host's option `stuckMs`. Missing in the reports of earlier versions. */
+  readonly stuckMs?: number | undefined;
 }
 
 /** The value of a host's key, in JSON. Earlier versions of flotilla wrote an empty value. */
@@ -38,6 +43,7 @@ export interface PresenceOptions extends PrefixClient {
   readonly clock: Clock;
   readonly host: string;
   readonly lease: () => bigint | undefined;
+  readonly onLeaseNotFound: (lease: bigint) => void;
   readonly report: () => Report;
   /** Another host has published a report. Its batches were applied here, unless the watch has skipped the last ones. */
   readonly onReport: (report: Report, host: string) => void;
@@ -134,13 +140,18 @@ export class Presence {
         snapshotsOnRequest: true,
       } satisfies Published),
     );
-    return (await requests.etcd.call("Put", { key: this.#key, value, lease })).header?.revision ?? 0;
+    try {
+      return (await requests.etcd.call("Put", { key: this.#key, value, lease })).header?.revision ?? 0;
+    } catch (error) {
+      if (is(error, "leaseNotFound")) this.#options.onLeaseNotFound(lease);
+      throw error;
+    }
   }
 }
 
-/** Whether the host with this key writes a snapshot when a guard asks for one. */
-export function snapshotsOnRequest({ value }: KeyValue): boolean {
-  return parse(value)?.snapshotsOnRequest === true;
+/** The report under a host's key. Undefined if an earlier version has written none. */
+export function reportIn({ value }: KeyValue): Published | undefined {
+  return parse(value);
 }
 
 function parse(value: Uint8Array): Published | undefined {

@@ -10,6 +10,7 @@ import { createMachineCalls, MachineCalls } from "../threads/machine-calls.ts";
 import { Preloads } from "../threads/preloads.ts";
 import { Restarter, type RestartSettings } from "../threads/restarter.ts";
 import { isRunaway, SupervisedThread, type ThreadExit, type ThreadReport } from "../threads/supervised-thread.ts";
+import { LeaseKeeper } from "./lease-keeper.ts";
 import type { HostData, HostSettings, PurgeRequest, ReplicaEvent } from "./settings.ts";
 
 /** How long a stopping host may make no progress on its final snapshot before its thread is killed, in milliseconds. */
@@ -46,6 +47,7 @@ export class ReplicaRunner {
   readonly #calls = createMachineCalls(1);
   readonly #preloads = new Preloads(appFlags().preloads);
   readonly #restarter: Restarter;
+  readonly #leaseKeeper: LeaseKeeper;
   /** Settles each unanswered step of a purge. */
   readonly #purgeSteps = new Numbered<(outcome: PurgeAnswer | ErrorData) => void>();
   /** The warnings of all threads so far. A restarted one would repeat them. */
@@ -63,6 +65,12 @@ export class ReplicaRunner {
     this.#options = options;
     // `Host.start` handles the error. Without this handler it would also be an unhandled rejection after `stop`.
     this.up.catch(() => {});
+    this.#leaseKeeper = new LeaseKeeper({
+      etcd: options.settings.etcd,
+      calls: new MachineCalls(this.#calls, 0),
+      stuckMs: options.stuckMs,
+      onBusy: () => this.#thread?.extendStop(),
+    });
     this.#restarter = new Restarter({
       id: options.name,
       restart: options.restart,
@@ -108,7 +116,7 @@ export class ReplicaRunner {
   #launch(): void {
     const { name, settings, channel, stuckMs } = this.#options;
     const { port1, port2 } = new MessageChannel();
-    const data = { settings, name, cluster: this.#cluster, calls: this.#calls, channel: port2 };
+    const data = { settings, name, stuckMs, cluster: this.#cluster, calls: this.#calls, channel: port2 };
     try {
       this.#thread = new SupervisedThread<ReplicaEvent, PurgeRequest>({
         module: "hosts/replica-thread",
@@ -153,6 +161,12 @@ export class ReplicaRunner {
         emit({ type: "snapshot", peer, index, bytes, installed });
         break;
       }
+      case "snapshot-failed":
+        emit({ type: "snapshot-failed", peer, error: event.error });
+        break;
+      case "lease":
+        this.#leaseKeeper.renewed(event.lease);
+        break;
       case "full":
         if (event.error === undefined) emit({ type: "up", peer, incarnation: this.#incarnation });
         else emit({ type: "disk-full", peer, error: event.error });
@@ -177,6 +191,7 @@ export class ReplicaRunner {
     const { name: peer, emit } = this.#options;
     const isUp = this.#phase === "up";
     this.#thread = undefined;
+    this.#leaseKeeper.end();
     for (const settle of this.#purgeSteps.values()) settle(blockedBy(restarting()));
     this.#purgeSteps.clear();
     if (this.#isStopping) {

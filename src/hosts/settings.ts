@@ -41,6 +41,8 @@ export interface HostData {
   readonly name: string;
   /** The id of the replicated state machine. Undefined at the first start. */
   readonly cluster: string | undefined;
+  /** See `HostOptions`. */
+  readonly stuckMs: number;
   /** The memory of `MachineCalls`. */
   readonly calls: SharedArrayBuffer;
   /** The app's preload flags that were omitted for this thread. */
@@ -62,6 +64,9 @@ export type ReplicaEvent =
   | { readonly kind: "up"; readonly cluster: string }
   | { readonly kind: "needs-preloads" }
   | { readonly kind: "snapshot"; readonly index: number; readonly bytes: number; readonly installed: boolean }
+  | { readonly kind: "snapshot-failed"; readonly error: ErrorData }
+  /** The replica has obtained or renewed this lease. */
+  | { readonly kind: "lease"; readonly lease: bigint }
   /** etcd is nearly full; without an error: there is space again. */
   | { readonly kind: "full"; readonly error: ErrorData | undefined }
   /** Why requests to etcd currently fail; without an error: they succeed again. */

@@ -1,3 +1,4 @@
+import { backoff } from "../base/backoff.ts";
 import { type Clock, sleep } from "../base/clock.ts";
 import type { LogSizes, Sizes } from "./log-sizes.ts";
 
@@ -5,6 +6,8 @@ import type { LogSizes, Sizes } from "./log-sizes.ts";
 const OTHERS_WAIT_MS = 5_000;
 /** The pause after an attempt, for its manifest to arrive or the lock holder to make progress, in milliseconds. */
 const COOLDOWN_MS = 200;
+/** The backoff after the state machine has failed to take a snapshot. */
+const RETRY_MS = [1_000, 60_000] as const;
 
 export interface SnapshotScheduleOptions {
   readonly clock: Clock;
@@ -28,6 +31,8 @@ export class SnapshotSchedule {
   #dueAt = Number.POSITIVE_INFINITY;
   /** The `isMine` values of the batches that arrived during an attempt, which are evaluated afterwards. */
   readonly #meanwhile = new Set<boolean>();
+  #failures = 0;
+  #retryAt = Number.NEGATIVE_INFINITY;
 
   constructor(options: SnapshotScheduleOptions) {
     this.#options = options;
@@ -41,13 +46,26 @@ export class SnapshotSchedule {
     else if (sizes.log >= dueBytes || sizes.version < minVersion) this.writeAfter(isMine ? 0 : OTHERS_WAIT_MS);
   }
 
+  /** The state machine has failed to take a snapshot, which delays the next attempt. */
+  backOff(): void {
+    this.#retryAt = this.#options.clock.now() + backoff(RETRY_MS, this.#failures);
+    this.#failures++;
+  }
+
+  /** A snapshot was stored, or someone is waiting for the outcome of the next attempt. */
+  resetBackoff(): void {
+    this.#failures = 0;
+    this.#retryAt = Number.NEGATIVE_INFINITY;
+  }
+
   writeAfter(waitMs: number): void {
     const { clock, sizes, write } = this.#options;
-    const at = clock.now() + waitMs;
+    const now = clock.now();
+    const at = Math.max(now + waitMs, this.#retryAt);
     if (at >= this.#dueAt) return;
     this.#dueAt = at;
     const { generation } = sizes;
-    void sleep(clock, waitMs).then(async () => {
+    void sleep(clock, at - now).then(async () => {
       if (this.#dueAt !== at) return;
       this.#dueAt = Number.NEGATIVE_INFINITY;
       if (sizes.generation === generation) await write();

@@ -1,16 +1,20 @@
 import { type Clock, sleep } from "../base/clock.ts";
+import { deferred, type Outcome } from "../base/deferred.ts";
 import { invariant } from "../base/errors.ts";
 import type { Fields } from "../etcd/proto/messages.ts";
 import type { SnapshotInfo } from "../raft/snapshot-info.ts";
 import type { Replica } from "../replica/replica.ts";
 import { Snapshotter } from "../replica/snapshotter.ts";
 import { is, isRefusal } from "./etcd.ts";
+import { KEEP_ALIVE_MS } from "./host-lease.ts";
 import { decodeJson, encodeJson, type Guard, type Manifest } from "./layout.ts";
 import { compact, compactionRefused, sweep } from "./reclaim.ts";
 import type { PrefixClient } from "./stored-log.ts";
 
 /** The size of a snapshot chunk. */
 export const CHUNK_BYTES = 512 << 10;
+/** A longer step earns no longer pause, since the holder of the lock must be seen to make progress. */
+const MAX_STEP_MS = 250;
 
 export interface SnapshotWriterOptions extends PrefixClient {
   readonly clock: Clock;
@@ -18,6 +22,9 @@ export interface SnapshotWriterOptions extends PrefixClient {
   readonly host: string;
   /** The host's current lease. */
   readonly lease: () => bigint | undefined;
+  /** See `HostLease.renew`. */
+  readonly renewLease: () => Promise<void>;
+  readonly onLeaseNotFound: (lease: bigint) => void;
   /** How many batches the replica's state includes. */
   readonly batches: () => number;
   /** See `Guard.needsVersions`. */
@@ -54,7 +61,8 @@ export class SnapshotWriter {
   #lock: number | undefined;
   /** The revision of the last acknowledged put of the lock. */
   #lockPut = 0;
-  #onFrozen: ((frozen: Frozen | undefined) => void) | undefined;
+  /** Settles when the reader reaches the next guard. */
+  #frozen: Outcome<Frozen | undefined> | undefined;
 
   constructor(options: SnapshotWriterOptions) {
     this.#options = options;
@@ -68,15 +76,23 @@ export class SnapshotWriter {
    * Begins a generation, and writes a snapshot of the state at its start.
    * @param before the generation of the last snapshot, up to which etcd's history may be compacted.
    * @returns false if another host holds the lock, or has acquired it meanwhile.
+   * @throws RaftError `ERR_MACHINE_THREW` if the state machine throws; EtcdError
    */
   async write(guard: Guard, generation: number, before: number): Promise<boolean> {
+    const { clock, lease } = this.#options;
+    const heldLease = lease();
     if (!(await this.#takeLock(generation))) return false;
     try {
-      const frozen = new Promise<Frozen | undefined>((resolve) => {
-        this.#onFrozen = resolve;
-      });
-      const captured = (await this.#beginGeneration(guard, generation)) ? await frozen : undefined;
-      return captured !== undefined && (await this.#writeFrozen(captured, before));
+      const began = clock.now();
+      const { promise, ...outcome } = deferred<Frozen | undefined>();
+      this.#frozen = outcome;
+      const begun = this.#beginGeneration(guard, generation).then((isBegun) => (isBegun ? promise : undefined));
+      // If the watch delivers the guard first, the request may time out while the state machine blocks this thread.
+      const frozen = await Promise.race([promise, begun]);
+      if (frozen === undefined) return false;
+      const wasSlow = clock.now() - began > KEEP_ALIVE_MS;
+      if (wasSlow && !(await this.#regainLock(heldLease, frozen.generation))) return false;
+      return await this.#writeFrozen(frozen, before);
     } finally {
       await this.#release();
     }
@@ -84,13 +100,18 @@ export class SnapshotWriter {
 
   /** The reader has reached a guard. Another host's guard means that this host's was not written, or was missed. */
   guarded(generation: number, isMine: boolean): void {
-    this.#onFrozen?.(isMine ? this.#freeze(generation) : undefined);
-    this.#onFrozen = undefined;
+    const frozen = this.#frozen;
+    this.#frozen = undefined;
+    try {
+      frozen?.resolve(isMine ? this.#freeze(generation) : undefined);
+    } catch (error) {
+      frozen?.reject(error);
+    }
   }
 
   /** The reader has ended, so an attempt must not wait for its guard. */
   end(): void {
-    this.#onFrozen?.(undefined);
+    this.#frozen?.resolve(undefined);
   }
 
   /** Freezes the current state, which is the state at the start of `generation`. */
@@ -103,7 +124,10 @@ export class SnapshotWriter {
     return { generation, batches: batches(), snapshotter };
   }
 
-  /** Writes a snapshot of a closed log, which cannot change. @returns false if another host holds the lock. */
+  /**
+   * Writes a snapshot of a closed log, which cannot change.
+   * @returns false if another host holds the lock. @throws as {@link write} does.
+   */
   async writeClosed(generation: number, isClosed: () => boolean, before: number): Promise<boolean> {
     if (!(await this.#takeLock(generation))) return false;
     try {
@@ -148,7 +172,7 @@ export class SnapshotWriter {
     while (manifest === undefined) {
       const began = clock.now();
       this.#options.replica.watchSnapshot(snapshotter.index, () => snapshotter.step(sink, () => clock.now()));
-      snapshotter.rest(clock.now(), clock.now() - began);
+      snapshotter.rest(clock.now(), Math.min(clock.now() - began, MAX_STEP_MS));
       if (chunk === undefined) await sleep(clock, Math.max(1, snapshotter.wakeAt - clock.now()));
       else {
         const key = layout.chunk(generation, chunk.number);
@@ -175,11 +199,24 @@ export class SnapshotWriter {
     return true;
   }
 
+  /**
+   * Takes the lock again if its lease has expired. That is safe while this host's generation is current and has no
+   * chunks, since no other host writes its snapshot.
+   */
+  async #regainLock(heldLease: bigint | undefined, generation: number): Promise<boolean> {
+    await this.#options.renewLease();
+    const lease = this.#options.lease();
+    return lease === heldLease || this.#putLock(generation, lease);
+  }
+
   /** @param generation the generation that this host believes is current. */
   async #takeLock(generation: number): Promise<boolean> {
-    const { requests, layout, host } = this.#options;
-    const lease = this.#options.lease();
-    if (this.#lock !== undefined || lease === undefined) return false;
+    return !this.isWriting && this.#putLock(generation, this.#options.lease());
+  }
+
+  async #putLock(generation: number, lease: bigint | undefined): Promise<boolean> {
+    const { requests, layout, host, onLeaseNotFound } = this.#options;
+    if (lease === undefined) return false;
     // Excludes concurrent attempts in this thread.
     this.#lock = -1;
     const key = layout.lock;
@@ -200,9 +237,8 @@ export class SnapshotWriter {
       this.#lockPut = this.#lock ?? 0;
     } catch (error) {
       this.#lock = undefined;
-      // The lease has expired, and the host will soon obtain a new one.
-      if (is(error, "leaseNotFound")) return false;
-      throw error;
+      if (!is(error, "leaseNotFound")) throw error;
+      onLeaseNotFound(lease);
     }
     return this.#lock !== undefined;
   }
@@ -211,7 +247,7 @@ export class SnapshotWriter {
   async #release(): Promise<void> {
     this.#options.replica.releaseSnapshot();
     const key = this.#options.layout.lock;
-    this.#onFrozen = undefined;
+    this.#frozen = undefined;
     try {
       await this.#options.requests.call("Txn", { compare: this.#isMine, success: [{ request_delete_range: { key } }] });
     } catch (error) {
@@ -245,7 +281,7 @@ export class SnapshotWriter {
     const putAgain = { request_put: { key, ignore_value: true, ignore_lease: true } };
     const request = { compare: [...this.#isMine, hasLastPut, ...compare], success: [...success, putAgain], failure };
     const response = await requests.call("Txn", request, true);
-    if (response.succeeded) this.#lockPut = response.header?.revision ?? 0;
+    if (response.succeeded) this.#lockPut = Math.max(this.#lockPut, response.header?.revision ?? 0);
     return response;
   }
 }

@@ -105,7 +105,7 @@ export class SupervisedThread<Message extends object, Request> {
     this.watch(stuckMs);
     this.#worker.on("message", (message: ThreadReport | { readonly kind?: undefined }) => {
       if (message.kind === "failed") this.error = fromErrorData(message.error);
-      else if (message.kind === "progress") this.#stopTimer?.refresh();
+      else if (message.kind === "progress") this.extendStop();
       else if (message.kind === "stopped") {
         this.#hasAnsweredStop = true;
         this.#stopped.resolve();
@@ -154,6 +154,11 @@ export class SupervisedThread<Message extends object, Request> {
     this.send({ kind: "stop" });
     await this.#stopped.promise;
     clearTimeout(this.#stopTimer);
+  }
+
+  /** Restarts the timeout of {@link requestStop}, since the thread is still at work. */
+  extendStop(): void {
+    this.#stopTimer?.refresh();
   }
 
   /** Terminates the thread wherever it is, or releases it if it has answered `stop`. Resolves when it has exited. */

@@ -285,6 +285,8 @@ describe("a writer of a snapshot", () => {
       needsVersions: () => false,
       host: "h",
       lease: () => LEASE,
+      renewLease: async () => {},
+      onLeaseNotFound: () => {},
       compacts: false,
       confirm: async () => {},
       onPut: () => {},

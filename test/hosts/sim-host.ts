@@ -1,3 +1,4 @@
+import type { Clock } from "../../src/base/clock.ts";
 import type { ChannelReply } from "../../src/client/protocol.ts";
 import { HostReplica } from "../../src/hosts/host-replica.ts";
 import { type Code, Layout } from "../../src/hosts/layout.ts";
@@ -27,6 +28,9 @@ export interface SimHostOptions {
   readonly minLogBytes?: number;
   readonly quotaBytes?: number;
   readonly trace?: boolean;
+  readonly stuckMs?: number;
+  /** Default: one of the virtual time, with `aheadMs`. */
+  readonly clock?: Clock;
   readonly calls?: Pick<MachineCalls, "enter" | "leave">;
 }
 
@@ -41,6 +45,7 @@ export class SimHost {
   isUp = false;
   failure: unknown;
   readonly warnings: string[] = [];
+  readonly snapshotFailures: unknown[] = [];
   /** What the app was told about entries, apart from their results. */
   readonly notices: ChannelReply[] = [];
   /** The error of the last call that was refused. */
@@ -69,6 +74,8 @@ export class SimHost {
       minLogBytes = 2_000,
       quotaBytes = 2 ** 31,
       trace = false,
+      stuckMs = 0,
+      clock = time.clock(aheadMs),
       calls = { enter: () => {}, leave: () => {} },
     }: SimHostOptions = {},
   ) {
@@ -80,7 +87,8 @@ export class SimHost {
       cluster: undefined,
       etcd: this.#etcd,
       layout: new Layout(PREFIX),
-      clock: time.clock(aheadMs),
+      clock,
+      stuckMs,
       ...replicaOf(name, machine, writesMarks ? kinds : [], calls, ({ message }) => this.warnings.push(message)),
       kinds,
       ...(code && { code }),
@@ -96,6 +104,8 @@ export class SimHost {
         this.failure ??= error;
       },
       onSnapshot: () => {},
+      onSnapshotFailed: (error) => this.snapshotFailures.push(error),
+      onLease: () => {},
       onProgress: () => {},
       onWarning: (message) => this.warnings.push(message),
     });
