@@ -14,11 +14,13 @@ import { decodeBatch, type Guard, type Layout, type Manifest } from "./layout.ts
 const LOG_READ_BYTES = 1 << 20;
 /** The assumed size of a batch whose key does not record it. */
 const UNKNOWN_BYTES = LOG_READ_BYTES / 2;
-/** The fewest and the most keys that one request lists. The most make a response of about a megabyte. */
+/** How many keys the first request of a listing asks for. No later one asks for fewer. */
 const MIN_LISTED_KEYS = 256;
-const MAX_LISTED_KEYS = 16_384;
-/** About how many bytes of batches one request lists. etcd reads the values of the keys too. */
-const LISTED_BYTES = 32 << 20;
+/** How many keys each further request asks for: this many, or this share of a longer log. */
+const LISTED_KEYS = 4_096;
+const LISTED_SHARE = 1 / 8;
+/** About how many bytes of batches one request lists at most. etcd reads the values of the keys too. */
+const LISTED_BYTES = 64 << 20;
 
 /** A put in the log. */
 export type KeyValue = Pick<Message<"KeyValue">, "key" | "value" | "mod_revision" | "version">;
@@ -204,19 +206,25 @@ async function listBatches({ requests, layout }: PrefixReader, generation: numbe
   const all: KeyValue[] = [];
   let limit = MIN_LISTED_KEYS;
   for (let range = layout.batches(generation); ; ) {
-    const { kvs, more } = await requests.call("Range", { ...range, limit, keys_only: true }, limit > MIN_LISTED_KEYS);
+    const isLarge = limit > MIN_LISTED_KEYS;
+    const { kvs, more, count } = await requests.call("Range", { ...range, limit, keys_only: true }, isLarge);
+    limit = limitAfter(kvs, all.length + count, layout);
     for (const kv of kvs) if (layout.isOfLog(kv.key)) all.push(kv);
     if (!more) return all;
     range = { ...range, key: `${kvs.at(-1)?.key}\0` };
-    limit = limitAfter(kvs, layout);
   }
 }
 
-/** How many keys to list after a page. etcd counts all remaining keys for each request, so the pages must be few. */
-function limitAfter(page: readonly KeyValue[], layout: Layout): number {
+/**
+ * How many keys to list after a page. etcd counts all remaining keys for each request, so a listing takes linear time
+ * only if the number of pages does not grow with the log.
+ * @param total the number of keys in the log.
+ */
+function limitAfter(page: readonly KeyValue[], total: number, layout: Layout): number {
   const bytes = page.reduce((sum, { key }) => sum + (layout.bytesOf(key) ?? UNKNOWN_BYTES), 0);
-  const fitting = Math.floor((LISTED_BYTES * page.length) / bytes);
-  return Math.max(MIN_LISTED_KEYS, Math.min(fitting, 8 * page.length, MAX_LISTED_KEYS));
+  const fitting = Math.floor((LISTED_BYTES * page.length) / Math.max(1, bytes));
+  const wanted = Math.max(LISTED_KEYS, Math.ceil(total * LISTED_SHARE));
+  return Math.max(MIN_LISTED_KEYS, Math.min(wanted, fitting));
 }
 
 function pagesOf(keys: readonly string[], layout: Layout): string[][] {

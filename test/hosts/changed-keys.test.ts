@@ -241,10 +241,13 @@ describe("reading a log", () => {
   });
 
   it.each([
-    ["in growing pages if they are small", 16, [256, 2_048, 16_384]],
-    ["in small pages if they are large", 1 << 20, Array(10).fill(256)],
-  ])("lists batches %s", async (_, bytes, expected) => {
-    for (let number = 0; number < 2_500; number++) put(layout.batch(1, "h1", number, bytes), "");
+    ["in eighths of a long log if they are small", 40_000, 16, [256, ...Array(8).fill(5_000)]],
+    ["in small pages if they are large", 2_500, 1 << 20, Array(10).fill(256)],
+  ])("lists batches %s", async (_, count, bytes, expected) => {
+    const success = Array.from({ length: count }, (_, at) => ({
+      request_put: { key: layout.batch(1, "h1", at, bytes) },
+    }));
+    for (let at = 0; at < count; at += 100) etcd.change("Txn", { success: success.slice(at, at + 100) });
     const limits: unknown[] = [];
     beforeRequests((_name, request) => "limit" in request && limits.push(request.limit));
     await settled(readPages(place, await settled(readOutline(place)), 0).next());
