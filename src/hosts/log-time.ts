@@ -1,11 +1,11 @@
 import { MAX_SLEW } from "../base/slew.ts";
 
 /** Clocks that differ by no more than this agree, in milliseconds. */
-const AGREEMENT_MS = 1_000;
+export const AGREEMENT_MS = 1_000;
 
 /**
  * The log's time, which commands see as their clock. Each host advances it with its monotonic clock, and slews it
- * towards its wall clock. An entry's time is the latest stamp of the batches up to it.
+ * towards its wall clock, unless `ClockAgreement` steps it. An entry's time is the latest stamp of the batches up to it.
  *
  * `now` is always monotonic time.
  */
@@ -29,6 +29,11 @@ export class LogTime {
     this.#last = time;
     if (Math.abs(this.#running(now) - wall) > AGREEMENT_MS) this.#time = 0;
     this.advance(time, now);
+  }
+
+  /** Whether the log's time is too far behind this reading of a wall clock to agree with it. */
+  isBehind(wall: number, now: number): boolean {
+    return wall - this.#running(now) > AGREEMENT_MS;
   }
 
   /** The log's time is at least this. */

@@ -18,6 +18,8 @@ export interface Report {
   readonly joined: number;
   /** The log's time when this was written. Missing until the host knows it. */
   readonly time?: number | undefined;
+  /** The host's wall clock when this was written. Missing in the reports of earlier versions. */
+  readonly wall?: number;
   readonly marks: readonly Mark[];
   /** Missing in the reports of earlier versions. */
   readonly starts?: readonly GenerationStart[];
@@ -77,23 +79,36 @@ export class Presence {
 
   /** Requests the other hosts' reports, and waits briefly for them. @throws EtcdError; it does not retry. */
   async requestReports(): Promise<Report[]> {
+    const reports = await this.#request(({ value }) => parse(value)?.isLeaving === false);
+    return reports.filter((report) => report !== undefined);
+  }
+
+  /**
+   * Like {@link requestReports}, with an element for every other host that has a key: undefined if it is silent.
+   * @returns undefined if this host has no key, so that it cannot ask.
+   */
+  async requestAllReports(): Promise<(Report | undefined)[] | undefined> {
+    return this.#options.lease() === undefined ? undefined : this.#request(() => true);
+  }
+
+  async #request(isAwaited: (host: KeyValue) => boolean): Promise<(Report | undefined)[]> {
     const { requests, layout, clock } = this.#options;
     const request = { reports: new Map<string, Published>(), onReport() {} };
     this.#pending.add(request);
     try {
       const revision = await this.#put(true);
       const { kvs } = await requests.etcd.call("Range", layout.hosts);
-      const others = kvs.filter(({ key, value }) => key !== this.#key && parse(value)?.isLeaving === false);
+      const others = kvs.filter((host) => host.key !== this.#key && isAwaited(host));
       const reportOf = ({ key }: KeyValue) => {
         const report = request.reports.get(key);
-        return report !== undefined && (report.answers >= revision || report.isAsking) ? [report] : [];
+        return report !== undefined && (report.answers >= revision || report.isAsking) ? report : undefined;
       };
       await new Promise<void>((resolve) => {
-        request.onReport = () => others.every((other) => reportOf(other).length > 0) && resolve();
+        request.onReport = () => others.every((other) => reportOf(other) !== undefined) && resolve();
         request.onReport();
         void sleep(clock, REPORT_TIMEOUT_MS).then(resolve);
       });
-      return others.flatMap(reportOf);
+      return others.map(reportOf);
     } finally {
       this.#pending.delete(request);
     }

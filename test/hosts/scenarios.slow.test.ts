@@ -334,13 +334,13 @@ describe("a host", () => {
       expect(write).not.toHaveBeenCalled();
     });
 
-    it("fails, and keeps the log, if its last snapshot cannot be taken", async () => {
+    it("reports it, and keeps the log, if its last snapshot cannot be taken", async () => {
       const machine = new Sum(1);
       machine.snapshot = () => expect.unreachable("no snapshot");
       const host = await start({ machine });
       await settled(host.propose(100));
       await setClosing(true);
-      expect(host.failure).toMatchObject({ code: "ERR_MACHINE_THREW" });
+      expect([host.failure, host.snapshotFailures]).toMatchObject([undefined, [{ code: "ERR_MACHINE_THREW" }]]);
       expect(await settled((await start({ machine: new Sum(1) })).query(null))).toEqual({ result: 99 });
     });
   });
