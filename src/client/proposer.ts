@@ -22,7 +22,7 @@ import { ReorderBuffer } from "./reorder-buffer.ts";
 import { Sleepers } from "./sleepers.ts";
 import type { StallCause } from "./stall-cause.ts";
 
-/** A query fails after this many peers have died while it was in flight on them, since it may be the cause. */
+/** A query fails after this many peers have crashed while it was in flight on them, since it may be the cause. */
 export const MAX_DEATHS = { plain: 3, inSession: 9 } as const;
 /** The backoff before a session's commands are resent after a refusal, in milliseconds. It doubles with each round. */
 const BACKOFF_MS = [5, 250] as const;
@@ -50,10 +50,15 @@ export const CLIENT_CLOCK: Clock = {
   },
 };
 
+/** How a peer's thread has ended, by the type of its event: `down` is an orderly stop. */
+type Exit = "crash" | "down";
+
 /** What a proposer reports to its owner. */
 export interface ProposerEvents {
   /** Identifies a real cluster, which other clients of this process may share. */
   readonly identity?: () => ClusterIdentity;
+  /** Whether {@link Proposer.onExit} follows the end of a channel. Otherwise every end counts as a crash. */
+  readonly reportsExits?: boolean;
   /** Called with each call before it is admitted or refused. */
   readonly onCall?: (call: Call) => void;
   readonly onLeader?: (peer: PeerId, term: number) => void;
@@ -108,6 +113,8 @@ export class Proposer implements ChannelOwner {
   /** Cancels the delayed messages. */
   readonly #delays = new Set<() => void>();
   readonly #reordered = new ReorderBuffer();
+  /** The queries that were in flight on each peer when its channel closed, until the reason is known. */
+  readonly #interrupted = new Map<PeerId, Call[]>();
   #ended: RaftError | undefined;
 
   constructor(
@@ -159,12 +166,28 @@ export class Proposer implements ChannelOwner {
 
   /** A thread of `peer` has started. */
   addChannel(peer: PeerId, port: Port): void {
+    this.onExit(peer, "crash");
     this.#channels.set(peer, new Channel(peer, port, this.clock, this));
   }
 
   /** The thread of `peer` has ended. */
-  endChannel(peer: PeerId): void {
+  endChannel(peer: PeerId, exit: Exit = "crash"): void {
     this.#channels.get(peer)?.end();
+    this.onExit(peer, exit);
+  }
+
+  /**
+   * Says why the channel to `peer` has closed. Until then the exit counts against its queries, and one that has reached
+   * {@link MAX_DEATHS} is neither resent nor failed.
+   */
+  onExit(peer: PeerId, exit: Exit): void {
+    const queries = this.#interrupted.get(peer) ?? [];
+    this.#interrupted.delete(peer);
+    for (const call of queries) {
+      if (exit === "down") call.deaths--;
+      else if (call.state !== "done" && isSuspect(call)) this.fail(call, suspected(peer, call.deaths));
+    }
+    if (exit === "down" && queries.length > 0) this.reroute(false);
   }
 
   /** Resolves when the current thread of `peer` has ended, and its calls were settled or rerouted. */
@@ -233,7 +256,8 @@ export class Proposer implements ChannelOwner {
   reroute(movesCommands = true): void {
     for (const call of this.pending.all()) {
       const best = call.state === "sent" && mayMove(call, movesCommands) ? this.#channelFor(call) : undefined;
-      if (call.state === "unrouted" || (best !== undefined && best !== call.channel)) this.send(call);
+      const isWaiting = call.state === "unrouted" && !isSuspect(call);
+      if (isWaiting || (best !== undefined && best !== call.channel)) this.send(call);
     }
   }
 
@@ -312,15 +336,17 @@ export class Proposer implements ChannelOwner {
     const leader = this.#leaders.onClosed(channel);
     if (this.#ended !== undefined) return;
     const cause = peerEnded(channel.peer, this.stallCause("propose"));
+    const queries: Call[] = [];
     for (const call of this.pending.all()) {
       if (call.channel !== channel) continue;
-      const maxDeaths = call.options.retryMs === undefined ? MAX_DEATHS.plain : MAX_DEATHS.inSession;
       call.channel = undefined;
-      if (call.id === 0) call.state = "unrouted";
-      else if (call.repeatable !== "always") this.fail(call, abandoned(call, cause));
-      else if (!call.isCommand && ++call.deaths >= maxDeaths) this.fail(call, suspected(channel.peer, call.deaths));
+      if (call.id !== 0 && call.repeatable !== "always") this.fail(call, abandoned(call, cause));
       else call.state = "unrouted";
+      if (call.id !== 0 && !call.isCommand) queries.push(call);
     }
+    for (const call of queries) call.deaths++;
+    this.#interrupted.set(channel.peer, queries);
+    if (!this.#events.reportsExits) this.onExit(channel.peer, "crash");
     this.#follow(leader);
     this.onDisconnect?.();
   }
@@ -498,6 +524,10 @@ export class Proposer implements ChannelOwner {
     this.pending.remove(call);
     call.options.pipeline?.onDone(call, index);
   }
+}
+
+function isSuspect({ deaths, options }: Call): boolean {
+  return deaths >= (options.retryMs === undefined ? MAX_DEATHS.plain : MAX_DEATHS.inSession);
 }
 
 /** Whether a call may go to a second peer while the first still has it. */

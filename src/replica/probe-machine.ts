@@ -2,6 +2,7 @@ import { appFlags } from "../base/app-flags.ts";
 import { deferred } from "../base/deferred.ts";
 import { fromErrorData } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
+import type { Declaration } from "../machine/versions.ts";
 import { createMachineCalls, MachineCalls } from "../threads/machine-calls.ts";
 import { Preloads } from "../threads/preloads.ts";
 import { SupervisedThread } from "../threads/supervised-thread.ts";
@@ -14,11 +15,11 @@ type Question = Pick<Probe, "machine" | "stores">;
  * Loads and constructs a state machine in a thread, as a peer would, and checks that it could start from the stores.
  * @throws RaftError `ERR_MACHINE_MODULE`, or `ERR_MACHINE_STUCK` if loading takes longer than `stuckMs`.
  */
-export async function probeMachine(question: Question, stuckMs: number): Promise<void> {
+export async function probeMachine(question: Question, stuckMs: number): Promise<Declaration> {
   const preloads = new Preloads(appFlags().preloads);
   for (;;) {
     const result = await probeOnce(question, stuckMs, preloads);
-    if (result.kind === "loaded") return;
+    if (result.kind === "loaded") return result.declaration;
     const error = fromErrorData(result.error);
     if (!result.mayLoadOnRetry) throw error;
     preloads.need(error);

@@ -1,6 +1,6 @@
 import { type ErrorData, errorData } from "../base/error-data.ts";
 import { type MachineSpec, mayLoadOnRetry } from "../machine/load.ts";
-import { declarationOf } from "../machine/versions.ts";
+import { type Declaration, declarationOf } from "../machine/versions.ts";
 import { MachineCalls } from "../threads/machine-calls.ts";
 import { loadMachine } from "./load-machine.ts";
 import { checkTakeover, type StoredVersions } from "./version-check.ts";
@@ -18,15 +18,16 @@ export interface Probe {
 }
 
 export type ProbeResult =
-  | { readonly kind: "loaded" }
+  | { readonly kind: "loaded"; readonly declaration: Declaration }
   | { readonly kind: "refused"; readonly error: ErrorData; readonly mayLoadOnRetry: boolean };
 
 export default async function probe({ machine, stores, leftOut, calls }: Probe): Promise<ProbeResult> {
   const published = new MachineCalls(calls, 0);
   published.enter("load", 0);
   try {
-    checkTakeover(declarationOf(await loadMachine(machine, leftOut, "", [], published)), stores);
-    return { kind: "loaded" };
+    const declaration = declarationOf(await loadMachine(machine, leftOut, "", [], published));
+    checkTakeover(declaration, stores);
+    return { kind: "loaded", declaration };
   } catch (error) {
     const data = errorData(error, "ERR_MACHINE_MODULE");
     return { kind: "refused", error: data, mayLoadOnRetry: mayLoadOnRetry(error, leftOut) };

@@ -11,7 +11,7 @@ import { slotFile } from "../../src/storage/lmdb/commit-lock.ts";
 import { temporaryFolder } from "./fixtures/cluster.ts";
 
 vi.mock("../../src/directory/stall-limit.ts", () => ({ withStallLimit: vi.fn() }));
-vi.mock("../../src/replica/probe-machine.ts", () => ({ probeMachine: vi.fn(async () => {}) }));
+vi.mock("../../src/replica/probe-machine.ts", () => ({ probeMachine: vi.fn(async () => ({ version: 0 })) }));
 
 const { signal } = new AbortController();
 

@@ -1,10 +1,12 @@
 import { join } from "node:path";
 import { errorTagOf } from "../../base/error-data.ts";
-import type { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import { withAdvice } from "../../directory/advice.ts";
 import { withStallLimit } from "../../directory/stall-limit.ts";
+import type { Declaration } from "../../machine/versions.ts";
 import type { ParsedOptions } from "../../options/supervisor-options.ts";
 import { probeMachine } from "../../replica/probe-machine.ts";
+import { checkVersions } from "../../replica/version-check.ts";
 import { questionStore } from "../../storage/inspection/question-store.ts";
 import { skipStore } from "../../storage/inspection/reading-child.ts";
 import type { VersionReport } from "../shared/protocol.ts";
@@ -19,13 +21,14 @@ const WITH_ATTACH = "With attach, the previous release still serves, and its own
 /**
  * Checks that this process's state machine could take over from the owner now. It reads the stores themselves, so the owner
  * may run any version of flotilla. A store that cannot be read is left out, as it is at a start.
+ * @returns what the state machine declares, and a warning if the owner's further commands could lock it out.
  * @throws RaftError as `probeMachine` does.
  */
 export async function checkRelease(
   { machine, stuckMs }: Pick<ParsedOptions, "machine" | "stuckMs">,
   directories: readonly string[],
-  { peers, voters = peers }: Welcome,
-): Promise<void> {
+  { peers, voters = peers, version }: Welcome,
+): Promise<{ readonly declaration: Declaration; readonly warning: RaftError | undefined }> {
   const present = await surveyAll(directories);
   const describe = async (name: string) => {
     const home = present.find(({ names }) => names.includes(name));
@@ -33,9 +36,29 @@ export async function checkRelease(
     return versions ? [{ ...versions, name, catchesUp: voters.includes(name), isRunning: true }] : [];
   };
   const stores = (await Promise.all(peers.map(describe))).flat();
-  await probeMachine({ machine, stores }, stuckMs).catch((error: RaftError) => {
+  const declaration = await probeMachine({ machine, stores }, stuckMs).catch((error: RaftError) => {
     throw errorTagOf(error) === "needs-snapshot" ? withAdvice(error, WITH_ATTACH) : error;
   });
+  const logged = version ?? checkVersions(declaration, stores).previous;
+  const risk = lockoutRisk(declaration, logged, version !== undefined);
+  if (risk === undefined) return { declaration, warning: undefined };
+  const problem = `version ${declaration.version} of the state machine cannot replay the commands that the owner logs under version ${logged}`;
+  return { declaration, warning: new RaftError("ERR_MACHINE_MODULE", `${problem}, ${risk}`) };
+}
+
+/** When a state machine could not take over from an owner that logs commands under `logged`, and what to do. */
+function lockoutRisk(machine: Declaration, logged: number, snapshotsAtStop: boolean): string | undefined {
+  if (!machine.isVersioned) return undefined;
+  if (logged > machine.version)
+    return `so it cannot take over after the next one. Run version ${logged} or a later one`;
+  if (logged >= machine.appliesSince) return undefined;
+  const cause = `since it has appliesSince = ${machine.appliesSince}`;
+  const advice = "To be safe, raise appliesSince only in a later deploy";
+  if (machine.isDurable && !machine.canMigrate) return `${cause}. To take over, it needs a migrate method`;
+  return snapshotsAtStop
+    ? `${cause}. The owner's stop() takes a snapshot, but if the owner is killed, this release cannot take over. ${advice}`
+    : `${cause}. The owner runs an earlier version of flotilla, whose stop() takes no snapshot, so this release cannot ` +
+        `take over unless \`cluster.supervisor.snapshot()\` follows the last command. ${advice}`;
 }
 
 async function readVersions(path: string): Promise<Omit<VersionReport, "machine"> | undefined> {

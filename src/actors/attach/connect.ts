@@ -1,6 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import type { Socket } from "node:net";
 import { forgetAbort, whenAborted } from "../../base/abort.ts";
+import { deferred } from "../../base/deferred.ts";
 import { RaftError } from "../../base/errors.ts";
 import { codeOf } from "../../storage/files/sync.ts";
 import { connectSocket } from "../../storage/lock/liveness-socket.ts";
@@ -18,6 +19,8 @@ export interface Attachment {
   readonly welcome: Welcome;
   /** Resolves when the connection has closed. */
   readonly closed: Promise<void>;
+  /** See `SnapshotAtStop`. Resolves with false if the connection closes before the owner has confirmed it. */
+  requestSnapshotAtStop(): Promise<boolean>;
   /** Delivers all messages after the welcome, including those that have already arrived. */
   listen(onMessage: (message: OwnerMessage) => void): void;
 }
@@ -108,6 +111,11 @@ function shakeHands(
     for (const message of early.splice(0)) onMessage(message);
   };
   const closed = new Promise<void>((resolve) => socket.once("close", () => resolve()));
+  const confirmed = deferred<boolean>();
+  const requestSnapshotAtStop = () => {
+    writeFrame(socket, { kind: "snapshot-at-stop" });
+    return Promise.race([confirmed.promise, closed.then(() => false)]);
+  };
   socket.on("error", (error) => {
     // The listen backlog is full.
     if (codeOf(error) === "EAGAIN") wasAlive = true;
@@ -129,8 +137,9 @@ function shakeHands(
       else if (message.kind === "welcome") {
         // The owner has removed it.
         proof = undefined;
-        onAttached({ socket, directory, welcome: message, closed, listen });
-      } else deliver(message);
+        onAttached({ socket, directory, welcome: message, closed, requestSnapshotAtStop, listen });
+      } else if (message.kind === "snapshot-at-stop") confirmed.resolve(true);
+      else deliver(message);
     },
   );
   return closed.then(() => {

@@ -1,3 +1,4 @@
+import type { RaftErrorCode } from "../../base/errors.ts";
 import type { Port } from "../../client/channel.ts";
 import { type ChannelReply, type ChannelRequest, QUERY_OVERHEAD_BYTES } from "../../client/protocol.ts";
 import { decodeResults } from "../../machine/codec.ts";
@@ -11,6 +12,18 @@ export interface Guest {
   receive(message: ChannelMessage): void;
 }
 
+/** Answers a request that was not forwarded to its peer. */
+export function refuse(
+  guest: Guest,
+  channel: number,
+  { firstId, count }: { readonly firstId: number; readonly count: number },
+  code: RaftErrorCode,
+  message: string,
+): void {
+  const error = { code, message, outcome: "not-applied" } as const;
+  guest.receive({ kind: "reply", channel, reply: { kind: "refused", firstId, count, error } });
+}
+
 /**
  * Lets guests use a thread's channels to the peers. A peer sees a single client: the supervisor's own calls have
  * positive ids and pass unchanged, and the guests' calls get negative ones.
@@ -20,6 +33,7 @@ export class Exchange {
   readonly #guests = new Set<Guest>();
   readonly #appliedBy: (peer: PeerId) => number;
   #nextChannel = 1;
+  #isSealed = false;
 
   /** @param appliedBy the last entry that a peer has applied, which bounds where a new guest's watches start. */
   constructor(appliedBy: (peer: PeerId) => number = () => 0) {
@@ -36,7 +50,7 @@ export class Exchange {
       listen: (onReply, onClose) =>
         port.listen((reply) => {
           if ("firstId" in reply && reply.firstId < 0) return shared.route(reply);
-          if (reply.kind === "leader") {
+          if (reply.kind === "leader" && !this.#isSealed) {
             if (!reply.isRepeat) shared.view = reply;
             this.#broadcast({ kind: "reply", channel, reply });
           }
@@ -66,7 +80,18 @@ export class Exchange {
 
   /** Forwards a request, unless its channel has closed: the guest is about to learn that. */
   send(guest: Guest, channel: number, request: ChannelRequest): void {
-    this.#channels.get(channel)?.send(guest, request);
+    if (this.#isSealed && request.kind === "propose")
+      refuse(guest, channel, request, "ERR_NOT_LEADER", "the owner is stopping");
+    else this.#channels.get(channel)?.send(guest, request);
+  }
+
+  /** Accepts no more commands. The guests are told that there is no leader, so they keep theirs for the next owner. */
+  seal(): void {
+    this.#isSealed = true;
+    for (const [channel, shared] of this.#channels) {
+      shared.view = { kind: "leader", term: shared.view?.term ?? 0, leader: undefined };
+      this.#broadcast({ kind: "reply", channel, reply: shared.view });
+    }
   }
 
   /** See `Port.poll`. */

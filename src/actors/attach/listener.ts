@@ -2,13 +2,14 @@ import { randomUUID } from "node:crypto";
 import { access } from "node:fs/promises";
 import type { Socket } from "node:net";
 import { errorData } from "../../base/error-data.ts";
+import { invalidOption } from "../../base/invalid-option.ts";
 import { MILLISECONDS } from "../../base/option-types.ts";
 import type { ArchiveAnswer } from "../../client/archived.ts";
 import type { ChannelRequest } from "../../client/protocol.ts";
 import type { PurgeStep } from "../../client/purge.ts";
 import { MAX_COMMAND_BYTES } from "../../options/schema.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
-import type { Exchange, Guest } from "./exchange.ts";
+import { type Exchange, type Guest, refuse } from "./exchange.ts";
 import { proofFile, removeProof } from "./files.ts";
 import { readFrames, writeFrame } from "./frames.ts";
 import {
@@ -21,7 +22,7 @@ import {
 } from "./messages.ts";
 import { Sockets } from "./sockets.ts";
 import { serially } from "./survey.ts";
-import { isValidRequest } from "./valid-request.ts";
+import { isValidRequest, withSafeIndex } from "./valid-request.ts";
 
 /** The longest frame before and after a process is admitted. */
 const MAX_FRAME_BYTES = { stranger: 256, guest: MAX_COMMAND_BYTES + (1 << 20) } as const;
@@ -61,6 +62,7 @@ export class Listener {
   readonly #strangers = new Map<Socket, string>();
   readonly #guests = new Set<Connection>();
   #service: Service | undefined;
+  #isStopping = false;
   #isClosed = false;
 
   constructor(directories: readonly string[]) {
@@ -83,6 +85,17 @@ export class Listener {
   /** Sends a message to all attached processes. */
   publish(message: Announcement): void {
     for (const guest of this.#guests) guest.receive(message);
+  }
+
+  /**
+   * The owner begins to stop.
+   * @returns whether an attached process needs a snapshot. If so, no further command is accepted.
+   */
+  prepareStop(): boolean {
+    this.#isStopping = true;
+    const needsSnapshot = [...this.#guests].some((guest) => guest.needsSnapshot);
+    if (needsSnapshot) this.#service?.exchange.seal();
+    return needsSnapshot;
   }
 
   /** Closes all connections, and removes the sockets; see `Sockets.close`. */
@@ -122,7 +135,12 @@ export class Listener {
       if (!hasClaimed && message.kind === "proof") {
         hasClaimed = true;
         serially(directory, check).catch(() => socket.destroy());
-      } else if (guest?.handle(message) !== true) socket.destroy();
+      } else if (guest === undefined) socket.destroy();
+      else if (message.kind !== "snapshot-at-stop") guest.handle(message);
+      else if (!this.#isStopping) {
+        guest.needsSnapshot = true;
+        guest.receive(message);
+      }
     });
     writeFrame(socket, { kind: "greeting", protocol: PROTOCOL, machine: service.machine, challenge });
   }
@@ -144,6 +162,8 @@ export class Listener {
 /** The owner's side of an attached process. It bounds both the unanswered requests and the unread replies. */
 class Connection implements Guest {
   pendingBytes = 0;
+  /** See `SnapshotAtStop`. */
+  needsSnapshot = false;
   readonly socket: Socket;
   readonly #service: Service;
   /** Cancels each unanswered `archived` and `purge`. */
@@ -173,21 +193,20 @@ class Connection implements Guest {
     this.#deadline ??= setTimeout(() => socket.destroy(), CATCH_UP_MS);
   }
 
-  /** @returns false if the message is malformed. */
-  handle(message: GuestMessage): boolean {
+  /** A request that cannot be accepted fails alone, and a message of an unknown kind is ignored. */
+  handle(message: GuestMessage): void {
     const service = this.#service;
-    if (message.kind === "request" && isValidRequest(message.request)) this.#forward(message.channel, message.request);
-    else if (message.kind === "archived" && MILLISECONDS.accepts(message.timeoutMs ?? 0)) {
+    if (message.kind === "request") this.#forward(message.channel, withSafeIndex(message.request));
+    else if (message.kind === "archived") {
       const { timeoutMs, onlyIfBehind, isReadOnly } = message;
-      void this.#answer(message, (signal) =>
-        service.archived(timeoutMs, signal, onlyIfBehind === true, isReadOnly === true),
-      );
+      void this.#answer(message, async (signal) => {
+        if (!MILLISECONDS.accepts(timeoutMs ?? 0)) throw invalidOption("timeoutMs", MILLISECONDS.expected, timeoutMs);
+        return service.archived(timeoutMs, signal, onlyIfBehind === true, isReadOnly === true);
+      });
     } else if (message.kind === "purge")
       void this.#answer(message, (signal) => service.purgeStep(message.state, signal));
     else if (message.kind === "cancel-archived" || message.kind === "cancel-purge")
       this.#waits.get(message.id)?.abort();
-    else return false;
-    return true;
   }
 
   async #answer(
@@ -203,13 +222,13 @@ class Connection implements Guest {
 
   #forward(channel: number, request: ChannelRequest): void {
     const { exchange, maxPendingBytes } = this.#service;
-    if (!("packed" in request) || this.pendingBytes <= maxPendingBytes) {
-      exchange.send(this, channel, request);
-      return;
-    }
-    const { firstId, count } = request;
-    const message = `the owner already has ${this.pendingBytes} bytes of this process's calls; the limit is ${maxPendingBytes}`;
-    const error = { code: "ERR_OVERLOADED", message, outcome: "not-applied" } as const;
-    this.receive({ kind: "reply", channel, reply: { kind: "refused", firstId, count, error } });
+    if (request?.kind !== "propose" && request?.kind !== "query") {
+      if (isValidRequest(request)) exchange.send(this, channel, request);
+    } else if (!isValidRequest(request)) {
+      refuse(this, channel, request, "ERR_INVALID_COMMAND", "the owner has received a malformed request");
+    } else if (this.pendingBytes > maxPendingBytes) {
+      const message = `the owner already has ${this.pendingBytes} bytes of this process's calls; the limit is ${maxPendingBytes}`;
+      refuse(this, channel, request, "ERR_OVERLOADED", message);
+    } else exchange.send(this, channel, request);
   }
 }

@@ -37,6 +37,11 @@ export interface Welcome {
   readonly archives?: boolean;
   /** Undefined from an owner of an earlier version, to which `purge` must not be sent. */
   readonly purges?: true;
+  /**
+   * The version of a user's state machine, under which the owner logs commands. Undefined from an owner of an earlier
+   * version, to which `snapshot-at-stop` must not be sent.
+   */
+  readonly version?: number | undefined;
 }
 
 export interface Greeting {
@@ -61,10 +66,16 @@ export interface OwnerReply {
   readonly outcome: ArchiveAnswer | PurgeAnswer | ErrorData;
 }
 
-export type OwnerMessage = Greeting | Welcome | ChannelMessage | Announcement | OwnerReply;
+/** Asks the owner to take a snapshot if it stops while this process is attached. It confirms with the same message. */
+export interface SnapshotAtStop {
+  readonly kind: "snapshot-at-stop";
+}
+
+export type OwnerMessage = Greeting | Welcome | ChannelMessage | Announcement | OwnerReply | SnapshotAtStop;
 
 export type GuestMessage =
   | { readonly kind: "proof" }
+  | SnapshotAtStop
   /** Without `timeoutMs` there is no limit. An earlier owner ignores `onlyIfBehind` and `isReadOnly`. */
   | {
       readonly kind: "archived";

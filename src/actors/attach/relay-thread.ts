@@ -85,10 +85,10 @@ class Relaying {
     }
   }
 
-  #welcome({ cluster, archives }: Begin): Welcome {
+  #welcome({ cluster, archives, version }: Begin): Welcome {
     const { roster, configuration } = this.#members;
     const peers = roster.map(({ id }) => id).filter((id) => membersOf(configuration).includes(id));
-    return { kind: "welcome", cluster, peers, voters: configuration.voters, archives, purges: true };
+    return { kind: "welcome", cluster, peers, voters: configuration.voters, archives, purges: true, version };
   }
 
   #positionOf(peer: PeerId): number | undefined {
@@ -128,6 +128,7 @@ function api(data: RelayData) {
       await listener.open(present);
       data.feed.on("message", take);
     },
+    prepareStop: () => listener.prepareStop(),
     close: () => listener.close(),
   } satisfies ControlApi;
 }

@@ -52,6 +52,11 @@ export class Relay {
     this.ended = new Promise((resolve) => this.#worker.once("exit", resolve));
   }
 
+  /** See `Listener.prepareStop`. Resolves with false if the thread has died. */
+  prepareStop(): Promise<boolean> {
+    return this.#control.call("prepareStop").catch(() => false);
+  }
+
   /** Removes the sockets, closes all connections, and ends the thread. */
   async close(): Promise<void> {
     // The thread may have died. The directory's next holder then removes the socket.

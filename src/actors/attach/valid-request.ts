@@ -3,6 +3,16 @@ import { BATCH_HEADER_BYTES, ENTRY_HEADER_BYTES, EntryKind, parseBatch } from ".
 
 const CONSISTENCIES: readonly unknown[] = ["linearizable", "lease", "local"];
 
+/**
+ * A query's `minIndex` may be any number from 0, but only a safe integer is valid between processes. This substitutes the
+ * equivalent one. Earlier versions send the number as it is, and JSON turns Infinity into null.
+ */
+export function withSafeIndex(request: ChannelRequest): ChannelRequest {
+  if (request?.kind !== "query" || isIndex(request.minIndex)) return request;
+  const minIndex = Math.ceil(request.minIndex ?? Number.POSITIVE_INFINITY);
+  return { ...request, minIndex: Math.min(minIndex, Number.MAX_SAFE_INTEGER) };
+}
+
 /** Whether a request from another process is well-formed. A peer trusts its channel, and would crash on any other. */
 export function isValidRequest(request: ChannelRequest | undefined): boolean {
   switch (request?.kind) {

@@ -45,18 +45,40 @@ test("a connection that has not created its file is closed", async () => {
   }
 });
 
-test.each([
-  ["text", () => Buffer.from("GET / HTTP/1.1\r\n\r\n")],
-  ["a wrong count", () => frameOf({ ...reads(1, 2), count: 3 })],
-  [
-    "a damaged batch",
-    () => frameOf({ ...reads(1, 1), kind: "propose", notifyAppended: false, packed: new Uint8Array(60) }),
-  ],
-])("a process that sends %s is disconnected, and the owner goes on", async (_, frame) => {
+test("a process that sends no frames is disconnected, and the owner goes on", async () => {
   const { kv, guest } = await setUp();
-  guest.socket.write(frame());
+  guest.socket.write("GET / HTTP/1.1\r\n\r\n");
   await guest.closed;
   await kv.put("a", 1);
+});
+
+test("a malformed request fails alone", async () => {
+  const { guest } = await setUp();
+  const outcomes = new Map<number, string>();
+  guest.listen((message) => {
+    if (message.kind === "archived" && "code" in message.outcome) outcomes.set(message.id, message.outcome.code);
+    if (message.kind !== "reply" || !("firstId" in message.reply)) return;
+    const { reply } = message;
+    outcomes.set(reply.firstId, reply.kind === "refused" ? reply.error.code : reply.kind);
+  });
+  const frames = [
+    frameOf({ ...reads(1, 2), count: 3 }),
+    frameOf({ ...reads(4, 1), kind: "propose", notifyAppended: false, packed: new Uint8Array(60) }),
+    encodeFrame({ kind: "archived", id: 5, timeoutMs: -1 }),
+    encodeFrame({ kind: "unknown" } as never),
+    frameOf(undefined as never),
+    // Earlier versions send these two indexes.
+    frameOf(reads(6, 1, Number.POSITIVE_INFINITY)),
+    frameOf(reads(7, 1, 1.5)),
+  ];
+  guest.socket.write(Buffer.concat(frames));
+  await vi.waitUntil(() => outcomes.has(7) || guest.socket.destroyed, 100_000);
+  expect(Object.fromEntries(outcomes)).toEqual({
+    1: "ERR_INVALID_COMMAND",
+    4: "ERR_INVALID_COMMAND",
+    5: "ERR_INVALID_OPTION",
+    7: "answers",
+  });
 });
 
 test("half a message holds up nobody, and is answered once it is complete", async () => {

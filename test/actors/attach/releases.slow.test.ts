@@ -1,7 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { type Release, walletOf } from "../../machine/fixtures/releases.ts";
+import { type Balance, type Release, walletOf } from "../../machine/fixtures/releases.ts";
 import { PATIENT, raftError } from "../fixtures/cluster.ts";
 import { newDirectory, share } from "./shared.ts";
 
@@ -42,4 +42,53 @@ test("without appliesSince, a durable state counts before it is written back", a
   const next = await start(directory, { durable: true, version: 3 });
   await owner.stop();
   expect(await next.query(null, PATIENT)).toMatchObject({ total: 98 });
+});
+
+/** Attaches a release, and collects its warnings. */
+async function attachWarned(directory: string, release: Release, peers = 1) {
+  const warnings: string[] = [];
+  const logger = { debug() {}, info() {}, warn: (text: unknown) => void warnings.push(String(text)), error() {} };
+  return { next: await share(directory, { peers, machine: walletOf(release), logger }), warnings };
+}
+
+test.each([false, true])("an admitted release takes over after further commands (durable: %s)", async (durable) => {
+  const directory = await newDirectory();
+  const owner = await share(directory, { peers: 3, machine: walletOf({ durable, version: 1, appliesSince: 1 }) });
+  const { next, warnings } = await attachWarned(directory, { durable, version: 2, appliesSince: 2 }, 3);
+  expect(warnings).toContainEqual(expect.stringContaining("if the owner is killed"));
+  await owner.propose(100, PATIENT);
+  let [count, isOver] = [1, false];
+  const pay = async () => {
+    for (const session = next.session(); !isOver; count++) await session.propose(100, PATIENT);
+  };
+  const payers = Promise.all([pay(), pay()]);
+  await owner.stop();
+  isOver = true;
+  await payers;
+  expect((await next.query<Balance>(null, PATIENT)).versions).toHaveLength(count);
+});
+
+test("an admitted release takes over when only the supervisor of the owner is stopped", async () => {
+  const directory = await newDirectory();
+  const [old, successor] = [
+    { version: 1, appliesSince: 1 },
+    { version: 2, appliesSince: 2 },
+  ];
+  const owner = await start(directory, old);
+  const { next } = await attachWarned(directory, successor);
+  await owner.propose(100, PATIENT);
+  // Either process may win this takeover.
+  await owner.supervisor?.stop();
+  await next.propose(100, PATIENT);
+  await owner.stop();
+  expect((await next.query<Balance>(null, PATIENT)).versions).toHaveLength(2);
+});
+
+test("a release that can replay the owner's commands causes neither a warning nor a snapshot", async () => {
+  const { directory, owner } = await serving({ version: 1, appliesSince: 1 });
+  const { next, warnings } = await attachWarned(directory, { version: 2, appliesSince: 1 });
+  await owner.stop();
+  await next.query(null, PATIENT);
+  expect(await next.supervisor?.peer("p1").status()).toMatchObject({ snapshotIndex: 0 });
+  expect(warnings).toEqual([]);
 });
