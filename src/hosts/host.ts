@@ -4,6 +4,7 @@ import { BaseEngine } from "../client/base-engine.ts";
 import { AppEnd } from "../client/channel-ends.ts";
 import { type Backend, Client } from "../client/client.ts";
 import type { Engine } from "../client/engine.ts";
+import { type HealthChecks, runHealthChecks } from "../client/health-checks.ts";
 import type { PurgeStep } from "../client/purge.ts";
 import { Restarts } from "../client/restarts.ts";
 import type { StallCause } from "../client/stall-cause.ts";
@@ -12,6 +13,7 @@ import { checkHome } from "../home.ts";
 import type { InstanceOf, OptionsOf } from "../machine/class-types.ts";
 import type { ClusterCondition } from "../monitoring/cluster-condition.ts";
 import { type EventData, eventOf } from "../monitoring/cluster-event.ts";
+import type { Health, HealthOptions } from "../monitoring/health-report.ts";
 import { logText, logWarning } from "../monitoring/logger.ts";
 import { type HostOptions, parseHostOptions } from "./options.ts";
 import { ReplicaRunner } from "./replica-runner.ts";
@@ -39,6 +41,8 @@ export class Host extends BaseEngine implements Engine {
   #etcdStall: StallCause;
   /** Why the replica accepts no commands: its thread has exited, or etcd is nearly full. */
   #replicaStall: StallCause;
+  /** Whether the replica is up, and waits for room in etcd. */
+  #isFull = false;
 
   /**
    * Joins the hosts that share the state machine at `etcd.prefix`, or creates it. Resolves when the replica has applied
@@ -114,10 +118,34 @@ export class Host extends BaseEngine implements Engine {
     return this.#client.stop(new RaftError("ERR_STOPPED", "the host was stopped"));
   }
 
+  /**
+   * Reports this host's problems, each with advice. The status is "failing" if the host has stopped, if it cannot serve
+   * a linearizable read within `timeoutMs`, or if it refuses commands because etcd is full. It never calls the state
+   * machine, and writes nothing.
+   * @throws RaftError only `ERR_INVALID_OPTION`.
+   */
+  health(options: HealthOptions = {}): Promise<Health> {
+    const checks: HealthChecks = {
+      subject: "cluster",
+      calls: async ({ timeoutMs }) => {
+        await this.#client.probe(timeoutMs);
+        // A full etcd still answers reads.
+        if (this.#isFull) throw this.#replicaStall;
+        return {};
+      },
+      condition: () => this.condition(),
+      stallCause: () => this.#client.proposer.stallCause("linearizable"),
+    };
+    return runHealthChecks(checks, options);
+  }
+
   /** @internal */
   async condition(): Promise<ClusterCondition> {
     const unseen = ["A host does not see the disks, the members of etcd or the other hosts."];
-    return { ...this.incidents(), recentElections: 0, unseen };
+    const incidents = this.incidents();
+    // The replica stays up while etcd is full.
+    const failures = this.#isFull ? new Map() : incidents.failures;
+    return { ...incidents, failures, recentElections: 0, isHost: true, unseen };
   }
 
   /** @internal */
@@ -142,7 +170,13 @@ export class Host extends BaseEngine implements Engine {
     if ("error" in event && isHandled(event.error) && this.#runner.cluster === undefined) return;
     if (event.type === "up") this.#replicaStall = undefined;
     if (event.type === "crash" || event.type === "disk-full") this.#replicaStall = event.error;
-    this.#client.publish(event);
+    if (["up", "crash", "given-up", "disk-full"].includes(event.type)) this.#isFull = event.type === "disk-full";
+    if (event.type === "disk-full") {
+      // The usual line for this event speaks of a disk.
+      this.#client.feed.push(event);
+      const message = `${event.peer} is waiting for room in etcd: ${event.error.message}`;
+      if (this.#logger !== undefined) logText(this.#logger, "error", message, event);
+    } else this.#client.publish(event);
     if (event.type !== "given-up") return;
     const reason = new RaftError("ERR_STOPPED", `the host has failed: ${event.error.message}`, { cause: event.error });
     // The event has been logged. A later `stop` reports a failure to close.

@@ -37,6 +37,8 @@ export interface ClusterCondition extends Incidents {
   readonly unfinished?: readonly UnfinishedReplacement[];
   readonly disks?: readonly DiskSpace[];
   readonly archive?: ArchiveCondition | undefined;
+  /** Whether the only peer is the replica of a host on etcd. */
+  readonly isHost?: boolean;
   /** A sentence for each part that this process cannot see. */
   readonly unseen: readonly string[];
 }

@@ -14,7 +14,7 @@ const MAX_LAG_MS = 60_000;
 
 /** The problems of the peers, their disks and the archive. Whether calls fail is found by making one, so all are warnings. */
 export function* clusterProblems(cluster: ClusterCondition, overdueMs: number): Generator<HealthProblem> {
-  yield* peerProblems(cluster);
+  yield* cluster.isHost ? hostProblems(cluster) : peerProblems(cluster);
   for (const id of cluster.lagging ?? []) {
     const advice =
       "It is not catching up. Look for a slow disk, a busy CPU, or a slow apply or restore, or write less.";
@@ -29,6 +29,13 @@ export function* clusterProblems(cluster: ClusterCondition, overdueMs: number): 
   }
   yield* diskProblems(cluster.disks ?? []);
   if (cluster.archive !== undefined) yield* archiveProblems(cluster.archive, Math.min(overdueMs, MAX_LAG_MS));
+}
+
+function* hostProblems({ failures }: ClusterCondition): Generator<HealthProblem> {
+  for (const [id, cause] of failures) {
+    const advice = "Fix the cause, and restart the app if the replica does not return. Its data is in etcd.";
+    yield warning("peer-down", `The replica of the host ${id} is down`, withCause(advice, cause));
+  }
 }
 
 function* peerProblems({ peers, failures, failedRepairs, findings }: ClusterCondition): Generator<HealthProblem> {

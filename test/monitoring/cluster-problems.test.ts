@@ -116,3 +116,10 @@ test.each(["abc", "abcd"])("exactly the fragile placements in %s are reported, a
     }
   }
 });
+
+test("the advice for a host's replica speaks of no peers", () => {
+  const condition = { ...new IncidentTracker(() => 0).current(), failures: new Map([["one", "it threw"]]), unseen: [] };
+  const problems = [...clusterProblems({ ...condition, isHost: true }, 600_000)];
+  expect(problems).toMatchObject([{ code: "peer-down", message: "The replica of the host one is down" }]);
+  expect(problems[0]?.advice).toMatch(/in etcd\. The cause: it threw$/);
+});
