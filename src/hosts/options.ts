@@ -125,6 +125,10 @@ export function parseHostOptions(options: unknown) {
     const message = "archive: not available on hosts, since etcd has their data; back up the etcd cluster instead";
     throw new RaftError("ERR_INVALID_OPTION", message);
   }
+  if (Object(options).directory !== undefined && Object(options).etcd !== undefined) {
+    const message = "directory: pass either directory or etcd, since a host keeps all its data in etcd";
+    throw new RaftError("ERR_INVALID_OPTION", message);
+  }
   const { machine, trace, etcd, ...rest } = parseStrictly(schema, options);
   return {
     ...rest,
