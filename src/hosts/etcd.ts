@@ -8,12 +8,14 @@ import type { Fields, Message, MethodName, RequestOf, ResponseOf } from "../etcd
 export interface Etcd {
   /**
    * @param timeoutMs how long the member may take. Default {@link REQUEST_TIMEOUT_MS}.
+   * @param isBulk whether to receive the response with a large flow-control window.
    * @throws EtcdError. See {@link isRefusal}.
    */
   call<Name extends MethodName>(
     method: Name,
     request: Fields<RequestOf<Name>>,
     timeoutMs?: number,
+    isBulk?: boolean,
   ): Promise<Message<ResponseOf<Name>>>;
   /** Defragments the members one at a time. @throws the EtcdError of the last one that failed. */
   defragment(): Promise<void>;
@@ -96,6 +98,9 @@ export const RETRY_MS = [20, 1_000] as const;
 /** The longest timeout for a page over a slow link, in milliseconds. */
 const MAX_PAGE_MS = 16 * REQUEST_TIMEOUT_MS;
 
+/** From this timeout of a page on, the link counts as slow. A large window would then delay pings until they fail. */
+const SLOW_PAGE_MS = 2 * REQUEST_TIMEOUT_MS;
+
 /** Retries requests until etcd responds. */
 export class RetryingClient {
   readonly etcd: Etcd;
@@ -139,7 +144,8 @@ export class RetryingClient {
         const began = this.#clock.now();
         const leftMs = Math.max(FIRST_TIMEOUT_MS, since + this.retryForMs - began);
         const timeoutMs = isLarge ? this.#largeMs : Math.min(timeoutOf(attempt), leftMs);
-        const response = await this.etcd.call(method, request, timeoutMs);
+        const isBulk = isLarge && method === "Range" && timeoutMs < SLOW_PAGE_MS;
+        const response = await this.etcd.call(method, request, timeoutMs, isBulk);
         if (isLarge) this.#allow(4 * (this.#clock.now() - began));
         return response;
       } catch (error) {

@@ -16,6 +16,7 @@ export interface MemberLinks {
     method: Name,
     request: Fields<RequestOf<Name>>,
     timeoutMs: number,
+    isBulk?: boolean,
   ): Promise<Message<ResponseOf<Name>>>;
   /** See `Etcd.watch`. */
   watch(member: number, request: Fields<"WatchCreateRequest">, watcher: Watcher): () => void;
@@ -46,9 +47,10 @@ export class Failover implements Etcd {
     method: Name,
     request: Fields<RequestOf<Name>>,
     timeoutMs = REQUEST_TIMEOUT_MS,
+    isBulk = false,
   ): Promise<Message<ResponseOf<Name>>> {
     if (this.#choosing !== undefined) await this.#choosing;
-    return this.#links.call(this.#member, method, request, timeoutMs);
+    return this.#links.call(this.#member, method, request, timeoutMs, isBulk);
   }
 
   /** A defragmentation may take minutes, so a member is probed first. */

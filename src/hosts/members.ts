@@ -11,24 +11,13 @@ import {
 } from "../etcd/proto/messages.ts";
 import { decode, encode } from "../etcd/proto/protobuf.ts";
 import { wallNow } from "../timers.ts";
+import { BULK_OPTIONS, type Channel, channelTo } from "./channel-options.ts";
 import { FIRST_TIMEOUT_MS, is, isDenied, isRefusal, REQUEST_TIMEOUT_MS, type Watcher } from "./etcd.ts";
 import type { MemberLinks } from "./failover.ts";
 import type { EtcdSettings } from "./settings.ts";
 
 /** The timeout for defragmenting one member, in milliseconds. */
 const DEFRAGMENT_MS = 300_000;
-
-const OPTIONS: Grpc.ClientOptions = {
-  // A dead connection is detected after 15 seconds. etcd refuses more than one ping per 5 seconds.
-  "grpc.keepalive_time_ms": 10_000,
-  "grpc.keepalive_timeout_ms": 5_000,
-  // A watch delivers many puts in one message.
-  "grpc.max_receive_message_length": -1,
-  "grpc.max_send_message_length": -1,
-  "grpc.initial_reconnect_backoff_ms": 100,
-  "grpc.max_reconnect_backoff_ms": 2_000,
-  "grpc.enable_retries": 0,
-};
 
 const SERVICES: Partial<Record<MethodName, string>> = {
   Range: "KV",
@@ -55,8 +44,8 @@ export class Members implements MemberLinks {
   onStall: (error: RaftError | undefined) => void = () => {};
   readonly #grpc: typeof Grpc;
   readonly #settings: EtcdSettings;
-  readonly #credentials: Grpc.ChannelCredentials;
-  /** The gRPC clients, by address. */
+  readonly #channels: ReadonlyMap<string, Channel>;
+  /** The gRPC clients, by address and by whether they are for bulk reads. */
   readonly #clients = new Map<string, Grpc.Client>();
   #isClosed = false;
   /** The last failure. A refusal is cleared by a success of the same method, any other failure by any success. */
@@ -83,12 +72,7 @@ export class Members implements MemberLinks {
   private constructor(grpc: typeof Grpc, settings: EtcdSettings) {
     this.#grpc = grpc;
     this.#settings = settings;
-    const { rootCertificate = null, privateKey = null, certChain = null } = settings.credentials ?? {};
-    const asBuffer = (pem: Uint8Array | null) => pem && Buffer.from(pem);
-    this.#credentials =
-      settings.credentials === undefined
-        ? grpc.credentials.createInsecure()
-        : grpc.credentials.createSsl(asBuffer(rootCertificate), asBuffer(privateKey), asBuffer(certChain));
+    this.#channels = new Map(settings.addresses.map((address) => [address, channelTo(grpc, address, settings)]));
   }
 
   get count(): number {
@@ -100,10 +84,13 @@ export class Members implements MemberLinks {
     name: Name,
     request: Fields<RequestOf<Name>>,
     timeoutMs: number,
+    isBulk = false,
   ): Promise<Message<ResponseOf<Name>>> {
     const address = this.#addressOf(member);
     try {
-      const response = await this.#withToken(address, (token) => this.#unary(address, name, request, token, timeoutMs));
+      const response = await this.#withToken(address, (token) =>
+        this.#unary(address, name, request, token, timeoutMs, isBulk),
+      );
       this.#succeeded(name);
       return response;
     } catch (error) {
@@ -117,12 +104,22 @@ export class Members implements MemberLinks {
     }
   }
 
-  async probe(member: number, timeoutMs: number): Promise<void> {
-    try {
-      await this.#unary(this.#addressOf(member), "Range", { key: "none", count_only: true }, undefined, timeoutMs);
-    } catch (error) {
-      if (!isRefusal(error)) throw error;
-    }
+  probe(member: number, timeoutMs: number): Promise<void> {
+    return this.#probe(this.#addressOf(member), timeoutMs);
+  }
+
+  /**
+   * The id of the cluster that answers at this address. It uses no token, since one is valid in only one cluster.
+   * @throws EtcdError
+   */
+  async clusterAt(address: string): Promise<bigint | undefined> {
+    const { auth, prefix } = this.#settings;
+    const read = this.#unary(address, "Range", { key: prefix, count_only: true }, undefined, REQUEST_TIMEOUT_MS);
+    const { header } = await read.catch((error: unknown) => {
+      if (auth === undefined || !isDenied(error)) throw error;
+      return this.#logIn(address, auth);
+    });
+    return header?.cluster_id;
   }
 
   async defragment(member: number): Promise<void> {
@@ -184,6 +181,14 @@ export class Members implements MemberLinks {
     return this.#settings.addresses[member] as string;
   }
 
+  async #probe(address: string, timeoutMs: number): Promise<void> {
+    try {
+      await this.#unary(address, "Range", { key: "none", count_only: true }, undefined, timeoutMs);
+    } catch (error) {
+      if (!isRefusal(error)) throw error;
+    }
+  }
+
   #failed(address: string, name: MethodName, cause: EtcdError): void {
     const text = `etcd at ${address}: ${cause.message}`;
     if (this.#stallCause?.text === text) return;
@@ -207,22 +212,38 @@ export class Members implements MemberLinks {
     try {
       return await request(value);
     } catch (error) {
+      if (value !== undefined && asEtcdError(error).code === "DEADLINE_EXCEEDED") this.#suspect(token, address);
       if (this.#settings.auth === undefined || !mayBeOutdated(error)) throw error;
       this.#forget(token);
       return request(await this.#authenticated(address));
     }
   }
 
+  /**
+   * Drops the token of a request that timed out, if the member answers without it. A simple token names a Raft index,
+   * and etcd waits for that index before it checks the token. A restore resets the index, so old tokens hang instead of
+   * being refused (etcd issue 11377). A silent member leaves the token in use: all requests would wait for a login.
+   */
+  #suspect(token: Promise<string | undefined>, address: string): void {
+    if (this.#token !== token) return;
+    this.#probe(address, REQUEST_TIMEOUT_MS).then(
+      () => this.#forget(token),
+      () => {},
+    );
+  }
+
   #forget(token: Promise<string | undefined>): void {
     if (this.#token === token) this.#token = undefined;
   }
 
-  #client(address: string): Grpc.Client {
-    const known = this.#clients.get(address);
+  #client(address: string, isBulk = false): Grpc.Client {
+    const key = `${address} ${isBulk}`;
+    const known = this.#clients.get(key);
     if (known !== undefined) return known;
     if (this.#isClosed) throw new EtcdError("UNAVAILABLE", "the connection was closed");
-    const client = new this.#grpc.Client(address, this.#credentials, OPTIONS);
-    this.#clients.set(address, client);
+    const { credentials, options } = this.#channels.get(address) as Channel;
+    const client = new this.#grpc.Client(address, credentials, isBulk ? { ...options, ...BULK_OPTIONS } : options);
+    this.#clients.set(key, client);
     return client;
   }
 
@@ -231,8 +252,7 @@ export class Members implements MemberLinks {
     const { auth } = this.#settings;
     if (auth === undefined) return Promise.resolve(undefined);
     if (this.#token === undefined) {
-      const { username: name, password } = auth;
-      const login = this.#unary(address, "Authenticate", { name, password }, undefined, REQUEST_TIMEOUT_MS).then(
+      const login = this.#logIn(address, auth).then(
         ({ token }) => token,
         (error: unknown) => {
           if (is(error, "authNotEnabled")) return undefined;
@@ -243,6 +263,11 @@ export class Members implements MemberLinks {
       this.#token = login;
     }
     return this.#token;
+  }
+
+  #logIn(address: string, auth: NonNullable<EtcdSettings["auth"]>): Promise<Message<"AuthenticateResponse">> {
+    const request = { name: auth.username, password: auth.password };
+    return this.#unary(address, "Authenticate", request, undefined, REQUEST_TIMEOUT_MS);
   }
 
   #metadata(token: string | undefined): Grpc.Metadata {
@@ -257,6 +282,7 @@ export class Members implements MemberLinks {
     request: Fields<RequestOf<Name>>,
     token: string | undefined,
     timeoutMs: number,
+    isBulk = false,
   ): Promise<Message<ResponseOf<Name>>> {
     // LeaseKeepAlive is the only streaming request. Each call opens a new stream.
     if (name === "LeaseKeepAlive")
@@ -265,7 +291,7 @@ export class Members implements MemberLinks {
     const path = `/etcdserverpb.${SERVICES[name]}/${name}`;
     return new Promise((resolve, reject) => {
       const options = { deadline: wallNow() + timeoutMs };
-      this.#client(address).makeUnaryRequest(
+      this.#client(address, isBulk).makeUnaryRequest(
         path,
         serialize,
         deserialize,
@@ -297,10 +323,14 @@ export class Members implements MemberLinks {
         this.#metadata(token),
         options,
       );
-      stream.on("data", resolve);
+      stream.on("data", (response) => {
+        resolve(response);
+        // etcd's gRPC proxy cancels a stream as soon as it is half-closed, so that must follow the response.
+        stream.end();
+      });
       stream.on("error", (error) => reject(asEtcdError(error)));
       stream.on("end", () => reject(new EtcdError("UNAVAILABLE", "the lease was not kept alive")));
-      stream.end(request);
+      stream.write(request);
     });
   }
 }

@@ -22,11 +22,14 @@ async function setUp() {
   const next = new Map<MethodName, EtcdError | Fields<"WatchResponse">>();
   /** The methods that were called, each with its token. */
   const calls: string[] = [];
+  /** The requests that get no answer, as in `calls`. */
+  const hanging = new Set<string>();
   let logins = 0;
   const server = new Server();
   for (const name of Object.keys(SERVICES) as (keyof typeof SERVICES)[]) {
     const answer = ({ metadata }: Pick<ServerUnaryCall<unknown, unknown>, "metadata">, send: sendUnaryData<object>) => {
       calls.push([name, ...metadata.get("token")].join(" "));
+      if (hanging.has(calls.at(-1) as string)) return;
       const scripted = next.get(name) ?? (name === "Authenticate" ? { token: String(++logins) } : {});
       next.delete(name);
       if (scripted instanceof EtcdError) send({ code: CODES[scripted.code], details: scripted.message });
@@ -44,6 +47,13 @@ async function setUp() {
       name === "Watch" ? "bidi" : "unary",
     );
   }
+  // Like etcd's proxy, this cancels a stream that the client has half-closed before the response.
+  const keepAlive = (call: ServerDuplexStream<unknown, unknown>) => {
+    call.on("data", () => setTimeout(() => call.writable && call.write({ TTL: 10 }), 50));
+    call.on("end", () => call.end());
+  };
+  const serialize = (response: unknown) => encode("LeaseKeepAliveResponse", response as object);
+  server.register("/etcdserverpb.Lease/LeaseKeepAlive", keepAlive, serialize, () => ({}), "bidi");
   const port = await new Promise<number>((resolve, reject) =>
     server.bindAsync("127.0.0.1:0", ServerCredentials.createInsecure(), (error, port) =>
       error === null ? resolve(port) : reject(error),
@@ -58,7 +68,7 @@ async function setUp() {
   const call = (name: "Range" | "Txn") => members.call(0, name, {}, TIMEOUT_MS);
   /** Resolves with a watch's first response, or with its error. */
   const watch = () => new Promise((resolve) => members.watch(0, {}, { onResponse: resolve, onEnd: resolve }));
-  return { members, options, next, calls, call, watch };
+  return { members, options, next, hanging, calls, call, watch };
 }
 
 it.each([
@@ -99,6 +109,34 @@ it("a user needs no token while etcd has no authentication", async () => {
   next.set("Authenticate", refusal("authNotEnabled"));
   await call("Range");
   expect(calls).toEqual(["Authenticate", "Range"]);
+});
+
+it("a token with which requests hang is replaced, as after a restore", async () => {
+  const { members, hanging, calls, call } = await setUp();
+  await call("Txn");
+  hanging.add("Range 1");
+  await expect.poll(() => members.call(0, "Range", {}, 100), { timeout: TIMEOUT_MS }).toBeDefined();
+  expect(calls).toContain("Range 2");
+});
+
+it("a silent member does not cost the token", async () => {
+  const { members, hanging, calls, call } = await setUp();
+  await call("Txn");
+  hanging.add("Range 1").add("Range");
+  await expect(members.call(0, "Range", {}, 50)).rejects.toMatchObject({ code: "DEADLINE_EXCEEDED" });
+  await call("Txn");
+  expect(calls.filter((name) => name.startsWith("Txn"))).toEqual(["Txn 1", "Txn 1"]);
+});
+
+it("a keep-alive leaves its stream open until the response", async () => {
+  const { members } = await setUp();
+  expect(await members.call(0, "LeaseKeepAlive", { ID: 1n }, TIMEOUT_MS)).toMatchObject({ TTL: 10 });
+});
+
+it("a member that demands a user tells its cluster in a login", async () => {
+  const { members, options, next } = await setUp();
+  next.set("Range", refusal("userEmpty")).set("Authenticate", { header: { cluster_id: 7n } });
+  expect(await members.clusterAt(options.hosts)).toBe(7n);
 });
 
 it("a member is defragmented as the user", async () => {

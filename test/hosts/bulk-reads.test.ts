@@ -1,0 +1,24 @@
+import { expect, it } from "vitest";
+import { NODE_CLOCK } from "../../src/base/clock.ts";
+import { EtcdError } from "../../src/etcd/errors.ts";
+import { RetryingClient } from "../../src/hosts/etcd.ts";
+import { Failover, type MemberLinks } from "../../src/hosts/failover.ts";
+
+it("only large reads get the large window, and not while the link is slow", async () => {
+  const windows: string[] = [];
+  let timeouts = 0;
+  const call = async (_member: number, _method: string, _request: object, _timeoutMs: number, isBulk: boolean) => {
+    windows.push(isBulk ? "large" : "default");
+    if (timeouts-- > 0) throw new EtcdError("DEADLINE_EXCEEDED", "too slow");
+    return {};
+  };
+  const etcd = new Failover({ count: 1, call } as unknown as MemberLinks, NODE_CLOCK, 0);
+  const requests = new RetryingClient(etcd, { ...NODE_CLOCK, now: () => 0 }, new AbortController().signal);
+  await requests.call("Range", {});
+  await requests.call("Txn", {}, true);
+  expect(windows.splice(0)).toEqual(["default", "default"]);
+  timeouts = 1;
+  await requests.call("Range", {}, true);
+  await requests.call("Range", {}, true);
+  expect(windows).toEqual(["large", "default", "large"]);
+});
