@@ -38,6 +38,9 @@ const NAMES = new Map<number, Code>(Object.entries(CODES).map(([name, code]) => 
 /** The methods that a host cannot work without. A refusal of one is reported as the stall cause. */
 const ESSENTIAL: readonly MethodName[] = ["Range", "Txn"];
 
+const NO_SPACE_ADVICE =
+  "If that lasts, run etcdctl compact, defrag and alarm disarm, or raise its --quota-backend-bytes and etcd.quotaBytes";
+
 /** The members of an etcd cluster, over gRPC. */
 export class Members implements MemberLinks {
   /** Called whenever the reason why requests fail changes; with undefined when they succeed again. */
@@ -190,7 +193,8 @@ export class Members implements MemberLinks {
   }
 
   #failed(address: string, name: MethodName, cause: EtcdError): void {
-    const text = `etcd at ${address}: ${cause.message}`;
+    const advice = is(cause, "noSpace") ? `. ${NO_SPACE_ADVICE}` : "";
+    const text = `etcd at ${address}: ${cause.message}${advice}`;
     if (this.#stallCause?.text === text) return;
     this.#stallCause = { text, refused: cause.code === "PERMISSION_DENIED" || isRefusal(cause) ? name : undefined };
     this.onStall(new RaftError(is(cause, "noSpace") ? "ERR_STORAGE_FULL" : "ERR_TIMEOUT", text, { cause }));
