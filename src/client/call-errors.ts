@@ -117,6 +117,14 @@ export function isTransient(error: unknown): error is RaftError {
   return error instanceof RaftError && TRANSIENT.has(error.code);
 }
 
+/** The messages with which etcd and its gRPC layer refuse a request for its size. */
+const TOO_LARGE = /etcdserver: request is too large|grpc: received message larger than max/;
+
+/** Whether etcd has refused a command for its size. */
+export function isTooLarge({ code, message }: RaftError): boolean {
+  return code === "ERR_STORAGE_FAILED" && TOO_LARGE.test(message);
+}
+
 /** For `catch`: ignores a transient error, and rethrows any other. */
 export function unlessTransient(error: unknown): undefined {
   if (!isTransient(error)) throw error;

@@ -4,7 +4,7 @@ import { Numbered } from "../base/numbered.ts";
 import { MAX_RESULTS, packOpenSession, SESSION_HEADER_BYTES, writeSessionHeader } from "../machine/sessions.ts";
 import { wholeOf } from "../raft/entry.ts";
 import { Call, type CallOptions, DEFAULT_OPTIONS, type Pipeline, type Route } from "./call.ts";
-import { callError, causeOf } from "./call-errors.ts";
+import { callError, causeOf, isTooLarge } from "./call-errors.ts";
 import type { Proposed } from "./call-options.ts";
 import type { SessionHost } from "./session-options.ts";
 
@@ -12,6 +12,8 @@ import type { SessionHost } from "./session-options.ts";
 const WINDOW_BYTES = 8 << 20;
 /** After this long, an unanswered registration is dropped, and repeated only if a command still waits for it. */
 const REGISTER_TIMEOUT_MS = 60_000;
+/** A command that is unanswered for this long is taken to wait for the cause of the cluster's stall. */
+const STALLED_MS = 1_000;
 
 /** A session that is registered in the cluster. The pipeline registers another when this one has expired. */
 interface Registration {
@@ -56,6 +58,16 @@ export class SessionPipeline implements Pipeline {
     this.#onIndex = onIndex;
   }
 
+  /** Whether its first command waits because the storage is full. One whose outcome is indeterminate gets no refusal. */
+  get waitsForRoom(): boolean {
+    const { proposer } = this.#host;
+    const first = this.#current?.window.first ?? this.#registering;
+    if (first === undefined) return false;
+    const isStalled = proposer.clock.now() - first.startedAt >= STALLED_MS;
+    const cause = first.refusal ?? (isStalled ? proposer.stallCause("propose") : undefined);
+    return cause?.code === "ERR_STORAGE_FULL";
+  }
+
   /** Submits a command, whose buffer has space for the session's header before it. */
   submit(call: Call): void {
     const { proposer } = this.#host;
@@ -89,6 +101,8 @@ export class SessionPipeline implements Pipeline {
     const first = current?.window.first;
     if (current === undefined || first === undefined) return false;
     if (current.window.at(call.sequence - first.sequence) !== call) return false;
+    // Its sequence number is resent without the payload.
+    if (isTooLarge(error)) this.#host.proposer.abandon(call, error);
     current.isBroken ||= current.restarts !== this.#host.restarts?.count && showsBroken(error, call === first);
     if (current.isBroken) {
       call.state = "held";

@@ -79,6 +79,11 @@ export class Session {
     return this.#host.proposer.stallCause("propose");
   }
 
+  /** @internal Whether its commands wait because the storage is full. */
+  get waitsForRoom(): boolean {
+    return this.#pipeline.waitsForRoom;
+  }
+
   /** @internal Why all calls are rejected, once the cluster or the host has stopped. */
   get stopReason(): RaftError | undefined {
     return this.#host.proposer.stopReason;
@@ -100,7 +105,7 @@ export class Session {
    * @throws RaftError `ERR_UNKNOWN_OUTCOME` if the deadline passes or the signal aborts while an attempt may still
    * succeed; `ERR_SESSION_EXPIRED`, with an `outcome`, if the session had expired; `ERR_OVERLOADED` at once, in which
    * case the command was not applied; `ERR_SESSION_CONFLICT` with the outcome `applied` if the reply was lost, and a purge
-   * has dropped the result before it was requested again.
+   * has dropped the result before it was requested again; `ERR_STORAGE_FAILED` at once if etcd finds the command too large.
    */
   propose<Result = unknown>(
     command: unknown,

@@ -1,9 +1,11 @@
 import { backoff } from "../base/backoff.ts";
 import { type Clock, sleep } from "../base/clock.ts";
 import { invariant } from "../base/errors.ts";
+import { isTooLarge } from "../client/call-errors.ts";
 import { EtcdError } from "../etcd/errors.ts";
 import type { Fields } from "../etcd/proto/messages.ts";
-import { type Etcd, is, isRefusal, RETRY_MS, timeoutOf } from "./etcd.ts";
+import { parseBatch, sliceBatch, stampBatch } from "../raft/entry.ts";
+import { type Etcd, is, isRefusal, RETRY_MS, refusalOf, timeoutOf } from "./etcd.ts";
 import { encodeBatch, type Layout } from "./layout.ts";
 import type { LogKey } from "./log-position.ts";
 import type { KeyValue } from "./stored-log.ts";
@@ -16,6 +18,8 @@ const BYTES_PER_MS = 1_000;
 /** Commands that arrived in one message, packed. */
 export interface Commands {
   readonly packed: Uint8Array;
+  readonly firstId: number;
+  readonly count: number;
 }
 
 /** A batch that is being appended to the log. */
@@ -64,6 +68,8 @@ export class LogWriter<Given extends Commands> {
   readonly #unseen = new Map<string, Put<Given>>();
   #inFlight: Put<Given> | undefined;
   #number = 0;
+  /** Less than {@link MAX_PUT_BYTES} if etcd has a lower limit. */
+  #maxPutBytes = MAX_PUT_BYTES;
   #isHeld = false;
   #isOver = false;
 
@@ -129,7 +135,7 @@ export class LogWriter<Given extends Commands> {
     let bytes = 0;
     const end = this.#waiting.findIndex(({ packed }, at) => {
       bytes += packed.length;
-      return at > 0 && bytes > MAX_PUT_BYTES;
+      return at > 0 && bytes > this.#maxPutBytes;
     });
     const commands = this.#waiting.splice(0, end < 0 ? this.#waiting.length : end);
     const { layout, host, stamp, markFor } = this.#options;
@@ -147,7 +153,7 @@ export class LogWriter<Given extends Commands> {
   }
 
   async #write(put: Put<Given>, generation: number, value: Uint8Array): Promise<void> {
-    const { etcd, layout, clock, onPut, onFound, onRefused, onNoSpace } = this.#options;
+    const { etcd, layout, clock, onPut, onFound, onNoSpace } = this.#options;
     const request: Fields<"TxnRequest"> = {
       compare: [
         { target: "MOD", result: "EQUAL", key: layout.guard, mod_revision: generation },
@@ -187,7 +193,7 @@ export class LogWriter<Given extends Commands> {
         if (isLost) {
           invariant(this.#unseen.has(put.key), () => `${put.key} is refused, although it was applied or sent again`);
           this.#unseen.delete(put.key);
-          onRefused(put.commands, error);
+          this.#refused(put.commands, error);
           this.#end(put);
           return;
         }
@@ -195,6 +201,18 @@ export class LogWriter<Given extends Commands> {
       }
       await sleep(clock, backoff(RETRY_MS, attempt));
     }
+  }
+
+  /** A put that is too large is retried in halves, so that only a command that is too large by itself is refused. */
+  #refused(commands: readonly Given[], error: EtcdError): void {
+    const parts = isTooLarge(refusalOf(error)) ? commands.flatMap(halve) : [];
+    if (parts.length <= 1) {
+      this.#options.onRefused(commands, error);
+      return;
+    }
+    const bytes = commands.reduce((sum, { packed }) => sum + packed.length, 0);
+    this.#maxPutBytes = Math.min(this.#maxPutBytes, bytes / 2);
+    this.#waiting = [...parts, ...this.#waiting];
   }
 
   /**
@@ -212,4 +230,17 @@ export class LogWriter<Given extends Commands> {
       return false;
     }
   }
+}
+
+/** Splits a message in two, unless it has only one command. */
+function halve<Given extends Commands>(commands: Given): Given[] {
+  if (commands.count <= 1) return [commands];
+  const batch = parseBatch(commands.packed);
+  const part = (from: number, count: number): Given => {
+    const { bytes } = sliceBatch(batch, batch.firstIndex + from, batch.firstIndex + from + count - 1);
+    const packed = stampBatch(bytes, { firstIndex: 0, term: 0, time: 0 }).bytes;
+    return { ...commands, packed, firstId: commands.firstId + from, count };
+  };
+  const half = Math.floor(commands.count / 2);
+  return [part(0, half), part(half, commands.count - half)];
 }

@@ -414,10 +414,10 @@ function isInternal({ isBuiltin, method }: QueuedCall): boolean {
   return isBuiltin && (method === "create" || method === "load" || method === "position");
 }
 
-function timeoutOf({ options }: QueuedCall): number {
+export function timeoutOf({ options }: QueuedCall): number {
   return options.timeoutMs ?? options.patienceMs ?? DEFAULT_OPTIONS.timeoutMs;
 }
 
-function isOpen({ isSettled }: QueuedCall): boolean {
+export function isOpen({ isSettled }: QueuedCall): boolean {
   return !isSettled;
 }

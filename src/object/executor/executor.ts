@@ -35,6 +35,7 @@ import { Culprits, type Items } from "./culprits.ts";
 import { DirectLeases } from "./direct-leases.ts";
 import type { FeatureHost, Observe } from "./feature-host.ts";
 import { LocalReads } from "./local-reads.ts";
+import { OvertakingReads } from "./overtaking-reads.ts";
 import { isRefusal, notApplied, type StoreClient, type Timeouts, type Writes } from "./store-client.ts";
 import type { WatchedSession } from "./store-watch.ts";
 import { Suspects } from "./suspects.ts";
@@ -99,6 +100,8 @@ export interface ExecutorOptions {
   readonly isReadOnly?: boolean;
   /** Why the cluster is currently not responding, for the errors of calls that time out. */
   readonly stallCause?: () => StallCause;
+  /** See `Session.waitsForRoom`. Undefined unless the store is in etcd. */
+  readonly waitsForRoom?: (() => boolean) | undefined;
 }
 
 /**
@@ -111,7 +114,7 @@ export interface ExecutorOptions {
  * - An outcome is released once the state that the call saw is committed, and was the latest at some point after the
  *   call was made. Calls are therefore strictly serializable.
  * - Calls run in order. Only the sole owner of a store releases a read before the commit of earlier calls, and only if
- *   those have changed nothing that the read has used.
+ *   those have changed nothing that the read has used. While etcd is full, reads overtake the writes that wait.
  */
 export class Executor {
   readonly commitFeed: CommitFeed;
@@ -128,6 +131,7 @@ export class Executor {
   readonly #committer: Committer;
   readonly #sync: CacheSync;
   readonly #localReads: LocalReads;
+  readonly #overtakingReads: OvertakingReads | undefined;
   readonly #suspects = new Suspects();
   readonly #culprits: Culprits;
   readonly #counts = { served: 0, conflicts: 0, loads: 0, evictions: 0 };
@@ -162,6 +166,8 @@ export class Executor {
     this.#committer = committer;
     this.#sync = new CacheSync({ runner, store, clock, queue, timers, committer, commitFeed, isAlone, isReadOnly });
     this.#localReads = new LocalReads({ runner, store, queue, clock });
+    this.#overtakingReads =
+      options.waitsForRoom && new OvertakingReads({ runner, store, queue, clock }, options.waitsForRoom);
     this.#culprits = new Culprits(queue, timers, this.#suspects);
   }
 
@@ -191,6 +197,7 @@ export class Executor {
     this.#wake?.();
     if (call.isRead) this.#peekSoon();
     if (isLocal(call)) this.#localReads.answerSoon();
+    this.#overtakingReads?.submitted(call);
   }
 
   /**
@@ -223,6 +230,7 @@ export class Executor {
     this.#runner.hurry();
     await this.#queue.drain();
     this.#localReads.stop();
+    this.#overtakingReads?.stop();
     this.commitFeed.end();
     this.#wake?.();
     await this.#runner.close();

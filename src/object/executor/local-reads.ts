@@ -2,7 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import { MAX_REACH } from "../common/limits.ts";
 import { type Aside, type Runner, RunnerLost } from "../runner/runner.ts";
 import type { Cursor, RowPage } from "../store/protocol.ts";
-import { type CallQueue, isLocal, type QueuedCall } from "./call-queue.ts";
+import { type CallQueue, isLocal, isOpen, type QueuedCall } from "./call-queue.ts";
 import type { StoreClient } from "./store-client.ts";
 
 /** How long a local read waits in the queue before it is answered from the committed state. */
@@ -44,11 +44,11 @@ export class LocalReads {
   }
 
   async #pass(): Promise<void> {
-    const { runner, queue, clock } = this.#options;
+    const { queue, clock } = this.#options;
     const reads = () => queue.unsettled().filter(isLocal);
     try {
-      await this.#run(reads(), async (calls) => queue.releasePeeked(calls, await runner.peek(calls, "committed")));
-      await this.#readAside(reads().filter(({ submittedAt }) => clock.now() - submittedAt >= ASIDE_MS));
+      await this.peek(reads());
+      await this.readAside(reads().filter(({ submittedAt }) => clock.now() - submittedAt >= ASIDE_MS));
     } catch {
       // The next pass tries again, and the executor's cycle reports the errors of the cluster.
     }
@@ -56,16 +56,24 @@ export class LocalReads {
     if (reads().length > 0) this.answerSoon();
   }
 
+  /** Answers the reads for which the cache has the committed state. */
+  async peek(reads: readonly QueuedCall[]): Promise<void> {
+    const { runner, queue } = this.#options;
+    await this.#run(reads.filter(isOpen), async (calls) =>
+      queue.releasePeeked(calls, await runner.peek(calls, "committed")),
+    );
+  }
+
   /**
    * Runs reads that query an index, or whose objects are not loaded or have been replaced by the batch in flight. What they
    * need is read from the local replica, for them alone.
    */
-  async #readAside(reads: readonly QueuedCall[]): Promise<void> {
+  async readAside(reads: readonly QueuedCall[]): Promise<void> {
     const { runner, store, queue } = this.#options;
     const { version, format, indexes } = store;
     const pages: RowPage[] = [];
     let rounds = 0;
-    for (let waiting = reads; waiting.length > 0; waiting = waiting.filter(({ isSettled }) => !isSettled)) {
+    for (let waiting = reads.filter(isOpen); waiting.length > 0; waiting = waiting.filter(isOpen)) {
       const aside = await this.#run(waiting, async (calls) =>
         runner.runAside({ calls, version, format, indexes, pages }, store.source),
       );

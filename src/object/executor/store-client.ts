@@ -1,5 +1,5 @@
 import { RaftError } from "../../base/errors.ts";
-import { callError, causeOf } from "../../client/call-errors.ts";
+import { callError, causeOf, isTooLarge } from "../../client/call-errors.ts";
 import type { Proposed, QueryOptions } from "../../client/call-options.ts";
 import { pack } from "../../machine/codec.ts";
 import type { StateRecord } from "../../machine/offers.ts";
@@ -112,6 +112,11 @@ export class StoreClient {
     this.#channel = channel;
     this.id = id;
     this.#partBytes = commandBytes - COMMAND_OVERHEAD;
+  }
+
+  /** A client for reads of the same store, which has a version of its own. */
+  fork(): StoreClient {
+    return new StoreClient(this.#channel, this.id, this.#partBytes + COMMAND_OVERHEAD);
   }
 
   /** The id of the next commit. */
@@ -326,10 +331,13 @@ function sizeOf(value: unknown): number {
   return bytes;
 }
 
-/** Whether a request has failed for its content, and has changed nothing: it cannot be encoded, or the store has thrown. */
+/**
+ * Whether a request has failed for its content, and has changed nothing: it cannot be encoded, is too large for etcd, or
+ * the store has thrown.
+ */
 export function isRefusal(error: unknown): error is RaftError {
   if (!(error instanceof RaftError) || error.outcome === "unknown") return false;
-  return error.code === "ERR_INVALID_COMMAND" || error.code === "ERR_MACHINE_THREW";
+  return error.code === "ERR_INVALID_COMMAND" || error.code === "ERR_MACHINE_THREW" || isTooLarge(error);
 }
 
 /** The error of a request, for a caller whose own changes are certainly not applied. */

@@ -53,7 +53,8 @@ export interface CallSettings extends Pick<ParsedOptions, "maxCommandBytes" | "m
 
 /** The object store, wherever it runs. */
 export interface Backend {
-  readonly session: FeatureHost["session"] & Partial<Pick<Session, "stallCause" | "stopReason" | "readNow">>;
+  readonly session: FeatureHost["session"] &
+    Partial<Pick<Session, "stallCause" | "waitsForRoom" | "stopReason" | "readNow">>;
   readonly clock: Clock;
   /** See `ExecutorOptions.isAlone`. */
   readonly isAlone: (() => boolean) | undefined;
@@ -183,6 +184,7 @@ export async function serve(
     onWarning: warnOnce,
     observe: activity?.observe,
     stallCause: () => backend.session.stallCause,
+    waitsForRoom: backend.storage?.storage === "etcd" ? () => backend.session.waitsForRoom === true : undefined,
   });
   const stopping = new AbortController();
   const served: Served = {
