@@ -108,6 +108,13 @@ export class Alarm {
     return Math.abs(this.#host.clock.wall() - this.#host.clock.now() - this.#wallBase) > STEP_MS;
   }
 
+  /** Whether only a lag of the log's time delays the alarm, and that reading is old. Hosts may have stepped since. */
+  get #mayHaveCaughtUp(): boolean {
+    const { clock } = this.#host;
+    const isOld = clock.now() - this.#lead.at >= WALL_CHECK_MS;
+    return isOld && this.due <= clock.wall() && this.#remainingMs() > WALL_CHECK_MS;
+  }
+
   /** How far the log's time is ahead of the wall clock by now. */
   #leadMs(): number {
     const { ms, at } = this.#lead;
@@ -163,7 +170,7 @@ export class Alarm {
     const isRetry = found === undefined && this.#retryAt !== undefined;
     if (isRetry) this.#retryAt = undefined;
     // A failed query leaves a backoff without a time.
-    if (this.#hasStepped || (isRetry && this.due === NEVER)) await this.refresh();
+    if (this.#hasStepped || this.#mayHaveCaughtUp || (isRetry && this.due === NEVER)) await this.refresh();
   }
 
   #setTimer(): (() => void) | undefined {
@@ -176,7 +183,7 @@ export class Alarm {
     if (timer !== undefined) return timer(remainingMs(), interrupt);
     const arm = (): (() => void) =>
       clock.after(Math.min(WALL_CHECK_MS, remainingMs()), () => {
-        if (remainingMs() <= 0) interrupt();
+        if (remainingMs() <= 0 || this.#mayHaveCaughtUp) interrupt();
         else cancel = arm();
       });
     let cancel = arm();

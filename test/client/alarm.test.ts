@@ -235,6 +235,16 @@ describe("an alarm of a client", () => {
     expect(state.commands).toEqual([soonAfter(100)]);
   });
 
+  it("rings soon after such a log's time has stepped forward, although no entry follows", async () => {
+    const { client, state, run } = oneReplica();
+    Object.assign(state, { answer: -1_000, aheadMs: -HOUR_MS });
+    await Promise.all([client.alarm("next", "ring", {}), run(100)]);
+    expect(state.commands).toEqual([]);
+    state.aheadMs = 0;
+    await run(2_000);
+    expect(state.commands).not.toEqual([]);
+  });
+
   it("warns with the outcome of its command", async () => {
     const logged: unknown[] = [];
     const logger = { debug() {}, info() {}, warn: (...values: unknown[]) => logged.push(...values), error() {} };
