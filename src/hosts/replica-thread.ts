@@ -36,7 +36,7 @@ const POLL_MS = 200;
 const CLOCK: Clock = { ...NODE_CLOCK, now: monotonicNow };
 
 async function main(
-  { settings, name, cluster, calls: memory, leftOut, channel }: HostData,
+  { settings, name, cluster, stuckMs, calls: memory, leftOut, channel }: HostData,
   app: Parent,
 ): Promise<void> {
   const emit = (event: ReplicaEvent) => app.send(event);
@@ -74,9 +74,12 @@ async function main(
     quotaBytes: settings.etcd.quotaBytes,
     minLogBytes: MIN_LOG_BYTES,
     trace: settings.trace,
+    stuckMs,
     onCluster: (id, former) => introduce(machine, id, former),
     reply: (replies) => channel.postMessage(replies),
     onFull: (error) => emit({ kind: "full", error: error && errorData(error, "ERR_STORAGE_FULL") }),
+    onSnapshotFailed: (error) => emit({ kind: "snapshot-failed", error: errorData(error, error.code) }),
+    onLease: (lease) => emit({ kind: "lease", lease }),
     onProgress: () => emit({ kind: "progress" }),
     onWarning: (message) => emit({ kind: "warning", message }),
     onFailed: (error) => fail(app, error),
