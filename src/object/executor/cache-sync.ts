@@ -52,6 +52,8 @@ export class CacheSync {
   loads = 0;
   /** The objects that the last batch needed and were not loaded. */
   missing: readonly Cursor[] = [];
+  /** Whether it is waiting for another executor's commit lease to end. */
+  awaitsLease = false;
   readonly #parts: CacheSyncParts;
   /** The calls up to this number were made before the runner was last known to have the latest state. */
   #current = 0;
@@ -174,7 +176,11 @@ export class CacheSync {
       const timeoutMs = Math.max(0, until - clock.now());
       timeouts.progress(timeoutMs);
       const options = { consistency: "local", minIndex: index + 1, timeoutMs } as const;
-      const next = await store.view({ ...needs, objects: [] }, options).catch(unlessTransient);
+      this.awaitsLease = true;
+      const next = await store
+        .view({ ...needs, objects: [] }, options)
+        .catch(unlessTransient)
+        .finally(() => (this.awaitsLease = false));
       timeouts.progress();
       // The holder may have died. The next commit ends its lease.
       if (next === undefined) return view;

@@ -148,7 +148,7 @@ export class Executor {
     const queue = new CallQueue(
       clock,
       options.maxPendingBytes,
-      options.stallCause,
+      () => options.stallCause?.() ?? (this.#sync.awaitsLease ? leaseIsHeld() : undefined),
       options.session.gate,
       (options.observe ?? options.warn) && ((call, ms, failure) => this.#countCall(call, ms, failure)),
     );
@@ -534,5 +534,12 @@ function withAnswers(
   let next = 0;
   return calls.map(({ isBuiltin, method }, at) =>
     isBuiltin && ANSWERED.includes(method) ? outcomeOf(answers[next++], method, NO_CLASSES) : outcomes[at],
+  );
+}
+
+function leaseIsHeld(): RaftError {
+  return new RaftError(
+    "ERR_TIMEOUT",
+    "another process holds the commit lease, as it does while it repeats a slow method",
   );
 }

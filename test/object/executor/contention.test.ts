@@ -12,6 +12,15 @@ test("the turn of a dead executor ends while the log's time stands still", async
   await cluster.store.stop();
 });
 
+test("a call that times out behind another executor's commit lease names it", async () => {
+  const cluster = new MemoryCluster();
+  const app = await cluster.openMany({ Account });
+  await cluster.store.propose([COMMIT, "slow", "slow.1", 60_000, "a stale version", cluster.time, []] satisfies Commit);
+  const account = app.Account.get("a", { timeoutMs: 50 });
+  await expect.poll(() => account.add(1).catch(String)).toMatch(/within 50 ms: another process holds the commit lease/);
+  await cluster.store.stop();
+});
+
 test("a call waits while a peer is overloaded by other processes", async () => {
   const cluster = new MemoryCluster();
   const app = await cluster.openMany({ Account }, { runTimers: false });
