@@ -5,6 +5,7 @@ import type { Batch } from "../raft/entry.ts";
 import { type BackupEncoder, type BackupHeader, INITIAL_STATE } from "../storage/backup/backup-format.ts";
 import { wallNow } from "../timers.ts";
 import { VERSION } from "../version.ts";
+import { formerOfHosts } from "./constructor-seed.ts";
 import { asText, decodeJson, type Guard, type Layout, type Manifest } from "./layout.ts";
 import { unrecordedVersion } from "./log-versions.ts";
 import { type Outline, type PrefixReader, readChunks, readLog, stampLog } from "./stored-log.ts";
@@ -35,7 +36,7 @@ export async function contentOf(place: PrefixReader, outline: Outline): Promise<
     flotilla: VERSION,
     time: startedAt,
     cluster: guard.cluster,
-    former: guard.past,
+    former: formerOfHosts(guard.cluster, guard.past, guard.kinds),
     peers: PEERS,
     machineKinds: guard.kinds,
     needsVersions: guard.needsVersions,

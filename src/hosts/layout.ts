@@ -2,6 +2,7 @@ import { getFloat64, getUint32, setFloat64, setUint32 } from "../base/bytes.ts";
 import { RaftError } from "../base/errors.ts";
 import type { FormerCluster } from "../machine/command-clock.ts";
 import type { Kinds } from "../machine/kind-rules.ts";
+import { constructorSeedOf } from "./constructor-seed.ts";
 
 /*
  * The keys of a replicated state machine in etcd, all under the prefix chosen by the app:
@@ -24,6 +25,8 @@ import type { Kinds } from "../machine/kind-rules.ts";
 const FORMAT = 1;
 /** The format of a guard with `needsVersions`, which the releases that pass no `context.version` refuse. */
 const VERSIONED_FORMAT = 2;
+/** The format of a guard whose `past` seeds the constructor, which the releases that would ignore that seed refuse. */
+const SEEDED_FORMAT = 3;
 
 /** The keys from `key` up to but not including `range_end`. */
 type KeyRange = { readonly key: string; readonly range_end: string };
@@ -168,10 +171,10 @@ export function isSameCode(one: Code | null, other: Code): boolean {
 
 /** The value of the guard. */
 export interface Guard {
-  readonly format: typeof FORMAT | typeof VERSIONED_FORMAT;
+  readonly format: typeof FORMAT | typeof VERSIONED_FORMAT | typeof SEEDED_FORMAT;
   /** The id of the replicated state machine, chosen at random when the log was created. */
   readonly cluster: string;
-  /** The clusters that it was moved from; see `seedCommands`. */
+  /** The clusters that it was moved from; see `seedCommands` and constructor-seed.ts. */
   readonly past?: readonly FormerCluster[];
   /** Null after a move from a directory, until the first host sets it. */
   readonly code: Code | null;
@@ -213,9 +216,15 @@ export interface Manifest {
 }
 
 export function encodeJson(value: Omit<Guard, "format"> | Omit<Manifest, "format">): Uint8Array {
-  const format = "needsVersions" in value && value.needsVersions ? VERSIONED_FORMAT : FORMAT;
+  const format = "cluster" in value ? formatOf(value) : FORMAT;
   // A value that was decoded has a format of its own.
   return Buffer.from(JSON.stringify(Object.assign({ format }, value, { format })));
+}
+
+/** The lowest format that a release must know to use this guard. */
+function formatOf({ past, needsVersions }: Omit<Guard, "format">): Guard["format"] {
+  if (constructorSeedOf(past) !== "") return SEEDED_FORMAT;
+  return needsVersions ? VERSIONED_FORMAT : FORMAT;
 }
 
 /** @throws RaftError `ERR_STORAGE_LOST` if this version of flotilla cannot read the value. */
@@ -227,7 +236,7 @@ export function decodeJson<Value extends Guard | Manifest>(key: string, value: U
   } catch {
     found = null;
   }
-  if (found?.format === FORMAT || found?.format === VERSIONED_FORMAT) return found as Value;
+  if ([FORMAT, VERSIONED_FORMAT, SEEDED_FORMAT].some((format) => found?.format === format)) return found as Value;
   throw unreadable(key, `has a value that this version of flotilla cannot read: ${text.slice(0, 100)}`);
 }
 

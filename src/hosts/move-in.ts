@@ -7,6 +7,7 @@ import type { Fields } from "../etcd/proto/messages.ts";
 import { type Batch, sliceBatch, stampBatch } from "../raft/entry.ts";
 import type { OpenBackup } from "../storage/backup/read-backup.ts";
 import { fillerNoop, withoutMembers } from "../storage/backup/without-members.ts";
+import { pastOf } from "./constructor-seed.ts";
 import { occupied } from "./join.ts";
 import { decodeJson, encodeBatch, encodeJson, type Guard } from "./layout.ts";
 import type { PrefixClient } from "./stored-log.ts";
@@ -52,7 +53,7 @@ export class Mover {
       former: [],
       isClosing: false,
       by: "move",
-      past: formerOf(header),
+      past: pastOf(formerOf(header), header.machineKinds),
     };
     await this.#begin(guard);
     // Without a snapshot the backup begins at entry 2. Entry 1 was the peers' configuration.

@@ -54,11 +54,12 @@ export class ReplicaRunner {
   readonly #warned = new Set<string>();
   #thread: SupervisedThread<ReplicaEvent, PurgeRequest> | undefined;
   /** How far the latest thread has got with its start. */
-  #phase: "loading" | "needs-preloads" | "up" = "loading";
+  #phase: "loading" | "needs-preloads" | "needs-seed" | "up" = "loading";
   /** Why the latest thread's requests to etcd fail. */
   #stallCause: RaftError | undefined;
   #incarnation = 0;
   #cluster: string | undefined;
+  #seed = "";
   #isStopping = false;
 
   constructor(options: ReplicaRunnerOptions) {
@@ -116,7 +117,15 @@ export class ReplicaRunner {
   #launch(): void {
     const { name, settings, channel, stuckMs } = this.#options;
     const { port1, port2 } = new MessageChannel();
-    const data = { settings, name, stuckMs, cluster: this.#cluster, calls: this.#calls, channel: port2 };
+    const data = {
+      settings,
+      name,
+      stuckMs,
+      cluster: this.#cluster,
+      seed: this.#seed,
+      calls: this.#calls,
+      channel: port2,
+    };
     try {
       this.#thread = new SupervisedThread<ReplicaEvent, PurgeRequest>({
         module: "hosts/replica-thread",
@@ -155,6 +164,10 @@ export class ReplicaRunner {
         break;
       case "needs-preloads":
         this.#phase = "needs-preloads";
+        break;
+      case "needs-seed":
+        this.#phase = "needs-seed";
+        this.#seed = event.seed;
         break;
       case "snapshot": {
         const { index, bytes, installed } = event;
@@ -204,8 +217,8 @@ export class ReplicaRunner {
       this.#launch();
       return;
     }
-    // A snapshot has replaced the log during the start. Reloading is a part of that start.
-    if (!isUp && known?.code === "ERR_COMPACTED") {
+    // The prefix has another seed, or a snapshot has replaced the log meanwhile. Reloading is a part of the start.
+    if (this.#phase === "needs-seed" || (!isUp && known?.code === "ERR_COMPACTED")) {
       this.#launch();
       return;
     }

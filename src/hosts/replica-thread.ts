@@ -5,7 +5,7 @@ import { errorData } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
 import { monotonicNow } from "../base/monotonic.ts";
 import type { ChannelRequest } from "../client/protocol.ts";
-import { type FormerCluster, seedCommands, watchProgress } from "../machine/command-clock.ts";
+import { type FormerCluster, hasLoadingDrawn, seedCommands, watchProgress } from "../machine/command-clock.ts";
 import { loadedKinds } from "../machine/kinds.ts";
 import { mayLoadOnRetry } from "../machine/load.ts";
 import { announceRestore } from "../machine/restores.ts";
@@ -16,6 +16,7 @@ import { MachineCalls } from "../threads/machine-calls.ts";
 import { flushOutput } from "../threads/output.ts";
 import { Parent } from "../threads/parent.ts";
 import { delay, setImmediate } from "../timers.ts";
+import { constructorSeedOf } from "./constructor-seed.ts";
 import { type Etcd, isRefusal, refusalOf, timeoutOf } from "./etcd.ts";
 import { Failover } from "./failover.ts";
 import { HostReplica } from "./host-replica.ts";
@@ -36,18 +37,26 @@ const POLL_MS = 200;
 const CLOCK: Clock = { ...NODE_CLOCK, now: monotonicNow };
 
 async function main(
-  { settings, name, cluster, stuckMs, calls: memory, leftOut, channel }: HostData,
+  { settings, name, cluster, seed, stuckMs, calls: memory, leftOut, channel }: HostData,
   app: Parent,
 ): Promise<void> {
   const emit = (event: ReplicaEvent) => app.send(event);
   const calls = new MachineCalls(memory, 0);
   watchProgress(() => calls.progress());
   calls.enter("load", 0);
-  const machine = await loadMachine(settings.machine, leftOut, "", [], calls).catch((error: unknown) => {
+  const machine = await loadMachine(settings.machine, leftOut, seed, [], calls).catch((error: unknown) => {
     if (mayLoadOnRetry(error, leftOut)) emit({ kind: "needs-preloads" });
     throw error;
   });
   calls.leave();
+  const dependsOnSeed = hasLoadingDrawn();
+  // The machine loads before etcd is asked, so its seed is a guess. Only a new thread evaluates a module again.
+  const checkSeed = (former?: readonly FormerCluster[]) => {
+    const needed = constructorSeedOf(former);
+    if (!dependsOnSeed || needed === seed) return;
+    emit({ kind: "needs-seed", seed: needed });
+    throw new RaftError("ERR_STOPPED", "the state machine must be loaded again, with the seed of its prefix");
+  };
   const kinds = loadedKinds(settings.machine.module);
   const held = replicaOf(name, machine, kinds, calls, ({ message }) => emit({ kind: "warning", message }));
   const members = await Members.connect(settings.etcd);
@@ -64,8 +73,9 @@ async function main(
     clock: CLOCK,
     ...held,
     async spareReplica(id, former) {
+      checkSeed(former);
       calls.enter("load", 0);
-      const spare = await loadMachine(settings.machine, leftOut, "", [], calls);
+      const spare = await loadMachine(settings.machine, leftOut, seed, [], calls);
       calls.leave();
       introduce(spare, id, former);
       return replicaOf(name, spare, kinds, calls);
@@ -75,7 +85,10 @@ async function main(
     minLogBytes: MIN_LOG_BYTES,
     trace: settings.trace,
     stuckMs,
-    onCluster: (id, former) => introduce(machine, id, former),
+    onCluster(id, former) {
+      checkSeed(former);
+      introduce(machine, id, former);
+    },
     reply: (replies) => channel.postMessage(replies),
     onFull: (error) => emit({ kind: "full", error: error && errorData(error, "ERR_STORAGE_FULL") }),
     onSnapshotFailed: (error) => emit({ kind: "snapshot-failed", error: errorData(error, error.code) }),

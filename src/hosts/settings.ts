@@ -43,6 +43,8 @@ export interface HostData {
   readonly cluster: string | undefined;
   /** See `HostOptions`. */
   readonly stuckMs: number;
+  /** The id that seeds the state machine's module and constructor; see constructor-seed.ts. */
+  readonly seed: string;
   /** The memory of `MachineCalls`. */
   readonly calls: SharedArrayBuffer;
   /** The app's preload flags that were omitted for this thread. */
@@ -63,6 +65,8 @@ export type ReplicaEvent =
   /** The replica has applied the log as of its start, and accepts calls. */
   | { readonly kind: "up"; readonly cluster: string }
   | { readonly kind: "needs-preloads" }
+  /** The prefix has another seed than the state machine was loaded with. The thread exits next. */
+  | { readonly kind: "needs-seed"; readonly seed: string }
   | { readonly kind: "snapshot"; readonly index: number; readonly bytes: number; readonly installed: boolean }
   | { readonly kind: "snapshot-failed"; readonly error: ErrorData }
   /** The replica has obtained or renewed this lease. */

@@ -127,6 +127,13 @@ export function hasModuleDrawn(): boolean {
   return hasDrawn;
 }
 
+let hasDrawnAtLoad = false;
+
+/** Whether a module or a constructor has drawn a random number in this thread, outside any command. */
+export function hasLoadingDrawn(): boolean {
+  return hasDrawnAtLoad;
+}
+
 /** Loads a module with the clock fixed at the loading time. */
 export async function whileLoading<Loaded>(load: () => Promise<Loaded>): Promise<Loaded> {
   beginCommand(LOADING);
@@ -150,6 +157,7 @@ export function commandTime(): number | undefined {
 /** 32 random bits, not cryptographically secure; undefined between commands. */
 export function commandWord(): number | undefined {
   if (entry === undefined) return undefined;
+  hasDrawnAtLoad ||= entry === LOADING;
   words ??= drawWords(entry);
   return words();
 }

@@ -98,7 +98,7 @@ describe("a host", () => {
   it.each([
     ["no JSON", "hello"],
     ["no object", "null"],
-    ["a later format", JSON.stringify({ ...GUARD, format: 3 })],
+    ["a later format", JSON.stringify({ ...GUARD, format: 4 })],
   ])("does not start on a guard with %s", async (_, value) => {
     put(layout.guard, value);
     expect((await start("h1")).failure).toMatchObject(lost(`cannot read: ${value.slice(0, 5)}`));
