@@ -23,6 +23,7 @@ import { HostReplica } from "./host-replica.ts";
 import { Layout } from "./layout.ts";
 import { replicaOf } from "./machine-replica.ts";
 import { Members } from "./members.ts";
+import { checkOneCluster } from "./one-cluster.ts";
 import type { EtcdSettings, HostData, PurgeRequest, ReplicaEvent } from "./settings.ts";
 
 // The thread of a host's replica: loads the state machine, connects to etcd, and then serves the app's calls.
@@ -62,7 +63,8 @@ async function main(
   const members = await Members.connect(settings.etcd);
   const etcd = new Failover(members, CLOCK, Math.random());
   members.onStall = (error) => emit({ kind: "stall", error: error && errorData(error, error.code) });
-  if (cluster === undefined) await reach(etcd, settings.etcd);
+  if (cluster === undefined)
+    await connect(members, etcd, settings.etcd, ({ message }) => emit({ kind: "warning", message }));
   const host = new HostReplica({
     id: name,
     cluster,
@@ -118,6 +120,20 @@ async function main(
 function introduce(machine: AnyStateMachine, cluster: string, former?: readonly FormerCluster[]): void {
   seedCommands(cluster, former);
   announceRestore(machine, cluster, former);
+}
+
+/** The first contact of a host with etcd. @throws RaftError as {@link reach} and {@link checkOneCluster} do. */
+async function connect(
+  members: Members,
+  etcd: Etcd,
+  settings: EtcdSettings,
+  warn: (error: RaftError) => void,
+): Promise<void> {
+  const answered = await checkOneCluster(members, settings.addresses, CLOCK, warn);
+  // The first request must not wait for a silent member again.
+  if (answered > 0 && answered < members.count) etcd.nextMember();
+  await reach(etcd, settings);
+  if (answered === 0) await checkOneCluster(members, settings.addresses, CLOCK, warn);
 }
 
 /** Waits for etcd's first response, even a refusal. @throws RaftError `ERR_TIMEOUT` if none arrives in time. */
