@@ -14,7 +14,7 @@ import type { InstanceOf, OptionsOf } from "../machine/class-types.ts";
 import type { ClusterCondition } from "../monitoring/cluster-condition.ts";
 import { type EventData, eventOf } from "../monitoring/cluster-event.ts";
 import type { Health, HealthOptions } from "../monitoring/health-report.ts";
-import { logText, logWarning } from "../monitoring/logger.ts";
+import { logText, logWarning, warningsTo } from "../monitoring/logger.ts";
 import { type HostOptions, parseHostOptions } from "./options.ts";
 import { ReplicaRunner } from "./replica-runner.ts";
 
@@ -101,7 +101,11 @@ export class Host extends BaseEngine implements Engine {
       },
       emit: (event) => this.#onEvent(event, isHandled),
       stallCause: (error) => this.#onStall(error),
-      warn: (message) => (logger === undefined ? process.emitWarning(message) : logText(logger, "warn", message)),
+      warn(message, code) {
+        if (code !== undefined) warningsTo(logger)(new RaftError(code, message));
+        else if (logger === undefined) process.emitWarning(message);
+        else logText(logger, "warn", message);
+      },
     });
   }
 

@@ -2,7 +2,7 @@ import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { appFlags } from "../base/app-flags.ts";
 import { deferred } from "../base/deferred.ts";
 import { type ErrorData, errorData, fromErrorData } from "../base/error-data.ts";
-import { RaftError } from "../base/errors.ts";
+import { RaftError, type RaftErrorCode } from "../base/errors.ts";
 import { Numbered } from "../base/numbered.ts";
 import { blockedBy, type PurgeAnswer, type PurgeState } from "../client/purge.ts";
 import type { EventData } from "../monitoring/cluster-event.ts";
@@ -37,7 +37,7 @@ export interface ReplicaRunnerOptions {
   /** Called with the reason why requests to etcd fail; undefined while they succeed. */
   readonly stallCause: (error: RaftError | undefined) => void;
   /** Called with a warning for the operator. */
-  readonly warn: (message: string) => void;
+  readonly warn: (message: string, code: RaftErrorCode | undefined) => void;
 }
 
 /** Starts the thread of a host's replica, and restarts it when it dies. */
@@ -192,7 +192,7 @@ export class ReplicaRunner {
         this.#purgeSteps.take(event.id)?.(event.outcome);
         break;
       case "warning":
-        if (!this.#warned.has(event.message)) warn(event.message);
+        if (!this.#warned.has(event.message)) warn(event.message, event.code);
         this.#warned.add(event.message);
         break;
       default:

@@ -59,12 +59,12 @@ async function main(
     throw new RaftError("ERR_STOPPED", "the state machine must be loaded again, with the seed of its prefix");
   };
   const kinds = loadedKinds(settings.machine.module);
-  const held = replicaOf(name, machine, kinds, calls, ({ message }) => emit({ kind: "warning", message }));
+  const warn = ({ code, message }: RaftError) => emit({ kind: "warning", code, message });
+  const held = replicaOf(name, machine, kinds, calls, warn);
   const members = await Members.connect(settings.etcd);
   const etcd = new Failover(members, CLOCK, Math.random());
   members.onStall = (error) => emit({ kind: "stall", error: error && errorData(error, error.code) });
-  if (cluster === undefined)
-    await connect(members, etcd, settings.etcd, ({ message }) => emit({ kind: "warning", message }));
+  if (cluster === undefined) await connect(members, etcd, settings.etcd, warn);
   const host = new HostReplica({
     id: name,
     cluster,

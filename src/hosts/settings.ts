@@ -1,5 +1,6 @@
 import type { MessagePort } from "node:worker_threads";
 import type { ErrorData } from "../base/error-data.ts";
+import type { RaftErrorCode } from "../base/errors.ts";
 import type { PurgeAnswer, PurgeState } from "../client/purge.ts";
 import type { MachineSpec } from "../machine/load.ts";
 import type { ThreadReport } from "../threads/supervised-thread.ts";
@@ -76,7 +77,7 @@ export type ReplicaEvent =
   /** Why requests to etcd currently fail; without an error: they succeed again. */
   | { readonly kind: "stall"; readonly error: ErrorData | undefined }
   /** A warning for the operator. Each is reported once. */
-  | { readonly kind: "warning"; readonly message: string }
+  | { readonly kind: "warning"; readonly code?: RaftErrorCode; readonly message: string }
   /** Answers the {@link PurgeRequest} with this id. */
   | { readonly kind: "purge"; readonly id: number; readonly outcome: PurgeAnswer | ErrorData }
   /** `progress` means that a snapshot chunk was written. */
