@@ -190,4 +190,20 @@ export const EXCEPTIONS: readonly Exception[] = [
       "`inspect` lists a store whose disk is silent as `UNKNOWN` and not as refused, and a backup that lacks only such " +
       "stores fails with `ERR_STORAGE_FAILED`, since they may be intact. The exit codes are the same.",
   },
+  {
+    versions: ["e88c317", "3582db5", "90eb0ef"],
+    reason: "`Host` has `health`, as the manual promises of every cluster. Only a complete mock notices that.",
+  },
+  {
+    versions: ["e88c317", "3582db5", "90eb0ef"],
+    reason:
+      "While etcd is full, a read of an object overtakes the calls of its process that wait for room, where it timed " +
+      "out behind them. Await a write before a read that must see it.",
+  },
+  {
+    versions: ["e88c317", "3582db5", "90eb0ef"],
+    reason:
+      "Hosts of these releases refuse a prefix to which this version has moved a user's state machine, since its " +
+      "constructor would draw other random numbers there. A move cannot tell whether it draws any. Upgrade the hosts.",
+  },
 ];
