@@ -1,0 +1,41 @@
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { beforeAll, describe, it } from "vitest";
+import { startEtcd } from "../../src/etcd/index.ts";
+import { simulate } from "../../src/testing/index.ts";
+import { CASES } from "./cases.ts";
+import { ENGINES, type EngineName, machineOf, type Storage } from "./engines.ts";
+
+let storage: Storage;
+
+beforeAll(async () => {
+  const folder = await mkdtemp(join(tmpdir(), "contract-"));
+  const etcd = await startEtcd({ peers: 1, durability: "process" });
+  storage = { folder, etcdHosts: etcd.hosts };
+  return async () => {
+    await etcd.stop();
+    await rm(folder, { recursive: true, force: true });
+  };
+});
+
+describe.each(Object.keys(ENGINES) as EngineName[])("%s", (engine) => {
+  // Windows has no `attach`.
+  const itRuns = it.skipIf(engine === "attached" && process.platform === "win32").concurrent;
+  for (const { rule, machine, script, outcome, except } of CASES) {
+    itRuns(`${rule}: ${machine}`, async ({ expect }) => {
+      await using app = new ENGINES[engine](storage);
+      expect(await script(app, machine)).toMatchObject(except?.[engine]?.outcome ?? outcome);
+    });
+  }
+});
+
+describe("simulate", () => {
+  for (const { rule, machine } of CASES.filter(({ isSimulated }) => isSimulated)) {
+    it(`${rule}: ${machine}`, async ({ expect }) => {
+      const options = { seeds: [1, 100], forMs: 2_000, threads: 0, shrink: false } as const;
+      const { failures } = await simulate({ ...options, machine: machineOf(machine) });
+      expect(failures[0]?.result.violation?.message).toMatch(/The cause is|restore\(\)|finish\(\)/);
+    });
+  }
+});
