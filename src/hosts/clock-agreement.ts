@@ -6,8 +6,8 @@ import type { Presence, Report } from "./presence.ts";
 const PAUSE_MS = 2_000;
 
 const SLEWING =
-  "the clock that commands see differs from this host's by over a second, and the hosts do not agree on the time, " +
-  "so it is only slewed. Synchronize their clocks, and upgrade those that run an earlier version of flotilla. " +
+  "the hosts' clocks differ by over a second, or not all have confirmed a step forward, so the clock that commands see " +
+  "is only slewed. Synchronize their clocks, and upgrade those that run an earlier version of flotilla. " +
   "If this host is the only one and its clock is right, restart it";
 
 export interface ClockAgreementOptions {
@@ -39,11 +39,15 @@ export class ClockAgreement {
     if (this.#lags) void this.#ask();
   }
 
-  /** Another host has published a report. One that seems behind may only be late, which a fresh one will show. */
+  /**
+   * Another host has published a report. One that seems behind may only be late, which a fresh one will show. While a
+   * step is pending it counts at once, since that host may leave before it answers.
+   */
   seen(report: Report): void {
-    if (!this.#hasSeenDisagreement && disagrees(report, this.#options.clock.wall(), this.#options.clock.wall())) {
-      void this.#ask();
-    }
+    const wall = this.#options.clock.wall();
+    if (this.#hasSeenDisagreement || !disagrees(report, wall, wall)) return;
+    this.#hasSeenDisagreement = this.#lags;
+    void this.#ask();
   }
 
   get #lags(): boolean {

@@ -79,29 +79,33 @@ export class Presence {
 
   /** Requests the other hosts' reports, and waits briefly for them. @throws EtcdError; it does not retry. */
   async requestReports(): Promise<Report[]> {
-    const reports = await this.#request(({ value }) => parse(value)?.isLeaving === false);
+    const reports = await this.#request("staying");
     return reports.filter((report) => report !== undefined);
   }
 
   /**
    * Like {@link requestReports}, with an element for every other host that has a key: undefined if it is silent.
+   * Each report was written after this call.
    * @returns undefined if this host has no key, so that it cannot ask.
    */
   async requestAllReports(): Promise<(Report | undefined)[] | undefined> {
-    return this.#options.lease() === undefined ? undefined : this.#request(() => true);
+    return this.#options.lease() === undefined ? undefined : this.#request("all");
   }
 
-  async #request(isAwaited: (host: KeyValue) => boolean): Promise<(Report | undefined)[]> {
+  async #request(whom: "staying" | "all"): Promise<(Report | undefined)[]> {
     const { requests, layout, clock } = this.#options;
     const request = { reports: new Map<string, Published>(), onReport() {} };
     this.#pending.add(request);
     try {
       const revision = await this.#put(true);
       const { kvs } = await requests.etcd.call("Range", layout.hosts);
+      const isAwaited = (host: KeyValue) => whom === "all" || reportIn(host)?.isLeaving === false;
       const others = kvs.filter((host) => host.key !== this.#key && isAwaited(host));
       const reportOf = ({ key }: KeyValue) => {
         const report = request.reports.get(key);
-        return report !== undefined && (report.answers >= revision || report.isAsking) ? report : undefined;
+        // A host's own request may be older than this one, so it does not tell the time.
+        if (whom === "staying" && report?.isAsking) return report;
+        return report !== undefined && report.answers >= revision ? report : undefined;
       };
       await new Promise<void>((resolve) => {
         request.onReport = () => others.every((other) => reportOf(other) !== undefined) && resolve();
@@ -115,8 +119,9 @@ export class Presence {
   }
 
   /** The watch has delivered a host's key. */
-  take({ key, value, mod_revision }: KeyValue): void {
-    const report = key === this.#key ? undefined : parse(value);
+  take(host: KeyValue): void {
+    const { key, mod_revision } = host;
+    const report = key === this.#key ? undefined : reportIn(host);
     if (report === undefined) return;
     this.#options.onReport(report, asText(key.slice(this.#options.layout.hosts.key.length)));
     if (report.isAsking) {
@@ -124,6 +129,8 @@ export class Presence {
       this.publish();
     }
     for (const request of this.#pending) {
+      // A host's request may reach etcd after an answer that it has written later.
+      if (report.answers < (request.reports.get(key)?.answers ?? 0)) continue;
       request.reports.set(key, report);
       request.onReport();
     }
@@ -166,10 +173,6 @@ export class Presence {
 
 /** The report under a host's key. Undefined if an earlier version has written none. */
 export function reportIn({ value }: KeyValue): Published | undefined {
-  return parse(value);
-}
-
-function parse(value: Uint8Array): Published | undefined {
   const found = unlessThrown(() => JSON.parse(Buffer.from(value).toString()));
   return Array.isArray(found?.marks) ? found : undefined;
 }

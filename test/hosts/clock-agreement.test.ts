@@ -39,6 +39,12 @@ async function hoursAhead(host: SimHost, afterMs = 5_000): Promise<number> {
   return Math.abs(Math.round((result - time.clock().wall()) / HOUR));
 }
 
+/** Writes the report of a host that never answers a request. */
+function report(fields: { wall: number; isAsking?: boolean }): void {
+  const value = Buffer.from(JSON.stringify({ joined: 1, marks: [], isLeaving: false, answers: 0, ...fields }));
+  etcd.change("Put", { key: new Layout(PREFIX).host("other"), value });
+}
+
 it.each([[["a"]], [["a", "b", "c"]]])("follows a step of all clocks of %j, without a warning", async (names) => {
   const hosts: SimHost[] = [];
   for (const name of names) hosts.push(await start(name));
@@ -62,6 +68,25 @@ it.each(["steps", "joins"])("does not follow one clock that %s, even after the o
   expect(await hoursAhead(wrong)).toBe(0);
   await time.settled(right.stop());
   expect([await hoursAhead(wrong), wrong.warnings]).toEqual([0, SLEWED]);
+});
+
+it("does not step alone if the host that disagreed has left before it could be asked", async () => {
+  const host = await start("a");
+  ahead = { a: HOUR };
+  report({ wall: time.clock().wall() });
+  etcd.change("DeleteRange", { key: new Layout(PREFIX).host("other") });
+  expect([await hoursAhead(host), host.warnings]).toEqual([0, SLEWED]);
+});
+
+it("does not take reports that arrive late for another clock", async () => {
+  const host = await start("a");
+  const wall = time.clock().wall() - 5_000;
+  report({ wall });
+  report({ wall, isAsking: true });
+  expect([await hoursAhead(host), host.warnings]).toEqual([0, []]);
+  etcd.change("DeleteRange", { key: new Layout(PREFIX).host("other") });
+  ahead = { a: HOUR };
+  expect(await hoursAhead(host)).toBe(1);
 });
 
 it("waits for a silent host until its key has expired", async () => {
