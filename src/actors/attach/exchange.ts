@@ -29,6 +29,8 @@ export function refuse(
  * positive ids and pass unchanged, and the guests' calls get negative ones.
  */
 export class Exchange {
+  /** Whether anyone has proposed through it. */
+  hasProposals = false;
   readonly #channels = new Map<number, SharedChannel>();
   readonly #guests = new Set<Guest>();
   readonly #appliedBy: (peer: PeerId) => number;
@@ -56,7 +58,10 @@ export class Exchange {
           }
           onReply(reply);
         }, onClose),
-      send: (request) => port.send(request),
+      send: (request) => {
+        this.hasProposals ||= request.kind === "propose";
+        port.send(request);
+      },
       drain: () => port.drain(),
       poll: port.poll,
       close: () => {
@@ -80,6 +85,7 @@ export class Exchange {
 
   /** Forwards a request, unless its channel has closed: the guest is about to learn that. */
   send(guest: Guest, channel: number, request: ChannelRequest): void {
+    this.hasProposals ||= request.kind === "propose";
     if (this.#isSealed && request.kind === "propose")
       refuse(guest, channel, request, "ERR_NOT_LEADER", "the owner is stopping");
     else this.#channels.get(channel)?.send(guest, request);

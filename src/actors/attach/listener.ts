@@ -9,6 +9,7 @@ import type { ChannelRequest } from "../../client/protocol.ts";
 import type { PurgeStep } from "../../client/purge.ts";
 import { MAX_COMMAND_BYTES } from "../../options/schema.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
+import type { SnapshotDemand } from "../shared/protocol.ts";
 import { type Exchange, type Guest, refuse } from "./exchange.ts";
 import { proofFile, removeProof } from "./files.ts";
 import { readFrames, writeFrame } from "./frames.ts";
@@ -89,13 +90,14 @@ export class Listener {
 
   /**
    * The owner begins to stop.
-   * @returns whether an attached process needs a snapshot. If so, no further command is accepted.
+   * @returns undefined unless an attached process needs a snapshot. If one does, no further command is accepted.
    */
-  prepareStop(): boolean {
+  prepareStop(): SnapshotDemand | undefined {
     this.#isStopping = true;
-    const needsSnapshot = [...this.#guests].some((guest) => guest.needsSnapshot);
-    if (needsSnapshot) this.#service?.exchange.seal();
-    return needsSnapshot;
+    const exchange = this.#service?.exchange;
+    if (exchange === undefined || ![...this.#guests].some((guest) => guest.needsSnapshot)) return undefined;
+    exchange.seal();
+    return { hasProposals: exchange.hasProposals };
   }
 
   /** Closes all connections, and removes the sockets; see `Sockets.close`. */

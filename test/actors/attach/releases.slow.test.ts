@@ -84,6 +84,26 @@ test("an admitted release takes over when only the supervisor of the owner is st
   expect((await next.query<Balance>(null, PATIENT)).versions).toHaveLength(2);
 });
 
+test.each(["stop", "pause", "crash"] as const)("an admitted release takes over after a peer's %s()", async (end) => {
+  const directory = await newDirectory();
+  const machine = walletOf({ version: 1, appliesSince: 1 });
+  const owner = await share(directory, { peers: 3, machine, restart: false });
+  const { next } = await attachWarned(directory, { version: 2, appliesSince: 2 }, 3);
+  await owner.supervisor?.peer("p3")[end]();
+  await next.session().propose(100, PATIENT);
+  await owner.stop();
+  expect((await next.query<Balance>(null, PATIENT)).versions).toEqual([1]);
+});
+
+test("a cluster that was never used is taken over without a snapshot of the old release", async () => {
+  const directory = await newDirectory();
+  const owner = await start(directory, { version: 1, appliesSince: 1 });
+  const { next } = await attachWarned(directory, { version: 2, appliesSince: 2 });
+  await owner.stop();
+  await next.query(null, PATIENT);
+  expect(await next.supervisor?.peer("p1").status()).toMatchObject({ snapshotIndex: 0 });
+});
+
 test("a release that can replay the owner's commands causes neither a warning nor a snapshot", async () => {
   const { directory, owner } = await serving({ version: 1, appliesSince: 1 });
   const { next, warnings } = await attachWarned(directory, { version: 2, appliesSince: 1 });
