@@ -4,6 +4,7 @@ import { overlap } from "../machine/kind-rules.ts";
 import { is } from "./etcd.ts";
 import { asText, decodeJson, encodeJson, type Guard, isSameCode, type Manifest } from "./layout.ts";
 import { admitKinds } from "./prefix-kinds.ts";
+import { readHosts } from "./presence.ts";
 import { Replaced, readOutline, type StartPoint } from "./stored-log.ts";
 import { claim, needsVersionsOf, replaceGuard, Takeover, type TakeoverOptions } from "./takeover.ts";
 
@@ -18,14 +19,14 @@ interface JoinOptions extends TakeoverOptions {
  * newer flotilla; as {@link admitKinds} and {@link Takeover.step} do.
  */
 export async function join(options: JoinOptions): Promise<StartPoint> {
-  const { requests, layout, code } = options;
+  const { code } = options;
   const needsVersions = needsVersionsOf(options.declaration);
   const takeover = new Takeover(options);
   for (;;) {
     const start = await findOrCreate(options);
     const { guard } = start;
     try {
-      const { kvs: hosts } = await requests.call("Range", layout.hosts);
+      const hosts = await readHosts(options);
       const kinds = await admitKinds(options, start, hosts.length > 0);
       if (!isSameCode(guard.code, code)) await takeover.step(start, hosts, kinds);
       // A host with newer code is waiting for the final snapshot, or has died. Reopen the log for this host.

@@ -2,6 +2,7 @@ import { RaftError } from "../base/errors.ts";
 import { BackupEncoder } from "../storage/backup/backup-format.ts";
 import { delay, performance } from "../timers.ts";
 import { contentOf } from "./backup-content.ts";
+import { readHosts } from "./presence.ts";
 import { type PrefixClient, Replaced, readOutline } from "./stored-log.ts";
 
 /**
@@ -40,8 +41,8 @@ async function waitForNoHosts(place: PrefixClient): Promise<void> {
   }
 }
 
-async function countHosts({ requests, layout }: PrefixClient): Promise<number> {
-  return (await requests.call("Range", { ...layout.hosts, count_only: true })).count;
+async function countHosts(place: PrefixClient): Promise<number> {
+  return (await readHosts(place)).length;
 }
 
 function hostStarted(): RaftError {

@@ -2,9 +2,9 @@ import { type Clock, sleep } from "../base/clock.ts";
 import { unlessThrown } from "../base/thrown.ts";
 import { is } from "./etcd.ts";
 import type { GenerationStart } from "./generation-starts.ts";
-import { asText } from "./layout.ts";
+import { asText, type Layout } from "./layout.ts";
 import type { Mark } from "./result-digest.ts";
-import type { KeyValue, PrefixClient } from "./stored-log.ts";
+import type { KeyValue, PrefixClient, PrefixReader } from "./stored-log.ts";
 
 /**
  * How long a host waits for the others' reports, in milliseconds. A killed host keeps its key for a while, but never
@@ -33,6 +33,8 @@ export interface Report {
 
 /** The value of a host's key, in JSON. Earlier versions of flotilla wrote an empty value. */
 interface Published extends Report {
+  /** The name in the host's key. Missing in the reports of earlier versions. */
+  readonly host?: string;
   /** Whether this requests an immediate report from the other hosts. */
   readonly isAsking: boolean;
   /** The revision of the last such request that the host has seen. */
@@ -100,7 +102,7 @@ export class Presence {
       const revision = await this.#put(true);
       const { kvs } = await requests.etcd.call("Range", layout.hosts);
       const isAwaited = (host: KeyValue) => whom === "all" || reportIn(host)?.isLeaving === false;
-      const others = kvs.filter((host) => host.key !== this.#key && isAwaited(host));
+      const others = kvs.filter((host) => host.key !== this.#key && isHost(host, layout) && isAwaited(host));
       const reportOf = ({ key }: KeyValue) => {
         const report = request.reports.get(key);
         // A host's own request may be older than this one, so it does not tell the time.
@@ -121,7 +123,7 @@ export class Presence {
   /** The watch has delivered a host's key. */
   take(host: KeyValue): void {
     const { key, mod_revision } = host;
-    const report = key === this.#key ? undefined : reportIn(host);
+    const report = key !== this.#key && isHost(host, this.#options.layout) ? reportIn(host) : undefined;
     if (report === undefined) return;
     this.#options.onReport(report, asText(key.slice(this.#options.layout.hosts.key.length)));
     if (report.isAsking) {
@@ -151,12 +153,13 @@ export class Presence {
 
   /** @returns the revision; 0 if the host has no lease. */
   async #put(isAsking: boolean): Promise<number> {
-    const { requests, report } = this.#options;
+    const { requests, report, host } = this.#options;
     const lease = this.#options.lease();
     if (lease === undefined) return 0;
     const value = Buffer.from(
       JSON.stringify({
         ...report(),
+        host,
         isAsking,
         answers: this.#lastRequest,
         snapshotsOnRequest: true,
@@ -169,6 +172,19 @@ export class Presence {
       throw error;
     }
   }
+}
+
+/** The keys of the hosts that are up. @throws EtcdError */
+export async function readHosts({ requests, layout }: PrefixReader): Promise<KeyValue[]> {
+  const { kvs } = await requests.call("Range", layout.hosts);
+  return kvs.filter((kv) => isHost(kv, layout));
+}
+
+/** Whether a key under `hosts/` is that of a host, and not of a longer prefix. A host's name may have any form. */
+function isHost(kv: KeyValue, layout: Layout): boolean {
+  const report = reportIn(kv);
+  if (report === undefined) return kv.value.length === 0;
+  return report.host === undefined || layout.host(report.host) === kv.key;
 }
 
 /** The report under a host's key. Undefined if an earlier version has written none. */

@@ -128,6 +128,17 @@ describe("a host", () => {
     expect(keysIn(layout.everything)).toEqual(expect.arrayContaining(keys));
   });
 
+  it.each(["hosts/", "hosts/eu/"])("does not take the keys of the prefix %s for hosts", async (rest) => {
+    const host = await withCommand();
+    const report = etcd.read({ key: layout.host("h1") }).kvs[0]?.value ?? "";
+    await settled(host.stop());
+    putNeighbour(PREFIX + rest);
+    put(new Layout(PREFIX + rest).host("h1"), report);
+    await settled(buffer(moveOut(place)));
+    const next = new SimHost("h2", etcd, time, { code: { version: 9, hash: "" } });
+    await time.until(() => next.isUp, 2_000, "a takeover");
+  });
+
   it("stops when another state machine takes its prefix", async () => {
     const host = await withCommand();
     put(layout.guard, encodeJson(GUARD));
@@ -162,7 +173,7 @@ describe("a host", () => {
   ])("that has started during a move out, and %s, keeps its backup from being completed", async (_, key) => {
     await settled((await withCommand()).stop());
     const move = async () => {
-      for await (const _ of moveOut(place)) put(key, "written");
+      for await (const _ of moveOut(place)) put(key, "");
     };
     await expect(settled(move())).rejects.toThrow("a host has started during the move");
   });
