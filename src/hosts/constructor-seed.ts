@@ -1,5 +1,7 @@
+import { formerOf } from "../backup/make-cluster.ts";
 import type { FormerCluster } from "../machine/command-clock.ts";
 import type { Kinds } from "../machine/kind-rules.ts";
+import type { BackupHeader } from "../storage/backup/backup-format.ts";
 
 /*
  * A state machine's module and constructor draw their random numbers as entry 0. In a directory, the first cluster of
@@ -14,11 +16,19 @@ export function constructorSeedOf(past: Lineage = []): string {
   return past.find(isOfConstructor)?.cluster ?? "";
 }
 
-/** A backup's lineage as a guard's `past`. @param former includes the cluster of the backup. */
-export function pastOf(former: Lineage, kinds: Kinds | undefined): Lineage {
-  const [first] = former;
-  if (first === undefined || !mayDraw(kinds) || former.some(isOfConstructor)) return former;
-  return [{ cluster: first.cluster, lastIndex: 0 }, ...former];
+/** The lineage of a directory's backup as a guard's `past`. */
+export function pastOf(header: BackupHeader): Lineage {
+  const former = formerOf(header);
+  if (!mayDraw(header.machineKinds) || former.some(isOfConstructor) || hasRunOnlyOnHosts(header)) return former;
+  return [{ cluster: header.former?.[0]?.cluster ?? header.cluster, lastIndex: 0 }, ...former];
+}
+
+/**
+ * Whether a directory has added nothing to a log that hosts have created. Backups of earlier versions do not record the
+ * seed of hosts, but only their log begins without a configuration, and so with a state at index 0.
+ */
+function hasRunOnlyOnHosts({ state, former, lastIndex }: BackupHeader): boolean {
+  return state?.index === 0 && former?.length === 1 && former[0]?.lastIndex === lastIndex;
 }
 
 /** A guard's `past` as a backup's `former`. */

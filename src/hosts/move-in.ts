@@ -1,6 +1,5 @@
 import { randomUUID } from "node:crypto";
 import { crc32 } from "node:zlib";
-import { formerOf } from "../backup/make-cluster.ts";
 import { RaftError } from "../base/errors.ts";
 import { withAdvice } from "../directory/advice.ts";
 import type { Fields } from "../etcd/proto/messages.ts";
@@ -53,7 +52,7 @@ export class Mover {
       former: [],
       isClosing: false,
       by: "move",
-      past: pastOf(formerOf(header), header.machineKinds),
+      past: pastOf(header),
     };
     await this.#begin(guard);
     // Without a snapshot the backup begins at entry 2. Entry 1 was the peers' configuration.

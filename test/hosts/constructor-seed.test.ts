@@ -1,8 +1,19 @@
 import { afterEach, expect, it } from "vitest";
 import { constructorSeedOf, formerOfHosts, pastOf } from "../../src/hosts/constructor-seed.ts";
 import { commandWord, type FormerCluster, runAt, seedCommands } from "../../src/machine/command-clock.ts";
+import { type BackupHeader, INITIAL_STATE } from "../../src/storage/backup/backup-format.ts";
 
 const MOVED = [{ cluster: "directory", lastIndex: 5 }];
+const HEADER: BackupHeader = {
+  flotilla: "",
+  time: "",
+  cluster: "directory",
+  peers: ["p1"],
+  machineKinds: ["own"],
+  currentTerm: 1,
+  state: null,
+  lastIndex: 5,
+};
 
 afterEach(() => seedCommands(""));
 
@@ -14,14 +25,24 @@ function draw(index: number, cluster: string, former?: readonly FormerCluster[])
 it.each([
   ["that hosts have created", undefined],
   ["that an earlier version has moved", MOVED],
-  ["that this version has moved", pastOf(MOVED, ["own"])],
+  ["that this version has moved", pastOf(HEADER)],
 ])("a backup of a prefix %s keeps the seeds of the constructor, migrations and commands", (_, past) => {
   const former = [...(formerOfHosts("hosts", past, ["own"]) ?? []), { cluster: "hosts", lastIndex: 9 }];
   expect(draw(0, "restored", former)).toBe(draw(0, constructorSeedOf(past)));
   for (const index of [-3, -1, 1, 5, 6, 9]) expect(draw(index, "restored", former)).toBe(draw(index, "hosts", past));
 });
 
+const HOSTS = { cluster: "hosts", lastIndex: 5 };
+
+it.each([
+  ["keeps their seed", [HOSTS], 5, ""],
+  ["has the directory's seed once that has run", [HOSTS], 6, "hosts"],
+  ["has the seed of the directory that they came from", [...MOVED, HOSTS], 5, "directory"],
+])("a move of a restored backup that does not record the seed of its hosts %s", (_, former, lastIndex, seed) => {
+  expect(constructorSeedOf(pastOf({ ...HEADER, state: INITIAL_STATE, former, lastIndex }))).toBe(seed);
+});
+
 it("leaves the lineage of a built-in state machine as it is", () => {
-  expect(pastOf(MOVED, ["objects"])).toEqual(MOVED);
+  expect(pastOf({ ...HEADER, machineKinds: ["objects"] })).toEqual(MOVED);
   expect(formerOfHosts("hosts", undefined, ["map"])).toBeUndefined();
 });
