@@ -19,9 +19,9 @@ import { delay, setImmediate } from "../timers.ts";
 import { constructorSeedOf } from "./constructor-seed.ts";
 import { type Etcd, isRefusal, refusalOf, timeoutOf } from "./etcd.ts";
 import { Failover } from "./failover.ts";
-import { HostReplica } from "./host-replica.ts";
+import { HostReplica, type HostReplicaOptions } from "./host-replica.ts";
 import { Layout } from "./layout.ts";
-import { replicaOf } from "./machine-replica.ts";
+import { type MachineReplica, replicaOf } from "./machine-replica.ts";
 import { Members } from "./members.ts";
 import { checkOneCluster } from "./one-cluster.ts";
 import type { EtcdSettings, HostData, PurgeRequest, ReplicaEvent } from "./settings.ts";
@@ -37,30 +37,13 @@ const POLL_MS = 200;
 
 const CLOCK: Clock = { ...NODE_CLOCK, now: monotonicNow };
 
-async function main(
-  { settings, name, cluster, seed, stuckMs, calls: memory, leftOut, channel }: HostData,
-  app: Parent,
-): Promise<void> {
-  const emit = (event: ReplicaEvent) => app.send(event);
-  const calls = new MachineCalls(memory, 0);
-  watchProgress(() => calls.progress());
-  calls.enter("load", 0);
-  const machine = await loadMachine(settings.machine, leftOut, seed, [], calls).catch((error: unknown) => {
-    if (mayLoadOnRetry(error, leftOut)) emit({ kind: "needs-preloads" });
-    throw error;
-  });
-  calls.leave();
-  const dependsOnSeed = hasLoadingDrawn();
-  // The machine loads before etcd is asked, so its seed is a guess. Only a new thread evaluates a module again.
-  const checkSeed = (former?: readonly FormerCluster[]) => {
-    const needed = constructorSeedOf(former);
-    if (!dependsOnSeed || needed === seed) return;
-    emit({ kind: "needs-seed", seed: needed });
-    throw new RaftError("ERR_STOPPED", "the state machine must be loaded again, with the seed of its prefix");
-  };
-  const kinds = loadedKinds(settings.machine.module);
+type Emit = (event: ReplicaEvent) => void;
+
+async function main(data: HostData, app: Parent): Promise<void> {
+  const { settings, name, cluster, stuckMs, channel } = data;
+  const emit: Emit = (event) => app.send(event);
   const warn = ({ code, message }: RaftError) => emit({ kind: "warning", code, message });
-  const held = replicaOf(name, machine, kinds, calls, warn);
+  const machine = await loadReplica(data, emit, warn);
   const members = await Members.connect(settings.etcd);
   const etcd = new Failover(members, CLOCK, Math.random());
   members.onStall = (error) => emit({ kind: "stall", error: error && errorData(error, error.code) });
@@ -73,24 +56,12 @@ async function main(
     etcd,
     layout: new Layout(settings.etcd.prefix),
     clock: CLOCK,
-    ...held,
-    async spareReplica(id, former) {
-      checkSeed(former);
-      calls.enter("load", 0);
-      const spare = await loadMachine(settings.machine, leftOut, seed, [], calls);
-      calls.leave();
-      introduce(spare, id, former);
-      return replicaOf(name, spare, kinds, calls);
-    },
+    ...machine,
     compacts: settings.etcd.compact,
     quotaBytes: settings.etcd.quotaBytes,
     minLogBytes: MIN_LOG_BYTES,
     trace: settings.trace,
     stuckMs,
-    onCluster(id, former) {
-      checkSeed(former);
-      introduce(machine, id, former);
-    },
     reply: (replies) => channel.postMessage(replies),
     onFull: (error) => emit({ kind: "full", error: error && errorData(error, "ERR_STORAGE_FULL") }),
     onSnapshotFailed: (error) => emit({ kind: "snapshot-failed", error: errorData(error, error.code) }),
@@ -114,6 +85,48 @@ async function main(
   await host.begin();
   channel.on("message", (request: ChannelRequest) => host.request(request));
   emit({ kind: "up", cluster: host.cluster });
+}
+
+/** Loads the state machine. @returns the options of `HostReplica` that depend on it. */
+async function loadReplica(
+  { settings, name, seed, calls: memory, leftOut }: HostData,
+  emit: Emit,
+  warn: (error: RaftError) => void,
+): Promise<MachineReplica & Pick<HostReplicaOptions, "spareReplica" | "onCluster">> {
+  const calls = new MachineCalls(memory, 0);
+  watchProgress(() => calls.progress());
+  const load = async () => {
+    calls.enter("load", 0);
+    const loaded = await loadMachine(settings.machine, leftOut, seed, [], calls);
+    calls.leave();
+    return loaded;
+  };
+  const machine = await load().catch((error: unknown) => {
+    if (mayLoadOnRetry(error, leftOut)) emit({ kind: "needs-preloads" });
+    throw error;
+  });
+  const dependsOnSeed = hasLoadingDrawn();
+  // The machine loads before etcd is asked, so its seed is a guess. Only a new thread evaluates a module again.
+  const checkSeed = (former?: readonly FormerCluster[]) => {
+    const needed = constructorSeedOf(former);
+    if (!dependsOnSeed || needed === seed) return;
+    emit({ kind: "needs-seed", seed: needed });
+    throw new RaftError("ERR_STOPPED", "the state machine must be loaded again, with the seed of its prefix");
+  };
+  const kinds = loadedKinds(settings.machine.module);
+  return {
+    ...replicaOf(name, machine, kinds, calls, warn),
+    async spareReplica(id, former) {
+      checkSeed(former);
+      const spare = await load();
+      introduce(spare, id, former);
+      return replicaOf(name, spare, kinds, calls);
+    },
+    onCluster(id, former) {
+      checkSeed(former);
+      introduce(machine, id, former);
+    },
+  };
 }
 
 /** Tells a state machine, and the random numbers of its commands, which cluster they belong to. */
