@@ -31,6 +31,8 @@ export interface UnfinishedReplacement {
 export interface ClusterCondition extends Incidents {
   readonly peers?: readonly { readonly id: PeerId; readonly state: string; readonly isLearner: boolean }[];
   readonly lagging?: readonly PeerId[];
+  /** The first warning, since the start, of a peer whose replay has differed from what it had computed before. */
+  readonly replayDifference?: string | undefined;
   readonly voters?: readonly { readonly id: PeerId; readonly directory: string }[];
   /** The option of that name. A peer that was added later may be in another directory. */
   readonly directories?: readonly string[] | undefined;

@@ -20,6 +20,7 @@ export function* clusterProblems(cluster: ClusterCondition, overdueMs: number): 
       "It is not catching up. Look for a slow disk, a busy CPU, or a slow apply or restore, or write less.";
     yield warning("peer-lagging", `The peer ${id} is more than ${durationOf(LAG_MS)} behind`, advice);
   }
+  yield* replayProblems(cluster);
   yield* replacementProblems(cluster);
   yield* placementProblems(cluster);
   if (cluster.recentElections >= MANY_ELECTIONS) {
@@ -57,6 +58,13 @@ function* peerProblems({ peers, failures, failedRepairs, findings }: ClusterCond
   for (const [id, cause] of findings) {
     const advice = "Take a backup, and examine the stores with flotilla inspect.";
     yield warning("peer-damaged", `The data of the peer ${id} has failed a check`, withCause(advice, cause));
+  }
+}
+
+function* replayProblems({ replayDifference }: ClusterCondition): Generator<HealthProblem> {
+  if (replayDifference !== undefined) {
+    const advice = withCause("This warning lasts until the next start.", replayDifference);
+    yield warning("replay-differs", "A replay of the log has differed from the earlier run", advice);
   }
 }
 

@@ -17,6 +17,7 @@ export type ProblemCode =
   | "peer-down"
   | "peer-lagging"
   | "peer-damaged"
+  | "replay-differs"
   | "repair-failed"
   | "replacement-unfinished"
   | "placement"
