@@ -1,8 +1,8 @@
-import { types } from "node:util";
 import { forgetAbort, whenAborted } from "../base/abort.ts";
 import type { Outcome } from "../base/deferred.ts";
 import type { RaftError } from "../base/errors.ts";
 import { interruptible } from "../base/interruptible.ts";
+import { isEqual } from "../base/is-equal.ts";
 import { decode, pack } from "../machine/codec.ts";
 import { type ByteRange, wholeOf } from "../raft/entry.ts";
 import type { Call } from "./call.ts";
@@ -92,21 +92,3 @@ export class Watch implements Watched {
     return reader;
   }
 }
-
-/** Compares decoded values, whatever the order of their keys. Unlike in `isDeepStrictEqual`, invalid dates are equal. */
-function isEqual(one: unknown, other: unknown): boolean {
-  if (typeof one !== "object" || typeof other !== "object" || one === null || other === null) {
-    return Object.is(one, other);
-  }
-  if (Array.isArray(one)) {
-    return Array.isArray(other) && one.length === other.length && one.every((item, at) => isEqual(item, other[at]));
-  }
-  if (kindOf(one) !== kindOf(other)) return false;
-  if (ArrayBuffer.isView(one)) return Buffer.compare(one as Uint8Array, other as Uint8Array) === 0;
-  const keys = Object.keys(one);
-  if (keys.length !== Object.keys(other).length) return false;
-  if (types.isDate(one)) return Object.is(one.getTime(), (other as Date).getTime());
-  return keys.every((key) => Object.hasOwn(other, key) && isEqual(Reflect.get(one, key), Reflect.get(other, key)));
-}
-
-const kindOf = (value: object) => Object.prototype.toString.call(value);

@@ -1,4 +1,4 @@
-import { isDeepStrictEqual } from "node:util";
+import { isEqual } from "../base/is-equal.ts";
 import type { AppliedEntry } from "../monitoring/trace.ts";
 import type { PeerId } from "../raft/message.ts";
 import { AppliedResults } from "./applied-results.ts";
@@ -115,7 +115,7 @@ export class AppliedLog {
     const peers = new Set<PeerId>();
     const wanted = asApplied(command);
     for (const { index, kind, command: applied } of this.#entries.values()) {
-      if (kind !== "command" || !isDeepStrictEqual(applied, wanted)) continue;
+      if (kind !== "command" || !isEqual(applied, wanted)) continue;
       for (const peer of this.peersAt(index)) peers.add(peer);
     }
     return [...peers];
@@ -169,7 +169,7 @@ function outOfOrder({ peer, incarnation, expected, index }: Gap): string {
 }
 
 function isSameEntry(one: AppliedEntry, other: AppliedEntry): boolean {
-  return one.term === other.term && one.kind === other.kind && isDeepStrictEqual(one.command, other.command);
+  return one.term === other.term && one.kind === other.kind && isEqual(one.command, other.command);
 }
 
 function describe({ kind, term, command }: AppliedEntry): string {

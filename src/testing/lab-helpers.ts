@@ -1,4 +1,3 @@
-import { isDeepStrictEqual } from "node:util";
 import type { Faults } from "../actors/fault-control.ts";
 import { takingOnePeer } from "../actors/fault-options.ts";
 import type { Peer } from "../actors/peer-handle.ts";
@@ -6,6 +5,7 @@ import type { PeerStatus } from "../actors/shared/status-table.ts";
 import type { Counters } from "../actors/transport/network.ts";
 import { deferred } from "../base/deferred.ts";
 import { RaftError } from "../base/errors.ts";
+import { isEqual } from "../base/is-equal.ts";
 import { lenientOptions, type Warn } from "../base/option-names.ts";
 import { FLAG, isOn, optionType } from "../base/option-types.ts";
 import { type PeerRef, peerIdOf } from "../base/peer-ref.ts";
@@ -211,7 +211,7 @@ export function labHelpers<Handle extends LabPeer>(
   function agreement(index: number, command: unknown, expectedPeers: number): "agreed" | "lost" | undefined {
     const entry = log.at(index);
     if (entry === undefined) return undefined;
-    if (!isDeepStrictEqual(entry.command, asApplied(command))) return cluster.isStrict ? undefined : "lost";
+    if (!isEqual(entry.command, asApplied(command))) return cluster.isStrict ? undefined : "lost";
     return peersAt(index).length >= expectedPeers ? "agreed" : undefined;
   }
 

@@ -1,4 +1,3 @@
-import { isDeepStrictEqual } from "node:util";
 import type { Faults } from "../actors/fault-control.ts";
 import type { Peer } from "../actors/peer-handle.ts";
 import type { Supervisor } from "../actors/supervisor.ts";
@@ -6,6 +5,7 @@ import { DRAWN_RULES, type LinkRule } from "../actors/transport/faults.ts";
 import { NODE_CLOCK, sleep } from "../base/clock.ts";
 import { RaftError } from "../base/errors.ts";
 import { invalidOption } from "../base/invalid-option.ts";
+import { isEqual } from "../base/is-equal.ts";
 import { lenientOptions } from "../base/option-names.ts";
 import { FUNCTION, oneOf, optionType, required, SIGNAL, tolerant } from "../base/option-types.ts";
 import { type PeerRef, peerIdOf } from "../base/peer-ref.ts";
@@ -165,7 +165,7 @@ export async function runNemesis<Use extends Declared = Called>(
       if (signal?.aborted) break;
       const current = without(supervisor.configuration?.removed ?? [], fault);
       await inflict(supervisor, current);
-      onFault?.(isDeepStrictEqual(current, fault) ? (fault as NemesisFault) : current);
+      onFault?.(isEqual(current, fault) ? (fault as NemesisFault) : current);
     }
   } finally {
     await supervisor.faults.heal();

@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
-import { inspect, isDeepStrictEqual } from "node:util";
+import { inspect } from "node:util";
+import { isEqual } from "../../base/is-equal.ts";
 import { decodeWithin, packTransient } from "../../machine/codec.ts";
 import { replicaLocal } from "../../machine/replica-local.ts";
 import { joinRows, type RowPlace } from "../../machine/rows.ts";
@@ -165,7 +166,7 @@ function write(cells: WritableCells, command: KeyValueWrite): KeyValueResult<Key
     case "cas":
       if (!("expected" in command)) throw new Error("cas: expected: not given; give undefined for an absent key");
       definedValue(command);
-      if (!isDeepStrictEqual(before?.value, command.expected)) return { swapped: false, value: before?.value };
+      if (!isEqual(before?.value, command.expected)) return { swapped: false, value: before?.value };
       put(cells, key, command.value, before);
       return { swapped: true, value: undefined };
     default:

@@ -1,4 +1,4 @@
-import { isDeepStrictEqual } from "node:util";
+import { isEqual } from "../../base/is-equal.ts";
 import { inspectShort } from "../../testing/inspect-short.ts";
 import type { AppendEntriesArgs, InstallSnapshotArgs, RequestVoteArgs } from "../../testing/lab-solution.ts";
 import type { Happening, Reply, Request } from "./events.ts";
@@ -154,7 +154,7 @@ export class Monitor {
 
   /** The service checks a snapshot's contents. */
   #onApply({ peer, index, command, isSnapshot }: Event<"apply">): void {
-    const created = this.#logs.at(index).filter((entry) => isSnapshot || isDeepStrictEqual(entry.command, command));
+    const created = this.#logs.at(index).filter((entry) => isSnapshot || isEqual(entry.command, command));
     const [entry, another] = created.filter(({ isCommittable }) => isCommittable);
     if (entry === undefined) {
       const did = `applied ${isSnapshot ? "a snapshot" : inspectShort(command)} at index ${index}`;

@@ -1,4 +1,4 @@
-import { isDeepStrictEqual } from "node:util";
+import { isEqual } from "../../base/is-equal.ts";
 import { unlessThrown } from "../../base/thrown.ts";
 import { inspectShort } from "../../testing/inspect-short.ts";
 import { Failure } from "./failure.ts";
@@ -45,7 +45,7 @@ export class Service {
     }
     const first = this.#agreed[index - 1] ?? { peer, command };
     this.#agreed[index - 1] = first;
-    if (!isDeepStrictEqual(first.command, command)) {
+    if (!isEqual(first.command, command)) {
       const other = `peer ${first.peer} has applied ${inspectShort(first.command)}`;
       throw this.#failure(`applied ${inspectShort(command)} at index ${index}, where ${other}`, SAFETY);
     }

@@ -1,4 +1,5 @@
-import { inspect, isDeepStrictEqual } from "node:util";
+import { inspect } from "node:util";
+import { isEqual } from "../../base/is-equal.ts";
 import { decode, pack } from "../../machine/codec.ts";
 import { joinRows, readRows } from "../../machine/rows.ts";
 import type { ApplyContext, StateMachine } from "../../machine/state-machine.ts";
@@ -46,7 +47,7 @@ export default class LogMachine implements StateMachine<unknown, undefined, unde
         throw new Error(`a snapshot with the command at ${inspect(index)} after the one at ${before}`);
     }
     for (const [at, one] of this.#applied.entries()) {
-      if (isDeepStrictEqual(applied[at], one)) continue;
+      if (isEqual(applied[at], one)) continue;
       throw new Error(`a snapshot with ${inspect(applied[at])} instead of ${inspect(one)}`);
     }
     this.#applied = applied;

@@ -1,4 +1,4 @@
-import { isDeepStrictEqual } from "node:util";
+import { isEqual } from "../../base/is-equal.ts";
 import { inspectShort } from "../../testing/inspect-short.ts";
 import { expect, type RaftLab } from "./lab.ts";
 import type { Applied } from "./log-machine.ts";
@@ -145,7 +145,7 @@ async function expectSameState(lab: RaftLab): Promise<void> {
       const { command } = await lab.cluster.committed(index);
       if (command !== undefined) log.push([index, command]);
     }
-    const differing = log.findIndex((one, at) => !isDeepStrictEqual(one, state[at]));
+    const differing = log.findIndex((one, at) => !isEqual(one, state[at]));
     expect(
       differing === -1 && state.length === log.length,
       () =>

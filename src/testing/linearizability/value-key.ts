@@ -2,7 +2,7 @@ import { types } from "node:util";
 import { RaftError } from "../../base/errors.ts";
 
 /**
- * A string that is equal for two values exactly if `isDeepStrictEqual` holds for them. Values may be plain data,
+ * A string that is equal for two values exactly if they have the same structure and content. Values may be plain data,
  * bigints, dates and bytes.
  * @throws RaftError `ERR_INVALID_HISTORY` for any other value, with `advice`.
  */

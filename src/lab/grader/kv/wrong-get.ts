@@ -1,4 +1,4 @@
-import { isDeepStrictEqual } from "node:util";
+import { isEqual } from "../../../base/is-equal.ts";
 import type { LabEvent } from "../events.ts";
 import type { Failure } from "../failure.ts";
 import { seconds } from "../rows.ts";
@@ -248,7 +248,7 @@ function displacement(events: readonly LabEvent[], { number, began, ended, reply
   });
   if (start?.kind !== "start") return [];
   const applied = own.find((one) => one.kind === "apply" && one.index === start.index && !one.isSnapshot);
-  if (applied?.kind !== "apply" || isDeepStrictEqual(applied.command, start.command)) return [];
+  if (applied?.kind !== "apply" || isEqual(applied.command, start.command)) return [];
   return [`Server ${start.peer} had started it at index ${start.index}, but another command took that index.`];
 }
 
