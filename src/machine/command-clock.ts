@@ -145,11 +145,12 @@ export async function whileLoading<Loaded>(load: () => Promise<Loaded>): Promise
   }
 }
 
-/** Milliseconds since 1970; undefined between commands. @throws Error if a loop waits for the clock. */
+/** Milliseconds since 1970; undefined between commands. @throws Error after {@link MAX_READINGS} readings. */
 export function commandTime(): number | undefined {
   if (entry === undefined) return undefined;
   if (++readings > MAX_READINGS) {
-    throw new Error("the clock is frozen while a command runs, so a loop must not wait for it");
+    const limit = `the clock is frozen while a command runs, and may be read at most ${MAX_READINGS} times`;
+    throw new Error(`${limit}: read it once before a loop or a sort, and do not wait for it`);
   }
   return entry.time;
 }

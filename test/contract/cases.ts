@@ -266,7 +266,7 @@ const CLOCKS_AND_RANDOM_NUMBERS: Record<string, readonly Case[]> = {
     {
       machine: "an apply that waits for the clock",
       script: call,
-      outcome: { command: error("ERR_MACHINE_THREW", "the clock is frozen"), failures: [] },
+      outcome: { command: error("ERR_MACHINE_THREW", "may be read at most 1000000 times"), failures: [] },
     },
   ],
   "the constructor sees the same on every replica and at every start": [
