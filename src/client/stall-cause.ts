@@ -1,9 +1,21 @@
 import { RaftError } from "../base/errors.ts";
 import type { ClusterEvent } from "../monitoring/cluster-event.ts";
+import { type ReplayProgress, replayCause } from "../monitoring/replay-tracker.ts";
 import type { PeerId } from "../raft/message.ts";
+import type { CallOptions } from "./call.ts";
 
 /** Why calls get no answer at present. Undefined if no reason is known. */
 export type StallCause = RaftError | undefined;
+
+/** The long replays, if they may be why a call waits. Only the leader answers a command, but any peer a query. */
+export function replayStall(
+  replays: readonly ReplayProgress[],
+  kind: CallOptions["kind"],
+  leader: PeerId | undefined,
+): StallCause {
+  const isUnaffected = kind === "propose" && leader !== undefined && replays.every(({ id }) => id !== leader);
+  return isUnaffected ? undefined : replayCause(replays);
+}
 
 /** The peers whose disks are full or absent, or whose stores are damaged, by their events. */
 export class DiskFailures {

@@ -1,5 +1,6 @@
 import type { PeerId } from "../raft/message.ts";
 import type { Incidents } from "./incidents.ts";
+import type { ReplayProgress } from "./replay-tracker.ts";
 
 /** The space on the disk of one peer. Peers with the same `device` share `freeBytes`. */
 export interface DiskSpace {
@@ -31,6 +32,8 @@ export interface UnfinishedReplacement {
 export interface ClusterCondition extends Incidents {
   readonly peers?: readonly { readonly id: PeerId; readonly state: string; readonly isLearner: boolean }[];
   readonly lagging?: readonly PeerId[];
+  /** The long replays. An attached process knows them too. */
+  readonly replays?: readonly ReplayProgress[];
   /** The first warning, since the start, of a peer whose replay has differed from what it had computed before. */
   readonly replayDifference?: string | undefined;
   readonly voters?: readonly { readonly id: PeerId; readonly directory: string }[];

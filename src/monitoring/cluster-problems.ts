@@ -3,6 +3,7 @@ import { type HealthProblem, warning } from "./health-report.ts";
 import { RECENT_MS } from "./incidents.ts";
 import { LAG_MS } from "./lag-tracker.ts";
 import { counted, durationOf, sizeOf } from "./quantities.ts";
+import { REPLAY_ADVICE } from "./replay-tracker.ts";
 
 /** A start, a deploy or a crash causes fewer recent elections than this. */
 const MANY_ELECTIONS = 6;
@@ -21,6 +22,11 @@ export function* clusterProblems(cluster: ClusterCondition, overdueMs: number): 
     yield warning("peer-lagging", `The peer ${id} is more than ${durationOf(LAG_MS)} behind`, advice);
   }
   yield* replayProblems(cluster);
+  for (const [id, cause] of cluster.failedSnapshots) {
+    const message = `The latest snapshot of the ${cluster.isHost ? "host" : "peer"} ${id} has failed`;
+    const advice = "Fix the state machine's snapshot(). Until one succeeds, the log grows, and so does each replay.";
+    yield warning("snapshot-failed", message, withCause(advice, cause));
+  }
   yield* replacementProblems(cluster);
   yield* placementProblems(cluster);
   if (cluster.recentElections >= MANY_ELECTIONS) {
@@ -61,7 +67,11 @@ function* peerProblems({ peers, failures, failedRepairs, findings }: ClusterCond
   }
 }
 
-function* replayProblems({ replayDifference }: ClusterCondition): Generator<HealthProblem> {
+function* replayProblems({ replays = [], replayDifference }: ClusterCondition): Generator<HealthProblem> {
+  for (const { id, lastApplied, end } of replays) {
+    const message = `The peer ${id} is replaying its log, and is at entry ${lastApplied} of ${end}`;
+    yield warning("peer-replaying", message, REPLAY_ADVICE);
+  }
   if (replayDifference !== undefined) {
     const advice = withCause("This warning lasts until the next start.", replayDifference);
     yield warning("replay-differs", "A replay of the log has differed from the earlier run", advice);

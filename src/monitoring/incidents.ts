@@ -12,6 +12,8 @@ export interface Incidents {
   readonly failures: ReadonlyMap<PeerId, string>;
   /** The peers whose latest repair has failed. */
   readonly failedRepairs: ReadonlyMap<PeerId, string>;
+  /** The peers whose latest snapshot of their own state has failed. */
+  readonly failedSnapshots: ReadonlyMap<PeerId, string>;
   /** The peers that scrubbing has found fault with, and has left running. */
   readonly findings: ReadonlyMap<PeerId, string>;
 }
@@ -22,8 +24,9 @@ export class IncidentTracker {
   readonly #times = { leader: [] as number[], transfer: [] as number[] };
   readonly #failures = new Map<PeerId, string>();
   readonly #failedRepairs = new Map<PeerId, string>();
+  readonly #failedSnapshots = new Map<PeerId, string>();
   readonly #findings = { store: new Map<PeerId, string>(), state: new Map<PeerId, string>() };
-  readonly #errors = [this.#failures, this.#failedRepairs, ...Object.values(this.#findings)];
+  readonly #errors = [this.#failures, this.#failedRepairs, this.#failedSnapshots, ...Object.values(this.#findings)];
 
   /** @param now a monotonic clock, in milliseconds. */
   constructor(now: () => number) {
@@ -45,6 +48,12 @@ export class IncidentTracker {
         break;
       case "up":
         this.#failures.delete(peer);
+        break;
+      case "snapshot-failed":
+        note(this.#failedSnapshots, peer, event.error);
+        break;
+      case "snapshot":
+        if (!event.installed) this.#failedSnapshots.delete(peer);
         break;
       case "repair":
         if (event.stage !== "started")
@@ -71,6 +80,7 @@ export class IncidentTracker {
       recentElections: Math.max(0, this.#recent("leader").length - this.#recent("transfer").length),
       failures: new Map(this.#failures),
       failedRepairs: new Map(this.#failedRepairs),
+      failedSnapshots: new Map(this.#failedSnapshots),
       findings: new Map([...this.#findings.state, ...this.#findings.store]),
     };
   }

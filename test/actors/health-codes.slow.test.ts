@@ -5,7 +5,7 @@ import { readIdentity } from "../../src/directory/identity-file.ts";
 import { type HealthOptions, type ProblemCode, Supervisor, type SupervisorOptions } from "../../src/index.ts";
 import { RECENT_MS } from "../../src/monitoring/incidents.ts";
 import { simulateCluster } from "../../src/testing/index.ts";
-import { allFollow, PATIENT, raftError, temporaryFolder } from "./fixtures/cluster.ts";
+import { allFollow, PATIENT, raftError, startCluster, temporaryFolder } from "./fixtures/cluster.ts";
 import { emptyDirectories, put } from "./fixtures/directories.ts";
 
 // Each problem of a plain cluster appears with its cause, and ends with it.
@@ -71,6 +71,25 @@ async function disputed(remove: (supervisor: Supervisor) => Promise<unknown>): P
   return { seenBy, cause, remove: () => remove(supervisor) };
 }
 
+/** A cluster that has applied some commands, and whose machine changes while the file `name` exists. */
+async function switched(name: string, commands: number) {
+  const [directory, folder] = [temporaryFolder(), temporaryFolder()];
+  const machine = { module: new URL("./fixtures/switched.ts", import.meta.url), options: folder };
+  let supervisor = await startCluster({ directory, machine });
+  await Promise.all(Array.from({ length: commands }, () => supervisor.propose(null)));
+  return {
+    seenBy: [{ health: (options?: HealthOptions) => supervisor.health(options) }],
+    snapshot: () => supervisor.snapshot(),
+    turnOn: () => fs.writeFileSync(join(folder, name), ""),
+    turnOff: () => fs.rmSync(join(folder, name)),
+    async restart(meanwhile: () => void) {
+      await supervisor.stop();
+      meanwhile();
+      supervisor = await startCluster({ directory, machine });
+    },
+  };
+}
+
 const ROWS: Record<Exclude<ProblemCode, ObjectCode>, Record<string, () => Promise<Row>>> = {
   stopped: {
     async "a new start"() {
@@ -120,6 +139,32 @@ const ROWS: Record<Exclude<ProblemCode, ObjectCode>, Record<string, () => Promis
         await supervisor.peer("p2").start();
       }),
     "the removal of the other side": () => disputed((supervisor) => supervisor.removePeer("p2")),
+  },
+  "peer-replaying": {
+    async "the last entry"() {
+      const { seenBy, restart, turnOn, turnOff } = await switched("slow", 3_000);
+      return { seenBy, options: { timeoutMs: 200 }, cause: () => restart(turnOn), remove: turnOff };
+    },
+  },
+  "replay-differs": {
+    async "a start of the previous code"() {
+      const { seenBy, restart, turnOn, turnOff } = await switched("double", 10);
+      return { seenBy, cause: () => restart(turnOn), remove: () => restart(turnOff) };
+    },
+  },
+  "snapshot-failed": {
+    async "a snapshot that succeeds"() {
+      const { seenBy, snapshot, turnOn, turnOff } = await switched("no-snapshot", 1);
+      const cause = () => {
+        turnOn();
+        return raftError(snapshot());
+      };
+      const remove = () => {
+        turnOff();
+        return snapshot();
+      };
+      return { seenBy, cause, remove };
+    },
   },
   "repair-failed": {
     async "the return of the store"() {

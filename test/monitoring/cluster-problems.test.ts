@@ -45,10 +45,17 @@ test.each([
     { type: "scrub", check: "state" },
     "The data of the peer p1 has failed a check",
   ],
+  [{ type: "snapshot-failed", error }, { type: "snapshot" }, "The latest snapshot of the peer p1 has failed"],
 ])("a problem lasts from %o until %o", (begin, end, message) => {
   const { after } = tracked();
   expect(after(begin, { type: "scrub", check: "store" }, { type: "repair", stage: "started" })).toEqual([message]);
   expect(after(end)).toEqual([]);
+});
+
+test("a snapshot that is only loaded does not end the failure of a host's own", () => {
+  const { after, messages } = tracked();
+  after({ type: "snapshot-failed", error }, { type: "up" }, { type: "snapshot", installed: true });
+  expect(messages({ isHost: true })).toEqual(["The latest snapshot of the host p1 has failed"]);
 });
 
 test("recent elections count, and transfers do not", () => {

@@ -3,6 +3,7 @@ import type { ArchiveAnswer } from "../../client/archived.ts";
 import type { ChannelReply, ChannelRequest } from "../../client/protocol.ts";
 import type { PurgeAnswer, PurgeState } from "../../client/purge.ts";
 import type { EventData } from "../../monitoring/cluster-event.ts";
+import type { ReplayNotice } from "../../monitoring/replay-tracker.ts";
 import type { PeerId } from "../../raft/message.ts";
 
 /*
@@ -57,7 +58,9 @@ export interface Greeting {
 export type Announcement =
   | { readonly kind: "event"; readonly event: EventData }
   /** The owner's cluster ends, since it has lost its directory or its archive. Earlier versions ignore it. */
-  | { readonly kind: "lost"; readonly error: ErrorData };
+  | { readonly kind: "lost"; readonly error: ErrorData }
+  /** Earlier versions ignore it. */
+  | ReplayNotice;
 
 /** The one answer to a message `archived` or `purge`, also if that was cancelled. */
 export interface OwnerReply {

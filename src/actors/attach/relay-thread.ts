@@ -1,6 +1,7 @@
 import { type MessagePort, workerData } from "node:worker_threads";
 import type { Port } from "../../client/channel.ts";
 import { AppEnd } from "../../client/channel-ends.ts";
+import type { ReplayNotice } from "../../monitoring/replay-tracker.ts";
 import { membersOf } from "../../raft/configurations.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { Control, type ControlApi, serve } from "../../threads/control.ts";
@@ -59,7 +60,7 @@ class Relaying {
     });
   }
 
-  take(notification: Notification): void {
+  take(notification: Notification | ReplayNotice): void {
     switch (notification.kind) {
       case "channel":
         this.#open(notification);
@@ -75,6 +76,9 @@ class Relaying {
         this.#members = notification;
         // A wedged thread reports no exit.
         for (const peer of this.#ports.keys()) if (this.#positionOf(peer) === undefined) this.#close(peer);
+        break;
+      case "replays":
+        this.#listener.publish(notification);
         break;
       case "lost":
         // The app's thread stops the supervisor, and then this thread.
@@ -118,7 +122,7 @@ class Relaying {
 function api(data: RelayData) {
   const listener = new Listener(data.directories);
   let relaying: Relaying | undefined;
-  const take = (message: RelayMessage | { readonly kind?: never }) => {
+  const take = (message: RelayMessage | ReplayNotice | { readonly kind?: never }) => {
     if (message.kind === "begin") relaying = new Relaying(listener, data, message);
     // The result of a call has no kind.
     else if (message.kind !== undefined) relaying?.take(message);
