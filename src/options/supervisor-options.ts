@@ -221,6 +221,13 @@ export interface SupervisorOptions<Options = AnyOptions> {
    */
   readonly snapshotEvery?: number | undefined;
   /**
+   * Whether a peer compares its replay of the log with what it had computed before it stopped. A difference is a
+   * warning, and the problem `replay-differs` of `health()`. The check calls `snapshot` of a small state twice at a stop,
+   * and once in the replay. It applies only to a state machine of your own that is not durable, with `directory` or
+   * `directories`. Default true.
+   */
+  readonly checkReplay?: boolean | undefined;
+  /**
    * How much of an existing store is verified before its peer first starts. A separate process reads it, because a
    * damaged file can crash its reader. A peer with a damaged store is marked as failed (`given-up`) with
    * `ERR_STORAGE_CORRUPT`, and the others start.
@@ -367,8 +374,10 @@ export function parseOptions(options: unknown = {}): ParsedOptions {
   }
   if (output.attach && platform.hasNamedPipes) throw invalidOption("attach", "false on Windows", true);
   if (output.archive !== undefined) checkArchive(output.archive.url, output.directories ?? output.directory);
+  const hasDirectory = (output.directory ?? output.directories) !== undefined;
   return {
     ...output,
+    checkReplay: hasDirectory ? (output.checkReplay ?? true) : undefined,
     archive: output.archive,
     maxPendingBytes,
     cacheBytes: cacheBytesOf("logCacheBytes", logCacheBytes, output.cacheBytes) ?? fitted(16 << 20),

@@ -25,7 +25,7 @@ export interface ClusterOptions<Options = AnyOptions> extends Omit<SupervisorOpt
   readonly trace?: Exclude<Trace, false> | undefined;
   /**
    * Whether the cluster fails if a command returns or throws something else on one peer than on another. The order of
-   * keys does not matter, and errors are compared by their message. Default true.
+   * keys does not matter, and errors are compared by their message. False also turns `checkReplay` off. Default true.
    */
   readonly compareResults?: boolean | undefined;
 }
@@ -47,7 +47,8 @@ export async function spawnCluster(options: WithRefs<ClusterOptions> = {}): Prom
   checkCompareResults(compareResults, rest);
   refuseClass(options.machine);
   const trace = traceFor(wanted, compareResults);
-  const supervisor = await Supervisor.start({ restart: false, ...rest, trace, quiesce });
+  const checks = compareResults ? {} : { checkReplay: false };
+  const supervisor = await Supervisor.start({ restart: false, ...rest, ...checks, trace, quiesce });
   const watch = new ClusterWatch(options.restart !== undefined && options.restart !== false, compareResults);
   const following = watch.follow(supervisor.events({ maxUnread: Number.POSITIVE_INFINITY }));
   const ending = clusterEnding(watch, supervisor, async () => {

@@ -10,12 +10,15 @@ import type { AppliedState } from "../../storage/store.ts";
 import type { MachineCalls } from "../../threads/machine-calls.ts";
 import type { CatchUps } from "./catch-ups.ts";
 import type { OutgoingState } from "./outgoing-state.ts";
+import type { ReplayCheck } from "./replay-check.ts";
 
 /** A snapshot is due when the log since the last one exceeds this size, and this multiple of that snapshot (dissertation 5.1.2). */
 const LONG_LOG_BYTES = 64 << 20;
 const EXPANSION_FACTOR = 4;
 /** The snapshot of a durable state machine costs nothing, so it is due at this size unless a follower lags. */
 const DURABLE_LOG_BYTES = 4 << 20;
+/** A stop digests the state only if the last snapshot and the log after it are smaller than this. */
+const SMALL_STATE_BYTES = 4_000_000;
 
 /**
  * Even a requested snapshot waits while the last one is being sent to a live follower, unless this multiple of
@@ -42,6 +45,7 @@ export interface OwnSnapshotsOptions {
   readonly writeBack: () => void;
   /** See `DriverOptions.hold`. */
   readonly hold: (() => LogHold) | undefined;
+  readonly replayCheck?: Pick<ReplayCheck, "holdsSnapshots" | "snapshotBegun"> | undefined;
   readonly onFailed: (error: RaftError) => void;
 }
 
@@ -97,6 +101,18 @@ export class OwnSnapshots {
     return this.#snapshotter?.wakeAt ?? Number.POSITIVE_INFINITY;
   }
 
+  get isInProgress(): boolean {
+    return this.#snapshotter !== undefined;
+  }
+
+  /** Whether the app allows snapshots that it has not requested, and one is likely to be small. It may read the store. */
+  get isCheap(): boolean {
+    const { raft, replica, snapshotEvery } = this.#options;
+    const { index = 0, bytes = 0 } = raft.snapshot ?? {};
+    const logBytes = raft.log.positionAfter(replica.lastApplied) - raft.log.positionAfter(index);
+    return snapshotEvery > 0 && bytes + logBytes < SMALL_STATE_BYTES;
+  }
+
   /** See `Driver.requestSnapshot`. */
   request(outcome: Outcome<number> | undefined): void {
     const { raft, replica } = this.#options;
@@ -128,6 +144,7 @@ export class OwnSnapshots {
     this.#lastAttempt = replica.lastApplied;
     this.#attempt(() => {
       if (!replica.isDurable) {
+        this.#options.replayCheck?.snapshotBegun();
         this.#snapshotter = new Snapshotter(replica, this.#headAt(replica.applied), chunkBytes);
         return;
       }
@@ -163,6 +180,7 @@ export class OwnSnapshots {
     const isDue =
       ((raft.needsSnapshot || hasCopy || this.#hasOutdatedBase) && index > last) ||
       (snapshotEvery > 0 &&
+        !this.#options.replayCheck?.holdsSnapshots &&
         (index >= nextSnapshot(last, snapshotEvery, position, members.length) ||
           steps >= snapshotEvery * stagger ||
           bytes >= longLogBytes(storedBytes) * stagger ||
