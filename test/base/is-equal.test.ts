@@ -20,7 +20,7 @@ function values(): unknown[] {
     { a: undefined },
     { b: undefined },
   ];
-  const keys = [{ constructor: 1 }, { length: 0 }, { toString: undefined }];
+  const keys: object[] = [{ constructor: 1 }, { length: 0 }, { toString: undefined }];
   const builtIn = [new Date(0), new Date(1), new Uint8Array(), Uint8Array.of(1), Uint8Array.of(2)];
   const others = [Buffer.of(1), Object.create(null), new Map([[1, 1]]), new Map([[1, 2]]), new Set([1]), /a/, /b/];
   return [...primitives, ...plain, ...keys, ...builtIn, ...others].flatMap((value) => [value, [value], { value }]);
