@@ -357,7 +357,7 @@ export function settingsOf(options: ParsedOptions): Settings {
  * unknown name it suggests the most similar option.
  */
 export function parseOptions(options: unknown = {}): ParsedOptions {
-  const { logCacheBytes, ...output } = parseStrictly(optionsSchema, options);
+  const { logCacheBytes, checkReplay, ...output } = parseStrictly(optionsSchema, options);
   const { heartbeatMs, electionMs, maxCommandBytes } = output;
   const maxPendingBytes = pendingBytesOf(output);
   if (heartbeatMs * 2 > electionMs[0]) {
@@ -377,7 +377,7 @@ export function parseOptions(options: unknown = {}): ParsedOptions {
   const hasDirectory = (output.directory ?? output.directories) !== undefined;
   return {
     ...output,
-    checkReplay: hasDirectory ? (output.checkReplay ?? true) : undefined,
+    ...(hasDirectory && { checkReplay: checkReplay ?? true }),
     archive: output.archive,
     maxPendingBytes,
     cacheBytes: cacheBytesOf("logCacheBytes", logCacheBytes, output.cacheBytes) ?? fitted(16 << 20),

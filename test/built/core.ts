@@ -8,7 +8,8 @@ const UNITS = {
   raft: `alone commit deferral election-backoff election entry forwarded-reads imported-log imports install-snapshot
     learners membership quiescence quorum reads replication restart send-snapshot snapshot
     transfer`,
-  "actors/peer": `chunk-requests driver entry-clock failed-reads kind-check own-snapshots pending state-hasher
+  "actors/peer": `chunk-requests driver entry-clock failed-reads kind-check own-snapshots pending replay-check
+    result-digest state-hasher
     trace-sampler unused-buffers write-back-schedule write-back-steps`,
   "actors/transport": `faults inbox labrpc links network wakeup wire`,
   "actors/shared": "status-table",
