@@ -28,8 +28,11 @@ async function run(options: SupervisorOptions, commands = 0) {
   const session = supervisor.session();
   for (let count = 0; count < commands; count++) await session.propose(1, PATIENT);
   await supervisor.query("total", PATIENT);
-  const appliedIndexes = () => new Set(supervisor.peers.map((peer) => peer.status().lastApplied));
-  await expect.poll(() => appliedIndexes().size, { timeout: 60_000 }).toBe(1);
+  const distinctIndexes = async () => {
+    const statuses = await Promise.all(supervisor.peers.map((peer) => peer.status()));
+    return new Set(statuses.map(({ lastApplied }) => lastApplied)).size;
+  };
+  await expect.poll(distinctIndexes, { timeout: 60_000 }).toBe(1);
   const local = { ...PATIENT, consistency: "local" } as const;
   const totals = await Promise.all(supervisor.peers.map((peer) => peer.query("total", local)));
   const problems = (await supervisor.health()).problems.filter(({ code }) => code === "replay-differs");
