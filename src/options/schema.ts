@@ -11,6 +11,7 @@ import { MAX_PEERS, numberedPeers, peerName } from "../directory/peer-names.ts";
 import type { MachineSpec } from "../machine/load.ts";
 import type { Logger } from "../monitoring/logger.ts";
 import { DEFAULT_SNAPSHOT_EVERY } from "../raft/options.ts";
+import { refuseIfLoading } from "../threads/loading-modules.ts";
 import type { RestartSettings } from "../threads/restarter.ts";
 import { MAX_TIMER_MS } from "../timers.ts";
 import { integerIn, numberThat, optionsObject, where } from "./parse-strictly.ts";
@@ -89,6 +90,11 @@ export const machineModule = v.pipe(
     return /^[a-z][a-z\d+.-]+:/i.test(module) ? module : pathToFileURL(resolve(module)).href;
   }),
   where((href) => IMPORTABLE.test(href), EXPECTED_MODULE),
+  // Every kind of start parses its module before it locks a directory or starts a thread.
+  v.transform((href) => {
+    refuseIfLoading(href);
+    return href;
+  }),
 );
 
 const machineAlone = v.pipe(

@@ -4,6 +4,7 @@ import { forgetInstanceKinds } from "../machine/kinds.ts";
 import { importFactory, isDurable, type MachineSpec } from "../machine/load.ts";
 import { announceRestore } from "../machine/restores.ts";
 import type { AnyStateMachine } from "../machine/state-machine.ts";
+import { markLoading } from "../threads/loading-modules.ts";
 import { type MachineCalls, Method } from "../threads/machine-calls.ts";
 
 /**
@@ -21,7 +22,7 @@ export async function loadMachine(
   calls?: Pick<MachineCalls, "enter">,
 ): Promise<AnyStateMachine> {
   seedCommands(cluster, former);
-  const create = await loadFactory(spec, leftOut);
+  const create = await markLoading(spec.module, () => loadFactory(spec, leftOut));
   forgetInstanceKinds();
   calls?.enter("load", 0, 1, Method.construct);
   const machine = create();

@@ -2,6 +2,7 @@ import { receiveMessageOnPort } from "node:worker_threads";
 import { beginCommand, endCommand } from "../../machine/command-clock.ts";
 import { mayLoadOnRetry } from "../../machine/load.ts";
 import { methodReadings, replaceClocks } from "../../machine/replace-clocks.ts";
+import { markLoading } from "../../threads/loading-modules.ts";
 import { MachineCalls } from "../../threads/machine-calls.ts";
 import { flushOutput } from "../../threads/output.ts";
 import type { Parent } from "../../threads/parent.ts";
@@ -34,7 +35,7 @@ async function main(data: RunnerData, app: Parent): Promise<void> {
   try {
     replaceClocks(methodReadings());
     calls.enter("load", NO_REQUEST);
-    catalog = await importCatalog(module, isMany, leftOut);
+    catalog = await markLoading(module, () => importCatalog(module, isMany, leftOut));
   } catch (error) {
     reply({ failure: sendThrown(error), mayLoadOnRetry: mayLoadOnRetry(error, leftOut) });
     return;
