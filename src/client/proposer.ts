@@ -67,6 +67,8 @@ export interface ProposerEvents {
   readonly onDebugState?: (peer: PeerId, debugState: PeerDebugState) => void;
   /** See {@link ChannelOwner.onFirstAnswer}. */
   readonly onFirstAnswer?: (index: number) => void;
+  /** The id of the query that a peer's state machine is running. Omitted if the peers are in another process. */
+  readonly runningQuery?: (peer: PeerId) => number | undefined;
   /** Supplies the cause when a call of this kind times out. */
   readonly stallCause?: (kind: CallOptions["kind"]) => StallCause;
 }
@@ -90,6 +92,7 @@ export interface ClientFaults {
  *     a fault drops it or its reply                                     yes                  yes
  *     it is refused for a transient cause                                                    yes
  *
+ * A query stays with a peer whose state machine is running it: it may be what blocks that peer, and would block the next.
  * A channel is reliable, so a call is never resent merely because its peer is slow: that would add to the peer's load.
  * A plain command is never applied twice, unless it is marked idempotent. The first result counts, whichever attempt it
  * answers. A session's commands are resent together and in order (go-back-N), since the cluster refuses one whose
@@ -190,6 +193,15 @@ export class Proposer implements ChannelOwner {
     if (exit === "down" && queries.length > 0) this.reroute(false);
   }
 
+  /** The state machine of `peer` hangs in native code. Fails the query that is the cause, or else all that may be. */
+  onWedged(peer: PeerId, { code, message }: RaftError): void {
+    for (const call of this.pending.all()) {
+      if (call.isCommand || call.channel?.peer !== peer) continue;
+      if (this.#events.runningQuery === undefined) this.fail(call, callError("ERR_PEER_DOWN", message));
+      else if (this.#isRunning(call)) this.fail(call, callError(code, message));
+    }
+  }
+
   /** Resolves when the current thread of `peer` has ended, and its calls were settled or rerouted. */
   async channelEnd(peer: PeerId): Promise<void> {
     await this.#channels.get(peer)?.closed;
@@ -257,7 +269,7 @@ export class Proposer implements ChannelOwner {
     for (const call of this.pending.all()) {
       const best = call.state === "sent" && mayMove(call, movesCommands) ? this.#channelFor(call) : undefined;
       const isWaiting = call.state === "unrouted" && !isSuspect(call);
-      if (isWaiting || (best !== undefined && best !== call.channel)) this.send(call);
+      if (isWaiting || (best !== undefined && best !== call.channel && !this.#isRunning(call))) this.send(call);
     }
   }
 
@@ -445,6 +457,10 @@ export class Proposer implements ChannelOwner {
       if (best === undefined || this.#leaders.termOf(channel) > this.#leaders.termOf(best)) best = channel;
     }
     return best;
+  }
+
+  #isRunning({ channel, id }: Call): boolean {
+    return channel !== undefined && id !== 0 && this.#events.runningQuery?.(channel.peer) === id;
   }
 
   #reaches({ options }: Pick<Call, "options">, peer: PeerId): boolean {

@@ -80,6 +80,7 @@ export class Host extends BaseEngine implements Engine {
       onApplied: (peer, incarnation, entries) => client.publish({ type: "applied", peer, incarnation, entries }),
       // A local query does not wait for etcd.
       stallCause: (kind) => this.#etcdStall ?? this.#replicaStall ?? (kind === "local" ? undefined : NO_ANSWER),
+      runningQuery: () => this.#runner.runningQuery,
       checkPeer: (id) => {
         if (id !== name) throw new RaftError("ERR_UNKNOWN_PEER", `no peer is named "${id}"; this host is ${name}`);
       },
@@ -173,7 +174,8 @@ export class Host extends BaseEngine implements Engine {
     // Before the first start has succeeded, only the logger can receive an event.
     if ("error" in event && isHandled(event.error) && this.#runner.cluster === undefined) return;
     if (event.type === "up") this.#replicaStall = undefined;
-    if (event.type === "crash" || event.type === "disk-full") this.#replicaStall = event.error;
+    if (event.type === "crash" || event.type === "disk-full" || event.type === "wedged")
+      this.#replicaStall = event.error;
     if (["up", "crash", "given-up", "disk-full"].includes(event.type)) this.#isFull = event.type === "disk-full";
     if (event.type === "disk-full") {
       // The usual line for this event speaks of a disk.

@@ -61,6 +61,8 @@ export class ReplicaRunner {
   #cluster: string | undefined;
   #seed = "";
   #isStopping = false;
+  /** Resolves when the latest thread turns out to hang in native code. */
+  #wedged = deferred<RaftError>();
 
   constructor(options: ReplicaRunnerOptions) {
     this.#options = options;
@@ -94,13 +96,19 @@ export class ReplicaRunner {
     return this.#cluster;
   }
 
+  /** See `MachineCalls.queryId`. */
+  get runningQuery(): number | undefined {
+    return new MachineCalls(this.#calls, 0).queryId;
+  }
+
   /** See `PurgeStep`. The next thread repeats a step that an exit has interrupted. */
   async purgeStep(state: PurgeState): Promise<PurgeAnswer> {
     const thread = this.#thread;
     if (thread === undefined || this.#phase !== "up") return blockedBy(this.#stallCause ?? restarting());
-    const outcome = await new Promise<PurgeAnswer | ErrorData>((resolve) =>
+    const answered = new Promise<PurgeAnswer | ErrorData>((resolve) =>
       thread.send({ kind: "purge", id: this.#purgeSteps.add(resolve), state }),
     );
+    const outcome = await Promise.race([answered, this.#wedged.promise.then(blockedBy)]);
     if ("code" in outcome) throw fromErrorData(outcome);
     return "obstacle" in outcome && this.#stallCause !== undefined ? blockedBy(this.#stallCause) : outcome;
   }
@@ -111,7 +119,7 @@ export class ReplicaRunner {
     this.#restarter.cancel();
     this.#up.reject(new RaftError("ERR_STOPPED", "the host was stopped before it was up"));
     if (this.#phase === "up") await this.#thread?.requestStop(STOP_MS);
-    await this.#thread?.terminate();
+    await Promise.race([this.#thread?.terminate(), this.#wedged.promise]);
   }
 
   #launch(): void {
@@ -137,6 +145,7 @@ export class ReplicaRunner {
         calls: new MachineCalls(this.#calls, 0),
         wording: { uncaught: ["ERR_STOPPED", `${name} exited`] },
         onMessage: (event) => this.#onMessage(event),
+        onWedged: (error) => this.#onWedged(error),
         onExit: (exit) => this.#onExit(exit),
       });
     } catch (error) {
@@ -145,6 +154,7 @@ export class ReplicaRunner {
     }
     this.#phase = "loading";
     this.#stallCause = undefined;
+    this.#wedged = deferred();
     this.#incarnation++;
     channel(port1);
   }
@@ -198,6 +208,14 @@ export class ReplicaRunner {
       default:
         event satisfies never;
     }
+  }
+
+  /** The replica is restarted only once its thread has exited. A first start does not wait for that. */
+  #onWedged(error: RaftError): void {
+    this.#leaseKeeper.end();
+    this.#options.emit({ type: "wedged", peer: this.#options.name, error: errorData(error, "ERR_WEDGED") });
+    this.#up.reject(error);
+    this.#wedged.resolve(error);
   }
 
   #onExit({ code, error: known, call }: ThreadExit): void {

@@ -55,7 +55,12 @@ export type ClusterEvent =
   /** The peer has failed and is no longer restarted automatically. Its `start()` method tries again. */
   | { readonly type: "given-up"; readonly peer: PeerId; readonly error: RaftError }
   /** The peer's thread hangs in native code and cannot be terminated safely. */
-  | { readonly type: "wedged"; readonly peer: PeerId }
+  | {
+      readonly type: "wedged";
+      readonly peer: PeerId;
+      /** `ERR_WEDGED`, which names the method, if a call of the state machine hangs. */
+      readonly error?: RaftError | undefined;
+    }
   /**
    * A change of the members is committed: the peer was `added` as a learner, `promoted` to a voter, or `removed`. A new
    * peer is `up` before it is added, and a removed one is `down` before this event.
@@ -158,6 +163,7 @@ export function eventOf(event: EventData): ClusterEvent {
   switch (event.type) {
     case "crash":
     case "restart":
+    case "wedged":
     case "repair":
     case "scrub":
       return { ...event, error: event.error === undefined ? undefined : fromErrorData(event.error) };

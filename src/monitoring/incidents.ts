@@ -44,6 +44,7 @@ export class IncidentTracker {
       case "disk-full":
       case "directory-absent":
       case "given-up":
+      case "wedged":
         note(this.#failures, peer, event.error);
         break;
       case "up":

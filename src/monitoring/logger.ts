@@ -118,7 +118,10 @@ function toLine(event: ClusterEvent): Line | undefined {
         message: `${event.peer} has failed and will not be restarted: ${event.error.code}: ${event.error.message}`,
       };
     case "wedged":
-      return { level: "error", message: `${event.peer} hangs in native code and cannot be terminated` };
+      return {
+        level: "error",
+        message: event.error?.message ?? `${event.peer} hangs in native code and cannot be terminated`,
+      };
     case "down":
       return { level: "info", message: `${event.peer} was stopped` };
     case "paused":

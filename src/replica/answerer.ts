@@ -19,7 +19,7 @@ const MIN_LENT_BYTES = 64 << 10;
 
 export interface AnswererOptions {
   readonly replica: Pick<Replica, "lastApplied" | "answer" | "doStep"> &
-    Partial<Pick<Replica, "borrowsBytes" | "isMigrated">>;
+    Partial<Pick<Replica, "borrowsBytes" | "isMigrated" | "serve">>;
   readonly queries: Queries;
   readonly replies: Replies;
   readonly now: () => number;
@@ -71,6 +71,7 @@ export class Answerer {
   #prepare(until: number): void {
     const { replica, queries, now } = this.#options;
     for (let { work } = queries; work !== undefined; { work } = queries) {
+      replica.serve?.(queries.workId);
       if (replica.doStep(work)) queries.workDone();
       if (now() >= until) return;
     }
@@ -87,6 +88,7 @@ export class Answerer {
     const answers: Applied[] = [];
     while (reader.next()) {
       const id = batchId + waiting.answered++;
+      replica.serve?.(id);
       const answer = cancelled.delete(id) ? SKIPPED : replica.answer(reader.data, isPrepared);
       if ("work" in answer) {
         queries.defer(client, id, reader.data, answer.work);

@@ -145,6 +145,11 @@ export class Queries {
     return this.#unprepared.first?.work;
   }
 
+  /** The id of the query that waits for {@link work}; 0 if there is none. */
+  get workId(): number {
+    return this.#unprepared.first?.waiting.batch.firstId ?? 0;
+  }
+
   /** Marks the current work as done, which makes its query ready. */
   workDone(): void {
     const done = this.#unprepared.shift();

@@ -44,8 +44,8 @@ export interface CurrentCall {
 }
 
 /**
- * A peer's block holds the call, the index, the call count, the number of parts and the method. It fills a cache line
- * to avoid false sharing.
+ * A peer's block holds the call, the index, the call count, the number of parts, the method and the id of the query. It
+ * fills a cache line to avoid false sharing.
  */
 const BLOCK_FLOATS = 8;
 
@@ -87,6 +87,16 @@ export class MachineCalls {
   get current(): CurrentCall {
     const [call = 0, index = 0, , , method] = this.#floats;
     return { call: CALLS[call] ?? "none", index, method: call && method ? (method as Method) : undefined };
+  }
+
+  /** Announces the id, in its client's channel, of the query that the next calls of the kind `query` serve. */
+  serve(queryId: number): void {
+    this.#floats[5] = queryId;
+  }
+
+  /** The id of the query that is running; undefined if none is. */
+  get queryId(): number | undefined {
+    return this.current.call === "query" ? this.#floats[5] : undefined;
   }
 
   /** See {@link enter}. */

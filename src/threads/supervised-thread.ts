@@ -3,13 +3,17 @@ import { deferred } from "../base/deferred.ts";
 import { type ErrorData, fromErrorData } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
 import { messageOf } from "../base/thrown.ts";
-import { clearTimeout, setTimeout } from "../timers.ts";
+import { withTimeout } from "../base/with-timeout.ts";
+import { clearTimeout, nextIteration, setTimeout } from "../timers.ts";
 import { isPausedInDebugger } from "./debugger.ts";
 import type { ThreadLease } from "./idle-threads.ts";
 import { type CurrentCall, describeCall, type MachineCalls } from "./machine-calls.ts";
 import type { Preloads } from "./preloads.ts";
 import { type RunOptions, startRun, type ThreadModule } from "./thread.ts";
 import { watchCalls } from "./watchdog.ts";
+
+/** How long a thread with a stuck call may take to exit, in milliseconds. Node.js ends JavaScript at once. */
+const EXIT_MS = 2_000;
 
 /** The messages from a thread that {@link SupervisedThread} handles itself. */
 export type ThreadReport =
@@ -63,6 +67,11 @@ export interface SupervisedThreadOptions<Message> extends Omit<RunOptions, "name
   readonly stuckMs: number;
   readonly wording?: Partial<Wording>;
   readonly onMessage: (message: Exclude<Message, ThreadReport>) => void;
+  /**
+   * Called if a stuck call is in native code, where Node.js cannot end it. The thread runs no more JavaScript, and exits
+   * when the call returns. Without this function it is abandoned: its run counts as exited, so it must hold no store.
+   */
+  readonly onWedged?: (error: RaftError) => void;
   /** Called once, after the last message and before `exited` resolves. */
   readonly onExit: (exit: ThreadExit) => void;
 }
@@ -75,19 +84,26 @@ export interface SupervisedThreadOptions<Message> extends Omit<RunOptions, "name
 export class SupervisedThread<Message extends object, Request> {
   /** Why the thread is exiting: what it reported or threw, or why it is being terminated. Undefined if unknown. */
   error: RaftError | undefined;
-  readonly exited: Promise<void>;
+  readonly #exited = deferred();
+  readonly exited: Promise<void> = this.#exited.promise;
+  readonly #options: SupervisedThreadOptions<Message>;
   readonly #worker: ThreadLease;
   readonly #calls: MachineCalls;
   readonly #wording: Wording;
   /** Resolves when the thread has answered `stop`, has exited, or has run out of time to stop. */
   readonly #stopped = deferred();
   #hasAnsweredStop = false;
+  #hasExited = false;
+  /** The call that the watchdog has found, until the termination for it begins. */
+  #stuck: { readonly call: CurrentCall; readonly stuckMs: number } | undefined;
   #stopTimer: NodeJS.Timeout | undefined;
   #unwatch = () => {};
 
   /** @throws RaftError `ERR_STOPPED` if the system cannot start another thread, or is out of memory. */
   constructor(options: SupervisedThreadOptions<Message>) {
-    const { module, name, data, preloads, calls, stuckMs, wording, onMessage, onExit, ...workerOptions } = options;
+    const { module, name, data, preloads, calls, stuckMs, wording, onMessage, onWedged, onExit, ...workerOptions } =
+      options;
+    this.#options = options;
     this.#calls = calls;
     this.#wording = {
       thread: `the thread of ${name}`,
@@ -104,6 +120,7 @@ export class SupervisedThread<Message extends object, Request> {
     }
     this.watch(stuckMs);
     this.#worker.on("message", (message: ThreadReport | { readonly kind?: undefined }) => {
+      if (this.#hasExited) return;
       if (message.kind === "failed") this.error = fromErrorData(message.error);
       else if (message.kind === "progress") this.extendStop();
       else if (message.kind === "stopped") {
@@ -117,16 +134,7 @@ export class SupervisedThread<Message extends object, Request> {
       const message = `${text}: ${messageOf(cause)}${this.#wording.during(calls.current)}`;
       this.error ??= new RaftError(code, message, { cause });
     });
-    this.exited = new Promise((resolve) => {
-      this.#worker.on("exit", (code: number) => {
-        const call = calls.current;
-        calls.leave();
-        this.#unwatch();
-        onExit({ code, error: this.error, call });
-        this.#stopped.resolve();
-        resolve();
-      });
-    });
+    this.#worker.on("exit", (code: number) => this.#onExit(code));
   }
 
   /** Sends a message. It is lost if the thread has exited. */
@@ -139,6 +147,7 @@ export class SupervisedThread<Message extends object, Request> {
     this.#unwatch();
     const onStuck = (call: CurrentCall) => {
       this.error ??= new RaftError("ERR_MACHINE_STUCK", this.#wording.stuck(stuckMs, call));
+      this.#stuck = { call, stuckMs };
       // A subclass that cannot terminate its thread reports that itself.
       this.terminate().catch(() => {});
     };
@@ -164,7 +173,8 @@ export class SupervisedThread<Message extends object, Request> {
   /** Terminates the thread wherever it is, or releases it if it has answered `stop`. Resolves when it has exited. */
   async terminate(): Promise<void> {
     if (this.#hasAnsweredStop && this.error === undefined) return this.release();
-    await this.#worker.terminate();
+    void this.#worker.terminate();
+    void this.#detectWedge();
     await this.exited;
   }
 
@@ -172,5 +182,39 @@ export class SupervisedThread<Message extends object, Request> {
   async release(): Promise<void> {
     await (this.#worker.release?.() ?? this.#worker.terminate());
     await this.exited;
+  }
+
+  /** A thread that is merely slow to exit is not wedged, so this does nothing unless the watchdog has fired. */
+  async #detectWedge(): Promise<void> {
+    const stuck = this.#stuck;
+    if (stuck === undefined) return;
+    this.#stuck = undefined;
+    await withTimeout(this.exited, EXIT_MS);
+    // If this thread was blocked, the exit may be waiting behind the timer.
+    await nextIteration();
+    if (this.#hasExited) return;
+    const { name, onWedged } = this.#options;
+    const advice = "If that call does not return, kill the process";
+    this.#stopped.resolve();
+    if (onWedged === undefined) {
+      const { code, message } = this.error as RaftError;
+      this.error = new RaftError(code, `${message}. It hangs in native code, and is abandoned. ${advice}`);
+      this.#onExit(1);
+      return;
+    }
+    const problem = `${name} hangs in native code and cannot be terminated`;
+    const cause = `it was ${describeCall(stuck.call)}, and that took longer than ${stuck.stuckMs} ms`;
+    onWedged(new RaftError("ERR_WEDGED", `${problem}: ${cause}. ${advice}`));
+  }
+
+  #onExit(code: number): void {
+    if (this.#hasExited) return;
+    this.#hasExited = true;
+    const call = this.#calls.current;
+    this.#calls.leave();
+    this.#unwatch();
+    this.#options.onExit({ code, error: this.error, call });
+    this.#stopped.resolve();
+    this.#exited.resolve();
   }
 }

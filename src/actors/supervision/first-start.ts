@@ -95,7 +95,10 @@ export class FirstStart {
         this.#fail(event.peer, event.error);
         break;
       case "wedged":
-        this.#fail(event.peer, failure("ERR_WEDGED", `${event.peer} hangs in native code and cannot be terminated`));
+        this.#fail(
+          event.peer,
+          event.error ?? failure("ERR_WEDGED", `${event.peer} hangs in native code and cannot be terminated`),
+        );
         break;
       case "crash":
         this.#die(event.peer, event.error ?? failure("ERR_PEER_DOWN", `${event.peer} crashed`));

@@ -23,8 +23,8 @@ export interface PeerThreadOptions
   readonly wake: () => void;
   /** See {@link watchPeerProgress}. It is called only with `directories`, where the cluster can do without a disk that hangs. */
   readonly onSlowDisk: () => void;
-  /** Called whenever `terminate` fails. */
-  readonly onWedged: () => void;
+  /** Called when the thread cannot be terminated, with an error if the cause is a call of the state machine. */
+  readonly onWedged: (error?: RaftError) => void;
 }
 
 /**
@@ -51,6 +51,9 @@ export class PeerThread extends SupervisedThread<PeerEvent, PeerControl> {
   readonly #requests = new Map<number, (event?: { readonly answer: unknown }) => void>();
   #lastRequest = 0;
   #hasExited = false;
+  /** Rejected if a call of the state machine keeps the terminated thread from exiting. */
+  readonly #hung = deferred<never>();
+  #isHung = false;
 
   constructor(options: PeerThreadOptions) {
     const { data, preloads, calls, stuckMs, onMessage, onExit } = options;
@@ -71,6 +74,7 @@ export class PeerThread extends SupervisedThread<PeerEvent, PeerControl> {
       reuseThreads: data.settings.reuseThreads,
       imports: data.settings.machine.module,
       transferList: [rpc.port2, channel.port2],
+      onWedged: (error) => this.#onHung(error),
       onExit: (exit) => {
         this.#hasExited = true;
         rpc.port1.close();
@@ -85,6 +89,7 @@ export class PeerThread extends SupervisedThread<PeerEvent, PeerControl> {
     this.rpc = rpc.port1;
     // If no caller waits for the peer, a failed start must not be an unhandled rejection.
     this.up.promise.catch(() => {});
+    this.#hung.promise.catch(() => {});
     if (data.ownFence !== undefined) void this.exited.then(watchPeerProgress(progress, options.onSlowDisk));
     options.channel(channel.port1, channelMemory);
   }
@@ -100,7 +105,7 @@ export class PeerThread extends SupervisedThread<PeerEvent, PeerControl> {
     otherwise: PeerAnswers[Request["kind"]],
     timeoutMs = Number.POSITIVE_INFINITY,
   ): Promise<PeerAnswers[Request["kind"]]> {
-    if (this.#hasExited) return otherwise;
+    if (this.#hasExited || this.#isHung) return otherwise;
     const [id, answered] = [++this.#lastRequest, deferred<{ readonly answer: unknown } | undefined>()];
     this.#requests.set(id, answered.resolve);
     this.send({ kind: "request", id, request });
@@ -111,7 +116,8 @@ export class PeerThread extends SupervisedThread<PeerEvent, PeerControl> {
 
   /** @throws RaftError `ERR_WEDGED` if the thread does not leave native code in time. */
   override async terminate(): Promise<void> {
-    if ((await this.tryTerminate()) || this.#hasExited) return;
+    if (this.#hasExited) return;
+    if ((await Promise.race([this.tryTerminate(), this.#hung.promise])) || this.#hasExited) return;
     this.#options.onWedged();
     this.wedged.resolve();
     throw wedged(this.#options.data.id);
@@ -122,6 +128,16 @@ export class PeerThread extends SupervisedThread<PeerEvent, PeerControl> {
     const isTaken = await takeGate(this.#options.gates, this.gate, GATE_TIMEOUT_MS);
     if (isTaken) await super.terminate();
     return isTaken;
+  }
+
+  /** Settles all that waits for the thread, except `exited`: no other thread may open the store before that. */
+  #onHung(error: RaftError): void {
+    this.#isHung = true;
+    this.#options.onWedged(error);
+    this.wedged.resolve();
+    this.up.reject(error);
+    this.#hung.reject(error);
+    for (const settle of this.#requests.values()) settle();
   }
 }
 
