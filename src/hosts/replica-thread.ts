@@ -10,6 +10,7 @@ import { loadedKinds } from "../machine/kinds.ts";
 import { mayLoadOnRetry } from "../machine/load.ts";
 import { announceRestore } from "../machine/restores.ts";
 import type { AnyStateMachine } from "../machine/state-machine.ts";
+import { setMachineClocks } from "../machine/replace-clocks.ts";
 import { loadMachine } from "../replica/load-machine.ts";
 import { endWhenFailed } from "../threads/end-when-failed.ts";
 import { MachineCalls } from "../threads/machine-calls.ts";
@@ -95,6 +96,7 @@ async function loadReplica(
 ): Promise<MachineReplica & Pick<HostReplicaOptions, "spareReplica" | "onCluster">> {
   const calls = new MachineCalls(memory, 0);
   watchProgress(() => calls.progress());
+  setMachineClocks(() => calls.current.call !== "none");
   const load = async () => {
     calls.enter("load", 0);
     const loaded = await loadMachine(settings.machine, leftOut, seed, [], calls);

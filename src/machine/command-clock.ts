@@ -10,7 +10,10 @@ const MAX_READINGS = 1_000_000;
 const LOADING = { index: 0, time: Date.UTC(2000, 0) };
 
 /** The time that a call sees. Together with the index, it seeds the call's random numbers. */
-export type Entry = Pick<ApplyContext, "index" | "time">;
+export interface Entry extends Pick<ApplyContext, "index" | "time"> {
+  /** What `performance.now` shows. Default: `time`. */
+  readonly monotonicTime?: number;
+}
 
 /** Undefined between commands. */
 let entry: Entry | undefined;
@@ -94,6 +97,10 @@ export function hasReadClockOrRandom(): boolean {
   return readings > 0 || words !== undefined;
 }
 
+export function isCommandRunning(): boolean {
+  return entry !== undefined;
+}
+
 export function endCommand(): void {
   entry = undefined;
 }
@@ -153,6 +160,12 @@ export function commandTime(): number | undefined {
     throw new Error(`${limit}: read it once before a loop or a sort, and do not wait for it`);
   }
   return entry.time;
+}
+
+/** Like {@link commandTime}, for `performance.now`. */
+export function commandMonotonicTime(): number | undefined {
+  const time = commandTime();
+  return entry?.monotonicTime ?? time;
 }
 
 /** 32 random bits, not cryptographically secure; undefined between commands. */

@@ -1,11 +1,14 @@
 import Module from "node:module";
-import { commandTime, commandWord } from "./command-clock.ts";
+import perfHooks from "node:perf_hooks";
+import { performance, wallNow } from "../timers.ts";
+import { commandMonotonicTime, commandTime, commandWord, isCommandRunning } from "./command-clock.ts";
+import { MonotonicWall } from "./monotonic-wall.ts";
 import { type Readings, SourceProxies } from "./sources.ts";
 
 /** What a state machine reads while a command runs. */
 export const COMMAND_READINGS: Readings = {
   wall: commandTime,
-  now: commandTime,
+  now: commandMonotonicTime,
   random: commandRandom,
   fill: fillFromCommand,
 };
@@ -22,9 +25,15 @@ export function methodReadings(): Readings {
   return { wall: commandTime, now };
 }
 
-const MACHINE_READINGS: Readings = { ...COMMAND_READINGS, wall: () => commandTime() ?? wallBetweenCommands?.() };
+/** See {@link setMachineClocks}. */
+let machineClocks: Required<Pick<Readings, "wall" | "now">> = { wall: commandTime, now: commandTime };
 
-let wallBetweenCommands: Readings["wall"] | undefined;
+const MACHINE_READINGS: Readings = {
+  ...COMMAND_READINGS,
+  wall: () => machineClocks.wall(),
+  now: () => machineClocks.now(),
+};
+
 /** Undefined until {@link replaceClocks} is called. */
 let readings: Readings | undefined;
 const proxies = new SourceProxies(() => readings ?? COMMAND_READINGS);
@@ -46,9 +55,26 @@ export function installProxies(): void {
   Module.syncBuiltinESMExports();
 }
 
-/** Sets the wall clock that a state machine reads outside its commands, as in a query. */
-export function setWallBetweenCommands(wall: Readings["wall"]): void {
-  wallBetweenCommands = wall;
+/**
+ * Sets the clocks that a state machine reads outside its commands, as in a query. There `performance.now` counts from
+ * 1970, as it does in a command. Other code in this thread, such as a preload's, keeps the real clocks.
+ * @param isCalling whether a call of the state machine is running.
+ * @param offsetMs how far the cluster's wall clock is ahead of the system's.
+ */
+export function setMachineClocks(isCalling: () => boolean, offsetMs = () => 0): void {
+  const wall = () => wallNow() + offsetMs();
+  const monotonic = new MonotonicWall({ now: performance.now, wall });
+  const now = () => {
+    const time = commandTime();
+    if (time === undefined) return isCalling() ? monotonic.read() : undefined;
+    // The log's time may be ahead of the wall clock, and a later query must not read less than this command.
+    monotonic.read(time);
+    return time;
+  };
+  machineClocks = { now, wall: () => commandTime() ?? (offsetMs() !== 0 && isCalling() ? wall() : undefined) };
+  // The sum of `timeOrigin` and `now()` must remain the time since 1970.
+  const get = () => (isCalling() && !isCommandRunning() ? 0 : performance.timeOrigin);
+  Object.defineProperty(perfHooks.performance, "timeOrigin", { get, configurable: true });
 }
 
 /** The command's next random number in [0, 1); undefined between commands. */

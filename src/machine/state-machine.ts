@@ -29,6 +29,7 @@ export interface ApplyContext {
  * In `apply`, `Date` and `performance.now` are frozen at `context.time`, and `Math.random`, `crypto.randomUUID` and
  * `crypto.getRandomValues` are seeded from the log entry, so they are deterministic, and not cryptographically secure.
  * Other sources, such as `process.hrtime` and `crypto.randomBytes`, differ between peers and must not be used.
+ * In the other methods, `performance.now` also counts from 1970, and never decreases.
  *
  * The class is the default export of its module. Each peer calls `new Class(options)` once.
  */

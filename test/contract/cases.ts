@@ -9,6 +9,7 @@ import {
   deployOver,
   failToReceive,
   hang,
+  readBetweenCommands,
   readInApply,
   readInConstructor,
   readInMigrate,
@@ -268,6 +269,14 @@ const CLOCKS_AND_RANDOM_NUMBERS: Record<string, readonly Case[]> = {
       script: call,
       outcome: { command: error("ERR_MACHINE_THREW", "may be read at most 1000000 times"), failures: [] },
     },
+  ],
+  "`performance.now()` counts from 1970 between commands too": [
+    {
+      machine: "performance.now in snapshot, restore and query",
+      script: readBetweenCommands,
+      outcome: { times: Array(4).fill("the present") },
+    },
+    { machine: "performance.now in opened", script: readBetweenCommands, outcome: { times: ["the present"] } },
   ],
   "the constructor sees the same on every replica and at every start": [
     {

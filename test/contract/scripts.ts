@@ -124,6 +124,13 @@ export async function readInApply(app: App, machine: Variant) {
   };
 }
 
+/** Returns the times that the machine has read around a snapshot and a new start. */
+export async function readBetweenCommands(app: App, machine: Variant) {
+  const began = Date.now();
+  await snapshotAndRestart(app, machine);
+  return { times: (await app.query<number[]>("")).map((time) => describeTime(time, began)) };
+}
+
 /** Compares what the constructor sees in two replicas, and in a new start. */
 export async function readInConstructor(app: App, machine: Variant) {
   await app.deploy(machine);

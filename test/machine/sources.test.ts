@@ -92,6 +92,20 @@ describe.each([
   });
 });
 
+it.each([
+  ["threads", () => Supervisor.start({ peers: 1, machine: fixture("reader.mjs"), reuseThreads: true })],
+  ["virtual time", () => simulateCluster({ seed: 1, machine: fixture("reader.mjs") })],
+])("in %s, a query's performance.now is not set back with the clock", async (_, start) => {
+  await using cluster = await start();
+  await cluster.faults.clock({ offsetMs: 3 * DAY_MS });
+  const { performanceNow } = (await cluster.propose("read", PATIENT)).result as Reading;
+  await cluster.faults.clock({ offsetMs: 0 });
+  const first = Number(await cluster.query("performance", PATIENT));
+  expect(first).toBeGreaterThanOrEqual(performanceNow);
+  expect(first).toBeLessThan(performanceNow + DAY_MS);
+  expect(await cluster.query("performance", PATIENT)).toBeGreaterThanOrEqual(first);
+});
+
 it("an idle session on threads is renewed after the clock has jumped past its expiry", async () => {
   await using supervisor = await Supervisor.start({ peers: 1, reuseThreads: true });
   const put = { op: "put", key: "k", value: 1 };

@@ -63,6 +63,8 @@ export abstract class Watched<Inner extends AnyStateMachine = AnyStateMachine> {
   readonly #wall: () => number;
   /** How many calls other than commands were made. */
   #calls = 0;
+  /** What `performance.now` showed in the last of them. */
+  #monotonicTime = 0;
   /** The context of the last command; undefined if none was applied to this state. */
   #last: Entry | undefined;
   #isInspected = false;
@@ -152,7 +154,9 @@ export abstract class Watched<Inner extends AnyStateMachine = AnyStateMachine> {
 
   /** The index is negative, so that the call draws other random numbers than any command. */
   #nextCall(): Entry {
-    return { index: -++this.#calls, time: this.#wall() };
+    const time = this.#wall();
+    this.#monotonicTime = Math.max(this.#monotonicTime, time, this.#last?.time ?? 0);
+    return { index: -++this.#calls, time, monotonicTime: this.#monotonicTime };
   }
 
   #compare(context: ApplyContext): void {
