@@ -26,14 +26,23 @@ export class CannotApply extends RaftError {
   }
 }
 
+/** Receives what the command of an entry has thrown. It must not throw. */
+export type OnThrow = (error: unknown, index: number) => void;
+
 /** Applies a command. Errors of the machine are returned, not thrown. @throws CannotApply */
-export function applyCommand(machine: Pick<StateMachine, "apply">, command: unknown, context: ApplyContext): Applied {
+export function applyCommand(
+  machine: Pick<StateMachine, "apply">,
+  command: unknown,
+  context: ApplyContext,
+  onThrow?: OnThrow,
+): Applied {
   beginCommand(context);
   try {
     const result = machine.apply(command, context);
     return isObject(result) ? unlessPromise(result, "apply") : { result, threw: undefined };
   } catch (error) {
     if (types.isNativeError(error) && CANNOT_APPLY in error) throw new CannotApply(error.message, errorTagOf(error));
+    onThrow?.(error, context.index);
     return { result: undefined, threw: toThrown(error) };
   } finally {
     endCommand();
@@ -50,6 +59,7 @@ export function applyEncoded(
   start: number,
   end: number,
   context: ApplyContext,
+  onThrow?: OnThrow,
 ): Applied | undefined {
   beginCommand(context);
   try {
@@ -57,6 +67,7 @@ export function applyEncoded(
     if (result === undefined) return undefined;
     return isObject(result) ? unlessPromise(result, "applyEncoded") : { result, threw: undefined };
   } catch (error) {
+    onThrow?.(error, context.index);
     return { result: undefined, threw: toThrown(error) };
   } finally {
     endCommand();

@@ -3,6 +3,7 @@ import type { EngineName } from "./engines.ts";
 import type { Variant } from "./fixtures/machines.ts";
 import {
   call,
+  callUntilWarned,
   compareReplicas,
   count,
   countUntilWarned,
@@ -236,6 +237,17 @@ export const ERRORS: Record<string, readonly Case[]> = {
       machine: "a durable apply that throws after a change",
       script: call,
       outcome: { command: { ...THROWN, outcome: "applied" }, query: 0, failures: [] },
+    },
+  ],
+  "`apply` overflows the stack": [
+    {
+      machine: "an apply that recurses without end",
+      script: callUntilWarned,
+      outcome: {
+        command: { ...error("ERR_MACHINE_THREW", "call stack"), outcome: "applied" },
+        warnings: [error("ERR_MACHINE_MODULE", "a stack overflow ended the command of entry")],
+        failures: [],
+      },
     },
   ],
   "`query` throws": [{ machine: "a query that throws", script: call, outcome: { query: THROWN, failures: [] } }],

@@ -85,6 +85,13 @@ export async function call(app: App, machine: Variant) {
   return { command, query, failures: failuresOf(app) };
 }
 
+/** Like {@link call}, and waits for a warning. */
+export async function callUntilWarned(app: App, machine: Variant) {
+  const called = await call(app, machine);
+  await vi.waitUntil(() => app.warnings.length > 0, { timeout: PATIENT.timeoutMs });
+  return { ...called, warnings: app.warnings };
+}
+
 /** Makes a command that never returns. */
 export async function hang(app: App, machine: Variant) {
   app.stuckMs = 500;

@@ -2,6 +2,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { answerQuery, applyCommand, applyEncoded } from "../../src/machine/apply.ts";
 import { pack } from "../../src/machine/codec.ts";
 import { acceptsEncoded } from "../../src/machine/offers.ts";
+import { warnOfOverflows } from "../../src/machine/stack-overflow.ts";
 import type { ApplyContext, StateMachine } from "../../src/machine/state-machine.ts";
 
 const CONTEXT: ApplyContext = { index: 7, term: 3, time: 1_000 };
@@ -57,6 +58,46 @@ test("a programming error in the machine is reported with the beginning of its s
   expect(threw?.message).toHaveLength(8_192);
   expect(threw?.stack).toHaveLength(8_192);
   expect(applyCommand(throwing(new RangeError("r")), 1, CONTEXT).threw?.stack).toContain("apply.test.ts");
+});
+
+describe("a stack overflow", () => {
+  const recurse = (): number => recurse() + 1;
+
+  function listen() {
+    const messages: string[] = [];
+    return { messages, onThrow: warnOfOverflows(({ message }) => messages.push(message)) };
+  }
+
+  test("is a warning with its entry, also in applyEncoded and as the cause of another error", () => {
+    const { messages, onThrow } = listen();
+    const wrapping = machineOf(() => {
+      try {
+        return recurse();
+      } catch (cause) {
+        throw new Error("cannot parse", { cause });
+      }
+    });
+    expect(applyCommand(machineOf(recurse), 1, CONTEXT, onThrow).threw?.name).toBe("RangeError");
+    applyEncoded({ applyEncoded: recurse }, new Uint8Array(), 0, 0, { ...CONTEXT, index: 8 }, onThrow);
+    applyCommand(wrapping, 1, { ...CONTEXT, index: 9 }, onThrow);
+    expect(messages.map((message) => /entry (\d+)/.exec(message)?.[1])).toEqual(["7", "8", "9"]);
+  });
+
+  test("is not mistaken for other errors", () => {
+    const { messages, onThrow } = listen();
+    const circular = new Error("circular");
+    circular.cause = circular;
+    for (const error of [new RangeError("too much"), new Error("call stack"), circular, undefined]) {
+      applyCommand(throwing(error), 1, CONTEXT, onThrow);
+    }
+    expect(messages).toEqual([]);
+  });
+
+  test("is reported only ten times", () => {
+    const { messages, onThrow } = listen();
+    for (let index = 1; index <= 12; index++) applyCommand(machineOf(recurse), 1, { ...CONTEXT, index }, onThrow);
+    expect(messages).toHaveLength(10);
+  });
 });
 
 describe("a promise in place of a result", () => {
