@@ -175,6 +175,7 @@ beforeAll(async () => {
       "schedule(when)": (options) => app.Account.get("a").schedule(Object.assign({ in: 1 }, options)),
       "startEtcd(options)": (options) => startEtcd(options),
       "Host.start(options)": (options) => Host.start(options),
+      "Host.health(options)": (options) => host.health(options),
       "moveFromEtcd(etcd)": (options) => moveFromEtcd(options, target),
       "moveToEtcd(etcd)": (options) => moveToEtcd(cluster.directory, options),
       "spawnCluster(options)": (options) => testing.spawnCluster(options),
