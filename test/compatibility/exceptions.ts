@@ -206,4 +206,24 @@ export const EXCEPTIONS: readonly Exception[] = [
       "Hosts of these releases refuse a prefix to which this version has moved a user's state machine, since its " +
       "constructor would draw other random numbers there. A move cannot tell whether it draws any. Upgrade the hosts.",
   },
+  {
+    versions: ["4c49051", "e88c317", "3582db5", "90eb0ef"],
+    reason:
+      "`cas` finds two invalid dates equal. These releases asked `isDeepStrictEqual`, whose answer depends on the " +
+      "version of Node.js, and the log does not record it. So a `cas` that failed for that reason is replayed as a " +
+      "swap. Take a snapshot before the upgrade.",
+  },
+  {
+    versions: ["4c49051", "e88c317", "3582db5", "90eb0ef"],
+    reason:
+      "In `query`, `snapshot`, `restore` and `opened`, `performance.now()` has the origin that it has in `apply`, so " +
+      "that their readings can be compared. Durations are the same.",
+  },
+  {
+    versions: ["4c49051", "e88c317", "3582db5", "90eb0ef"],
+    reason:
+      "With a directory, the check of replays calls `snapshot()` of a user's machine in memory twice at a stop and " +
+      "once in the next replay, reads each result on every peer, and warns of a replay by new rules. `ProblemCode` has " +
+      "new members. Set `checkReplay: false`.",
+  },
 ];
