@@ -8,7 +8,7 @@ import type { ChannelRequest } from "../client/protocol.ts";
 import { type FormerCluster, hasLoadingDrawn, seedCommands, watchProgress } from "../machine/command-clock.ts";
 import { loadedKinds } from "../machine/kinds.ts";
 import { mayLoadOnRetry } from "../machine/load.ts";
-import { setMachineClocks } from "../machine/replace-clocks.ts";
+import { replaceTimeOrigin, setMachineClocks } from "../machine/replace-clocks.ts";
 import { announceRestore } from "../machine/restores.ts";
 import type { AnyStateMachine } from "../machine/state-machine.ts";
 import { loadMachine } from "../replica/load-machine.ts";
@@ -99,6 +99,7 @@ async function loadReplica(
   setMachineClocks(() => calls.current.call !== "none");
   const load = async () => {
     calls.enter("load", 0);
+    replaceTimeOrigin();
     const loaded = await loadMachine(settings.machine, leftOut, seed, [], calls);
     calls.leave();
     return loaded;

@@ -27,6 +27,7 @@ export function methodReadings(): Readings {
 
 /** See {@link setMachineClocks}. */
 let machineClocks: Required<Pick<Readings, "wall" | "now">> = { wall: commandTime, now: commandTime };
+let isMachineCalling = () => false;
 
 const MACHINE_READINGS: Readings = {
   ...COMMAND_READINGS,
@@ -72,8 +73,15 @@ export function setMachineClocks(isCalling: () => boolean, offsetMs = () => 0): 
     return time;
   };
   machineClocks = { now, wall: () => commandTime() ?? (offsetMs() !== 0 && isCalling() ? wall() : undefined) };
-  // The sum of `timeOrigin` and `now()` must remain the time since 1970.
-  const get = () => (isCalling() && !isCommandRunning() ? 0 : performance.timeOrigin);
+  isMachineCalling = isCalling;
+}
+
+/**
+ * Makes `performance.timeOrigin` 0 wherever `performance.now` counts from 1970, so that their sum remains the present.
+ * Call it before loading the user's module, which may capture the origin.
+ */
+export function replaceTimeOrigin(): void {
+  const get = () => (isCommandRunning() || isMachineCalling() ? 0 : performance.timeOrigin);
   Object.defineProperty(perfHooks.performance, "timeOrigin", { get, configurable: true });
 }
 

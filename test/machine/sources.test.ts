@@ -106,6 +106,11 @@ it.each([
   expect(await cluster.query("performance", PATIENT)).toBeGreaterThanOrEqual(first);
 });
 
+it("a timeOrigin that the module has captured, plus a query's performance.now, is the present", async () => {
+  await using supervisor = await Supervisor.start({ peers: 1, machine: fixture("reader.mjs"), reuseThreads: true });
+  expect(Math.abs(Number(await supervisor.query("since the origin", PATIENT)))).toBeLessThan(DAY_MS);
+});
+
 it("an idle session on threads is renewed after the clock has jumped past its expiry", async () => {
   await using supervisor = await Supervisor.start({ peers: 1, reuseThreads: true });
   const put = { op: "put", key: "k", value: 1 };
