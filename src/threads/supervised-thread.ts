@@ -194,7 +194,7 @@ export class SupervisedThread<Message extends object, Request> {
     await nextIteration();
     if (this.#hasExited) return;
     const { name, onWedged } = this.#options;
-    const advice = "If that call does not return, kill the process";
+    const advice = "If that call is merely slow, raise stuckMs. If it does not return, kill the process";
     this.#stopped.resolve();
     if (onWedged === undefined) {
       const { code, message } = this.error as RaftError;
