@@ -118,6 +118,8 @@ export class Proposer implements ChannelOwner {
   readonly #reordered = new ReorderBuffer();
   /** The queries that were in flight on each peer when its channel closed, until the reason is known. */
   readonly #interrupted = new Map<PeerId, Call[]>();
+  /** Stands in for `runningQuery` in a guest. It is renewed with each change of the leader. */
+  #reportedRunning: Readonly<Record<PeerId, number | undefined>> | undefined;
   #ended: RaftError | undefined;
 
   constructor(
@@ -269,7 +271,7 @@ export class Proposer implements ChannelOwner {
     for (const call of this.pending.all()) {
       const best = call.state === "sent" && mayMove(call, movesCommands) ? this.#channelFor(call) : undefined;
       const isWaiting = call.state === "unrouted" && !isSuspect(call);
-      if (isWaiting || (best !== undefined && best !== call.channel && !this.#isRunning(call))) this.send(call);
+      if (isWaiting || (best !== undefined && best !== call.channel && !this.#stays(call))) this.send(call);
     }
   }
 
@@ -304,6 +306,7 @@ export class Proposer implements ChannelOwner {
     else if (report.kind === "trace") this.#events.onTrace?.(channel.peer, report.incarnation, report.steps);
     else if (report.kind === "debug-state") this.#events.onDebugState?.(channel.peer, report.debugState);
     else if (this.#ended === undefined && !report.isRepeat) {
+      this.#reportedRunning = report.running;
       this.#sleepers.onReport(channel, report.quiescentAt);
       this.#follow(this.#leaders.onView(channel, report.term, report.leader));
     }
@@ -460,7 +463,13 @@ export class Proposer implements ChannelOwner {
   }
 
   #isRunning({ channel, id }: Call): boolean {
-    return channel !== undefined && id !== 0 && this.#events.runningQuery?.(channel.peer) === id;
+    if (channel === undefined || id === 0) return false;
+    return (this.#events.runningQuery?.(channel.peer) ?? this.#reportedRunning?.[channel.peer]) === id;
+  }
+
+  /** Whether a query stays with the peer that is running it. It does not if a fault would drop the answer. */
+  #stays(call: Call): boolean {
+    return call.channel !== undefined && this.#isRunning(call) && this.#reaches(call, call.channel.peer);
   }
 
   #reaches({ options }: Pick<Call, "options">, peer: PeerId): boolean {

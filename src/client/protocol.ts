@@ -87,6 +87,8 @@ export type ChannelReply =
       readonly lastIndex?: number;
       /** Set if only these indexes are new. Guests of earlier versions would misread a new kind of reply. */
       readonly isRepeat?: true;
+      /** Only for a guest: the id of its query that each peer's state machine is running. */
+      readonly running?: Readonly<Record<PeerId, number | undefined>> | undefined;
     }
   | { readonly kind: "debug-state"; readonly debugState: PeerDebugState }
   | { readonly kind: "applied"; readonly incarnation: number; readonly entries: readonly AppliedEntry[] }

@@ -123,6 +123,24 @@ describe("a proposer", () => {
     await expect(call).rejects.toMatchObject({ outcome: "unknown" });
   });
 
+  it("keeps a query with the peer that is running it, until a fault would drop the answer", async () => {
+    const { proposer, start, submit } = setUp();
+    const [p1, p2] = [start("p1"), start("p2")];
+    const via = ["p1", "p2"];
+    const call = submit("linearizable", { via });
+    p1.leads(1, "p1");
+    await vi.waitFor(() => expect(p1.requests).toHaveLength(1), 20_000);
+    p2.reply({ kind: "leader", term: 2, leader: "p2", running: { p1: 1 } });
+    await vi.waitFor(() => expect(proposer.leader).toBe("p2"), 20_000);
+    await turns();
+    expect(p2.requests).toEqual([]);
+    via.shift();
+    proposer.reroute();
+    await vi.waitFor(() => expect(p2.requests).toHaveLength(1), 20_000);
+    p2.answers(1, "answer");
+    await expect(call).resolves.toEqual({ result: "answer" });
+  });
+
   it("keeps a command until a leader is known, and sends it only to that peer", async () => {
     const { start, submit } = setUp();
     const [p1, p2] = [start("p1"), start("p2")];

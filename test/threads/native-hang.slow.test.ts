@@ -58,6 +58,21 @@ it("reports a peer whose query hangs in native code, spares the others, and rest
   await expect.poll(states, POLL).toEqual(["up", "up", "up"]);
 });
 
+it.each(["the owner", "an attached process"])("spares the other peers if that query is of %s", async (role) => {
+  const { logger } = recorder();
+  const options = { machine, stuckMs: STUCK_MS, directory: temporary().path, attach: true, logger } as const;
+  const owner = await Supervisor.start(options);
+  onTestFinished(() => owner.stop());
+  const cluster = role === "the owner" ? owner : await Supervisor.start(options);
+  onTestFinished(() => cluster.stop());
+  const block = temporary();
+  await cluster.session().propose("ready", PATIENT);
+  const error = await raftError(cluster.query(block.path, PATIENT));
+  expect(error).toMatchObject({ code: "ERR_PEER_DOWN", message: NAMES_QUERY });
+  expect(readdirSync(block.path)).toHaveLength(1);
+  expect(await cluster.query("", PATIENT)).toBe("answered");
+});
+
 it("stops while a call hangs in native code, and keeps the directory locked until it returns", async () => {
   const options = { machine, peers: 1, stuckMs: STUCK_MS, directory: temporary().path, logger: recorder().logger };
   const block = temporary();

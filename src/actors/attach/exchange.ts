@@ -34,11 +34,16 @@ export class Exchange {
   readonly #channels = new Map<number, SharedChannel>();
   readonly #guests = new Set<Guest>();
   readonly #appliedBy: (peer: PeerId) => number;
+  readonly #runningQuery: (peer: PeerId) => number | undefined;
   #nextChannel = 1;
   #isSealed = false;
 
-  /** @param appliedBy the last entry that a peer has applied, which bounds where a new guest's watches start. */
-  constructor(appliedBy: (peer: PeerId) => number = () => 0) {
+  /**
+   * @param runningQuery see `MachineCalls.queryId`.
+   * @param appliedBy the last entry that a peer has applied, which bounds where a new guest's watches start.
+   */
+  constructor(runningQuery: (peer: PeerId) => number | undefined, appliedBy: (peer: PeerId) => number = () => 0) {
+    this.#runningQuery = runningQuery;
     this.#appliedBy = appliedBy;
   }
 
@@ -54,7 +59,10 @@ export class Exchange {
           if ("firstId" in reply && reply.firstId < 0) return shared.route(reply);
           if (reply.kind === "leader" && !this.#isSealed) {
             if (!reply.isRepeat) shared.view = reply;
-            this.#broadcast({ kind: "reply", channel, reply });
+            for (const guest of this.#guests) {
+              const running = reply.isRepeat ? undefined : this.#runningQueries(guest);
+              guest.receive({ kind: "reply", channel, reply: { ...reply, running } });
+            }
           }
           onReply(reply);
         }, onClose),
@@ -111,6 +119,12 @@ export class Exchange {
     for (const shared of this.#channels.values()) shared.cancel(guest, () => true);
   }
 
+  /** An id of another exchange may coincide with one of this guest, whose query then stays at that peer too. */
+  #runningQueries(guest: Guest): Record<PeerId, number | undefined> {
+    const channels = [...this.#channels.values()];
+    return Object.fromEntries(channels.map((one) => [one.peer, one.idAtGuest(guest, this.#runningQuery(one.peer))]));
+  }
+
   #broadcast(message: ChannelMessage): void {
     for (const guest of this.#guests) guest.receive(message);
   }
@@ -163,6 +177,12 @@ class SharedChannel {
     for (let id = firstId; id < firstId + count; id++) this.#calls.set(id, forwarded);
     guest.pendingBytes += bytes;
     this.port.send({ ...request, firstId });
+  }
+
+  /** Translates an id at the peer. Undefined unless it is that of an unanswered call of this guest. */
+  idAtGuest(guest: Guest, id = 0): number | undefined {
+    const call = this.#calls.get(id);
+    return call?.guest === guest ? id - call.shift : undefined;
   }
 
   /** Cancels some queries of a guest. @param isMeant receives the id at the guest. */

@@ -5,6 +5,7 @@ import type { ReplayNotice } from "../../monitoring/replay-tracker.ts";
 import { membersOf } from "../../raft/configurations.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { Control, type ControlApi, serve } from "../../threads/control.ts";
+import { MachineCalls } from "../../threads/machine-calls.ts";
 import { AbortableCalls } from "../abortable-calls.ts";
 import type { Notification, RelayMessage } from "../shared/protocol.ts";
 import { StatusTable } from "../shared/status-table.ts";
@@ -38,12 +39,16 @@ class Relaying {
   #members: Begin["members"];
 
   constructor(listener: Listener, { machine, maxPendingBytes, feed }: RelayData, begin: Begin) {
-    const { wakeups, statusTable, members } = begin;
+    const { wakeups, statusTable, calls, members } = begin;
     const supervisor = new AbortableCalls(new Control(feed));
     this.#listener = listener;
     this.#wakeups = new Int32Array(wakeups);
     this.#members = members;
-    this.#exchange = new Exchange((peer) =>
+    const runningQuery = (peer: PeerId) => {
+      const position = this.#positionOf(peer);
+      return position === undefined ? undefined : new MachineCalls(calls, position).queryId;
+    };
+    this.#exchange = new Exchange(runningQuery, (peer) =>
       this.#positionOf(peer) === undefined
         ? 0
         : new StatusTable(statusTable, this.#members.roster).status(peer).lastApplied,
