@@ -24,7 +24,8 @@ export function digestOutcome({ result, threw }: Applied): number {
   try {
     const digest = digestValue(result);
     if (budget >= 0) return digest;
-    return mix(Tag.large, Array.isArray(result) ? result.length : ~Object.keys(result as object).length);
+    if (Array.isArray(result)) return mix(Tag.large, result.length);
+    return mix(Tag.large, ~Object.values(result as object).filter((value) => value !== undefined).length);
   } catch {
     // A getter has thrown.
     return Tag.other;

@@ -21,6 +21,7 @@ test("what a restore may change does not count", () => {
   expect(digest(Buffer.from("abc").subarray(1))).toBe(digest(Uint8Array.of(98, 99)));
   const [small, large] = [{ id: 1 }, numbers(100)];
   expect(digest({ small, large })).toBe(digest({ large, small }));
+  expect(digest({ large, note: undefined })).toBe(digest({ large }));
 });
 
 test("an error counts by its name", () => {
