@@ -87,6 +87,31 @@ it("stops while a call hangs in native code, and keeps the directory locked unti
   await expect.poll(() => Supervisor.start(options).then((next) => next.stop().then(() => true)), POLL).toBe(true);
 });
 
+/** Starts a peer with a directory and one command, so that its stop calls `snapshot`, which runs `body`. */
+async function startWithSnapshot(body: string) {
+  const source = `import { execFileSync } from "node:child_process";
+    export default class { version = 1; appliesSince = 1; apply() {} query() {} restore() {} snapshot() { ${body} } }`;
+  const { lines, logger } = recorder();
+  const machine = `data:text/javascript,${encodeURIComponent(source)}`;
+  const directory = temporary().path;
+  const supervisor = await Supervisor.start({ machine, directory, peers: 1, stuckMs: STUCK_MS, logger });
+  await supervisor.session().propose("ready", PATIENT);
+  return { supervisor, lines };
+}
+
+it("stops if the snapshot for the evidence hangs in native code", async () => {
+  const script = `while [ -d "${temporary().path}" ]; do sleep 0.1; done`;
+  const { supervisor, lines } = await startWithSnapshot(`execFileSync("sh", ["-c", ${JSON.stringify(script)}]);`);
+  await supervisor.stop();
+  expect(lines).toContainEqual(expect.stringMatching(/hangs in native code.*snapshot/));
+});
+
+it("reports no crash if the snapshot for the evidence loops", async () => {
+  const { supervisor, lines } = await startWithSnapshot("for (;;);");
+  await supervisor.stop();
+  expect(lines).toEqual([]);
+});
+
 it("reports a host whose query hangs in native code, and stops it", async () => {
   await using etcd = await startEtcd({ peers: 1 });
   const { lines, logger } = recorder();

@@ -120,7 +120,7 @@ export class ReplayCheck implements ReplicaObserver {
     if (!withState || isReadingState()) return;
     // The replay repeats the call under the watchdog, so it must be far from that limit.
     const deadline = now() + Math.min(SLOW_SNAPSHOT_MS, stuckMs / 4 || SLOW_SNAPSHOT_MS);
-    const state = digestStableState(replica, () => now() > deadline);
+    const state = replica.watchSnapshot(replica.lastApplied, () => digestStableState(replica, () => now() > deadline));
     if (state !== undefined) this.#record(state);
   }
 
@@ -139,15 +139,25 @@ export class ReplayCheck implements ReplicaObserver {
   #compare(expected: Evidence): void {
     const { id, replica, isReadingState, onDifference } = this.#options;
     this.#expected = undefined;
-    if (this.#lastCommand === 0) return;
+    // A leader may have overwritten the entry since the start, if the other peers had lost it.
+    if (this.#lastCommand === 0 || replica.lastTime !== expected.time) return;
     // A requested snapshot may have made the evidence on disk stale.
     if (expected.base === this.#base.index) this.#recorded = expected.index;
     const needsState = expected.state !== undefined && !isReadingState();
-    const state = needsState ? replica.watchSnapshot(expected.index, () => digestState(replica)) : undefined;
+    const state = needsState ? this.#digestReplayed(expected) : undefined;
     const difference = differenceOf(expected, { results: this.#sum, state });
     if (difference === undefined) return;
     this.#differs = true;
     onDifference(replayWarning(id, difference, expected));
+  }
+
+  /** The evidence has no state during the call, so a `snapshot` that ends the thread does not end each restart too. */
+  #digestReplayed(expected: Evidence): StateDigests | undefined {
+    const { replica, write } = this.#options;
+    write({ ...expected, state: undefined });
+    const state = replica.watchSnapshot(expected.index, () => digestState(replica));
+    write(expected);
+    return state;
   }
 
   #record(state?: StateDigests): void {

@@ -107,6 +107,25 @@ describe("the comparison", () => {
     },
   );
 
+  test("evidence whose entry is overwritten after the start proves nothing", () => {
+    const { check, play, warnings } = start({}, { found: evidenceOf() });
+    const other = stampBatch(packEntries(EntryKind.command, [pack(9)]), { firstIndex: 3, term: 2, time: 900 });
+    play([...LOG.slice(0, 2), other]);
+    expect([warnings, check.holdsSnapshots]).toEqual([[], false]);
+  });
+
+  test("a snapshot that never returns in a replay leaves evidence without a state", () => {
+    const found = evidenceOf();
+    let left: Evidence | undefined;
+    const bytes = (total: number) => {
+      left = run.written.at(-1);
+      return Buffer.from(String(total));
+    };
+    const run = start({ bytes }, { found });
+    run.play();
+    expect([left, run.written.at(-1)]).toEqual([{ ...found, state: undefined }, found]);
+  });
+
   test("nothing is compared if no command was replayed", () => {
     const log = [1, 2, 3].map((index) => entry(index, new Uint8Array(), EntryKind.noop));
     const run = start({}, { found: evidenceOf() }, log);
@@ -136,10 +155,11 @@ describe("holding back", () => {
   });
 
   test("after a difference, lasts until a command of this start", () => {
-    const { check, play, written } = replay(evidenceOf(), { factor: 2 });
+    const found = evidenceOf();
+    const { check, play, written } = replay(found, { factor: 2 });
     play([entry(4, pack(1)), entry(5, new Uint8Array(), EntryKind.noop, 2)]);
     check.stop(true);
-    expect([check.holdsSnapshots, written]).toEqual([true, []]);
+    expect([check.holdsSnapshots, written.at(-1)]).toEqual([true, found]);
     play([entry(6, pack(1), EntryKind.command, 2)]);
     expect(check.holdsSnapshots).toBe(false);
   });
