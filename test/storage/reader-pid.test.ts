@@ -28,7 +28,7 @@ test("a store is not read by a process that has the pid of its writer in another
   });
 
   expect(await inspectStore(path)).toMatchObject({ problems: [], incarnation: 1 });
-  // A process sends "found" before it opens the store.
-  expect(events).toEqual(["begun", "failed"]);
+  // A process sends "found" before it opens the store. Whether it sends "alive" depends on its speed.
+  expect(events.filter((kind) => kind !== "alive")).toEqual(["begun", "failed"]);
   await expect.poll(() => first?.signalCode).toBe("SIGKILL");
 });
