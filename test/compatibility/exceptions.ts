@@ -217,7 +217,8 @@ export const EXCEPTIONS: readonly Exception[] = [
     versions: ["4c49051", "e88c317", "3582db5", "90eb0ef"],
     reason:
       "In `query`, `snapshot`, `restore` and `opened`, `performance.now()` has the origin that it has in `apply`, so " +
-      "that their readings can be compared. Durations are the same.",
+      "that their readings can be compared. Durations are the same, and `timeOrigin` is 0. Marks and measures " +
+      "keep the thread's origin: subtract two readings of `now()` instead.",
   },
   {
     versions: ["4c49051", "e88c317", "3582db5", "90eb0ef"],
@@ -225,5 +226,18 @@ export const EXCEPTIONS: readonly Exception[] = [
       "With a directory, the check of replays calls `snapshot()` of a user's machine in memory twice at a stop and " +
       "once in the next replay, reads each result on every peer, and warns of a replay by new rules. `ProblemCode` has " +
       "new members. Set `checkReplay: false`.",
+  },
+  {
+    versions: ["4c49051", "e88c317", "3582db5", "90eb0ef"],
+    reason:
+      "A call that stays in native code for about seven seconds past `stuckMs` fails its query or a first start with " +
+      "`ERR_WEDGED`, and `stop()` does not wait for it, so the directory stays locked until it returns. It cannot be " +
+      "told from one that never returns. Raise `stuckMs`.",
+  },
+  {
+    versions: ["4c49051", "e88c317", "3582db5", "90eb0ef"],
+    reason:
+      "A module that starts a cluster of itself while a peer loads it is refused, even if it limits the depth. Keep " +
+      "the class in a file of its own, or start only if `isMainThread`.",
   },
 ];
