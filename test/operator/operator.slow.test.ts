@@ -18,6 +18,7 @@ import { drawPlan } from "./fixtures/plan.ts";
 // 3. No acknowledged write is lost or applied twice, on any peer or in a later backup (writes.ts).
 // 4. Once the faults end, the cluster becomes healthy by itself (at-rest.ts), with a number of voters that the outcomes
 //    of the calls allow (voter-count.ts).
+// 5. No replay of a user's state machine is said to differ.
 //
 // A seed determines the draws but not the timing, so a failed seed keeps its log and its directories.
 
@@ -34,7 +35,7 @@ test.for(seeds(2, inject("seed")))(
     disks.create();
     for (const [index, { ending }] of plan.runs.entries()) {
       const { exit, stderr } = await runProcess(root, seed, index);
-      if (exit !== (ending === "kill" ? "SIGKILL" : 0)) {
+      if (exit !== (ending === "kill" ? "SIGKILL" : 0) || stderr.includes("the replay of entries")) {
         const log = new Log(root);
         throw new Error(
           `run ${index} has ended with ${exit}: ${stderr}\n${log.path} ends:\n${log.tail(QUOTED_RECORDS)}`,
