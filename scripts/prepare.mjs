@@ -1,6 +1,6 @@
 // Builds the package before it is packed, whether for the registry or for a project that installs it from git.
 import { updateDist } from "./builds/dist.mjs";
-import { isInRepository } from "./builds/inputs.mjs";
+import { isWithin } from "./builds/is-within.mjs";
 import { exitWith } from "./builds/steps.mjs";
 
 /**
@@ -9,7 +9,7 @@ import { exitWith } from "./builds/steps.mjs";
  */
 function isOwnInstall() {
   const { npm_lifecycle_event: event, INIT_CWD: from } = process.env;
-  return event === "prepare" && from !== undefined && isInRepository(from);
+  return event === "prepare" && from !== undefined && isWithin(process.cwd(), from);
 }
 
 if (!isOwnInstall()) await updateDist().catch(exitWith);

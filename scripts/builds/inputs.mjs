@@ -1,17 +1,10 @@
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, statSync } from "node:fs";
-import { isAbsolute, join, relative, sep } from "node:path";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 /** The repository's folder. */
 export const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-
-/** Whether a path is the repository's folder, or below it. */
-export function isInRepository(path) {
-  // The result is absolute if the path leads to another drive.
-  const fromRoot = relative(ROOT, path);
-  return !isAbsolute(fromRoot) && fromRoot.split(sep)[0] !== "..";
-}
 
 /** All that a build of `src` depends on. The last file lists the installed packages, some of which are bundled. */
 export const SOURCES = [

@@ -32,8 +32,8 @@ test.each([
   const { write } = smallCheckout(root);
   write("scripts/windows.mjs", AS_ON_WINDOWS);
   write(
-    "scripts/prepare.mjs",
-    readFileSync(join(SCRIPTS, "prepare.mjs"), "utf8").replace("node:path", "./windows.mjs"),
+    "scripts/builds/is-within.mjs",
+    readFileSync(join(SCRIPTS, "builds/is-within.mjs"), "utf8").replace("node:path", "../windows.mjs"),
   );
   const { stderr } = spawnSync(process.execPath, ["scripts/prepare.mjs"], {
     cwd: root,
