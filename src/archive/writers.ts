@@ -204,7 +204,7 @@ function longer(one: Retention, other: Retention): Retention {
   return one && one.url === other?.url ? { ...one, retainMs: Math.max(one.retainMs, other.retainMs) } : undefined;
 }
 
-/** A disk that has recorded a loss overrides one that has not. */
+/** A record of a loss takes precedence over a record without one. */
 function onePerBase(searches: readonly Search[]): Content["searches"] {
   const lossesLast = [...searches, ...searches.filter(({ missing }) => missing !== undefined)];
   const byBase = new Map(lossesLast.map((search) => [search.base, search]));

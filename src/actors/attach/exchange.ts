@@ -99,7 +99,7 @@ export class Exchange {
     else this.#channels.get(channel)?.send(guest, request);
   }
 
-  /** Accepts no more commands. The guests are told that there is no leader, so they keep theirs for the next owner. */
+  /** Accepts no more commands. It reports no leader, so the guests keep their commands for the next owner. */
   seal(): void {
     this.#isSealed = true;
     for (const [channel, shared] of this.#channels) {
