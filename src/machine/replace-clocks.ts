@@ -48,6 +48,17 @@ export function replaceClocks(given = readings ?? MACHINE_READINGS): void {
   readings = given;
 }
 
+/** Runs `call` with other readings for some sources. The rest stay as {@link replaceClocks} has set them. */
+export function withReadings<Result>(some: Partial<Readings>, call: () => Result): Result {
+  const outer = readings ?? MACHINE_READINGS;
+  replaceClocks({ ...outer, ...some });
+  try {
+    return call();
+  } finally {
+    readings = outer;
+  }
+}
+
 /** Puts the replacements in place. {@link replaceClocks} repeats it, for the sources that a preload has added. */
 export function installProxies(): void {
   proxies.replaceFunctions();
