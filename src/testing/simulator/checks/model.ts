@@ -31,7 +31,7 @@ export function checkModel(
     const violation = (verdict: string) => {
       const call = `the ${kind} ${describeInput(encoded)} ${kind === "command" ? "of" : "after"} entry ${index}`;
       const did = threw === undefined ? `returned ${inspectShort(result)}` : `threw ${output}`;
-      return new Violation("linearizability", `${call} ${did}, ${verdict}`);
+      return new Violation("linearizability", `${call} ${did}, ${verdict}`, index);
     };
     let before: unknown;
     let after: unknown;

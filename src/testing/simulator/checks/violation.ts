@@ -54,10 +54,13 @@ export type CheckName =
 export class Violation extends Error {
   override readonly name = "Violation";
   readonly check: CheckName;
+  /** If a model rejects a call: the entry of that command, or the last entry before that query. */
+  readonly entry?: number;
 
-  constructor(check: CheckName, message: string) {
+  constructor(check: CheckName, message: string, entry?: number) {
     super(message);
     this.check = check;
+    if (entry !== undefined) this.entry = entry;
   }
 }
 

@@ -6,16 +6,21 @@ import type { Workload } from "../workload.ts";
 import { Violation } from "./violation.ts";
 import type { Watched } from "./watched.ts";
 
+type OnQuery = (query: unknown) => void;
+
 /** Runs the workload's own check on a replica. @throws Violation if it throws, or finds something wrong. */
 export function checkReplica(workload: Workload, id: string, machine: Watched): void {
   judge("check", id, () => workload.check?.(viewOf(machine)));
 }
 
-/** Like {@link checkReplica}, for the invariant. A function of that name with more parameters is the workload's own. */
-export function checkInvariant(workload: Workload | undefined, machine: Watched): void {
+/**
+ * Like {@link checkReplica}, for the invariant. A function of that name with more parameters is the workload's own.
+ * @param onQuery called with each query of the invariant, before the machine gets it.
+ */
+export function checkInvariant(workload: Workload | undefined, machine: Watched, onQuery?: OnQuery): void {
   if (typeof workload?.invariant !== "function" || workload.invariant.length > 1) return;
   const holds = () => {
-    const verdict = workload.invariant?.(viewOf(machine));
+    const verdict = workload.invariant?.(viewOf(machine, onQuery));
     return verdict === true || verdict === null ? undefined : verdict === false ? "the invariant is false" : verdict;
   };
   machine.inspect(() => judge("invariant", `${machine.who}, after entry ${machine.lastIndex}`, holds));
@@ -49,12 +54,16 @@ function judge(name: "check" | "invariant", subject: string, check: () => unknow
 }
 
 /** The user's instance, with the replica's `query`, which supplies virtual time and a durable machine's state. */
-function viewOf(machine: Watched): Pick<Watched, "query"> {
+function viewOf(machine: Watched, onQuery?: OnQuery): Pick<Watched, "query"> {
   const { inner } = machine;
+  const query: Watched["query"] = (...args) => {
+    onQuery?.(args[0]);
+    return machine.query(...args);
+  };
   // The target is a copy, since a proxy cannot replace a member of a frozen object.
   return new Proxy(Object.setPrototypeOf({ ...inner }, Object.getPrototypeOf(inner)), {
     get(_, name) {
-      if (name === "query") return machine.query.bind(machine);
+      if (name === "query") return query;
       const value: unknown = Reflect.get(inner, name);
       // Methods need the instance itself to read its private fields.
       return typeof value === "function" && name !== "constructor" ? value.bind(inner) : value;
