@@ -13,6 +13,8 @@ export interface Readings {
   random?(): number | undefined;
   /** Fills the view with random bytes. @returns whether it has. */
   fill?(view: ArrayBufferView): boolean;
+  /** Told of each `new Date` with its arguments, and of each `Date()` with undefined. */
+  onDate?(args: readonly unknown[] | undefined): void;
 }
 
 type Callable = (...args: unknown[]) => unknown;
@@ -113,11 +115,14 @@ export class SourceProxies {
     const Real = Date;
     const Replaced = this.#proxyOf(Real, {
       apply: () => {
+        this.#readings().onDate?.(undefined);
         const time = this.#readings().wall();
         return time === undefined ? Real() : new Real(time).toString();
       },
       construct: (_, args, Class) => {
-        const time = args.length === 0 ? this.#readings().wall() : undefined;
+        const readings = this.#readings();
+        readings.onDate?.(args);
+        const time = args.length === 0 ? readings.wall() : undefined;
         return Reflect.construct(Real, time === undefined ? args : [time], Class);
       },
     });

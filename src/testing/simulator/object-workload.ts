@@ -10,7 +10,7 @@ import type { Model } from "../linearizability/model.ts";
 export interface ObjectWorkload<Instance> {
   /**
    * For each method, a function that returns the arguments of the next call. `count` is different on every call. All
-   * methods are called equally often.
+   * methods are called equally often. Within these functions, `Date` shows the run's clock.
    */
   readonly calls: {
     readonly [Name in MethodName<Instance>]?: Instance[Name] extends (...args: infer Args) => unknown

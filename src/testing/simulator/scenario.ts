@@ -7,6 +7,7 @@ import { checkHistory } from "./checks/linearizability.ts";
 import { Violation } from "./checks/violation.ts";
 import { checkReplica } from "./checks/workload-check.ts";
 import { Draw } from "./draw.ts";
+import type { LocalTimeWatch } from "./local-time.ts";
 import type { Plan } from "./plan.ts";
 import { customSteps, keyValueSteps, type NextStep, type Workload } from "./workload.ts";
 import { World, type WorldOptions } from "./world.ts";
@@ -26,7 +27,10 @@ export interface Scenario {
   check(): Promise<void>;
 }
 
-export type ScenarioOptions = Pick<WorldOptions, "compareResults" | "createRaft" | "watcher" | "rareCrashes">;
+export type ScenarioOptions = Pick<WorldOptions, "compareResults" | "createRaft" | "watcher" | "rareCrashes"> & {
+  /** Watches the commands of a state machine. The methods of objects are never replayed, and may read any zone. */
+  readonly localTime?: LocalTimeWatch;
+};
 
 /** A state machine to simulate, with its workload. */
 export interface SimulatedMachine {
@@ -41,15 +45,18 @@ export function machineScenario(
   { createMachine, workload }: SimulatedMachine,
   more: ScenarioOptions,
 ): Scenario {
-  const next = workload === undefined ? keyValueSteps(plan) : customSteps(workload);
+  const next = workload === undefined ? keyValueSteps(plan) : customSteps(workload, () => world.queue.now);
   const isDurableMap = workload === undefined && plan.durable;
   const create = isDurableMap ? (): AnyStateMachine => new DurableKeyValueMap() : createMachine;
   const comparison = workload === undefined ? { exactSnapshots: true } : { samplesLargeStates: true };
-  const world = new World({ plan, createMachine: create, ...comparison, workload, next, ...more });
+  const world: World = new World({ plan, createMachine: create, ...comparison, workload, next, ...more });
   return {
     world,
     counts: world.clients.counts,
-    run: (until, isDone) => world.run(until, isDone),
+    run(until, isDone) {
+      if (more.localTime === undefined) world.run(until, isDone);
+      else more.localTime.during(() => world.run(until, isDone));
+    },
     async check() {
       if (workload?.query !== undefined) askAllReplicas(world, next);
       for (const { id, process } of world.peers) if (workload && process) checkReplica(workload, id, process.machine);

@@ -7,6 +7,7 @@ import { delay, nextIteration } from "../../timers.ts";
 import { emptyResult } from "./call-counts.ts";
 import { unhandledError, type Violation } from "./checks/violation.ts";
 import { loadWorkload } from "./load-workload.ts";
+import { LocalTimeWatch } from "./local-time.ts";
 import { isObjectWorkload } from "./object-workload.ts";
 import { exportsClasses, loadSimulatedObject } from "./objects/load.ts";
 import { drawPlan, type PlanOptions } from "./plan.ts";
@@ -77,23 +78,22 @@ export async function loadSimulated(machine: MachineSpec, leftOut?: readonly str
 export async function execute(setup: Setup, simulated: Simulated, run: Run): Promise<RunOutput> {
   const { seed, reduction, record, conformance = setup.conformance } = run;
   const { compareResults } = setup;
+  const localTime = new LocalTimeWatch();
   if (reduction?.solo !== undefined) {
     if ("object" in simulated || !simulated.workload) return { result: emptyResult(seed), hasNoSolo: true };
     const { solo: length, keep } = reduction;
-    const { result, steps } = playSolo(
-      simulated.createMachine,
-      simulated.workload,
-      { seed, length, keep },
-      compareResults,
-    );
-    return { result, steps: record === undefined ? undefined : steps };
+    const { createMachine, workload } = simulated;
+    const play = () => playSolo(createMachine, workload, { seed, length, keep }, compareResults);
+    const { result, steps } = localTime.during(play);
+    return { result: localTime.addWarning(result), steps: record === undefined ? undefined : steps };
   }
   const whole = drawPlan(seed, setup.plan);
   const plan = reduction?.keep === undefined ? whole : reducePlan(whole, reduction);
   const trace = typeof record === "number" ? new Trace(plan.peers, record) : undefined;
   const page = record === "page" ? new (await import("./failure-page.ts")).MomentWatcher() : undefined;
+  const result = await runChecked(plan, simulated, { conformance, compareResults, localTime, watcher: trace ?? page });
   return {
-    result: await runChecked(plan, simulated, { conformance, compareResults, watcher: trace ?? page }),
+    result: localTime.addWarning(result),
     // The hash of a run covers its results.
     mustRepeat: compareResults !== false && !("object" in simulated),
     trace: trace?.lines,

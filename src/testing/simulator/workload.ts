@@ -5,10 +5,14 @@ import type { KeyValueInput } from "../linearizability/key-value.ts";
 import type { Model } from "../linearizability/model.ts";
 import type { Draw } from "./draw.ts";
 import type { Plan } from "./plan.ts";
+import { BEGIN_MS } from "./sim-clock.ts";
+import { atTime } from "./workload-clock.ts";
 
 /**
  * The commands and queries that clients send to a state machine in a simulation. The machine's module exports it as
- * `simulation`. All randomness must come from `random`, so that a seed always produces the same run.
+ * `simulation`. All randomness must come from `random`, so that a seed always produces the same run. Within `command`
+ * and `query`, `Date` shows the run's clock, in whole milliseconds that never decrease. In a cluster, the time that
+ * `apply` sees differs from it by the command's delay and the error of the leader's clock.
  * @typeParam Machine the instance that `check` and `invariant` get.
  */
 export interface Workload<Command = unknown, Result = unknown, Machine = unknown> {
@@ -63,14 +67,15 @@ export type Wanted = "command" | "query" | { readonly bytes: number };
 /** Draws the next operation of a client. `count` is different on every call. */
 export type NextStep = (draw: Draw, wanted: Wanted, count: number) => Step;
 
-/** Operations from a user's workload, for one run. */
-export function customSteps(workload: Workload): NextStep {
+/** Operations from a user's workload, for one run. @param elapsedMs the run's virtual time. */
+export function customSteps(workload: Workload, elapsedMs: () => number): NextStep {
   const earlier: CompletedCommand[] = [];
-  return (draw, wanted, count) => {
+  const next: NextStep = (draw, wanted, count) => {
     if (wanted === "query" && workload.query !== undefined) return { query: workload.query(draw.random, earlier) };
     const command = workload.command(draw.random, count, earlier);
     return { command, onResult: (result) => earlier.push({ command, result }) };
   };
+  return (draw, wanted, count) => atTime(Math.floor(BEGIN_MS + elapsedMs()), () => next(draw, wanted, count));
 }
 
 /** The relative weight of each kind of command. */

@@ -1,12 +1,14 @@
 import { describe, expect, test } from "vitest";
+import { BEGIN_MS } from "../../../src/testing/simulator/sim-clock.ts";
+import { simulate } from "../../../src/testing/simulator/simulate.ts";
 import { atTime } from "../../../src/testing/simulator/workload-clock.ts";
 
 const TIME = Date.UTC(1999, 11, 31);
 
 describe("atTime", () => {
   test("sets each way to read Date", () => {
-    const read = () => [Date.now(), new Date().getTime(), Date()];
-    expect(atTime(TIME, read)).toEqual([TIME, TIME, new Date(TIME).toString()]);
+    const read = () => [Date.now(), new Date(), Date()];
+    expect(atTime(TIME, read)).toEqual([TIME, new Date(TIME), new Date(TIME).toString()]);
   });
 
   test("leaves random numbers and performance.now real", () => {
@@ -26,5 +28,35 @@ describe("atTime", () => {
       expect(Date.now()).toBe(TIME);
     });
     expect(Date.now()).toBeGreaterThan(TIME);
+  });
+});
+
+describe("in a cluster, Date shows the run's clock", () => {
+  const OBJECT = "export default class { count = 0; add() { this.count++; } }";
+  const MACHINE = `export default class {
+    version = 1; appliesSince = 1;
+    apply() {} query() {} snapshot() { return new Uint8Array(1); } restore() {}
+  }`;
+
+  test.each([
+    ["command", MACHINE, "{ command: read }"],
+    ["query", MACHINE, "{ command: () => 1, query: read }"],
+    ["an object's calls", OBJECT, "{ calls: { add: () => [read()] } }"],
+  ])("within %s", async (_, code, workload) => {
+    const source = `${code}
+      export const times = [];
+      const read = () => times.push(Date.now()) && 1;
+      export const simulation = ${workload};`;
+    const machine = `data:text/javascript,${encodeURIComponent(source)}`;
+    // A reduction plays the seed exactly once.
+    const reduction = { keep: [] };
+    const { failures, seconds } = await simulate({ machine, seeds: [1, 1], forMs: 3_000, threads: 0, reduction });
+    const { times }: { times: number[] } = await import(machine);
+    expect(failures).toEqual([]);
+    expect(times.filter((time) => !Number.isInteger(time))).toEqual([]);
+    expect(times).toEqual(times.toSorted((one, other) => one - other));
+    expect(times[0]).toBeGreaterThanOrEqual(BEGIN_MS);
+    expect(times.at(-1)).toBeGreaterThan(times[0] ?? 0);
+    expect(times.at(-1)).toBeLessThanOrEqual(BEGIN_MS + seconds * 1_000);
   });
 });

@@ -4,6 +4,7 @@ import { Misuse } from "../../../object/values/refusal.ts";
 import { expectThat, Violation } from "../checks/violation.ts";
 import { Draw } from "../draw.ts";
 import type { AnyCall } from "../object-workload.ts";
+import { atTime } from "../workload-clock.ts";
 import { App } from "./app.ts";
 import { SimChannel } from "./channel.ts";
 import type { Shared } from "./shared.ts";
@@ -143,14 +144,16 @@ export class Apps {
   }
 
   #drawCall(): { readonly call: AnyCall; readonly idempotencyKey?: string } {
-    const { object, plan } = this.#shared;
+    const { object, plan, scheduler } = this.#shared;
     const draw = this.#arguments;
     // A model does not know that a repeated call has no effect.
     const isKeyed = object.workload.model === undefined && draw.chance(plan.keyed);
     const [repeated] = isKeyed && draw.chance(0.5) ? draw.shuffled(this.#keyed.slice(-REPEATABLE)) : [];
     if (repeated !== undefined) return repeated;
     const method = draw.pick(object.methods);
-    const call = { method, args: object.workload.calls[method]?.(draw.random, ++this.#count) ?? [] };
+    const count = ++this.#count;
+    const args = atTime(scheduler.wallNow(), () => object.workload.calls[method]?.(draw.random, count));
+    const call = { method, args: args ?? [] };
     if (!isKeyed) return { call };
     const keyed = { call, idempotencyKey: String(this.#count) };
     this.#keyed.push(keyed);

@@ -1,0 +1,89 @@
+import { describe, expect, test, vi } from "vitest";
+import { markLocalFormats } from "../../../src/testing/simulator/local-time.ts";
+import { type SimulateOptions, simulate } from "../../../src/testing/simulator/simulate.ts";
+
+const SHORT = { seeds: [1, 2], forMs: 300, threads: 0 } as const;
+
+/** A machine whose `apply` returns `expression`. All its other code, and its workload, read the local zone. */
+function machineWith(expression: string): string {
+  const source = `import { inspect } from "node:util";
+    const local = new Intl.DateTimeFormat("en");
+    const tokyo = new Intl.DateTimeFormat("en", { timeZone: "Asia/Tokyo" });
+    const read = () => void [new Date(0).getHours(), new Date(2026, 0), local.format(0)];
+    export default class {
+      version = 1; appliesSince = 1; made = read();
+      apply(command, { time }) { const date = new Date(time); return ${expression}; }
+      query() { return read(); }
+      snapshot() { read(); return new Uint8Array(1); }
+      restore() { read(); }
+    }
+    export const simulation = {
+      command: () => (read(), new Date(0)),
+      query: () => (read(), 1),
+      invariant: read,
+      check: read,
+      model: { name: "any", init: () => 0, step: () => (read(), 0) },
+    };`;
+  return `data:text/javascript,${encodeURIComponent(source)}`;
+}
+
+async function warningsOf(expression: string, options: SimulateOptions = {}): Promise<readonly string[]> {
+  markLocalFormats();
+  const { failures, warnings } = await simulate({ ...SHORT, machine: machineWith(expression), ...options });
+  expect(failures).toEqual([]);
+  return warnings;
+}
+
+const naming = (called: string) => [expect.stringContaining(`apply called ${called}, which depends on the local`)];
+
+test.each([
+  ["date.getHours()", "Date.prototype.getHours"],
+  ["date.getDay()", "Date.prototype.getDay"],
+  ["date.setDate(1)", "Date.prototype.setDate"],
+  ["date.getTimezoneOffset()", "Date.prototype.getTimezoneOffset"],
+  ["String(date)", "Date.prototype.toString"],
+  ["date.toDateString()", "Date.prototype.toDateString"],
+  ["date.toLocaleDateString('en', {})", "Date.prototype.toLocaleDateString without a timeZone"],
+  ["local.format(date)", "format of an Intl.DateTimeFormat without a timeZone"],
+  ["Intl.DateTimeFormat().formatToParts(date)", "formatToParts of an Intl.DateTimeFormat without a timeZone"],
+  ["Date()", "Date()"],
+  ["new Date(2026, 0)", "new Date(year, month, ...)"],
+  ["new Date('2026-01-01T10:00')", "new Date() with a time that has no offset"],
+  ["Date.parse('2026-01-01 10:00:00.5')", "Date.parse with a time that has no offset"],
+])("a solo run warns of %s", async (expression, called) => {
+  expect(await warningsOf(expression, { solo: true })).toEqual(naming(called));
+});
+
+test("a cluster warns too", async () => {
+  expect(await warningsOf("date.getMonth()", { solo: false })).toEqual(naming("Date.prototype.getMonth"));
+});
+
+test("a report has one warning, though its runs meet different methods first", async () => {
+  const varying = "[date.getHours, date.getDay, date.getMonth][Math.floor(Math.random() * 3)].call(date)";
+  expect(await warningsOf(varying, { seeds: [1, 6] })).toEqual([expect.stringContaining("local time zone")]);
+});
+
+describe.each(["UTC", "Asia/Kolkata"])("in the zone %s", (zone) => {
+  const INDEPENDENT = `[
+    date, command, date.getUTCHours(), date.setUTCDate(1), date.getSeconds(), date.toISOString(), date.toUTCString(),
+    JSON.stringify(date), inspect(date), structuredClone(date), new Date(date), new Date(), Date.UTC(2026, 0),
+    date.toLocaleString("en", { timeZone: "UTC" }), tokyo.format(date), tokyo.formatToParts(date), date < command,
+    new Date("2026-01-01"), new Date("2026-01-01T10:00Z"), Date.parse("2026-01-01T10:00:00-05:00"),
+  ]`;
+
+  test("only what depends on the zone gets a warning", async ({ onTestFinished }) => {
+    vi.stubEnv("TZ", zone);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    expect(await warningsOf(INDEPENDENT)).toEqual([]);
+    expect(await warningsOf("local.format(date)")).toHaveLength(1);
+  });
+});
+
+test("simulations that share a thread get only their own warnings, and leave Date as it was", async () => {
+  const members = () => [Date.parse, Object.getOwnPropertyDescriptors(Date.prototype).getHours];
+  const before = members();
+  const both = await Promise.all([warningsOf("date.getHours()"), warningsOf("date.getUTCHours()")]);
+  expect(both).toEqual([naming("Date.prototype.getHours"), []]);
+  expect(members()).toEqual(before);
+  expect(new Intl.DateTimeFormat().constructor).toBe(Intl.DateTimeFormat);
+});
