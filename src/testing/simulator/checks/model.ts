@@ -1,9 +1,12 @@
 import { inspect } from "node:util";
+import { headlineOf } from "../../../base/thrown.ts";
 import { decode } from "../../../machine/codec.ts";
+import type { Entry } from "../../../machine/command-clock.ts";
 import { inspectShort } from "../../inspect-short.ts";
 import { isMistakable, warnOfMistakenStates } from "../../linearizability/custom-model.ts";
 import type { Model } from "../../linearizability/model.ts";
 import { Pulse } from "../pulse.ts";
+import { atTime } from "../workload-clock.ts";
 import { inLogOrder } from "./cause.ts";
 import { decodeOutcome, describeInput, type Outcome } from "./outcome.ts";
 import type { AskedQuery, LoggedCommand, Replay } from "./replay.ts";
@@ -23,14 +26,18 @@ export function checkModel(
 ): void {
   const returned = new Set<unknown>();
   const states = new Map<string | undefined, unknown>();
-  const step = (kind: "command" | "query", index: number, encoded: Uint8Array, outcome: Outcome) => {
+  // A rest parameter, or a fourth one with a default, is the model's own.
+  const takesTime = model.step.length === 4;
+  const step = (kind: "command" | "query", { index, time }: Entry, encoded: Uint8Array, outcome: Outcome) => {
     Pulse.current.progress();
     const input = decode(encoded);
     const { result, threw } = decodeOutcome(outcome);
-    const output = threw === undefined ? result : Object.assign(new Error(threw.message), { name: threw.name });
+    const fields = threw?.fields && decode(threw.fields);
+    const output = threw === undefined ? result : Object.assign(new Error(threw.message), { name: threw.name }, fields);
     const violation = (verdict: string) => {
       const call = `the ${kind} ${describeInput(encoded)} ${kind === "command" ? "of" : "after"} entry ${index}`;
-      const did = threw === undefined ? `returned ${inspectShort(result)}` : `threw ${output}`;
+      const details = fields === undefined ? "" : ` ${inspectShort(fields)}`;
+      const did = threw === undefined ? `returned ${inspectShort(result)}` : `threw ${headlineOf(output)}${details}`;
       return new Violation("linearizability", `${call} ${did}, ${verdict}`, index);
     };
     let before: unknown;
@@ -38,7 +45,8 @@ export function checkModel(
     try {
       const partition = model.partition?.(input);
       before = states.has(partition) ? states.get(partition) : model.init();
-      after = model.step(before, input, output);
+      const call: [unknown?] = takesTime ? [{ time }] : [];
+      after = atTime(time, () => model.step(before, input, output, ...call));
       if (kind === "command") states.set(partition, after);
     } catch (error) {
       throw violation(`on which the model throws ${inspect(error)}`);
@@ -46,14 +54,16 @@ export function checkModel(
     if (isMistakable(after)) returned.add(after);
     if (after === undefined) throw violation(`which the model does not allow in its state ${inspectShort(before)}`);
   };
-  const commands = log.map(({ context: { index }, command, outcome }) => ({ index, query: command, outcome }));
+  const commands = log.map((logged) => ({ index: logged.context.index, ...logged }));
   // The sort is stable, so a command precedes the queries that see it.
   for (const one of inLogOrder([...commands, ...asked])) {
     if ("at" in one) {
-      const { outcome, usesClockOrRandom } = replay.advanceTo(one.index).answer(one);
-      // The model knows neither the time nor the random numbers.
-      if (!usesClockOrRandom) step("query", one.index, one.query, outcome);
-    } else step("command", one.index, one.query, one.outcome);
+      const { index, query, at } = one;
+      replay.advanceTo(index);
+      // A query is skipped if it reads what the model cannot know. Within `atTime`, reading `Date` does not count.
+      const { outcome, usesClockOrRandom } = takesTime ? atTime(at.time, () => replay.answer(one)) : replay.answer(one);
+      if (!usesClockOrRandom) step("query", { index, time: at.time }, query, outcome);
+    } else step("command", one.context, one.command, one.outcome);
   }
   warnOfMistakenStates(model, returned);
 }

@@ -7,17 +7,26 @@ import { compareOutcomes, type Mismatch } from "../../difference.ts";
 /** What a call to a machine returned or threw. It is encoded at once, so later calls cannot change it. */
 export type Outcome = Uint8Array;
 
-/** Makes a call to a machine. */
+/** How MessagePack begins an array of one value, which is the outcome of a call that returned. */
+const ONE_RESULT = 0x91;
+
+/** Makes a call to a machine. An error keeps its plain fields, which only a model reads. */
 export function outcomeOf(call: () => unknown): Outcome {
-  return outcomeFrom(answerQuery({ query: call }, undefined));
+  const applied = answerQuery({ query: call }, undefined);
+  return outcomeFrom(applied, applied.threw?.fields);
 }
 
-/** Encodes the outcome of a call that has been made. */
-export function outcomeFrom(applied: Applied): Outcome {
-  const { threw } = applied;
+/** Encodes the outcome of a call that has been made. An error keeps its name and message, and gets these fields. */
+export function outcomeFrom(applied: Applied, fields?: Uint8Array): Outcome {
+  if (applied.threw === undefined) return offHeap(encodeResults([applied]));
   // Stacks differ between replicas, and are slow to format.
-  const plain = threw && { result: undefined, threw: { name: threw.name, message: threw.message } };
-  return offHeap(encodeResults([plain ?? applied]));
+  const { name, message } = applied.threw;
+  return offHeap(encodeResults([{ result: undefined, threw: { name, message, ...(fields && { fields }) } }]));
+}
+
+/** The error that a client would receive, if any. A result is not decoded. */
+export function thrownIn(outcome: Outcome): Applied["threw"] {
+  return outcome[0] === ONE_RESULT ? undefined : decodeOutcome(outcome).threw;
 }
 
 /** An outcome as a client would receive it. */

@@ -1,4 +1,4 @@
-import { findCause, inLogOrder, type Suspect } from "./cause.ts";
+import { type Difference, inLogOrder, type Suspect } from "./cause.ts";
 import { describeInput, explainMismatch, mismatchOf, type Outcome } from "./outcome.ts";
 import type { AskedQuery, LoggedCommand, Replay } from "./replay.ts";
 import { Violation } from "./violation.ts";
@@ -7,6 +7,8 @@ import { Violation } from "./violation.ts";
 const INITIAL_BUDGET = 1_000;
 const BUDGET_PER_QUERY = 8;
 const COST_OF_A_MACHINE = 16;
+
+type FindCause = (suspect: Suspect, difference: Difference<Outcome>) => string;
 
 interface Answer extends AskedQuery {
   readonly outcome: Outcome;
@@ -23,13 +25,15 @@ export class QueryAnswers {
   readonly asked: AskedQuery[] = [];
   readonly #log: readonly LoggedCommand[];
   readonly #newReplay: () => Replay;
+  readonly #findCause: FindCause;
   #replay: Replay | undefined;
   #waiting: Answer[] = [];
   #budget = INITIAL_BUDGET;
 
-  constructor(log: readonly LoggedCommand[], newReplay: () => Replay) {
+  constructor(log: readonly LoggedCommand[], newReplay: () => Replay, findCause: FindCause) {
     this.#log = log;
     this.#newReplay = newReplay;
+    this.#findCause = findCause;
   }
 
   /** @throws Violation if this answer, or one that has waited, is wrong. */
@@ -66,13 +70,10 @@ export class QueryAnswers {
     const { index, query, outcome, by } = answer;
     const mismatch = mismatchOf(outcome, expected);
     if (mismatch === undefined) return;
-    const cause = findCause(by, {
-      newReplay: this.#newReplay,
+    const cause = this.#findCause(by, {
       index,
       observe: (replay) => replay.answer(answer).outcome,
       differ: (one, other) => mismatchOf(one, other) !== undefined,
-      hasEqualResults: true,
-      asked: this.asked,
     });
     const headline = `the query ${describeInput(query)} has different answers after entry ${index}`;
     throw new Violation("equal answers", explainMismatch(headline, [by.who, "the full replay"], mismatch, cause));

@@ -68,6 +68,8 @@ export function startWithoutStore(name: string, inner: AnyStateMachine) {
 export class Replay {
   /** The queries that it has answered. */
   readonly asked: AskedQuery[] = [];
+  readonly inner: AnyStateMachine;
+  readonly who = "a replay";
   readonly #log: readonly LoggedCommand[];
   readonly #machine: StateMachine | DurableState;
   /** The state of a durable machine. */
@@ -77,8 +79,9 @@ export class Replay {
   #using: OptionalMethod | undefined;
 
   constructor(machine: AnyStateMachine, log: readonly LoggedCommand[]) {
+    this.inner = machine;
     this.#log = log;
-    this.#machine = startWithoutStore("a replay", this.#keepingState(machine)).machine;
+    this.#machine = startWithoutStore(this.who, this.#keepingState(machine)).machine;
   }
 
   /** The entry of the last command that was applied. */
@@ -124,6 +127,17 @@ export class Replay {
       const outcome = outcomeOf(() => this.#machine.query(decode(asked.query)));
       return { outcome, usesClockOrRandom: hasReadClockOrRandom() };
     });
+  }
+
+  /** Runs code at the time of the last command. Does nothing before a command. */
+  inspect(code: () => void): void {
+    const last = this.#log[this.#count - 1];
+    if (last !== undefined) runAt(last.context, code);
+  }
+
+  /** Answers a query of the code that `inspect` runs. */
+  query(query: unknown): unknown {
+    return this.#machine.query(query);
   }
 
   /** Takes a snapshot, and reads it when the commands up to `index` are applied. Undefined for a durable machine. */

@@ -1,4 +1,5 @@
 import { types } from "node:util";
+import { offHeap } from "../../../base/bytes.ts";
 import { headlineOf, messageOf, unlessThrown } from "../../../base/thrown.ts";
 import { decodeResults, packTransient } from "../../../machine/codec.ts";
 import { isDurable } from "../../../machine/load.ts";
@@ -6,9 +7,9 @@ import type { AnyStateMachine, StateMachine } from "../../../machine/state-machi
 import { compareOutcomes } from "../../difference.ts";
 import type { Model } from "../../linearizability/model.ts";
 import type { Workload } from "../workload.ts";
-import { type Experiment, findCause, type Suspect } from "./cause.ts";
+import { type Difference, findCause, type Suspect } from "./cause.ts";
 import { checkModel } from "./model.ts";
-import { decodeOutcome, describeInput, explainMismatch, mismatchOf, type Outcome } from "./outcome.ts";
+import { decodeOutcome, describeInput, explainMismatch, mismatchOf, type Outcome, thrownIn } from "./outcome.ts";
 import { QueryAnswers } from "./query-answers.ts";
 import { type AskedQuery, type LoggedCommand, Replay } from "./replay.ts";
 import { checkRestores } from "./restores.ts";
@@ -27,6 +28,8 @@ const LIVE_VIEW =
 const BYTES_PER_ENTRY = 128;
 const LARGE_BYTES = 4_096;
 const MAX_WARNINGS = 20;
+/** The reason in the error for a result that cannot be encoded, without the path and the value, which vary. */
+const UNENCODABLE = /[^:]* cannot be encoded/;
 
 /** A watched machine, of either kind. */
 export type WatchedMachine = WatchedInMemory | WatchedDurable;
@@ -69,6 +72,9 @@ export class States implements Observer {
   #replay: Replay | undefined;
   /** The entry after which the final checks last ran. */
   #finishedAt = 0;
+  /** The entries after which a comparison has called the invariant. */
+  readonly #inspected = new Set<number>();
+  #bytes = 0;
   /** The warnings, by the message of their error. */
   readonly #bugs = new Map<string, string>();
   readonly #report: (violation: unknown) => void;
@@ -80,19 +86,23 @@ export class States implements Observer {
   constructor(machines: CheckedMachines, report: (violation: unknown) => void) {
     this.#machines = machines;
     this.#comparesResults = machines.compareResults ?? true;
-    this.#answers = new QueryAnswers(this.#log, this.#newReplay);
+    this.#answers = new QueryAnswers(this.#log, this.#newReplay, this.#findCause);
     this.#report = report;
   }
 
-  /** The programming errors that the machine has thrown. The first line names the call, and the others are the stack. */
+  /** The programming errors of the machine. The first line names the call, and the others are the stack or the reason. */
   get warnings(): string[] {
     return [...this.#bugs.values()];
   }
 
+  /** How many bytes of commands, results and queries are kept until the end of the run. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   threw(error: unknown, kind: "command" | "query", input: Uint8Array): void {
     if (!types.isNativeError(error) || (error.name !== "TypeError" && error.name !== "ReferenceError")) return;
-    if (this.#machines.workload === undefined || this.#bugs.has(error.message) || this.#bugs.size >= MAX_WARNINGS)
-      return;
+    if (!this.#warnsOf(error.message)) return;
     // The frames from the caller of `settle` on are the simulator's.
     const frames = String(error.stack).match(/^ +at .*/gm) ?? [];
     const end = frames.findIndex((frame) => /\bsettle\b/.test(frame));
@@ -101,6 +111,20 @@ export class States implements Observer {
       error.message,
       [`the ${kind} ${describeInput(input)} threw ${headlineOf(error)}`, ...own].join("\n"),
     );
+  }
+
+  returned(outcome: Outcome, kind: "command" | "query", input: Uint8Array): void {
+    const message = thrownIn(outcome)?.message.replace("it was applied, but ", "");
+    if (message === undefined) return;
+    const reason = UNENCODABLE.exec(message)?.[0].trim() ?? message;
+    if (!this.#warnsOf(reason)) return;
+    const path = /^result(.+): /.exec(message.slice(0, message.indexOf(reason)))?.[1];
+    const place = path === undefined ? "" : `, in ${kind === "command" ? "result" : "answer"}${path}`;
+    this.#bugs.set(reason, `the ${kind} ${describeInput(input)} returned what cannot be sent${place}:\n    ${reason}`);
+  }
+
+  #warnsOf(message: string): boolean {
+    return this.#machines.workload !== undefined && !this.#bugs.has(message) && this.#bugs.size < MAX_WARNINGS;
   }
 
   /**
@@ -132,7 +156,10 @@ export class States implements Observer {
       if (this.#comparesResults) this.#compareResults(machine, outcome, known);
     });
     if (known !== undefined) return;
-    const first = { context: { ...context }, command, outcome, previous: lastIndex, by };
+    // The command shares its buffer with those of the other replicas, which a view would keep in memory.
+    const copy = offHeap(new Uint8Array(command));
+    const first = { context: { ...context }, command: copy, outcome, previous: lastIndex, by };
+    this.#bytes += command.length + outcome.length;
     this.#applied.set(index, first);
     this.#log.push(first);
   }
@@ -144,7 +171,8 @@ export class States implements Observer {
     const cause = this.#findCause(machine.origin, {
       index: index - 1,
       observe: (replay) => replay.apply(known),
-      differ: (_, other) => mismatchOf(known.outcome, other) !== undefined,
+      differ: (one, other) => mismatchOf(one, other) !== undefined,
+      logged: known.outcome,
     });
     const headline = `the command ${describeInput(known.command)} has different results at entry ${index}`;
     throw new Violation("equal results", explainMismatch(headline, [machine.who, known.by], mismatch, cause));
@@ -168,12 +196,14 @@ export class States implements Observer {
     if (this.#machines.reference !== undefined) return;
     if (this.#comparesResults) this.#try(() => this.#answers.check({ ...asked, outcome, by: machine.origin }));
     this.#answers.asked.push(asked);
+    this.#bytes += asked.query.length;
   }
 
   /** Checks that replicas have equal states before the same entry, including those restored from a snapshot. */
   compare(machine: Watched, before: number, occasion: "interval" | "restore" | "end" = "end"): void {
     const isSampled = occasion === "end" || before >= this.#nextSample || this.#checksums.has(before);
     if (occasion === "interval" && !isSampled) return;
+    this.#inspected.add(machine.lastIndex);
     this.#try(() => checkInvariant(this.#machines.workload, machine));
     // A snapshot that throws is reported when a peer takes one. It must not become the outcome of the next command.
     const image = machine instanceof WatchedDurable ? machine.image() : unlessThrown(() => machine.image());
@@ -271,10 +301,18 @@ export class States implements Observer {
     throw new Violation("equal state", explainMismatch(headline, [suspect.who, "the full replay"], mismatch, cause));
   }
 
-  #findCause<Seen>(suspect: Suspect, how: Pick<Experiment<Seen>, "index" | "observe" | "differ">): string {
-    const { asked } = this.#answers;
-    return findCause(suspect, { ...how, newReplay: this.#newReplay, hasEqualResults: this.#comparesResults, asked });
-  }
+  readonly #findCause = <Seen>(suspect: Suspect, difference: Difference<Seen>): string => {
+    const { workload } = this.#machines;
+    const all = this.#log.map(({ context }) => context.index);
+    return findCause(suspect, {
+      ...difference,
+      newReplay: this.#newReplay,
+      hasEqualResults: this.#comparesResults,
+      asked: this.#answers.asked,
+      inspect: (replay, onQuery) => unlessThrown(() => checkInvariant(workload, replay, onQuery)),
+      inspections: workload?.invariant ? [all, [...this.#inspected]] : [],
+    });
+  };
 
   readonly #newReplay = (): Replay => new Replay(this.#machines.createMachine(), this.#log);
 

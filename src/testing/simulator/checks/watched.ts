@@ -30,6 +30,8 @@ export interface Observer {
   applied(machine: Watched, command: LoggedCommand): void;
   answered(machine: Watched, query: AskedQuery, outcome: Outcome): void;
   threw(error: unknown, kind: "command" | "query", input: Uint8Array): void;
+  /** The call has returned, and its client would get this outcome. */
+  returned(outcome: Outcome, kind: "command" | "query", input: Uint8Array): void;
   /** The machine has applied all commands before this entry. */
   compare(machine: Watched, before: number, occasion: "interval" | "restore"): void;
 }
@@ -68,6 +70,7 @@ export abstract class Watched<Inner extends AnyStateMachine = AnyStateMachine> {
   /** The context of the last command; undefined if none was applied to this state. */
   #last: Entry | undefined;
   #isInspected = false;
+  #hasClient = true;
 
   constructor(inner: Inner, who: string, observer: Observer, { wall = () => BEGIN_MS }: WatchOptions) {
     this.inner = inner;
@@ -104,6 +107,16 @@ export abstract class Watched<Inner extends AnyStateMachine = AnyStateMachine> {
     }
   }
 
+  /** Runs code that gets the answers to its queries directly, so that they need not be encodable. */
+  withoutClient(code: () => void): void {
+    this.#hasClient = false;
+    try {
+      code();
+    } finally {
+      this.#hasClient = true;
+    }
+  }
+
   /** Where the current state comes from. */
   get origin(): Suspect {
     return { who: this.who, began: this.#began, isDurable: "durable" in this, asked: this.#asked };
@@ -136,12 +149,11 @@ export abstract class Watched<Inner extends AnyStateMachine = AnyStateMachine> {
     if ("value" in encoded && "error" in settled) this.#observer.threw(settled.error, "query", encoded.value);
     const isComparable = "value" in settled ? !isReplicaLocal(settled.value) : !isDiskError(settled);
     if ("value" in encoded && isComparable) {
-      const asked = { index: this.lastIndex, query: encoded.value, at };
-      this.#observer.answered(
-        this,
-        asked,
-        outcomeOf(() => unwrap(settled)),
-      );
+      // The query is kept, so it must not share its buffer with other encoded values.
+      const asked = { index: this.lastIndex, query: new Uint8Array(encoded.value), at };
+      const outcome = outcomeOf(() => unwrap(settled));
+      if ("value" in settled && this.#hasClient) this.#observer.returned(outcome, "query", asked.query);
+      this.#observer.answered(this, asked, outcome);
       this.#asked.push(asked);
     }
     return unwrap(settled);
@@ -174,9 +186,11 @@ export abstract class Watched<Inner extends AnyStateMachine = AnyStateMachine> {
 
   #note(command: Uint8Array, context: ApplyContext, settled: Settled<unknown>): unknown {
     endCommand();
+    const outcome = outcomeOf(() => unwrap(settled));
     if ("error" in settled) this.#observer.threw(settled.error, "command", command);
+    else this.#observer.returned(outcome, "command", command);
     this.#last = { index: context.index, time: context.time };
-    this.#observer.applied(this, { context, command, outcome: outcomeOf(() => unwrap(settled)) });
+    this.#observer.applied(this, { context, command, outcome });
     this.lastIndex = context.index;
     this.isRestored = false;
     return unwrap(settled);

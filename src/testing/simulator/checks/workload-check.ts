@@ -7,21 +7,24 @@ import { Violation } from "./violation.ts";
 import type { Watched } from "./watched.ts";
 
 type OnQuery = (query: unknown) => void;
+/** A replica or a replay. */
+type Inspected = Pick<Watched, "inner" | "who" | "lastIndex" | "inspect" | "query">;
 
 /** Runs the workload's own check on a replica. @throws Violation if it throws, or finds something wrong. */
 export function checkReplica(workload: Workload, id: string, machine: Watched): void {
-  judge("check", id, () => workload.check?.(viewOf(machine)));
+  machine.withoutClient(() => judge("check", id, () => workload.check?.(viewOf(machine))));
 }
 
 /**
  * Like {@link checkReplica}, for the invariant. A function of that name with more parameters is the workload's own.
  * @param onQuery called with each query of the invariant, before the machine gets it.
  */
-export function checkInvariant(workload: Workload | undefined, machine: Watched, onQuery?: OnQuery): void {
+export function checkInvariant(workload: Workload | undefined, machine: Inspected, onQuery?: OnQuery): void {
   if (typeof workload?.invariant !== "function" || workload.invariant.length > 1) return;
   const holds = () => {
     const verdict = workload.invariant?.(viewOf(machine, onQuery));
-    return verdict === true || verdict === null ? undefined : verdict === false ? "the invariant is false" : verdict;
+    if (verdict === false) return "the invariant is false";
+    return verdict === true || verdict === null || verdict === "" ? undefined : verdict;
   };
   machine.inspect(() => judge("invariant", `${machine.who}, after entry ${machine.lastIndex}`, holds));
 }
@@ -30,8 +33,8 @@ export function checkInvariant(workload: Workload | undefined, machine: Watched,
 export function warningsAboutInvariant(workload: Workload): string[] {
   const { invariant } = workload;
   if (typeof invariant === "function" && invariant.length <= 1) return [];
-  const name =
-    invariant === undefined ? Object.keys(workload).find((key) => intendedName(key, ["invariant"])) : "invariant";
+  const isMisspelled = (key: string) => key !== "invariant" && intendedName(key, ["invariant"]);
+  const name = invariant === undefined || invariant === null ? Object.keys(workload).find(isMisspelled) : "invariant";
   const advice = "an invariant is a function named invariant, whose only parameter is the machine";
   return name === undefined ? [] : [`simulation.${name} is never called: ${advice}`];
 }
@@ -54,7 +57,7 @@ function judge(name: "check" | "invariant", subject: string, check: () => unknow
 }
 
 /** The user's instance, with the replica's `query`, which supplies virtual time and a durable machine's state. */
-function viewOf(machine: Watched, onQuery?: OnQuery): Pick<Watched, "query"> {
+function viewOf(machine: Inspected, onQuery?: OnQuery): Pick<Watched, "query"> {
   const { inner } = machine;
   const query: Watched["query"] = (...args) => {
     onQuery?.(args[0]);
