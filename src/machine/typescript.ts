@@ -50,12 +50,13 @@ export async function tsxFor(href: string, leftOut: readonly string[]): Promise<
  */
 async function failsToLink(href: string, mode: string): Promise<boolean> {
   const asModule = (code: string) => `data:text/javascript,${encodeURIComponent(code)}`;
-  const imports = [asModule("throw 'linked'"), href].map((url) => `import ${JSON.stringify(url)};`);
+  // Node.js 26 prints a line of its own source if what is thrown is not an error.
+  const imports = [asModule("throw new Error('linked')"), href].map((url) => `import ${JSON.stringify(url)};`);
   const flags = [...appFlags().common, `--experimental-${mode}-types`, "--no-warnings"];
   const worker = new Worker(new URL(asModule(imports.join(""))), { ...onlyWith(flags), name: "flotilla probe" });
   let hasFailed = false;
   worker.on("error", (thrown: unknown) => {
-    hasFailed = thrown !== "linked";
+    hasFailed = describeThrown(thrown).message !== "linked";
   });
   return new Promise((resolve) => worker.on("exit", () => resolve(hasFailed)));
 }

@@ -298,3 +298,12 @@ describe("TypeScript in an app that does not run under tsx", () => {
     expect(message).toMatch(cause);
   });
 });
+
+it("a passing simulation of a machine in TypeScript prints nothing on stderr", async () => {
+  const cwd = await appWith({ "machine.ts": machineOf("1", "export const simulation = { command: () => 1 };") });
+  const cli = join(project.folder, "node_modules/flotilla/dist/cli/main.js");
+  const args = [cli, "simulate", "--machine", "machine.ts", "--threads", "1", "--seeds", "1..1", "--for", "1s"];
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { cwd });
+  expect(stdout).toContain("all holds");
+  expect(withoutStallWarning(stderr)).toBe("");
+});
