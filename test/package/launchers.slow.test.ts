@@ -1,6 +1,6 @@
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { cp } from "node:fs/promises";
+import { cp, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { promisify, stripVTControlCharacters } from "node:util";
@@ -65,4 +65,13 @@ it("the README's apps share a folder, and following the comment on versions neve
   await edit(join(cwd, "counter.ts"), "version = 1; // raise both", "version = 2; // raise both");
   await edit(join(cwd, "counter.ts"), "appliesSince = 1", "appliesSince = 2");
   await expect(outputOf("app.ts")).rejects.toThrow("only from development, you can simply delete it");
+});
+
+it("the README's test passes with the README's command", async () => {
+  const readme = await readFile(new URL("../../README.md", import.meta.url), "utf8");
+  const [, flags = "", file = ""] = /`node (.*--test) (\S+)`/.exec(readme) ?? expect.unreachable();
+  const cwd = join(project.folder, "first-test");
+  await cp(new URL("../../examples/crash-and-partition.ts", import.meta.url), join(cwd, file));
+  const { stdout } = await promisify(execFile)(process.execPath, [...flags.split(" "), file], { cwd });
+  expect(stripVTControlCharacters(stdout)).toMatch(/ pass 1\n.* fail 0\n/);
 });
