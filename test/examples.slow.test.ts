@@ -281,11 +281,12 @@ function recut(chunks: Iterable<Uint8Array>, size: number): Uint8Array[] {
 test("the auction streams a lot until its deadline, and stops while a browser is connected", async () => {
   const { child, exited, line } = await serve("auction.ts");
   const lot = `${line.slice(line.indexOf("http://"))}/vase`;
-  const { body } = await fetch(lot);
+  // Node.js cancels an unlocked body when it collects the response, so the iterator locks it at once.
+  const chunks = (await fetch(lot)).body?.values({ preventCancel: true });
   expect((await fetch(`${lot}?bidder=ada&cents=5`, { method: "POST" })).status).toBe(400);
   expect((await fetch(`${lot}?forMs=100`, { method: "POST" })).status).toBe(204);
   let events = "";
-  for await (const chunk of body?.values({ preventCancel: true }) ?? []) {
+  for await (const chunk of chunks ?? []) {
     events += Buffer.from(chunk).toString();
     if (events.includes('"isClosed":true')) break;
   }
