@@ -11,6 +11,9 @@ import type { BackupHeader } from "../storage/backup/backup-format.ts";
 
 type Lineage = readonly FormerCluster[];
 
+/** The term of a snapshot of hosts is a revision of etcd, which begins at 1. Two writes precede that one. */
+const MIN_SNAPSHOT_TERM = 4;
+
 /** The id that seeds the constructor on hosts. */
 export function constructorSeedOf(past: Lineage = []): string {
   return past.find(isOfConstructor)?.cluster ?? "";
@@ -19,16 +22,18 @@ export function constructorSeedOf(past: Lineage = []): string {
 /** The lineage of a directory's backup as a guard's `past`. */
 export function pastOf(header: BackupHeader): Lineage {
   const former = formerOf(header);
-  if (!mayDraw(header.machineKinds) || former.some(isOfConstructor) || hasRunOnlyOnHosts(header)) return former;
+  if (!mayDraw(header.machineKinds) || former.some(isOfConstructor) || mayBeOnlyOfHosts(header)) return former;
   return [{ cluster: header.former?.[0]?.cluster ?? header.cluster, lastIndex: 0 }, ...former];
 }
 
 /**
- * Whether a directory has added nothing to a log that hosts have created. Backups of earlier versions do not record the
- * seed of hosts, but only their log begins without a configuration, and so with a state at index 0.
+ * Whether a directory has added nothing to a log that hosts may have created. Backups of earlier versions do not record
+ * the seed of hosts. Only their log begins with a state at index 0, but their snapshot looks like a directory's. In
+ * doubt the seed is that of hosts, as after a move by those versions.
  */
-function hasRunOnlyOnHosts({ state, former, lastIndex }: BackupHeader): boolean {
-  return state?.index === 0 && former?.length === 1 && former[0]?.lastIndex === lastIndex;
+function mayBeOnlyOfHosts({ state, former, lastIndex }: BackupHeader): boolean {
+  if (state === null || former?.length !== 1 || former[0]?.lastIndex !== lastIndex) return false;
+  return state.index === 0 || state.term >= MIN_SNAPSHOT_TERM;
 }
 
 /** A guard's `past` as a backup's `former`. */

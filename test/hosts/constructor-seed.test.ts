@@ -42,6 +42,15 @@ it.each([
   expect(constructorSeedOf(pastOf({ ...HEADER, state: INITIAL_STATE, former, lastIndex }))).toBe(seed);
 });
 
+it.each([
+  ["keeps the seed of hosts if they may have written it", 4, 5, ""],
+  ["has the directory's seed once that has run", 4, 6, "hosts"],
+  ["has the directory's seed in a term that hosts never have", 3, 5, "hosts"],
+])("a move of a restored snapshot %s", (_, term, lastIndex, seed) => {
+  const state = { ...INITIAL_STATE, index: 5, term };
+  expect(constructorSeedOf(pastOf({ ...HEADER, state, former: [HOSTS], lastIndex }))).toBe(seed);
+});
+
 it("leaves the lineage of a built-in state machine as it is", () => {
   expect(pastOf({ ...HEADER, machineKinds: ["objects"] })).toEqual(MOVED);
   expect(formerOfHosts("hosts", undefined, ["map"])).toBeUndefined();
