@@ -137,7 +137,7 @@ export class ReplayCheck implements ReplicaObserver {
   }
 
   #compare(expected: Evidence): void {
-    const { id, replica, isReadingState, onDifference } = this.#options;
+    const { id, replica, isReadingState, write, onDifference } = this.#options;
     this.#expected = undefined;
     // A leader may have overwritten the entry since the start, if the other peers had lost it.
     if (this.#lastCommand === 0 || replica.lastTime !== expected.time) return;
@@ -148,16 +148,15 @@ export class ReplayCheck implements ReplicaObserver {
     const difference = differenceOf(expected, { results: this.#sum, state });
     if (difference === undefined) return;
     this.#differs = true;
+    if (needsState) write(expected);
     onDifference(replayWarning(id, difference, expected));
   }
 
-  /** The evidence has no state during the call, so a `snapshot` that ends the thread does not end each restart too. */
+  /** The evidence loses its state, so that a `snapshot` that ends the thread, even later, is not called again. */
   #digestReplayed(expected: Evidence): StateDigests | undefined {
     const { replica, write } = this.#options;
     write({ ...expected, state: undefined });
-    const state = replica.watchSnapshot(expected.index, () => digestState(replica));
-    write(expected);
-    return state;
+    return replica.watchSnapshot(expected.index, () => digestState(replica));
   }
 
   #record(state?: StateDigests): void {

@@ -114,7 +114,7 @@ describe("the comparison", () => {
     expect([warnings, check.holdsSnapshots]).toEqual([[], false]);
   });
 
-  test("a snapshot that never returns in a replay leaves evidence without a state", () => {
+  test("a snapshot that ends the thread in a replay, at once or later, is not called by the next", () => {
     const found = evidenceOf();
     let left: Evidence | undefined;
     const bytes = (total: number) => {
@@ -123,7 +123,10 @@ describe("the comparison", () => {
     };
     const run = start({ bytes }, { found });
     run.play();
-    expect([left, run.written.at(-1)]).toEqual([{ ...found, state: undefined }, found]);
+    expect(left).toEqual({ ...found, state: undefined });
+    expect(replay(run.written.at(-1) as Evidence).snapshot).not.toHaveBeenCalled();
+    run.check.stop(true);
+    expect(run.written.at(-1)).toEqual(found);
   });
 
   test("nothing is compared if no command was replayed", () => {
