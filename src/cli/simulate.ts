@@ -19,6 +19,7 @@ Options:
   --for <time>        how long the faults of each seed last, such as 500ms, 90s or 10m (default: 60s)
   --solo              runs the machine only alone, without a cluster, which suits a unit test
   --no-solo           runs only clusters (default: first the solo runs of all seeds, then their clusters)
+  --solo-date <date>  the date at which every solo run begins, such as 2026-01-01 (default: each run decides)
   --peers <n>         number of peers, 1 to 7 (default: each seed decides)
   --threads <n>       number of threads (default: one for each core)
   --stuck <time>      a seed fails if one call of your code takes this long, unless --threads is 0 (default: 10s)
@@ -51,6 +52,7 @@ export async function simulateSeeds(args: string[]): Promise<number> {
     for: { type: "string", default: "60s" },
     solo: { type: "boolean" },
     "no-solo": { type: "boolean", default: false },
+    "solo-date": { type: "string" },
     peers: { type: "string" },
     threads: { type: "string" },
     stuck: { type: "string" },
@@ -83,6 +85,7 @@ export async function simulateSeeds(args: string[]): Promise<number> {
     conformance: values.conformance,
     quiesce: values["no-quiesce"] ? false : values.quiesce,
     solo: values["no-solo"] ? false : values.solo,
+    soloDate: values["solo-date"],
     compareResults: !values["no-compare-results"],
     traceLines: values.trace === undefined ? undefined : parseInteger("trace", values.trace, 1, 1_000_000),
     reduction: isReduced
@@ -97,7 +100,7 @@ export async function simulateSeeds(args: string[]): Promise<number> {
   const began = performance.now();
   const progress = progressOn(stderr, count);
   try {
-    const report = await simulate({ ...options, signal: interrupt.signal, onResult: progress.show });
+    const report = await simulate({ ...options, signal: interrupt.signal, ...progress.listeners });
     progress.end();
     const wallSeconds = (performance.now() - began) / 1_000;
     const [failure] = report.failures;
@@ -157,11 +160,15 @@ function commandOf({ replay }: SimulationFailure, machine: string | undefined): 
 /** Shows progress on a single line. Prints nothing if `stream` is not a terminal. */
 function progressOn(stream: Output, count: number) {
   let shown = 0;
+  const show = (text: string): void => {
+    if (!stream.isTTY || performance.now() - shown < PROGRESS_EVERY_MS) return;
+    shown = performance.now();
+    stream.write(`\r${text}\x1b[K`);
+  };
   return {
-    show: (_result: unknown, played: number): void => {
-      if (!stream.isTTY || performance.now() - shown < PROGRESS_EVERY_MS) return;
-      shown = performance.now();
-      stream.write(`\r${played} of ${count} seeds`);
+    listeners: {
+      onResult: (_result: unknown, played: number) => show(`${played} of ${count} seeds`),
+      onSoloProgress: (played: number) => show(`solo runs: ${played} of ${count} seeds`),
     },
     end: (): void => {
       if (shown > 0) stream.write("\r\x1b[K");

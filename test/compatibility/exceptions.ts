@@ -240,4 +240,24 @@ export const EXCEPTIONS: readonly Exception[] = [
       "A module that starts a cluster of itself while a peer loads it is refused, even if it limits the depth. Keep " +
       "the class in a file of its own, or start only if `isMainThread`.",
   },
+  {
+    versions: ["4c49051", "e88c317", "3582db5", "90eb0ef"],
+    reason:
+      "In a simulation, `Date` shows the run's clock within a workload's `command`, `query` and `calls`, and within a " +
+      "model's `step`, where it showed the real time. A `step` that declares a fourth parameter without a default gets " +
+      "`{ time }` in it, and the queries that read the clock. The errors that a model gets have their plain fields.",
+  },
+  {
+    versions: ["4c49051", "e88c317", "3582db5", "90eb0ef"],
+    reason:
+      "Half of the solo runs begin on another date than 2026-01-01, and most jump to deadlines. A workload with fixed " +
+      "dates needs `soloDate`. There are new warnings: of the local time zone, and of a result that cannot be sent.",
+  },
+  {
+    versions: ["90eb0ef"],
+    reason:
+      "Solo runs reject a command or query that cannot be encoded, as clusters do, and give the clusters' warnings. " +
+      "Their traces show dates instead of seconds, and cut long values. Costly runs end earlier, and the fields of " +
+      "their `earlier` are accessors. An invariant that returns an empty string holds.",
+  },
 ];

@@ -1,7 +1,7 @@
 import type { SimulationFailure } from "./investigate.ts";
 import { createRunner } from "./runner.ts";
 import { checkOptions, type SimulateOptions } from "./simulate.ts";
-import { describeStep } from "./solo/steps.ts";
+import { describeStep } from "./solo/describe-step.ts";
 
 /**
  * Reruns a failure and renders it as a self-contained HTML file, which shows each step up to the violation together

@@ -35,6 +35,8 @@ export interface InvestigateOptions {
   readonly reduction: Partial<Reduction> | undefined;
   /** The result of the seed's earlier run. */
   readonly earlierResult: RunResult | undefined;
+  /** Its steps, if it is a solo run and has kept its thread. */
+  readonly earlierSteps?: readonly SoloStep[] | undefined;
 }
 
 /** Reruns a failed seed, to shrink its plan and to write a trace. */

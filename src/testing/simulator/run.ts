@@ -1,14 +1,12 @@
-import { warningAbout } from "../linearizability/custom-model.ts";
 import type { CallCounts } from "./call-counts.ts";
 import { type CheckName, Violation } from "./checks/violation.ts";
-import { warningsAboutInvariant } from "./checks/workload-check.ts";
 import type { SimulatedObject } from "./objects/load.ts";
 import { objectScenario } from "./objects/scenario.ts";
 import type { Plan } from "./plan.ts";
 import { machineScenario, type Scenario, type ScenarioOptions, type SimulatedMachine } from "./scenario.ts";
 import type { SimPeer } from "./sim-peer.ts";
 import { checkSleep } from "./sleep.ts";
-import { untestedMigrations } from "./untested-migrations.ts";
+import { warningsOfRun } from "./warnings.ts";
 
 /**
  * How long healthy peers may take to elect a leader and commit, whatever the others do, in multiples of the longest
@@ -69,9 +67,7 @@ export async function runPlan(plan: Plan, simulated: Simulated, more: ScenarioOp
     violation = { check: error.check, message: error.message, atMs: world.queue.now };
     more.watcher?.note(undefined, world.queue.now, `!! ${violation.message.replace(/:?\n.*/s, "")}`);
   }
-  const model = ("object" in simulated ? simulated.object : simulated).workload?.model;
-  const warnings = untestedMigrations(simulated).concat((model && warningAbout(model)) ?? [], world.checker.warnings);
-  if ("workload" in simulated && simulated.workload) warnings.push(...warningsAboutInvariant(simulated.workload));
+  const warnings = warningsOfRun(simulated, world.checker.warnings);
   return {
     seed: plan.seed,
     hash: world.hash.hex,

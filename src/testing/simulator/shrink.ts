@@ -14,6 +14,11 @@ export interface Reduction {
   readonly untilMs: number;
   /** Names a solo run of the seed, by the number of commands that it draws. `keep` then has the positions of its steps. */
   readonly solo?: number;
+  /**
+   * The times of a solo run's steps, by their positions, in milliseconds since 1970. Default: the run chooses them, so
+   * that they depend on which steps it keeps.
+   */
+  readonly times?: Readonly<Record<number, number>>;
 }
 
 /** The maximum number of runs that {@link shrink} tries. */

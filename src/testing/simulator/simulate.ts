@@ -1,9 +1,11 @@
 import { availableParallelism } from "node:os";
+import { types } from "node:util";
 import * as v from "valibot";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { isUrl } from "../../base/local-path.ts";
 import { lenientOptions } from "../../base/option-names.ts";
 import { BOOLEAN, FLAG, FUNCTION, integerIn, isOn, numberIn, SIGNAL, tolerant } from "../../base/option-types.ts";
+import { periodOf } from "../../base/parse-time.ts";
 import { processWarning } from "../../base/process-warning.ts";
 import type { MachineSpec } from "../../machine/load.ts";
 import { parseStrictly } from "../../options/parse-strictly.ts";
@@ -13,13 +15,15 @@ import { addCounts, type CallCounts, noCalls, warningsOfErrors } from "./call-co
 import type { SimulationFailure } from "./investigate.ts";
 import type { RunResult } from "./run.ts";
 import { createRunner } from "./runner.ts";
+import { Search } from "./search.ts";
 import type { Reduction } from "./shrink.ts";
-import { soloRunsOf } from "./solo/steps.ts";
+import { CHECK_NOT_CALLED } from "./warnings.ts";
 
 // `seed` is an option of `spawnCluster` and `drawNemesis`, which also take `peers`.
 const MAX_SEED = 2 ** 32 - 1;
 /** A day. */
 const MAX_MS = 86_400_000;
+const MAX_DATE = Date.UTC(9_999, 0);
 const integer = (min: number, max: number) => integerIn(`a whole number from ${min} to ${max}`, min, max);
 
 const SIMULATE = lenientOptions<SimulateOptions>(
@@ -38,9 +42,11 @@ const SIMULATE = lenientOptions<SimulateOptions>(
     maxFailures: integer(1, MAX_SEED),
     shrink: FLAG,
     solo: BOOLEAN,
+    soloDate: true,
     reduction: true,
     signal: SIGNAL,
     onResult: tolerant(FUNCTION, (value) => value === null),
+    onSoloProgress: FUNCTION,
   },
   { ignored: ["seed"] },
 );
@@ -51,6 +57,7 @@ const REDUCTION = lenientOptions<Reduction>("simulate: reduction.", {
   quiet: true,
   untilMs: true,
   solo: integer(1, 10_000),
+  times: true,
 });
 
 /** Options of {@link simulate}. */
@@ -101,14 +108,25 @@ export interface SimulateOptions {
    */
   readonly solo?: boolean | undefined;
   /**
+   * The time at which every solo run begins, for a workload with fixed dates: a `Date`, milliseconds since 1970, or a
+   * text such as "2026-01-01", which is in UTC unless it has a zone. Clusters always begin on 2026-01-01.
+   * Default: half of the runs begin then too, and the others shortly before the turn of a month, a year or a leap day.
+   */
+  readonly soloDate?: Date | number | string | undefined;
+  /**
    * The part of a seed's plan to run, as in the `reduction` of a {@link SimulationFailure}. Requires a single seed.
    * Default: the whole plan.
    */
   readonly reduction?: Partial<Reduction> | undefined;
   /** Aborts the simulation. The promise then rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
-  /** Called with the result of each seed, which is that of its last solo run if that fails or `solo` is true, and the number of seeds run so far. Seeds may finish in any order. */
+  /**
+   * Called with the result of each seed, which is that of its last solo run if that fails or `solo` is true, and the
+   * number of seeds run so far. Seeds may finish in any order.
+   */
   readonly onResult?: (result: RunResult, finished: number) => void;
+  /** Called whenever the solo runs of a seed have passed, with the number of such seeds so far. */
+  readonly onSoloProgress?: ((finished: number) => void) | undefined;
 }
 
 /** The result of {@link simulate}. Its counts are those of the clusters, or of the solo runs if no cluster has run. */
@@ -131,8 +149,6 @@ export interface SimulationReport {
   readonly warnings: readonly string[];
 }
 
-/** How many seeds are run twice to check that a user's machine is deterministic. */
-const SEEDS_RUN_TWICE = 5;
 const NO_SOLO = "false, since solo runs need a machine whose workload has `command`, and replay no cluster";
 
 /**
@@ -148,77 +164,42 @@ const NO_SOLO = "false, since solo runs need a machine whose workload has `comma
  */
 export async function simulate(options: SimulateOptions = {}): Promise<SimulationReport> {
   const { seeds, task, threads, maxFailures } = checkOptions(options);
-  const { signal, onResult, reduction, traceLines } = options;
+  const { signal, solo, reduction, traceLines, onResult, onSoloProgress } = options;
   const [first, last] = seeds;
   const size = Math.min(threads, last - first + 1);
   const runner = createRunner(task, size, signal);
-  const results: RunResult[] = [];
-  const soloResults: RunResult[] = [];
-  /** The failed runs by seed. A solo run is named by its length. */
-  const failed = new Map<number, { result: RunResult; solo?: number }>();
+  const search = new Search(task, runner, { first, last, maxFailures, threads: size, solo, onResult, onSoloProgress });
   const failures: SimulationFailure[] = [];
-  // Whether a module has a workload for solo runs shows only once a thread has loaded it.
-  let hasSolo = task.machine.module !== undefined && options.solo !== false && reduction === undefined;
-  function finish(result: RunResult): void {
-    results.push(result);
-    onResult?.(result, results.length);
-  }
-  async function eachSeed(play: (seed: number) => Promise<void>, isWanted: () => boolean): Promise<void> {
-    let next = first;
-    const runSeeds = async () => {
-      while (isWanted() && next <= last && failed.size < maxFailures) await play(next++);
-    };
-    await Promise.all(Array.from({ length: Math.max(1, size) }, runSeeds));
-  }
-  async function playSolo(seed: number): Promise<void> {
-    const lengths = soloRunsOf(seed, task.plan.forMs);
-    for (const solo of lengths) {
-      const { result, hasNoSolo } = await runner.run({ seed, reduction: { solo } });
-      if (hasNoSolo) hasSolo = false;
-      else soloResults.push(result);
-      if (result.violation !== undefined) failed.set(seed, { result, solo });
-      if (failed.has(seed) || (hasSolo && options.solo && solo === lengths.at(-1))) finish(result);
-      if (failed.has(seed) || !hasSolo) return;
-    }
-  }
-  async function playCluster(seed: number): Promise<void> {
-    if (failed.has(seed)) return;
-    const result = await runSeed(runner, seed, task.machine.module !== undefined && seed - first < SEEDS_RUN_TWICE);
-    if (result.violation !== undefined) failed.set(seed, { result });
-    finish(result);
-  }
   try {
-    await eachSeed(playSolo, () => hasSolo);
-    if (options.solo && !hasSolo && reduction?.solo === undefined) throw invalidOption("solo", NO_SOLO, true);
-    await eachSeed(playCluster, () => reduction === undefined && !options.solo);
-    const again = reduction === undefined ? [...failed.keys()].sort((one, other) => one - other) : [first];
+    const wantsSolo = task.machine.module !== undefined && solo !== false && reduction === undefined;
+    const hasSolo = wantsSolo && (await search.playSoloRuns());
+    if (solo && !hasSolo && reduction?.solo === undefined) throw invalidOption("solo", NO_SOLO, true);
+    if (reduction === undefined && !solo) await search.playClusters();
+    const again = reduction === undefined ? [...search.failed.keys()].sort((one, other) => one - other) : [first];
     for (const seed of again) {
-      const { result: earlierResult, solo = reduction?.solo } = failed.get(seed) ?? {};
-      const how = { shrink: isOn(options.shrink ?? true) && seed === again[0], reduction, traceLines, earlierResult };
-      const failure = await (solo === undefined
+      const {
+        result: earlierResult,
+        steps: earlierSteps,
+        solo: length = reduction?.solo,
+      } = search.failed.get(seed) ?? {};
+      const shrink = isOn(options.shrink ?? true) && seed === again[0];
+      const how = { shrink, reduction, traceLines, earlierResult, earlierSteps };
+      const failure = await (length === undefined
         ? (await import("./investigate.ts")).investigate(seed, task, how, runner)
-        : (await import("./solo/investigate.ts")).investigateSolo(seed, solo, task, how, runner));
-      if (reduction !== undefined) results.push(failure.result);
+        : (await import("./solo/investigate.ts")).investigateSolo(seed, length, task, how, runner));
+      if (reduction !== undefined) search.results.push(failure.result);
       if (failure.result.violation !== undefined) failures.push(failure);
     }
   } finally {
     await runner.destroy();
   }
+  return reportOf(search, failures);
+}
+
+function reportOf(search: Search, failures: readonly SimulationFailure[]): SimulationReport {
   const bySeed = (one: RunResult, other: RunResult) => one.seed - other.seed;
-  return reportOf(results.sort(bySeed), soloResults.sort(bySeed), failures);
-}
-
-/** @param twice whether to run the seed again. The result then has a violation if the two runs differ. */
-async function runSeed({ run }: ReturnType<typeof createRunner>, seed: number, twice: boolean): Promise<RunResult> {
-  const { result: one, mustRepeat } = await run({ seed });
-  if (!twice || !mustRepeat || one.violation !== undefined) return one;
-  const { result: other } = await run({ seed, conformance: false });
-  if (other.fatalStep !== undefined || other.hash === one.hash) return other;
-  const message = `seed ${seed} was run twice, with the different hashes ${one.hash} and ${other.hash}: the cause is nondeterminism. Does the workload keep state or draw random numbers of its own, or does a query or a snapshot use process.hrtime() or node:crypto?`;
-  return { ...one, violation: { check: "determinism", message, atMs: one.seconds * 1_000 } };
-}
-
-function reportOf(finished: RunResult[], solo: RunResult[], failures: readonly SimulationFailure[]): SimulationReport {
+  const finished = search.results.toSorted(bySeed);
+  const solo = search.soloResults.toSorted(bySeed);
   const results = solo.length > 0 && finished.every((result) => solo.includes(result)) ? solo : finished;
   const deaths: Record<string, number> = {};
   const { commands, queries } = noCalls();
@@ -233,6 +214,7 @@ function reportOf(finished: RunResult[], solo: RunResult[], failures: readonly S
   const causes = all.map((warning) => warning.slice(warning.indexOf("\n") + 1));
   const warnings = all.filter((_, at) => causes.indexOf(causes[at] as string) === at);
   warnings.push(...warningsOfErrors("command", commands), ...warningsOfErrors("query", queries));
+  if (search.hasUncalledCheck && failures.length === 0) warnings.push(CHECK_NOT_CALLED);
   const seeds = new Set(results.map(({ seed }) => seed)).size;
   const soloCalls = solo.reduce((sum, { completed }) => sum + completed, 0);
   return { seeds, seconds, commands, queries, soloCalls, deaths, failures, warnings };
@@ -268,8 +250,15 @@ export function checkOptions(options: SimulateOptions) {
   const spec = specOf(machine);
   // Membership changes test the algorithm. For a user's own module, they would only make failures harder to read.
   const plan = { forMs, peers, quiesce, mayChange: spec.module === undefined };
-  const task = { machine: spec, plan, conformance, compareResults, stuckMs };
+  const task = { machine: spec, plan, conformance, compareResults, stuckMs, soloDate: dateOf(options.soloDate) };
   return { seeds, task, threads, maxFailures };
+}
+
+function dateOf(date: SimulateOptions["soloDate"]): number | undefined {
+  if (date === undefined) return undefined;
+  const time = typeof date === "string" ? periodOf(date)?.from : types.isDate(date) ? date.getTime() : date;
+  if (typeof time === "number" && time >= 0 && time < MAX_DATE) return Math.floor(time);
+  throw invalidOption("soloDate", "a date from 1970 to 9998, such as 2026-01-01 or 2026-12-24T10:15:00Z", date);
 }
 
 function specOf(machine: SimulateOptions["machine"]): MachineSpec {

@@ -7,7 +7,7 @@ import { delay, nextIteration } from "../../timers.ts";
 import { emptyResult } from "./call-counts.ts";
 import { unhandledError, type Violation } from "./checks/violation.ts";
 import { loadWorkload } from "./load-workload.ts";
-import { LocalTimeWatch } from "./local-time.ts";
+import { LocalTimeWatch, markLocalFormats } from "./local-time.ts";
 import { isObjectWorkload } from "./object-workload.ts";
 import { exportsClasses, loadSimulatedObject } from "./objects/load.ts";
 import { drawPlan, type PlanOptions } from "./plan.ts";
@@ -15,7 +15,7 @@ import { Field, Pulse } from "./pulse.ts";
 import type { RunResult, Simulated } from "./run.ts";
 import { runChecked } from "./run-checked.ts";
 import { type Reduction, reducePlan } from "./shrink.ts";
-import { playSolo } from "./solo/play.ts";
+import { type SoloPlan, SoloRun } from "./solo/play.ts";
 import type { SoloStep } from "./solo/steps.ts";
 import { Trace } from "./trace.ts";
 
@@ -30,14 +30,20 @@ export interface Setup {
   /** See `CheckedMachines`. */
   readonly compareResults?: boolean | undefined;
   readonly stuckMs?: number | undefined;
+  /** The time at which solo runs begin, in milliseconds since 1970. */
+  readonly soloDate?: number | undefined;
 }
 
 /** One run of a seed. */
 export interface Run {
   readonly seed: number;
-  readonly reduction?: Reduction | { readonly solo: number; readonly keep?: undefined };
+  readonly reduction?: Reduction | { readonly solo: number; readonly keep?: undefined; readonly times?: undefined };
   /** Overrides that of the setup. */
   readonly conformance?: boolean;
+  /** Overrides that of the setup. */
+  readonly soloDate?: number;
+  /** See `SoloPlan`. */
+  readonly invariant?: SoloPlan["invariant"];
   /** What to record: this many lines of a trace, or the content of a page. Default: nothing. */
   readonly record?: number | "page";
   /** The step at which an earlier run lost its thread. This one ends before it, and so can return its recording. */
@@ -50,7 +56,10 @@ export interface RunOutput {
   /** Whether a second run must have the same hash. The methods of an object need not be deterministic. */
   readonly mustRepeat?: boolean;
   readonly trace?: readonly string[] | undefined;
+  /** The steps of a solo run that has failed or is recorded. */
   readonly steps?: readonly SoloStep[] | undefined;
+  /** Whether a solo run's workload has a `check`, which only clusters call. */
+  readonly hasCheck?: boolean;
   /** Objects and the built-in maps have no workload for solo runs. */
   readonly hasNoSolo?: true;
   readonly page?: { readonly moments: readonly Moment[]; readonly history: string } | undefined;
@@ -67,6 +76,7 @@ export interface Task {
 
 /** Loads the state machine and its workload in this thread. */
 export async function loadSimulated(machine: MachineSpec, leftOut?: readonly string[]): Promise<Simulated> {
+  markLocalFormats();
   const isMany = await exportsClasses(machine, leftOut ?? []);
   const createMachine = isMany ? undefined : await loadFactory(machine, leftOut);
   const workload = await loadWorkload(machine);
@@ -81,11 +91,14 @@ export async function execute(setup: Setup, simulated: Simulated, run: Run): Pro
   const localTime = new LocalTimeWatch();
   if (reduction?.solo !== undefined) {
     if ("object" in simulated || !simulated.workload) return { result: emptyResult(seed), hasNoSolo: true };
-    const { solo: length, keep } = reduction;
     const { createMachine, workload } = simulated;
-    const play = () => playSolo(createMachine, workload, { seed, length, keep }, compareResults);
-    const { result, steps } = localTime.during(play);
-    return { result: localTime.addWarning(result), steps: record === undefined ? undefined : steps };
+    const { solo: length, keep, times } = reduction;
+    const { soloDate: date = setup.soloDate, invariant } = run;
+    const plan = { seed, length, keep, times, date, compareResults, invariant };
+    const { result, steps } = localTime.during(() => new SoloRun(createMachine, workload, plan).play());
+    const needsSteps = record !== undefined || result.violation !== undefined;
+    const hasCheck = typeof workload.check === "function";
+    return { result: localTime.addWarning(result), steps: needsSteps ? steps : undefined, hasCheck };
   }
   const whole = drawPlan(seed, setup.plan);
   const plan = reduction?.keep === undefined ? whole : reducePlan(whole, reduction);

@@ -51,7 +51,7 @@ it("shrinks a failure to the commands that it needs, which are drawn again with 
       { input: { op: "release", id: 1 }, output: -1 },
     ],
   });
-  expect(failure.trace[2]).toMatch(/at [\d.]+ s {2}command \{ op: 'release', id: 1 \} → -1$/);
+  expect(failure.trace[2]).toMatch(/at 20\d\d-[\d-]+T[\d:.]+Z {2}command \{ op: 'release', id: 1 \} → -1$/);
 
   const again = { ...options, seeds: [failure.seed, failure.seed] } as const;
   expect((await simulate({ ...again, reduction: failure.reduction })).failures).toEqual([failure]);
@@ -88,9 +88,12 @@ it("does not show a differing answer as an error of the query", async () => {
   expect([queries.threw, failures[0]?.trace.join()]).toEqual([0, expect.not.stringContaining("Violation")]);
 });
 
-it("does not call check", async () => {
+it("does not call check, and warns of that unless a cluster does", async () => {
   const machine = holds({ members: "check: () => 'only holds at the end'" });
-  expect((await simulate({ ...HERE, machine, solo: true })).failures).toEqual([]);
+  const warnings = [expect.stringContaining("simulation.check was never called")];
+  expect(await simulate({ ...HERE, machine, solo: true })).toMatchObject({ failures: [], warnings });
+  const passing = holds({ members: "check() {}" });
+  expect(await simulate({ ...HERE, forMs: 500, machine: passing })).toMatchObject({ failures: [], warnings: [] });
 });
 
 it("applies the model", async () => {

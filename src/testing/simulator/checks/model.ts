@@ -38,7 +38,7 @@ export function checkModel(
       const call = `the ${kind} ${describeInput(encoded)} ${kind === "command" ? "of" : "after"} entry ${index}`;
       const details = fields === undefined ? "" : ` ${inspectShort(fields)}`;
       const did = threw === undefined ? `returned ${inspectShort(result)}` : `threw ${headlineOf(output)}${details}`;
-      return new Violation("linearizability", `${call} ${did}, ${verdict}`, index);
+      return new Violation("linearizability", `${call} ${did}, ${verdict}`, { kind, entry: index });
     };
     let before: unknown;
     let after: unknown;

@@ -74,7 +74,6 @@ export class States implements Observer {
   #finishedAt = 0;
   /** The entries after which a comparison has called the invariant. */
   readonly #inspected = new Set<number>();
-  #bytes = 0;
   /** The warnings, by the message of their error. */
   readonly #bugs = new Map<string, string>();
   readonly #report: (violation: unknown) => void;
@@ -93,11 +92,6 @@ export class States implements Observer {
   /** The programming errors of the machine. The first line names the call, and the others are the stack or the reason. */
   get warnings(): string[] {
     return [...this.#bugs.values()];
-  }
-
-  /** How many bytes of commands, results and queries are kept until the end of the run. */
-  get bytes(): number {
-    return this.#bytes;
   }
 
   threw(error: unknown, kind: "command" | "query", input: Uint8Array): void {
@@ -159,7 +153,6 @@ export class States implements Observer {
     // The command shares its buffer with those of the other replicas, which a view would keep in memory.
     const copy = offHeap(new Uint8Array(command));
     const first = { context: { ...context }, command: copy, outcome, previous: lastIndex, by };
-    this.#bytes += command.length + outcome.length;
     this.#applied.set(index, first);
     this.#log.push(first);
   }
@@ -196,7 +189,6 @@ export class States implements Observer {
     if (this.#machines.reference !== undefined) return;
     if (this.#comparesResults) this.#try(() => this.#answers.check({ ...asked, outcome, by: machine.origin }));
     this.#answers.asked.push(asked);
-    this.#bytes += asked.query.length;
   }
 
   /** Checks that replicas have equal states before the same entry, including those restored from a snapshot. */

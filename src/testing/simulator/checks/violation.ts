@@ -50,17 +50,23 @@ export type CheckName =
   | "determinism"
   | "conformance";
 
+/** A call that a model does not allow. */
+export interface RejectedCall {
+  readonly kind: "command" | "query";
+  /** The entry of the command, or the last entry before the query. */
+  readonly entry: number;
+}
+
 /** A failed check. */
 export class Violation extends Error {
   override readonly name = "Violation";
   readonly check: CheckName;
-  /** If a model rejects a call: the entry of that command, or the last entry before that query. */
-  readonly entry?: number;
+  readonly rejected?: RejectedCall;
 
-  constructor(check: CheckName, message: string, entry?: number) {
+  constructor(check: CheckName, message: string, rejected?: RejectedCall) {
     super(message);
     this.check = check;
-    if (entry !== undefined) this.entry = entry;
+    if (rejected !== undefined) this.rejected = rejected;
   }
 }
 

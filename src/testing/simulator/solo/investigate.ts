@@ -1,9 +1,12 @@
+import { isEqual } from "../../../base/is-equal.ts";
 import { flagsOf, type InvestigateOptions, type SimulationFailure } from "../investigate.ts";
 import type { RunResult } from "../run.ts";
 import type { createRunner } from "../runner.ts";
 import { type Reduction, removeChunks } from "../shrink.ts";
-import type { Setup } from "../worker.ts";
-import { describeStep, drawSteps } from "./steps.ts";
+import { BEGIN_MS } from "../sim-clock.ts";
+import type { Run, Setup } from "../worker.ts";
+import { describeStep } from "./describe-step.ts";
+import { drawSteps, type SoloStep } from "./steps.ts";
 
 /** How many steps the attempts to shrink a run may take together. Starting a run or a new thread counts as steps too. */
 const MAX_STEPS = 40_000;
@@ -12,37 +15,136 @@ const STEPS_PER_THREAD = 2_000;
 /** How many steps a trace has by default. */
 const TRACE_LINES = 60;
 
-/** Reruns a failed solo run, to shrink it and to record its steps. @param solo the run's length. */
+const NOT_REPEATABLE =
+  "These steps have failed, but the run differs when it is played again. Either the workload keeps a state of its " +
+  "own or draws its own random numbers, or the machine is not deterministic.";
+
+/** A result, with the very steps that have led to it. */
+interface Played {
+  readonly result: RunResult;
+  readonly steps: readonly SoloStep[];
+}
+
+/** Plays a part of one solo run. */
+type Play = (part: Pick<Reduction, "keep" | "times">, how?: Pick<Run, "invariant" | "soloDate">) => Promise<Played>;
+
+/** Shrinks a failed solo run, and checks that its steps fail when they are played again. @param solo its length. */
 export async function investigateSolo(
   seed: number,
   solo: number,
   setup: Setup,
-  { shrink, reduction: given, earlierResult: failed, traceLines = TRACE_LINES }: InvestigateOptions,
+  { shrink, reduction: given, earlierResult, earlierSteps, traceLines = TRACE_LINES }: InvestigateOptions,
   { run }: ReturnType<typeof createRunner>,
 ): Promise<SimulationFailure> {
-  const reductionTo = (keep: readonly number[]): Reduction => ({ keep, quiet: false, untilMs: setup.plan.forMs, solo });
-  const upTo = (keep: readonly number[], { fatalStep, turns }: RunResult) => keep.slice(0, fatalStep ?? turns);
-  let keep = given?.keep ?? drawSteps(seed, solo).map((_, at) => at);
-  let result = failed ?? (await run({ seed, reduction: reductionTo(keep) })).result;
-  keep = upTo(keep, result);
-  // Each run that hangs takes `stuckMs`.
-  const hangs = ({ violation }: RunResult) => violation?.check === "every call returns";
-  let budget = shrink && failed !== undefined && !hangs(failed) ? MAX_STEPS : 0;
-  const attempt = async (fewer: readonly number[]) => {
-    if (budget <= 0) return undefined;
-    const { result: next } = await run({ seed, reduction: reductionTo(fewer) });
-    budget -= hangs(next) ? budget : next.fatalStep === undefined ? next.turns + STEPS_PER_RUN : STEPS_PER_THREAD;
-    if (next.violation?.check !== result.violation?.check) return undefined;
-    result = next;
-    return upTo(fewer, next);
+  const whole = { quiet: false, untilMs: setup.plan.forMs, solo };
+  const record: Play = async (part, how) => {
+    const { result, steps } = await run({ seed, reduction: { ...whole, ...part }, record: traceLines, ...how });
+    return steps === undefined ? recordUpTo(result, part) : { result, steps };
   };
-  for (let before = 0; keep.length !== before && budget > 0; keep = await removeChunks(keep, attempt))
-    before = keep.length;
-  const reduction = reductionTo(keep);
-  const traced = await run({ seed, reduction, record: traceLines, stopAt: result.fatalStep });
-  const steps = (traced.steps ?? []).filter((step) => "input" in step || step.kind.startsWith("restore"));
+  /** A run that has lost its thread has no steps, so it is repeated up to its last. */
+  const recordUpTo = async (result: RunResult, part: Parameters<Play>[0]): Promise<Played> => {
+    const reduction = { ...whole, ...part };
+    const { steps = [] } = await run({ seed, reduction, record: traceLines, stopAt: result.fatalStep });
+    return { result, steps };
+  };
+
+  const keep = given?.keep ?? drawSteps(seed, solo).map((_, at) => at);
+  const part = { keep, ...(given?.times && { times: given.times }) };
+  let played: Played;
+  if (earlierResult === undefined) played = await record(part);
+  else if (earlierSteps === undefined) played = await recordUpTo(earlierResult, part);
+  else played = { result: earlierResult, steps: earlierSteps };
+  if (shrink && earlierResult !== undefined && !hangs(played)) played = await shrinkSteps(played, record);
+
+  const reduction = { ...whole, ...partOf(played.steps) };
+  const isRepeated = played.result.violation !== undefined && played.result.fatalStep === undefined;
+  const { result, steps: all } = isRepeated ? await explain(played, record, setup) : played;
+  const steps = all.filter((step) => "input" in step || step.kind.startsWith("restore"));
   const trace = steps.slice(-traceLines).map(describeStep);
-  // The seed finds and shrinks the same run again, so the command needs no list of steps.
-  const replay = [`--seeds ${seed}..${seed} --for ${setup.plan.forMs}ms --solo`, ...flagsOf(setup)].join(" ");
-  return { seed, result, reduction, quiesce: false, replay, faults: [], trace, steps };
+  return { seed, result, reduction, quiesce: false, replay: replayOf(seed, setup), faults: [], trace, steps };
+}
+
+/** Leaves out the steps that the failure does not need. The others keep their times. */
+async function shrinkSteps(failed: Played, play: Play): Promise<Played> {
+  let best = failed;
+  let budget = MAX_STEPS;
+  const attempt = async (keep: readonly number[]) => {
+    if (budget <= 0) return undefined;
+    const next = await play({ ...partOf(best.steps), keep });
+    budget -= costOf(next);
+    if (!failsAlike(next, failed)) return undefined;
+    best = next;
+    return partOf(best.steps).keep;
+  };
+  let before: number;
+  do {
+    before = best.steps.length;
+    await removeChunks(partOf(best.steps).keep, attempt);
+  } while (best.steps.length < before && budget > 0);
+  return best;
+}
+
+/** Plays a failure again. Adds the invariant's queries if it needs them, and what else a reader must know. */
+async function explain(failed: Played, play: Play, setup: Setup): Promise<Played> {
+  const part = partOf(failed.steps);
+  const listed = await play(part, { invariant: "listed" });
+  const hasQueries = listed.steps.some(({ byInvariant }) => byInvariant);
+  const needsQueries = hasQueries && !failsAlike(await play(part, { invariant: "last" }), failed);
+  const noteOnDate = setup.soloDate === undefined ? await explainDate(failed, play) : undefined;
+  // The experiments mean something only if the run repeats before and after them.
+  const isRepeatable = repeats(listed, failed) && repeats(await play(part), failed);
+  if (!isRepeatable) return withNote(failed, NOT_REPEATABLE);
+  const shown = needsQueries ? listed : failed;
+  return noteOnDate === undefined ? shown : withNote(shown, noteOnDate);
+}
+
+/** A note that names the run's date, unless its steps also fail on the usual one. */
+async function explainDate(failed: Played, play: Play): Promise<string | undefined> {
+  const [first] = failed.steps;
+  const began = first?.time === undefined ? BEGIN_MS : first.time - first.atMs;
+  if (began === BEGIN_MS) return undefined;
+  const moved = failed.steps.map((step) => ({ ...step, time: BEGIN_MS + step.atMs }));
+  if (failsAlike(await play(partOf(moved), { soloDate: BEGIN_MS }), failed)) return undefined;
+  return (
+    `The failure depends on the date: this run began at ${new Date(began).toISOString()}. If the workload has fixed ` +
+    "dates, pin the beginning of solo runs with soloDate, or --solo-date 2026-01-01."
+  );
+}
+
+/** The positions and the times of these steps. */
+function partOf(steps: readonly SoloStep[]): Required<Pick<Reduction, "keep" | "times">> {
+  const times = Object.fromEntries(steps.map(({ index, time = 0 }) => [index - 1, time]));
+  return { keep: steps.map(({ index }) => index - 1), times };
+}
+
+function failsAlike(one: Played, other: Played): boolean {
+  return one.result.violation?.check === other.result.violation?.check;
+}
+
+/** Whether two runs have made the same calls, and fail alike. Their results may differ, if that is the failure. */
+function repeats(one: Played, other: Played): boolean {
+  const inputsOf = ({ steps }: Played) => steps.filter(({ byInvariant }) => !byInvariant).map(({ input }) => input);
+  return failsAlike(one, other) && isEqual(inputsOf(one), inputsOf(other));
+}
+
+function hangs({ result }: Played): boolean {
+  return result.violation?.check === "every call returns";
+}
+
+/** The cost of an attempt, in steps. One that hangs takes `stuckMs`, and so is the last. */
+function costOf(played: Played): number {
+  if (hangs(played)) return MAX_STEPS;
+  return played.result.fatalStep === undefined ? played.result.turns + STEPS_PER_RUN : STEPS_PER_THREAD;
+}
+
+function withNote({ result, steps }: Played, note: string): Played {
+  const violation = result.violation && { ...result.violation, message: `${result.violation.message}\n  ${note}` };
+  return { result: { ...result, violation }, steps };
+}
+
+/** The seed finds and shrinks the same run again, so the command needs no list of steps. */
+function replayOf(seed: number, setup: Setup): string {
+  const parts = [`--seeds ${seed}..${seed}`, `--for ${setup.plan.forMs}ms`, "--solo"];
+  if (setup.soloDate !== undefined) parts.push(`--solo-date ${new Date(setup.soloDate).toISOString()}`);
+  return [...parts, ...flagsOf(setup)].join(" ");
 }

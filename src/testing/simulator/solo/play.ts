@@ -1,153 +1,200 @@
 import { crc32 } from "node:zlib";
-import { messageOf, unlessThrown } from "../../../base/thrown.ts";
+import { unlessThrown } from "../../../base/thrown.ts";
 import { type Applied, answerQuery, applyCommand } from "../../../machine/apply.ts";
 import { decode, encode, encodeResults } from "../../../machine/codec.ts";
-import { Sessions } from "../../../machine/sessions.ts";
-import type { AnyStateMachine, StateMachine } from "../../../machine/state-machine.ts";
-import { DurableState } from "../../../replica/durable-state.ts";
-import { MemoryDisk, MemoryStore } from "../../../storage/memory.ts";
+import type { AnyStateMachine } from "../../../machine/state-machine.ts";
 import { countCall, emptyResult, noCalls } from "../call-counts.ts";
 import { decodeOutcome, outcomeFrom } from "../checks/outcome.ts";
-import { States, type WatchedMachine } from "../checks/states.ts";
+import { States } from "../checks/states.ts";
 import { Violation } from "../checks/violation.ts";
-import { WatchedDurable } from "../checks/watched.ts";
-import { checkInvariant, warningsAboutInvariant } from "../checks/workload-check.ts";
+import { checkInvariant } from "../checks/workload-check.ts";
 import { Draw } from "../draw.ts";
-import { warningsAbout } from "../machine-warnings.ts";
 import { Pulse } from "../pulse.ts";
 import type { RunResult } from "../run.ts";
-import { BEGIN_MS } from "../sim-clock.ts";
 import { TraceHash } from "../trace-hash.ts";
+import { warningsOfRun } from "../warnings.ts";
 import type { CompletedCommand, Workload } from "../workload.ts";
-import { drawSteps, type SoloStep } from "./steps.ts";
+import { atTime } from "../workload-clock.ts";
+import { Budget } from "./budget.ts";
+import { SoloClock } from "./clock.ts";
+import { Instances } from "./instances.ts";
+import { drawSteps, type SoloStep, stepsUpTo } from "./steps.ts";
 
-/** A run ends early once it has restored this many bytes for each of its commands, since a large state makes it slow. */
-const BYTES_PER_COMMAND = 2_000;
 /** The checks at the end restore dozens of snapshots, so only runs up to this length have them. */
 const MAX_FINISHED = 30;
-const STORE = {
-  identity: { cluster: "solo", peer: "p1", store: "p1" },
-  configuration: { voters: ["p1"] },
-  born: false,
-};
 
-interface Instance {
-  readonly watched: WatchedMachine;
-  readonly machine: StateMachine | DurableState;
+/** Names a solo run, or a part of one. */
+export interface SoloPlan {
+  readonly seed: number;
+  /** The number of commands that the whole run draws. */
+  readonly length: number;
+  /** See `Reduction`. Default: all steps. */
+  readonly keep?: readonly number[] | undefined;
+  /** See `Reduction`. */
+  readonly times?: Readonly<Record<number, number>> | undefined;
+  /** The time at which the run begins, in milliseconds since 1970. Default: the seed decides. */
+  readonly date?: number | undefined;
+  readonly compareResults?: boolean | undefined;
+  /** Whether to list the invariant's queries as steps, or to call it only after the last command. Default: neither. */
+  readonly invariant?: "listed" | "last" | undefined;
 }
 
-/**
- * Plays one solo run. The full replay applies only the commands. The replica also answers the queries, and is restored from
- * its snapshots. `States` compares the two as it compares the peers of a cluster.
- * @param keep the positions of the steps to take. Default: all.
- */
-export function playSolo(
-  createMachine: () => AnyStateMachine,
-  workload: Workload,
-  { seed, length, keep }: { seed: number; length: number; keep?: readonly number[] | undefined },
-  compareResults: boolean | undefined,
-): { result: RunResult; steps: SoloStep[] } {
-  const all = drawSteps(seed, length);
-  const steps: SoloStep[] = [];
-  const earlier: CompletedCommand[] = [];
-  const counts = noCalls();
-  const hash = new TraceHash();
+/** One solo run: draws its commands and queries from the workload, makes them, and checks their outcomes. */
+export class SoloRun {
+  readonly #createMachine: () => AnyStateMachine;
+  readonly #workload: Workload;
+  readonly #plan: SoloPlan;
+  readonly #planned: readonly SoloStep[];
+  readonly #clock: SoloClock;
+  readonly #budget: Budget;
+  readonly #states: States;
+  readonly #steps: SoloStep[] = [];
+  readonly #earlier: CompletedCommand[] = [];
+  readonly #counts = noCalls();
+  readonly #hash = new TraceHash();
   /** The first violation. It may be thrown within `apply`, where it counts as the command's result. */
-  let reported: unknown;
-  let violation: RunResult["violation"];
-  let [time, restoredBytes] = [BEGIN_MS, 0];
-  let drawn: unknown;
-  let previous: { index: number; applied: Applied } | undefined;
-  const states = new States({ createMachine, compareResults, samplesLargeStates: true, workload }, (found) => {
-    reported ??= found;
-  });
+  #reported: unknown;
+  /** The last command, if it has a result. That is not sent yet. */
+  #unsent: { index: number; applied: Applied } | undefined;
 
-  function start(who: string, isNew = true): Instance {
-    const watched = states.watch(createMachine(), who, { wall: () => time });
-    warningsAbout(createMachine, watched.inner);
-    if (!(watched instanceof WatchedDurable)) return { watched, machine: watched };
-    const machine = new DurableState(watched, MemoryStore.open({ ...STORE, disk: new MemoryDisk() }).machine);
-    if (isNew) machine.open({ index: 0, version: machine.version });
-    return { watched, machine };
+  constructor(createMachine: () => AnyStateMachine, workload: Workload, plan: SoloPlan) {
+    const { seed, length, keep, date, compareResults, invariant } = plan;
+    const all = drawSteps(seed, length);
+    this.#createMachine = createMachine;
+    this.#workload = workload;
+    this.#plan = plan;
+    this.#planned = keep?.flatMap((at) => all[at] ?? []) ?? all;
+    this.#clock = new SoloClock(seed, length, all.at(-1)?.atMs ?? 0, date);
+    this.#budget = new Budget(length);
+    const machines = { createMachine, compareResults, samplesLargeStates: true };
+    this.#states = new States(invariant === "last" ? machines : { ...machines, workload }, (found) => {
+      this.#reported ??= found;
+    });
   }
 
-  function restore({ machine: source }: Instance, { watched, machine }: Instance, index: number): void {
-    const chunks = [...(source instanceof DurableState ? source.freeze().pieces : source.snapshot())] as Uint8Array[];
-    restoredBytes += chunks.reduce((sum, chunk) => sum + chunk.length, 0);
-    watched.beginsAt(index);
-    if (!(machine instanceof DurableState)) return void machine.restore(chunks);
-    machine.restore(chunks, Sessions.restore([]), { index, time, version: machine.version });
-    machine.open({ index, version: machine.version });
+  /** @throws what the workload throws, and RaftError `ERR_INVALID_COMMAND` if it draws what cannot be encoded. */
+  play(): { result: RunResult; steps: SoloStep[] } {
+    let steps = this.#steps;
+    let failed: Violation | undefined;
+    try {
+      this.#takeSteps();
+    } catch (thrown) {
+      const error = this.#reported ?? thrown;
+      if (!(error instanceof Violation)) throw error;
+      failed = error;
+      if (error.rejected !== undefined) steps = stepsUpTo(steps, error.rejected);
+    }
+    const own = steps.filter(({ byInvariant }) => !byInvariant);
+    const atMs = own.at(-1)?.atMs ?? 0;
+    const simulated = { createMachine: this.#createMachine, workload: this.#workload };
+    const warnings = warningsOfRun(simulated, this.#states.warnings);
+    const result = {
+      ...emptyResult(this.#plan.seed),
+      hash: this.#hash.hex,
+      seconds: atMs / 1_000,
+      turns: own.length,
+      completed: own.filter((step) => "input" in step).length,
+      violation: failed && { check: failed.check, message: failed.message, atMs },
+      ...this.#counts,
+      ...(warnings.length > 0 && { warnings }),
+    };
+    return { result, steps };
   }
 
-  /** Draws the input of a step from a seed of its own, so that it adapts to `earlier` if other steps are left out. */
-  function drawInput(step: SoloStep): Uint8Array | undefined {
-    const { kind, index } = step;
-    if (kind !== "command" && (kind !== "query" || workload.query === undefined)) return undefined;
-    const { random } = new Draw(seed, length, index);
-    drawn = kind === "command" ? workload.command(random, index, earlier) : workload.query?.(random, earlier);
-    // A client refuses what cannot be encoded.
-    const encoded = unlessThrown(() => encode(drawn, "command", Number.POSITIVE_INFINITY));
-    if (encoded !== undefined) step.input = decode(encoded);
-    return encoded;
+  #takeSteps(): void {
+    const instances = new Instances(this.#createMachine, this.#states, () => this.#clock.now);
+    const lastCommand = this.#planned.findLast(({ kind }) => kind === "command");
+    for (const planned of this.#planned) {
+      if (this.#budget.isSpent) break;
+      const step = this.#begin(planned);
+      if (step.kind === "command" || step.kind === "query") this.#call(step, step.kind, instances);
+      else this.#restore(step, instances);
+      if (this.#reported !== undefined) throw this.#reported;
+      const isChecked = this.#plan.invariant === "last" ? planned === lastCommand : step.kind === "command";
+      if (isChecked) this.#checkInvariant(step, instances);
+    }
+    const { lastIndex } = instances.fullReplay.watched;
+    // Otherwise a shrunk run would need a further step, only to have the states compared.
+    instances.compare((this.#steps.at(-1)?.index ?? 0) + 1);
+    if (this.#plan.length <= MAX_FINISHED) this.#states.finish(lastIndex);
+    if (this.#workload.model !== undefined) this.#states.checkModel(this.#workload.model);
   }
 
-  function call(step: SoloStep, encoded: Uint8Array, reference: Instance, replica: Instance): void {
-    const { kind, index } = step;
-    const context = { index, term: 1, time, version: reference.watched.version };
-    const apply = ({ machine }: Instance) => applyCommand(machine, decode(encoded), { ...context });
-    const applied = kind === "command" ? apply(reference) : answerQuery(replica.machine, decode(encoded));
-    if (reported !== undefined) return;
+  /** Advances the clock to a step, and lists it. */
+  #begin({ kind, index, atMs }: SoloStep): SoloStep {
+    const given = this.#plan.times?.[index - 1];
+    if (given === undefined) this.#clock.advance(atMs);
+    else this.#clock.advanceTo(given);
+    const time = this.#clock.now;
+    const step = { kind, index, atMs: time - this.#clock.beginsAt, time };
+    this.#steps.push(step);
+    return step;
+  }
+
+  #restore({ kind, index, atMs }: SoloStep, instances: Instances): void {
+    Pulse.current.step(atMs);
+    if (instances.fullReplay.watched.lastIndex === 0) return;
+    const bytes = instances.restore(kind === "restore" ? "a new instance" : "an earlier state", index);
+    this.#budget.restored(bytes);
+  }
+
+  #call(step: SoloStep, kind: "command" | "query", { fullReplay, replica }: Instances): void {
+    const { index } = step;
+    if (kind === "query" && this.#workload.query === undefined) {
+      Pulse.current.step(step.atMs);
+      return;
+    }
+    const drawn = this.#draw(kind, index);
+    const encoded = encode(drawn, kind, Number.POSITIVE_INFINITY);
+    step.input = decode(encoded);
+    // A run that is repeated up to the step in which it hangs ends here, and so has that step's input.
+    Pulse.current.step(step.atMs);
+
+    const context = { index, term: 1, time: this.#clock.now, version: fullReplay.watched.version };
+    const applied =
+      kind === "command"
+        ? applyCommand(fullReplay.machine, decode(encoded), { ...context })
+        : answerQuery(replica.machine, decode(encoded));
+    if (this.#reported !== undefined) return;
+    this.#record(step, kind, encoded, applied);
+    if (kind === "query") return;
+
+    const hasResult = "output" in step;
+    if (hasResult) this.#earlier.push(this.#budget.metered({ command: drawn, result: step.output }));
+    applyCommand(replica.machine, decode(encoded), { ...context });
+    // A peer encodes a result only after it has applied the rest of its batch.
+    if (this.#unsent !== undefined) this.#states.sends(this.#unsent.index, encodeResults([this.#unsent.applied]));
+    this.#unsent = hasResult ? { index, applied } : undefined;
+  }
+
+  /** Draws an input from a seed of its own, so that it adapts to `earlier` if other steps are left out. */
+  #draw(kind: "command" | "query", index: number): unknown {
+    const { random } = new Draw(this.#plan.seed, this.#plan.length, index);
+    return atTime(this.#clock.now, () =>
+      kind === "command"
+        ? this.#workload.command(random, index, this.#earlier)
+        : this.#workload.query?.(random, this.#earlier),
+    );
+  }
+
+  #record(step: SoloStep, kind: "command" | "query", encoded: Uint8Array, applied: Applied): void {
     const outcome = outcomeFrom(applied);
     const { result, threw } = decodeOutcome(outcome);
-    Object.assign(step, threw === undefined ? { output: result } : { threw: `${threw.name}: ${threw.message}` });
-    countCall(counts[kind === "command" ? "commands" : "queries"], step.threw);
-    hash.add(crc32(outcome));
-    if (kind !== "command") return;
-    if (threw === undefined) earlier.push({ command: drawn, result });
-    apply(replica);
-    // A peer encodes a result only after it has applied the rest of its batch.
-    if (previous !== undefined) states.sends(previous.index, encodeResults([previous.applied]));
-    previous = threw === undefined ? { index, applied } : undefined;
-    if (reported === undefined) checkInvariant(workload, replica.watched);
+    if (threw === undefined) step.output = result;
+    else step.threw = `${threw.name}: ${threw.message}`;
+    countCall(kind === "command" ? this.#counts.commands : this.#counts.queries, step.threw);
+    this.#hash.add(crc32(encoded));
+    this.#hash.add(crc32(outcome));
+    this.#budget.called(kind, encoded.length + outcome.length);
+    this.#clock.note(step.input, result);
   }
 
-  try {
-    const reference = start("the full replay");
-    let [replica, retired] = [start("the replica"), start("the replica")];
-    const compare = (before: number) => [reference, replica].map(({ watched }) => states.compare(watched, before));
-    for (const step of keep?.flatMap((at) => all[at] ?? []) ?? all) {
-      if (restoredBytes > length * BYTES_PER_COMMAND) break;
-      const { kind, index, atMs } = step;
-      const { lastIndex } = reference.watched;
-      time = BEGIN_MS + atMs;
-      steps.push(step);
-      const encoded = drawInput(step);
-      Pulse.current.step(atMs);
-      if (encoded !== undefined) call(step, encoded, reference, replica);
-      else if (kind.startsWith("restore") && lastIndex > 0) {
-        // A restore could hide what a query has changed.
-        compare(index);
-        [replica, retired] = [kind === "restore" ? start("the replica", false) : retired, replica];
-        try {
-          restore(retired, replica, lastIndex);
-        } catch (error) {
-          const problem = `the snapshot of entry ${lastIndex} cannot be taken or restored`;
-          throw new Violation("no crash of the code", `${problem}: ${messageOf(error)}`);
-        }
-        states.compare(replica.watched, index);
-      }
-      if (reported !== undefined) throw reported;
-    }
-    if (length <= MAX_FINISHED) states.finish(reference.watched.lastIndex);
-    if (workload.model !== undefined) states.checkModel(workload.model);
-  } catch (thrown) {
-    const error = reported ?? thrown;
-    if (!(error instanceof Violation)) throw error;
-    violation = { check: error.check, message: error.message, atMs: time - BEGIN_MS };
+  #checkInvariant({ index, atMs }: SoloStep, { replica }: Instances): void {
+    const list = (query: unknown) => {
+      // The invariant may ask what cannot be sent to another thread.
+      const input = unlessThrown(() => structuredClone(query));
+      this.#steps.push({ kind: "query", index, atMs, time: this.#clock.now, byInvariant: true, input });
+    };
+    checkInvariant(this.#workload, replica.watched, this.#plan.invariant === "listed" ? list : undefined);
   }
-  const completed = steps.filter((step) => "input" in step).length;
-  const warnings = [...warningsAboutInvariant(workload), ...states.warnings];
-  const played = { hash: hash.hex, seconds: (time - BEGIN_MS) / 1_000, turns: steps.length, completed, violation };
-  return { steps, result: { ...emptyResult(seed), ...played, ...counts, ...(warnings.length > 0 && { warnings }) } };
 }

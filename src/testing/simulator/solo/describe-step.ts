@@ -1,0 +1,24 @@
+import { inspect } from "node:util";
+import { BEGIN_MS } from "../sim-clock.ts";
+import type { SoloStep } from "./steps.ts";
+
+/** The most characters that a line shows of one value. The failure's `steps` have the whole value. */
+const MAX_VALUE_LENGTH = 400;
+
+/** One line of a failure's trace. */
+export function describeStep(step: SoloStep): string {
+  const date = new Date(step.time ?? BEGIN_MS + step.atMs).toISOString();
+  const kind = step.byInvariant ? "the invariant's query" : step.kind;
+  const input = "input" in step ? ` ${show(step.input)}` : "";
+  const outcome = "output" in step ? ` → ${show(step.output)}` : step.threw ? ` threw ${cut(step.threw)}` : "";
+  return `${String(step.index).padStart(7)}  at ${date}  ${kind}${input}${outcome}`;
+}
+
+function show(value: unknown): string {
+  const limits = { depth: null, maxStringLength: 100, maxArrayLength: 20 };
+  return cut(inspect(value, { ...limits, compact: true, breakLength: Number.POSITIVE_INFINITY }));
+}
+
+function cut(text: string): string {
+  return text.length <= MAX_VALUE_LENGTH ? text : `${text.slice(0, MAX_VALUE_LENGTH)}…`;
+}
