@@ -1,54 +1,54 @@
 import { types } from "node:util";
+import type { Method } from "../../classes/class-definition.ts";
 
 /** The methods that change a Map, a Set or a Date. */
 const WRITES = /^(set|(add|delete|clear)$)/;
+/** The other methods that change an array assign to an element, or delete one. */
+const ARRAY_WRITES: readonly PropertyKey[] = ["push", "unshift", "splice"];
+const MAP_METHODS = methodsOf(Map.prototype);
+const SET_METHODS = methodsOf(Set.prototype);
+const DATE_WRITES = methodsOf(Date.prototype).filter((key) => WRITES.test(String(key)));
+/** How often the keys of one object are counted. Without a limit, a search within a loop takes five times as long. */
+const MAX_COUNTS = 50;
 
 type Listener = (part: object) => void;
+type Getter = (key: PropertyKey, value: unknown) => unknown;
 
 /**
  * Reports the uses of extensible objects, and lets each take effect: a refused write would go unnoticed in sloppy code
- * or within a `try`. Own properties become accessors, and a proxy as the prototype sees methods and new properties.
- * The objects themselves are no proxies, so they keep their identity, and can be cloned.
- * @param keepsPrototypes whether to refuse new properties instead, except in a Map, a Set or a Date.
+ * or within a `try`. Own properties become accessors, and hidden accessors cover the built-in methods. The objects keep
+ * their identity and their prototypes, so they can be cloned, and pass the same tests of their type.
+ * @param twins the other side of each copied object.
  * @returns a function that ends this, and returns the objects in which a property was deleted or redefined.
  */
 export function interceptUses(
   parts: readonly object[],
+  twins: ReadonlyMap<object, object>,
   onRead: Listener,
   onWrite: Listener,
-  keepsPrototypes: boolean,
 ): () => object[] {
-  function onGet(part: object, key: PropertyKey): void {
-    // The getter of `size` is also called by the listeners.
-    if (key === "size") return;
-    if (hasSlots(part) && WRITES.test(String(key))) onWrite(part);
-    else onRead(part);
-  }
-  const traps: ProxyHandler<object> = {
-    get(target, key, part) {
-      onGet(part, key);
-      return Reflect.get(target, key, part);
-    },
-    set(target, key, value, part) {
-      // No symbol is stored. lodash assigns to `Symbol.toStringTag` merely to learn the type of a Map or a Set.
-      if (typeof key !== "symbol") onWrite(part);
-      return Reflect.set(target, key, value, part);
-    },
-  };
-  const proxies = new Map<object | null, object>();
+  const counts = new Map<object, number>();
 
   function intercept(part: object) {
-    const prototype: object | null = Object.getPrototypeOf(part);
-    const proxy = proxies.get(prototype) ?? new Proxy(lookalikeOf(prototype), traps);
-    proxies.set(prototype, proxy);
     const keys = Reflect.ownKeys(part).filter((key) => key !== "length" || !Array.isArray(part));
-    const restores = keys.map((key) => interceptProperty(part, key, onGet, onWrite));
-    if (keepsPrototypes && !hasSlots(part)) Object.preventExtensions(part);
-    else Reflect.setPrototypeOf(part, proxy);
-    return () => {
-      Reflect.setPrototypeOf(part, prototype);
-      return restores.map((restore) => restore()).every(Boolean);
-    };
+    const methods = watchedMethodsOf(part);
+    const twin = twins.get(part) ?? part;
+    let countsLeft = MAX_COUNTS;
+    function onGet(key: PropertyKey, value: unknown): unknown {
+      // No accessor sees a new property. Sharing would put it into a copy of this object, which reads the first key.
+      if (key === keys[0] && countsLeft > 0) {
+        countsLeft--;
+        if (countKeys(twin) !== counts.get(twin)) onWrite(twin);
+      }
+      const isWriter = methods.includes(key) && (Array.isArray(part) || WRITES.test(String(key)));
+      if (isWriter) return reporting(value as Method, () => onWrite(part));
+      // The getter of `size` is also called by the listeners.
+      if (key !== "size") onRead(part);
+      return value;
+    }
+    const restores = [...new Set([...keys, ...methods])].map((key) => interceptProperty(part, key, onGet, onWrite));
+    counts.set(part, countKeys(part));
+    return () => restores.map((restore) => restore()).every(Boolean);
   }
   const restores = parts.map(intercept);
   return () => {
@@ -57,32 +57,43 @@ export function interceptUses(
   };
 }
 
-function hasSlots(part: object): boolean {
-  return types.isMap(part) || types.isSet(part) || types.isDate(part);
+/** Only a call counts, since a test of a value's type may merely look for the method. */
+function reporting(method: Method, onCall: () => void): Method {
+  return function (this: unknown, ...args) {
+    onCall();
+    return Reflect.apply(method, this, args);
+  };
 }
 
-/** Under a proxy of this, a record still passes for a plain one, and an instance for one of its class. */
-function lookalikeOf(prototype: object | null): object {
-  if (prototype === Object.prototype) return prototype;
-  return Object.create(prototype, Object.getOwnPropertyDescriptors(prototype ?? {}));
+function countKeys(part: object): number {
+  return Array.isArray(part) ? part.length : Reflect.ownKeys(part).length;
 }
 
-/** @returns a function that makes it a data property again, and returns false if its accessor is gone. */
-function interceptProperty(
-  part: object,
-  key: PropertyKey,
-  onGet: (part: object, key: PropertyKey) => void,
-  onWrite: Listener,
-) {
-  const descriptor = Object.getOwnPropertyDescriptor(part, key) as PropertyDescriptor;
+function methodsOf(prototype: object): PropertyKey[] {
+  const isMethod = (key: PropertyKey) => typeof Object.getOwnPropertyDescriptor(prototype, key)?.value === "function";
+  return Reflect.ownKeys(prototype).filter((key) => key !== "constructor" && isMethod(key));
+}
+
+function watchedMethodsOf(part: object): readonly PropertyKey[] {
+  if (Array.isArray(part)) return ARRAY_WRITES;
+  if (types.isDate(part)) return DATE_WRITES;
+  return types.isMap(part) ? MAP_METHODS : types.isSet(part) ? SET_METHODS : [];
+}
+
+/** @returns a function that restores the own or inherited property, and returns false if its accessor is gone. */
+function interceptProperty(part: object, key: PropertyKey, onGet: Getter, onWrite: Listener) {
+  const own = Object.getOwnPropertyDescriptor(part, key);
+  let value: unknown = Reflect.get(part, key);
   function get(): unknown {
-    onGet(part, key);
-    return descriptor.value;
+    return onGet(key, value);
   }
-  function set(value: unknown): void {
+  function set(next: unknown): void {
     onWrite(part);
-    descriptor.value = value;
+    value = next;
   }
-  Reflect.defineProperty(part, key, { get, set });
-  return () => Object.getOwnPropertyDescriptor(part, key)?.get === get && Reflect.defineProperty(part, key, descriptor);
+  Reflect.defineProperty(part, key, { get, set, configurable: true });
+  return () => {
+    if (Object.getOwnPropertyDescriptor(part, key)?.get !== get) return false;
+    return own === undefined ? Reflect.deleteProperty(part, key) : Reflect.defineProperty(part, key, { ...own, value });
+  };
 }

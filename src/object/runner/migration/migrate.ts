@@ -52,8 +52,8 @@ export function prepareMigrate(state: State, loaded: ObjectClass, plan: Plan, ho
   if (run.step === "probe") {
     return () => {
       // After a failed run, the probe must see a loop that appends, and a refused write would hide that.
-      const keepsPrototypes = uses.comparesPrototypes && !run.hasFailed;
-      const finish = probe(fork, run.items, run.watched, keepsPrototypes);
+      const refusesNewKeys = uses.deletes && !run.hasFailed;
+      const finish = probe(fork, run.items, run.watched, refusesNewKeys);
       const { failure } = attempt();
       const findings = finish();
       throw new Rerun(afterProbe(run, findings, failure !== undefined));

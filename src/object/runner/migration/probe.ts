@@ -18,13 +18,15 @@ export interface Findings {
 
 /**
  * Records the uses of the copied items of the `candidates`, and of all objects of the `watched` fields, on either side.
- * The transaction must be undone afterwards. @returns a function to call before that.
+ * The transaction must be undone afterwards.
+ * @param refusesNewKeys whether adding a property to a record within an item throws. Otherwise it may go unnoticed.
+ * @returns a function to call before the transaction is undone.
  */
 export function probe(
   fork: Fork,
   candidates: readonly string[],
   watched: readonly string[],
-  keepsPrototypes: boolean,
+  refusesNewKeys: boolean,
 ): () => Findings {
   const { instance, originals, pairs, classes } = fork;
   const itemsOf = (field: string) =>
@@ -38,17 +40,14 @@ export function probe(
   const bothSides = (parts: object[]) => parts.flatMap((part) => [part, pairs.get(part) ?? part]);
 
   const twins = new Map<object, object>();
-  for (const original of items.flatMap(({ parts }) => parts).filter(isCollection)) {
-    const copy = pairs.get(original) as object;
-    twins.set(original, copy).set(copy, original);
-  }
+  for (const [original, copy] of pairs) twins.set(original, copy).set(copy, original);
   const written = new Set<object>();
   /** The size of each collection when its twin was first read. Not every removal from an array is intercepted. */
   const sizes = new Map<object, number>();
   let mayLoop = false;
   function onRead(part: object): void {
     const twin = twins.get(part);
-    if (twin === undefined || sizes.has(twin)) return;
+    if (twin === undefined || sizes.has(twin) || !isCollection(twin)) return;
     sizes.set(twin, sizeOf(twin));
   }
   function onWrite(part: object): void {
@@ -56,12 +55,14 @@ export function probe(
     mayLoop ||= sizes.has(part);
   }
 
+  const withinItems = new Set(items.flatMap(({ parts }) => bothSides(parts)));
   // A sealed item can only refuse writes.
-  for (const part of items.flatMap(({ parts }) => bothSides(parts)))
-    if (!Object.isExtensible(part) && !ArrayBuffer.isView(part)) Object.freeze(part);
+  for (const part of withinItems) if (!Object.isExtensible(part) && !ArrayBuffer.isView(part)) Object.freeze(part);
   const all = new Set([...items, ...others].flatMap(({ parts }) => bothSides(parts)));
   const watchable = [...all].filter((part) => !isOpaque(part, classes));
-  const release = interceptUses(watchable, onRead, onWrite, keepsPrototypes);
+  const release = interceptUses(watchable, twins, onRead, onWrite);
+  if (refusesNewKeys)
+    for (const part of watchable) if (withinItems.has(part) && !isCollection(part)) Object.preventExtensions(part);
 
   return () => {
     for (const part of release()) written.add(part);
