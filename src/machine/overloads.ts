@@ -90,8 +90,8 @@ export type MatchingOutput<List, Given> = 0 extends 1 & Given ? Given : OutputFo
 /** Undoes the `readonly` that a `const` type parameter adds to literals. */
 type Writable<T> = T extends NoLiteral ? T : T extends readonly unknown[] ? WritableList<T> : WritableRecord<T>;
 
-/** A mapped type would erase the signatures of methods, and turn a branded primitive into an object. */
-type NoLiteral = Primitive | Date | ArrayBufferView | Collection | CallableFunction;
+/** A mapped type would erase methods, turn a branded primitive into an object, and never end for a recursive tuple. */
+type NoLiteral = Primitive | Date | ArrayBufferView | Collection | CallableFunction | unknown[];
 type Primitive = string | number | bigint | boolean | symbol;
 type Collection = ReadonlyMap<unknown, unknown> | ReadonlySet<unknown>;
 
