@@ -15,7 +15,11 @@ const FIELDS = ["FullYear", "Year", "Month", "Date", "Hours", "Minutes"].flatMap
 const ALWAYS_LOCAL = [...FIELDS, "getDay", "getTimezoneOffset", "toString", "toDateString", "toTimeString"];
 const TO_LOCALE = ["toLocaleString", "toLocaleDateString", "toLocaleTimeString"];
 const FORMATS = ["format", "formatToParts", "formatRange", "formatRangeToParts"];
-const WITHOUT_OFFSET = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?$/;
+/** `Date` reads these texts in UTC, and any other without a zone in the local one. */
+const ISO_DATE = /^(\d{4}|[+-]\d{6})(-\d\d){0,2}$/;
+const ZONE = /(?<![a-z])(Z|UTC?|GMT|[ECMP][SD]T)(?![a-z])|:\d\d?(\.\d+)?\s*([AP]M\s*)?[+-]\d/i;
+/** The real function, whose calls are not watched. */
+const { parse } = Date;
 
 /** The formatters that were made without a `timeZone`. */
 const localFormats = new WeakSet<object>();
@@ -39,7 +43,7 @@ function lacksZone([, options]: readonly unknown[]): boolean {
 }
 
 function lacksOffset([text]: readonly unknown[]): boolean {
-  return typeof text === "string" && WITHOUT_OFFSET.test(text);
+  return typeof text === "string" && !ISO_DATE.test(text) && !ZONE.test(text) && !Number.isNaN(parse(text));
 }
 
 /** Notes from now on which formatters lack a `timeZone`; they do not tell. Call it before the user's module loads. */

@@ -1,6 +1,7 @@
 import { describe, expect, test, vi } from "vitest";
 import { markLocalFormats } from "../../../src/testing/simulator/local-time.ts";
 import { type SimulateOptions, simulate } from "../../../src/testing/simulator/simulate.ts";
+import { CHECK_NOT_CALLED } from "../../../src/testing/simulator/warnings.ts";
 
 const SHORT = { seeds: [1, 2], forMs: 300, threads: 0 } as const;
 
@@ -31,7 +32,7 @@ async function warningsOf(expression: string, options: SimulateOptions = {}): Pr
   markLocalFormats();
   const { failures, warnings } = await simulate({ ...SHORT, machine: machineWith(expression), ...options });
   expect(failures).toEqual([]);
-  return warnings;
+  return warnings.filter((warning) => warning !== CHECK_NOT_CALLED);
 }
 
 const naming = (called: string) => [expect.stringContaining(`apply called ${called}, which depends on the local`)];
@@ -50,8 +51,19 @@ test.each([
   ["new Date(2026, 0)", "new Date(year, month, ...)"],
   ["new Date('2026-01-01T10:00')", "new Date() with a time that has no offset"],
   ["Date.parse('2026-01-01 10:00:00.5')", "Date.parse with a time that has no offset"],
+  ["new Date('March 5, 2026 10:00')", "new Date() with a time that has no offset"],
+  ["new Date('2026-3-5')", "new Date() with a time that has no offset"],
+  ["Date.parse('2026/03/05')", "Date.parse with a time that has no offset"],
 ])("a solo run warns of %s", async (expression, called) => {
   expect(await warningsOf(expression, { solo: true })).toEqual(naming(called));
+});
+
+test("a text that has a zone, is a date in ISO 8601, or is no time gets no warning", async () => {
+  const texts = [
+    ["2026", "2026-03", "2026-03-05", "+012026-03-05", "2026-03-05T10:00:00.5z", "2026-03-05 10:00-05:00", "soon", ""],
+    ["Thu, 05 Mar 2026 10:00:00 GMT", "5 Mar 2026 10:00 +0100", "3/5/2026 10:00 PM -0500", "March 5, 2026 EST"],
+  ].flat();
+  expect(await warningsOf(`${JSON.stringify(texts)}.map(Date.parse)`, { solo: true })).toEqual([]);
 });
 
 test("a cluster warns too", async () => {
