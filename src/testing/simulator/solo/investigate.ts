@@ -57,8 +57,7 @@ export async function investigateSolo(
   if (shrink && earlierResult !== undefined && !hangs(played)) played = await shrinkSteps(played, record);
 
   const reduction = { ...whole, ...partOf(played.steps) };
-  const isRepeated = played.result.violation !== undefined && played.result.fatalStep === undefined;
-  const { result, steps: all } = isRepeated ? await explain(played, record, setup) : played;
+  const { result, steps: all } = played.result.violation === undefined ? played : await explain(played, record, setup);
   const steps = all.filter((step) => "input" in step || step.kind.startsWith("restore"));
   const trace = steps.slice(-traceLines).map(describeStep);
   return { seed, result, reduction, quiesce: false, replay: replayOf(seed, setup), faults: [], trace, steps };
@@ -86,29 +85,35 @@ async function shrinkSteps(failed: Played, play: Play): Promise<Played> {
 
 /** Plays a failure again. Adds the invariant's queries if it needs them, and what else a reader must know. */
 async function explain(failed: Played, play: Play, setup: Setup): Promise<Played> {
+  const noteOnDate = noteOnDateOf(failed, setup);
+  // Each experiment would cost a thread, and perhaps `stuckMs`.
+  if (failed.result.fatalStep !== undefined) return noteOnDate === undefined ? failed : withNote(failed, noteOnDate);
   const part = partOf(failed.steps);
   const listed = await play(part, { invariant: "listed" });
   const hasQueries = listed.steps.some(({ byInvariant }) => byInvariant);
   const needsQueries = hasQueries && !failsAlike(await play(part, { invariant: "last" }), failed);
-  const noteOnDate = setup.soloDate === undefined ? await explainDate(failed, play) : undefined;
+  const needsDate = noteOnDate !== undefined && !(await failsOnUsualDate(failed, play));
   // The experiments mean something only if the run repeats before and after them.
   const isRepeatable = repeats(listed, failed) && repeats(await play(part), failed);
   if (!isRepeatable) return withNote(failed, NOT_REPEATABLE);
   const shown = needsQueries ? listed : failed;
-  return noteOnDate === undefined ? shown : withNote(shown, noteOnDate);
+  return needsDate ? withNote(shown, noteOnDate) : shown;
 }
 
-/** A note that names the run's date, unless its steps also fail on the usual one. */
-async function explainDate(failed: Played, play: Play): Promise<string | undefined> {
-  const [first] = failed.steps;
+/** Names the date that a run has drawn, unless it is the usual one. */
+function noteOnDateOf({ steps: [first] }: Played, setup: Setup): string | undefined {
   const began = first?.time === undefined ? BEGIN_MS : first.time - first.atMs;
-  if (began === BEGIN_MS) return undefined;
-  const moved = failed.steps.map((step) => ({ ...step, time: BEGIN_MS + step.atMs }));
-  if (failsAlike(await play(partOf(moved), { soloDate: BEGIN_MS }), failed)) return undefined;
+  if (began === BEGIN_MS || setup.soloDate !== undefined) return undefined;
+  // No experiment proves the dependence, since the time also seeds the machine's random numbers.
   return (
-    `The failure depends on the date: this run began at ${new Date(began).toISOString()}. If the workload has fixed ` +
-    "dates, pin the beginning of solo runs with soloDate, or --solo-date 2026-01-01."
+    `The failure may depend on the date: this run began at ${new Date(began).toISOString()}. If the machine or the ` +
+    "workload has fixed dates, pin the beginning of solo runs with soloDate, or --solo-date 2026-01-01."
   );
+}
+
+async function failsOnUsualDate(failed: Played, play: Play): Promise<boolean> {
+  const moved = failed.steps.map((step) => ({ ...step, time: BEGIN_MS + step.atMs }));
+  return failsAlike(await play(partOf(moved), { soloDate: BEGIN_MS }), failed);
 }
 
 /** The positions and the times of these steps. */

@@ -51,6 +51,20 @@ it("a failure that depends on the date names it, and the option that pins it", a
   expect(failure.result.violation?.message).toMatch(/this run began at 20\d\d-\d\d-\d\dT.*soloDate.*--solo-date/);
 });
 
+it("a failure that ends its thread names the date too", async () => {
+  const machine = moduleOf({ apply: "if (time > Date.UTC(2026, 0, 10)) process.exit(3)" });
+  const { failures } = await simulate({ ...SOLO, machine, threads: 1, shrink: false });
+  expect(failures[0]?.result.violation?.message).toMatch(/exited.*this run began at 20.*--solo-date/s);
+});
+
+it("does not claim that a failure by random numbers depends on the date", async () => {
+  const machine = moduleOf({ apply: "this.state = Math.random()", workload: "invariant: ({ state }) => state < 0.9" });
+  const { failures } = await simulate({ ...SOLO, machine, seeds: [1, 20], maxFailures: 20 });
+  const messages = failures.map(({ result }) => result.violation?.message).join();
+  expect(messages).toContain("this run began at");
+  expect(messages).not.toContain("depends on the date");
+});
+
 it.each(["2026-01-01", " 2026-01-01 00:00 ", "2026-01-01T01:00+01:00", BEGIN_MS, new Date(BEGIN_MS)])(
   "soloDate: %j pins the beginning",
   async (soloDate) => {
