@@ -244,20 +244,20 @@ export const EXCEPTIONS: readonly Exception[] = [
     versions: ["4c49051", "e88c317", "3582db5", "90eb0ef"],
     reason:
       "In a simulation, `Date` shows the run's clock within a workload's `command`, `query` and `calls`, and within a " +
-      "model's `step`, where it showed the real time. A `step` that declares a fourth parameter without a default gets " +
-      "`{ time }` in it, and the queries that read the clock. The errors that a model gets have their plain fields.",
+      "model's `step`, where it showed the real time. The errors that a model gets have their plain fields.",
   },
   {
     versions: ["4c49051", "e88c317", "3582db5", "90eb0ef"],
     reason:
-      "Half of the solo runs begin on another date than 2026-01-01, and most jump to deadlines. A workload with fixed " +
-      "dates needs `soloDate`. There are new warnings: of the local time zone, and of a result that cannot be sent.",
+      "Half of the solo runs begin on another date than 2026-01-01, and most jump to deadlines. A workload or a " +
+      "machine with fixed dates needs `soloDate`. There are new warnings: of the local time zone, and of a result " +
+      "that cannot be sent.",
   },
   {
     versions: ["90eb0ef"],
     reason:
       "Solo runs reject a command or query that cannot be encoded, as clusters do, and give the clusters' warnings. " +
-      "Their traces show dates instead of seconds, and cut long values. Costly runs end earlier, and the fields of " +
-      "their `earlier` are accessors. An invariant that returns an empty string holds.",
+      "Their traces show dates instead of seconds, and cut long values. Costly runs end earlier, and so can miss a " +
+      "late bug. The fields of their `earlier` are accessors. An invariant that returns an empty string holds.",
   },
 ];

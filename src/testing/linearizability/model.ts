@@ -24,11 +24,9 @@ export interface Model<State, Input, Output> {
   /**
    * The state after an operation, or undefined if the operation cannot have this output in `state`. With
    * {@link UNKNOWN} any output is possible. Must be a pure function: the search calls it many times, in any order.
-   * @param call `{ time }`, the time of the command or query in milliseconds since 1970, which `Date` shows too. It is
-   * passed only in the simulation of a state machine, and only if `step` declares four parameters without defaults.
+   * In the simulation of a state machine, `Date` shows the time of the command or query.
    */
-  // biome-ignore lint/suspicious/noExplicitAny: no other type is both optional to pass and never undefined to read.
-  step(state: State, input: Input, output: OrUnknown<Output>, call?: any): State | undefined;
+  step(state: State, input: Input, output: OrUnknown<Output>): State | undefined;
   /**
    * The partition of the object that an operation touches. Partitions must be independent. Default: a single partition.
    */

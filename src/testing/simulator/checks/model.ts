@@ -26,8 +26,6 @@ export function checkModel(
 ): void {
   const returned = new Set<unknown>();
   const states = new Map<string | undefined, unknown>();
-  // A rest parameter, or a fourth one with a default, is the model's own.
-  const takesTime = model.step.length === 4;
   const step = (kind: "command" | "query", { index, time }: Entry, encoded: Uint8Array, outcome: Outcome) => {
     Pulse.current.progress();
     const input = decode(encoded);
@@ -45,8 +43,7 @@ export function checkModel(
     try {
       const partition = model.partition?.(input);
       before = states.has(partition) ? states.get(partition) : model.init();
-      const call: [unknown?] = takesTime ? [{ time }] : [];
-      after = atTime(time, () => model.step(before, input, output, ...call));
+      after = atTime(time, () => model.step(before, input, output));
       if (kind === "command") states.set(partition, after);
     } catch (error) {
       throw violation(`on which the model throws ${inspect(error)}`);
@@ -59,9 +56,8 @@ export function checkModel(
   for (const one of inLogOrder([...commands, ...asked])) {
     if ("at" in one) {
       const { index, query, at } = one;
-      replay.advanceTo(index);
-      // A query is skipped if it reads what the model cannot know. Within `atTime`, reading `Date` does not count.
-      const { outcome, usesClockOrRandom } = takesTime ? atTime(at.time, () => replay.answer(one)) : replay.answer(one);
+      const { outcome, usesClockOrRandom } = replay.advanceTo(index).answer(one);
+      // A model need not specify an answer that depends on a peer's own clock or random numbers.
       if (!usesClockOrRandom) step("query", { index, time: at.time }, query, outcome);
     } else step("command", one.context, one.command, one.outcome);
   }

@@ -47,18 +47,12 @@ describe.each([true, false])("with solo: %s", (solo) => {
     const clock = "apply(command, { time }) { return time; } query() { return Date.now(); }";
 
     it.each([
-      "(state, input, output, { time }) => (output === time ? 0 : undefined)",
+      "(state, input, output, own) => (own === undefined ? 0 : undefined)",
       "(state, input, output) => (output === Date.now() ? 0 : undefined)",
       "(state, input, output, depth = 0) => (depth === 0 && input !== 'total' ? 0 : undefined)",
       "(...all) => (all.length === 3 ? 0 : undefined)",
     ])("passes with the step %s", async (step) => {
       expect(await run(solo, clock, model(step))).toEqual(PASSED);
-    });
-
-    it("that takes the time gets the queries that read the date, but not those that draw a number", async () => {
-      const workload = model("(state, input, output, call) => (input === 'total' ? undefined : 0)");
-      expect((await run(solo, clock, workload)).failure).toMatch(/^the query 'total'/);
-      expect(await run(solo, "query() { return Date.now() + Math.random(); }", workload)).toEqual(PASSED);
     });
   });
 
