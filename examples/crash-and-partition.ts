@@ -12,7 +12,7 @@ test("no write is lost in a crash or a partition", async () => {
   await kv.append("log", "b");
 
   const leader = await cluster.checkOneLeader();
-  await cluster.disconnect(leader); // the other four elect a new leader
+  await cluster.disconnect(leader); // the crashed peer stays down, so the other three elect a leader
   await kv.append("log", "c");
 
   assert.equal((await kv.get("log"))?.value, "abc");

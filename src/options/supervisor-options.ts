@@ -209,15 +209,16 @@ export interface SupervisorOptions<Options = AnyOptions> {
    */
   readonly maxPendingBytes?: number | undefined;
   /**
-   * The maximum number of entries that a peer applies between two snapshots. The peers stagger their snapshots. With 0,
-   * only `peer.snapshot()` takes one.
+   * The number of entries after which a peer begins its next snapshot. The peers stagger their snapshots. With 0, only
+   * `peer.snapshot()` takes one. Default 10,000.
    *
-   * This bounds the log: up to twice as many entries are kept, and are reapplied after a restart. A snapshot writes the
-   * whole state, so choose a larger number for a larger state, unless the state machine is durable: its on-disk state
-   * stands for the snapshot, and nothing is written. Default 10,000.
+   * A snapshot writes the whole state, so choose a larger number for a larger state, unless the state machine is
+   * durable: its on-disk state stands for the snapshot, and nothing is written.
    *
-   * Unless this is 0, a snapshot is also taken when the log since the last one exceeds both 64 MiB and four times the
-   * size of that snapshot.
+   * The log, which a restart reapplies, is bounded in bytes and not by this number: under steady load, many times as
+   * many entries may be applied while a snapshot is written. Unless this is 0, a snapshot is also due when the log
+   * since the last one exceeds both 64 MiB and four times the size of that snapshot. While one is written, the log
+   * grows by at most another 64 MiB plus four times the size of the new one.
    */
   readonly snapshotEvery?: number | undefined;
   /**
