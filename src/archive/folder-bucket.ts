@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { link, mkdir, readdir, readFile, rename, rm, rmdir, stat, unlink, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { equalBytes } from "../base/bytes.ts";
 import { messageOf } from "../base/thrown.ts";
 import { codeOf } from "../storage/files/sync.ts";
 import { performance, wallNow } from "../timers.ts";
@@ -192,7 +193,7 @@ async function publishByClaim(draft: string, file: string, bytes: Uint8Array): P
       await ignoring(["ENOENT"], isDue ? rename(claimed, file) : unlink(claimed));
     }
     await rmdir(claim).catch(() => undefined);
-    return (await readFile(file)).equals(bytes);
+    return equalBytes(await readFile(file), bytes);
   } finally {
     await rm(wrapper, { recursive: true, force: true }).catch(() => undefined);
   }

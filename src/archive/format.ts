@@ -1,5 +1,7 @@
 import { promisify } from "node:util";
-import { crc32, gunzip, gzip } from "node:zlib";
+import { gunzip, gzip } from "node:zlib";
+import { equalBytes } from "../base/bytes.ts";
+import { crc32 } from "../base/crc32.ts";
 import { RaftError } from "../base/errors.ts";
 import type { Batch } from "../raft/entry.ts";
 import type { BackupHeader } from "../storage/backup/backup-format.ts";
@@ -189,7 +191,7 @@ export async function encodeFile(
 /** The checksum of a file; undefined if the file is damaged, or was written under another name. */
 export function checksumOf(name: string, bytes: Uint8Array): number | undefined {
   const file = bufferOf(bytes);
-  if (file.byteLength < CONTENT_AT || !MAGIC.equals(file.subarray(0, CHECKSUM_AT))) return undefined;
+  if (file.byteLength < CONTENT_AT || !equalBytes(MAGIC, file.subarray(0, CHECKSUM_AT))) return undefined;
   const checksum = file.readUInt32LE(CHECKSUM_AT);
   return checksum === crc32(file.subarray(FORMAT_AT), crc32(name)) ? checksum : undefined;
 }

@@ -1,4 +1,4 @@
-import { crc32 } from "node:zlib";
+import { crc32 } from "../base/crc32.ts";
 import { BaseUpload } from "./base.ts";
 import { listBases } from "./catalog.ts";
 import { type ArchiveFiles, all } from "./files.ts";

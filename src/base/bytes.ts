@@ -60,11 +60,24 @@ export function copyShared(source: Uint8Array, target: Uint8Array, at: number): 
 }
 
 /**
- * A view outside V8's heap, for `crc32` and `Buffer.compare`: Node.js 26.15 can abort if their fast API call has to move a
- * small array there. Do not use it in a running checksum, which `crc32` resets to 0 for an empty view.
+ * V8 keeps arrays of up to this length in its heap. Node.js 26.15 can abort if a fast API call has to move one out, so
+ * such arrays are passed neither to `Buffer.compare`, which `equals` also calls, nor to zlib's `crc32`.
  */
-export function offHeap(bytes: Uint8Array): Uint8Array {
-  return bytes.subarray();
+export const MAX_HEAP_BYTES = 64;
+
+/** Like `Buffer.compare`: -1 if the first array sorts first, 1 if the second does, and 0 if they are equal. */
+export function compareBytes(one: Uint8Array, other: Uint8Array): number {
+  const length = Math.min(one.length, other.length);
+  if (length > MAX_HEAP_BYTES) return Buffer.compare(one, other);
+  for (let at = 0; at < length; at++) {
+    if (one[at] !== other[at]) return Math.sign((one[at] as number) - (other[at] as number));
+  }
+  return Math.sign(one.length - other.length);
+}
+
+/** Whether two arrays hold the same bytes. */
+export function equalBytes(one: Uint8Array, other: Uint8Array): boolean {
+  return one.length === other.length && compareBytes(one, other) === 0;
 }
 
 /** Whether a text is longer than this in UTF-8. A UTF-16 code unit takes at most 3 bytes, so short ones are not counted. */

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual, types } from "node:util";
+import { equalBytes } from "./bytes.ts";
 import { isObject } from "./is-object.ts";
 
 /**
@@ -12,7 +13,7 @@ export function isEqual(one: unknown, other: unknown): boolean {
   if (prototype !== Object.getPrototypeOf(other)) return false;
   if (Array.isArray(one)) return Array.isArray(other) && areItemsEqual(one, other);
   if (types.isDate(one)) return types.isDate(other) && Object.is(one.getTime(), other.getTime());
-  if (types.isUint8Array(one)) return types.isUint8Array(other) && Buffer.compare(one, other) === 0;
+  if (types.isUint8Array(one)) return types.isUint8Array(other) && equalBytes(one, other);
   // No command holds an instance of a class, but a machine that wraps the key-value map can pass it one.
   if (prototype !== null && Object.getPrototypeOf(prototype) !== null) return isDeepStrictEqual(one, other);
   const keys = Object.keys(one);

@@ -1,4 +1,5 @@
 import { readFileSync, statSync } from "node:fs";
+import { equalBytes } from "../base/bytes.ts";
 import { RaftError } from "../base/errors.ts";
 
 /** A file that a flag names. */
@@ -52,7 +53,8 @@ export function reloading<const Files extends readonly Buffer[], T>(
   return () => {
     try {
       const files = read();
-      if (files.some((file, at) => !parsed[at]?.equals(file))) value = parse(files, value);
+      const hasChanged = files.some((file, at) => parsed[at] === undefined || !equalBytes(parsed[at], file));
+      if (hasChanged) value = parse(files, value);
       parsed = files;
       warned = undefined;
     } catch (error) {

@@ -3,6 +3,7 @@
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import type { TLSSocket } from "node:tls";
+import { equalBytes } from "../base/bytes.ts";
 
 const INTEGER = 0x02;
 const SEQUENCE = 0x30;
@@ -60,7 +61,7 @@ export function isRevoked(socket: TLSSocket, serials: ReadonlySet<bigint>, cas: 
     serials.has(BigInt(`0x${serialNumber.replace("-", "")}`));
   const listed = chainOf(socket.getPeerCertificate(true)).filter(isListed);
   if (listed.length === 0) return false;
-  if (listed.some(({ raw }) => !cas.some((ca) => ca.raw.equals(raw)))) return true;
+  if (listed.some(({ raw }) => !cas.some((ca) => equalBytes(ca.raw, raw)))) return true;
   // Only this call tells whether the client sent the CA. It comes last, since it leaks the chain's memory in Node 20.
   return chainOf(socket.getPeerX509Certificate()).some(isListed);
 }

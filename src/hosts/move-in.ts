@@ -1,5 +1,6 @@
 import { randomUUID } from "node:crypto";
-import { crc32 } from "node:zlib";
+import { equalBytes } from "../base/bytes.ts";
+import { crc32 } from "../base/crc32.ts";
 import { RaftError } from "../base/errors.ts";
 import { withAdvice } from "../directory/advice.ts";
 import type { Fields } from "../etcd/proto/messages.ts";
@@ -85,7 +86,7 @@ export class Mover {
         failure: [{ request_range: { key: layout.guard } }, { request_range: { ...layout.everything, limit: 1 } }],
       });
       const [found, other] = responses.map(({ response_range }) => response_range?.kvs[0]);
-      if (succeeded || (found !== undefined && Buffer.from(found.value).equals(value))) {
+      if (succeeded || (found !== undefined && equalBytes(found.value, value))) {
         this.#guard = found?.mod_revision ?? header?.revision ?? 0;
         return;
       }

@@ -1,3 +1,4 @@
+import { equalBytes } from "../base/bytes.ts";
 import { type Clock, sleep } from "../base/clock.ts";
 import { deferred, type Outcome } from "../base/deferred.ts";
 import { invariant } from "../base/errors.ts";
@@ -233,7 +234,7 @@ export class SnapshotWriter {
       const held = responses[0]?.response_range?.kvs[0];
       if (succeeded) this.#lock = header?.revision;
       // An earlier attempt, whose response was lost, may have succeeded.
-      else this.#lock = held !== undefined && value.equals(held.value) ? held.create_revision : undefined;
+      else this.#lock = held !== undefined && equalBytes(value, held.value) ? held.create_revision : undefined;
       this.#lockPut = this.#lock ?? 0;
     } catch (error) {
       this.#lock = undefined;

@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { equalBytes } from "../base/bytes.ts";
 import { invalidOption } from "../base/invalid-option.ts";
 
 /**
@@ -58,7 +59,7 @@ export class Positions {
     if (bytes.length !== BYTES || bytes.readUInt16BE(16) !== checkOf(bytes)) {
       throw invalidOption("after", "an index, or the position of a change", position.slice(0, 100));
     }
-    if (!bytes.subarray(0, CLUSTER_BYTES).equals(this.#cluster)) return undefined;
+    if (!equalBytes(bytes.subarray(0, CLUSTER_BYTES), this.#cluster)) return undefined;
     return { after: bytes.readUIntBE(6, 6), told: bytes.readUInt32BE(12) };
   }
 }

@@ -1,6 +1,5 @@
 import { types } from "node:util";
-import { crc32 } from "node:zlib";
-import { offHeap } from "../base/bytes.ts";
+import { crc32 } from "../base/crc32.ts";
 
 /** The most values hashed per result, since a result may be circular. */
 const MAX_PARTS = 100_000;
@@ -42,7 +41,7 @@ function hash(value: unknown, depth: number): number {
   if (typeof value !== "object" || value === null) return mix(3, hashText(String(value)));
   let digest = Array.isArray(value) ? 4 : 8;
   if (Array.isArray(value)) for (const item of value) digest = mix(digest, hash(item, depth + 1));
-  else if (types.isUint8Array(value)) digest = mix(5, crc32(offHeap(value)));
+  else if (types.isUint8Array(value)) digest = mix(5, crc32(value));
   else if (types.isDate(value)) digest = mix(6, hash(value.getTime(), depth));
   else
     for (const [key, item] of Object.entries(value)) digest = (digest + mix(hashText(key), hash(item, depth + 1))) | 0;

@@ -1,3 +1,4 @@
+import { equalBytes } from "../base/bytes.ts";
 import type { Applied } from "../machine/apply.ts";
 import { decode } from "../machine/codec.ts";
 import type { AppliedEntry, TracedOutcome } from "../monitoring/trace.ts";
@@ -61,7 +62,7 @@ function sizeOf(outcome: TracedOutcome): number {
 
 function compare(one: TracedOutcome, other: TracedOutcome): Omit<Mismatch, "path"> | undefined {
   // Equal bytes are the usual case, and need no decoding.
-  if (one.kind === "returned" && other.kind === "returned" && Buffer.compare(one.bytes, other.bytes) === 0) {
+  if (one.kind === "returned" && other.kind === "returned" && equalBytes(one.bytes, other.bytes)) {
     return undefined;
   }
   const [first, second] = [contentOf(one), contentOf(other)];

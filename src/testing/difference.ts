@@ -1,5 +1,5 @@
 import { types } from "node:util";
-import { offHeap } from "../base/bytes.ts";
+import { equalBytes } from "../base/bytes.ts";
 import { isObject } from "../base/is-object.ts";
 import type { Applied } from "../machine/apply.ts";
 import { inspectShort } from "./inspect-short.ts";
@@ -63,8 +63,7 @@ function search(expected: unknown, actual: unknown, path: string, read: Read): D
   if (Object.is(expected, actual)) return undefined;
   const whole = { path, expected, actual };
   if (!isObject(expected) || !isObject(actual) || kindOf(expected) !== kindOf(actual)) return whole;
-  if (types.isUint8Array(expected))
-    return Buffer.compare(offHeap(expected), offHeap(actual as Uint8Array)) === 0 ? undefined : whole;
+  if (types.isUint8Array(expected)) return equalBytes(expected, actual as Uint8Array) ? undefined : whole;
   if (types.isDate(expected)) return Object.is(expected.getTime(), (actual as Date).getTime()) ? undefined : whole;
   if (types.isNativeError(expected)) return expected.message === (actual as Error).message ? undefined : whole;
   if (types.isMap(expected) || types.isSet(expected)) {

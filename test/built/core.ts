@@ -21,10 +21,10 @@ const UNITS = {
   replica: `durable-state incoming-state snapshotter unusable-snapshots`,
   storage: `changed-in-use checked-backups checked-commits codec contradictions damaged-pages flush
     journal machine-keys malformed-backups memory ordered-keys packed-table permanent-errors
-    replacement opened-twice short-checksum torn-writes`,
+    replacement opened-twice torn-writes`,
   threads: `app-flags foreign-messages machine-calls restarter watchdog`,
-  base: `abort async-queue backoff clock error-data fifo monotonic node-config sorted-keys thrown warn-once
-    without-stack`,
+  base: `abort async-queue backoff bytes clock crc32 error-data fifo monotonic node-config sorted-keys thrown
+    warn-once without-stack`,
   built: "core",
 };
 

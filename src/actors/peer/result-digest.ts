@@ -1,5 +1,5 @@
 import { types } from "node:util";
-import { crc32 } from "node:zlib";
+import { crc32 } from "../../base/crc32.ts";
 import type { Applied } from "../../machine/apply.ts";
 import { mix } from "../../machine/result-hash.ts";
 

@@ -1,5 +1,6 @@
 import { isUtf8 } from "node:buffer";
-import { crc32 } from "node:zlib";
+import { equalBytes } from "../../base/bytes.ts";
+import { crc32 } from "../../base/crc32.ts";
 import type { StateDigests } from "../../directory/evidence-file.ts";
 import { runAt } from "../../machine/command-clock.ts";
 import type { Replica } from "../../replica/replica.ts";
@@ -23,7 +24,8 @@ export function digestState(replica: DigestedReplica): StateDigests | undefined 
 export function digestStableState(replica: DigestedReplica, isLate: () => boolean): StateDigests | undefined {
   const first = readState(replica, isLate);
   if (first === undefined || !isUtf8(first)) return undefined;
-  return readState(replica, () => false)?.equals(first) ? digestsOf(first) : undefined;
+  const second = readState(replica, () => false);
+  return second !== undefined && equalBytes(first, second) ? digestsOf(first) : undefined;
 }
 
 /** Calls `snapshot` with the clock and the random numbers of the last entry, which are the same in a replay. */
@@ -48,5 +50,5 @@ function readState(replica: DigestedReplica, isLate: () => boolean): Buffer | un
 function digestsOf(bytes: Uint8Array): StateDigests {
   const counts = new Uint32Array(256);
   for (const byte of bytes) counts[byte] = (counts[byte] as number) + 1;
-  return { inOrder: crc32(bytes), anyOrder: crc32(counts) };
+  return { inOrder: crc32(bytes), anyOrder: crc32(new Uint8Array(counts.buffer)) };
 }

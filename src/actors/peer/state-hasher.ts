@@ -1,4 +1,5 @@
 import { createHash, type Hash } from "node:crypto";
+import { equalBytes } from "../../base/bytes.ts";
 import { RaftError } from "../../base/errors.ts";
 import { headlineOf, isInstance } from "../../base/thrown.ts";
 import { type ByteRange, EntryKind, packEntries } from "../../raft/entry.ts";
@@ -84,7 +85,7 @@ export class StateHasher {
   onNoop({ bytes, start, end }: ByteRange, index: number): void {
     const request = this.#request;
     if (request === undefined || this.#work !== undefined) return;
-    if (!Buffer.from(request.token).equals(bytes.subarray(start, end))) return;
+    if (!equalBytes(Buffer.from(request.token), bytes.subarray(start, end))) return;
     this.#attempt(index, () => {
       const state = this.#options.freeze();
       const now = this.#options.now();

@@ -1,4 +1,4 @@
-import { crc32 } from "node:zlib";
+import { crc32 } from "../../base/crc32.ts";
 import { markIn } from "../../machine/versions.ts";
 import type { Effects, Outgoing, Save } from "../../raft/effects.ts";
 import {

@@ -1,3 +1,4 @@
+import { equalBytes } from "../../base/bytes.ts";
 import { EtcdError } from "../errors.ts";
 import type { Fields, Message } from "../proto/messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
@@ -59,7 +60,7 @@ export class Queue {
     if (succeeded) return { key, rev: header?.revision ?? 0, lease: ID };
     const found = responses[0]?.response_range?.kvs[0];
     const place = { key, rev: found?.create_revision ?? 0, lease: ID };
-    if (found !== undefined && Buffer.compare(found.value, value) !== 0) await this.put(place, value);
+    if (found !== undefined && !equalBytes(found.value, value)) await this.put(place, value);
     return place;
   }
 

@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import type { Stats } from "node:fs";
 import type { FileHandle } from "node:fs/promises";
+import { equalBytes } from "../../base/bytes.ts";
 import { pack } from "../../machine/codec.ts";
 import { joinContent } from "../../machine/snapshot-content.ts";
 import { snapshotOf } from "../../replica/durable-state.ts";
@@ -88,7 +89,7 @@ async function checkHash(file: FileHandle, bytes: number, signal: AbortSignal | 
     hash.update(await read(file, at, Math.min(READ_BYTES, bytes - at)));
     signal?.throwIfAborted();
   }
-  if (!hash.digest().equals(await read(file, bytes, HASH_BYTES)))
+  if (!equalBytes(hash.digest(), await read(file, bytes, HASH_BYTES)))
     throw damaged("it does not match the SHA-256 at its end");
 }
 

@@ -1,4 +1,5 @@
 import { readSync } from "node:fs";
+import { compareBytes } from "../../base/bytes.ts";
 import { corrupt } from "../../storage/tables/codec.ts";
 import {
   BRANCH,
@@ -147,7 +148,7 @@ function* entriesOf(page: Buffer, name: number | string): Generator<Entry<Buffer
 function* ascending(bucket: string, entries: Iterable<Entry<Buffer>>): Generator<Entry<Buffer>> {
   let last: Buffer | undefined;
   for (const entry of entries) {
-    if (last !== undefined && last.compare(entry[0]) >= 0) throw damaged(`the bucket "${bucket}" is not sorted`);
+    if (last !== undefined && compareBytes(last, entry[0]) >= 0) throw damaged(`the bucket "${bucket}" is not sorted`);
     [last] = entry;
     yield entry;
   }

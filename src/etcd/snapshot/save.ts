@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import type { FileHandle } from "node:fs/promises";
+import { compareBytes } from "../../base/bytes.ts";
 import type { Consistency } from "../../client/protocol.ts";
 import { authorize } from "../auth/authorize.ts";
 import type { Tokens } from "../auth/tokens.ts";
@@ -119,9 +120,7 @@ async function write(member: Member, database: BoltWriter, signal: AbortSignal):
 
   const names = async (method: "UserList" | "RoleList") => {
     const all = method === "UserList" ? (await query(method, {})).users : (await query("RoleList", {})).roles;
-    return all
-      .map((name) => [name, Buffer.from(name)] as const)
-      .sort(([, one], [, other]) => Buffer.compare(one, other));
+    return all.map((name) => [name, Buffer.from(name)] as const).sort(([, one], [, other]) => compareBytes(one, other));
   };
 
   async function* roles(): AsyncGenerator<Entry> {

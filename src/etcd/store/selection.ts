@@ -1,3 +1,4 @@
+import { compareBytes } from "../../base/bytes.ts";
 import type { Message } from "../proto/messages.ts";
 import { encode } from "../proto/protobuf.ts";
 import type { Position, Version } from "./key-history.ts";
@@ -74,7 +75,7 @@ function* sortByValue(view: View, versions: readonly Version[], sign: number): S
   }
   const inOrder = yield* sortInSteps(
     withValues,
-    (one, other) => sign * Buffer.compare(one.value, other.value),
+    (one, other) => sign * compareBytes(one.value, other.value),
     view.meter,
   );
   return inOrder.map(({ version }) => version);

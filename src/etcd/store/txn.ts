@@ -1,3 +1,4 @@
+import { compareBytes } from "../../base/bytes.ts";
 import { reportProgress } from "../../machine/command-clock.ts";
 import { refusal } from "../errors.ts";
 import type { Fields, Message } from "../proto/messages.ts";
@@ -89,7 +90,7 @@ const FIELDS = { VERSION: "version", CREATE: "create_revision", MOD: "mod_revisi
 
 /** Negative if the version's field is less than the compare's operand. */
 function order(view: View, version: Version, compare: Message<"Compare">): number {
-  if (compare.target === "VALUE") return Buffer.compare(view.value(version), compare.value);
+  if (compare.target === "VALUE") return compareBytes(view.value(version), compare.value);
   const field = FIELDS[compare.target];
   // Lease ids are signed.
   const [found, expected] =

@@ -1,4 +1,5 @@
 import { types } from "node:util";
+import { equalBytes } from "../../base/bytes.ts";
 import { pack } from "../codec.ts";
 import { MARK } from "../durable-content.ts";
 import type { GradualMachine } from "../offers.ts";
@@ -154,7 +155,7 @@ export class KindCheck {
     durableStart ??= Buffer.concat([...joinRows([pack(MARK)])]);
     const expected = durableStart.subarray(this.#matched, this.#matched + chunk.byteLength);
     this.#matched += expected.byteLength;
-    if (Buffer.compare(expected, chunk.subarray(0, expected.byteLength)) !== 0) this.#decide(false);
+    if (!equalBytes(expected, chunk.subarray(0, expected.byteLength))) this.#decide(false);
     else if (this.#matched === durableStart.byteLength) this.#decide(true);
   }
 

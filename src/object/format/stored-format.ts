@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import { equalBytes } from "../../base/bytes.ts";
 import type { Identity } from "../../directory/identity.ts";
 import { decodeWithin, pack } from "../../machine/codec.ts";
 import { OBJECT_VERSIONS } from "../../machine/offers.ts";
@@ -62,7 +63,7 @@ export async function storedVersion(path: string): Promise<StoredVersion> {
   for (let format = HISTORY_FORMAT; format <= STORE_FORMAT; format++) marks.set(format, pack([UPGRADE_STEP, format]));
   const onEntries = (entries: readonly EntryReport[]) => {
     for (const [format, mark] of marks) {
-      const isMarked = entries.some((entry) => Buffer.compare(commandIn(entry), mark) === 0);
+      const isMarked = entries.some((entry) => equalBytes(commandIn(entry), mark));
       if (isMarked) version = Math.max(version, OBJECT_VERSIONS + format);
     }
   };

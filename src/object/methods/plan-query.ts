@@ -1,4 +1,4 @@
-import { crc32 } from "node:zlib";
+import { crc32 } from "../../base/crc32.ts";
 import { RaftError } from "../../base/errors.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { isObject } from "../../base/is-object.ts";

@@ -1,5 +1,5 @@
-import { crc32 } from "node:zlib";
 import { backoff } from "../../base/backoff.ts";
+import { crc32 } from "../../base/crc32.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { isObject } from "../../base/is-object.ts";
 import { strictOptions } from "../../base/option-names.ts";

@@ -1,5 +1,5 @@
-import { crc32 } from "node:zlib";
-import { getUint32, setUint32 } from "../../base/bytes.ts";
+import { equalBytes, getUint32, setUint32 } from "../../base/bytes.ts";
+import { crc32 } from "../../base/crc32.ts";
 import { RaftError } from "../../base/errors.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 import { corrupt } from "../tables/codec.ts";
@@ -120,7 +120,7 @@ export class BackupEncoder {
 
 /** Whether a file that begins with these bytes claims to be a backup. */
 export function isBackup(head: Uint8Array): boolean {
-  return MAGIC.equals(head.subarray(0, MAGIC.byteLength));
+  return equalBytes(MAGIC, head.subarray(0, MAGIC.byteLength));
 }
 
 interface Block {

@@ -1,7 +1,7 @@
 import { closeSync, constants, openSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { crc32 } from "node:zlib";
 import { getFloat64, getUint32, setFloat64, setUint32 } from "../../base/bytes.ts";
+import { crc32 } from "../../base/crc32.ts";
 import { inheritOwner } from "./owner.ts";
 import { codeOf } from "./sync.ts";
 

@@ -1,4 +1,5 @@
 import { closeSync, openSync } from "node:fs";
+import { equalBytes } from "../../base/bytes.ts";
 import { fitted } from "../../base/memory-limit.ts";
 import type { PlaceWrite } from "../journal/value-locations.ts";
 import { corrupt, superseded } from "../tables/codec.ts";
@@ -103,7 +104,7 @@ export class CheckedTables {
     if (transaction > version.meta.transaction + 1) throw superseded();
     const isCurrent =
       transaction === version.meta.transaction + 1 &&
-      metaBytes(this.#descriptor, number, pageSize).equals(this.#metaBytes);
+      equalBytes(metaBytes(this.#descriptor, number, pageSize), this.#metaBytes);
     if (!isCurrent) throw corrupt("the tables on disk have changed since the store was opened");
     this.#freeList.check();
     const changes = new Map<TableName, Change[]>();
@@ -151,7 +152,7 @@ function latestMeta(descriptor: number): { meta: Meta; bytes: Buffer } {
     const first = metaPage(descriptor, 0, 0);
     const second = metaPage(descriptor, 1, first.meta.pageSize);
     const latest = second.meta.transaction > first.meta.transaction ? second : first;
-    if (metaBytes(descriptor, latest.meta.number, first.meta.pageSize).equals(latest.bytes)) return latest;
+    if (equalBytes(metaBytes(descriptor, latest.meta.number, first.meta.pageSize), latest.bytes)) return latest;
   }
 }
 

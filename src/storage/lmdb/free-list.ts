@@ -1,3 +1,4 @@
+import { equalBytes } from "../../base/bytes.ts";
 import { invariant } from "../../base/errors.ts";
 import { damaged, type NamedTree, PageFile, type Version } from "./page-file.ts";
 import {
@@ -162,7 +163,7 @@ export class FreeList {
     if (this.#scratch.length < bytes.length) this.#scratch = Buffer.alloc(bytes.length);
     const buffer = this.#scratch.subarray(0, bytes.length);
     const at = number * this.#file.version.meta.pageSize;
-    if (readBytes(this.#descriptor, at, bytes.length, buffer).equals(bytes)) return;
+    if (equalBytes(readBytes(this.#descriptor, at, bytes.length, buffer), bytes)) return;
     throw damaged(`page ${number} of the list of free pages has changed since it was read`);
   }
 

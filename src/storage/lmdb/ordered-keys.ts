@@ -1,3 +1,5 @@
+import { equalBytes } from "../../base/bytes.ts";
+
 /*
  * The keys of all tables but `machine` as bytes, in the ordered encoding in which the `lmdb` package writes them. The
  * names in `meta` are ASCII, and are stored as they are. A number that is not negative is the half byte 1, followed by
@@ -24,5 +26,5 @@ export function orderedBytes(key: string | number): Buffer {
 export function orderedNumber(bytes: Buffer): number | undefined {
   for (let at = 0; at < 8; at++) float.setUint8(at, ((bytes[at] ?? 0) << 4) | ((bytes[at + 1] ?? 0) >> 4));
   const key = float.getFloat64(0);
-  return key >= 0 && orderedBytes(key).equals(bytes) ? key : undefined;
+  return key >= 0 && equalBytes(orderedBytes(key), bytes) ? key : undefined;
 }

@@ -1,10 +1,9 @@
-import { crc32 } from "node:zlib";
 import { getUint32, setUint32 } from "../../base/bytes.ts";
+import { checksumOfRange, crc32, keyedChecksum } from "../../base/crc32.ts";
 import { InvariantError, type Outcome, RaftError } from "../../base/errors.ts";
 import { type Batch, isExclusive, parseBatch, writableBatch } from "../../raft/entry.ts";
 import { isFull } from "../files/free-space.ts";
 import type { LongTable, Table } from "./records.ts";
-import { checksumOfRange, keyedChecksum } from "./short-checksum.ts";
 
 /*
  * How values are stored. The first four bytes of each table record are its CRC-32, little-endian.
@@ -162,9 +161,7 @@ const MACHINE_CHECKSUM = crc32("machine/");
 /** @param from where the value begins in `bytes`. */
 function checksumOfValue(table: Table | "places", key: string | number, bytes: Uint8Array, from = 0): number {
   if (table === "machine") return keyedChecksum(MACHINE_CHECKSUM, String(key), bytes, from);
-  const ofKey = crc32(`${table}/${key}`);
-  // For an empty array without memory, zlib returns 0 instead of the initial value.
-  return bytes.length > from ? crc32(bytes.subarray(from), ofKey) : ofKey;
+  return crc32(bytes.subarray(from), crc32(`${table}/${key}`));
 }
 
 function hasChecksum(record: Uint8Array, checksum: number): boolean {

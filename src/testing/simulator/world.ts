@@ -1,7 +1,6 @@
-import { crc32 } from "node:zlib";
 import { createRaft as createTraced, type RaftFactory } from "../../actors/recording/traced-raft.ts";
 import type { Delivery, Packet } from "../../actors/transport/wire.ts";
-import { offHeap } from "../../base/bytes.ts";
+import { crc32 } from "../../base/crc32.ts";
 import type { ChannelReply, ChannelRequest } from "../../client/protocol.ts";
 import type { TraceStep } from "../../monitoring/trace.ts";
 import { membersOf } from "../../raft/configurations.ts";
@@ -344,8 +343,8 @@ export class World {
     if (client === 0) return;
     for (const reply of replies) {
       this.hash.addText(reply.kind);
-      if (reply.kind === "results") this.hash.add(crc32(offHeap(reply.results)));
-      if (reply.kind === "answers") this.hash.add(crc32(offHeap(reply.answers)));
+      if (reply.kind === "results") this.hash.add(crc32(reply.results));
+      if (reply.kind === "answers") this.hash.add(crc32(reply.answers));
     }
     if (client !== PROBER) this.#receivers[client - PROBER - 1]?.(replies, at);
     else {

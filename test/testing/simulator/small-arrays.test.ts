@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { digestOf } from "../../../src/machine/result-hash.ts";
 import { simulate } from "../../../src/testing/index.ts";
 
-// See `offHeap`. The abort needs a rare garbage collection, so this looks for its precondition.
+// See `MAX_HEAP_BYTES`. The abort needs a rare garbage collection, so this looks for its precondition.
 
 const { watched, callers } = vi.hoisted(() => {
   const callers = new Set<string>();

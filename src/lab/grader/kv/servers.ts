@@ -1,4 +1,5 @@
 import { types } from "node:util";
+import { equalBytes } from "../../../base/bytes.ts";
 import { inspectShort } from "../../../testing/inspect-short.ts";
 import type { KvClerk, KvClerkEnvironment, KvServer, KvServerEnvironment } from "../../../testing/lab-service.ts";
 import type { ApplyMessage, SolutionClass } from "../../../testing/lab-solution.ts";
@@ -207,7 +208,7 @@ export class Servers {
   #open(bytes: Uint8Array) {
     if (bytes.length < SERIAL_BYTES) return undefined;
     const taken = this.snapshots[new DataView(bytes.buffer, bytes.byteOffset).getUint32(0)];
-    return taken && Buffer.compare(taken.data, bytes.subarray(SERIAL_BYTES)) === 0 ? taken : undefined;
+    return taken && equalBytes(taken.data, bytes.subarray(SERIAL_BYTES)) ? taken : undefined;
   }
 }
 

@@ -1,5 +1,5 @@
 import { inspect } from "node:util";
-import { offHeap } from "../../../base/bytes.ts";
+import { equalBytes } from "../../../base/bytes.ts";
 import { type Applied, answerQuery } from "../../../machine/apply.ts";
 import { decode, decodeResults, encodeResults } from "../../../machine/codec.ts";
 import { compareOutcomes, type Mismatch } from "../../difference.ts";
@@ -18,10 +18,10 @@ export function outcomeOf(call: () => unknown): Outcome {
 
 /** Encodes the outcome of a call that has been made. An error keeps its name and message, and gets these fields. */
 export function outcomeFrom(applied: Applied, fields?: Uint8Array): Outcome {
-  if (applied.threw === undefined) return offHeap(encodeResults([applied]));
+  if (applied.threw === undefined) return encodeResults([applied]);
   // Stacks differ between replicas, and are slow to format.
   const { name, message } = applied.threw;
-  return offHeap(encodeResults([{ result: undefined, threw: { name, message, ...(fields && { fields }) } }]));
+  return encodeResults([{ result: undefined, threw: { name, message, ...(fields && { fields }) } }]);
 }
 
 /** The error that a client would receive, if any. A result is not decoded. */
@@ -36,7 +36,7 @@ export function decodeOutcome(outcome: Outcome): Applied {
 
 /** How two outcomes differ; undefined if they are equal. */
 export function mismatchOf(one: Outcome, other: Outcome): Mismatch | undefined {
-  return Buffer.compare(one, other) === 0 ? undefined : compareOutcomes(decodeOutcome(one), decodeOutcome(other));
+  return equalBytes(one, other) ? undefined : compareOutcomes(decodeOutcome(one), decodeOutcome(other));
 }
 
 /** An encoded command or query, shortened to one line. */

@@ -1,7 +1,7 @@
 import { isUtf8 } from "node:buffer";
 import { types } from "node:util";
-import { crc32 } from "node:zlib";
-import { offHeap } from "../../../base/bytes.ts";
+import { equalBytes } from "../../../base/bytes.ts";
+import { crc32 } from "../../../base/crc32.ts";
 import { packTransient } from "../../../machine/codec.ts";
 import { construct } from "../../../machine/command-clock.ts";
 import { restoreSnapshot, takeSnapshot } from "../../../machine/contract/snapshots.ts";
@@ -38,7 +38,7 @@ export function chunksOf(machine: StateMachine, meanwhile?: () => void): Uint8Ar
 }
 
 export function checksumOf(image: StateImage): number {
-  if (types.isUint8Array(image)) return crc32(offHeap(image));
+  if (types.isUint8Array(image)) return crc32(image);
   return image.reduce((sum, entry) => crc32(packTransient(entry), sum), 0);
 }
 
@@ -49,7 +49,7 @@ export function checksumOf(image: StateImage): number {
  */
 export function compareImages(one: StateImage, other: StateImage, tolerance?: Tolerance): Mismatch | undefined {
   if (!types.isUint8Array(one) || !types.isUint8Array(other)) return compareValues(fieldsOf(one), fieldsOf(other));
-  if (tolerance === undefined || Buffer.compare(offHeap(one), offHeap(other)) === 0) return compareValues(one, other);
+  if (tolerance === undefined || equalBytes(one, other)) return compareValues(one, other);
   const [mine, theirs] = [decompress(one), decompress(other)];
   const [first, second] = [decodeSnapshot(mine), decodeSnapshot(theirs)];
   if (first !== undefined && second !== undefined) {
@@ -80,7 +80,7 @@ function compareValues(one: unknown, other: unknown): Mismatch | undefined {
 
 /** Whether both have the same bytes in any order, as they do if only the order of their items differs. */
 function isPermutation(one: Uint8Array, other: Uint8Array): boolean {
-  return one.length === other.length && Buffer.from(one).sort().equals(Buffer.from(other).sort());
+  return one.length === other.length && equalBytes(Buffer.from(one).sort(), Buffer.from(other).sort());
 }
 
 /** The snapshot of a machine that was restored from `snapshot`; that one itself if the machine refuses it. */

@@ -1,5 +1,5 @@
 import { types } from "node:util";
-import { offHeap } from "../../../base/bytes.ts";
+import { equalBytes } from "../../../base/bytes.ts";
 import { headlineOf, messageOf, unlessThrown } from "../../../base/thrown.ts";
 import { decodeResults, packTransient } from "../../../machine/codec.ts";
 import { isDurable } from "../../../machine/load.ts";
@@ -144,14 +144,14 @@ export class States implements Observer {
       expectThat(isNext, "each entry once", () => {
         return `${by} applies entry ${index} after ${lastIndex}; ${known.by} has applied ${known.previous} between`;
       });
-      expectThat(Buffer.compare(known.command, command) === 0, "state-machine safety", () => {
+      expectThat(equalBytes(known.command, command), "state-machine safety", () => {
         return `${by} applies a different command at entry ${index} than ${known.by}`;
       });
       if (this.#comparesResults) this.#compareResults(machine, outcome, known);
     });
     if (known !== undefined) return;
     // The command shares its buffer with those of the other replicas, which a view would keep in memory.
-    const copy = offHeap(new Uint8Array(command));
+    const copy = new Uint8Array(command);
     const first = { context: { ...context }, command: copy, outcome, previous: lastIndex, by };
     this.#applied.set(index, first);
     this.#log.push(first);

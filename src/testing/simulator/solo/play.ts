@@ -1,4 +1,4 @@
-import { crc32 } from "node:zlib";
+import { crc32 } from "../../../base/crc32.ts";
 import { unlessThrown } from "../../../base/thrown.ts";
 import { type Applied, answerQuery, applyCommand } from "../../../machine/apply.ts";
 import { decode, encode, encodeResults } from "../../../machine/codec.ts";

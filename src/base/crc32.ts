@@ -1,10 +1,11 @@
-import { crc32 } from "node:zlib";
+import { crc32 as zlibCrc32 } from "node:zlib";
+import { MAX_HEAP_BYTES } from "./bytes.ts";
 
 // CRC-32 as zlib computes it. For the short keys and values of a state machine, a call into zlib costs several times as
 // much as the checksum itself, and was a sixth of a save.
 
-/** Longer values are left to zlib. */
-const MAX_BYTES = 128;
+/** Longer ranges are left to zlib. */
+const MAX_BYTES = 2 * MAX_HEAP_BYTES;
 const POLYNOMIAL = 0xedb8_8320;
 
 /**
@@ -15,6 +16,16 @@ const TABLE = new Int32Array(256);
 for (let bit = 128, remainder = 1; bit > 0; bit >>= 1) {
   remainder = (remainder >>> 1) ^ (remainder & 1 ? POLYNOMIAL : 0);
   for (let higher = 0; higher < 256; higher += 2 * bit) TABLE[higher + bit] = remainder ^ (TABLE[higher] as number);
+}
+
+/**
+ * The CRC-32 of bytes, or of a text in UTF-8, as an unsigned integer. Short arrays never reach zlib: see
+ * {@link MAX_HEAP_BYTES}. Also, for some empty arrays, Node.js 20 returns 0 instead of the initial value.
+ * @param initial the checksum of the preceding data.
+ */
+export function crc32(data: Uint8Array | string, initial = 0): number {
+  if (typeof data === "string" || data.length > MAX_HEAP_BYTES) return zlibCrc32(data, initial);
+  return checksumOfRange(initial, data, 0, data.length);
 }
 
 /** Equals `crc32(value.subarray(from), crc32(key, initial))`. */
