@@ -1,7 +1,6 @@
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { RaftError } from "../../base/errors.ts";
-import { unlessThrown } from "../../base/thrown.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { IDENTITY_FILE, SPARE_FILE } from "../../directory/identity-file.ts";
 import { isShortage } from "../../storage/files/shortage.ts";
@@ -98,5 +97,9 @@ function textOf(file: string): Promise<string> {
 }
 
 function clusterIn(text: string): string[] {
-  return unlessThrown(() => [JSON.parse(text).cluster]) ?? [];
+  try {
+    return [JSON.parse(text).cluster];
+  } catch {
+    return [];
+  }
 }

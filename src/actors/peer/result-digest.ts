@@ -57,7 +57,8 @@ function digestFields(fields: Record<string, unknown>, keys: readonly string[]):
   for (const key of keys) {
     const value = fields[key];
     if (value === undefined) continue;
-    if (--budget < 0) break;
+    budget--;
+    if (budget < 0) break;
     digest = (digest + mix(digestText(key), digestValue(value))) | 0;
   }
   return digest;

@@ -92,7 +92,10 @@ export class PeerThread extends SupervisedThread<PeerEvent, PeerControl> {
     // If no caller waits for the peer, a failed start must not be an unhandled rejection.
     this.up.promise.catch(() => {});
     this.#hung.promise.catch(() => {});
-    if (data.ownFence !== undefined) void this.exited.then(watchPeerProgress(progress, options.onSlowDisk));
+    if (data.ownFence !== undefined) {
+      const unwatch = watchPeerProgress(progress, options.onSlowDisk);
+      void this.exited.then(unwatch);
+    }
     options.channel(channel.port1, channelMemory);
   }
 
@@ -119,7 +122,8 @@ export class PeerThread extends SupervisedThread<PeerEvent, PeerControl> {
   /** @throws RaftError `ERR_WEDGED` if the thread does not leave native code in time. */
   override async terminate(): Promise<void> {
     if (this.#hasExited) return;
-    if ((await Promise.race([this.tryTerminate(), this.#hung.promise])) || this.#hasExited) return;
+    const isTerminated = await Promise.race([this.tryTerminate(), this.#hung.promise]);
+    if (isTerminated || this.#hasExited) return;
     this.#options.onWedged();
     this.wedged.resolve();
     throw wedged(this.#options.data.id);

@@ -132,8 +132,10 @@ export class Scrubber {
   /** Emits a finding, and marks its peer as failed if it was stopped. */
   #report(check: ScrubFinding["check"], { error, ...finding }: Finding): ScrubData["findings"][number] {
     const data = { ...finding, check, error: error && errorData(error, "ERR_STORAGE_FAILED") };
-    if (finding.outcome !== "skipped")
-      this.#faulty[check][error && !finding.isStopped ? "add" : "delete"](finding.peer);
+    if (finding.outcome !== "skipped") {
+      if (error && !finding.isStopped) this.#faulty[check].add(finding.peer);
+      else this.#faulty[check].delete(finding.peer);
+    }
     this.#options.emit({ type: "scrub", ...data });
     if (finding.isStopped && error !== undefined) this.#options.peers().get(finding.peer)?.fail(error);
     return data;
