@@ -145,7 +145,13 @@ export class ArchiveFiles {
   /** Deletes files, each with its own attempts, and yields the outcome for each. It never throws. */
   async *deleteEach(names: readonly string[]): AsyncGenerator<{ name: string; error?: unknown }> {
     const attempt = (some: readonly string[]) => this.delete(some).catch((error: unknown) => error);
-    if (this.#bucket.deletesInBulk && !(await attempt(names))) return yield* names.map((name) => ({ name }));
+    if (this.#bucket.deletesInBulk) {
+      const error = await attempt(names);
+      if (!error) {
+        yield* names.map((name) => ({ name }));
+        return;
+      }
+    }
     for (let at = 0; at < names.length; at += DELETES_IN_FLIGHT) {
       const some = names.slice(at, at + DELETES_IN_FLIGHT);
       yield* await Promise.all(some.map(async (name) => ({ name, error: await attempt([name]) })));

@@ -51,7 +51,9 @@ export class LatestBase {
    * @param onLoss called as soon as a new base is needed.
    */
   async search(head: number, onLoss: () => void): Promise<void> {
-    const [files, writers, name] = [this.#files, this.#writers, this.#base?.name];
+    const files = this.#files;
+    const writers = this.#writers;
+    const name = this.#base?.name;
     if (name === undefined) return;
     const report = async (damage: DamagedFile | undefined) => {
       if (damage === undefined) return;

@@ -34,9 +34,9 @@ export async function enforceRetention(files: ArchiveFiles, retainMs: number, sw
     !((await checkBase(files, base.id)) instanceof DamagedFile);
   while (first > 0 && !(await servesOldest(bases[first] as BaseName))) first--;
   const expired = bases.slice(0, first);
-  const errors = await deleteAll(files, [expired.map(baseFile)], refused);
+  const baseErrors = await deleteAll(files, [expired.map(baseFile)], refused);
   // A base that stays listed keeps its pieces and all later segments, and so each base with which one of those begins.
-  const kept = errors.length > 0 ? await listBases(files) : bases.slice(first);
+  const kept = baseErrors.length > 0 ? await listBases(files) : bases.slice(first);
   const after = kept[0]?.after ?? 0;
   const keptIds = new Set([...kept, ...bases.slice(first)].map(({ id }) => id));
   for (const base of expired.filter((base) => !keptIds.has(base.id) && base.after > after)) {
@@ -48,34 +48,39 @@ export async function enforceRetention(files: ArchiveFiles, retainMs: number, sw
   const unused = pieces.filter(
     ({ id, began, until }) => !keptIds.has(id) && (expiredIds.has(id) || (began < after && until < now)),
   );
-  errors.push(...(await deleteAll(files, [unused.map(({ file }) => file)], refused)));
+  const pieceErrors = await deleteAll(files, [unused.map(({ file }) => file)], refused);
   // The numbers begin again in an archive that has been emptied.
   const segments = after === swept ? [] : expiredSegments(files, after > swept ? swept : 0, after);
-  errors.push(...(await deleteAll(files, segments, refused)));
+  const segmentErrors = await deleteAll(files, segments, refused);
+  const errors = [...baseErrors, ...pieceErrors, ...segmentErrors];
   if (errors.length > 0) throw errors[0];
   return after;
 }
 
 /** Files that were refused before come last, or enough of them would hide all others. @returns the failures. */
 async function deleteAll(files: ArchiveFiles, due: AsyncIterable<string[]> | string[][], refused: Map<string, number>) {
-  const [errors, retries]: [unknown[], string[]] = [[], []];
+  const errors: unknown[] = [];
+  const retries: string[] = [];
   let inARow = 0;
-  const givesUp = async (names: string[]) => {
+  /** Resolves with false if too many deletions in a row have failed. */
+  const tryToDelete = async (names: string[]) => {
     for await (const { name, error } of files.deleteEach(names)) {
       refused.delete(name);
       inARow = error === undefined ? 0 : inARow + 1;
       if (error === undefined) continue;
       refused.set(name, files.clock.now());
       errors.push(error);
-      if (inARow === MAX_FAILURES) return true;
+      if (inARow === MAX_FAILURES) return false;
     }
-    return false;
+    return true;
   };
   for await (const names of due) {
     for (const name of names) if (refused.has(name)) retries.push(name);
-    if (await givesUp(names.filter((name) => !refused.has(name)))) return errors;
+    const mayContinue = await tryToDelete(names.filter((name) => !refused.has(name)));
+    if (!mayContinue) return errors;
   }
-  await givesUp(retries.sort((one, other) => (refused.get(one) ?? 0) - (refused.get(other) ?? 0)));
+  retries.sort((one, other) => (refused.get(one) ?? 0) - (refused.get(other) ?? 0));
+  await tryToDelete(retries);
   return errors;
 }
 

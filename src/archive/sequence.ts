@@ -252,7 +252,8 @@ export class Sequence {
    * 2. From then on, each catalog has a base whose segments are missing.
    */
   async #readCatalog(): Promise<ArchiveEnd> {
-    const [catalog, { base }] = [await readEnd(this.#files, this.head?.number), this];
+    const catalog = await readEnd(this.#files, this.head?.number);
+    const { base } = this;
     if (!(catalog.tail instanceof DamagedFile)) return catalog;
     const isOrphaned = base !== undefined && catalog.latest === undefined && (await this.#base.isGone());
     if (isOrphaned) await this.#files.delete([baseFile(base.name)]);

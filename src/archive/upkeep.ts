@@ -76,7 +76,8 @@ export class Upkeep {
   constructor(options: UpkeepOptions, shipping: Shipping) {
     this.#options = options;
     this.#shipping = shipping;
-    const [{ url }, { clock, report }] = [shipping.files, options];
+    const { url } = shipping.files;
+    const { clock, report } = options;
     this.#baseFailures = new FailureLog(`uploading a base to ${url}`, clock, report);
     this.checkFailures = new FailureLog(`deleting old files or finding missing ones in ${url}`, clock, report);
     this.#retentionMs = Math.min(HOUR_MS, Math.max(POLL_MS, (shipping.retainMs ?? DAY_MS) / 2));
@@ -285,7 +286,8 @@ export class Upkeep {
       await until(() => sequence.isConnected);
       this.#checkBackoff = new AbortController();
       const searched = sequence.search(() => this.#pause.abort());
-      const failure = (await Promise.allSettled([enforce(), searched])).find((one) => one.status === "rejected");
+      const outcomes = await Promise.allSettled([enforce(), searched]);
+      const failure = outcomes.find((one) => one.status === "rejected");
       if (ended.aborted) return;
       this.#pending.delete("retention");
       if (failure === undefined) {

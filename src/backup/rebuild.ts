@@ -109,7 +109,8 @@ async function rebuildLocked(
   const salvage = salvageAdvice(Object.values(cluster.present));
   const refusal = refusalOf(identity, voters, lost, failures.size > 0);
   // Before any advice to give up a store, unless the named peers alone are too many.
-  const [, silence] = [...failures].find(([id, error]) => isSilence(error) && (refusal || voters.includes(id))) ?? [];
+  const mayMatter = (id: string) => refusal !== undefined || voters.includes(id);
+  const silence = [...failures].find(([id, error]) => isSilence(error) && mayMatter(id))?.[1];
   if (silence && !refusalOf(identity, voters, lost, false)) throw withAdvice(silence, SILENT_ADVICE);
   if (refusal !== undefined) throw withAdvice(refusal, `Name only peers whose stores are lost. ${salvage}`);
   const failed = [...failures.keys()].filter((id) => voters.includes(id));
