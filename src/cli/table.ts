@@ -10,7 +10,8 @@ export function fold(pieces: readonly string[], width: number): string[] {
   const lines: string[] = [];
   for (const piece of pieces) {
     const fits = lines.length > 0 && `${lines.at(-1)}${piece}`.length <= width;
-    lines.push(fits ? lines.pop() + piece : piece);
+    if (fits) lines[lines.length - 1] += piece;
+    else lines.push(piece);
   }
   return lines;
 }
@@ -40,7 +41,8 @@ export function formatTable(rows: Rows, labels: number, width: number, pad: "pad
     });
     return transpose(folded);
   };
-  const [upright, transposed] = [split(rows, labels), split(transpose(rows), 1)];
+  const upright = split(rows, labels);
+  const transposed = split(transpose(rows), 1);
   const fits = (tables: Rows) => tables.flat().every(({ length }) => length <= width);
   const best = fits(upright) && (upright.length <= transposed.length || !fits(transposed)) ? upright : transposed;
   return best.map((lines) => lines.join("\n")).join("\n\n");

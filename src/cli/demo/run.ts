@@ -114,7 +114,10 @@ export async function run(options: RunOptions): Promise<DemoResult> {
     if (isSlow) await supervisor.leader({ signal });
     const slow = isSlow ? { delayMs: SLOW_DELAY_MS, sendCommand } : {};
     const pageOptions = { ...slow, destroyDisks: isTemporary };
-    page = viewing && (await (await import("../../page/open-page.ts")).openPage(supervisor, pageOptions));
+    if (viewing !== undefined) {
+      const { openPage } = await import("../../page/open-page.ts");
+      page = await openPage(supervisor, pageOptions);
+    }
     for (let at = 0; !isSlow && at < count; at++) {
       clients.push(startClient(supervisor, `${name}${at + 1}`, figures, workSignal));
     }

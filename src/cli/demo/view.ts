@@ -24,7 +24,8 @@ const SHOWS_PER_LINE = 10;
 export function liveView(output: Pick<Output, "write" | "columns" | "rows">, hasColours: boolean): View {
   const events: string[] = [];
   let height = 0;
-  const [hideCursor, showCursor] = ["\x1b[?25l", "\x1b[?25h"];
+  const hideCursor = "\x1b[?25l";
+  const showCursor = "\x1b[?25h";
   output.write(hideCursor);
   return {
     say(seconds, text) {
@@ -37,7 +38,8 @@ export function liveView(output: Pick<Output, "write" | "columns" | "rows">, has
     },
     show(snapshot) {
       // A frame that scrolls cannot be erased, so it must be smaller than the terminal.
-      const [width, rows] = [(output.columns || 80) - 1, (output.rows || 24) - 1];
+      const width = (output.columns || 80) - 1;
+      const rows = (output.rows || 24) - 1;
       const above = [...table(snapshot, width), ""];
       const told = events.flatMap((event) => foldWords(event, width)).flatMap((line) => fold([...line], width));
       const lines = [...above, ...told.slice(Math.max(0, above.length + told.length - rows))].slice(0, rows);

@@ -1,4 +1,3 @@
-import { unlessThrown } from "../../base/thrown.ts";
 import { typedRange } from "../../base/typed-range.ts";
 import { elementsOf } from "../../base/value-at.ts";
 import type { ClassInfo, IndexInfo, IndexValue, RangeOptions } from "../../index.ts";
@@ -21,7 +20,14 @@ const PARSERS: readonly ((text: string) => unknown)[] = [
 
 /** The keys that a text may mean, beginning with the text itself. */
 function meaningsOf(text: string): IndexValue[] {
-  const meanings = PARSERS.flatMap((parse) => unlessThrown(() => [parse(text)]) ?? []);
+  const meanings: unknown[] = [];
+  for (const parse of PARSERS) {
+    try {
+      meanings.push(parse(text));
+    } catch {
+      // The text has no meaning of this type.
+    }
+  }
   const isKey = (value: unknown) => (typeof value === "object" ? value === null : !Number.isNaN(value));
   return [...new Set(meanings)].filter(isKey) as IndexValue[];
 }
