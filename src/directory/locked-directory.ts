@@ -62,7 +62,8 @@ export class LockedDirectory {
     onConfirmed: (at) => this.#onConfirmed(at),
     onLost: (error) => {
       // A mount or an unmount may reveal another directory with its old lock. Nobody has taken this one then.
-      const [own, found] = [this.#written, unlessThrown(() => findIdentity(this.#path))];
+      const own = this.#written;
+      const found = unlessThrown(() => findIdentity(this.#path));
       const isTaken = own !== undefined && found !== undefined && directoryIdOf(own) === directoryIdOf(found);
       this.#post({ lost: errorData(isTaken ? error : this.#gone(), "ERR_DIRECTORY_IN_USE") });
     },
@@ -183,8 +184,11 @@ export class LockedDirectory {
   }
 
   #makeFolders(copy: Identity): void {
-    for (const id of localPeers(copy))
-      if (!copy.peers[id]?.born && makeFolder(this.#path, id, () => this.checkIntact())) this.#made.add(id);
+    for (const id of localPeers(copy)) {
+      if (copy.peers[id]?.born) continue;
+      const isMade = makeFolder(this.#path, id, () => this.checkIntact());
+      if (isMade) this.#made.add(id);
+    }
   }
 
   #update(copy: Identity, before: Identity | undefined): void {

@@ -35,7 +35,8 @@ export function openOnlyDirectory(options: DirectoryOptions): Promise<LockedClus
   return explainErrors(`cannot open the directory ${wanted}`, async () => {
     const path = temporary ? await mkdtemp(wanted) : resolve(wanted);
     let acquired: DirectoryLock | undefined;
-    let [discard, removeMade] = [() => {}, () => {}];
+    let discard = () => {};
+    let removeMade = () => {};
     try {
       if (!existsSync(join(path, IDENTITY_FILE))) refuseEtcdDirectory(path);
       removeMade = makeDirectorySynced(path);

@@ -60,7 +60,8 @@ export class DiskSet implements Omit<ClusterDirectories, "handBack"> {
   async open(paths: readonly string[], peers: readonly string[] | undefined): Promise<StoredCluster> {
     for (const path of paths) this.#named.add(path);
     const { identity, isNew } = await openDisks(paths, peers, (path) => this.#diskAt(path));
-    [this.#known, this.#created] = [identity, isNew ? identity : undefined];
+    this.#known = identity;
+    this.#created = isNew ? identity : undefined;
     this.#writeAll().catch(() => {});
     return this.stored();
   }

@@ -38,7 +38,8 @@ export async function openDisks(
   await takeAll(paths.map(diskAt), undefined, findings);
   if ([...copiesIn(findings).values()].every(({ isUnfinished }) => isUnfinished)) {
     refuseUnusable(findings);
-    return { identity: await create(paths.map(diskAt), peers ?? numberedPeers(paths.length)), isNew: true };
+    const created = await create(paths.map(diskAt), peers ?? numberedPeers(paths.length));
+    return { identity: created, isNew: true };
   }
   const known = mergeCopies(copiesIn(findings)) as Identity;
   const added = new Set(pathsOfPeers(known).filter((path) => !paths.includes(path)));
