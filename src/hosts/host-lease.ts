@@ -91,7 +91,8 @@ export class HostLease {
   async #renew(): Promise<void> {
     const ID = this.#lease;
     try {
-      if (!(await this.#keepAlive()) && !this.#isOver) await this.#grant();
+      const isAlive = await this.#keepAlive();
+      if (!isAlive && !this.#isOver) await this.#grant();
       if (this.#lease !== undefined) this.#listener.onRenewed(this.#lease);
     } catch (error) {
       // The next attempt may reach another member. A refusal, such as a revoked permission, fails the host's other

@@ -110,7 +110,9 @@ export class Presence {
         return report !== undefined && report.answers >= revision ? report : undefined;
       };
       await new Promise<void>((resolve) => {
-        request.onReport = () => others.every((other) => reportOf(other) !== undefined) && resolve();
+        request.onReport = () => {
+          if (others.every((other) => reportOf(other) !== undefined)) resolve();
+        };
         request.onReport();
         void sleep(clock, REPORT_TIMEOUT_MS).then(resolve);
       });

@@ -92,7 +92,8 @@ export class SnapshotWriter {
       const frozen = await Promise.race([promise, begun]);
       if (frozen === undefined) return false;
       const wasSlow = clock.now() - began > KEEP_ALIVE_MS;
-      if (wasSlow && !(await this.#regainLock(heldLease, frozen.generation))) return false;
+      const hasLock = !wasSlow || (await this.#regainLock(heldLease, frozen.generation));
+      if (!hasLock) return false;
       return await this.#writeFrozen(frozen, before);
     } finally {
       await this.#release();
