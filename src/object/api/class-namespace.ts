@@ -304,7 +304,8 @@ export class ClassObjects<Class extends Replicable> {
   }
 
   async *#findAll<Fields>(index: string, options: FindOptions): AsyncGenerator<Found<Fields>, void, undefined> {
-    for (let query = options; ; ) {
+    let query = options;
+    for (;;) {
       const { items, next } = await this.#find<Fields>(index, query);
       yield* items;
       if (next === undefined) return;

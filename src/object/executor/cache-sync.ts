@@ -180,7 +180,9 @@ export class CacheSync {
       const next = await store
         .view({ ...needs, objects: [] }, options)
         .catch(unlessTransient)
-        .finally(() => (this.awaitsLease = false));
+        .finally(() => {
+          this.awaitsLease = false;
+        });
       timeouts.progress();
       // The holder may have died. The next commit ends its lease.
       if (next === undefined) return view;

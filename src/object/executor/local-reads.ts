@@ -73,16 +73,22 @@ export class LocalReads {
     const { version, format, indexes } = store;
     const pages: RowPage[] = [];
     let rounds = 0;
-    for (let waiting = reads.filter(isOpen); waiting.length > 0; waiting = waiting.filter(isOpen)) {
+    let waiting = reads.filter(isOpen);
+    while (waiting.length > 0) {
       const aside = await this.#run(waiting, async (calls) =>
         runner.runAside({ calls, version, format, indexes, pages }, store.source),
       );
       if (aside === undefined || store.version !== version) return;
       queue.release(waiting, aside.outcomes);
       const isAnswered = aside.outcomes.length > 0;
-      const mayRetry = !isAnswered && ++rounds <= MAX_REACH && (await this.#fetch(aside, pages));
+      if (!isAnswered) rounds++;
+      const mayRetry = !isAnswered && rounds <= MAX_REACH && (await this.#fetch(aside, pages));
       if (store.version !== version) return;
-      if (!mayRetry) [waiting, rounds] = [waiting.slice(1), 0];
+      if (!mayRetry) {
+        waiting = waiting.slice(1);
+        rounds = 0;
+      }
+      waiting = waiting.filter(isOpen);
     }
   }
 

@@ -41,7 +41,9 @@ export class OvertakingReads {
       this.#schedule();
     } else if (!call.isRead && !this.#followsWrite) {
       this.#followsWrite = true;
-      queueMicrotask(() => (this.#followsWrite = false));
+      queueMicrotask(() => {
+        this.#followsWrite = false;
+      });
     }
   }
 
