@@ -77,7 +77,9 @@ export function makeDirectorySynced(directory: string): () => void {
   if (mkdirSync(directory, { recursive: true }) === undefined) return () => {};
   for (const at of created.toReversed()) inheritOwner(at);
   for (const at of [...created, parent]) syncFolder(at);
-  return () => void created.map((at) => unlessThrown(() => rmdirSync(at)));
+  return () => {
+    for (const at of created) unlessThrown(() => rmdirSync(at));
+  };
 }
 
 /** Flushes the directory entries of everything below a directory, without opening any file. */

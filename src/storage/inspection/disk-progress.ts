@@ -30,7 +30,8 @@ export function observeDisk(onAnswer: () => void): void {
 function readInPieces(read: typeof fs.readSync, _self: unknown, args: unknown[]): number {
   const [descriptor, buffer, offset, length, position] = args as [number, Uint8Array, number, number, unknown];
   if (!(length > MAX_READ_BYTES) || typeof position === "bigint") return Reflect.apply(read, fs, args);
-  for (let done = 0; ; ) {
+  let done = 0;
+  for (;;) {
     const at = typeof position === "number" && position >= 0 ? position + done : null;
     const count = read(descriptor, buffer, offset + done, Math.min(length - done, MAX_READ_BYTES), at);
     done += count;

@@ -57,16 +57,19 @@ export class StoreReader {
     named: Record<string, (...args: Args) => Result>,
     ...args: Args
   ): Promise<Awaited<Result>> {
-    const [{ hung }, known, call] = [this, this.hung.size, { module, name: Object.keys(named).join(), args }];
+    const { hung } = this;
+    const hungBefore = hung.size;
+    const call = { module, name: Object.keys(named).join(), args };
     const answers: { value: Awaited<Result>; error?: ErrorData }[] = [];
     const options = { signal: this.#signal, onAnswer: (answer: unknown) => answers.push(answer as never) };
     const report = await this.read({ path: String(args[0]), depth: "ends", hung, call }, options).catch((error) => {
-      if (!(error instanceof HungDisk) || hung.size === known) throw error;
+      if (!(error instanceof HungDisk) || hung.size === hungBefore) throw error;
     });
     if (report === undefined) return this.call(module, named, ...args);
-    if (answers[0] === undefined) throw new ReaderFailure("ERR_STORAGE_FAILED", `${args[0]}: ${report.problems[0]}`);
-    if (answers[0].error !== undefined) throw fromErrorData(answers[0].error).cause;
-    return answers[0].value;
+    const [answer] = answers;
+    if (answer === undefined) throw new ReaderFailure("ERR_STORAGE_FAILED", `${args[0]}: ${report.problems[0]}`);
+    if (answer.error !== undefined) throw fromErrorData(answer.error).cause;
+    return answer.value;
   }
 
   /**

@@ -24,12 +24,17 @@ export async function readablePath(path: string, onCopy: (copy: string) => Promi
   const noCopy = ({ message }: Error) => Promise.reject(Object.assign(new Error(message), { code: "NO_COPY" }));
   const copy = await mkdtemp(join(tmpdir(), "flotilla-inspect-")).catch(noCopy);
   await onCopy(copy);
-  const [before, chunk] = [fileStamps(path), Buffer.alloc(1 << 20)];
+  const before = fileStamps(path);
+  const chunk = Buffer.alloc(1 << 20);
   for (const file of filesOf(path)) {
     // The store is read synchronously, so that a hung disk silences this process. An error ends the process.
     const source = openSync(file(path), "r");
-    for (let size = 1; size > 0; await appendFile(file(copy), chunk.subarray(0, size)).catch(noCopy))
+    let size: number;
+    do {
       size = readSync(source, chunk);
+      // Appending nothing still creates the copy of an empty file.
+      await appendFile(file(copy), chunk.subarray(0, size)).catch(noCopy);
+    } while (size > 0);
     closeSync(source);
   }
   if (fileStamps(path) !== before) throw new Error(`it is being written to, and ${obstacle}`);

@@ -68,7 +68,8 @@ export class ReadingChild {
     const { promise: ended, resolve: onEnd } = deferred<(ReadingEvent & { kind: "done" | "failed" }) | RaftError>();
     let hasBegun = false;
     let report = EMPTY_REPORT;
-    let [reached, silentSeconds] = [task.path, 0];
+    let reached = task.path;
+    let silentSeconds = 0;
     let copy: string | undefined;
     const onEvent = onlyOwn((event: ReadingEvent) => {
       if (!isEvent(event)) return onEnd(readerFailed(task, `sent an invalid message: ${printed(event, 200)}`));
@@ -99,7 +100,9 @@ export class ReadingChild {
     });
     // Ticks are counted instead of time, so that a parent that was blocked or suspended does not blame the disk.
     const ticks = setInterval(() => {
-      if (!hasBegun || !task.hung || task.answerer || ++silentSeconds <= HUNG_SECONDS) return;
+      if (!hasBegun || !task.hung || task.answerer) return;
+      silentSeconds++;
+      if (silentSeconds <= HUNG_SECONDS) return;
       task.hung.add(reached);
       this.#abandon();
       onEnd(new HungDisk(reached));

@@ -21,9 +21,13 @@ export async function writeOut(parts: readonly Uint8Array[]): Promise<void> {
   isFile ??= platform.hasNamedPipes || fstatSync(STDOUT).isFile();
   try {
     for (const part of parts) {
-      if (isFile)
-        for (let at = 0; at < part.byteLength; ) at += (await promisify(write)(STDOUT, part, at)).bytesWritten;
-      else if (part.byteLength > 0) await writeToStream(part);
+      if (isFile) {
+        let at = 0;
+        while (at < part.byteLength) {
+          const { bytesWritten } = await promisify(write)(STDOUT, part, at);
+          at += bytesWritten;
+        }
+      } else if (part.byteLength > 0) await writeToStream(part);
     }
   } catch (cause) {
     throw new StdoutError((cause as Error).message, { cause });
