@@ -42,7 +42,9 @@ export class LagTracker {
 
   /** Call at least once a second. */
   sample(): Sample {
-    const [at, members, samples] = [this.#now(), this.#members(), this.#samples];
+    const at = this.#now();
+    const members = this.#members();
+    const samples = this.#samples;
     const sample = { at, members, committed: Math.max(...members.map(({ commitIndex }) => commitIndex)) };
     if (at - (samples.at(-2)?.at ?? Number.NEGATIVE_INFINITY) < RESOLUTION_MS) samples.pop();
     samples.push(sample);

@@ -41,7 +41,9 @@ function* readLines(text: string, isLog: boolean): Generator<HistoryItem> {
 /** Each line, with those that continue it: the indented ones of a value, or any of an error in history.txt. */
 function* entriesOf(text: string, isLog: boolean): Generator<{ line: number; content: string }> {
   let entry = { line: 0, content: "" };
-  let [line, isEvent, hasError] = [0, false, false];
+  let line = 0;
+  let isEvent = false;
+  let hasError = false;
   for (const [next] of text.matchAll(/(?<=^|\n)[^\n]*/g)) {
     line++;
     if (isEvent && (hasError || /^[ \t]/.test(next)) && !LIKE_EVENT.test(next)) entry.content += `\n${next}`;
