@@ -53,7 +53,10 @@ export async function readCatalog(files: ArchiveFiles): Promise<Catalog> {
   return { ...found, last: hasLostEnd ? last + 1 : end };
 }
 
-/** Reads the end in a few requests, however long the log is. @param own the last segment that the caller has written. */
+/**
+ * Reads the end in a few requests, however long the log is.
+ * @param own the last segment that the caller has written.
+ */
 export async function readEnd(files: ArchiveFiles, own = 0): Promise<ArchiveEnd> {
   const listed = await listBases(files);
   const known = listed.at(-1)?.after ?? 0;
@@ -61,7 +64,10 @@ export async function readEnd(files: ArchiveFiles, own = 0): Promise<ArchiveEnd>
   return readTail(files, listed, fromOwn ?? (await lastAfter(files, known)) ?? known);
 }
 
-/** The highest number after this one that is taken. Probes only skip ahead: a free number may be a hole, so a listing decides. */
+/**
+ * The highest number after `after` that a segment has. Probes only skip ahead: a free number may be a hole, so a
+ * listing decides.
+ */
 export async function lastAfter(files: ArchiveFiles, after: number): Promise<number | undefined> {
   let last: number | undefined;
   let deadline: number | undefined;

@@ -49,7 +49,10 @@ export function inspectArchive(url: string, signal?: AbortSignal): Promise<Archi
   return withFiles(url, signal, inspectFiles);
 }
 
-/** Retention may delete files meanwhile. The report leaves those out, and it begins again if they include all its bases. */
+/**
+ * Retention may delete files during the inspection. The report leaves those out. If all its bases are among them, the
+ * inspection begins again.
+ */
 export async function inspectFiles(files: ArchiveFiles, attempts = 3): Promise<ArchiveReport> {
   const catalog = await readCatalog(files);
   const first = catalog.bases[0]?.after ?? catalog.last;

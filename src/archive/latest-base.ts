@@ -58,7 +58,8 @@ export class LatestBase {
     const report = async (damage: DamagedFile | undefined) => {
       if (damage === undefined) return;
       void recordLoss(files, writers, name, damage);
-      // Retention may have deleted a base that was superseded meanwhile. An emptied archive is left to `Sequence.check`.
+      // Retention may have deleted a base that was superseded meanwhile. An emptied archive is left to
+      // `Sequence.check`.
       if ((await this.isGone()) || this.#base?.name.id !== name.id) return;
       this.#lose(name, damage);
       onLoss();

@@ -50,8 +50,8 @@ interface Shipping {
 }
 
 /**
- * Uploads bases, and checks the archive for missing and expired files, either of which may take minutes. Each has its own
- * loop, so that a store that is too full for a base still loses its expired files.
+ * Uploads bases, and checks the archive for missing and expired files, either of which may take minutes. Each has its
+ * own loop, so that a store that is too full for a base still loses its expired files.
  */
 export class Upkeep {
   readonly #options: UpkeepOptions;

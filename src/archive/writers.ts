@@ -36,7 +36,10 @@ interface Writer {
   readonly lastIndex?: number | undefined;
 }
 
-/** The `retainMs` of the last writing owner. Earlier versions drop it when they save the list, so it is never older than theirs. */
+/**
+ * The `retainMs` of the last writing owner. Earlier versions drop it when they save the list, so it is never left over
+ * from before their run.
+ */
 type Retention = { readonly url: string; readonly retainMs: number } | undefined;
 
 /** The state of a search for the missing files of a base; see search.ts. Earlier versions drop it too. */

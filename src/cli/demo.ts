@@ -47,7 +47,8 @@ export async function demo(args: string[]): Promise<number> {
   const clients = parseInteger("clients", options.clients, 1, 1_000);
   const seed = parseInteger("seed", options.seed, 0, 2 ** 32 - 1);
 
-  // The first Ctrl-C only ends the faults. Once the page is all that runs, so does any signal, and that is no interruption.
+  // The first Ctrl-C only ends the faults. Once only the page is running, any signal ends the viewing in the same way,
+  // and does not count as an interruption.
   const enough = new AbortController();
   let isViewing = false;
   let duplicateUntil = 0;

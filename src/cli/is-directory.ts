@@ -16,8 +16,8 @@ export function isFile(path: string): boolean {
 }
 
 /**
- * Removes the directories of unmounted or hung disks from the arguments. A missing path counts as one only if another argument
- * belongs to a cluster with several directories. Otherwise it is kept, for the caller to report as a mistake.
+ * Removes the directories of unmounted or hung disks from the arguments. A missing path counts as one only if another
+ * argument belongs to a cluster with several directories. Otherwise it is kept, for the caller to report as a mistake.
  */
 export function withoutUnmounted(paths: readonly string[]): readonly string[] {
   if (paths.filter(isOneOfSeveral).length > 0) return paths.filter((path) => reach(resolve(path)) && existsSync(path));

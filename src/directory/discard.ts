@@ -10,8 +10,8 @@ import { hasChanged, type Identity } from "./identity.ts";
 import { IDENTITY_FILE, writeIdentity } from "./identity-file.ts";
 import { WATERMARK_FILE } from "./watermark-file.ts";
 
-// How a refused start removes the cluster that it has created. Each step ends in all directories before the next begins,
-// so a kill leaves a cluster without stores, which starts, or an unfinished one, which is created again.
+// How a refused start removes the cluster that it has created. Each step ends in all directories before the next
+// begins, so a kill leaves a cluster without stores, which starts, or an unfinished one, which is created again.
 export const DISCARD_STEPS = ["forget stores", "delete stores", "delete identity"] as const;
 export type DiscardStep = (typeof DISCARD_STEPS)[number];
 

@@ -63,7 +63,10 @@ export function findCluster(directories: Directories, read = readCluster): Store
   return { identity, present, absences };
 }
 
-/** Whether the last owner of a directory ran on another machine. False if it hangs, since its stores are then left out. */
+/**
+ * Whether the last owner of a directory ran on another machine. False if its disk hangs, since its stores are then left
+ * out.
+ */
 export function isHeldElsewhere(directory: string): boolean {
   const holder = reach(directory) ? findHolder(directory) : undefined;
   return holder !== undefined && isElsewhere(directory, holder);

@@ -5,7 +5,8 @@ export const AGREEMENT_MS = 1_000;
 
 /**
  * The log's time, which commands see as their clock. Each host advances it with its monotonic clock, and slews it
- * towards its wall clock, unless `ClockAgreement` steps it. An entry's time is the latest stamp of the batches up to it.
+ * towards its wall clock, unless `ClockAgreement` steps it. An entry's time is the latest stamp of the batches up to
+ * it.
  *
  * `now` is always monotonic time.
  */

@@ -104,7 +104,10 @@ export type ClusterEvent =
       readonly type: "repair";
       readonly peer: PeerId;
       readonly stage: "started" | "done" | "failed";
-      /** When it is done: the new peer. Undefined if the repair is no longer needed, as when the peer is back or removed. */
+      /**
+       * The new peer, once the repair is done. Undefined if the repair is no longer needed, as when the peer is back or
+       * removed.
+       */
       readonly replacement?: PeerId | undefined;
       /** When it is done: the path of the damaged folder, unless there was none. */
       readonly kept?: string | undefined;

@@ -2,7 +2,10 @@ import type { PeerId } from "../raft/message.ts";
 
 /** A member lags if it has not applied an entry that was committed this long ago. */
 export const LAG_MS = 30_000;
-/** Over this period a member must gain. It is not judged for as long after it has come up, or received its first snapshot. */
+/**
+ * The period over which a member that is behind must gain on the commits. A member is also excused for this long after
+ * it has come up, or has received its first snapshot.
+ */
 const WINDOW_MS = 5_000;
 /** Samples that are closer than this are merged. */
 const RESOLUTION_MS = 250;

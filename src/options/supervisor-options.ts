@@ -223,9 +223,9 @@ export interface SupervisorOptions<Options = AnyOptions> {
   readonly snapshotEvery?: number | undefined;
   /**
    * Whether a peer compares its replay of the log with what it had computed before it stopped. A difference is a
-   * warning, and the problem `replay-differs` of `health()`. The check calls `snapshot` of a small state twice at a stop,
-   * and once in the replay. It applies only to a state machine of your own that is not durable, with `directory` or
-   * `directories`. Default true.
+   * warning, and the problem `replay-differs` of `health()`. The check calls `snapshot` of a small state twice at a
+   * stop, and once in the replay. It applies only to a state machine of your own that is not durable, with `directory`
+   * or `directories`. Default true.
    */
   readonly checkReplay?: boolean | undefined;
   /**

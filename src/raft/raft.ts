@@ -131,7 +131,9 @@ export class Raft {
     return Array.from(followers, ({ id, nextIndex, matchIndex }) => ({ id, nextIndex, matchIndex }));
   }
 
-  /** @internal The entry after which this leader's log must continue for a follower, and whether a snapshot comes first. */
+  /**
+   * @internal The entry after which this leader's log must continue for a follower, and whether a snapshot comes first.
+   */
   progressOf(peer: PeerId): { readonly index: number; readonly needsSnapshot: boolean } | undefined {
     const progress = this.#state.leadership?.progress.get(peer);
     const pending = progress?.pendingSnapshot;

@@ -68,8 +68,9 @@ export interface SupervisedThreadOptions<Message> extends Omit<RunOptions, "name
   readonly wording?: Partial<Wording>;
   readonly onMessage: (message: Exclude<Message, ThreadReport>) => void;
   /**
-   * Called if a stuck call is in native code, where Node.js cannot end it. The thread runs no more JavaScript, and exits
-   * when the call returns. Without this function it is abandoned: its run counts as exited, so it must hold no store.
+   * Called if a stuck call is in native code, where Node.js cannot end it. The thread runs no more JavaScript, and
+   * exits when the call returns. Without this function it is abandoned: its run counts as exited, so it must hold no
+   * store.
    */
   readonly onWedged?: (error: RaftError) => void;
   /** Called once, after the last message and before `exited` resolves. */

@@ -4,8 +4,8 @@ import { BATCH_HEADER_BYTES, ENTRY_HEADER_BYTES, EntryKind, parseBatch } from ".
 const CONSISTENCIES: readonly unknown[] = ["linearizable", "lease", "local"];
 
 /**
- * A query's `minIndex` may be any number from 0, but only a safe integer is valid between processes. This substitutes the
- * equivalent one. Earlier versions send the number as it is, and JSON turns Infinity into null.
+ * A query's `minIndex` may be any number from 0, but only a safe integer is valid between processes. This substitutes
+ * the equivalent one. Earlier versions send the number as it is, and JSON turns Infinity into null.
  */
 export function withSafeIndex(request: ChannelRequest): ChannelRequest {
   if (request?.kind !== "query" || isIndex(request.minIndex)) return request;

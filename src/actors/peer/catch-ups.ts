@@ -3,11 +3,11 @@ import type { Raft } from "../../raft/raft.ts";
 import type { LogHold } from "../../raft/snapshot-tail.ts";
 
 /**
- * The followers that catch up through a snapshot. Their leader keeps the entries after it, or they would need one snapshot
- * after another under steady writes.
+ * The followers that catch up through a snapshot. Their leader keeps the entries after it, or they would need one
+ * snapshot after another under steady writes.
  *
- * A catch-up begins when a follower replies while it needs a snapshot, so one that is down or cut off has none. It ends when
- * the follower has caught up, stops or is removed, or needs too much of the log. Silence does not end it, since a
+ * A catch-up begins when a follower replies while it needs a snapshot, so one that is down or cut off has none. It ends
+ * when the follower has caught up, stops or is removed, or needs too much of the log. Silence does not end it, since a
  * follower is silent while it restores. Neither does a stop behind a partition, which the leader does not see.
  */
 export class CatchUps {
@@ -28,8 +28,8 @@ export class CatchUps {
   }
 
   /**
-   * Whether the next snapshot should wait for a follower to reach its target. It would restart a transfer, and could remove
-   * few entries.
+   * Whether the next snapshot should wait for a follower to reach its target. A snapshot now would restart the
+   * transfer, and could remove few entries.
    */
   get postponesSnapshot(): boolean {
     return this.#isFarBehind && this.#raft.log.bytes < this.#maxBytes;
@@ -46,7 +46,10 @@ export class CatchUps {
     this.#replied.delete(peer);
   }
 
-  /** Call in every iteration. @param maxBytes how much of the log to keep. The largest value during a catch-up applies. */
+  /**
+   * Call in every iteration.
+   * @param maxBytes how much of the log to keep. The largest value during a catch-up applies.
+   */
   update(now: number, maxBytes: number): void {
     const raft = this.#raft;
     this.#maxBytes = Math.max(maxBytes, this.isEmpty ? 0 : this.#maxBytes);

@@ -39,7 +39,10 @@ export class OutgoingState {
   #pinned: Pinned | undefined;
   #isWanted = false;
   #sentBytes = 0;
-  /** How long a follower may always pause. It grows with each abandoned transfer, so that a slow follower completes one. */
+  /**
+   * The pause that a follower is always allowed. It grows with each abandoned transfer, so that a slow follower
+   * eventually completes one.
+   */
   #minPauseMs = 0;
 
   /** @param chunkBytes the size of a chunk. Default: see Snapshotter. */

@@ -105,7 +105,7 @@ export class OwnSnapshots {
     return this.#snapshotter !== undefined;
   }
 
-  /** Whether the app allows snapshots that it has not requested, and one is likely to be small. It may read the store. */
+  /** Whether automatic snapshots are on, and the next one is likely to be small. This may read the store. */
   get isCheap(): boolean {
     const { raft, replica, snapshotEvery } = this.#options;
     const { index = 0, bytes = 0 } = raft.snapshot ?? {};

@@ -131,7 +131,10 @@ export class ReplayCheck implements ReplicaObserver {
     return log.termAt(index) === term && log.batchesFrom(index, 1)[0]?.time === time;
   }
 
-  /** Whether a command was proposed after the start. A cold start begins a term, so earlier ones only catch a peer up. */
+  /**
+   * Whether a command was proposed after the start. A cold start begins a new term, so after one, the commands of
+   * earlier terms only catch a peer up.
+   */
   #isNew(index: number, term: number): boolean {
     return term > this.#start.term || (!this.#options.coldStart && index > this.#start.index);
   }

@@ -17,7 +17,9 @@ const words = new Int32Array(float.buffer);
 /** How many more values the current result may have. Negative once it is too large, which also ends a cycle. */
 let budget = 0;
 
-/** A 32-bit digest of a command's outcome. An error counts by its name, and the order of keys is ignored. Never throws. */
+/**
+ * A 32-bit digest of a command's outcome. An error counts by its name, and the order of keys is ignored. Never throws.
+ */
 export function digestOutcome({ result, threw }: Applied): number {
   if (threw !== undefined) return mix(Tag.error, digestText(threw.name));
   budget = MAX_VALUES;

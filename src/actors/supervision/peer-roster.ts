@@ -130,7 +130,10 @@ export class PeerRoster {
     return this.#directories.retire(id, keepFolder);
   }
 
-  /** The status of those of these peers that exist. One is receiving if it has acknowledged chunks since the last call. */
+  /**
+   * The status of each given peer that exists. A peer is receiving if it is restoring a snapshot, or has acknowledged
+   * chunks since the last call.
+   */
   sampleProgress(ids: readonly PeerId[]): MemberProgress[] {
     const before = this.#sampledChunks;
     const slots = this.#slots.filter(({ id }) => ids.includes(id));

@@ -21,7 +21,10 @@ export interface PeerThreadOptions
   readonly channel: (port: MessagePort, memory: SharedArrayBuffer) => void;
   /** Wakes the peer's loop, which sleeps on shared memory and not on its ports. */
   readonly wake: () => void;
-  /** See {@link watchPeerProgress}. It is called only with `directories`, where the cluster can do without a disk that hangs. */
+  /**
+   * See {@link watchPeerProgress}. It is called only with `directories`, where the cluster can do without a disk that
+   * hangs.
+   */
   readonly onSlowDisk: () => void;
   /** Called when the thread cannot be terminated, with an error if the cause is a call of the state machine. */
   readonly onWedged: (error?: RaftError) => void;

@@ -245,7 +245,10 @@ export class DiskSet implements Omit<ClusterDirectories, "handBack"> {
     return results.every((result) => result.status === "fulfilled" && result.value);
   }
 
-  /** Removes the cluster that `open` has created. It needs all directories: a copy that remains would miss the others. */
+  /**
+   * Removes the cluster that `open` has created. All directories must be present: a copy that remained would report the
+   * others as missing.
+   */
   async #discard(created: Identity): Promise<void> {
     const holds = Object.keys(created.peers).map((id) => this.#holdOf(id));
     for (const step of DISCARD_STEPS)

@@ -68,7 +68,10 @@ async function loadModule(href: string, sandbox: Sandbox, file: SolutionFile, ac
   return (loaded as { exports: Exports }).exports;
 }
 
-/** Passes the query of a solution's URL on to its own files, so that these are evaluated again too. It is sent as text. */
+/**
+ * Passes the query of a solution's URL on to the solution's own files, so that these are evaluated again too. This
+ * function is sent to the loader as text.
+ */
 function withRun(specifier: string, { parentURL = "" }, found: Found): Found {
   const run = /[?&]lab-run=(\d+)/.exec(parentURL)?.[1];
   const isOwn =

@@ -9,11 +9,11 @@ const POLL_MS = 20;
 const PIPELINED_WAIT = 0.8;
 
 /**
- * Answers linearizable reads while the executor's commands wait for room in etcd. They overtake the writes that wait, and
- * see the latest committed version, which the executor's cache may lack.
+ * Answers linearizable reads while the executor's commands wait for room in etcd. They overtake the writes that wait,
+ * and see the latest committed version, which the executor's cache may lack.
  *
- * A pipelined read is one that was made synchronously after a write. Its caller relies on their order, so it overtakes only
- * when it is about to time out.
+ * A pipelined read is one that was made synchronously after a write. Its caller relies on their order, so it overtakes
+ * only when it is about to time out.
  */
 export class OvertakingReads {
   readonly #options: LocalReadsOptions;

@@ -332,8 +332,8 @@ function sizeOf(value: unknown): number {
 }
 
 /**
- * Whether a request has failed for its content, and has changed nothing: it cannot be encoded, is too large for etcd, or
- * the store has thrown.
+ * Whether a request has failed for its content, and has changed nothing: it cannot be encoded, is too large for etcd,
+ * or the store has thrown.
  */
 export function isRefusal(error: unknown): error is RaftError {
   if (!(error instanceof RaftError) || error.outcome === "unknown") return false;

@@ -55,7 +55,10 @@ export function declaring<Result>(
   return result;
 }
 
-/** Warns if a method has added a field that its class does not declare. TypeScript may compile `email?: string` to nothing. */
+/**
+ * Warns if a method has added a field that its class does not declare. TypeScript may compile `email?: string` to
+ * nothing.
+ */
 export function reportUndeclared(before: string[], after: string[], own: readonly string[], warn: Migrator["warn"]) {
   if (areSameNames(before, after)) return;
   const known = new Set([...before, ...own]);

@@ -68,7 +68,10 @@ export function renameSynced(temporary: string, file: string): void {
   syncFolder(dirname(file));
 }
 
-/** Durably creates a directory and its missing parents. @returns a function that removes those of them that are empty. */
+/**
+ * Durably creates a directory and its missing parents.
+ * @returns a function that removes those of them that are empty.
+ */
 export function makeDirectorySynced(directory: string): () => void {
   // `mkdirSync` returns the first folder that it has created, but on Windows in another notation than it was given.
   const created: string[] = [];

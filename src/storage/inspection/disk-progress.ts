@@ -7,8 +7,8 @@ const MAX_READ_BYTES = 1 << 20;
 type Operation = (...args: unknown[]) => unknown;
 
 /**
- * Calls `onAnswer` whenever a synchronous operation of `node:fs` has ended, in any module. A slow disk then differs from
- * a hung one, however many operations a step makes. Only for the reading process, which runs no app.
+ * Calls `onAnswer` whenever a synchronous operation of `node:fs` has ended, in any module. A slow disk then differs
+ * from a hung one, however many operations a step makes. Only for the reading process, which runs no app.
  */
 export function observeDisk(onAnswer: () => void): void {
   const operations = fs as unknown as Record<string, Operation>;

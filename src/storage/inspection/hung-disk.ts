@@ -22,7 +22,10 @@ export function isSilence(error: unknown): boolean {
   return error instanceof RaftError && codeOf(error.cause) === "NO_ANSWER";
 }
 
-/** Set only in a reading process: the paths that its parent has given up on, and how to tell it where the process is. */
+/**
+ * Set only in a reading process: the paths that its parent has given up on, and a function that tells the parent which
+ * path is read next.
+ */
 export const inReader: { hung?: ReadonlySet<string> | undefined; announce?: (path: string) => void } = {};
 
 /**

@@ -19,7 +19,8 @@ export type StoreInspection = Partial<
  * Reads a store in a child process, without modifying it. The store may be in use by this process or another. A damaged
  * store is read as far as possible.
  * @param path the store's folder.
- * @throws RaftError `ERR_STORAGE_FAILED` if its files cannot be read, also as a `HungDisk`; `ERR_ABORTED` if the signal is aborted.
+ * @throws RaftError `ERR_STORAGE_FAILED` if its files cannot be read, also as a `HungDisk`; `ERR_ABORTED` if the signal
+ * is aborted.
  */
 export async function inspectStore(path: string, inspection: StoreInspection = {}): Promise<StoreReport> {
   const { depth = "all", isNew, entries, backup, answerer, reader, hung = new Set(), ...options } = inspection;
@@ -36,7 +37,10 @@ export function isStore(path: string): boolean {
   return reach(path) && existsSync(dataFile(path));
 }
 
-/** Whether a store has been deleted, as when its peer is replaced. A failure to read it then says nothing about the cluster. */
+/**
+ * Whether a store has been deleted, as when its peer is replaced. A failure to read it then says nothing about the
+ * cluster.
+ */
 export async function hasGone(path: string, reader: StoreReader): Promise<boolean> {
   return !(await reader.call("storage/inspection/inspect-store", { isStore }, path)) && reach(path, reader.hung);
 }

@@ -4,8 +4,8 @@ import type { HistoryItem } from "./fields.ts";
 import { invalidAt, Scanner } from "./scanner.ts";
 
 /**
- * An event as `jepsen.util` or `jepsen.print` logs it, and as history.txt has it: process, type, function and value, separated by tabs,
- * and then the error if there was one. The text in front of it depends on the logger's version.
+ * An event as `jepsen.util` or `jepsen.print` logs it, and as history.txt has it: process, type, function and value,
+ * separated by tabs, and then the error if there was one. The text in front of it depends on the logger's version.
  */
 const EVENT =
   /^(?:.*\bjepsen\.(?:util|print)\b[^\S\n]*[:-]?[^\S\n]*)?(\d+|:?[a-z][\w-]*)[^\S\n]+:(invoke|ok|fail|info)[^\S\n]+(:\S+)/m;
