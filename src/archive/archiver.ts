@@ -140,7 +140,9 @@ export class Archiver {
   /** Why old files are not deleted, or missing ones not searched for. No call fails because of it. */
   get upkeepFailure(): string | undefined {
     if (this.retainMs !== undefined || this.#isStandingBy) return this.#upkeep.checkFailures.last?.message;
-    const problem = `no file of ${this.#files.url} expires, since the directory's owner is read-only, and no writing one has recorded its retainMs`;
+    const problem =
+      `no file of ${this.#files.url} expires, since the directory's owner is read-only, and no writing one has ` +
+      "recorded its retainMs";
     return `${problem}. Stop the read-only owner, so that a process without readOnly owns the directory`;
   }
 

@@ -6,8 +6,8 @@ import type { Presence, Report } from "./presence.ts";
 const PAUSE_MS = 2_000;
 
 const SLEWING =
-  "the hosts' clocks differ by over a second, or not all have confirmed a step forward, so the clock that commands see " +
-  "is only slewed. Synchronize their clocks, and upgrade those that run an earlier version of flotilla. " +
+  "the hosts' clocks differ by over a second, or not all have confirmed a step forward, so the clock that commands " +
+  "see is only slewed. Synchronize their clocks, and upgrade those that run an earlier version of flotilla. " +
   "If this host is the only one and its clock is right, restart it";
 
 export interface ClockAgreementOptions {

@@ -203,8 +203,9 @@ function warnOfOthers(version: number, replayed: readonly Replayed[]): RaftError
   if (others.length === 0) return undefined;
   const message =
     `commands that were accepted under version ${others.sort((a, b) => a - b).join(" and ")} of the state machine are ` +
-    `replayed by version ${version}. If apply has changed, the state changes, and the peers may come to differ. Declare ` +
-    "appliesSince and follow context.version, or call `await supervisor.snapshot()` before you stop for a deploy";
+    `replayed by version ${version}. If apply has changed, the state changes, and the peers may come to differ. ` +
+    "Declare appliesSince and follow context.version, or call `await supervisor.snapshot()` before you stop for a " +
+    "deploy";
   return tagged(new RaftError("ERR_MACHINE_MODULE", message), "needs-snapshot");
 }
 

@@ -42,7 +42,9 @@ export async function checkRelease(
   const logged = version ?? checkVersions(declaration, stores).previous;
   const risk = lockoutRisk(declaration, logged, version !== undefined);
   if (risk === undefined) return { declaration, warning: undefined };
-  const problem = `version ${declaration.version} of the state machine cannot replay the commands that the owner logs under version ${logged}`;
+  const problem =
+    `version ${declaration.version} of the state machine cannot replay the commands that the owner logs under ` +
+    `version ${logged}`;
   return { declaration, warning: new RaftError("ERR_MACHINE_MODULE", `${problem}, ${risk}`) };
 }
 
@@ -56,9 +58,10 @@ function lockoutRisk(machine: Declaration, logged: number, snapshotsAtStop: bool
   const advice = "To be safe, raise appliesSince only in a later deploy";
   if (machine.isDurable && !machine.canMigrate) return `${cause}. To take over, it needs a migrate method`;
   return snapshotsAtStop
-    ? `${cause}. The owner's stop() takes a snapshot, but if the owner is killed, this release cannot take over. ${advice}`
-    : `${cause}. The owner runs an earlier version of flotilla, whose stop() takes no snapshot, so this release cannot ` +
-        `take over unless \`cluster.supervisor.snapshot()\` follows the last command. ${advice}`;
+    ? `${cause}. The owner's stop() takes a snapshot, but if the owner is killed, this release cannot take over. ` +
+        advice
+    : `${cause}. The owner runs an earlier version of flotilla, whose stop() takes no snapshot, so this release ` +
+        `cannot take over unless \`cluster.supervisor.snapshot()\` follows the last command. ${advice}`;
 }
 
 async function readVersions(path: string): Promise<Omit<VersionReport, "machine"> | undefined> {

@@ -229,7 +229,8 @@ class Connection implements Guest {
     } else if (!isValidRequest(request)) {
       refuse(this, channel, request, "ERR_INVALID_COMMAND", "the owner has received a malformed request");
     } else if (this.pendingBytes > maxPendingBytes) {
-      const message = `the owner already has ${this.pendingBytes} bytes of this process's calls; the limit is ${maxPendingBytes}`;
+      const problem = `the owner already has ${this.pendingBytes} bytes of this process's calls`;
+      const message = `${problem}; the limit is ${maxPendingBytes}`;
       refuse(this, channel, request, "ERR_OVERLOADED", message);
     } else exchange.send(this, channel, request);
   }

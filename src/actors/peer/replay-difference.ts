@@ -32,9 +32,9 @@ const INPUTS = [
 
 const ADVICE =
   "To go back, stop at once, before any new command, and start the previous code in its environment; a peer that " +
-  "was behind may then need replacing. To accept the new rules, take a backup and restore it into an empty directory, " +
-  "which makes the peers equal. Next time, raise version and keep the old rule for old commands, or let the previous " +
-  "code call snapshot() before it stops. The option checkReplay: false turns this check off";
+  "was behind may then need replacing. To accept the new rules, take a backup and restore it into an empty " +
+  "directory, which makes the peers equal. Next time, raise version and keep the old rule for old commands, or let " +
+  "the previous code call snapshot() before it stops. The option checkReplay: false turns this check off";
 
 /** The warning for a peer whose replay has differed from this evidence. */
 export function replayWarning(id: string, difference: Difference, evidence: Evidence): RaftError {

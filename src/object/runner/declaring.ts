@@ -64,7 +64,8 @@ export function reportUndeclared(before: string[], after: string[], own: readonl
   const known = new Set([...before, ...own]);
   const field = after.find((name) => !known.has(name));
   if (field === undefined) return;
-  const problem = `a method has added the field ${field}, which the class does not declare, so the next migration drops it`;
+  const cause = `a method has added the field ${field}, which the class does not declare`;
+  const problem = `${cause}, so the next migration drops it`;
   warn(`${problem}: give each field an initial value, as in \`${field} = undefined\``, "undeclared field");
 }
 

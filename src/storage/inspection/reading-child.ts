@@ -201,8 +201,9 @@ function errorLine(stderr: string): string {
 function errorOf(task: ReadingTask, event: ReadingEvent & { kind: "failed" }): RaftError {
   const { what, message, code, isFull } = event;
   if (code === "NO_COPY") {
-    const problem = `the store at ${task.path} must be read in a copy, which the temporary folder cannot take: ${message}`;
-    return new CopyFailure("ERR_STORAGE_FAILED", `${problem}. Set TMPDIR to a writable folder with enough space`);
+    const problem = `the store at ${task.path} must be read in a copy, which the temporary folder cannot take`;
+    const advice = "Set TMPDIR to a writable folder with enough space";
+    return new CopyFailure("ERR_STORAGE_FAILED", `${problem}: ${message}. ${advice}`);
   }
   if (code === "COMMITTING") return new HungDisk(task.path, failed(task, message).message);
   const cause = code === undefined ? undefined : Object.assign(new Error(message), { code });
