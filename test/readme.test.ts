@@ -58,6 +58,13 @@ test("the index of the manual links to each of its pages", async () => {
   expect(pages.filter((page) => !index.includes(`(${page.slice("docs/".length)})`))).toEqual([]);
 });
 
+test("the index of the examples names each of them, and no other", async () => {
+  const rows = (await read("examples/README.md")).split("\n").filter((line) => line.startsWith("| `"));
+  const named = rows.flatMap((row) => row.split("|")[1]?.match(/[\w./-]+/g) ?? []);
+  const files = MODULES.filter((path) => /^\/examples\/.*\.[jt]s$/.test(path));
+  expect(named.map((name) => `/examples/${name}`).sort()).toEqual(files.sort());
+});
+
 test("the path from a state machine to production has at most 8,000 words", async () => {
   const steps = (await read("docs/README.md")).matchAll(/^\d\. \[.*?\]\((.*?)\)/gm);
   const guides = Array.from(steps, ([, page]) => `docs/${page}`);
