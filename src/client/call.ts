@@ -136,17 +136,3 @@ export class Call {
     return this.isAwaited ? this.startedAt + this.options.timeoutMs : Number.POSITIVE_INFINITY;
   }
 }
-
-/**
- * A request of `call` that arrives at the peer `to` on its own: a duplicate, or a delayed attempt that the call no longer
- * awaits. Its reply is ignored, and it is never resent. A stray command is `done` from the start, since its session
- * does not know it.
- */
-export function strayOf(call: Call, data: ByteRange, to: PeerId, now: number): Call {
-  const { kind, pipeline, minIndex } = call.options;
-  const options = { ...DEFAULT_OPTIONS, kind, pipeline, minIndex, route: { ...DEFAULT_OPTIONS.route, to } };
-  const ignore = () => {};
-  const stray = new Call(data, options, now, ignore, ignore, 0);
-  if (stray.isCommand) stray.state = "done";
-  return stray;
-}

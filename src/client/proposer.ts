@@ -3,22 +3,21 @@ import { backoff } from "../base/backoff.ts";
 import { type Clock, NODE_CLOCK } from "../base/clock.ts";
 import { invariant, type RaftError, type RaftErrorCode } from "../base/errors.ts";
 import { invalidOption } from "../base/invalid-option.ts";
-import type { Warn } from "../base/option-names.ts";
 import { MILLISECONDS } from "../base/option-types.ts";
 import type { Applied } from "../machine/apply.ts";
 import type { PeerDebugState } from "../monitoring/debug-state.ts";
 import type { AppliedEntry, TraceStep } from "../monitoring/trace.ts";
-import { type ByteRange, wholeOf } from "../raft/entry.ts";
+import { wholeOf } from "../raft/entry.ts";
 import type { PeerId } from "../raft/message.ts";
-import { type Call, type CallOptions, strayOf } from "./call.ts";
+import type { Call, CallOptions } from "./call.ts";
 import { abandoned, aborted, callError, peerEnded, suspected, timedOut, withUnknownOutcome } from "./call-errors.ts";
 import { Channel, type ChannelOwner, type PeerReport, type Port } from "./channel.ts";
 import { DeadlineTimer } from "./deadline-timer.ts";
+import type { FaultsOwner, InjectedFaults } from "./injected-faults.ts";
 import { type ClusterIdentity, LaterWrites } from "./later-writes.ts";
 import { type Leader, Leaders } from "./leaders.ts";
 import { machineThrew } from "./machine-threw.ts";
 import { PendingCalls } from "./pending-calls.ts";
-import { ReorderBuffer } from "./reorder-buffer.ts";
 import { Sleepers } from "./sleepers.ts";
 import type { StallCause } from "./stall-cause.ts";
 
@@ -73,16 +72,6 @@ export interface ProposerEvents {
   readonly stallCause?: (kind: CallOptions["kind"]) => StallCause;
 }
 
-/** The faults that a test injects between clients and peers. `client` is undefined for a client without faults. */
-export interface ClientFaults {
-  /** Whether a fault blocks everything between a client and a peer. */
-  isBlocked(client: string | undefined, peer: PeerId): boolean;
-  /** Draws the delay of the next message in milliseconds; undefined if it is lost. */
-  delay(client: string | undefined, peer: PeerId): number | undefined;
-  /** Draws the delay of a second copy of a request; undefined if there is none. Only an idempotent one is copied. */
-  delayOfCopy(client: string, peer: PeerId, isIdempotent: boolean, warn: Warn): number | undefined;
-}
-
 /**
  * Routes each call to the leader, or to the peer that it names, and settles it by its deadline. All resending is here:
  *
@@ -92,13 +81,13 @@ export interface ClientFaults {
  *     a fault drops it or its reply                                     yes                  yes
  *     it is refused for a transient cause                                                    yes
  *
- * A query stays with a peer whose state machine is running it: it may be what blocks that peer, and would block the next.
+ * A query stays with a peer whose state machine is running it: if it blocks that peer, it would block the next too.
  * A channel is reliable, so a call is never resent merely because its peer is slow: that would add to the peer's load.
  * A plain command is never applied twice, unless it is marked idempotent. The first result counts, whichever attempt it
  * answers. A session's commands are resent together and in order (go-back-N), since the cluster refuses one whose
- * predecessor is missing. One that is merely delayed causes no resend: its successors wait in the {@link ReorderBuffer}.
+ * predecessor is missing.
  */
-export class Proposer implements ChannelOwner {
+export class Proposer implements ChannelOwner, FaultsOwner {
   readonly pending: PendingCalls;
   readonly clock: Clock;
   readonly writes: LaterWrites;
@@ -106,36 +95,25 @@ export class Proposer implements ChannelOwner {
   onDisconnect: (() => void) | undefined;
   /** `Channel.aheadMs` as of the result that is being delivered. */
   aheadMs = 0;
+  /** Once a fault is set, all requests and replies pass through it. */
+  faults: InjectedFaults | undefined = undefined;
   readonly #channels = new Map<PeerId, Channel>();
   readonly #leaders = new Leaders<Channel>();
   readonly #sleepers: Sleepers;
-  readonly #network: ClientFaults;
   readonly #events: ProposerEvents;
-  readonly #warn: Warn;
   readonly #timer: DeadlineTimer;
-  /** Cancels the delayed messages. */
-  readonly #delays = new Set<() => void>();
-  readonly #reordered = new ReorderBuffer();
   /** The queries that were in flight on each peer when its channel closed, until the reason is known. */
   readonly #interrupted = new Map<PeerId, Call[]>();
   /** Stands in for `runningQuery` in a guest. It is renewed with each change of the leader. */
   #reportedRunning: Readonly<Record<PeerId, number | undefined>> | undefined;
   #ended: RaftError | undefined;
 
-  constructor(
-    maxPendingBytes: number,
-    network: ClientFaults,
-    events: ProposerEvents,
-    warn: Warn,
-    clock = CLIENT_CLOCK,
-  ) {
+  constructor(maxPendingBytes: number, events: ProposerEvents, clock = CLIENT_CLOCK) {
     this.pending = new PendingCalls(maxPendingBytes);
     this.#sleepers = new Sleepers(this.pending);
     this.clock = clock;
     this.writes = new LaterWrites(events.identity);
-    this.#network = network;
     this.#events = events;
-    this.#warn = warn;
     this.#timer = new DeadlineTimer(clock, (now) => this.#onTimer(now));
   }
 
@@ -243,7 +221,7 @@ export class Proposer implements ChannelOwner {
     if (this.#ended !== undefined) return;
     invariant(call.state !== "done", () => "a call that is done is sent");
     const { route } = call.options;
-    const channel = this.#channelFor(call);
+    const channel = this.channelFor(call);
     call.channel?.withdraw(call);
     call.refusal = call.resendAt = undefined;
     if (channel === undefined) {
@@ -252,15 +230,8 @@ export class Proposer implements ChannelOwner {
       return;
     }
     call.state = "sent";
-    const delayMs = this.#network.delay(route.client, channel.peer);
-    if (delayMs === 0 && !this.#reordered.concerns(call)) this.#enqueue(call, channel);
-    else if (delayMs !== undefined) this.#enqueueLater(call, channel, delayMs);
-    else {
-      // The client could not know that the request, and not the reply, was lost.
-      call.indeterminate++;
-      this.#lost(call);
-    }
-    if (route.client !== undefined && delayMs !== undefined) this.#duplicate(call, channel, route.client);
+    if (this.faults === undefined) this.enqueue(call, channel);
+    else this.faults.send(call, channel);
   }
 
   /**
@@ -269,7 +240,7 @@ export class Proposer implements ChannelOwner {
    */
   reroute(movesCommands = true): void {
     for (const call of this.pending.all()) {
-      const best = call.state === "sent" && mayMove(call, movesCommands) ? this.#channelFor(call) : undefined;
+      const best = call.state === "sent" && mayMove(call, movesCommands) ? this.channelFor(call) : undefined;
       const isWaiting = call.state === "unrouted" && !isSuspect(call);
       if (isWaiting || (best !== undefined && best !== call.channel && !this.#stays(call))) this.send(call);
     }
@@ -290,7 +261,7 @@ export class Proposer implements ChannelOwner {
     this.#ended = error;
     this.#timer.stop();
     this.writes.stop();
-    for (const cancel of this.#delays) cancel();
+    this.faults?.stop();
     for (const call of this.pending.all()) this.fail(call, abandoned(call, error));
     this.#leaders.end(error);
     if (!keepsChannels) this.endChannels();
@@ -326,23 +297,21 @@ export class Proposer implements ChannelOwner {
     }
     takeReply(channel, call, id);
     this.aheadMs = channel.aheadMs;
-    const delayMs = this.#network.delay(call.options.route.client, channel.peer);
-    if (delayMs === 0) this.#complete(call, applied, index, term);
-    else if (delayMs === undefined) this.#lost(call);
-    else this.#delay(delayMs, this.#complete.bind(this, call, applied, index, term));
+    if (this.faults === undefined) this.complete(call, applied, index, term);
+    else this.faults.onResult(channel.peer, call, applied, index, term);
   }
 
   onRefused(channel: Channel, call: Call, id: number, error: RaftError): void {
     const isLatest = takeReply(channel, call, id);
-    const receive = () => {
-      if (error.outcome !== "unknown") call.indeterminate--;
-      const isResent = call.channel !== undefined || this.#reordered.expects(call);
-      if (isLatest && call.state === "sent" && !isResent) this.#refused(call, error);
-    };
-    const delayMs = this.#network.delay(call.options.route.client, channel.peer);
-    if (delayMs === 0) receive();
-    else if (delayMs !== undefined) this.#delay(delayMs, receive);
-    else if (isLatest) this.#lost(call);
+    if (this.faults === undefined) this.takeRefusal(call, error, isLatest);
+    else this.faults.onRefused(channel.peer, call, error, isLatest);
+  }
+
+  /** Handles the refusal of an attempt. It decides about the call only if no later attempt is on its way. */
+  takeRefusal(call: Call, error: RaftError, isLatest: boolean): void {
+    if (error.outcome !== "unknown") call.indeterminate--;
+    const isResent = call.channel !== undefined || this.faults?.holds(call);
+    if (isLatest && call.state === "sent" && !isResent) this.#refused(call, error);
   }
 
   onClosed(channel: Channel): void {
@@ -379,64 +348,16 @@ export class Proposer implements ChannelOwner {
     whenAborted(signal, call.onAbort);
   }
 
-  /** Delays a request. It is on its way, so it arrives whatever becomes of its call. */
-  #enqueueLater(call: Call, channel: Channel, delayMs: number): void {
-    const { data } = call;
-    call.indeterminate++;
-    const deliver = () => {
-      const needsAttempt = call.state === "sent" && call.channel === undefined;
-      // A session replaces the data of a command that its caller has abandoned.
-      if (needsAttempt && call.data === data) call.indeterminate--;
-      else this.#deliverStray(call, data, channel);
-      if (!needsAttempt) return;
-      if (this.#channelFor(call) === channel) this.#enqueue(call, channel);
-      else this.send(call);
-    };
-    this.#reordered.expect(call);
-    if (delayMs === 0) this.#reordered.arrive({ call, deliver });
-    else this.#delay(delayMs, () => this.#reordered.arrive({ call, deliver }));
-  }
-
-  /** Sends a second copy of a request, if a fault says so. */
-  #duplicate(call: Call, channel: Channel, client: string): void {
-    if (call.state !== "sent") return;
-    const { data } = call;
-    const delayMs = this.#network.delayOfCopy(client, channel.peer, call.repeatable === "always", this.#warn);
-    if (delayMs === undefined) return;
-    // The copy may be applied even if the original is refused.
-    call.indeterminate++;
-    if (delayMs === 0) this.#deliverStray(call, data, channel);
-    else this.#delay(delayMs, () => this.#deliverStray(call, data, channel));
-  }
-
-  /** Delivers a request whose reply nobody awaits, unless its peer's thread has ended or its link is blocked by now. */
-  #deliverStray(call: Call, data: ByteRange, channel: Channel): void {
-    if (this.#channels.get(channel.peer) !== channel || !this.#reaches(call, channel.peer)) return;
-    const stray = strayOf(call, data, channel.peer, this.clock.now());
-    // A query may wait in the peer indefinitely, so it needs a deadline that cancels it.
-    if (!stray.isCommand) this.submit(stray);
-    else if (this.#hasRoom(channel, stray)) channel.add(stray);
-  }
-
-  /** Delays a message, for an injected fault. */
-  #delay(ms: number, arrive: () => void): void {
-    if (this.#ended !== undefined) return;
-    const cancel = this.clock.after(ms, () => {
-      this.#delays.delete(cancel);
-      arrive();
-    });
-    this.#delays.add(cancel);
-  }
-
-  #enqueue(call: Call, channel: Channel): void {
+  /** Adds an attempt to a channel, or refuses it if the peer has too much to answer. */
+  enqueue(call: Call, channel: Channel): void {
     invariant(call.indeterminate === 0 || call.repeatable !== "never", () => "a plain command is sent twice");
     const { peer, inFlightBytes } = channel;
-    if (this.#hasRoom(channel, call)) channel.add(call);
+    if (this.hasRoom(channel, call)) channel.add(call);
     else this.#refused(call, callError("ERR_OVERLOADED", `${peer} has not answered ${inFlightBytes} bytes of calls`));
   }
 
   /** Queries, such as those of watches, take no room from commands. */
-  #hasRoom({ inFlightBytes, commandBytes }: Channel, call: Call): boolean {
+  hasRoom({ inFlightBytes, commandBytes }: Channel, call: Call): boolean {
     const bytes = call.isCommand ? commandBytes : inFlightBytes;
     return bytes === 0 || bytes + call.bytes <= this.pending.maxBytes;
   }
@@ -447,7 +368,8 @@ export class Proposer implements ChannelOwner {
     this.reroute(leader !== undefined);
   }
 
-  #channelFor(call: Call): Channel | undefined {
+  /** The channel to the peer that suits a call best at present, if there is one. */
+  channelFor(call: Call): Channel | undefined {
     const { route, kind } = call.options;
     if (route.to !== undefined) return this.#channels.get(route.to);
     const { current } = this.#leaders;
@@ -462,6 +384,11 @@ export class Proposer implements ChannelOwner {
     return best;
   }
 
+  /** Whether a channel is still open, and the call may reach its peer. */
+  isUsable(channel: Channel, call: Call): boolean {
+    return this.#channels.get(channel.peer) === channel && this.#reaches(call, channel.peer);
+  }
+
   #isRunning({ channel, id }: Call): boolean {
     if (channel === undefined || id === 0) return false;
     return (this.#events.runningQuery?.(channel.peer) ?? this.#reportedRunning?.[channel.peer]) === id;
@@ -474,7 +401,7 @@ export class Proposer implements ChannelOwner {
 
   #reaches({ options }: Pick<Call, "options">, peer: PeerId): boolean {
     const { via, client } = options.route;
-    return (via === undefined || via.includes(peer)) && !this.#network.isBlocked(client, peer);
+    return (via === undefined || via.includes(peer)) && !this.faults?.isBlocked(client, peer);
   }
 
   /** Handles the refusal of a call's latest attempt. */
@@ -490,7 +417,7 @@ export class Proposer implements ChannelOwner {
   }
 
   /** An injected fault has dropped a call or its reply. The client notices that as a real one would, by a timeout. */
-  #lost(call: Call): void {
+  onLost(call: Call): void {
     const { retryMs } = call.options;
     if (retryMs !== undefined) this.#resendAt(call, this.clock.now() + retryMs);
   }
@@ -525,7 +452,8 @@ export class Proposer implements ChannelOwner {
     this.#reject(call, abandoned(call, cause));
   }
 
-  #complete(call: Call, { result, threw }: Applied, index: number, term: number): void {
+  /** Settles a call with its first result. */
+  complete(call: Call, { result, threw }: Applied, index: number, term: number): void {
     if (call.state === "done") return;
     const { resolve, reject, options } = call;
     if (options.pipeline !== undefined) options.pipeline.refusals = 0;

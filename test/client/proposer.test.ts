@@ -84,7 +84,6 @@ function setUp({ maxPendingBytes = 1_000_000, stallCause = undefined as RaftErro
   const network = new ClientNetwork(faults, () => 0.5);
   const options = { peers: [], maxPendingBytes, maxCommandBytes: 1_000, retryMs: 60_000 };
   const calls = new Client(options, {
-    network,
     checkPeer: () => {},
     close: async () => {},
     onLeader: (peer, term) => leaders.push([peer, term]),
@@ -92,6 +91,7 @@ function setUp({ maxPendingBytes = 1_000_000, stallCause = undefined as RaftErro
     onTrace: () => {},
     stallCause: () => stallCause,
   });
+  calls.injectFaults(network);
   const { proposer } = calls;
   onTestFinished(() => proposer.end(new RaftError("ERR_STOPPED", "the test is over")));
   const start = (id: string) => {

@@ -47,8 +47,9 @@ function setUp({ maxPendingBytes = 1 << 30, expireMs = 3_600_000, isHost = false
   const onFirstAnswer = (index: number) => restarts.add(index);
   const client = new Client(
     { peers: [], maxPendingBytes, maxCommandBytes: 2 << 20, retryMs: 100, clock: scheduler },
-    { network, onFirstAnswer, ...(isHost && { restarts }), checkPeer() {}, async close() {} },
+    { onFirstAnswer, ...(isHost && { restarts }), checkPeer() {}, async close() {} },
   );
+  client.injectFaults(network);
   const { proposer } = client;
   const session = client.session({ expireMs, client: "c" });
 

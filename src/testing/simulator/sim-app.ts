@@ -62,8 +62,9 @@ export class SimApp {
     const limits = { maxCommandBytes: 2 ** 30, maxPendingBytes: Number.POSITIVE_INFINITY };
     const client = new Client(
       { ...limits, peers: [], retryMs, clock: virtualTime(world.queue), drawOwner: () => draw.integer(1, 2 ** 30) },
-      { network: new ClientNetwork(this.#faults, draw.random), checkPeer: () => {}, close: async () => {} },
+      { checkPeer: () => {}, close: async () => {} },
     );
+    if (drop > 0) client.injectFaults(new ClientNetwork(this.#faults, draw.random));
     this.#proposer = client.proposer;
     this.session = client.session({ client: NAME });
     this.#connections = world.peers.map(() => ({ process: undefined, inbound: this.#stream() }));
