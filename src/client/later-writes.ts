@@ -26,7 +26,7 @@ export interface ClusterIdentity {
 const running = new Set<LaterWrites>();
 
 /**
- * Finds an entry that precedes the commands which this process sends from some moment on, so that a watch can start there.
+ * Finds an entry that precedes the commands that this process sends from some moment on, where a watch can start.
  * It follows messages and not calls: the result of a resent command has the index of the duplicate, not of the change.
  */
 export class LaterWrites {
@@ -54,10 +54,11 @@ export class LaterWrites {
     for (const client of clients) client.#starts.add(start);
     return {
       /** The latest entry up to `index` that precedes them all; undefined while the leader is about to tell more. */
-      before: (index: number) =>
-        start.sent.some((sent) => !sent.isPlaced && sent.after < index && sent.isWithLeader())
-          ? undefined
-          : start.sent.reduce((least, { after }) => Math.min(least, after), index),
+      before: (index: number) => {
+        const isUndecided = start.sent.some((sent) => !sent.isPlaced && sent.after < index && sent.isWithLeader());
+        if (isUndecided) return undefined;
+        return start.sent.reduce((least, { after }) => Math.min(least, after), index);
+      },
       end: () => {
         for (const client of clients) client.#starts.delete(start);
       },
@@ -73,8 +74,8 @@ export class LaterWrites {
     for (const { seen, sent } of this.#starts) {
       const after = Math.max(seen, this.#seen);
       // Once a message is known to precede this one, this one cannot matter.
-      if (!sent.some((other) => other.isPlaced && other.after < after))
-        sent.push({ ...message, wasWithLeader: message.isWithLeader(), after, isPlaced: false });
+      if (sent.some((other) => other.isPlaced && other.after < after)) continue;
+      sent.push({ ...message, wasWithLeader: message.isWithLeader(), after, isPlaced: false });
     }
   }
 
@@ -82,7 +83,9 @@ export class LaterWrites {
     if (reply.kind === "leader" && reply.lastIndex !== undefined) this.#onLeader(reply.term, reply.lastIndex);
     this.#seen = Math.max(this.#seen, appliedBy(reply));
     if (!this.isFollowing) return;
-    for (const start of this.#starts) for (const sent of start.sent) if (sent.channel === channel) place(sent, reply);
+    for (const start of this.#starts) {
+      for (const sent of start.sent) if (sent.channel === channel) place(sent, reply);
+    }
   }
 
   stop(): void {
@@ -107,23 +110,35 @@ export class LaterWrites {
 
 function isSame(one: ClusterIdentity | undefined, other: ClusterIdentity | undefined): boolean {
   if (one === undefined || one.id !== other?.id) return false;
-  const [paths, otherPaths] = [one.directories, other.directories];
+  const paths = one.directories;
+  const otherPaths = other.directories;
   if (paths === undefined || otherPaths === undefined) return paths === otherPaths;
   // Equal paths come first, since a disk may hang.
   if (paths.some((path) => otherPaths.includes(path))) return true;
   return paths.some((path) => otherPaths.some((otherPath) => isSamePath(path, otherPath)));
 }
 
+/** Updates `sent.after` with what a reply on its channel tells. */
 function place(sent: Sent, reply: ChannelReply): void {
-  // A peer replies to the commands that it has applied before it answers a query that reflects them, or reports them.
-  if (!("count" in reply) && !sent.isPlaced) sent.after = Math.max(sent.after, appliedBy(reply));
-  if (!("count" in reply) || reply.firstId < sent.firstId || reply.firstId >= sent.firstId + sent.count) return;
-  // `#seen` may name an entry that was lost since, so a result has the last word.
-  if (reply.kind === "results") sent.after = Math.min(sent.isPlaced ? sent.after : reply.index, reply.index - 1);
-  // A deposed leader may append below what is committed, but such entries are never applied.
-  else if (reply.kind === "appended") sent.after = sent.isPlaced ? sent.after : Math.max(sent.after, reply.index - 1);
-  // One that was placed keeps its place, since it stands in for the later messages that `onSend` has left out.
-  else if (!sent.isPlaced && reply.error.outcome !== "unknown" && reply.count === sent.count)
-    sent.after = Number.POSITIVE_INFINITY;
+  if (!("count" in reply)) {
+    // A peer replies to the commands that it has applied before it reports them, or answers a query that reflects them.
+    if (!sent.isPlaced) sent.after = Math.max(sent.after, appliedBy(reply));
+    return;
+  }
+  if (reply.firstId < sent.firstId || reply.firstId >= sent.firstId + sent.count) return;
+  const wasPlaced = sent.isPlaced;
   sent.isPlaced = true;
+  if (reply.kind === "results") {
+    // `#seen` may name an entry that was lost since, so a result has the last word.
+    sent.after = wasPlaced ? Math.min(sent.after, reply.index - 1) : reply.index - 1;
+    return;
+  }
+  // One that was placed keeps its place, since it stands in for the later messages that `onSend` has left out.
+  if (wasPlaced) return;
+  if (reply.kind === "appended") {
+    // A deposed leader may append below what is committed, but such entries are never applied.
+    sent.after = Math.max(sent.after, reply.index - 1);
+  } else if (reply.error.outcome !== "unknown" && reply.count === sent.count) {
+    sent.after = Number.POSITIVE_INFINITY;
+  }
 }

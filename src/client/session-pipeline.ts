@@ -58,7 +58,7 @@ export class SessionPipeline implements Pipeline {
     this.#onIndex = onIndex;
   }
 
-  /** Whether its first command waits because the storage is full. One whose outcome is indeterminate gets no refusal. */
+  /** Whether its first command waits because the storage is full. One with an unknown outcome gets no refusal. */
   get waitsForRoom(): boolean {
     const { proposer } = this.#host;
     const first = this.#current?.window.first ?? this.#registering;

@@ -104,8 +104,9 @@ export class Session {
    * order. A command that cannot be delivered blocks the later ones.
    * @throws RaftError `ERR_UNKNOWN_OUTCOME` if the deadline passes or the signal aborts while an attempt may still
    * succeed; `ERR_SESSION_EXPIRED`, with an `outcome`, if the session had expired; `ERR_OVERLOADED` at once, in which
-   * case the command was not applied; `ERR_SESSION_CONFLICT` with the outcome `applied` if the reply was lost, and a purge
-   * has dropped the result before it was requested again; `ERR_STORAGE_FAILED` at once if etcd finds the command too large.
+   * case the command was not applied; `ERR_SESSION_CONFLICT` with the outcome `applied` if the reply was lost, and a
+   * purge has dropped the result before it was requested again; `ERR_STORAGE_FAILED` at once if etcd finds the command
+   * too large.
    */
   propose<Result = unknown>(
     command: unknown,

@@ -38,8 +38,8 @@ type Kind = keyof Returned<unknown>;
  * The signatures of a call with the options `O`. `In` and `Out` are those of one overload, and `List` has all.
  *
  * These are methods, whose parameters are compared in both directions, so a typed cluster is also an untyped one. Each
- * has two signatures, or TypeScript would refuse a mock that is not generic. All have the type parameters of the untyped
- * call, or it would neither infer the parameters of a mock nor call a union of clusters.
+ * has two signatures, or TypeScript would refuse a mock that is not generic. All have the type parameters of the
+ * untyped call, or it would neither infer the parameters of a mock nor call a union of clusters.
  */
 interface Signatures<K extends Kind, O, In, Out, List> {
   // TypeScript infers `T` from the variable that gets the result, so the first signature is constrained: it can narrow
@@ -77,7 +77,7 @@ type Methods<K extends Kind, O, In, Out, List = []> = K extends "query" | "read"
   ? WidenedSignatures<K, O, In, Out, List>
   : Signatures<K, O, In, Out, List>;
 
-/** The signatures of the 23 overloads before the last. Equal ones merge, so a machine without overloads gets one pair. */
+/** The signatures of the 23 overloads before the last. Equal ones merge, so without overloads there is one pair. */
 type Earlier<K extends Kind, O, List, Done extends 0[] = [], All = unknown> = Done["length"] extends 23
   ? All
   : Earlier<
