@@ -1,4 +1,5 @@
 import { types } from "node:util";
+import { isObject } from "../../../base/is-object.ts";
 import type { Method } from "../../classes/class-definition.ts";
 
 /** The methods that change a Map, a Set or a Date. */
@@ -8,7 +9,7 @@ const ARRAY_WRITES: readonly PropertyKey[] = ["push", "unshift", "splice"];
 const MAP_METHODS = methodsOf(Map.prototype);
 const SET_METHODS = methodsOf(Set.prototype);
 const DATE_WRITES = methodsOf(Date.prototype).filter((key) => WRITES.test(String(key)));
-/** How often the keys of one object are counted. Without a limit, a search within a loop takes five times as long. */
+/** How many reads of one property cause a count. Without a limit, a search within a loop takes five times as long. */
 const MAX_COUNTS = 50;
 
 type Listener = (part: object) => void;
@@ -18,28 +19,35 @@ type Getter = (key: PropertyKey, value: unknown) => unknown;
  * Reports the uses of extensible objects, and lets each take effect: a refused write would go unnoticed in sloppy code
  * or within a `try`. Own properties become accessors, and hidden accessors cover the built-in methods. The objects keep
  * their identity and their prototypes, so they can be cloned, and pass the same tests of their type.
+ * No accessor sees a new property, so keys are counted at the reads that could observe one.
  * @param twins the other side of each copied object.
- * @returns a function that ends this, and returns the objects in which a property was deleted or redefined.
+ * @param values what `old` takes its fields from.
+ * @returns a function that ends this, and returns the objects in which a property was added, deleted or redefined.
  */
 export function interceptUses(
   parts: readonly object[],
   twins: ReadonlyMap<object, object>,
+  values: object,
   onRead: Listener,
   onWrite: Listener,
 ): () => object[] {
   const counts = new Map<object, number>();
+  /** A count does not tell when the write was made, so it is not reported to `onWrite`, whose order matters. */
+  const resized = new Set<object>();
+  function recount(part: object): void {
+    if (countKeys(part) !== counts.get(part)) resized.add(part);
+  }
 
   function intercept(part: object) {
     const keys = Reflect.ownKeys(part).filter((key) => key !== "length" || !Array.isArray(part));
     const methods = watchedMethodsOf(part);
     const twin = twins.get(part) ?? part;
-    let countsLeft = MAX_COUNTS;
+    const onFirstKey = limited(() => recount(twin));
+    const onLastKey = limited(() => recount(twin));
     function onGet(key: PropertyKey, value: unknown): unknown {
-      // No accessor sees a new property. Sharing would put it into a copy of this object, which reads the first key.
-      if (key === keys[0] && countsLeft > 0) {
-        countsLeft--;
-        if (countKeys(twin) !== counts.get(twin)) onWrite(twin);
-      }
+      // Copying this object reads both keys. A search may have used up the counts of one.
+      if (key === keys[0]) onFirstKey();
+      else if (key === keys.at(-1)) onLastKey();
       const isWriter = methods.includes(key) && (Array.isArray(part) || WRITES.test(String(key)));
       if (isWriter) return reporting(value as Method, () => onWrite(part));
       // The getter of `size` is also called by the listeners.
@@ -51,9 +59,25 @@ export function interceptUses(
     return () => restores.map((restore) => restore()).every(Boolean);
   }
   const restores = parts.map(intercept);
+  const onField = limited(() => parts.forEach(recount));
+  function onGetField(_: PropertyKey, value: unknown): unknown {
+    if (isObject(value)) onField();
+    return value;
+  }
+  const fieldRestores = Object.keys(values).map((field) => interceptProperty(values, field, onGetField, () => {}));
   return () => {
+    for (const restore of fieldRestores) restore();
     const areIntact = restores.map((restore) => restore());
-    return parts.filter((_, at) => !areIntact[at]);
+    return parts.filter((part, at) => !areIntact[at] || resized.has(part));
+  };
+}
+
+function limited(count: () => void): () => void {
+  let countsLeft = MAX_COUNTS;
+  return () => {
+    if (countsLeft === 0) return;
+    countsLeft--;
+    count();
   };
 }
 

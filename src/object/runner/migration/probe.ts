@@ -60,7 +60,7 @@ export function probe(
   for (const part of withinItems) if (!Object.isExtensible(part) && !ArrayBuffer.isView(part)) Object.freeze(part);
   const all = new Set([...items, ...others].flatMap(({ parts }) => bothSides(parts)));
   const watchable = [...all].filter((part) => !isOpaque(part, classes));
-  const release = interceptUses(watchable, twins, onRead, onWrite);
+  const release = interceptUses(watchable, twins, fork.values, onRead, onWrite);
   if (refusesNewKeys)
     for (const part of watchable) if (withinItems.has(part) && !isCollection(part)) Object.preventExtensions(part);
 
