@@ -133,11 +133,23 @@ export const EXCEPTIONS: readonly Exception[] = [
   {
     versions: ["e88c317", "3582db5", "90eb0ef"],
     reason:
-      "In the run that records writes, items have another prototype, which `isDeepStrictEqual` notices if a helper " +
-      "calls it, or if the item holds a Map, a Set or a Date. If that makes " +
-      "`migrate` throw, or make or skip a write, it may get copies where it needs the items of `this`, or the reverse, " +
-      "with a warning. Nothing else reveals a property that is added and deleted without a throw. Read the items from " +
-      '`this`. See "refill an item that a helper finds strictly equal to a literal".',
+      "In the run that records writes, the properties of items are accessors, and their arrays, Maps, Sets and Dates " +
+      "have hidden ones for their methods, which `Reflect.ownKeys` lists. If that makes `migrate` throw, or make or " +
+      "skip a write, it may get copies where it needs the items of `this`, or the reverse. Read the items from `this`.",
+  },
+  {
+    versions: ["3582db5", "90eb0ef"],
+    reason:
+      "If `migrate` adds a property or an element to an item and removes it again, `old` may show it meanwhile, without " +
+      "a warning. That is noticed only if a field of `old` is read or the item is copied meanwhile, or if the source " +
+      "has a `delete` and strict code adds it. Refusing every new property would hide those of sloppy code. Add it to " +
+      "a copy.",
+  },
+  {
+    versions: ["e88c317", "90eb0ef"],
+    reason:
+      "If sloppy code assigns to an item the value that it has, `migrate` gets copies and a warning, as in strict " +
+      "code, so `===` does not find the item. 90eb0ef3 missed such writes, and so lost values. Find it in `this`.",
   },
   {
     versions: ["e88c317", "3582db5", "90eb0ef"],
@@ -182,7 +194,8 @@ export const EXCEPTIONS: readonly Exception[] = [
     versions: ["90eb0ef"],
     reason:
       "If the leader hangs and the peers that answer lack a watch's changes, the watch throws `ERR_COMPACTED` after " +
-      "about five seconds for each silent peer, as in 3582db5f. 90eb0ef3 waited for the leader. Read the keys again.",
+      "about five seconds for each silent peer, as in 3582db5f. 90eb0ef3 waited for the leader. Silent followers delay " +
+      "that error too: it takes 11 s with two and 16 s with three, where 90eb0ef3 took 6 s. Read the keys again.",
   },
   {
     versions: ["90eb0ef"],
@@ -207,6 +220,14 @@ export const EXCEPTIONS: readonly Exception[] = [
       "constructor would draw other random numbers there. A move cannot tell whether it draws any. Upgrade the hosts.",
   },
   {
+    versions: ["90eb0ef"],
+    reason:
+      "Earlier backups of hosts do not record the constructor's seed. After a restore and a move, the constructor draws " +
+      "other random numbers than on those hosts if the directory was started before the move, or if the hosts' data " +
+      "had itself been moved there. A directory's backup with a snapshot of term 4 or more looks like one of hosts: " +
+      "restored and moved without a start, it gets their seed, as in 90eb0ef3. Draw such numbers in `apply`.",
+  },
+  {
     versions: ["4c49051", "e88c317", "3582db5", "90eb0ef"],
     reason:
       "`cas` finds two invalid dates equal. These releases asked `isDeepStrictEqual`, whose answer depends on the " +
@@ -218,14 +239,15 @@ export const EXCEPTIONS: readonly Exception[] = [
     reason:
       "In `query`, `snapshot`, `restore` and `opened`, `performance.now()` has the origin that it has in `apply`, so " +
       "that their readings can be compared. Durations are the same, and `timeOrigin` is 0. Marks and measures " +
-      "keep the thread's origin: subtract two readings of `now()` instead.",
+      "keep the thread's origin: subtract two readings of `now()` instead. `timeOrigin` is also 0 in `apply` and while " +
+      "the module loads, so a captured origin plus `now()` is wrong in the module's timers. Use `Date.now()` there.",
   },
   {
     versions: ["4c49051", "e88c317", "3582db5", "90eb0ef"],
     reason:
       "With a directory, the check of replays calls `snapshot()` of a user's machine in memory twice at a stop and " +
       "once in the next replay, reads each result on every peer, and warns of a replay by new rules. `ProblemCode` has " +
-      "new members. Set `checkReplay: false`.",
+      "new members. Those calls can delay a stop by 5 s, or crash each peer once per start. Set `checkReplay: false`.",
   },
   {
     versions: ["4c49051", "e88c317", "3582db5", "90eb0ef"],
