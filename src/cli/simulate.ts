@@ -43,31 +43,32 @@ Exit codes: 0 all properties hold, 1 one does not, 2 wrong usage, 130 interrupte
 
 const UNITS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 } as const;
 const PROGRESS_EVERY_MS = 500;
+const FLAGS = {
+  seeds: { type: "string", default: "1..100" },
+  machine: { type: "string" },
+  for: { type: "string", default: "60s" },
+  solo: { type: "boolean" },
+  "no-solo": { type: "boolean", default: false },
+  "solo-date": { type: "string" },
+  peers: { type: "string" },
+  threads: { type: "string" },
+  stuck: { type: "string" },
+  conformance: { type: "boolean", default: false },
+  quiesce: { type: "boolean" },
+  "no-quiesce": { type: "boolean", default: false },
+  "no-compare-results": { type: "boolean", default: false },
+  trace: { type: "string" },
+  keep: { type: "string" },
+  quiet: { type: "boolean", default: false },
+  until: { type: "string" },
+  page: { type: "string" },
+  json: { type: "boolean", default: false },
+  help: { type: "boolean", default: false },
+} as const;
 
 /** The subcommand `simulate`. @returns the exit code. */
 export async function simulateSeeds(args: string[]): Promise<number> {
-  const values = parseOptions(args, {
-    seeds: { type: "string", default: "1..100" },
-    machine: { type: "string" },
-    for: { type: "string", default: "60s" },
-    solo: { type: "boolean" },
-    "no-solo": { type: "boolean", default: false },
-    "solo-date": { type: "string" },
-    peers: { type: "string" },
-    threads: { type: "string" },
-    stuck: { type: "string" },
-    conformance: { type: "boolean", default: false },
-    quiesce: { type: "boolean" },
-    "no-quiesce": { type: "boolean", default: false },
-    "no-compare-results": { type: "boolean", default: false },
-    trace: { type: "string" },
-    keep: { type: "string" },
-    quiet: { type: "boolean", default: false },
-    until: { type: "string" },
-    page: { type: "string" },
-    json: { type: "boolean", default: false },
-    help: { type: "boolean", default: false },
-  });
+  const values = parseOptions(args, FLAGS);
   if (values.help) return printAnswer(HELP);
   if (values.quiesce && values["no-quiesce"]) throw new UsageError("give either --quiesce or --no-quiesce, not both");
   if (values.solo && values["no-solo"]) throw new UsageError("give either --solo or --no-solo, not both");

@@ -22,7 +22,10 @@ export interface SimulationFailure {
   readonly replay: string;
   /** The faults of this part up to the failure, one per line. A solo run has none. */
   readonly faults: readonly string[];
-  /** The last `traceLines` events of the run, with a line for each event and a column for each peer; or its last `steps`. */
+  /**
+   * The last `traceLines` events of the run, with a line for each event and a column for each peer. For a solo run, the
+   * last of its `steps`.
+   */
   readonly trace: readonly string[];
   /** All steps of this part, if it is a solo run. */
   readonly steps?: readonly SoloStep[];

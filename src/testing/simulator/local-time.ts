@@ -85,7 +85,11 @@ export class LocalTimeWatch {
   during<Result>(part: () => Result): Result {
     markLocalFormats();
     const undos = SOURCES.flatMap(([name, owner, members, isLocal]) =>
-      members.map((member) => spyOn(owner(), member, (call) => isLocal(call) && this.#note(name.replace("%", member)))),
+      members.map((member) =>
+        spyOn(owner(), member, (call) => {
+          if (isLocal(call)) this.#note(name.replace("%", member));
+        }),
+      ),
     );
     try {
       return withReadings({ onDate: (args) => this.#onDate(args) }, part);

@@ -40,7 +40,10 @@ export interface RunResult {
   readonly committed: number;
   /** How often processes crashed, by crash point and role: for example `before sweep / leader`. */
   readonly deaths: Readonly<Record<string, number>>;
-  /** What the run has left untested, and the programming errors that the machine has thrown. Absent if there is nothing to warn of. */
+  /**
+   * What the run has left untested, and the programming errors that the machine has thrown. Absent if there is nothing
+   * to warn of.
+   */
   readonly warnings?: readonly string[];
   /** The step in which the thread hung or exited, if it did. The hash is then empty, and the counts are 0. */
   readonly fatalStep?: number;

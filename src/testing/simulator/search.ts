@@ -66,7 +66,11 @@ export class Search {
     const { first, last, maxFailures, threads } = this.#options;
     let next = first;
     const playSeeds = async () => {
-      while (isWanted() && next <= last && this.failed.size < maxFailures) await play(next++);
+      while (isWanted() && next <= last && this.failed.size < maxFailures) {
+        const seed = next;
+        next++;
+        await play(seed);
+      }
     };
     await Promise.all(Array.from({ length: Math.max(1, threads) }, playSeeds));
   }

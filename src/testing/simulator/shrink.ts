@@ -12,7 +12,9 @@ export interface Reduction {
    * draws.
    */
   readonly untilMs: number;
-  /** Names a solo run of the seed, by the number of commands that it draws. `keep` then has the positions of its steps. */
+  /**
+   * Names a solo run of the seed, by the number of commands that it draws. `keep` then has the positions of its steps.
+   */
   readonly solo?: number;
   /**
    * The times of a solo run's steps, by their positions, in milliseconds since 1970. Default: the run chooses them, so
@@ -69,7 +71,10 @@ export async function shrink(
   else while (best.untilMs > 500 && (await attempt({ ...best, untilMs: Math.ceil(best.untilMs / 2) }))) {}
   await attempt({ ...best, keep: best.keep.filter((at) => (plan.faults[at]?.atMs ?? 0) < best.untilMs) });
   await attempt({ ...best, quiet: true });
-  await removeChunks(best.keep, async (keep) => ((await attempt({ ...best, keep })) ? keep : undefined));
+  await removeChunks(best.keep, async (keep) => {
+    const stillFails = await attempt({ ...best, keep });
+    return stillFails ? keep : undefined;
+  });
   // With fewer faults the check may fail earlier.
   if (atMs < best.untilMs - 1) await endAfterFailure();
   return best;
@@ -85,7 +90,8 @@ export async function removeChunks(
 ): Promise<readonly number[]> {
   let best = list;
   for (let size = Math.ceil(best.length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
-    for (let from = 0; from < best.length; ) {
+    let from = 0;
+    while (from < best.length) {
       const fewer = await attempt(best.toSpliced(from, size));
       if (fewer === undefined) from += size;
       else best = fewer;

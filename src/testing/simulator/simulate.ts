@@ -103,8 +103,8 @@ export interface SimulateOptions {
   /** Whether to rerun the first failed seed with ever fewer faults or steps, to find a short failure. Default: true. */
   readonly shrink?: boolean;
   /**
-   * True plays only solo runs, in which the machine runs without a cluster, and needs a `machine` with a {@link Workload}.
-   * False plays only clusters. Default: first the solo runs of all seeds, and then their clusters.
+   * True plays only solo runs, in which the machine runs without a cluster, and needs a `machine` with a {@link
+   * Workload}. False plays only clusters. Default: first the solo runs of all seeds, and then their clusters.
    */
   readonly solo?: boolean | undefined;
   /**
@@ -145,7 +145,10 @@ export interface SimulationReport {
   readonly soloCalls: number;
   /** The seeds that failed, in ascending order. */
   readonly failures: readonly SimulationFailure[];
-  /** What the simulation has left untested, and each `TypeError` or `ReferenceError` of the machine. These are not failures. */
+  /**
+   * What the simulation has left untested, and each `TypeError` or `ReferenceError` of the machine. These are not
+   * failures.
+   */
   readonly warnings: readonly string[];
 }
 
@@ -184,9 +187,14 @@ export async function simulate(options: SimulateOptions = {}): Promise<Simulatio
       } = search.failed.get(seed) ?? {};
       const shrink = isOn(options.shrink ?? true) && seed === again[0];
       const how = { shrink, reduction, traceLines, earlierResult, earlierSteps };
-      const failure = await (length === undefined
-        ? (await import("./investigate.ts")).investigate(seed, task, how, runner)
-        : (await import("./solo/investigate.ts")).investigateSolo(seed, length, task, how, runner));
+      let failure: SimulationFailure;
+      if (length === undefined) {
+        const { investigate } = await import("./investigate.ts");
+        failure = await investigate(seed, task, how, runner);
+      } else {
+        const { investigateSolo } = await import("./solo/investigate.ts");
+        failure = await investigateSolo(seed, length, task, how, runner);
+      }
       if (reduction !== undefined) search.results.push(failure.result);
       if (failure.result.violation !== undefined) failures.push(failure);
     }

@@ -31,5 +31,6 @@ function untestedMigrations(simulated: Simulated): string[] {
 }
 
 function neverCalled(owner: string, guide: string): string {
-  return `migrate() of ${owner} was never called, since a simulation runs only one version. To test it, see ${guide} in the package`;
+  const problem = `migrate() of ${owner} was never called, since a simulation runs only one version`;
+  return `${problem}. To test it, see ${guide} in the package`;
 }

@@ -8,7 +8,10 @@ const SLACK_ENTRIES = 2_000;
 
 /** For each process, its last commit index and the largest step by which that has advanced. */
 const commits = new WeakMap<Subject, { index: number; largestStep: number }>();
-/** For each disk, the last entry that was applied while its log was kept for a follower. That has a limit in bytes only. */
+/**
+ * For each disk, the last entry that was applied while its log was kept for a follower. Such a log is limited only in
+ * bytes.
+ */
 const keptUntil = new WeakMap<Subject["image"], number>();
 
 /**

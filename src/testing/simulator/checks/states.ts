@@ -89,7 +89,10 @@ export class States implements Observer {
     this.#report = report;
   }
 
-  /** The programming errors of the machine. The first line names the call, and the others are the stack or the reason. */
+  /**
+   * The programming errors of the machine. In each, the first line names the call, and the others are the stack or the
+   * reason.
+   */
   get warnings(): string[] {
     return [...this.#bugs.values()];
   }

@@ -97,7 +97,9 @@ export abstract class Watched<Inner extends AnyStateMachine = AnyStateMachine> {
     this.#last = undefined;
   }
 
-  /** Runs code at the time of the last command, and hides its queries from the observer. Does nothing before a command. */
+  /**
+   * Runs code at the time of the last command, and hides its queries from the observer. Does nothing before a command.
+   */
   inspect(code: () => void): void {
     this.#isInspected = true;
     try {
@@ -168,7 +170,8 @@ export abstract class Watched<Inner extends AnyStateMachine = AnyStateMachine> {
   #nextCall(): Entry {
     const time = this.#wall();
     this.#monotonicTime = Math.max(this.#monotonicTime, time, this.#last?.time ?? 0);
-    return { index: -++this.#calls, time, monotonicTime: this.#monotonicTime };
+    this.#calls++;
+    return { index: -this.#calls, time, monotonicTime: this.#monotonicTime };
   }
 
   #compare(context: ApplyContext): void {

@@ -49,7 +49,8 @@ function judge(name: "check" | "invariant", subject: string, check: () => unknow
     wrong = messageOf(error);
   }
   if (wrong === undefined) return;
-  const misuse = `${name} returned ${inspectShort(wrong)}. It must be synchronous, and return undefined if all is right`;
+  const rule = "It must be synchronous, and return undefined if all is right";
+  const misuse = `${name} returned ${inspectShort(wrong)}. ${rule}`;
   throw new Violation(
     name === "check" ? "the machine's own check" : name,
     `${subject}: ${typeof wrong === "string" ? wrong : misuse}`,

@@ -5,7 +5,10 @@ import { MAX_SPAN_MS } from "./steps.ts";
 
 /** The share of runs that begin shortly before a turn of the calendar. */
 const SHARE_AT_TURNS = 0.5;
-/** The turns at which bugs are likeliest: after a long and a short month, to two digits, to a year, and around a leap day. */
+/**
+ * The changes of date at which bugs are likeliest: after a long and a short month, to a month with two digits, to a new
+ * year, and around a leap day.
+ */
 const RARE_TURNS = ["2026-02-01", "2026-03-01", "2026-10-01", "2027-01-01", "2028-02-29", "2028-03-01"] as const;
 const SCALE_WEIGHTS = { none: 1, seconds: 1, minutes: 2, hours: 1 } as const;
 const AIM_WEIGHTS = { named: 3, milliseconds: 2, "larger unit": 2, round: 6, calendar: 1 } as const;

@@ -8,7 +8,9 @@ import type { Run, Setup } from "../worker.ts";
 import { describeStep } from "./describe-step.ts";
 import { drawSteps, type SoloStep } from "./steps.ts";
 
-/** How many steps the attempts to shrink a run may take together. Starting a run or a new thread counts as steps too. */
+/**
+ * How many steps the attempts to shrink a run may take together. Starting a run or a new thread counts as steps too.
+ */
 const MAX_STEPS = 40_000;
 const STEPS_PER_RUN = 20;
 const STEPS_PER_THREAD = 2_000;

@@ -12,7 +12,9 @@ export const MAX_SPAN_MS = 4 * 86_400_000;
 
 /** A step of a solo run, in which a machine runs without a cluster. */
 export interface SoloStep {
-  /** One instance takes all steps, and another only the commands. A restore replaces the first from its own snapshot. */
+  /**
+   * One instance takes all steps, and another only the commands. A restore replaces the first from its own snapshot.
+   */
   readonly kind: "command" | "query" | "restore" | "restore over an earlier state";
   /** The log index of a command. Other steps have one too, and so indexes ascend with gaps. */
   readonly index: number;
@@ -42,10 +44,13 @@ export function drawSteps(seed: number, length: number): SoloStep[] {
   const restore = 0.25 / Math.sqrt(length);
   const weights = { command: 1, query: 0.15, restore, "restore over an earlier state": restore };
   const steps: SoloStep[] = [];
-  for (let commands = 0, atMs = 0; commands < length; atMs += draw.integer(0, gapMs)) {
+  let commands = 0;
+  let atMs = 0;
+  while (commands < length) {
     const kind = draw.weighted(weights);
     steps.push({ kind, index: steps.length + 1, atMs });
     if (kind === "command") commands++;
+    atMs += draw.integer(0, gapMs);
   }
   return [...steps, { kind: "restore", index: steps.length + 1, atMs: steps.at(-1)?.atMs ?? 0 }];
 }
