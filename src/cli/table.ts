@@ -29,23 +29,25 @@ type Rows = readonly (readonly string[])[];
  * @param pad aligns the first column. The others are aligned right.
  */
 export function formatTable(rows: Rows, labels: number, width: number, pad: "padStart" | "padEnd"): string {
-  const split = (cells: Rows, repeated: number) => {
-    const widths = transpose(cells).map((column) => column.reduce((most, { length }) => Math.max(most, length), 0));
-    const folded = cells.map((row) => {
-      const figures = widths.map((size, at) => (at === 0 ? `${row[at]?.[pad](size)}` : `  ${row[at]?.padStart(size)}`));
-      const label = figures.splice(0, Math.min(repeated, row.length - 1)).join("");
-      const room = width - label.length;
-      // A column that is too wide for its place is not padded, and its long values stand below their labels.
-      const squeeze = (value: string) => label + (value.length + 2 > room ? "\n" : "  ") + value;
-      return fold(figures, room).map((part) => (part.length > room ? squeeze(part.trimStart()) : label + part));
-    });
-    return transpose(folded);
-  };
-  const upright = split(rows, labels);
-  const transposed = split(transpose(rows), 1);
+  const upright = splitTable(rows, labels, width, pad);
+  const transposed = splitTable(transpose(rows), 1, width, pad);
   const fits = (tables: Rows) => tables.flat().every(({ length }) => length <= width);
   const best = fits(upright) && (upright.length <= transposed.length || !fits(transposed)) ? upright : transposed;
   return best.map((lines) => lines.join("\n")).join("\n\n");
+}
+
+/** Like {@link formatTable}, but never transposes. @returns the lines of each part. */
+export function splitTable(rows: Rows, labels: number, width: number, pad: "padStart" | "padEnd"): string[][] {
+  const widths = transpose(rows).map((column) => column.reduce((most, { length }) => Math.max(most, length), 0));
+  const folded = rows.map((row) => {
+    const figures = widths.map((size, at) => (at === 0 ? `${row[at]?.[pad](size)}` : `  ${row[at]?.padStart(size)}`));
+    const label = figures.splice(0, Math.min(labels, row.length - 1)).join("");
+    const room = width - label.length;
+    // A column that is too wide for its place is not padded, and its long values stand below their labels.
+    const squeeze = (value: string) => label + (value.length + 2 > room ? "\n" : "  ") + value;
+    return fold(figures, room).map((part) => (part.length > room ? squeeze(part.trimStart()) : label + part));
+  });
+  return transpose(folded);
 }
 
 /** Swaps rows and columns. The first row decides how many columns there are. */

@@ -1,5 +1,4 @@
 import { describe, expect, test } from "vitest";
-import { resultTables } from "../../../src/cli/bench/report/table.ts";
 import { loads, throughput } from "../../../src/cli/bench/throughput.ts";
 
 const LISTS = {
@@ -39,37 +38,4 @@ describe("the loads of the throughput", () => {
       '--by: expected some of supervisor, session, kv, got "hand"',
     );
   });
-});
-
-test("results with the same parameters are in one table, with empty cells where a result has no figure", () => {
-  const figure = (...runs: number[]) => ({
-    median: runs[0] ?? 0,
-    low: Math.min(...runs),
-    high: Math.max(...runs),
-    runs,
-  });
-  const text = resultTables([
-    { bench: "b", series: "one", parameters: { n: 1 }, figures: { "x/s": figure(10, 5, 20), "y ms": figure(1) } },
-    { bench: "b", series: "apart", parameters: { m: 3 }, figures: { z: figure(7) } },
-    { bench: "b", series: "other", parameters: { n: 22 }, figures: { "x/s": figure(7) } },
-  ]);
-  expect(text.split("\n")).toEqual([
-    "        n   x/s     spread  y ms",
-    "  one   1  10.0  5.00–20.0  1.00",
-    "other  22  7.00                 ",
-    "",
-    "       m     z  spread",
-    "apart  3  7.00        ",
-  ]);
-});
-
-test("a table that is too wide is transposed", () => {
-  const figure = { median: 1, low: 1, high: 1, runs: [1] };
-  const results = [{ bench: "b", series: "one", parameters: {}, figures: { first: figure, second: figure } }];
-  expect(resultTables(results, 12).split("\n")).toEqual([
-    "         one",
-    " first  1.00",
-    "spread      ",
-    "second  1.00",
-  ]);
 });

@@ -1,11 +1,10 @@
 import { warningsAbout } from "../harness/busy.ts";
 import type { BenchDocument, BenchResult, Figure } from "../harness/document.ts";
-import { short } from "../harness/figures.ts";
 import { machineLine } from "../harness/machine.ts";
 import { drawCharts } from "./charts.ts";
 import { isSingleRun, SINGLE_RUN, supportedPart } from "./supported.ts";
 import { escapeText } from "./svg.ts";
-import { tablesOf } from "./table.ts";
+import { type FigureColumn, spreadOf, tablesOf } from "./table.ts";
 
 const STYLE = `body{font:15px/1.45 system-ui,sans-serif;margin:32px auto;max-width:1040px;padding:0 16px;color:#1c1c1c;background:#fff}
 figure{margin:24px 0 36px}figcaption{font-weight:600;margin-bottom:6px}svg{width:100%;max-width:860px;display:block}
@@ -45,20 +44,20 @@ ${[...notes, ...missing].map((note) => `<p>${escapeText(note)}</p>`).join("\n")}
 
 function tables(results: readonly BenchResult[]): string[] {
   return tablesOf(results).map(({ results: group, labels, figures }) => {
-    const heading = [...labels.map(([name]) => name), ...figures]
+    const heading = [...labels.map(([name]) => name), ...figures.map((column) => column.heading)]
       .map((name) => `<th>${escapeText(name)}</th>`)
       .join("");
     const rows = group.map((result) => {
       const cells = labels.map(([, cell]) => `<td>${escapeText(cell(result))}</td>`);
-      return `<tr>${cells.join("")}${figures.map((name) => figureCell(result.figures[name])).join("")}</tr>`;
+      const values = figures.map(({ name, format }) => figureCell(result.figures[name], format));
+      return `<tr>${cells.join("")}${values.join("")}</tr>`;
     });
     return `<h3>${escapeText(group[0]?.bench ?? "")}</h3>\n<table><tr>${heading}</tr>\n${rows.join("\n")}</table>`;
   });
 }
 
-function figureCell(figure: Figure | undefined): string {
+function figureCell(figure: Figure | undefined, format: FigureColumn["format"]): string {
   if (figure === undefined) return "<td></td>";
-  const { median, low, high, runs } = figure;
-  const spread = runs.length > 1 ? ` <span class="spread">${short(low)}–${short(high)}</span>` : "";
-  return `<td>${short(median)}${spread}</td>`;
+  const spread = spreadOf(figure, format);
+  return `<td>${format(figure.median)}${spread && ` <span class="spread">${spread}</span>`}</td>`;
 }

@@ -1,15 +1,24 @@
-import { formatTable, outputWidth } from "../../table.ts";
+import { foldWords, outputWidth, splitTable, transpose } from "../../table.ts";
 import type { BenchResult, Figure } from "../harness/document.ts";
 import { short } from "../harness/figures.ts";
 import { OVERLOADED } from "../harness/incidents.ts";
 import { groupBy } from "./group.ts";
 
+type Label = readonly [heading: string, cell: (result: BenchResult) => string];
+
+/** How a table shows the figure `name`. */
+export interface FigureColumn {
+  readonly name: string;
+  readonly heading: string;
+  readonly format: (value: number) => string;
+}
+
 /** The results that belong in one table, and its columns. */
 export interface ResultTable {
   readonly results: readonly BenchResult[];
   /** The columns before the figures. */
-  readonly labels: readonly (readonly [heading: string, cell: (result: BenchResult) => string])[];
-  readonly figures: readonly string[];
+  readonly labels: readonly Label[];
+  readonly figures: readonly FigureColumn[];
 }
 
 /** Divides results into tables: one for each benchmark, set of parameters and first figure. */
@@ -23,10 +32,19 @@ export function tablesOf(all: readonly BenchResult[]): ResultTable[] {
     return `${shapeOf(result)}\n${Object.keys(model?.figures ?? {})[0]}`;
   };
   return groupBy(all, kindOf).map(([, results]) => ({
-    results,
+    // The rivals of one load are neighbours, in whichever order they were measured.
+    results: groupBy(results, ({ parameters }) => JSON.stringify(parameters)).flatMap(([, rivals]) => rivals),
     labels: labelsOf(results),
-    figures: figureNames(results),
+    figures: figureNames(results).map((name) => figureColumn(name, results)),
   }));
+}
+
+/** A figure that is whole in every run is a count, and has no decimals. */
+function figureColumn(name: string, results: readonly BenchResult[]): FigureColumn {
+  const isAlsoParameter = results.some(({ parameters }) => name in parameters);
+  const isCount = results.flatMap(({ figures }) => figures[name]?.runs ?? []).every(Number.isInteger);
+  const format = (value: number) => (isCount && Number.isInteger(value) ? value.toLocaleString("en") : short(value));
+  return { name, heading: isAlsoParameter ? `${name} (measured)` : name, format };
 }
 
 function labelsOf(results: readonly BenchResult[]): ResultTable["labels"] {
@@ -55,24 +73,49 @@ function figureNames(results: readonly BenchResult[]): string[] {
 
 /** Formats results as text. The tables show medians, and the spread of the first figure. */
 export function resultTables(results: readonly BenchResult[], width = outputWidth()): string {
-  const format = (table: ResultTable) => formatTable(cellsOf(table), table.labels.length, width, "padStart");
-  return tablesOf(results).map(format).join("\n\n");
+  return tablesOf(results)
+    .flatMap((table) => partsOf(table, width))
+    .map((lines) => lines.join("\n"))
+    .join("\n\n");
+}
+
+/**
+ * The lines of each part of a table. If it is too wide, the parameters that all rows share move to a caption. Then it
+ * is transposed if the series can head its columns and all fit side by side, or else split between its figures.
+ */
+function partsOf(table: ResultTable, width: number): string[][] {
+  const fits = (parts: string[][]) => parts.length === 1 && parts.flat().every(({ length }) => length <= width);
+  const whole = splitTable(cellsOf(table), table.labels.length, width, "padStart");
+  if (fits(whole)) return whole;
+
+  const { results } = table;
+  const valuesOf = (cell: Label[1]) => [...new Set(results.map(cell))];
+  const shared = table.labels.filter(([heading, cell]) => heading !== "" && valuesOf(cell).length === 1);
+  const settings = shared.map(([heading, cell]) => `${heading} ${valuesOf(cell)[0]}`);
+  const caption = settings.length === 0 ? [] : [foldWords(`${settings.join(", ")}:`, width)];
+  const labels = table.labels.filter((label) => !shared.includes(label));
+  const cells = cellsOf({ ...table, labels });
+  const upright = splitTable(cells, labels.length, width, "padStart");
+  const transposed = splitTable(transpose(cells), 1, width, "padStart");
+  const hasDistinctSeries = valuesOf(({ series }) => series).length === results.length;
+  return [...caption, ...(!fits(upright) && hasDistinctSeries && fits(transposed) ? transposed : upright)];
 }
 
 function cellsOf({ results, labels, figures }: ResultTable): string[][] {
-  const heading = figures.flatMap((name, at) => (at === 0 ? [name, "spread"] : [name]));
-  const rows = results.map((result) => [
-    ...labels.map(([, cell]) => cell(result)),
-    ...figures.flatMap((name, at) => {
-      const found = result.figures[name];
-      const median = found === undefined ? "" : short(found.median);
-      return at === 0 ? [median, spreadOf(found)] : [median];
-    }),
-  ]);
-  return [[...labels.map(([name]) => name), ...heading], ...rows];
+  const columns = figures.flatMap(({ name, heading, format }, at): Label[] => {
+    const median = (result: BenchResult) => {
+      const figure = result.figures[name];
+      return figure === undefined ? "" : format(figure.median);
+    };
+    const spread = (result: BenchResult) => spreadOf(result.figures[name], format);
+    const column: Label = [heading, median];
+    return at === 0 && results.some(spread) ? [column, ["spread", spread]] : [column];
+  });
+  return transpose([...labels, ...columns].map(([heading, cell]) => [heading, ...results.map(cell)]));
 }
 
-function spreadOf(figure: Figure | undefined): string {
+/** The lowest and the highest value of a figure, or "" unless it has several runs. */
+export function spreadOf(figure: Figure | undefined, format: FigureColumn["format"]): string {
   if (figure === undefined || figure.runs.length < 2) return "";
-  return `${short(figure.low)}–${short(figure.high)}`;
+  return `${format(figure.low)}–${format(figure.high)}`;
 }
