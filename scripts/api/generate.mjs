@@ -1,5 +1,6 @@
-// Generates docs/reference/api from the doc comments. Fails if an export has no doc comment or a link is broken. With
-// --check it writes nothing, and also fails if the committed pages are stale.
+// Generates docs/reference/api from the doc comments. Fails if an export has no doc comment, a link is broken, or a
+// signature shows a type that only serves the compiler. With --check it writes nothing, and also fails if the committed
+// pages are stale.
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";

@@ -3,6 +3,16 @@
 import { fileURLToPath } from "node:url";
 import { Application, Converter, ReflectionKind } from "typedoc";
 import ts from "typescript";
+import {
+  acceptedText,
+  HIDDEN,
+  INTRODUCED,
+  isOpaque,
+  isRedundant,
+  namesIn,
+  shownTypeParameters,
+  unwantedName,
+} from "./accepted.mjs";
 
 /**
  * An export, or a member of one.
@@ -46,18 +56,48 @@ export async function readApi(entryPoints) {
   const exports = new Map();
   for (const { name, file } of entryPoints) {
     const module = project.children.find((child) => nodesOf(child)[0].fileName === file);
-    const items = module.children.map((child) => itemOf(child.getTargetReflectionDeep?.() ?? child, nodesOf, checker));
+    const items = module.children
+      .filter((child) => !HIDDEN.includes(child.name))
+      .map((child) => itemOf(child.getTargetReflectionDeep?.() ?? child, nodesOf, checker));
     // TypeDoc's own check would demand a comment on every member too.
     for (const item of items) if (item.comments.length === 0) app.logger.warn(`${item.name} has no doc comment`);
     exports.set(name, items);
   }
+  const all = [...exports.values()].flat();
+  const introduced = new Map(
+    all.filter(({ name }) => INTRODUCED.includes(name)).map(({ name, nodes }) => [name, nodes]),
+  );
+  for (const item of all.flatMap((one) => [one, ...one.members])) {
+    item.uses = shownUses(item, introduced);
+    const unwanted = unwantedName(item.code);
+    if (unwanted) app.logger.error(`${item.name} shows ${unwanted}, which only serves the compiler: see accepted.mjs`);
+  }
   return { exports, nodesOf, isValid: !app.logger.hasErrors() && !app.logger.hasWarnings() };
+}
+
+/** The declarations of the types that are left in an item's code, or that rewriting has put there, in their order. */
+function shownUses({ name: own, code, uses }, introduced) {
+  return [...new Set(namesIn(code))].flatMap((name) => {
+    const named = uses.filter((node) => node.name?.text === name);
+    return named.length > 0 || name === own ? named : (introduced.get(name) ?? []);
+  });
+}
+
+/** The signatures of a function, without the overloads that only serve the compiler. */
+function shownSignatures({ signatures = [] }, nodesOf, checker) {
+  if (signatures.length < 2) return signatures;
+  const codes = signatures.map((signature) =>
+    nodesOf(signature)
+      .map((node) => codeOf(node, "", checker))
+      .join(),
+  );
+  return signatures.filter((_, at) => !isRedundant(codes[at], codes.slice(0, at)));
 }
 
 /** @returns {Item} */
 function itemOf(reflection, nodesOf, checker) {
   const nodes = nodesOf(reflection);
-  const signatures = reflection.signatures ?? [];
+  const signatures = shownSignatures(reflection, nodesOf, checker);
   const isProperty = reflection.kindOf(ReflectionKind.Property | ReflectionKind.Accessor);
   // A type and a constant may share a name, and then they share their declarations.
   const isAlias = reflection.kindOf(ReflectionKind.TypeAlias);
@@ -71,7 +111,9 @@ function itemOf(reflection, nodesOf, checker) {
     name: reflection.name,
     nodes,
     code: shown
-      .map((node) => (isProperty ? (node.type ? textOf(node.type) : inferred) : codeOf(node, inferred)))
+      .map((node) =>
+        isProperty ? (node.type ? textOf(node.type, checker) : inferred) : codeOf(node, inferred, checker),
+      )
       .join("\n"),
     uses: shown.flatMap((node) => typesIn(node, checker)),
     comments: [
@@ -86,24 +128,28 @@ function itemOf(reflection, nodesOf, checker) {
   };
 }
 
-/** The source of a node, without the indentation of its first line. */
-function textOf(node) {
+/** The rewritten source of a node, without the indentation of its first line. */
+function textOf(node, checker) {
   const { text } = node.getSourceFile();
   const [indentation] = /^ */.exec(text.slice(text.lastIndexOf("\n", node.getStart()) + 1));
-  return node.getText().replaceAll("\r\n", "\n").replaceAll(`\n${indentation}`, "\n");
+  return acceptedText(node, checker).replaceAll("\r\n", "\n").replaceAll(`\n${indentation}`, "\n");
 }
 
 /** A declaration without its body. `inferred` is its type or return type, for when the source states none. */
-function codeOf(node, inferred) {
-  if (ts.isTypeAliasDeclaration(node)) return textOf(node).replace(/^export /, "");
-  const type = node.type ? textOf(node.type) : inferred;
+function codeOf(node, inferred, checker) {
+  const typeParameters = shownTypeParameters(node).map((parameter) => textOf(parameter, checker));
+  const generics = typeParameters.length > 0 ? `<${typeParameters.join(", ")}>` : "";
+  if (ts.isTypeAliasDeclaration(node)) {
+    return isOpaque(node) ? `type ${node.name.text}${generics}` : textOf(node, checker).replace(/^export /, "");
+  }
+  const type = node.type ? textOf(node.type, checker) : inferred;
   if (ts.isVariableDeclaration(node)) return `const ${node.name.text}: ${type};`;
-  const generics = node.typeParameters ? `<${node.typeParameters.map(textOf).join(", ")}>` : "";
   if (ts.isClassDeclaration(node) || ts.isInterfaceDeclaration(node)) {
     const keyword = ts.isClassDeclaration(node) ? "class" : "interface";
-    return [keyword, node.name.text + generics, ...(node.heritageClauses ?? []).map(textOf)].join(" ");
+    const heritage = (node.heritageClauses ?? []).map((clause) => textOf(clause, checker));
+    return [keyword, node.name.text + generics, ...heritage].join(" ");
   }
-  const parameters = node.parameters.map(parameterOf);
+  const parameters = node.parameters.map((parameter) => parameterOf(parameter, checker));
   const [start, end] = ts.isConstructorDeclaration(node)
     ? [`new ${node.parent.name.text}(`, ");"]
     : [`${keywordOf(node)}${node.name?.getText() ?? ""}${node.questionToken ? "?" : ""}${generics}(`, `): ${type};`];
@@ -118,9 +164,9 @@ function keywordOf(node) {
 }
 
 /** A default value is shown if it is a literal. Others are names that mean nothing outside the source. */
-function parameterOf({ dotDotDotToken, name, questionToken, type, initializer }) {
+function parameterOf({ dotDotDotToken, name, questionToken, type, initializer }, checker) {
   const named = `${dotDotDotToken ? "..." : ""}${ts.isIdentifier(name) ? name.text : "options"}`;
-  const typed = type ? `: ${textOf(type)}` : "";
+  const typed = type ? `: ${textOf(type, checker)}` : "";
   const value = initializer?.getText();
   if (value !== undefined && (!type || /^([\d"]|true$|false$)/.test(value))) return `${named}${typed} = ${value}`;
   return `${named}${questionToken || initializer ? "?" : ""}${typed}`;
