@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { forEachIndex } from "../src/cli/bench/harness/clients.ts";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
@@ -36,8 +37,7 @@ let changes = 0;
 const random = (below: number) => Math.floor(Math.random() * below);
 const anyStatus = () => STATUSES[random(STATUSES.length)] as string;
 
-function sqlite(rivals: string, folder: string): Subject {
-  const module = resolve(rivals, "node_modules/better-sqlite3");
+function sqlite(module: string, folder: string): Subject {
   const { connection: db, write } = openDatabase(module, join(folder, "orders.db"));
   db.exec(`
     create table orders (id text primary key, status text, changedAt integer, total integer, views integer) without rowid;
@@ -62,11 +62,14 @@ function sqlite(rivals: string, folder: string): Subject {
 await runScript({
   name: "indexes",
   summary: "indexes beside SQLite, in one process",
-  positionals: "<folder in which `npm install better-sqlite3@12` was run> [objects...]",
+  positionals: "[folder in which `npm install better-sqlite3` was run (@12 for Node.js 20)] [objects...]",
   options: SCRIPT_TIMES,
   async run(context, { runs, seconds, warmUpSeconds }) {
     const [rivals = ".", ...texts] = context.positionals;
     const sizes = texts.map((text) => parseInteger("objects", text, 1, 1e9));
+    const module = resolve(rivals, "node_modules/better-sqlite3");
+    const hasRival = existsSync(module);
+    if (!hasRival) context.skip(`sqlite: the first argument must name a folder with better-sqlite3, got "${rivals}"`);
     const { open } = await loadBuild(BUILD);
     for (const objects of sizes.length > 0 ? sizes : [10_000, 500_000]) {
       await using folder = await subfolder(context);
@@ -81,7 +84,7 @@ await runScript({
         "write of two keys": (at) => order(at).change(anyStatus(), ++changes, random(1e6)),
         "write of no key": (at) => order(at).view(),
       };
-      const subjects = Object.entries({ direct: ours, sqlite: sqlite(rivals, folder.path) });
+      const subjects = Object.entries({ direct: ours, ...(hasRival && { sqlite: sqlite(module, folder.path) }) });
       for (const [, subject] of subjects) {
         changes = 0;
         await forEachIndex(objects, 1_000, subject["write of two keys"]);

@@ -28,7 +28,7 @@ Contestants:
   options: {
     contestants: option(someOf(CONTESTANTS), "who runs the cases", CONTESTANTS.join()),
     before: folderOption("a checkout with an earlier build"),
-    rivals: folderOption("where `npm install better-sqlite3@12 workerd` was run"),
+    rivals: folderOption("where `npm install better-sqlite3 workerd` was run (better-sqlite3@12 for Node.js 20)"),
     ...SCRIPT_TIMES,
     profile: PROFILE,
   },
@@ -40,7 +40,7 @@ Contestants:
       before: [before && (await buildOf(before)), "--before must name a built checkout"],
       sqlite: [
         rivals && join(rivals, "node_modules/better-sqlite3"),
-        "--rivals must name a folder with better-sqlite3@12",
+        "--rivals must name a folder with better-sqlite3",
       ],
       workerd: [rivals && join(rivals, "node_modules/workerd"), "--rivals must name a folder with workerd"],
     };

@@ -18,7 +18,7 @@ await runScript({
   name: "service",
   summary: "a service for orders beside SQLite and PostgreSQL, each run in a fresh process; needs Linux",
   options: {
-    rivals: folderOption("where `npm install better-sqlite3@12` was run"),
+    rivals: folderOption("where `npm install better-sqlite3` was run (@12 for Node.js 20)"),
     before: folderOption("a checkout with an earlier build"),
     loads: option(someOf(Object.keys(LOADS) as (keyof typeof LOADS)[]), "the requests", "mix,view"),
     orders: option(integer(), "how many are stored at first", "100000", "1000"),

@@ -42,7 +42,9 @@ async function openSubject({ series, path, directory, orders, textBytes, env }: 
   };
   const workload = workloadOf(service, orders, textBytes);
   return {
-    async open(options: { readonly archive?: { readonly url: string; readonly restore?: boolean } }) {
+    async open({ archive }: { readonly archive?: { readonly url: string; readonly restore?: boolean } }) {
+      // Like Litestream, nothing waits for the archive.
+      const options = archive === undefined ? {} : { archive: { ...archive, wait: "none" as const } };
       opened = series === "sqlite" ? openSqlite(path, directory) : await openFlotilla(path, directory, options);
     },
     fill: workload.fill,

@@ -11,7 +11,9 @@ import { measure } from "../harness/rounds.ts";
 import { FULL_LOAD, type Setting, startRecoverable } from "./setting.ts";
 
 const NOTE =
-  "1,000 clients have one command outstanding each, first without and then during a backup. The backup is restored beside the cluster, which is idle by then.";
+  "1,000 clients have one command outstanding each, first without and then during a backup. " +
+  "The backup is larger than the state, since it also holds their commands since the last snapshot. " +
+  "It is restored beside the cluster, which is idle by then.";
 
 /** Measures how long a backup and a restore take, and how much the backup slows down clients. */
 export function measureBackup(context: BenchContext, setting: Setting): Promise<void> {
