@@ -1,17 +1,31 @@
-import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { execFile } from "node:child_process";
+import { writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { parseArgs, promisify } from "node:util";
+import { messageOf } from "../src/base/thrown.ts";
+import { subfolder } from "../src/cli/bench/harness/folder.ts";
 import { median } from "../src/cli/quantiles.ts";
-import { encode } from "../src/etcd/proto/protobuf.ts";
+import { decode, encode } from "../src/etcd/proto/protobuf.ts";
 import { EtcdClient, type Reply } from "../test/etcd/client.ts";
+import { markTraces, type Traces } from "./etcd/traces.ts";
+import { Client } from "./etcd-large/client.ts";
 
-/*
- * Measures the etcd that listens at a URL, either flotilla's or etcd itself. The calls are made by h2load, from Debian's package
- * nghttp2-client, since a client in Node.js takes longer for a call than the server.
- *
- *     npx tsx bench/etcd.ts http://127.0.0.1:2379
- */
+const DEFAULT_URL = "http://127.0.0.1:2379";
+const HELP = `npx tsx bench/etcd.ts [--quick] [URL]
+
+Measures the etcd at the URL, either flotilla's or etcd itself. The default is ${DEFAULT_URL}.
+It writes two keys and grants many leases there, and removes them at the end, also after Ctrl-C or an error.
+It needs h2load (Debian: nghttp2-client), since a client in Node.js takes longer for a call than the server.
+
+  --quick  makes only a few calls, to check the setup`;
+
+const { values: flags, positionals } = parseArgs({
+  allowPositionals: true,
+  options: { help: { type: "boolean", short: "h" }, quick: { type: "boolean" } },
+});
+const [host = DEFAULT_URL] = positionals;
+
 const OUTSTANDING = [
   { connections: 1, streams: 1 },
   { connections: 4, streams: 16 },
@@ -20,71 +34,108 @@ const OUTSTANDING = [
 const SECONDS = 4;
 /** Seconds of warm-up for V8's optimizer. */
 const WARM_UP = 8;
+/** For how long puts are watched, once to warm up and once to measure. */
+const WATCH_MS = flags.quick ? 100 : SECONDS * 1_000;
 const WATCHERS = 1_000;
 const WATCH_STREAMS = 10;
 
-const [host = "http://127.0.0.1:2379"] = process.argv.slice(2);
-const client = new EtcdClient(host);
-const key = "key 12345";
-const { ID } = await client.call("Lease", "LeaseGrant", { TTL: 600 });
-const CALLS = {
-  put: ["KV/Put", encode("PutRequest", { key, value: Buffer.alloc(100, "x") })],
-  range: ["KV/Range", encode("RangeRequest", { key })],
-  "grant a lease": ["Lease/LeaseGrant", encode("LeaseGrantRequest", { TTL: 600 })],
-  "renew a lease": ["Lease/LeaseKeepAlive", encode("LeaseKeepAliveRequest", { ID: BigInt(ID) })],
-} as const;
+const interruption = new AbortController();
+const { signal } = interruption;
 
 /** Repeats one call. @returns the calls per second at each level of concurrency. */
-function measure(method: string, message: Uint8Array): string[] {
-  const folder = mkdtempSync(join(tmpdir(), "flotilla-bench-"));
-  const body = join(folder, "body");
+async function measure(method: string, message: Uint8Array): Promise<string[]> {
+  await using folder = await subfolder({ folder: tmpdir() }, "flotilla-bench-");
+  const body = join(folder.path, "body");
   const prefix = Buffer.alloc(5);
   prefix.writeUInt32BE(message.length, 1);
-  writeFileSync(body, Buffer.concat([prefix, message]));
-  try {
-    return OUTSTANDING.map(({ connections, streams }) => {
-      const load = ["-t1", `-c${connections}`, `-m${streams}`, `-D${SECONDS}`, `--warm-up-time=${WARM_UP}`, "-d", body];
-      const headers = ["-H", "content-type: application/grpc", "-H", "te: trailers"];
-      const output = execFileSync("h2load", [...load, ...headers, `${host}/etcdserverpb.${method}`], {
-        encoding: "utf8",
-      });
-      const [, rate] = /finished in .*?, ([\d.]+) req\/s/.exec(output) ?? [];
-      const [, failed] = /(\d+) failed/.exec(output) ?? [];
-      if (rate === undefined || failed !== "0") throw new Error(`h2load: ${output}`);
-      return Math.round(Number(rate)).toLocaleString("en");
-    });
-  } finally {
-    rmSync(folder, { recursive: true });
+  await writeFile(body, Buffer.concat([prefix, message]));
+  const headers = ["-H", "content-type: application/grpc", "-H", "te: trailers"];
+  const request = [...headers, "-d", body, `${host}/etcdserverpb.${method}`];
+  const rates: string[] = [];
+  for (const { connections, streams } of OUTSTANDING) {
+    const length = flags.quick ? [`-n${connections * streams}`] : [`-D${SECONDS}`, `--warm-up-time=${WARM_UP}`];
+    const load = ["-t1", `-c${connections}`, `-m${streams}`, ...length];
+    const { stdout } = await promisify(execFile)("h2load", [...load, ...request], { signal });
+    const [, rate] = /finished in .*?, ([\d.]+) req\/s/.exec(stdout) ?? [];
+    const [, failed] = /(\d+) failed/.exec(stdout) ?? [];
+    if (rate === undefined || failed !== "0") throw new Error(`h2load: ${stdout}`);
+    rates.push(Math.round(Number(rate)).toLocaleString("en"));
   }
+  return rates;
 }
 
 /** @returns the median time in ms until a thousand watchers of a key have received a put. */
-async function watch(): Promise<number> {
+async function watch(client: EtcdClient, key: string): Promise<number> {
   const streams = Array.from({ length: WATCH_STREAMS }, () => client.stream("Watch", "Watch"));
-  for (const stream of streams) {
-    for (let at = 0; at < WATCHERS / WATCH_STREAMS; at++)
-      stream.send({ create_request: { key: Buffer.from("watched") } });
-    for (let at = 0; at < WATCHERS / WATCH_STREAMS; at++) await stream.next();
+  try {
+    for (const stream of streams) {
+      for (let at = 0; at < WATCHERS / WATCH_STREAMS; at++) stream.send({ create_request: { key: Buffer.from(key) } });
+      for (let at = 0; at < WATCHERS / WATCH_STREAMS; at++) await stream.next();
+    }
+    const latencies: number[] = [];
+    const begin = performance.now();
+    for (let round = 0; latencies.length === 0 || performance.now() - begin < 2 * WATCH_MS; round++) {
+      signal.throwIfAborted();
+      const from = performance.now();
+      const received = streams.map(async (stream) => {
+        for (let events = 0; events < WATCHERS / WATCH_STREAMS; )
+          events += ((await stream.next()) as Reply).events.length;
+      });
+      await Promise.all([client.put(key, String(round)), ...received]);
+      // The first puts warm up Node and Go.
+      if (from - begin > WATCH_MS) latencies.push(performance.now() - from);
+    }
+    return median(latencies);
+  } finally {
+    for (const stream of streams) stream.end();
   }
-  const latencies: number[] = [];
-  const begin = performance.now();
-  // The first puts warm up Node and Go.
-  for (let round = 0; performance.now() - begin < 2 * SECONDS * 1_000; round++) {
-    const from = performance.now();
-    const received = streams.map(async (stream) => {
-      for (let events = 0; events < WATCHERS / WATCH_STREAMS; )
-        events += ((await stream.next()) as Reply).events.length;
-    });
-    await Promise.all([client.put("watched", String(round)), ...received]);
-    if (from - begin > SECONDS * 1_000) latencies.push(performance.now() - from);
-  }
-  for (const stream of streams) stream.end();
-  return median(latencies);
 }
 
-console.log("calls a second, with 1, 64 and 1,000 outstanding");
-for (const [name, [method, message]] of Object.entries(CALLS)) {
-  console.log(`${name}: ${measure(method, message).join(", ")}`);
+async function measureAll(client: Client, { prefix, ttl }: Traces): Promise<void> {
+  const key = `${prefix}key`;
+  const grant = encode("LeaseGrantRequest", { TTL: ttl });
+  const { ID } = decode("LeaseGrantResponse", Buffer.concat(await client.call("Lease/LeaseGrant", grant)));
+  const calls = {
+    put: ["KV/Put", encode("PutRequest", { key, value: Buffer.alloc(100, "x") })],
+    range: ["KV/Range", encode("RangeRequest", { key })],
+    "grant a lease": ["Lease/LeaseGrant", grant],
+    "renew a lease": ["Lease/LeaseKeepAlive", encode("LeaseKeepAliveRequest", { ID })],
+  } as const;
+  console.log("calls a second, with 1, 64 and 1,000 outstanding");
+  for (const [name, [method, message]] of Object.entries(calls)) {
+    const rates = await measure(method, message);
+    console.log(`${name}: ${rates.join(", ")}`);
+  }
+  const watcher = new EtcdClient(host);
+  const ms = await watch(watcher, `${prefix}watched`).finally(() => watcher.close());
+  console.log(`${WATCHERS} watchers of a key receive a put after ${ms.toFixed(1)} ms (median)`);
 }
-console.log(`${WATCHERS} watchers of a key receive a put after ${(await watch()).toFixed(1)} ms (median)`);
-client.close();
+
+async function main(): Promise<void> {
+  console.log(`Measuring the etcd at ${host}`);
+  const client = new Client(host);
+  try {
+    const traces = await markTraces(client);
+    for (const name of ["SIGINT", "SIGTERM"]) process.on(name, interrupt);
+    console.log(`Its keys begin with ${traces.prefix}, and its leases have a TTL of ${traces.ttl} s`);
+    await measureAll(client, traces).catch((error: unknown) => fail(signal.reason ?? error));
+    console.log("Removing the keys and leases, which can take minutes");
+    await traces.remove();
+  } finally {
+    client.close();
+  }
+}
+
+/** A terminal and tsx may each deliver the same Ctrl-C, so only one that comes a second later ends the removal. */
+function interrupt(name: string): void {
+  interruption.abort(new Error(`ended by ${name}`));
+  setTimeout(() => process.off(name, interrupt), 1_000).unref();
+}
+
+function fail(error: unknown): void {
+  console.error(`${host}: ${messageOf(error)}`);
+  process.exitCode = signal.aborted ? 130 : 1;
+}
+
+if (flags.help) console.log(HELP);
+else await main().catch(fail);
