@@ -23,7 +23,7 @@ const { values: args } = parseArgs({
 const run = promisify(execFile);
 
 const PROGRAM = `
-import { KeyValueMap } from "${ROOT}dist/machine/key-value.js";
+import { KeyValueMap } from "${ROOT}dist/kv/map/key-value.js";
 import { drawPlan } from "${ROOT}dist/testing/simulator/plan.js";
 import { runPlan } from "${ROOT}dist/testing/simulator/run.js";
 const hashes = [];
