@@ -27,8 +27,8 @@ export function numberIn(expected: string, min: number, max = Number.POSITIVE_IN
   return optionType(expected, (value) => typeof value === "number" && value >= min && value <= max);
 }
 
-/** An integer in an inclusive range. */
-export function integerIn(expected: string, min: number, max = Number.MAX_SAFE_INTEGER): OptionType {
+/** An integer in an inclusive range. @param expected completes "expected ..." in a message. */
+export function integerIn(min: number, max: number, expected = `a whole number from ${min} to ${max}`): OptionType {
   const { accepts } = numberIn(expected, min, max);
   return optionType(expected, (value) => Number.isInteger(value) && accepts(value));
 }

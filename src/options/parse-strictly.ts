@@ -1,6 +1,7 @@
 import * as v from "valibot";
 import { invalidOption } from "../base/invalid-option.ts";
 import { strictOptions } from "../base/option-names.ts";
+import type { OptionType } from "../base/option-types.ts";
 
 /** A check whose message describes the expected value. `parseStrictly` turns it into a sentence. */
 export function where<Input>(holds: (input: Input) => boolean, expected: string) {
@@ -11,8 +12,9 @@ export function numberThat(holds: (input: number) => boolean, expected: string) 
   return v.pipe(v.number(expected), where(holds, expected));
 }
 
-export function integerIn(min: number, max: number, expected = `a whole number from ${min} to ${max}`) {
-  return numberThat((input) => Number.isInteger(input) && input >= min && input <= max, expected);
+/** The schema of a type of numbers, such as `integerIn` returns. */
+export function numberOf({ accepts, expected }: OptionType) {
+  return numberThat(accepts, expected);
 }
 
 /**

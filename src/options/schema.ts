@@ -6,6 +6,7 @@ import type { ArchiveSettings } from "../archive/archived-log.ts";
 import { archiveUrl } from "../archive/location.ts";
 import { isUrl, localPath } from "../base/local-path.ts";
 import { overlap } from "../base/nested-paths.ts";
+import { integerIn } from "../base/option-types.ts";
 import { isPeerRef, peerIdOf } from "../base/peer-ref.ts";
 import { MAX_PEERS, numberedPeers, peerName } from "../directory/peer-names.ts";
 import type { MachineSpec } from "../machine/load.ts";
@@ -14,7 +15,7 @@ import { DEFAULT_SNAPSHOT_EVERY } from "../raft/options.ts";
 import { refuseIfLoading } from "../threads/loading-modules.ts";
 import type { RestartSettings } from "../threads/restarter.ts";
 import { MAX_TIMER_MS } from "../timers.ts";
-import { integerIn, numberThat, optionsObject, where } from "./parse-strictly.ts";
+import { numberOf, numberThat, optionsObject, where } from "./parse-strictly.ts";
 import type { ScrubSettings, TraceLevel, Verify } from "./settings.ts";
 
 /** The upper limit of `maxCommandBytes`. */
@@ -30,7 +31,8 @@ function milliseconds(min: number) {
   );
 }
 
-const wholeBytes = integerIn(0, Number.MAX_SAFE_INTEGER, "a whole number of bytes");
+const safeInteger = numberOf(integerIn(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER, "an integer"));
+const wholeBytes = numberOf(integerIn(0, Number.MAX_SAFE_INTEGER, "a whole number of bytes"));
 
 /** A `file:` URL, or a path, which is resolved against the working directory. @param name the option's name. */
 export function path(name: string) {
@@ -68,7 +70,7 @@ function bounds(min: number) {
 
 const EXPECTED_PEERS = `a count from 1 to ${MAX_PEERS}, or as many names`;
 
-const peerCount = v.pipe(integerIn(1, MAX_PEERS, EXPECTED_PEERS), v.transform(numberedPeers));
+const peerCount = v.pipe(numberOf(integerIn(1, MAX_PEERS, EXPECTED_PEERS)), v.transform(numberedPeers));
 
 const peerNames = v.pipe(
   v.array(peerRef, EXPECTED_PEERS),
@@ -227,14 +229,14 @@ export const optionsSchema = optionsObject("", {
     ),
     {},
   ),
-  seed: v.optional(integerIn(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER, "an integer"), () => randomInt(2 ** 32)),
+  seed: v.optional(safeInteger, () => randomInt(2 ** 32)),
   maxCommandBytes: v.optional(
-    integerIn(1, MAX_COMMAND_BYTES, `a whole number of bytes, from 1 to ${MAX_COMMAND_BYTES}`),
+    numberOf(integerIn(1, MAX_COMMAND_BYTES, `a whole number of bytes, from 1 to ${MAX_COMMAND_BYTES}`)),
     1 << 20,
   ),
   maxPendingBytes: v.optional(wholeBytes),
   snapshotEvery: v.optional(
-    integerIn(0, Number.MAX_SAFE_INTEGER, "a whole number of entries, or 0 for never"),
+    numberOf(integerIn(0, Number.MAX_SAFE_INTEGER, "a whole number of entries, or 0 for never")),
     DEFAULT_SNAPSHOT_EVERY,
   ),
   checkReplay: v.optional(v.boolean("true or false")),

@@ -1,6 +1,7 @@
 import * as v from "valibot";
 import { lenientOptions, type Warn } from "../base/option-names.ts";
-import { integerIn, numberThat, parseStrictly } from "../options/parse-strictly.ts";
+import { integerIn } from "../base/option-types.ts";
+import { numberOf, numberThat, parseStrictly } from "../options/parse-strictly.ts";
 
 /** The options of `openPage`. */
 export interface PageOptions {
@@ -24,7 +25,7 @@ export interface PageOptions {
 const MAX_DELAY_MS = 60_000;
 
 const schema = v.object({
-  port: v.optional(integerIn(0, 65_535)),
+  port: v.optional(numberOf(integerIn(0, 65_535))),
   delayMs: v.optional(numberThat((ms) => ms >= 0 && ms <= MAX_DELAY_MS, `milliseconds from 0 to ${MAX_DELAY_MS}`)),
   destroyDisks: v.optional(v.boolean("true or false")),
   sendCommand: v.optional(v.function("a function")),

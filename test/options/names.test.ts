@@ -75,7 +75,11 @@ describe("strict options", () => {
 });
 
 describe("types", () => {
-  const names = lenientOptions("f: ", { size: required(integerIn("a size", 1)), mode: oneOf("a", "b"), flag: FLAG });
+  const names = lenientOptions("f: ", {
+    size: required(integerIn(1, Number.MAX_SAFE_INTEGER, "a size")),
+    mode: oneOf("a", "b"),
+    flag: FLAG,
+  });
   const cyclic: unknown[] = [];
   cyclic.push(cyclic);
 

@@ -25,7 +25,7 @@ export interface DashboardServer extends AsyncDisposable {
 }
 
 const NAMES = strictOptions<DashboardListenOptions>("listen: ", {
-  port: integerIn("a whole number from 0 to 65535", 0, 65_535),
+  port: integerIn(0, 65_535),
   canWrite: BOOLEAN,
   name: optionType("a user's name", (name) => typeof name === "string" && name.trim() !== ""),
 });

@@ -54,7 +54,7 @@ const SHARED = {
   origin: true,
   error: optionType('a part of an error\'s text, such as "503"', isErrorPart),
   errorGroup: text("the text of an error"),
-  asOf: integerIn("the `asOf` of a count's details", 0),
+  asOf: integerIn(0, Number.MAX_SAFE_INTEGER, "the `asOf` of a count's details"),
   from: true,
   to: true,
 };

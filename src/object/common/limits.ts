@@ -65,4 +65,4 @@ export function quote(value: unknown): string {
 }
 
 /** The type of the option `limit`. */
-export const PAGE_SIZE = integerIn(`a whole number from 1 to ${MAX_PAGE}`, 1, MAX_PAGE);
+export const PAGE_SIZE = integerIn(1, MAX_PAGE);

@@ -54,7 +54,10 @@ export interface ObjectEventsOptions {
 /** The names of {@link ObjectEventsOptions}. Ignoring `from` or `since` would silently skip the earlier events. */
 export const EVENTS = lenientOptions<ObjectEventsOptions>(
   "events: ",
-  { after: integerIn("the position of an event, 0 or more", 0), signal: OBJECT_WAIT_NAMES.signal },
+  {
+    after: integerIn(0, Number.MAX_SAFE_INTEGER, "the position of an event, 0 or more"),
+    signal: OBJECT_WAIT_NAMES.signal,
+  },
   { mistaken: { from: "after", since: "after" }, bareNumber: "after" },
 );
 

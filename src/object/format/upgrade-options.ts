@@ -1,6 +1,7 @@
 import * as v from "valibot";
 import { invalidOption } from "../../base/invalid-option.ts";
-import { integerIn, optionsObject, parseStrictly } from "../../options/parse-strictly.ts";
+import { integerIn } from "../../base/option-types.ts";
+import { numberOf, optionsObject, parseStrictly } from "../../options/parse-strictly.ts";
 import { cloneable, machineModule } from "../../options/schema.ts";
 import type { ClassSource } from "../classes/types.ts";
 
@@ -46,7 +47,10 @@ const upgrade = optionsObject(
     argument: v.optional(cloneable),
     ignoreCodeHash: v.optional(v.boolean("true or false"), false),
     skipEntries: v.optional(
-      v.array(integerIn(1, Number.MAX_SAFE_INTEGER, "the index of a log entry"), "the indexes of log entries"),
+      v.array(
+        numberOf(integerIn(1, Number.MAX_SAFE_INTEGER, "the index of a log entry")),
+        "the indexes of log entries",
+      ),
       [],
     ),
   },

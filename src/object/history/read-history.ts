@@ -48,14 +48,14 @@ const HISTORY_NAMES = {
   ...OBJECT_WAIT_NAMES,
   from: true,
   to: true,
-  before: integerIn("the position of an entry, 1 or more", 1),
+  before: integerIn(1, Number.MAX_SAFE_INTEGER, "the position of an entry, 1 or more"),
   reverse: BOOLEAN,
   changedOnly: BOOLEAN,
 };
 export const HISTORY = strictOptions<HistoryOptions>("history: ", HISTORY_NAMES);
 export const CHANGES = strictOptions<ChangesOptions>("changes: ", {
   ...HISTORY_NAMES,
-  after: integerIn("the position of an entry, 0 or more", 0),
+  after: integerIn(0, Number.MAX_SAFE_INTEGER, "the position of an entry, 0 or more"),
   follow: BOOLEAN,
 });
 

@@ -1,6 +1,7 @@
 import * as v from "valibot";
 import { fitted } from "../../base/memory-limit.ts";
-import { integerIn, numberThat, optionsObject, parseStrictly } from "../../options/parse-strictly.ts";
+import { integerIn } from "../../base/option-types.ts";
+import { numberOf, numberThat, optionsObject, parseStrictly } from "../../options/parse-strictly.ts";
 import { cacheBytesOf } from "../../options/supervisor-options.ts";
 
 /** The options that `open` and `replicate` add to those of their cluster. */
@@ -53,7 +54,7 @@ const MILLISECONDS = "a whole number of milliseconds, from 1 to that of a centur
 
 const bytes = v.optional(numberThat((count) => count >= 0, "a number of bytes, 0 or more"));
 
-const duration = integerIn(1, 36_525 * DAY_MS, MILLISECONDS);
+const duration = numberOf(integerIn(1, 36_525 * DAY_MS, MILLISECONDS));
 
 /** The schema of {@link ManyObjectOptions}. */
 export const objectOptionsSchema = optionsObject("", {

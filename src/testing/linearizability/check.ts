@@ -21,7 +21,7 @@ const MODEL = optionType("a model with the functions init and step, such as keyV
 const CHECK = lenientOptions<CheckOptions>("checkLinearizable: ", {
   timeoutMs: numberIn("a number of 0 or more", 0),
   maxSteps: numberIn("a number of 0 or more", 0),
-  threads: integerIn("a whole number of 0 or more", 0),
+  threads: integerIn(0, Number.MAX_SAFE_INTEGER, "a whole number of 0 or more"),
   signal: SIGNAL,
 });
 

@@ -24,7 +24,6 @@ const MAX_SEED = 2 ** 32 - 1;
 /** A day. */
 const MAX_MS = 86_400_000;
 const MAX_DATE = Date.UTC(9_999, 0);
-const integer = (min: number, max: number) => integerIn(`a whole number from ${min} to ${max}`, min, max);
 
 const SIMULATE = lenientOptions<SimulateOptions>(
   "simulate: ",
@@ -32,14 +31,14 @@ const SIMULATE = lenientOptions<SimulateOptions>(
     seeds: { ...LIST, expected: "[first, last]" },
     machine: true,
     forMs: numberIn(`a number of milliseconds from 1 to ${MAX_MS}`, 1, MAX_MS),
-    peers: integer(1, 7),
+    peers: integerIn(1, 7),
     conformance: FLAG,
     compareResults: BOOLEAN,
-    traceLines: integer(1, 1_000_000),
+    traceLines: integerIn(1, 1_000_000),
     quiesce: FLAG,
-    threads: integer(0, 1_024),
-    stuckMs: integer(0, MAX_MS),
-    maxFailures: integer(1, MAX_SEED),
+    threads: integerIn(0, 1_024),
+    stuckMs: integerIn(0, MAX_MS),
+    maxFailures: integerIn(1, MAX_SEED),
     shrink: FLAG,
     solo: BOOLEAN,
     soloDate: true,
@@ -56,7 +55,7 @@ const REDUCTION = lenientOptions<Reduction>("simulate: reduction.", {
   keep: true,
   quiet: true,
   untilMs: true,
-  solo: integer(1, 10_000),
+  solo: integerIn(1, 10_000),
   times: true,
 });
 
@@ -245,7 +244,7 @@ export function checkOptions(options: SimulateOptions) {
     compareResults = true,
   } = options;
   const [first, last] = seeds;
-  for (const seed of [first, last]) checkArgument("seeds", seed, integer(0, MAX_SEED));
+  for (const seed of [first, last]) checkArgument("seeds", seed, integerIn(0, MAX_SEED));
   if (last < first)
     throw invalidOption("seeds", "a non-empty range, with the first seed no greater than the last", seeds);
   if (options.reduction !== undefined && first !== last)
