@@ -1,5 +1,6 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test, vi } from "vitest";
 import {
   durableKeyValueMap,
@@ -14,6 +15,25 @@ import { emptyDirectories, unmount } from "../fixtures/directories.ts";
 import { DAMAGED, damageMiddle, fill, KEYS, keepLog, textOf, until } from "../fixtures/verified-stores.ts";
 
 useReusedThreads();
+
+/** More flags for the supervisors' threads that start from now on. */
+const preloads = vi.hoisted((): string[] => []);
+
+vi.mock("../../../src/threads/thread.ts", async (original) => {
+  const threads = await original<typeof import("../../../src/threads/thread.ts")>();
+  const { appFlags } = await import("../../../src/base/app-flags.ts");
+  const startRun: typeof threads.startRun = (module, options, flags = appFlags().common) =>
+    threads.startRun(module, options, module.endsWith("supervisor-thread") ? [...flags, ...preloads] : flags);
+  return { ...threads, startRun };
+});
+
+/** Keeps the verification in the background from ever ending, in the clusters that this test starts from now on. */
+function prolongVerification(): void {
+  preloads.push("--require", fileURLToPath(new URL("../fixtures/endless-readers.cjs", import.meta.url)));
+  onTestFinished(() => {
+    preloads.length = 0;
+  });
+}
 
 const get = (cluster: SharedCluster, key: string) => cluster.query({ op: "get", key }, PATIENT);
 
@@ -54,11 +74,13 @@ test("a damaged store serves nothing wrong before it is verified", async () => {
   const directory = temporaryFolder();
   await fill({ directory });
   damageMiddle(join(directory, "p1"));
-  const { next, supervisor } = await takeOver({ directory });
-  // The check in the background may be first, and has stopped the peer then.
-  await supervisor.transferLeadership("p1", PATIENT).catch(() => {});
+  prolongVerification();
+  const { next, log, supervisor } = await takeOver({ directory });
+  await supervisor.transferLeadership("p1", PATIENT);
+  expect((await supervisor.peer("p1").status()).role).toBe("leader");
   expect(await Promise.all(KEYS.map((key) => get(next, key)))).toEqual(KEYS.map(textOf));
   await until(async () => expect((await supervisor.peer("p1").status()).state).toBe("given-up"));
+  expect(log.matching(/^scrubbing|is sound/)).toEqual([]);
 });
 
 test("a cold start, and a takeover with `verify` set, find the damage before the peer starts", async () => {
@@ -113,7 +135,7 @@ test("objects are verified in the background too", async () => {
   await log.wait(/^the store of p1 is sound/);
 });
 
-/** The ids of the running processes that read stores for this one. */
+/** The ids of the running processes that `prolongVerification` has put in place of the readers. */
 function readers(): number[] {
   const read = (file: string) => {
     try {
@@ -124,16 +146,14 @@ function readers(): number[] {
     }
   };
   const pids = readdirSync("/proc/self/task").flatMap((task) => read(`/proc/self/task/${task}/children`).split(" "));
-  return pids.filter((pid) => pid !== "" && read(`/proc/${pid}/cmdline`).includes("reading-process")).map(Number);
+  return pids.filter((pid) => pid !== "" && read(`/proc/${pid}/cmdline`).includes("endless-readers")).map(Number);
 }
 
 test.runIf(existsSync(`/proc/self/task/${process.pid}/children`))("a stop ends the verification", async () => {
   const directory = temporaryFolder();
-  const { next, log } = await takeOver({ directory });
-  await until(() => {
-    if (log.matching(/^the store of p\d is sound/).length === 3) return;
-    expect(readers().map((pid) => process.kill(pid, "SIGSTOP"))).toEqual([true]);
-  });
+  prolongVerification();
+  const { next } = await takeOver({ directory });
+  await until(() => expect(readers()).toHaveLength(1));
   await next.stop();
   await until(() => expect(readers()).toEqual([]));
   expect(readdirSync(directory).sort()).toEqual(["cluster.json", "p1", "p2", "p3"]);
