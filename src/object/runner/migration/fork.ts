@@ -44,5 +44,10 @@ function aliasedIn(fields: object, instance: object): object[] {
   const holders = [...partsOf(fields, instance)];
   const keys = holders.flatMap((holder) => (types.isMap(holder) || types.isSet(holder) ? [...holder.keys()] : []));
   const seen = new Set<unknown>(keys);
-  return holders.flatMap(childrenOf).filter((child) => seen.has(child) || !seen.add(child));
+  const aliased: object[] = [];
+  for (const child of holders.flatMap(childrenOf)) {
+    if (seen.has(child)) aliased.push(child);
+    else seen.add(child);
+  }
+  return aliased;
 }

@@ -109,11 +109,20 @@ function warningFor(outcome: Outcome, run: Run, isKept: boolean, skipsVersion: b
   const old = `old.${outcome.field}`;
   const own = `this.${outcome.field}`;
   if (isKept && (outcome.isEdited || run.unreliable.includes(outcome.field)))
-    return `migrate() reads ${old}, which is unreliable if that field is changed in place: read and change ${own} instead`;
+    return (
+      `migrate() reads ${old}, which is unreliable if that field is changed in place: ` +
+      `read and change ${own} instead`
+    );
   if (outcome.isEmptied)
-    return `migrate() empties a collection in an object that \`old\` shares with \`this\`, so it is empty in ${old} too: read its items from \`this\` before that`;
+    return (
+      "migrate() empties a collection in an object that `old` shares with `this`, " +
+      `so it is empty in ${old} too: read its items from \`this\` before that`
+    );
   if (isKept && outcome.isStale && skipsVersion)
-    return `migrate() changes ${own} and reads ${old}, which has the value from before the first step, in an object that skips a version: read ${own} instead`;
+    return (
+      `migrate() changes ${own} and reads ${old}, which has the value from before the first step, ` +
+      `in an object that skips a version: read ${own} instead`
+    );
   return undefined;
 }
 

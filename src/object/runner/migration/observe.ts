@@ -25,7 +25,10 @@ export function observe(values: Fields): Old {
   // Only its prototype is a proxy, so `old` can still be cloned.
   const old: object = Object.create(new Proxy(Object.prototype, { get }));
   for (const field of Object.keys(values)) {
-    const get = () => reads.add(field) && values[field];
+    const get = () => {
+      reads.add(field);
+      return values[field];
+    };
     const set = (value: unknown) => Reflect.set(values, field, value);
     Object.defineProperty(old, field, { get, set, enumerable: true, configurable: true });
   }

@@ -40,7 +40,10 @@ export function probe(
   const bothSides = (parts: object[]) => parts.flatMap((part) => [part, pairs.get(part) ?? part]);
 
   const twins = new Map<object, object>();
-  for (const [original, copy] of pairs) twins.set(original, copy).set(copy, original);
+  for (const [original, copy] of pairs) {
+    twins.set(original, copy);
+    twins.set(copy, original);
+  }
   const written = new Set<object>();
   /** The size of each collection when its twin was first read. Not every removal from an array is intercepted. */
   const sizes = new Map<object, number>();
