@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { inspect } from "node:util";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { emit, schedule } from "../../../src/index.ts";
 import { type Any, releases } from "./deploy.ts";
 
@@ -53,6 +53,34 @@ test.each<[string, number, (self: Any, old: Any) => unknown]>([
   }
   await (await deploy(Next)).view();
   expect(runs).toBe(expected);
+});
+
+test("a loop that reads a large field of old in each turn does not count all keys each time", async () => {
+  class Orders {
+    items: object[] = [];
+    total = 0;
+    fill(length: number) {
+      this.items = Array.from({ length }, () => ({ count: 1 }));
+    }
+    view() {
+      return this.total;
+    }
+  }
+  class Next extends Orders {
+    static version = 1;
+    migrate(_from: number, old: Any) {
+      const ownKeys = vi.spyOn(Reflect, "ownKeys");
+      for (let at = 0; at < old.items.length; at++) this.total += old.items[at].count;
+      counts += ownKeys.mock.calls.length;
+      ownKeys.mockRestore();
+    }
+  }
+  let counts = 0;
+  const { deploy } = releases();
+  await (await deploy(Orders)).fill(5_000);
+  expect(await (await deploy(Next)).view()).toBe(5_000);
+  expect(counts).toBeGreaterThan(0);
+  expect(counts).toBeLessThan(100_000);
 });
 
 test("an undone run leaves no timer, event or warning", async () => {

@@ -11,6 +11,8 @@ const SET_METHODS = methodsOf(Set.prototype);
 const DATE_WRITES = methodsOf(Date.prototype).filter((key) => WRITES.test(String(key)));
 /** How many reads of one property cause a count. Without a limit, a search within a loop takes five times as long. */
 const MAX_COUNTS = 50;
+/** A read of a field counts the keys of all objects. Beyond this total, a large migration could exceed `stuckMs`. */
+const MAX_COUNTED_OBJECTS = 50_000;
 
 type Listener = (part: object) => void;
 type Getter = (key: PropertyKey, value: unknown) => unknown;
@@ -59,7 +61,8 @@ export function interceptUses(
     return () => restores.map((restore) => restore()).every(Boolean);
   }
   const restores = parts.map(intercept);
-  const onField = limited(() => parts.forEach(recount));
+  const fieldCounts = Math.min(MAX_COUNTS, Math.ceil(MAX_COUNTED_OBJECTS / parts.length));
+  const onField = limited(() => parts.forEach(recount), fieldCounts);
   function onGetField(_: PropertyKey, value: unknown): unknown {
     if (isObject(value)) onField();
     return value;
@@ -72,8 +75,8 @@ export function interceptUses(
   };
 }
 
-function limited(count: () => void): () => void {
-  let countsLeft = MAX_COUNTS;
+function limited(count: () => void, times = MAX_COUNTS): () => void {
+  let countsLeft = times;
   return () => {
     if (countsLeft === 0) return;
     countsLeft--;
