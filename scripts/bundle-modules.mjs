@@ -74,7 +74,7 @@ const storeSide = [...peer, ...objectStore, ...etcdMachine, ...reader, ...replic
  */
 const BUNDLES = {
   base: [
-    ...loadedBy("base/runtime", "base/is-object"),
+    ...loadedBy("base/runtime", "base/is-object", "base/parse-time"),
     ...shared(raft, supervisor, cluster, reader, objectStore, runner, etcdMachine),
   ],
   raft,

@@ -15,9 +15,8 @@ import { addCounts, type CallCounts, noCalls, warningsOfErrors } from "./call-co
 import type { SimulationFailure } from "./investigate.ts";
 import type { RunResult } from "./run.ts";
 import { createRunner } from "./runner.ts";
-import { Search } from "./search.ts";
+import { SeedSearch } from "./seed-search.ts";
 import type { Reduction } from "./shrink.ts";
-import { CHECK_NOT_CALLED } from "./warnings.ts";
 
 // `seed` is an option of `spawnCluster` and `drawNemesis`, which also take `peers`.
 const MAX_SEED = 2 ** 32 - 1;
@@ -151,6 +150,8 @@ export interface SimulationReport {
   readonly warnings: readonly string[];
 }
 
+const CHECK_NOT_CALLED =
+  "simulation.check was never called, since only clusters call it. Solo runs call simulation.invariant";
 const NO_SOLO = "false, since solo runs need a machine whose workload has `command`, and replay no cluster";
 
 /**
@@ -170,7 +171,15 @@ export async function simulate(options: SimulateOptions = {}): Promise<Simulatio
   const [first, last] = seeds;
   const size = Math.min(threads, last - first + 1);
   const runner = createRunner(task, size, signal);
-  const search = new Search(task, runner, { first, last, maxFailures, threads: size, solo, onResult, onSoloProgress });
+  const search = new SeedSearch(task, runner, {
+    first,
+    last,
+    maxFailures,
+    threads: size,
+    solo,
+    onResult,
+    onSoloProgress,
+  });
   const failures: SimulationFailure[] = [];
   try {
     const wantsSolo = task.machine.module !== undefined && solo !== false && reduction === undefined;
@@ -203,7 +212,7 @@ export async function simulate(options: SimulateOptions = {}): Promise<Simulatio
   return reportOf(search, failures);
 }
 
-function reportOf(search: Search, failures: readonly SimulationFailure[]): SimulationReport {
+function reportOf(search: SeedSearch, failures: readonly SimulationFailure[]): SimulationReport {
   const bySeed = (one: RunResult, other: RunResult) => one.seed - other.seed;
   const finished = search.results.toSorted(bySeed);
   const solo = search.soloResults.toSorted(bySeed);

@@ -6,10 +6,6 @@ import type { SimulatedMachine } from "./scenario.ts";
 
 type Simulated = SimulatedMachine | { readonly object: SimulatedObject };
 
-/** The warning of a simulation that plays no cluster, if its workload has a `check`. */
-export const CHECK_NOT_CALLED =
-  "simulation.check was never called, since only clusters call it. Solo runs call simulation.invariant";
-
 /** The warnings of a cluster's run or a solo run, once it has ended. @param found those of its checks. */
 export function warningsOfRun(simulated: Simulated, found: readonly string[]): string[] {
   const model = ("object" in simulated ? simulated.object : simulated).workload?.model;

@@ -27,7 +27,7 @@ interface FailedRun {
 }
 
 /** Plays the runs of a range of seeds, until enough seeds have failed. */
-export class Search {
+export class SeedSearch {
   /** One result for each finished seed. */
   readonly results: RunResult[] = [];
   readonly soloResults: RunResult[] = [];
