@@ -259,7 +259,7 @@ describe("the package", { timeout: LONG_MS }, () => {
     const program = "node_modules/flotilla/dist/cli/main.js";
     const size = ["--peers", "1", "--outstanding", "1", "--seconds", "0.05", "--warm-up", "0.05", "--runs", "1"];
     const { stdout } = await run(process.execPath, [program, "bench", "limit", "start", ...size], { cwd: project });
-    expect(stdout).toMatch(/bare pipeline +bare pipeline, journal +flotilla\n.*\n +commits\/s( +[\d,.]+){3}\n/s);
+    expect(stdout).toMatch(/bare pipeline +bare pipeline, journal +flotilla\n +commits\/s( +[\d,.]+){3}\n/);
     expect(stdout).toMatch(/first commit ms.*\nflotilla +built +new .*\nflotilla +built +used /);
     expect(stdout).not.toContain("not run");
   });
