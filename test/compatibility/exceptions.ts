@@ -148,8 +148,9 @@ export const EXCEPTIONS: readonly Exception[] = [
   {
     versions: ["e88c317", "90eb0ef"],
     reason:
-      "If sloppy code assigns to an item the value that it has, `migrate` gets copies and a warning, as in strict " +
-      "code, so `===` does not find the item. 90eb0ef3 missed such writes, and so lost values. Find it in `this`.",
+      "If sloppy code assigns to an item the value that it has, or adds a property and removes it again, `migrate` may " +
+      "get copies and a warning, as in strict code, so `===` does not find the item. 90eb0ef3 missed such writes, and " +
+      "so lost values. Find it in `this`.",
   },
   {
     versions: ["e88c317", "3582db5", "90eb0ef"],
