@@ -83,6 +83,36 @@ test("a loop that reads a large field of old in each turn does not count all key
   expect(counts).toBeLessThan(100_000);
 });
 
+test("a large field of old hides a temporary property, also after a few earlier reads", async () => {
+  class Orders {
+    items: Any[] = [];
+    unmarked = 0;
+    fill(length: number) {
+      this.items = Array.from({ length }, () => ({ count: 1 }));
+    }
+    view() {
+      return this.unmarked;
+    }
+  }
+  function whileMarked(item: Any, use: () => void): void {
+    item.mark = true;
+    use();
+    delete item.mark;
+  }
+  class Next extends Orders {
+    static version = 1;
+    migrate(_from: number, old: Any) {
+      if (!old.items || !Array.isArray(old.items) || old.items.length === 0) return;
+      whileMarked(this.items[0], () => {
+        this.unmarked = old.items.filter((item: Any) => !item.mark).length;
+      });
+    }
+  }
+  const { deploy } = releases();
+  await (await deploy(Orders)).fill(9_000);
+  expect(await (await deploy(Next)).view()).toBe(9_000);
+});
+
 test("an undone run leaves no timer, event or warning", async () => {
   const { open, deploy, warnings } = releases();
   await (await deploy(Cart)).fill();

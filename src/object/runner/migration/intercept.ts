@@ -13,6 +13,8 @@ const DATE_WRITES = methodsOf(Date.prototype).filter((key) => WRITES.test(String
 const MAX_COUNTS = 50;
 /** A read of a field counts the keys of all objects. Beyond this total, a large migration could exceed `stuckMs`. */
 const MAX_COUNTED_OBJECTS = 50_000;
+/** Counted at any size, since checks of a field often precede its use. A count costs about 4% of the interception. */
+const MIN_FIELD_COUNTS = 8;
 
 type Listener = (part: object) => void;
 type Getter = (key: PropertyKey, value: unknown) => unknown;
@@ -61,7 +63,8 @@ export function interceptUses(
     return () => restores.map((restore) => restore()).every(Boolean);
   }
   const restores = parts.map(intercept);
-  const fieldCounts = Math.min(MAX_COUNTS, Math.ceil(MAX_COUNTED_OBJECTS / parts.length));
+  const affordable = Math.ceil(MAX_COUNTED_OBJECTS / parts.length);
+  const fieldCounts = Math.min(MAX_COUNTS, Math.max(MIN_FIELD_COUNTS, affordable));
   const onField = limited(() => parts.forEach(recount), fieldCounts);
   function onGetField(_: PropertyKey, value: unknown): unknown {
     if (isObject(value)) onField();
