@@ -62,7 +62,7 @@ test("a text that has a zone, is a date in ISO 8601, or is no time gets no warni
   const texts = [
     ["2026", "2026-03", "2026-03-05", "+012026-03-05", "2026-03-05T10:00:00.5z", "2026-03-05 10:00-05:00", "soon", ""],
     ["Thu, 05 Mar 2026 10:00:00 GMT", "5 Mar 2026 10:00 +0100", "3/5/2026 10:00 PM -0500", "March 5, 2026 EST"],
-    ["Thu Mar 5 10:00:00 2026 +0100"],
+    ["Thu Mar 5 10:00:00 2026 +0100", "10:00 PM March 5, 2026 -0500"],
   ].flat();
   expect(await warningsOf(`${JSON.stringify(texts)}.map(Date.parse)`, { solo: true })).toEqual([]);
 });
