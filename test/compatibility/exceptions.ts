@@ -142,8 +142,8 @@ export const EXCEPTIONS: readonly Exception[] = [
     reason:
       "If `migrate` adds a property or an element to an item and removes it again, `old` may show it meanwhile, without " +
       "a warning. That is noticed only if a field of `old` is read or the item is copied meanwhile, or if the source " +
-      "has a `delete` and strict code adds it. Refusing every new property would hide those of sloppy code. Add it to " +
-      "a copy.",
+      "has a `delete` and strict code adds it. Only the first 50 reads of `old` count, or as few as 8 in a large " +
+      "object. Refusing every new property would hide those of sloppy code. Add it to a copy.",
   },
   {
     versions: ["e88c317", "90eb0ef"],
