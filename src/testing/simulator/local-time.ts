@@ -17,7 +17,8 @@ const TO_LOCALE = ["toLocaleString", "toLocaleDateString", "toLocaleTimeString"]
 const FORMATS = ["format", "formatToParts", "formatRange", "formatRangeToParts"];
 /** `Date` reads these texts in UTC, and any other without a zone in the local one. */
 const ISO_DATE = /^(\d{4}|[+-]\d{6})(-\d\d){0,2}$/;
-const ZONE = /(?<![a-z])(Z|UTC?|GMT|[ECMP][SD]T)(?![a-z])|:\d\d?(\.\d+)?\s*([AP]M\s*)?(\d{4}|.*\s)?[+-]\d/i;
+/** The search for an offset ends at the next colon, or else a long text of JSON would take quadratic time. */
+const ZONE = /(?<![a-z])(Z|UTC?|GMT|[ECMP][SD]T)(?![a-z])|:\d\d?(\.\d+)?\s*([AP]M\s*)?(\d{4}|[^:]*\s)?[+-]\d/i;
 /** The real function, whose calls are not watched. */
 const { parse } = Date;
 

@@ -1,7 +1,6 @@
 import { describe, expect, test, vi } from "vitest";
 import { markLocalFormats } from "../../../src/testing/simulator/local-time.ts";
 import { type SimulateOptions, simulate } from "../../../src/testing/simulator/simulate.ts";
-import { CHECK_NOT_CALLED } from "../../../src/testing/simulator/warnings.ts";
 
 const SHORT = { seeds: [1, 2], forMs: 300, threads: 0 } as const;
 
@@ -32,7 +31,7 @@ async function warningsOf(expression: string, options: SimulateOptions = {}): Pr
   markLocalFormats();
   const { failures, warnings } = await simulate({ ...SHORT, machine: machineWith(expression), ...options });
   expect(failures).toEqual([]);
-  return warnings.filter((warning) => warning !== CHECK_NOT_CALLED);
+  return warnings.filter((warning) => !warning.startsWith("simulation.check was never called"));
 }
 
 const naming = (called: string) => [expect.stringContaining(`apply called ${called}, which depends on the local`)];
@@ -62,7 +61,7 @@ test("a text that has a zone, is a date in ISO 8601, or is no time gets no warni
   const texts = [
     ["2026", "2026-03", "2026-03-05", "+012026-03-05", "2026-03-05T10:00:00.5z", "2026-03-05 10:00-05:00", "soon", ""],
     ["Thu, 05 Mar 2026 10:00:00 GMT", "5 Mar 2026 10:00 +0100", "3/5/2026 10:00 PM -0500", "March 5, 2026 EST"],
-    ["Thu Mar 5 10:00:00 2026 +0100", "10:00 PM March 5, 2026 -0500"],
+    ["Thu Mar 5 10:00:00 2026 +0100", "10:00 PM March 5, 2026 -0500", "Thu Mar 5 10:00:00 2026\r\n +0100"],
   ].flat();
   expect(await warningsOf(`${JSON.stringify(texts)}.map(Date.parse)`, { solo: true })).toEqual([]);
 });
