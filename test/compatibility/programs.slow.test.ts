@@ -18,6 +18,7 @@ afterAll(() => project[Symbol.asyncDispose]());
 const PROGRAMS = {
   "4c49051": ["cluster", "machines", "key-value", "raft", "storage", "histories", "lab"],
   "90eb0ef": ["objects", "engines"],
+  ec3c4a1: ["checks"],
 };
 
 // Concurrent, since these programs mostly wait for elections and threads.
