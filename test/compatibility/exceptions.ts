@@ -125,10 +125,10 @@ export const EXCEPTIONS: readonly Exception[] = [
   {
     versions: ["e88c317", "3582db5", "90eb0ef"],
     reason:
-      "`migrate` may be undone and run up to four times if it reads a kept field's items from `old`, may write to " +
-      "a kept record that it reads there, or stores a frozen `old`. Only a further run reveals a write that restores the " +
-      "former value. A migration notices that if it prints, or changes a module's variable. Change nothing outside " +
-      "the object.",
+      "`migrate` may be undone and run up to four times if it reads a kept field through both sides, may write to " +
+      "a kept record that it reads from `old`, or stores a frozen `old`. Only a further run reveals a write that " +
+      "restores the former value. A migration notices that if it prints, or changes a module's variable. Change " +
+      "nothing outside the object.",
   },
   {
     versions: ["e88c317", "3582db5", "90eb0ef"],
@@ -138,12 +138,18 @@ export const EXCEPTIONS: readonly Exception[] = [
       "skip a write, it may get copies where it needs the items of `this`, or the reverse. Read the items from `this`.",
   },
   {
-    versions: ["3582db5", "90eb0ef"],
+    versions: ["3582db5", "90eb0ef", "ec3c4a1"],
     reason:
-      "If `migrate` adds a property or an element to an item and removes it again, `old` may show it meanwhile, without " +
-      "a warning. That is noticed only if a field of `old` is read or the item is copied meanwhile, or if the source " +
-      "has a `delete` and strict code adds it. Only the first 50 reads of `old` count, or as few as 8 in a large " +
-      "object. Refusing every new property would hide those of sloppy code. Add it to a copy.",
+      "If `migrate` adds an element to an item's list and removes it again, or sloppy code does so with a property, " +
+      "`old` may show it meanwhile, without a warning. Such a property is noticed only in a field's first record, " +
+      "while that field of `old` is read. Counting the keys of all records made large migrations hang. Add it to a copy.",
+  },
+  {
+    versions: ["ec3c4a1"],
+    reason:
+      "A `migrate` that reads a field only through `old` runs once, and gets copies. A write to them that restores " +
+      "the former value gives no warning. One that reads the field through both sides, and adds a property to an " +
+      "item or writes to a long list of primitives in it, gets copies and a warning, as in 90eb0ef3.",
   },
   {
     versions: ["e88c317", "90eb0ef"],
