@@ -63,7 +63,16 @@ export class ArchiveFiles {
     return bytes;
   }
 
-  /** Whether one request finds a file. A refusal counts as no failure, since a missing key may get a 403. */
+  /** Whether a file exists. It lists the file instead of reading it, since reading a missing key may get a 403. */
+  async has(name: string): Promise<boolean> {
+    const [folder = "", file = ""] = name.split("/");
+    for await (const found of this.list(folder, String, file.slice(0, -1))) {
+      if (found >= file) return found === file;
+    }
+    return false;
+  }
+
+  /** Whether a single request finds a file. Only true is certain: every failure gives false. */
   async probe(name: string): Promise<boolean> {
     return (await this.#bucket.get(name, this.#options.signal).catch(() => undefined)) !== undefined;
   }

@@ -46,7 +46,7 @@ export function recordLoss(files: ArchiveFiles, writers: Writers, { id }: BaseNa
 export async function recordedLoss(files: ArchiveFiles, writers: Writers, { id }: BaseName) {
   const missing = writers.searchOf(id)?.missing;
   if (missing === undefined) return undefined;
-  if (!(await files.probe(missing))) return new DamagedFile(`${files.url}/${missing}`, "is missing");
+  if (!(await files.has(missing))) return new DamagedFile(`${files.url}/${missing}`, "is missing");
   void writers.recordSearch({ base: id, missing: undefined });
   return undefined;
 }

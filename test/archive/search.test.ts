@@ -30,7 +30,10 @@ async function archiveOf(segments: number) {
 
 /** Replaces methods of the buckets that later runs open. */
 function override({ store }: World, methods: (bucket: Bucket) => Partial<Bucket>): void {
-  const open = store.bucket.bind(store);
+  // A later override wraps the earlier ones.
+  const open = vi.isMockFunction(store.bucket)
+    ? (vi.mocked(store.bucket).getMockImplementation() as typeof store.bucket)
+    : store.bucket.bind(store);
   const spy = vi.spyOn(store, "bucket").mockImplementation((sender, trustMs) => {
     const bucket = open(sender, trustMs);
     return sender === undefined ? bucket : { ...bucket, ...methods(bucket) };
@@ -107,6 +110,44 @@ describe("a loss", () => {
     expect(await script(world, directory)).toBe(true);
     expect([lossesIn(world).length, store.names("bases").length]).toEqual([1, 1]);
     expect(directory.writers[0]).not.toContain("missing");
+  });
+
+  test.each(["segment", "piece"] as const)("of a %s is not reported again after a failed request", async (kind) => {
+    const { world, directory, store, bringBack } = await afterLoss(kind);
+    bringBack();
+    const failed = new Set<string>();
+    override(world, (bucket) => {
+      function failOnce(request: string): void {
+        if (failed.has(request)) return;
+        failed.add(request);
+        throw bucketFailure(bucket.url, request, "the store is unavailable");
+      }
+      return {
+        async get(name, signal) {
+          failOnce(`read ${name}`);
+          return bucket.get(name, signal);
+        },
+        async *list(folder, after, signal, wantsMore) {
+          failOnce(`list ${folder} after ${after}`);
+          yield* bucket.list(folder, after, signal, wantsMore);
+        },
+      };
+    });
+    expect(await script(world, directory)).toBe(true);
+    expect([lossesIn(world).length, store.names("bases").length]).toEqual([1, 1]);
+  });
+
+  test("is repaired in a store that refuses to read a missing file", async () => {
+    const { world, directory, store } = await afterLoss("piece");
+    override(world, (bucket) => ({
+      async get(name, signal) {
+        const bytes = await bucket.get(name, signal);
+        if (bytes === undefined && name.startsWith("data/")) throw bucketFailure(bucket.url, `read ${name}`, "denied");
+        return bytes;
+      },
+    }));
+    expect(await script(world, directory)).toBe(true);
+    expect(store.names("bases")).toHaveLength(2);
   });
 
   test("does not concern a later base", async () => {
