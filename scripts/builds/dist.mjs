@@ -1,7 +1,7 @@
 // `dist` is a copy of the full build, which is made in the cache. So overlapping and killed builds cannot mix their
 // files, and `dist` is up to date exactly if it equals the cached build of the current source.
 import { randomUUID } from "node:crypto";
-import { cp, rename, rm } from "node:fs/promises";
+import { chmod, cp, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ensureBuild, reserveBuild } from "./cache.mjs";
@@ -54,4 +54,6 @@ async function build(folder) {
   await compile("tsconfig.build.json", dist);
   await trim(dist);
   await bundle(dist);
+  // Programs and links may start this file directly, and npm makes only the file in `bin` executable.
+  await chmod(join(dist, "cli/main.js"), 0o755);
 }

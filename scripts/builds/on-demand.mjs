@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { isDistCurrent, updateDist } from "./dist.mjs";
 import { ROOT } from "./inputs.mjs";
 import { isWithin } from "./is-within.mjs";
-import { exitWith, hasCompiler } from "./steps.mjs";
+import { exitWith, hasBuildTools } from "./steps.mjs";
 
 /** Builds `dist` if it is missing or stale. Exits if that fails. */
 export async function buildOnDemand() {
@@ -16,7 +16,7 @@ export async function buildOnDemand() {
 /** A built clone is left as it is if another project links to it, or if it is pruned or read-only. */
 function isDeployed() {
   if (!existsSync(join(ROOT, "dist/cli/main.js"))) return false;
-  return !isWithin(ROOT, process.cwd()) || !hasCompiler() || !isWritable(ROOT);
+  return !isWithin(ROOT, process.cwd()) || !hasBuildTools() || !isWritable(ROOT);
 }
 
 function isWritable(folder) {

@@ -6,15 +6,19 @@ import { promisify } from "node:util";
 import { ROOT } from "./inputs.mjs";
 
 const COMPILER = join(ROOT, "node_modules/typescript/bin/tsc");
+const BUNDLER = join(ROOT, "node_modules/rolldown");
 
-/** False before `npm ci`, and without the devDependencies. */
-export function hasCompiler() {
-  return existsSync(COMPILER);
+/**
+ * False before `npm ci`, and without the devDependencies. The compiler alone proves nothing: npm keeps it when it omits
+ * them, since it is an optional peer of valibot.
+ */
+export function hasBuildTools() {
+  return existsSync(COMPILER) && existsSync(BUNDLER);
 }
 
 /** @param project the path of a tsconfig.json, relative to the repository. */
 export async function compile(project, outDir, ...flags) {
-  if (!hasCompiler()) {
+  if (!hasBuildTools()) {
     throw new Error(
       "Cannot build flotilla from source: its devDependencies have to be installed first, with `npm ci`.",
     );

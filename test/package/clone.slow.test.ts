@@ -18,7 +18,9 @@ function installed() {
   onTestFinished(() => rmSync(temporary, { recursive: true }));
   const root = join(temporary, "my clone #1");
   const checkout = smallCheckout(root);
-  cpSync(join(root, "typescript"), join(root, "node_modules/typescript"), { recursive: true });
+  for (const tool of ["typescript", "rolldown"]) {
+    cpSync(join(root, tool), join(root, "node_modules", tool), { recursive: true });
+  }
   checkout.write("src/cli/main.js", ECHO);
   checkout.write("src/cli/bench/benches.js", 'export const BENCHES = [{ name: "throughput" }, { name: "reads" }];');
   const script = async (name: string, args: string[] = [], fault = "") => {
@@ -50,7 +52,8 @@ test("`npx flotilla` builds `dist` after a change, unless the clone is linked fr
   expect(await script("flotilla")).toBe("edited");
 
   write("src/cli/main.js", ECHO);
-  rmSync(join(root, "node_modules"), { recursive: true });
+  // `npm prune --omit=dev` keeps the compiler.
+  rmSync(join(root, "node_modules/rolldown"), { recursive: true });
   expect(await script("flotilla")).toBe("edited");
   rmSync(join(root, "dist"), { recursive: true });
   await expect(script("flotilla")).rejects.toThrow("with `npm ci`");

@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import { mkdir, mkdtemp, readdir, rm, utimes, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, rm, stat, utimes, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -37,7 +37,9 @@ it("is built once when a project installs it from git", async () => {
   await mkdir(project);
   await writeFile(join(project, "package.json"), "{}");
   await npm(project, "install", `git+file://${repository}`);
-  expect(await readdir(join(project, "node_modules/flotilla/dist"))).toEqual(["index.js"]);
+  expect(await readdir(join(project, "node_modules/flotilla/dist"))).toEqual(["cli", "index.js"]);
+  const { mode } = await stat(join(project, "node_modules/flotilla/dist/cli/main.js"));
+  if (process.platform !== "win32") expect(mode & 0o111).toBe(0o111);
   expect(checkout.builds()).toBe(1);
 });
 

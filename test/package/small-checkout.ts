@@ -11,8 +11,8 @@ eval(process.env.AFTER_COMPILING);
 `;
 
 /**
- * Writes a checkout with this package's scripts, an empty source, and steps that take no time. Its only dependency is
- * the folder `typescript`, so npm needs no network.
+ * Writes a checkout with this package's scripts, an empty source, and steps that take no time. Its only dependencies are
+ * the folders `typescript` and `rolldown`, so npm needs no network.
  */
 export function smallCheckout(root: string) {
   const log = `${root}.log`;
@@ -26,11 +26,13 @@ export function smallCheckout(root: string) {
   }
   for (const step of ["trim", "bundle-modules", "bundle-page"]) write(`scripts/${step}.mjs`);
   const { name, version, type, files, exports, scripts } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
-  const devDependencies = { typescript: "file:typescript" };
+  const devDependencies = { typescript: "file:typescript", rolldown: "file:rolldown" };
   write("package.json", JSON.stringify({ name, version, type, files, exports, scripts, devDependencies }));
   write("typescript/package.json", '{ "name": "typescript", "version": "1.0.0" }');
   write("typescript/bin/tsc", compiler(log));
+  write("rolldown/package.json", '{ "name": "rolldown", "version": "1.0.0" }');
   write("src/index.js");
+  write("src/cli/main.js");
   return {
     write,
     /** How often it was built since the last call, clones included. */
