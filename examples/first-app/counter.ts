@@ -5,6 +5,7 @@ export default class Counter {
   total = 0;
   apply(amount: number) {
     this.total += amount;
+    return this.total;
   }
   query() {
     return this.total;

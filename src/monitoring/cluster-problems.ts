@@ -74,7 +74,7 @@ function* replayProblems({ replays = [], replayDifference }: ClusterCondition): 
   }
   if (replayDifference !== undefined) {
     const advice = withCause("This warning lasts until the next start.", replayDifference);
-    yield warning("replay-differs", "A replay of the log has differed from the earlier run", advice);
+    yield warning("replay-differs", "A replay of the log has given other results than the earlier run", advice);
   }
 }
 

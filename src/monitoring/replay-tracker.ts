@@ -24,17 +24,26 @@ export interface ReplayNotice {
 }
 
 export interface ReplayTrackerOptions {
-  /** The last entry that a peer has applied. Undefined unless it is running and has committed entries to apply. */
-  readonly applying: (id: PeerId) => number | undefined;
+  /**
+   * The last entry that a peer has applied. Undefined unless the peer is applying committed entries.
+   * @param start the last entry that its state reflected when its thread started.
+   */
+  readonly applying: (id: PeerId, start: number) => number | undefined;
   readonly log: (level: "info" | "warn", line: RaftError) => void;
   readonly notify: (notice: ReplayNotice) => void;
+}
+
+/** A thread replays the entries after `start`, up to `end`. */
+interface Replay {
+  readonly start: number;
+  readonly end: number;
 }
 
 /** Reports the peers that take long to apply the log with which they started. Later entries are lag, not replay. */
 export class ReplayTracker {
   readonly #options: ReplayTrackerOptions;
   /** For each peer with a thread. `samples` counts the consecutive ones that have found it replaying. */
-  readonly #peers = new Map<PeerId, { readonly end: number; samples: number }>();
+  readonly #peers = new Map<PeerId, Replay & { samples: number }>();
   /** How many consecutive samples have found a long replay. */
   #longSamples = 0;
   #hasWarned = false;
@@ -43,9 +52,9 @@ export class ReplayTracker {
     this.#options = options;
   }
 
-  /** Notes where a peer's log ends. Only the first report of each thread counts. */
-  onLogEnd(id: PeerId, end: number): void {
-    if (!this.#peers.has(id)) this.#peers.set(id, { end, samples: 0 });
+  /** Notes which entries a peer has to replay. Only the first report of each thread counts. */
+  onReport(id: PeerId, { lastApplied, lastIndex }: { readonly lastApplied: number; readonly lastIndex: number }): void {
+    if (!this.#peers.has(id)) this.#peers.set(id, { start: lastApplied, end: lastIndex, samples: 0 });
   }
 
   onExit(id: PeerId): void {
@@ -55,7 +64,7 @@ export class ReplayTracker {
   /** Call once a second. */
   sample(): void {
     const { log, notify } = this.#options;
-    for (const [id, peer] of this.#peers) peer.samples = this.#progressOf(id, peer.end) ? peer.samples + 1 : 0;
+    for (const [id, peer] of this.#peers) peer.samples = this.#progressOf(id, peer) ? peer.samples + 1 : 0;
     const replays = this.current();
     const cause = replayCause(replays);
     if (cause === undefined && this.#longSamples === 0) return;
@@ -70,11 +79,11 @@ export class ReplayTracker {
   /** The long replays that are still in progress. */
   current(): ReplayProgress[] {
     const long = [...this.#peers].filter(([, { samples }]) => samples >= LONG_SAMPLES);
-    return long.flatMap(([id, { end }]) => this.#progressOf(id, end) ?? []);
+    return long.flatMap(([id, replay]) => this.#progressOf(id, replay) ?? []);
   }
 
-  #progressOf(id: PeerId, end: number): ReplayProgress | undefined {
-    const lastApplied = this.#options.applying(id);
+  #progressOf(id: PeerId, { start, end }: Replay): ReplayProgress | undefined {
+    const lastApplied = this.#options.applying(id, start);
     return lastApplied !== undefined && lastApplied < end ? { id, lastApplied, end } : undefined;
   }
 }

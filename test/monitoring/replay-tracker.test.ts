@@ -12,7 +12,7 @@ function tracked() {
     log: (level, { message }) => lines.push(`${level}: ${message.split(".")[0]}`),
     notify: ({ replays }) => notices.push(replays),
   });
-  tracker.onLogEnd("p1", 100);
+  tracker.onReport("p1", { lastApplied: 0, lastIndex: 100 });
   const sample = (...positions: (number | undefined)[]) => {
     for (applying of positions) tracker.sample();
   };
@@ -25,7 +25,7 @@ test.each([
   ["a peer that lags behind later entries", [50, 100, 200, 300, 400]],
 ])("%s is not reported", (_, positions) => {
   const { tracker, lines, notices, sample } = tracked();
-  tracker.onLogEnd("p1", 1_000);
+  tracker.onReport("p1", { lastApplied: 0, lastIndex: 1_000 });
   sample(...positions);
   expect([lines, notices]).toEqual([[], []]);
 });
@@ -45,7 +45,7 @@ test("a restarted peer replays up to the new end of its log, without a second wa
   const { tracker, lines, sample } = tracked();
   sample(10, 20, 30, undefined);
   tracker.onExit("p1");
-  tracker.onLogEnd("p1", 500);
+  tracker.onReport("p1", { lastApplied: 0, lastIndex: 500 });
   sample(100, 200, 300);
   expect(lines.at(-1)).toBe("info: the log is being replayed: p1 is at entry 300 of 500");
 });

@@ -8,15 +8,15 @@ import { startPatient, temporaryFolder } from "../fixtures/cluster.ts";
 const COUNTER = `export default class {
   version = 1; appliesSince = 1; total = 0;
   constructor(options) { this.options = options; }
-  apply(amount) { this.total += amount * this.options.factor; }
+  apply(amount) { this.total += amount * this.options.factor; return this.options.hidesTotal ? null : this.total; }
   query() { return this.total; }
   snapshot() { if (this.options.exits) process.exit(1); return Buffer.from(String(this.total)); }
   restore(chunks) { this.total = Number(Buffer.concat([...chunks]).toString()); }
 }`;
 const PATIENT = { timeoutMs: 60_000 };
 
-function counter(factor: number, exits = false) {
-  return { module: `data:text/javascript,${encodeURIComponent(COUNTER)}`, options: { factor, exits } };
+function counter(factor: number, others: { exits?: boolean; hidesTotal?: boolean } = {}) {
+  return { module: `data:text/javascript,${encodeURIComponent(COUNTER)}`, options: { factor, ...others } };
 }
 
 /** Starts a cluster, proposes some commands, and stops it when every peer has applied them. */
@@ -59,6 +59,17 @@ test("with staggered snapshots, each start of edited code warns, and both pieces
   expect([new Set(accepted.totals).size, accepted.problems, accepted.warnings]).toEqual([1, 0, []]);
 });
 
+test('other bytes alone are one warning and no problem, and "results" ignores them', async () => {
+  const directory = temporaryFolder();
+  const [original, edited] = [counter(1, { hidesTotal: true }), counter(2, { hidesTotal: true })];
+  await run({ directory, machine: original }, 5);
+  // A snapshot is due at once, and would keep the wrong totals.
+  const warned = await run({ directory, machine: edited, snapshotEvery: 1 });
+  expect(warned).toMatchObject({ problems: 0, warnings: [expect.stringContaining("snapshot has changed")] });
+  expect(await run({ directory, machine: original })).toEqual({ totals: [5, 5, 5], problems: 0, warnings: [] });
+  expect(await run({ directory, machine: edited, checkReplay: "results" })).toMatchObject({ warnings: [] });
+});
+
 test("the option turns the check off, and damaged evidence proves nothing", async () => {
   const options = { directory: temporaryFolder(), peers: 1 };
   const quiet = { totals: [4], problems: 0, warnings: [] };
@@ -71,7 +82,7 @@ test("the option turns the check off, and damaged evidence proves nothing", asyn
 
 test("a snapshot that ends its thread at the stop is not reported, and the results are recorded", async () => {
   const directory = temporaryFolder();
-  expect((await run({ directory, peers: 1, machine: counter(1, true) }, 2)).warnings).toEqual([]);
+  expect((await run({ directory, peers: 1, machine: counter(1, { exits: true }) }, 2)).warnings).toEqual([]);
   expect(existsSync(join(directory, "p1", "evidence"))).toBe(true);
 });
 

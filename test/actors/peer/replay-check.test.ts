@@ -1,4 +1,4 @@
-import { describe, expect, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { ReplayCheck, type ReplayCheckOptions } from "../../../src/actors/peer/replay-check.ts";
 import type { Evidence } from "../../../src/directory/evidence-file.ts";
 import { pack } from "../../../src/machine/codec.ts";
@@ -36,6 +36,7 @@ function start(rules: Rules = {}, options: Partial<ReplayCheckOptions> = {}, log
     id: "p1",
     coldStart: true,
     stuckMs: 10_000,
+    comparesState: true,
     found: undefined,
     replica,
     log: {
@@ -79,7 +80,7 @@ describe("the comparison", () => {
     ["other results with equal bytes", showsTotal, { result: (total) => ({ total }) }, undefined],
     ["bytes in another order", { bytes: text("ab") }, { bytes: text("ba") }, undefined],
     ["another order and other results", { bytes: text("ab") }, { ...showsTotal, bytes: text("ba") }, /other results/],
-    ["only other bytes", {}, { factor: 2 }, /entries 1 to 3 on p1 .* may only be a new format/],
+    ["only other bytes", {}, { factor: 2 }, /^the state's snapshot has changed: .*entries 1 to 3 on p1/],
     ["binary bytes", { bytes: () => Uint8Array.of(255) }, { bytes: () => Uint8Array.of(254) }, undefined],
     ["a snapshot that has begun to throw", {}, { bytes: () => JSON.parse("") }, undefined],
     ["a snapshot with the time", { bytes: () => text(`${commandTime()}`)() }, { bytes: text("300") }, undefined],
@@ -92,9 +93,47 @@ describe("the comparison", () => {
     const found = evidenceOf(showsTotal, false);
     const changed = { ...showsTotal, factor: 2 };
     expect(replay(found, showsTotal).warnings).toEqual([]);
-    expect(replay(found, changed).warnings[0]).toContain("version of Node.js are the same");
+    expect(replay(found, changed).warnings[0]).toMatch(/^the results have changed: .* earlier run. The code/);
     const moved = { ...found, environment: { ...found.environment, timeZone: "Mars/Olympus" } };
     expect(replay(moved, changed).warnings[0]).toContain("The time zone has changed from Mars/Olympus to");
+  });
+
+  test.each([showsTotal, {}])("both warnings name a changed time zone, and advise against a snapshot: %#", (rules) => {
+    const found = evidenceOf(rules);
+    const moved = { ...found, environment: { ...found.environment, timeZone: "Mars/Olympus" } };
+    const [warning] = replay(moved, { ...rules, factor: 2 }).warnings;
+    expect(warning).toMatch(/entries 1 to 3.*time zone has changed from Mars.*stop without calling snapshot\(\)/);
+  });
+
+  test("a match records the present results, which a restart after a kill compares", () => {
+    const reshaped = { result: (total: number) => ({ total }) };
+    const accepted = replay(evidenceOf(showsTotal), reshaped).written.at(-1) as Evidence;
+    expect(replay(accepted, reshaped).warnings).toEqual([]);
+    expect(replay(accepted, { ...reshaped, factor: 2 }).warnings).toHaveLength(1);
+  });
+
+  test("without comparesState, snapshot is never called, and the results are still compared", () => {
+    const quiet = start({ factor: 2 }, { found: evidenceOf(), comparesState: false });
+    quiet.play();
+    quiet.check.stop(true);
+    expect([quiet.warnings, quiet.snapshot.mock.calls]).toEqual([[], []]);
+    const loud = start({ ...showsTotal, factor: 2 }, { found: evidenceOf(showsTotal), comparesState: false });
+    loud.play();
+    expect(loud.warnings).toHaveLength(1);
+  });
+
+  test("works if the module has made Intl.DateTimeFormat throw", () => {
+    const found = evidenceOf(showsTotal);
+    const spy = vi.spyOn(Intl, "DateTimeFormat").mockImplementation(
+      class {
+        constructor() {
+          throw new TypeError("pass a locale");
+        }
+      } as never,
+    );
+    onTestFinished(() => spy.mockRestore());
+    expect(evidenceOf().environment.timeZone).toBe("unknown");
+    expect(replay(found, { ...showsTotal, factor: 2 }).warnings).toEqual([expect.not.stringContaining("time zone")]);
   });
 
   test.each([{ base: 1 }, { index: 4 }, { term: 2 }, { time: 1 }, { version: 0 }])(

@@ -30,11 +30,39 @@ test("an error counts by its name", () => {
   expect(thrown("RangeError", "one")).not.toBe(digest("RangeError"));
 });
 
-test.each([numbers, fields])("more than 64 values count by type and length: %#", (make) => {
+test.each([numbers, fields])("more than 64 values count by their type: %#", (make) => {
   expect(digest(make(64))).not.toBe(digest(make(64, 1)));
   expect(digest(make(65))).toBe(digest(make(65, 1)));
-  expect(digest(make(65))).not.toBe(digest(make(66)));
+  expect(digest(numbers(65))).not.toBe(digest(numbers(66)));
   expect(digest(numbers(65))).not.toBe(digest(fields(65)));
+});
+
+test.each([0, 100])("the keys of a large record are listed once, also if %i fields are undefined", (unset) => {
+  const record: Record<string, unknown> = fields(1_000);
+  for (let at = 0; at < unset; at++) Object.assign(record, { [at]: undefined, [999 - at]: undefined });
+  let listings = 0;
+  const counted = new Proxy(record, {
+    ownKeys(target) {
+      listings++;
+      return Reflect.ownKeys(target);
+    },
+  });
+  for (let count = 0; count < 5; count++) expect(digest({ count, counted })).toBe(digest(counted));
+  expect(listings).toBe(1);
+});
+
+test("a record that has shrunk has the digest of an equal one that was never large", () => {
+  const record: Record<string, unknown> = fields(100);
+  for (let at = 0; at < 100; at++) {
+    expect(digest(record)).toBe(digest({ ...record }));
+    if (at % 2 === 0) delete record[(at * 37) % 100];
+    else record[(at * 37) % 100] = undefined;
+  }
+});
+
+test("a very long string counts only by its length", () => {
+  expect(digest("a".repeat(70_000))).toBe(digest("b".repeat(70_000)));
+  expect(digest("a".repeat(70_000))).not.toBe(digest("a".repeat(70_001)));
 });
 
 test("a cycle and a getter that throws have digests", () => {
