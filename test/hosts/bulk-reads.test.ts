@@ -1,10 +1,12 @@
+import * as grpc from "@grpc/grpc-js";
 import { expect, it } from "vitest";
 import { NODE_CLOCK } from "../../src/base/clock.ts";
 import { EtcdError } from "../../src/etcd/errors.ts";
+import { hasBulkWindow } from "../../src/hosts/channel-options.ts";
 import { RetryingClient } from "../../src/hosts/etcd.ts";
 import { Failover, type MemberLinks } from "../../src/hosts/failover.ts";
 
-it("only large reads get the large window, and not while the link is slow", async () => {
+it("only the large reads of a start get the large window, and not while the link is slow", async () => {
   const windows: string[] = [];
   let timeouts = 0;
   const call = async (_member: number, _method: string, _request: object, _timeoutMs: number, isBulk: boolean) => {
@@ -14,11 +16,18 @@ it("only large reads get the large window, and not while the link is slow", asyn
   };
   const etcd = new Failover({ count: 1, call } as unknown as MemberLinks, NODE_CLOCK, 0);
   const requests = new RetryingClient(etcd, { ...NODE_CLOCK, now: () => 0 }, new AbortController().signal);
+  await requests.call("Range", {}, true);
+  requests.readsInBulk = true;
   await requests.call("Range", {});
   await requests.call("Txn", {}, true);
-  expect(windows.splice(0)).toEqual(["default", "default"]);
+  expect(windows.splice(0)).toEqual(["default", "default", "default"]);
   timeouts = 1;
   await requests.call("Range", {}, true);
   await requests.call("Range", {}, true);
   expect(windows).toEqual(["large", "default", "large"]);
+});
+
+it("the large window is used with the installed grpc-js, and not with the exports of 1.13", () => {
+  const { ServerMetricRecorder: _, ...earlier } = grpc;
+  expect([hasBulkWindow(grpc), hasBulkWindow(earlier)]).toEqual([true, false]);
 });

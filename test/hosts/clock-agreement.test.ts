@@ -103,3 +103,41 @@ it("does not step beside a host of an earlier version", async () => {
   ahead = { a: HOUR };
   expect([await hoursAhead(host, 20_000), host.warnings]).toEqual([0, SLEWED]);
 });
+
+it.each([[["a"]], [["a", "b"]]])("gives the first command after a suspend of %j the new time", async (names) => {
+  const hosts: SimHost[] = [];
+  for (const name of names) hosts.push(await start(name));
+  await time.pass(100);
+  for (const name of names) ahead[name] = HOUR;
+  expect(await hoursAhead(hosts[0] as SimHost, 0)).toBe(1);
+});
+
+it("forgets a wrong clock that was corrected while no command came", async () => {
+  const host = await start("a");
+  await hoursAhead(host);
+  ahead = { a: HOUR };
+  await time.pass(20_000);
+  ahead = {};
+  expect([await hoursAhead(host), host.warnings]).toEqual([0, []]);
+});
+
+it("two hosts with one wrong clock do not confirm each other after the right one has left", async () => {
+  const right = await start("a");
+  const wrong = [await start("b"), await start("c")];
+  await hoursAhead(right);
+  ahead = { b: HOUR, c: HOUR };
+  await time.pass(5_000);
+  await time.settled(right.stop());
+  for (const host of wrong) expect([await hoursAhead(host), host.warnings]).toEqual([0, SLEWED]);
+});
+
+it("an idle host writes nothing to etcd while the clocks differ", async () => {
+  await start("a");
+  await start("b");
+  ahead = { a: 20_000 };
+  await time.pass(5_000);
+  const reports = () => etcd.read(new Layout(PREFIX).hosts).kvs.map((kv) => kv.mod_revision);
+  const before = reports();
+  await time.pass(20_000);
+  expect(reports()).toEqual(before);
+});

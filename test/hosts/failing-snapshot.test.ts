@@ -100,6 +100,20 @@ describe("a snapshot() that throws", () => {
     ]);
   });
 
+  it.each([1, 2])("only in call %i refuses no deploy", async (failing) => {
+    let calls = 0;
+    const old = await start(sum(V1, () => void (++calls === failing && fail())));
+    await add(old, 1);
+    const next = launch(sum({ version: 2, appliesSince: 2 }));
+    let acknowledged = 1;
+    while (time.now < 30_000 && !next.isUp) {
+      if (old.failure === undefined && "result" in (await add(old, 1))) acknowledged++;
+      else await time.pass(10);
+    }
+    expect([next.failure, old.snapshotFailures]).toMatchObject([undefined, [THREW]]);
+    expect(await add(next, 1)).toEqual({ result: acknowledged + 1 });
+  });
+
   it.each([
     [V1, { version: 2, appliesSince: 2 }],
     [{ version: 1 }, { version: 2 }],
@@ -122,4 +136,36 @@ it("a snapshot() that outlasts the lease is stored, if no other host has begun o
   await add(host, 5);
   await time.settled(host.stop());
   expect([has(layout.manifest), calls]).toEqual([true, 1]);
+});
+
+describe("a snapshot() that hangs", () => {
+  /** Leaves a command in the log, and the key and the lock of a host whose app keeps renewing its lease. */
+  async function hang(): Promise<void> {
+    const old = await start({ ...sum(V1), stuckMs: 600_000 });
+    await add(old, 1);
+    const [report] = etcd.read(layout.hosts).kvs;
+    old.kill();
+    // A report in flight would attach the key to the lease again.
+    await time.pass(1_000);
+    etcd.change("Put", { key: report?.key as string, value: report?.value as Uint8Array });
+    etcd.change("Put", { key: layout.lock, value: Buffer.from("h1") });
+  }
+
+  it("delays a release that may replay the log by 10 s, whatever stuckMs is, and loses its lock", async () => {
+    await hang();
+    const next = launch(sum({ version: 2, appliesSince: 1 }));
+    await time.pass(9_000);
+    expect(next.isUp).toBe(false);
+    await time.until(() => next.isUp, 5_000, "the takeover");
+    expect(await add(next, 1)).toEqual({ result: 2 });
+    await time.settled(next.stop());
+    expect([has(layout.manifest), has(layout.lock)]).toEqual([true, false]);
+  });
+
+  it("is awaited by a release that may not replay the log", async () => {
+    await hang();
+    const next = launch(sum({ version: 2, appliesSince: 2 }));
+    await time.pass(100_000);
+    expect([next.isUp, next.failure]).toEqual([false, undefined]);
+  });
 });

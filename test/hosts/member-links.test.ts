@@ -9,11 +9,13 @@ import { expect, it, onTestFinished } from "vitest";
 import { CODES, EtcdError, refusal } from "../../src/etcd/errors.ts";
 import { type Fields, METHODS, type MethodName } from "../../src/etcd/proto/messages.ts";
 import { encode } from "../../src/etcd/proto/protobuf.ts";
+import { REQUEST_TIMEOUT_MS } from "../../src/hosts/etcd.ts";
 import { Members } from "../../src/hosts/members.ts";
 import { at } from "../../src/hosts/move.ts";
 import { parseEtcdOptions } from "../../src/hosts/options.ts";
 
 const TIMEOUT_MS = 60_000;
+const DEADLINE = new EtcdError("DEADLINE_EXCEEDED", "no answer in time");
 const SERVICES = { Authenticate: "Auth", Range: "KV", Txn: "KV", Defragment: "Maintenance", Watch: "Watch" } as const;
 
 /** A member whose answers are scripted, and a connection to it with a user. The n-th login gets the token "n". */
@@ -112,18 +114,29 @@ it("a user needs no token while etcd has no authentication", async () => {
 });
 
 it("a token with which requests hang is replaced, as after a restore", async () => {
-  const { members, hanging, calls, call } = await setUp();
+  const { members, next, calls, call } = await setUp();
   await call("Txn");
-  hanging.add("Range 1");
-  await expect.poll(() => members.call(0, "Range", {}, 100), { timeout: TIMEOUT_MS }).toBeDefined();
-  expect(calls).toContain("Range 2");
+  next.set("Range", DEADLINE);
+  await expect(members.call(0, "Range", {}, REQUEST_TIMEOUT_MS)).rejects.toMatchObject({ code: DEADLINE.code });
+  await expect.poll(() => call("Txn").then(() => calls), { timeout: TIMEOUT_MS }).toContain("Txn 2");
+});
+
+it("a slow member that misses a short deadline causes no login", async () => {
+  const { members, next, calls, call } = await setUp();
+  await call("Txn");
+  next.set("Range", DEADLINE);
+  await expect(members.call(0, "Range", {}, REQUEST_TIMEOUT_MS - 1)).rejects.toMatchObject({ code: DEADLINE.code });
+  await call("Txn");
+  await call("Txn");
+  expect(calls).toEqual(["Authenticate", "Txn 1", "Range 1", "Txn 1", "Txn 1"]);
 });
 
 it("a silent member does not cost the token", async () => {
-  const { members, hanging, calls, call } = await setUp();
+  const { next, hanging, calls, call } = await setUp();
   await call("Txn");
-  hanging.add("Range 1").add("Range");
-  await expect(members.call(0, "Range", {}, 50)).rejects.toMatchObject({ code: "DEADLINE_EXCEEDED" });
+  next.set("Range", DEADLINE);
+  hanging.add("Range");
+  await expect(call("Range")).rejects.toMatchObject({ code: "DEADLINE_EXCEEDED" });
   await call("Txn");
   expect(calls.filter((name) => name.startsWith("Txn"))).toEqual(["Txn 1", "Txn 1"]);
 });

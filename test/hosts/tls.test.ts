@@ -3,6 +3,8 @@ import { once } from "node:events";
 import { createSecureServer } from "node:http2";
 import { type AddressInfo, isIP } from "node:net";
 import { networkInterfaces } from "node:os";
+import { PassThrough } from "node:stream";
+import { connect } from "node:tls";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { Members } from "../../src/hosts/members.ts";
 import { parseEtcdOptions } from "../../src/hosts/options.ts";
@@ -19,7 +21,7 @@ async function request(ip: string, names: string): Promise<Error> {
   const server = createSecureServer({ key: pem, cert: pem });
   server.on("secureConnection", ({ servername }) => (name = servername || ""));
   server.on("stream", (stream) => {
-    const message = isIP(name) === 0 ? "connected" : "the server name is an address";
+    const message = `connected as ${name}`;
     stream.resume().respond({ "grpc-status": 12, "grpc-message": message }, { endStream: true });
   });
   await once(server.listen(0, ip), "listening");
@@ -37,9 +39,22 @@ async function request(ip: string, names: string): Promise<Error> {
   );
 }
 
+/** Whether this Node.js throws for an IP address as the server name. */
+function refusesAddress(): boolean {
+  const socket = new PassThrough();
+  try {
+    connect({ socket, servername: "127.0.0.1" })
+      .on("error", () => {})
+      .destroy();
+    return false;
+  } catch {
+    return true;
+  }
+}
+
 describe.skipIf(!isInstalled("openssl")).each(["127.0.0.1", ...(hasIpv6 ? ["::1"] : [])])("TLS to %s", (ip) => {
-  it("accepts a certificate for that address, and does not send it as the server name", async () => {
-    expect((await request(ip, `IP:${ip}`)).message).toBe("connected");
+  it("accepts a certificate for that address, and sends a placeholder name only if Node.js needs one", async () => {
+    expect((await request(ip, `IP:${ip}`)).message).toBe(`connected as ${refusesAddress() ? "etcd.invalid" : ip}`);
   });
 
   it("refuses a certificate for other addresses and names", async () => {
