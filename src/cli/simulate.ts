@@ -149,7 +149,9 @@ function formatReport(report: SimulationReport, wallSeconds: number, machine: st
   for (const kind of ["commands", "queries"] as const) {
     lines.push(`  ${kind}: ${report[kind].succeeded} succeeded, ${report[kind].threw} threw`);
   }
-  if (report.soloCalls > 0) lines.push(`  calls in solo runs: ${report.soloCalls}`);
+  if (report.soloCalls > 0) {
+    lines.push(`  calls in solo runs: ${report.soloCalls}`, `  longest solo run: ${report.longestSoloRun} commands`);
+  }
   return `${lines.join("\n")}\n`;
 }
 

@@ -1,4 +1,5 @@
 import { withReadings } from "../../machine/replace-clocks.ts";
+import { callerFile } from "./caller-file.ts";
 import { Pulse } from "./pulse.ts";
 
 // Finds calls by which `apply` reads the local time zone. All replicas of a simulation share one zone, so no comparison
@@ -12,7 +13,10 @@ const FIELDS = ["FullYear", "Year", "Month", "Date", "Hours", "Minutes"].flatMap
   `get${name}`,
   `set${name}`,
 ]);
-const ALWAYS_LOCAL = [...FIELDS, "getDay", "getTimezoneOffset", "toString", "toDateString", "toTimeString"];
+/** `toString` is left out, since libraries compare it with "Invalid Date" even when they work in UTC. */
+const ALWAYS_LOCAL = [...FIELDS, "getDay", "getTimezoneOffset", "toDateString", "toTimeString"];
+/** The functions of `Temporal.Now` whose only parameter is a zone. */
+const NOW_IN_ZONE = ["zonedDateTimeISO", "plainDateTimeISO", "plainDateISO", "plainTimeISO"];
 const TO_LOCALE = ["toLocaleString", "toLocaleDateString", "toLocaleTimeString"];
 const FORMATS = ["format", "formatToParts", "formatRange", "formatRangeToParts"];
 /** `Date` reads these texts in UTC, and any other without a zone in the local one. */
@@ -37,7 +41,14 @@ const SOURCES: readonly Source[] = [
     FORMATS,
     ({ self }) => localFormats.has(self as object),
   ],
+  ["Temporal.Now.% without a zone", temporalNow, NOW_IN_ZONE, ({ args }) => args[0] === undefined],
+  ["Temporal.Now.%", temporalNow, ["timeZoneId"], () => true],
 ];
+
+/** Empty before Node.js 26, unless a polyfill provides it. */
+function temporalNow(): object {
+  return (globalThis as { Temporal?: { Now?: object } }).Temporal?.Now ?? {};
+}
 
 function lacksZone([, options]: readonly unknown[]): boolean {
   return (options as Intl.DateTimeFormatOptions | undefined)?.timeZone === undefined;
@@ -80,6 +91,7 @@ function spyOn(owner: object, member: string, onCall: (call: Call) => void): () 
 
 /** Finds the first call of one run by which `apply` reads the local time zone. */
 export class LocalTimeWatch {
+  /** The call, and the file that has made it. */
   #called: string | undefined;
 
   /** Watches a synchronous part of the run. Other code of this thread, such as another run, is never watched. */
@@ -103,8 +115,8 @@ export class LocalTimeWatch {
   addWarning<Result extends { readonly warnings?: readonly string[] }>(result: Result): Result {
     if (this.#called === undefined) return result;
     const warning =
-      `apply called ${this.#called}, which depends on the local time zone\n` +
-      "    A replay in another zone may differ. Use Date.UTC and the UTC methods, or give a timeZone or an offset.";
+      `apply called ${this.#called}, so its result may depend on the local time zone\n` +
+      "    If it does, a replay in another zone differs. Use Date.UTC and the UTC methods, or give a zone or an offset.";
     return { ...result, warnings: [...(result.warnings ?? []), warning] };
   }
 
@@ -115,6 +127,8 @@ export class LocalTimeWatch {
   }
 
   #note(called: string): void {
-    if (Pulse.current.current.call === "apply") this.#called ??= called;
+    if (this.#called !== undefined || Pulse.current.current.call !== "apply") return;
+    const file = callerFile();
+    this.#called = file === undefined ? called : `${called} in ${file}`;
   }
 }

@@ -141,6 +141,8 @@ export interface SimulationReport {
   readonly queries: CallCounts;
   /** How many commands and queries the solo runs have made. */
   readonly soloCalls: number;
+  /** How many commands the longest solo run has made. Costly runs end early, and later with a longer `forMs`. */
+  readonly longestSoloRun?: number;
   /** The seeds that failed, in ascending order. */
   readonly failures: readonly SimulationFailure[];
   /**
@@ -233,7 +235,8 @@ function reportOf(search: SeedSearch, failures: readonly SimulationFailure[]): S
   if (search.hasUncalledCheck && failures.length === 0) warnings.push(CHECK_NOT_CALLED);
   const seeds = new Set(results.map(({ seed }) => seed)).size;
   const soloCalls = solo.reduce((sum, { completed }) => sum + completed, 0);
-  return { seeds, seconds, commands, queries, soloCalls, deaths, failures, warnings };
+  const longestSoloRun = solo.reduce((most, { commands }) => Math.max(most, commands.succeeded + commands.threw), 0);
+  return { seeds, seconds, commands, queries, soloCalls, longestSoloRun, deaths, failures, warnings };
 }
 
 /** Checks the options, and fills in the defaults. @throws RaftError `ERR_INVALID_OPTION` */

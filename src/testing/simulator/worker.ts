@@ -94,7 +94,7 @@ export async function execute(setup: Setup, simulated: Simulated, run: Run): Pro
     const { createMachine, workload } = simulated;
     const { solo: length, keep, times } = reduction;
     const { soloDate: date = setup.soloDate, invariant } = run;
-    const plan = { seed, length, keep, times, date, compareResults, invariant };
+    const plan = { seed, length, forMs: setup.plan.forMs, keep, times, date, compareResults, invariant };
     const { result, steps } = localTime.during(() => new SoloRun(createMachine, workload, plan).play());
     const needsSteps = record !== undefined || result.violation !== undefined;
     const hasCheck = typeof workload.check === "function";

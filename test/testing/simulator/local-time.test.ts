@@ -1,6 +1,9 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
 import { markLocalFormats } from "../../../src/testing/simulator/local-time.ts";
 import { type SimulateOptions, simulate } from "../../../src/testing/simulator/simulate.ts";
+import { temporaryFolder } from "../../actors/fixtures/cluster.ts";
 
 const SHORT = { seeds: [1, 2], forMs: 300, threads: 0 } as const;
 
@@ -34,14 +37,16 @@ async function warningsOf(expression: string, options: SimulateOptions = {}): Pr
   return warnings.filter((warning) => !warning.startsWith("simulation.check was never called"));
 }
 
-const naming = (called: string) => [expect.stringContaining(`apply called ${called}, which depends on the local`)];
+const naming = (called: string) => [
+  expect.stringContaining(`apply called ${called} in a data: URL, so its result may depend on the local time zone`),
+];
 
 test.each([
   ["date.getHours()", "Date.prototype.getHours"],
   ["date.getDay()", "Date.prototype.getDay"],
   ["date.setDate(1)", "Date.prototype.setDate"],
   ["date.getTimezoneOffset()", "Date.prototype.getTimezoneOffset"],
-  ["String(date)", "Date.prototype.toString"],
+  ["[date.toString() === 'Invalid Date', date.getHours()]", "Date.prototype.getHours"],
   ["date.toDateString()", "Date.prototype.toDateString"],
   ["date.toLocaleDateString('en', {})", "Date.prototype.toLocaleDateString without a timeZone"],
   ["local.format(date)", "format of an Intl.DateTimeFormat without a timeZone"],
@@ -55,6 +60,28 @@ test.each([
   ["Date.parse('2026/03/05')", "Date.parse with a time that has no offset"],
 ])("a solo run warns of %s", async (expression, called) => {
   expect(await warningsOf(expression, { solo: true })).toEqual(naming(called));
+});
+
+describe.skipIf(!("Temporal" in globalThis))("Temporal.Now", () => {
+  test.each(["zonedDateTimeISO", "plainDateTimeISO", "plainDateISO", "plainTimeISO"])(
+    "%s gets a warning only without a zone",
+    async (name) => {
+      expect(await warningsOf(`String(Temporal.Now.${name}())`)).toEqual(naming(`Temporal.Now.${name} without a zone`));
+      expect(await warningsOf(`String(Temporal.Now.${name}("UTC"))`)).toEqual([]);
+    },
+  );
+
+  test("timeZoneId gets a warning, and instant none", async () => {
+    expect(await warningsOf("Temporal.Now.timeZoneId()")).toEqual(naming("Temporal.Now.timeZoneId"));
+    expect(await warningsOf("String(Temporal.Now.instant())")).toEqual([]);
+  });
+});
+
+test("the warning names the file of a library that has made the call", async () => {
+  const library = join(temporaryFolder(), "hours.cjs");
+  writeFileSync(library, "module.exports = (date) => [date].map((one) => one.getHours());");
+  const call = `process.getBuiltinModule("module").createRequire(${JSON.stringify(library)})("./hours.cjs")(date)`;
+  expect(await warningsOf(call, { solo: true })).toEqual([expect.stringMatching(/getHours in .*hours\.cjs, so/)]);
 });
 
 test("a text that has a zone, is a date in ISO 8601, or is no time gets no warning", async () => {
@@ -78,7 +105,7 @@ test("a report has one warning, though its runs meet different methods first", a
 describe.each(["UTC", "Asia/Kolkata"])("in the zone %s", (zone) => {
   const INDEPENDENT = `[
     date, command, date.getUTCHours(), date.setUTCDate(1), date.getSeconds(), date.toISOString(), date.toUTCString(),
-    JSON.stringify(date), inspect(date), structuredClone(date), new Date(date), new Date(), Date.UTC(2026, 0),
+    JSON.stringify(date), inspect(date), String(date) === "Invalid Date", structuredClone(date), new Date(date), new Date(), Date.UTC(2026, 0),
     date.toLocaleString("en", { timeZone: "UTC" }), tokyo.format(date), tokyo.formatToParts(date), date < command,
     new Date("2026-01-01"), new Date("2026-01-01T10:00Z"), Date.parse("2026-01-01T10:00:00-05:00"),
   ]`;

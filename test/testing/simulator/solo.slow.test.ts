@@ -72,7 +72,11 @@ it("leaves the counts and the results of passing clusters as they are", async ()
   const run = async (solo?: boolean) => {
     const hashes: string[] = [];
     const onResult: SimulateOptions["onResult"] = ({ hash }) => hashes.push(hash);
-    const { soloCalls, ...report } = await simulate({ ...HERE, forMs: 500, machine: holds({}), solo, onResult });
+    const {
+      soloCalls,
+      longestSoloRun: _,
+      ...report
+    } = await simulate({ ...HERE, forMs: 500, machine: holds({}), solo, onResult });
     return { soloCalls, rest: { report, hashes } };
   };
   const [both, clusters, alone] = [await run(), await run(false), await run(true)];

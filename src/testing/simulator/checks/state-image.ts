@@ -57,15 +57,13 @@ export function compareImages(one: StateImage, other: StateImage, tolerance?: To
     if (withoutOrder(first.value) === withoutOrder(second.value)) return undefined;
     return compareValues(first.value, alignedTo(first.value, second.value));
   }
-  if (isUtf8(mine) && isUtf8(theirs) && !mine.includes(0)) {
-    if (!tolerance.isOrdered && isPermutation(mine, theirs)) return undefined;
-    return compareValues(mine.toString(), theirs.toString());
-  }
-  if (isPermutation(mine, theirs)) return undefined;
-  // A binary format may have a short and a long form of a value, and write the one that the value has in memory.
+  const isText = isUtf8(mine) && isUtf8(theirs) && !mine.includes(0);
+  const areAlike = isText && tolerance.isOrdered ? equalBytes : isPermutation;
+  if (areAlike(mine, theirs)) return undefined;
+  // A format may have several forms of one state, such as a journal and its folded form, and `restore` may choose one.
   const rewrite = (snapshot: Uint8Array) => decompress(restoredSnapshot(snapshot, tolerance.createMachine()));
-  if (mine.length !== theirs.length && isPermutation(rewrite(one), rewrite(other))) return undefined;
-  return compareValues(mine, theirs);
+  if (mine.length !== theirs.length && areAlike(rewrite(one), rewrite(other))) return undefined;
+  return isText ? compareValues(mine.toString(), theirs.toString()) : compareValues(mine, theirs);
 }
 
 function fieldsOf(image: StateImage): unknown {

@@ -6,6 +6,8 @@ const WORK_PER_COMMAND = 2_000;
 const WORK_PER_STATE_BYTE = 1 / 16;
 /** The work of one read of `earlier`. It is high, since a workload may go on to scan what it has read. */
 const WORK_PER_READ = 16;
+/** Beyond this `forMs`, the default, the budget grows in proportion. */
+const USUAL_FOR_MS = 60_000;
 /** A run has at least this many commands, whatever they cost. */
 const MIN_COMMANDS = 30;
 
@@ -16,9 +18,12 @@ export class Budget {
   /** The size of the last snapshot. */
   #stateBytes = 0;
 
-  /** @param length the number of commands that the run would have without a budget. */
-  constructor(length: number) {
-    this.#left = length * WORK_PER_COMMAND;
+  /**
+   * @param length the number of commands that the run would have without a budget.
+   * @param forMs see `SimulateOptions`.
+   */
+  constructor(length: number, forMs: number) {
+    this.#left = length * WORK_PER_COMMAND * Math.max(1, forMs / USUAL_FOR_MS);
   }
 
   get isSpent(): boolean {

@@ -5,15 +5,19 @@ import type { createRunner } from "../runner.ts";
 import { type Reduction, removeChunks } from "../shrink.ts";
 import { BEGIN_MS } from "../sim-clock.ts";
 import type { Run, Setup } from "../worker.ts";
+import { cutCoarsely } from "./coarse-cuts.ts";
 import { describeStep } from "./describe-step.ts";
 import { drawSteps, type SoloStep } from "./steps.ts";
 
 /**
- * How many steps the attempts to shrink a run may take together. Starting a run or a new thread counts as steps too.
+ * How many steps the coarse cuts of a run may take together, and the finer attempts after them. Starting a run or a new
+ * thread counts as steps too.
  */
 const MAX_STEPS = 40_000;
 const STEPS_PER_RUN = 20;
 const STEPS_PER_THREAD = 2_000;
+/** A failure with more steps is first cut coarsely. */
+const LONG_FAILURE = 64;
 /** How many steps a trace has by default. */
 const TRACE_LINES = 60;
 
@@ -69,14 +73,20 @@ export async function investigateSolo(
 async function shrinkSteps(failed: Played, play: Play): Promise<Played> {
   let best = failed;
   let budget = MAX_STEPS;
+  let hasHung = false;
   const attempt = async (keep: readonly number[]) => {
     if (budget <= 0) return undefined;
     const next = await play({ ...partOf(best.steps), keep });
     budget -= costOf(next);
+    hasHung = hangs(next);
     if (!failsAlike(next, failed)) return undefined;
     best = next;
     return partOf(best.steps).keep;
   };
+  if (best.steps.length > LONG_FAILURE) {
+    await cutCoarsely(best.steps, async (fewer) => (await attempt(partOf(fewer).keep)) && best.steps);
+    if (!hasHung) budget = MAX_STEPS;
+  }
   let before: number;
   do {
     before = best.steps.length;

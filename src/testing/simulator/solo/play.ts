@@ -28,6 +28,8 @@ export interface SoloPlan {
   readonly seed: number;
   /** The number of commands that the whole run draws. */
   readonly length: number;
+  /** See `SimulateOptions`. It sets the run's budget. */
+  readonly forMs: number;
   /** See `Reduction`. Default: all steps. */
   readonly keep?: readonly number[] | undefined;
   /** See `Reduction`. */
@@ -58,14 +60,14 @@ export class SoloRun {
   #unsent: { index: number; applied: Applied } | undefined;
 
   constructor(createMachine: () => AnyStateMachine, workload: Workload, plan: SoloPlan) {
-    const { seed, length, keep, date, compareResults, invariant } = plan;
+    const { seed, length, forMs, keep, date, compareResults, invariant } = plan;
     const all = drawSteps(seed, length);
     this.#createMachine = createMachine;
     this.#workload = workload;
     this.#plan = plan;
     this.#planned = keep?.flatMap((at) => all[at] ?? []) ?? all;
     this.#clock = new SoloClock(seed, length, all.at(-1)?.atMs ?? 0, date);
-    this.#budget = new Budget(length);
+    this.#budget = new Budget(length, forMs);
     const machines = { createMachine, compareResults, samplesLargeStates: true };
     this.#states = new States(invariant === "last" ? machines : { ...machines, workload }, (found) => {
       this.#reported ??= found;

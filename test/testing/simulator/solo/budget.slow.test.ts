@@ -29,6 +29,18 @@ it.each([
   }
 });
 
+it("the report has the length of the longest run, which a longer forMs raises", async () => {
+  const longest = async (forMs: number) => {
+    // This seed has a run of 10,000 commands with either duration.
+    const options = { ...SOLO, machine: moduleOf({ workload: SCAN }), seeds: [84, 84], forMs } as const;
+    return (await simulate(options)).longestSoloRun ?? 0;
+  };
+  const usual = await longest(60_000);
+  expect(usual).toBeGreaterThan(1_000);
+  expect(usual).toBeLessThan(2_000);
+  expect(await longest(240_000)).toBeGreaterThan(1.9 * usual);
+});
+
 it("a cheap run has all its commands, even if its workload reads the last of earlier", async () => {
   const workload = "command: (random, count, earlier) => earlier.slice(-30).map(({ result }) => result)";
   expect(await commandsOf(moduleOf({ workload }), 1)).toBe(10_000);
