@@ -217,7 +217,7 @@ export const EXCEPTIONS: readonly Exception[] = [
   {
     versions: ["e88c317", "3582db5", "90eb0ef"],
     reason:
-      "While etcd is full, a read of an object overtakes the calls of its process that wait for room, where it timed " +
+      "While etcd is full, a method in `reads` overtakes the calls of its process that wait for room, where it timed " +
       "out behind them. Await a write before a read that must see it.",
   },
   {
@@ -288,5 +288,54 @@ export const EXCEPTIONS: readonly Exception[] = [
       "Solo runs reject a command or query that cannot be encoded, as clusters do, and give the clusters' warnings. " +
       "Their traces show dates instead of seconds, and cut long values. Costly runs end earlier, and so can miss a " +
       "late bug. The fields of their `earlier` are accessors. An invariant that returns an empty string holds.",
+  },
+  {
+    versions: ["ec3c4a1"],
+    reason:
+      '`checkReplay` accepts "results", which a program notices only if it reads the option from a value of that ' +
+      "type.",
+    reported: [
+      'OpenOptions.checkReplay may also be "results"',
+      'ReplicateOptions.checkReplay may also be "results"',
+      'SupervisorOptions.checkReplay may also be "results"',
+      'StartOptions.checkReplay may also be "results"',
+      'ClusterOptions.checkReplay may also be "results"',
+      'SimulatedClusterOptions.checkReplay may also be "results"',
+    ],
+  },
+  {
+    versions: ["ec3c4a1"],
+    reason:
+      "A replay whose snapshot has other bytes, and whose results are the same, gives a warning in the log and no " +
+      "problem in `health()`, since a new format has the same effect. Of a large result, only a part is compared. The " +
+      "digests have changed, so the first start after an upgrade or a rollback compares nothing.",
+  },
+  {
+    versions: ["90eb0ef"],
+    reason:
+      "A query that is running on a stalled leader stays there after a new leader is elected, since it could stall a " +
+      "majority. A timer that a query sets reads `performance.now()` from the thread's origin, and the query from " +
+      "1970. Subtract only readings from the same place.",
+  },
+  {
+    versions: ["90eb0ef"],
+    reason:
+      "Without a leader, the owner's `stop()` waits 30 s for a snapshot that an attached release needs. After the " +
+      'archive has recorded a loss, a read-only process with `wait: "all"` times out, since what it waits for is ' +
+      "gone.",
+  },
+  {
+    versions: ["ec3c4a1"],
+    reason:
+      "A host reads over a second connection only while it starts, since a firewall may forget that connection. So a " +
+      "backup from a distant etcd is as slow as in 90eb0ef3. A release that may replay the log does so after 10 s " +
+      "without a chunk of the snapshot, even if that would have come.",
+  },
+  {
+    versions: ["90eb0ef", "ec3c4a1"],
+    reason:
+      "The simulator's warning about the time zone judges a call and not its use, so `new Date(year, month, " +
+      "0).getDate()` gets it. It ignores `toString`, and notices `Temporal.Now` without a zone. A text snapshot " +
+      "passes if a restore makes both states alike, as a binary one does.",
   },
 ];
