@@ -1,6 +1,7 @@
 import { BENCHES } from "./bench/benches.ts";
 import type { Bench } from "./bench/harness/bench.ts";
 import { runCommand } from "./bench/harness/command.ts";
+import { withRouting } from "./bench/harness/routing.ts";
 import { namesMaps } from "./bench/own-machine/modules.ts";
 import { ownMachine } from "./bench/own-machine.ts";
 import { UsageError } from "./usage.ts";
@@ -12,7 +13,8 @@ With a module it measures your own state machine instead:
   flotilla bench --machine ./machine.ts --commands ./commands.ts
   flotilla bench latency failover --machine ./machine.ts --commands ./commands.ts`;
 
-const ALL = [...BENCHES, ownMachine];
+const OWN_MACHINE = withRouting(ownMachine);
+const ALL = [...BENCHES, OWN_MACHINE];
 
 /** The subcommand `bench`. @returns the exit code. @throws UsageError */
 export function bench(args: string[]): Promise<number> {
@@ -26,10 +28,10 @@ function select(names: readonly string[], flags: Readonly<Record<string, unknown
     throw new UsageError(`there is no benchmark "${name}"; there are ${ALL.map((one) => one.name).join(", ")}`);
   }
   const hasModule = typeof flags["machine"] === "string" && !namesMaps(flags["machine"]);
-  const usual = hasModule || "commands" in flags ? [ownMachine] : BENCHES;
+  const usual = hasModule || "commands" in flags ? [OWN_MACHINE] : BENCHES;
   const chosen = names.length === 0 ? usual : ALL.filter(({ name }) => names.includes(name));
   const stray = ["commands", "machine-options", "fill"].find((flag) => flag in flags);
-  if (stray === undefined || hasModule || chosen.includes(ownMachine)) return chosen;
+  if (stray === undefined || hasModule || chosen.includes(OWN_MACHINE)) return chosen;
   const advice = "it needs a module in --machine, and the benchmark machine, latency or failover";
   throw new UsageError(`--${stray} is not an option of ${chosen.map(({ name }) => name).join(", ")} here: ${advice}`);
 }

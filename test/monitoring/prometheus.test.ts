@@ -17,3 +17,16 @@ test("a histogram has buckets, a sum and a count", () => {
 test("a missing await is named", () => {
   expect(() => toPrometheus(Promise.resolve([]) as never)).toThrow("await app.allMetrics()");
 });
+
+const GAUGE = [{ name: "up", help: "", kind: "gauge", values: [{ labels: { peer: "p1" }, value: 1 }] }] as never;
+
+test("labels are added to every sample, and escaped", () => {
+  const text = toPrometheus(GAUGE, { labels: { app: 'a"\\\n' } });
+  expect(text).toContain('up{app="a\\"\\\\\\n",peer="p1"} 1\n');
+  expect([GAUGE].map(toPrometheus)).toEqual([toPrometheus(GAUGE)]);
+});
+
+test.each([{ "my-app": "a" }, { __name__: "a" }, { peer: "a" }, { app: 1 }, "app", new Map()])(
+  "the labels %o are refused",
+  (labels) => expect(() => toPrometheus(GAUGE, { labels } as never)).toThrow("labels"),
+);

@@ -5,7 +5,18 @@ import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { dashboard } from "../../src/dashboard/index.ts";
 import { serveEtcd, startEtcd } from "../../src/etcd/index.ts";
 import { Host, moveFromEtcd, moveToEtcd } from "../../src/hosts/index.ts";
-import { backup, enqueue, find, KeyValueMap, open, replicate, restore, Supervisor, schedule } from "../../src/index.ts";
+import {
+  backup,
+  enqueue,
+  find,
+  KeyValueMap,
+  open,
+  replicate,
+  restore,
+  Supervisor,
+  schedule,
+  toPrometheus,
+} from "../../src/index.ts";
 import { KvClient } from "../../src/kv.ts";
 import { openPage } from "../../src/page/index.ts";
 import { Raft } from "../../src/raft/index.ts";
@@ -186,6 +197,7 @@ beforeAll(async () => {
       "TestClusterOf.alarm(options)": (options) => simulated.alarm(1, 1, options),
     },
     lenient: {
+      "toPrometheus(options)": (options) => toPrometheus([], options),
       "BaseEngine.propose(options)": (options) => host.propose(1, options),
       "BaseEngine.query(options)": (options) => shared.query(1, options),
       "BaseEngine.session(options)": (options) => cluster.session(options),

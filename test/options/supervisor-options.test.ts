@@ -28,6 +28,7 @@ describe("parseOptions", () => {
       heartbeatMs: 50,
       electionMs: [150, 300],
       quiesce: true,
+      routing: "direct",
       maxClockDrift: 0.05,
       restart: { intensity: 10, periodMs: 10_000, backoffMs: [10, 1_000] },
       seed: expect.any(Number),
@@ -133,7 +134,7 @@ describe("parseOptions", () => {
     [{ electionMs: [1, 2, 3] }, "electionMs[2]: expected two bounds in milliseconds, got 3"],
     [{ heartbeatMs: 76 }, "heartbeatMs: expected at most half of the shortest election timeout, 150, got 76"],
     [{ heartbeatMs: Number.NaN }, "heartbeatMs: expected milliseconds, a number from 1 to 2147483647, got NaN"],
-    [{ restart: true }, "restart: expected false, or an object with intensity, periodMs and backoffMs, got true"],
+    [{ restart: 1 }, "restart: expected true, false, or an object with intensity, periodMs and backoffMs, got 1"],
     [{ restart: { intensity: 1.5 } }, "restart.intensity: expected a whole number of crashes or Infinity, got 1.5"],
     [
       { restart: { backoffMs: [5, 1] } },

@@ -14,7 +14,8 @@ import { type Bundle, framesBytes, PacketHeader, packetOf, TYPE_CODES, writeFram
  *                            └─► network.ts, in the supervisor's thread ───┘
  *
  * The ring buffer is the normal route, as it wakes one thread instead of two. A packet goes through the supervisor's
- * thread if a fault is injected into its link, the incarnation it is addressed to is down, or it does not fit.
+ * thread if a fault is injected into its link, the incarnation it is addressed to is down, or it does not fit. With
+ * `routing: "supervisor"` every packet does. The links then stay open all the same, since `reachesMajority` reads them.
  */
 
 /**
@@ -87,6 +88,8 @@ export interface ThreadLinksOptions extends Endpoint {
   readonly wakeups: Int32Array;
   /** The clock that all threads share. */
   readonly now: () => number;
+  /** Whether every packet goes through the supervisor's thread. Default false. */
+  readonly relaysAll?: boolean;
 }
 
 /** Another peer, and the links to and from it. */
@@ -125,7 +128,7 @@ export class ThreadLinks implements Links {
   }
 
   send(bundles: readonly Bundle[]): void {
-    const relayed = bundles.filter((bundle) => !this.#sendDirectly(bundle));
+    const relayed = this.#options.relaysAll ? bundles : bundles.filter((bundle) => !this.#sendDirectly(bundle));
     if (relayed.length > 0) this.#sendThroughSupervisor(relayed);
   }
 

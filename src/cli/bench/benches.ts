@@ -1,6 +1,7 @@
 import { failover } from "./failover.ts";
 import { growth } from "./growth.ts";
 import type { Bench } from "./harness/bench.ts";
+import { withRouting } from "./harness/routing.ts";
 import { latency } from "./latency.ts";
 import { limit } from "./limit.ts";
 import { reads } from "./reads.ts";
@@ -14,12 +15,6 @@ import { versus } from "./versus.ts";
 export const BENCHES: readonly Bench[] = [
   throughput,
   limit,
-  latency,
-  reads,
-  sequential,
-  failover,
-  recovery,
-  start,
-  growth,
+  ...[latency, reads, sequential, failover, recovery, start, growth].map(withRouting),
   versus,
 ];

@@ -1,6 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { isSource, ownModule } from "../../home.ts";
+import type { SupervisorOptions } from "../../options/supervisor-options.ts";
 import { asModule, loaderForThreads } from "../../threads/loader.ts";
 import { defineBench, type RunContext } from "./harness/bench.ts";
 import type { Sample } from "./harness/figures.ts";
@@ -23,7 +24,10 @@ export const start = defineBench({
       const all = await repeat(context, { parameters: { peers, durability }, runs }, async () => {
         await using folder = await subfolder(context);
         const program = join(folder.path, "program.mjs");
-        await writeFile(program, programOf(peers, durability, join(folder.path, "data")));
+        await writeFile(
+          program,
+          programOf({ peers, durability, routing: context.routing, directory: join(folder.path, "data") }),
+        );
         return { new: await firstCommit(context, program), used: await firstCommit(context, program) };
       });
       for (const directory of ["new", "used"] as const) {
@@ -36,10 +40,10 @@ export const start = defineBench({
 });
 
 /** The source of a program that starts a cluster, commits one command, and then prints a word. */
-function programOf(peers: number, durability: string, directory: string): string {
+function programOf(options: SupervisorOptions): string {
   return `
 const { Supervisor } = await import(${JSON.stringify(ownModule("index").href)});
-const supervisor = await Supervisor.start(${JSON.stringify({ peers, durability, directory })});
+const supervisor = await Supervisor.start(${JSON.stringify(options)});
 await supervisor.propose({ op: "put", key: "key", value: "value" });
 process.stdout.write("committed");
 await supervisor.stop();

@@ -1,4 +1,5 @@
 import { defineBench } from "./harness/bench.ts";
+import { ratio } from "./harness/figures.ts";
 import { isolated } from "./harness/isolated.ts";
 import {
   CLIENT_COUNT,
@@ -11,7 +12,8 @@ import {
   TIMES,
   VALUE_SIZE,
 } from "./harness/options.ts";
-import { measure } from "./harness/rounds.ts";
+import { compare, measure } from "./harness/rounds.ts";
+import { ROUTINGS, routedSeries } from "./harness/routing.ts";
 import { type PutLoad, runPuts, WAYS } from "./throughput/put-load.ts";
 
 type Load = Required<PutLoad>;
@@ -34,16 +36,26 @@ export const throughput = defineBench({
     bytes: option(listOf(VALUE_SIZE), "sizes of the values", "16,256,4096,65536", "256"),
     durability: { ...DURABILITIES, default: "disk,process", quick: "disk,process" },
     by: option(someOf(WAYS), "how commands are sent: supervisor, session, kv", WAYS.join(), "supervisor"),
+    routing: ROUTINGS,
     ...TIMES,
   },
-  async run(context, { runs, seconds, warmUpSeconds, ...lists }, specified) {
+  async run(context, { runs, seconds, warmUpSeconds, routing: routings, ...lists }, specified) {
     for (const load of loads(lists, specified)) {
       const { by, peers, bytes, outstanding, durability } = load;
       const series = by === "supervisor" ? "flotilla" : `flotilla, by ${by}`;
       const parameters = { peers, bytes, outstanding, durability };
-      await measure(context, { series, parameters, runs }, () =>
-        isolated(context, "throughput/put-load", runPuts, load, { seconds, warmUpSeconds }),
-      );
+      const contestants = routings.map((routing) => ({
+        series: routedSeries(series, routing),
+        run: () => isolated({ ...context, routing }, "throughput/put-load", runPuts, load, { seconds, warmUpSeconds }),
+      }));
+      const [only, ...others] = contestants;
+      if (only !== undefined && others.length === 0) {
+        await measure(context, { series: only.series, parameters, runs }, only.run);
+        continue;
+      }
+      await compare(context, { parameters, runs }, contestants, (own, first) => ({
+        "of the first's rate": ratio("commits/s", own, first),
+      }));
     }
   },
 });

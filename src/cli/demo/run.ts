@@ -72,7 +72,7 @@ export async function run(options: RunOptions): Promise<DemoResult> {
   say(`${PEERS} peers, each a thread with its own store in ${directory}`);
   // There is no limit on how often the user may kill peers from the page.
   const restart = viewing === undefined ? undefined : { intensity: Number.POSITIVE_INFINITY };
-  const cluster = { peers: PEERS, directory, seed, restart, repair: true };
+  const cluster = { peers: PEERS, directory, seed, restart, repair: true, routing: "supervisor" } as const;
   const supervisor = await Supervisor.start(isSlow ? { ...cluster, ...SLOW } : cluster);
   let page: Page | undefined;
   const repairing = new Set<string>();

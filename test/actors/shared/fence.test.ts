@@ -49,6 +49,7 @@ test("a peer behind a closed fence opens no store, saves nothing, and answers no
     scrub: false,
     repair: false,
     quiesce: false,
+    routing: "direct",
     restart: false,
     heartbeatMs: 50,
     electionMs: [150, 300],

@@ -1,3 +1,4 @@
+import type { Routing } from "../../../options/settings.ts";
 import type { BenchResult, Incident } from "./document.ts";
 import type { Sample } from "./figures.ts";
 import { describeIncident } from "./incidents.ts";
@@ -14,6 +15,8 @@ export interface RunContext {
   /** A temporary folder on a disk, which is removed at the end. */
   readonly folder: string;
   readonly signal: AbortSignal;
+  /** The option `routing` of the clusters that it starts. */
+  readonly routing?: Routing | undefined;
 }
 
 export interface ProgressContext extends RunContext {

@@ -36,7 +36,7 @@ export async function startCluster(context: RunContext, options: SupervisorOptio
     await folder[Symbol.asyncDispose]();
   };
   try {
-    supervisor = await Supervisor.start({ ...options, directory: folder.path });
+    supervisor = await Supervisor.start({ ...options, routing: context.routing, directory: folder.path });
     await Promise.all(supervisor.peers.map((peer) => peer.start()));
     await supervisor.leader({ signal: context.signal });
     const paths = supervisor.peers.map(({ id }) => join(folder.path, id));

@@ -2,11 +2,12 @@ import { inspect } from "node:util";
 import { enclose, onlyOwn } from "../../../base/own-messages.ts";
 import { ownModule } from "../../../home.ts";
 import { listenForInterrupt } from "../../interrupt.ts";
+import type { RunContext } from "./bench.ts";
 import type { Sample } from "./figures.ts";
 
 // The process that `isolated` starts. When its parent disconnects, it ends the run, cleans up and exits.
 
-export type Request = Readonly<{ module: string; name: string; folder: string; args: unknown[] }>;
+export type Request = Readonly<{ module: string; name: string; args: unknown[] } & Omit<RunContext, "signal">>;
 export type Reply = Readonly<{ result: Sample | Sample[] } | { name: string; message: string; printed: string }>;
 
 const released = new AbortController();
@@ -14,12 +15,12 @@ process.once("disconnect", () => released.abort());
 // Ctrl-C reaches the parent too, which then disconnects.
 listenForInterrupt();
 
-async function perform({ module, name, folder, args }: Request): Promise<void> {
+async function perform({ module, name, folder, routing, args }: Request): Promise<void> {
   if (!process.connected) return;
   const send = (reply: Reply | string) => void process.send?.(enclose(reply), () => {});
   try {
     const { [name]: run } = await import(ownModule(`cli/bench/${module}`).href);
-    send({ result: await run({ folder, signal: released.signal, progress: send }, ...args) });
+    send({ result: await run({ folder, routing, signal: released.signal, progress: send }, ...args) });
   } catch (error) {
     const { name, message } = Object(error);
     send({ name, message, printed: inspect(error) });

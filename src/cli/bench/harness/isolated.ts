@@ -15,7 +15,7 @@ import { together } from "./latencies.ts";
  * @param args plain data.
  */
 export async function isolated<Args extends unknown[], Result extends Sample | Sample[]>(
-  { folder, signal, progress }: ProgressContext,
+  { folder, signal, progress, routing }: ProgressContext,
   module: string,
   run: (context: ProgressContext, ...args: Args) => Promise<Result>,
   ...args: Args
@@ -31,7 +31,7 @@ export async function isolated<Args extends unknown[], Result extends Sample | S
   };
   child.on("message", onlyOwn(onMessage));
   // If this fails, the process has exited, which is reported below.
-  child.send(enclose<Request>({ module, name: run.name, folder, args }), () => {});
+  child.send(enclose<Request>({ module, name: run.name, folder, routing, args }), () => {});
   signal.addEventListener("abort", release);
   const [code, killedBy] = await once(child, "exit").finally(() => signal.removeEventListener("abort", release));
   signal.throwIfAborted();
