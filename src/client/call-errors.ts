@@ -86,14 +86,26 @@ function unknownOutcome(cause: RaftError, suffix: string): RaftError {
   return callError("ERR_UNKNOWN_OUTCOME", message, { outcome: "unknown", cause });
 }
 
+/** The results of {@link explained}. */
+const EXPLAINED = new WeakSet<RaftError>();
+
+/** The error of a test's call that has timed out: it has an explanation after its message, and gets the caller's stack. */
+export function explained({ code, message, outcome, cause }: RaftError, explanation: string): RaftError {
+  const error = callError(code, `${message}. ${explanation}`, { outcome, ...(cause === undefined ? {} : { cause }) });
+  EXPLAINED.add(error);
+  return error;
+}
+
 /**
- * For `catch` on the promise that a caller gets: gives an error of the state machine the stack of the async functions
- * that await the call. V8 finds them by following the promise, so nothing is captured until a call has failed.
+ * For `catch` on the promise that a caller gets: gives an error of the state machine, or an explained one, the stack of
+ * the async functions that await the call. V8 finds them by following the promise, so nothing is captured until a call
+ * has failed.
  *
  * All calls pass through this handler's promise, so they still settle in the order of their replies.
  */
 export function withCallersStack(error: unknown): never {
-  if (error instanceof RaftError && error.code === "ERR_MACHINE_THREW") Error.captureStackTrace(error);
+  const needsStack = error instanceof RaftError && (error.code === "ERR_MACHINE_THREW" || EXPLAINED.has(error));
+  if (needsStack) Error.captureStackTrace(error);
   throw error;
 }
 

@@ -10,7 +10,16 @@ import type { AppliedEntry, TraceStep } from "../monitoring/trace.ts";
 import { wholeOf } from "../raft/entry.ts";
 import type { PeerId } from "../raft/message.ts";
 import type { Call, CallOptions } from "./call.ts";
-import { abandoned, aborted, callError, peerEnded, suspected, timedOut, withUnknownOutcome } from "./call-errors.ts";
+import {
+  abandoned,
+  aborted,
+  callError,
+  explained,
+  peerEnded,
+  suspected,
+  timedOut,
+  withUnknownOutcome,
+} from "./call-errors.ts";
 import { Channel, type ChannelOwner, type PeerReport, type Port } from "./channel.ts";
 import { DeadlineTimer } from "./deadline-timer.ts";
 import type { FaultsOwner, InjectedFaults } from "./injected-faults.ts";
@@ -97,6 +106,8 @@ export class Proposer implements ChannelOwner, FaultsOwner {
   aheadMs = 0;
   /** Once a fault is set, all requests and replies pass through it. */
   faults: InjectedFaults | undefined = undefined;
+  /** Set by test clusters: describes the cluster in the error of a call that has timed out. */
+  explainTimeout: (() => string) | undefined = undefined;
   readonly #channels = new Map<PeerId, Channel>();
   readonly #leaders = new Leaders<Channel>();
   readonly #sleepers: Sleepers;
@@ -433,7 +444,7 @@ export class Proposer implements ChannelOwner, FaultsOwner {
     const due = new Set<object>();
     for (const call of calls) {
       const { pipeline, kind } = call.options;
-      if (call.deadline <= now) this.abandon(call, timedOut(call, this.stallCause(kind)));
+      if (call.deadline <= now) this.abandon(call, timedOut(call, this.stallCause(kind)), this.explainTimeout?.());
       if (call.state !== "sent" || call.resendAt === undefined || call.resendAt > now) continue;
       if (call.refusal !== undefined && pipeline !== undefined && !due.has(pipeline)) pipeline.refusals++;
       due.add(pipeline ?? call);
@@ -447,9 +458,10 @@ export class Proposer implements ChannelOwner, FaultsOwner {
   }
 
   /** Abandons a call, because its deadline has passed or its signal was aborted. */
-  abandon(call: Call, cause: RaftError): void {
+  abandon(call: Call, cause: RaftError, explanation?: string): void {
     if (!call.options.pipeline?.onAbandoned(call)) this.#remove(call, 0);
-    this.#reject(call, abandoned(call, cause));
+    const error = abandoned(call, cause);
+    this.#reject(call, explanation === undefined ? error : explained(error, explanation));
   }
 
   /** Settles a call with its first result. */

@@ -8,6 +8,7 @@ import type { SupervisorOptions } from "../options/supervisor-options.ts";
 import { clusterEnding } from "./cluster-ending.ts";
 import { checkCompareResults, traceFor } from "./compare-results-option.ts";
 import { type LabHelpers, labHelpers } from "./lab-helpers.ts";
+import { describeOutage } from "./outage.ts";
 import type { TestClusterOf } from "./test-cluster.ts";
 import { ClusterWatch } from "./watch.ts";
 
@@ -49,6 +50,10 @@ export async function spawnCluster(options: WithRefs<ClusterOptions> = {}): Prom
   const trace = traceFor(wanted, compareResults);
   const checks = compareResults ? {} : { checkReplay: false };
   const supervisor = await Supervisor.start({ restart: false, ...rest, ...checks, trace, quiesce });
+  supervisor.explainTimeouts((peers, seed) => {
+    const blocked = supervisor.links().filter(({ fault }) => fault === "blocked");
+    return describeOutage(peers, (from, to) => blocked.some((link) => link.from === from && link.to === to), seed);
+  });
   const watch = new ClusterWatch(options.restart !== undefined && options.restart !== false, compareResults);
   const following = watch.follow(supervisor.events({ maxUnread: Number.POSITIVE_INFINITY }));
   const ending = clusterEnding(watch, supervisor, async () => {

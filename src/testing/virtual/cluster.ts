@@ -23,6 +23,7 @@ import { clusterEnding } from "../cluster-ending.ts";
 import { inspectShort } from "../inspect-short.ts";
 import { LabError } from "../lab-error.ts";
 import { labHelpers } from "../lab-helpers.ts";
+import { describeOutage } from "../outage.ts";
 import type { ClusterClock, SimulatedCluster, SimulatedClusterOptions } from "../simulated-cluster.ts";
 import { Violation } from "../simulator/checks/violation.ts";
 import { ClusterWatch } from "../watch.ts";
@@ -74,6 +75,10 @@ class VirtualCluster extends BaseEngine {
     this.#looks = new Looks(time.clock);
     this.peers = settings.peers.map((id) => this.#handleOf(id));
     for (const peer of this.peers) virtualClocks.set(peer, time.clock);
+    backend.client.proposer.explainTimeout = () => {
+      const statuses = settings.peers.map((id) => backend.status(id));
+      return describeOutage(statuses, (from, to) => backend.isBlocked(from, to), seed);
+    };
     const runs = new ClockRuns(time, seed, () => awaited.check());
     this.clock = {
       run: (code) =>
