@@ -336,6 +336,7 @@ export class Membership {
       await this.#settle(operation);
       // What is left over from another change must not fail this one.
       await this.#reconcile(operation).catch(() => operation.check());
+      operation.mayTakeEffect = false;
       try {
         await this.#replacer.updateRecords(operation);
         if (await this.#finisher.finish(limits)) await this.#settle(operation);
@@ -528,17 +529,26 @@ export class Membership {
   }
 
   /** Requests a change until it is committed. @param prepare runs before each request, and may refuse it. */
-  #commit(operation: Operation, change: MembershipChange, isDone: () => boolean, prepare = async () => {}) {
+  async #commit(operation: Operation, change: MembershipChange, isDone: () => boolean, prepare = async () => {}) {
+    const { leadership } = this;
+    const hadEffect = operation.mayTakeEffect;
     const attempt = async () => {
       if (isDone()) return undefined;
-      this.leadership.checkQuorum(operation);
+      // A configuration counts from when it is appended (dissertation 4.1), so the error must name its voters.
+      if (operation.mayTakeEffect) leadership.checkQuorum(operation, votersAfter(this.#configuration, change));
+      leadership.checkQuorum(operation);
       await prepare();
       // An attempt outlives an operation that was ended.
       operation.check();
-      const answer = await this.leadership.ask(change);
+      const hasLeader = leadership.leader !== undefined;
+      const answer = await leadership.ask(change);
+      // "not-leader" also stands for a leader that has not answered.
+      if (answer === undefined || (answer === "not-leader" && hasLeader)) operation.mayTakeEffect = true;
       return isDone() ? undefined : (describe(answer, change.peer) ?? "a commit");
     };
-    return operation.until(attempt, () => (change.type === "promote" ? this.#options.progressOf(change.peer) : 0));
+    await operation.until(attempt, () => (change.type === "promote" ? this.#options.progressOf(change.peer) : 0));
+    // A learner that was added is removed again if a later step fails. The other steps remain.
+    if (change.type === "add") operation.mayTakeEffect = hadEffect;
   }
 
   /** For a peer that is retired already, this finishes what a crash has left of its folder. */
@@ -604,6 +614,11 @@ export class Membership {
     const numbers = this.usedIds().map((id) => Number(/^p(\d{1,15})$/i.exec(id)?.[1] ?? 0));
     return `p${numbers.reduce((highest, number) => Math.max(highest, number), 0) + 1}`;
   }
+}
+
+function votersAfter({ voters }: ClusterConfiguration, { type, peer }: MembershipChange): readonly PeerId[] {
+  if (type === "add") return voters;
+  return type === "promote" ? [...voters, peer] : voters.filter((voter) => voter !== peer);
 }
 
 /** Grows with every change, since a peer only moves from learner to voter to removed. So it orders committed configurations. */

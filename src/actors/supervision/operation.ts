@@ -30,6 +30,8 @@ export function stallMsOf(electionMs: readonly [min: number, max: number]): numb
 
 /** One run of a procedure in the supervisor's thread. It can be cancelled at any wait. */
 export class Operation {
+  /** Whether one of its requests may be in a log, where it can take effect without the operation. */
+  mayTakeEffect = false;
   readonly #name: string;
   readonly #stallMs: number;
   readonly #clock: Clock;
@@ -81,7 +83,9 @@ export class Operation {
 
   /** The error with which the procedure refuses to continue. */
   refusal(why: string): RaftError {
-    return new RaftError("ERR_MEMBERSHIP", `${this.#name} was refused: ${why}`);
+    if (!this.mayTakeEffect) return new RaftError("ERR_MEMBERSHIP", `${this.#name} was refused: ${why}`);
+    const message = `${this.#name} has begun and may still take effect, but cannot finish now: ${why}`;
+    return new RaftError("ERR_MEMBERSHIP", message, { outcome: "unknown" });
   }
 
   /** Settles like the promise, unless the operation is ended first. */

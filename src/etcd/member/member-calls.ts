@@ -96,7 +96,10 @@ async function refusedAs<Result>(kind: keyof typeof ERRORS, change: Promise<Resu
   try {
     return await change;
   } catch (error) {
-    if (error instanceof RaftError && error.code === "ERR_MEMBERSHIP") throw refusal(kind);
+    if (error instanceof RaftError && error.code === "ERR_MEMBERSHIP") {
+      // etcd's clients take a timeout, and nothing else, for a change that may still take effect.
+      throw refusal(error.outcome === "unknown" ? "timeout" : kind);
+    }
     if (error instanceof RaftError && error.code === "ERR_UNKNOWN_PEER") throw refusal("memberNotFound");
     throw error;
   }
