@@ -1,5 +1,6 @@
-import type { Readable, Writable } from "node:stream";
+import { type Readable, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
+import type { WritableStream } from "node:stream/web";
 import { RaftError } from "../base/errors.ts";
 import { localPath } from "../base/local-path.ts";
 import { isOn } from "../base/option-types.ts";
@@ -79,7 +80,7 @@ interface Known extends Pick<StoreInspection, "hung"> {
  */
 export async function makeBackup(
   directories: Directories,
-  target: string | URL | Writable,
+  target: string | URL | Writable | WritableStream,
   options: BackupOptions,
   { machine, stored, hung }: Known = {},
 ): Promise<BackupResult> {
@@ -119,8 +120,8 @@ export function findWith(reader: StoreReader, directories: Directories, salvage 
   return reader.call("directory/stored-cluster", { findCluster }, pathsOf(directories));
 }
 
-/** A stream of Node.js or of the web, which `pipeline` accepts too. */
-function isStream(target: unknown): target is Writable {
+/** A stream of Node.js or of the web. */
+function isStream(target: unknown): target is Writable | WritableStream {
   return typeof target === "function" || ["write", "writable", "getWriter"].some((name) => name in Object(target));
 }
 
@@ -231,8 +232,8 @@ class StreamOutput implements Output {
   canRetry = true;
   readonly #target: Writable;
 
-  constructor(target: Writable) {
-    this.#target = target;
+  constructor(target: Writable | WritableStream) {
+    this.#target = asNodeStream(target);
   }
 
   async take(backup: BackupOrigin, { path }: StoredLog, { signal, hung }: Reading): Promise<BackupAttempt> {
@@ -264,4 +265,13 @@ class StreamOutput implements Output {
     this.#target.on("error", () => {});
     this.#target.destroy(error as Error);
   }
+}
+
+/** Wraps a web stream, or the writable side of a web transform. `pipeline` cannot write to one twice: it keeps the lock. */
+function asNodeStream(target: Writable | WritableStream): Writable {
+  const web: unknown = "getWriter" in target ? target : target.writable;
+  if (!("getWriter" in Object(web))) return target as Writable;
+  const wrapped = Writable.fromWeb(web as WritableStream);
+  // The stream may fail between two pipelines. The next one then rejects with that error.
+  return wrapped.on("error", () => {});
 }
