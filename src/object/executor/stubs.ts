@@ -6,6 +6,7 @@ import { OBJECT_WAIT_NAMES, QUERY_NAMES } from "../../client/call-options.ts";
 import type { Description } from "../classes/description.ts";
 import { checkName, MAX_KEY_BYTES } from "../common/limits.ts";
 import { classIn, idIn, methodName, SINGLETON } from "../common/object-names.ts";
+import { perThread } from "../common/per-thread.ts";
 import { isTraced, tracePromise } from "../common/tracing.ts";
 import { idempotencyOf, receiptKeyOf, withoutResult } from "../runner/idempotency.ts";
 import { isCopied } from "../runner/invoke.ts";
@@ -100,6 +101,7 @@ export function callBuiltin<Result>(
   values: readonly unknown[] = args,
 ): Promise<Result> {
   return new Promise<unknown>((resolve, reject) => {
+    if (method === "enqueue") perThread().scope?.onCallOfApp?.();
     checkOptions(options);
     const isRead = method === "exists" || method === "fields" || method === "position";
     const key = options.idempotencyKey ?? undefined;
@@ -127,8 +129,10 @@ export function callerOf(target: Target, { reads, classes }: Description, method
       throw thrown;
     }
   };
+  const thread = perThread();
   const call = (object: string, options: QueuedCall["options"], values: readonly unknown[]) =>
     new Promise((resolve, reject) => {
+      thread.scope?.onCallOfApp?.();
       if (options !== NO_OPTIONS) checkOptions(options);
       const { args, bytes } = copy(object, values);
       const key = isRead ? undefined : (options.idempotencyKey ?? undefined);

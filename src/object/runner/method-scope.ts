@@ -8,7 +8,7 @@ import { mistakeOfPath } from "../classes/mistakes.ts";
 import type { Replicable } from "../classes/types.ts";
 import { isBehind, unmigratedWarning } from "../classes/unmigrated.ts";
 import { checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_TIMER_BYTES, quote } from "../common/limits.ts";
-import { classIn, idIn, nameOf, SINGLETON } from "../common/object-names.ts";
+import { classIn, idIn, methodName, nameOf, SINGLETON } from "../common/object-names.ts";
 import { perThread, type Scope } from "../common/per-thread.ts";
 import { unbuiltIndex } from "../common/read-only.ts";
 import type { EnqueueOptions } from "../methods/in-methods.ts";
@@ -22,7 +22,7 @@ import { Misuse, STUB_NAME } from "../values/refusal.ts";
 import { findInMethod } from "./find-in-method.ts";
 import { isCopied, resultOf } from "./invoke.ts";
 import type { OpenBatch } from "./open-batch.ts";
-import type { Transaction } from "./transaction.ts";
+import type { Frame, Transaction } from "./transaction.ts";
 
 const ENQUEUE = strictOptions<EnqueueOptions>("enqueue: ", { ...TASK_NAMES, onSuccess: true, onFailure: true });
 
@@ -182,6 +182,18 @@ export class MethodScope implements Scope {
 
   eraseObject(target: object): void {
     this.#batch().erase(this.#deletable(target, "eraseObject"));
+  }
+
+  onCallOfApp(): void {
+    const { transaction, warnings } = this.#batch();
+    // Code outside any method, such as a listener of a diagnostics channel, has no frame.
+    const frame: Frame | undefined = transaction.frame;
+    if (frame?.method === undefined) return;
+    const method = methodName(frame.object.name, frame.method);
+    const message =
+      `${method}() calls the app, which is not part of the method's transaction: that call is made each time the ` +
+      'method runs, even if it throws. In a method, use enqueue() and objectOf(), imported from "flotilla"';
+    warnings.once(`${method} calls the app`, "ERR_MACHINE_MODULE", message);
   }
 
   /** @returns the name of an object that the running method may delete. */
