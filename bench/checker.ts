@@ -1,10 +1,11 @@
 import { generateHistory, type Workload } from "../test/testing/history-workload.ts";
+import { answerHelp } from "./helpers/help.mjs";
 import { importBuilt } from "./helpers/measured.mjs";
 
-// Measures how long `checkLinearizable` takes for linearizable histories of a map, and for the same histories with one
-// stale read:
-//
-//     npx tsx bench/checker.ts
+answerHelp(`npx tsx bench/checker.ts
+
+Measures how long checkLinearizable takes for linearizable histories of a map, and for the same histories with one
+stale read. It has no options, and takes several minutes.`);
 
 const { checkLinearizable } = await importBuilt<typeof import("../src/testing/linearizability/check.ts")>(
   "testing/linearizability/check",

@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { forEachIndex } from "../src/cli/bench/harness/clients.ts";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
+import { integer, listOf, option } from "../src/cli/bench/harness/options.ts";
 import { parseInteger } from "../src/cli/usage.ts";
 import { loadBuild } from "./helpers/build.ts";
 import { runBurst } from "./helpers/burst.ts";
@@ -63,15 +64,21 @@ await runScript({
   name: "indexes",
   summary: "indexes beside SQLite, in one process",
   positionals: "[folder in which `npm install better-sqlite3` was run (@12 for Node.js 20)] [objects...]",
-  options: SCRIPT_TIMES,
-  async run(context, { runs, seconds, warmUpSeconds }) {
-    const [rivals = ".", ...texts] = context.positionals;
+  options: {
+    ...SCRIPT_TIMES,
+    warmUpSeconds: { ...SCRIPT_TIMES.warmUpSeconds, quick: "0.2" },
+    seconds: { ...SCRIPT_TIMES.seconds, quick: "0.3" },
+    objects: option(listOf(integer(1, 1e9)), "numbers of objects, unless arguments give them", "10000,500000", "10000"),
+  },
+  async run(context, { runs, seconds, warmUpSeconds, objects: usualSizes }) {
+    const [rivals, ...texts] = context.positionals;
     const sizes = texts.map((text) => parseInteger("objects", text, 1, 1e9));
-    const module = resolve(rivals, "node_modules/better-sqlite3");
+    const module = resolve(rivals ?? ".", "node_modules/better-sqlite3");
     const hasRival = existsSync(module);
-    if (!hasRival) context.skip(`sqlite: the first argument must name a folder with better-sqlite3, got "${rivals}"`);
+    const given = rivals === undefined ? "" : `, got "${rivals}"`;
+    if (!hasRival) context.skip(`sqlite: the first argument must name a folder with better-sqlite3${given}`);
     const { open } = await loadBuild(BUILD);
-    for (const objects of sizes.length > 0 ? sizes : [10_000, 500_000]) {
+    for (const objects of sizes.length > 0 ? sizes : usualSizes) {
       await using folder = await subfolder(context);
       await using app = await open({ Order }, { directory: join(folder.path, "flotilla") });
       const order = (at: number) => app.Order.get(`o${at}`);

@@ -4,14 +4,17 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { checkDist } from "./helpers/checkouts.mjs";
+import { answerHelp } from "./helpers/help.mjs";
 
-/*
- * Measures the CPU time of a start, ten commands and a stop, with `reuseThreads` and without. Each process runs 15
- * clusters, and reports the mean from the sixth on. It includes all threads and finished child processes, and needs
- * Linux. The two kinds of process alternate.
- *
- *     node bench/reused-threads.mjs [rounds] [folder of the built package that runs without the option]
- */
+answerHelp(`node bench/reused-threads.mjs [rounds] [folder]
+
+Measures the CPU time of a start, ten commands and a stop, with reuseThreads and without. Each process runs 15
+clusters, and reports the mean from the sixth on. It includes all threads and finished child processes, and needs
+Linux. The two kinds of process alternate.
+
+Arguments:
+  rounds  the number of rounds (3)
+  folder  the built package that runs without the option (this one)`);
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 const [WARM_UP, MEASURED] = [5, 10];

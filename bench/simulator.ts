@@ -2,13 +2,19 @@ import { parseArgs } from "node:util";
 import { median } from "../src/cli/quantiles.ts";
 import { DEFAULT_LIMITS } from "../src/raft/options.ts";
 import type { Plan } from "../src/testing/simulator/plan.ts";
+import { answerHelp } from "./helpers/help.mjs";
 import { importBuilt } from "./helpers/measured.mjs";
 
-// Measures how many seconds of virtual time the simulator runs in a second of CPU time: in one thread, with all
-// checks, for five peers with the default timing, their faults, and 20 commands a second. The CPU time is that of the
-// whole process, with the threads that compile and collect garbage.
-//
-//     npx tsx bench/simulator.ts [--seeds 80] [--for 60000] [--warm 20]
+answerHelp(`npx tsx bench/simulator.ts [options]
+
+Measures how many seconds of virtual time the simulator runs in a second of CPU time: in one thread, with all checks,
+for five peers with the default timing, their faults, and 20 commands a second. The CPU time is that of the whole
+process, with the threads that compile and collect garbage.
+
+Options:
+  --seeds <n>  the number of seeds (80)
+  --for <ms>   the virtual time of each (60000)
+  --warm <n>   the number of warm-up seeds, which are not counted (20)`);
 
 const { KeyValueMap } = await importBuilt<typeof import("../src/kv/map/key-value.ts")>("kv/map/key-value");
 const { drawPlan } = await importBuilt<typeof import("../src/testing/simulator/plan.ts")>("testing/simulator/plan");
@@ -18,7 +24,6 @@ const { values } = parseArgs({
   options: {
     seeds: { type: "string", default: "80" },
     for: { type: "string", default: "60000" },
-    /** The number of warm-up seeds, which are not counted. */
     warm: { type: "string", default: "20" },
   },
 });

@@ -1,12 +1,14 @@
 import assert from "node:assert/strict";
+import { answerHelp } from "./helpers/help.mjs";
 import { importBuilt } from "./helpers/measured.mjs";
 
-/*
- * Compares the CPU time of the README's test on threads and in virtual time, in interleaved rounds. The first round
- * includes loading the code.
- *
- *     node bench/test-clusters.mjs [rounds]
- */
+answerHelp(`node bench/test-clusters.mjs [rounds]
+
+Compares the CPU time of the README's test on threads and in virtual time, in interleaved rounds. The first round
+includes loading the code.
+
+Arguments:
+  rounds  the number of rounds (5)`);
 
 const { KvClient } = await importBuilt("kv");
 const { simulateCluster, spawnCluster } = await importBuilt("testing/index");

@@ -1,11 +1,14 @@
+import { answerHelp } from "./helpers/help.mjs";
 import { importBuilt } from "./helpers/measured.mjs";
 
-/*
- * Measures which share of their rate commands keep beside 1,000 watches of different keys, in interleaved rounds. The
- * commands change the watched keys in turn.
- *
- *     node bench/watches.mjs [rounds] [milliseconds of a measurement]
- */
+answerHelp(`node bench/watches.mjs [rounds] [milliseconds]
+
+Measures which share of their rate commands keep beside 1,000 watches of different keys, in interleaved rounds. The
+commands change the watched keys in turn.
+
+Arguments:
+  rounds        the number of rounds (7)
+  milliseconds  the duration of a measurement (1000)`);
 
 const { Supervisor } = await importBuilt("index");
 const { KvClient } = await importBuilt("kv");

@@ -1,0 +1,1 @@
+export function answerHelp(text: string): void;

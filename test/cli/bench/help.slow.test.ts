@@ -1,0 +1,19 @@
+import { execFile } from "node:child_process";
+import { readdirSync } from "node:fs";
+import { join, parse } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { expect, test } from "vitest";
+
+const FOLDER = fileURLToPath(new URL("../../../bench", import.meta.url));
+const ALIASES: Record<string, string> = { turns: "compare-builds" };
+
+test.each(readdirSync(FOLDER).filter((file) => /\.(ts|mjs)$/.test(file)))(
+  "bench/%s answers --help with its name, and measures nothing",
+  async (file) => {
+    const { name } = parse(file);
+    const { stdout } = await promisify(execFile)(process.execPath, ["--import", "tsx", join(FOLDER, file), "--help"]);
+    expect(stdout).toMatch(/^(npx tsx bench|node bench|flotilla bench)/);
+    expect(stdout).toContain(ALIASES[name] ?? name);
+  },
+);
