@@ -109,6 +109,7 @@ describe("the comparison", () => {
     const reshaped = { result: (total: number) => ({ total }) };
     const accepted = replay(evidenceOf(showsTotal), reshaped).written.at(-1) as Evidence;
     expect(replay(accepted, reshaped).warnings).toEqual([]);
+    expect(replay(accepted, showsTotal).warnings).toEqual([]);
     expect(replay(accepted, { ...reshaped, factor: 2 }).warnings).toHaveLength(1);
   });
 
