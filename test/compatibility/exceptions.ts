@@ -336,6 +336,7 @@ export const EXCEPTIONS: readonly Exception[] = [
     reason:
       "The simulator's warning about the time zone judges a call and not its use, so `new Date(year, month, " +
       "0).getDate()` gets it. It ignores `toString`, and notices `Temporal.Now` without a zone. A text snapshot " +
-      "passes if a restore makes both states alike, as a binary one does.",
+      "passes if a restore makes both states alike, as a binary one does. So a field that `restore` " +
+      "drops from it is noticed only if a result or a query shows it.",
   },
 ];

@@ -15,13 +15,16 @@ export function callerFile(): string | undefined {
 
 function filesOnStack(): string[] {
   const { prepareStackTrace, stackTraceLimit } = Error;
-  Error.stackTraceLimit = FRAMES;
-  Error.prepareStackTrace = (_, frames) => frames.flatMap((frame) => frame.getFileName() || []);
+  const filesOf = (_: Error, frames: NodeJS.CallSite[]) => frames.flatMap((frame) => frame.getFileName() || []);
+  // An assignment would throw if the app has frozen the properties.
+  Reflect.set(Error, "stackTraceLimit", FRAMES);
+  Reflect.set(Error, "prepareStackTrace", filesOf);
   try {
     const trace: { stack?: unknown } = {};
     Error.captureStackTrace(trace);
     return Array.isArray(trace.stack) ? trace.stack : [];
   } finally {
-    Object.assign(Error, { prepareStackTrace, stackTraceLimit });
+    Reflect.set(Error, "stackTraceLimit", stackTraceLimit);
+    Reflect.set(Error, "prepareStackTrace", prepareStackTrace);
   }
 }

@@ -126,3 +126,13 @@ test("simulations that share a thread get only their own warnings, and leave Dat
   expect(members()).toEqual(before);
   expect(new Intl.DateTimeFormat().constructor).toBe(Intl.DateTimeFormat);
 });
+
+test("warns without the file if Error.prepareStackTrace is read-only", async () => {
+  const value = Error.prepareStackTrace;
+  Object.defineProperty(Error, "prepareStackTrace", { value, writable: false, configurable: true });
+  try {
+    expect(await warningsOf("date.getHours()")).toEqual([expect.stringContaining("getHours")]);
+  } finally {
+    Object.defineProperty(Error, "prepareStackTrace", { writable: true });
+  }
+});
