@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import Fastify from "fastify";
 import { Supervisor, toPrometheus } from "flotilla";
 import type Counter from "./counter-machine.ts";
@@ -23,6 +24,6 @@ server.get("/health", async (_request, reply) => {
 server.get("/metrics", async () => toPrometheus(await supervisor.metrics()));
 
 await server.listen({ port: Number(PORT), host: "127.0.0.1" });
-const stop = () => server.close().then(() => supervisor.stop());
+const stop = () => Promise.race([server.close(), sleep(3_000)]).then(() => supervisor.stop());
 process.once("SIGINT", stop).once("SIGTERM", stop);
 process.exit((await supervisor.closed()) ? 1 : 0);

@@ -1,5 +1,7 @@
 import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -60,6 +62,7 @@ describe("the example", () => {
     ["tasks.ts", /^paid with receipt for 4000\n$/],
     ["first-app/app.ts", /^5\n$/],
     ["crash-and-partition.ts", / pass 1\n.* fail 0\n/],
+    ["expiring-map.test.ts", / pass 3\n.* fail 0\n/],
     ["test-a-deploy.ts", / pass 1\n.* fail 0\n/],
     ["figure-8.ts", /^\(a\) .*\n\(b\) .*\n\(c\) .*3 of 5 peers.*committed: false\n\(d\) .*k = old\n$/],
     ["lost-reply.ts", /^unknown\n1\n$/],
@@ -233,6 +236,21 @@ test("deploying.ts serves its health and metrics, ends after SIGTERM, and contin
   const restore = [compiled("src/cli/main.ts"), "restore", ARCHIVE, join(folder, "second"), "--take-over"];
   await promisify(execFile)(process.execPath, restore);
   expect(await countIn("second")).toBe(2);
+});
+
+test("deploying.ts ends after SIGTERM while a request stays open, as one for live answers does", async () => {
+  const { child, exited, line } = await serve("deploying.ts", [], [], { ARCHIVE: "./archive" });
+  const headers = { "content-type": "text/plain", "content-length": 1, expect: "100-continue" };
+  const open = request(`${line.match(/http:[^"]+/)?.[0]}/count`, { method: "POST", headers }).on("error", () => {});
+  await once(open, "continue");
+  child.kill("SIGTERM");
+  expect(await exited).toBe(0);
+});
+
+test("the example expiring-map.ts passes the simulator", async () => {
+  const { simulate } = await import("../src/testing/index.ts");
+  const report = await simulate({ machine: pathOf("expiring-map.ts"), seeds: [1, 5], forMs: 5_000 });
+  expect(report.failures).toEqual([]);
 });
 
 test("the example opentelemetry.ts exports every metric that there is", async () => {
