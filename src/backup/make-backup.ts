@@ -1,4 +1,4 @@
-import { type Readable, Writable } from "node:stream";
+import type { Readable, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { WritableStream } from "node:stream/web";
 import { RaftError } from "../base/errors.ts";
@@ -26,6 +26,7 @@ import { AtomicFile } from "./atomic-file.ts";
 import { ClusterStores, MAX_ATTEMPTS, type UnusableStore } from "./cluster-stores.ts";
 import { findRemains, type Salvage, salvageOf } from "./salvage.ts";
 import type { StoredLog } from "./stored-logs.ts";
+import { asNodeStream } from "./web-stream.ts";
 
 /** The options of `backup`. All are optional. */
 export interface BackupOptions {
@@ -164,7 +165,7 @@ async function write(
     const { report, bytes } = taken;
     const [problem] = report.problems;
     if (problem === undefined) {
-      await output.finish();
+      await output.finish(signal);
       const lastIndex = report.log?.lastIndex ?? best.lastIndex;
       const skipped = choice.unusable.filter(({ peer }) => peer !== best.id);
       const result = { cluster, peer: best.id, lastIndex, bytes, ...(skipped.length > 0 && { skipped }) };
@@ -205,7 +206,7 @@ interface Output {
   readonly canRetry: boolean;
   take(origin: BackupOrigin, from: StoredLog, reading: Reading): Promise<BackupAttempt>;
   /** Completes the output after a successful `take`. */
-  finish(): Promise<void>;
+  finish(signal: AbortSignal | undefined): Promise<void>;
   /** Removes an incomplete backup. */
   discard(error: unknown): void;
 }
@@ -256,8 +257,12 @@ class StreamOutput implements Output {
     return { report: read.value, bytes };
   }
 
-  async finish(): Promise<void> {
-    await pipeline([], this.#target);
+  async finish(signal: AbortSignal | undefined): Promise<void> {
+    await pipeline([], this.#target, { ...(signal && { signal }) }).catch((error: unknown) => {
+      throw signal?.aborted
+        ? new RaftError("ERR_ABORTED", "the backup was aborted before its stream had ended")
+        : error;
+    });
   }
 
   discard(error: unknown): void {
@@ -265,13 +270,4 @@ class StreamOutput implements Output {
     this.#target.on("error", () => {});
     this.#target.destroy(error as Error);
   }
-}
-
-/** Wraps a web stream, or the writable side of a web transform. `pipeline` cannot write to one twice: it keeps the lock. */
-function asNodeStream(target: Writable | WritableStream): Writable {
-  const web: unknown = "getWriter" in target ? target : target.writable;
-  if (!("getWriter" in Object(web))) return target as Writable;
-  const wrapped = Writable.fromWeb(web as WritableStream);
-  // The stream may fail between two pipelines. The next one then rejects with that error.
-  return wrapped.on("error", () => {});
 }

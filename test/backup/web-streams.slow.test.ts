@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it } from "vitest";
 import { restore } from "../../src/index.ts";
 import { startCluster, temporaryFolder } from "../actors/fixtures/cluster.ts";
@@ -31,4 +32,20 @@ it("a backup that fails aborts the web stream", async () => {
   const failed = (await filledCluster()).backup(target, { signal: AbortSignal.abort() });
   await expect(failed).rejects.toMatchObject({ code: "ERR_ABORTED" });
   await expect.poll(() => reasons).toHaveLength(1);
+});
+
+it.each([new Error("the client has left"), undefined])(
+  "a slow web stream that fails later with %s rejects it",
+  async (reason) => {
+    let writes = 0;
+    const target = new WritableStream({ write: () => (++writes === 1 ? sleep(100) : Promise.reject(reason)) });
+    await expect((await filledCluster()).backup(target)).rejects.toThrow(String(reason?.message));
+  },
+);
+
+it("an abort ends a backup whose stream never finishes", async () => {
+  const ending = new AbortController();
+  const close = () => new Promise<void>(() => ending.abort());
+  const backup = (await filledCluster()).backup(new WritableStream({ close }), { signal: ending.signal });
+  await expect(backup).rejects.toMatchObject({ code: "ERR_ABORTED" });
 });
