@@ -78,6 +78,8 @@ export class Membership {
   readonly #operations = new Set<Operation>();
   /** Resolve when all queued changes, and all queued transfers, are over. */
   readonly #queues = { changes: Promise.resolve(), transfers: Promise.resolve() };
+  /** The change that may be in a log without being committed, and the name of the operation that has requested it. */
+  #unsettled: { readonly name: string; readonly change: MembershipChange } | undefined;
   #stopped: RaftError | undefined;
 
   constructor(options: MembershipOptions) {
@@ -371,11 +373,22 @@ export class Membership {
   }
 
   /** Waits until a leader confirms that `#configuration` is its latest, and that no other can still be committed. */
-  #settle(operation: Operation): Promise<void> {
-    return operation.until(async () => {
-      this.leadership.checkQuorum(operation);
+  async #settle(operation: Operation): Promise<void> {
+    await operation.until(async () => {
+      this.#checkQuorum(operation);
       return describe(await this.leadership.ask({ type: "settled" }), "a voter");
     });
+    this.#unsettled = undefined;
+  }
+
+  /** Checks the quorum. An operation whose change is unsettled, also by an earlier call, cannot be refused any more. */
+  #checkQuorum(operation: Operation): void {
+    if (this.#unsettled?.name === operation.name) {
+      operation.mayTakeEffect = true;
+      // A configuration counts from when it is appended (dissertation 4.1), so the error must name its voters.
+      this.leadership.checkQuorum(operation, votersAfter(this.#configuration, this.#unsettled.change));
+    }
+    this.leadership.checkQuorum(operation);
   }
 
   /** The recorded peers that are not members, or should not be. */
@@ -534,19 +547,21 @@ export class Membership {
     const hadEffect = operation.mayTakeEffect;
     const attempt = async () => {
       if (isDone()) return undefined;
-      // A configuration counts from when it is appended (dissertation 4.1), so the error must name its voters.
-      if (operation.mayTakeEffect) leadership.checkQuorum(operation, votersAfter(this.#configuration, change));
-      leadership.checkQuorum(operation);
+      this.#checkQuorum(operation);
       await prepare();
       // An attempt outlives an operation that was ended.
       operation.check();
       const hasLeader = leadership.leader !== undefined;
       const answer = await leadership.ask(change);
       // "not-leader" also stands for a leader that has not answered.
-      if (answer === undefined || (answer === "not-leader" && hasLeader)) operation.mayTakeEffect = true;
+      if (answer === undefined || (answer === "not-leader" && hasLeader)) {
+        operation.mayTakeEffect = true;
+        this.#unsettled = { name: operation.name, change };
+      }
       return isDone() ? undefined : (describe(answer, change.peer) ?? "a commit");
     };
     await operation.until(attempt, () => (change.type === "promote" ? this.#options.progressOf(change.peer) : 0));
+    this.#unsettled = undefined;
     // A learner that was added is removed again if a later step fails. The other steps remain.
     if (change.type === "add") operation.mayTakeEffect = hadEffect;
   }
@@ -618,7 +633,8 @@ export class Membership {
 
 function votersAfter({ voters }: ClusterConfiguration, { type, peer }: MembershipChange): readonly PeerId[] {
   if (type === "add") return voters;
-  return type === "promote" ? [...voters, peer] : voters.filter((voter) => voter !== peer);
+  const others = voters.filter((voter) => voter !== peer);
+  return type === "promote" ? [...others, peer] : others;
 }
 
 /** Grows with every change, since a peer only moves from learner to voter to removed. So it orders committed configurations. */

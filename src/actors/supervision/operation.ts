@@ -32,7 +32,7 @@ export function stallMsOf(electionMs: readonly [min: number, max: number]): numb
 export class Operation {
   /** Whether one of its requests may be in a log, where it can take effect without the operation. */
   mayTakeEffect = false;
-  readonly #name: string;
+  readonly name: string;
   readonly #stallMs: number;
   readonly #clock: Clock;
   readonly #onEnd = new Set<(error: RaftError) => void>();
@@ -50,7 +50,7 @@ export class Operation {
     stallMs: number,
     clock = NODE_CLOCK,
   ) {
-    this.#name = name;
+    this.name = name;
     this.#stallMs = stallMs;
     this.#clock = clock;
     const abort = () => this.end(new RaftError("ERR_ABORTED", `${name} was aborted`, { outcome: "unknown" }));
@@ -83,8 +83,8 @@ export class Operation {
 
   /** The error with which the procedure refuses to continue. */
   refusal(why: string): RaftError {
-    if (!this.mayTakeEffect) return new RaftError("ERR_MEMBERSHIP", `${this.#name} was refused: ${why}`);
-    const message = `${this.#name} has begun and may still take effect, but cannot finish now: ${why}`;
+    if (!this.mayTakeEffect) return new RaftError("ERR_MEMBERSHIP", `${this.name} was refused: ${why}`);
+    const message = `${this.name} has begun and may still take effect, but cannot finish now: ${why}`;
     return new RaftError("ERR_MEMBERSHIP", message, { outcome: "unknown" });
   }
 
@@ -122,7 +122,7 @@ export class Operation {
   #late(how: string): RaftError {
     const awaited = this.#awaited;
     const what = typeof awaited === "string" ? awaited : `${awaited.behind} to catch up`;
-    const message = `${this.#name} ${how}: it was waiting for ${what}. The call may be repeated`;
+    const message = `${this.name} ${how}: it was waiting for ${what}. The call may be repeated`;
     const error = new RaftError("ERR_TIMEOUT", message, { outcome: "unknown" });
     return typeof awaited === "string" ? error : tagged(error, "peer-behind");
   }

@@ -17,6 +17,7 @@ it("a removal that loses its majority after it was appended has an unknown outco
   expect(error.message).toContain("may still take effect");
   expect(error.message).toContain(`these are not running: ${needed.id}.`);
   expect(error.message).not.toContain("refused");
+  await expect(cluster.removePeer(leaving)).rejects.toMatchObject({ outcome: "unknown", message: error.message });
 });
 
 it("a change that was never appended is refused", async () => {
