@@ -43,7 +43,7 @@ export default class ExpiringMap implements StateMachine<Command, Result, Query,
         if (entry !== undefined) return null;
         // The fencing token is the entry's index, which only grows. A holder may stall past its deadline, so the
         // resource that the lock protects must refuse a token below the highest that it has seen.
-        this.#entries.set(key, { value: index, deadline: deadlineOf(command.ttlMs, time) });
+        this.#entries.set(key, { value: index, deadline: deadlineOf(command.ttlMs ?? 0, time) });
         return index;
       case "unlock":
         return entry !== undefined && entry.value === command.token && this.#entries.delete(key);

@@ -1,7 +1,7 @@
 // Chooses the build that a script measures: the quick build of the current source, or with `--dist` the one in `dist`.
 // Importing this module makes the quick build if necessary, and removes that flag from `process.argv`. A script passes
 // the path to its child processes, so that all measure the same build even if a source changes.
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { ROOT } from "../../scripts/builds/inputs.mjs";
 import { quickBuild } from "../../scripts/builds/quick.mjs";
@@ -11,13 +11,17 @@ const usesDist = process.argv.includes("--dist");
 process.argv = process.argv.filter((arg) => arg !== "--dist");
 if (usesDist) await checkDist(ROOT);
 
+/** A script that only prints its help needs no build. */
+const isHelp = process.argv.includes("--help") && dirname(process.argv[1] ?? "") === join(ROOT, "bench");
+
 /** The folder with the build's `package.json` and `dist`. */
-export const PACKAGE = usesDist ? ROOT : await quickBuild();
+export const PACKAGE = usesDist || isHelp ? ROOT : await quickBuild();
 
 /** The path of the build's main entry point. */
 export const BUILD = join(PACKAGE, "dist/index.js");
 
 /** Loads a module of the build, given its path below `src` without the extension. */
 export function importBuilt(path) {
-  return import(pathToFileURL(join(PACKAGE, "dist", `${path}.js`)).href);
+  const file = isHelp && !usesDist ? join("src", `${path}.ts`) : join("dist", `${path}.js`);
+  return import(pathToFileURL(join(PACKAGE, file)).href);
 }

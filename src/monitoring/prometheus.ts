@@ -22,7 +22,7 @@ const LABEL_NAME = /^(?!__)[a-zA-Z_]\w*$/;
  * @param metrics the result of `allMetrics` or `metrics`.
  * @throws RaftError `ERR_INVALID_OPTION` unless it is given an array, or for an invalid label.
  */
-export function toPrometheus(metrics: readonly Metric[], options: PrometheusOptions): string;
+export function toPrometheus(metrics: readonly Metric[], options: PrometheusOptions | undefined): string;
 /** Formats metrics in the text format of Prometheus, without further labels. */
 export function toPrometheus(metrics: readonly Metric[]): string;
 export function toPrometheus(metrics: readonly Metric[], options?: unknown): string {
