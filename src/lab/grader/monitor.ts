@@ -4,7 +4,7 @@ import type { AppendEntriesArgs, InstallSnapshotArgs, RequestVoteArgs } from "..
 import type { Happening, Reply, Request } from "./events.ts";
 import { Failure } from "./failure.ts";
 import { type Entry, type Leader, LeaderLogs } from "./leader-logs.ts";
-import { REQUESTS, SHAPES, type Shape } from "./shapes.ts";
+import { extraFields, REQUESTS, SHAPES } from "./shapes.ts";
 
 const TERMS = "§5.1, Figure 2: a server's term never decreases, even in a crash, and it refuses earlier terms";
 const ONE_VOTE = "§5.2, Figure 2: a server votes for at most one candidate in a term";
@@ -30,6 +30,8 @@ interface Promises {
   term: number;
   /** Its candidate, by term. */
   readonly votes: Map<number, number>;
+  /** The requests for votes that it has granted. */
+  readonly granted: RequestVoteArgs[];
   /** The last entry that it has acknowledged, and that no later leader can have replaced. */
   kept: Entry;
   /** The term of that acknowledgement. */
@@ -46,9 +48,12 @@ interface Promises {
  * - A reply may be decided at any time after its request has arrived. So it is judged by the term at that arrival, and by
  *   acknowledgements of earlier terms.
  * - A refusal is always safe, and so is ignoring a snapshot, which has only committed entries.
- * - Fields of the solution's own may change a message's meaning, as in Pre-Vote. It then permits, but promises nothing.
+ * - Fields of the solution's own may change a request's meaning, as in Pre-Vote. Its reply then permits, but promises
+ *   nothing. The reply to any other request means what Figure 2 says, whatever else it has.
  */
 export class Monitor {
+  /** Names the first request whose reply could not be checked, such as "requestVote has the field `type`". */
+  unchecked: string | undefined;
   readonly #peers: number;
   readonly #logs: LeaderLogs;
   readonly #promises = new Map<number, Promises>();
@@ -136,20 +141,25 @@ export class Monitor {
     const leader = this.#logs.leaderOf(args.term);
     if (method === "requestVote") this.#candidacies.get(`${from}/${args.term}`)?.voters.add(to);
     if (method === "appendEntries" && leader !== undefined) {
-      const index = isPlain(reply, SHAPES[method])
-        ? args.prevLogIndex + args.entries.length
-        : leader.log.findLastIndex(({ reached }) => reached.has(to));
+      const index =
+        extraFields(reply, SHAPES[method]).length === 0
+          ? args.prevLogIndex + args.entries.length
+          : leader.log.findLastIndex(({ reached }) => reached.has(to));
       this.#logs.acknowledge(leader, to, index);
     }
 
-    if (!isPlain(args, REQUESTS[method]) || !isPlain(reply, SHAPES[method])) return;
+    const [field] = extraFields(args, REQUESTS[method]);
+    if (field !== undefined) {
+      this.unchecked ??= `${method} has the field \`${field}\``;
+      return;
+    }
     if (args.term < termAtArrival) {
       throw broken(TERMS, to, `accepted ${method} of term ${args.term}, after it had been in term ${termAtArrival}`);
     }
     // A reply with a later term deposes the caller, whatever else it says.
     if (reply.term > args.term) return;
     if (method === "requestVote") this.#grants(to, from, args);
-    if (method === "appendEntries" && leader !== undefined) this.#accepts(to, leader, args);
+    if (method === "appendEntries" && leader !== undefined) this.#accepts(to, leader, args, reply);
   }
 
   /** The service checks a snapshot's contents. */
@@ -177,9 +187,10 @@ export class Monitor {
 
   #grants(peer: number, candidate: number, args: RequestVoteArgs): void {
     this.#votes(peer, args.term, candidate);
-    const last = { index: args.lastLogIndex, term: args.lastLogTerm };
+    this.#promisesOf(peer).granted.push(args);
+    const last = lastOf(args);
     const kept = this.#keptBefore(peer, args.term);
-    if ((last.term - kept.term || last.index - kept.index) >= 0) return;
+    if (isUpToDate(last, kept)) return;
     const did = `voted for peer ${candidate}, whose log ends at ${textOf(last)}`;
     throw broken(UP_TO_DATE, peer, `${did}, although it has acknowledged entry ${textOf(kept)}`);
   }
@@ -253,16 +264,23 @@ export class Monitor {
     if (entry.index > this.#committed.entry.index) this.#committed = { entry, term: this.#term };
   }
 
-  #accepts(peer: number, { term, log }: Leader, { prevLogIndex, entries }: AppendEntriesArgs): void {
-    const previous = log[prevLogIndex] ?? this.#logs.origin;
+  #accepts(peer: number, { term, log }: Leader, args: AppendEntriesArgs, reply: Reply): void {
+    const previous = log[args.prevLogIndex] ?? this.#logs.origin;
     if (previous.index > 0 && !previous.reached.has(peer)) {
       throw broken(CONSISTENCY, peer, `accepted a request that follows entry ${textOf(previous)}, which it never got`);
     }
     const promises = this.#promisesOf(peer);
     promises.term = Math.max(promises.term, term);
-    const last = log[prevLogIndex + entries.length] ?? previous;
+    const last = log[lastPromised(args, reply)] ?? previous;
     // A later leader may have replaced the entries while this reply was waiting.
     if (promises.heard > term || last.index <= promises.kept.index) return;
+    // An acknowledgement is decided in its term, so the peer had these entries when it voted in any later one.
+    const vote = promises.granted.find((args) => args.term > term && !isUpToDate(lastOf(args), last));
+    if (vote !== undefined) {
+      const voted = `it had voted in term ${vote.term} for a log that ends at ${textOf(lastOf(vote))}`;
+      const did = `acknowledged entry ${textOf(last)} to the leader of term ${term}, although ${voted}`;
+      throw broken(UP_TO_DATE, peer, `${did}. Check the term again after an await`);
+    }
     promises.kept = last;
     promises.keptSince = term;
   }
@@ -286,7 +304,7 @@ export class Monitor {
   #promisesOf(peer: number): Promises {
     const known = this.#promises.get(peer);
     if (known !== undefined) return known;
-    const promises = { term: 0, votes: new Map(), kept: this.#logs.origin, keptSince: 0, heard: 0 };
+    const promises = { term: 0, votes: new Map(), granted: [], kept: this.#logs.origin, keptSince: 0, heard: 0 };
     this.#promises.set(peer, promises);
     return promises;
   }
@@ -296,9 +314,23 @@ function isAccepted({ method }: Request, reply: Reply): boolean {
   return method !== "installSnapshot" && Reflect.get(reply, method === "requestVote" ? "voteGranted" : "success");
 }
 
-/** Whether a message sets only the fields of Figure 2. */
-export function isPlain(message: object, shape: Shape): boolean {
-  return Object.entries(message).every(([field, value]) => field in shape || (value ?? false) === false);
+/**
+ * The last index that a success promises: that of the request, unless the reply names an earlier one of its entries. In
+ * etcd's Raft, a follower answers a request that begins before its commit index with that index, and stores nothing.
+ */
+function lastPromised({ prevLogIndex, entries }: AppendEntriesArgs, reply: Reply): number {
+  const values: unknown[] = extraFields(reply, SHAPES.appendEntries).map((field) => Reflect.get(reply, field));
+  const named = values.filter((value) => Number.isInteger(value) && Number(value) > prevLogIndex);
+  return Math.min(prevLogIndex + entries.length, ...named.map(Number));
+}
+
+function lastOf({ lastLogIndex, lastLogTerm }: RequestVoteArgs): Position {
+  return { index: lastLogIndex, term: lastLogTerm };
+}
+
+/** §5.4.1: whether the log that ends at `one` is at least as up to date as the one that ends at `other`. */
+function isUpToDate(one: Position, other: Position): boolean {
+  return (one.term - other.term || one.index - other.index) >= 0;
 }
 
 function textOf({ index, term }: Position): string {

@@ -61,6 +61,15 @@ describe("a search", { timeout: 60_000 }, () => {
     expect((await search("3A", asserts, { runs: 5 })).failure).toBeUndefined();
   });
 
+  it.each([
+    ["candidateId: this.env.me,", "requestVote"],
+    ["entries: this.after(prevLogIndex),", "appendEntries"],
+  ])("has no verdict if a request has an extra field after %s", async (place, method) => {
+    const { failure, sandbox } = await search("3A", [[place, '$& type: "request",']], { runs: 3 });
+    expect(failure).toBeUndefined();
+    expect(sandbox.spoiltBy).toContain(`${method} has the field \`type\``);
+  });
+
   it("has no verdict on peers that do nothing", async () => {
     const { sandbox } = await search("3A", [["() => this.campaign()", "() => {}"]], { runs: 2 });
     expect(sandbox.spoiltBy).toBe("no peer became the leader");

@@ -1,6 +1,6 @@
 // Part 3A: terms and votes. All logs are empty, and the peer never restarts.
 import type { LabEntry } from "../../../testing/lab-solution.ts";
-import { DUTIES } from "./duties.ts";
+import { DUTIES, PATIENCE_MS } from "./duties.ts";
 import type { Leader } from "./leader.ts";
 import { agree, type Script, type Stage } from "./stage.ts";
 import { deposes, expectLeaderUnmoved, STALE, TERM_CASES } from "./terms.ts";
@@ -90,6 +90,21 @@ export const elections: Script[] = [
     },
   },
   {
+    name: "StaleInEachRole",
+    title: "a candidate and a leader refuse earlier terms",
+    rule: STALE,
+    async play(s) {
+      const old = s.leader(1);
+      await old.store();
+      const expectRefusals = async (was: string) => {
+        s.forbid((await old.append()).success, `was ${was}, but accepted a heartbeat of term ${old.term}.`);
+        s.forbid(await s.ask(2, old.term), `was ${was}, but voted for a candidate of term ${old.term}.`);
+      };
+      await expectRefusals(`a candidate in term ${(await s.candidacy()).term}`);
+      await expectRefusals(`the leader of term ${await s.elect()}`);
+    },
+  },
+  {
     name: "GrantVote",
     title: "each term brings a new vote",
     rule: DUTIES.vote,
@@ -120,6 +135,27 @@ export const elections: Script[] = [
     async play(s) {
       const { term } = await s.candidacy();
       await expectNoSecondVote(s, term, `was a candidate in term ${term}, and so had voted for itself.`);
+    },
+  },
+  {
+    name: "LeaderVote",
+    title: "a leader has voted for itself",
+    rule: ONE_VOTE,
+    async play(s) {
+      const term = await s.elect([1]);
+      await expectNoSecondVote(s, term, `won term ${term}, and so had voted for itself.`);
+    },
+  },
+  {
+    name: "VoteAfterStepDown",
+    title: "a leader that steps down keeps its vote",
+    rule: ONE_VOTE,
+    async play(s) {
+      const term = await s.elect([1], () => undefined);
+      // Only a solution with CheckQuorum steps down. Polling catches it before its next election.
+      for (const end = s.now + PATIENCE_MS / 2; s.isLeader && s.now < end; ) await s.settle(10);
+      if (s.isLeader) return;
+      await expectNoSecondVote(s, term, `won term ${term} with its own vote, and stepped down when nobody answered.`);
     },
   },
   {

@@ -9,9 +9,9 @@ import type {
 } from "../../../testing/lab-solution.ts";
 import type { LabEvent, Reply, Request } from "../events.ts";
 import { Failure } from "../failure.ts";
-import { COMMANDS, isPlain, LOG_MATCHING } from "../monitor.ts";
+import { COMMANDS, LOG_MATCHING } from "../monitor.ts";
 import type { Sandbox } from "../sandbox.ts";
-import { REQUESTS } from "../shapes.ts";
+import { extraFields, REQUESTS } from "../shapes.ts";
 import { DUTIES, PATIENCE_MS } from "./duties.ts";
 import { Leader } from "./leader.ts";
 import { Unreached } from "./unreached.ts";
@@ -82,8 +82,8 @@ export class Stage {
   #commands = 0;
   /** The first command that the peer was offered in the latest term that had any. */
   #firstOffer = { term: -1, command: 0 };
-  /** Whether it has asked for votes with fields of its own, as in Pre-Vote. The played peers do not know their meaning. */
-  #extendsVotes = false;
+  /** A field of its own with which it has asked for votes, as in Pre-Vote. The played peers do not know its meaning. */
+  #extraField: string | undefined;
   #wake = () => {};
 
   constructor(sandbox: Sandbox, rule: string) {
@@ -143,8 +143,10 @@ export class Stage {
   /** Fails the script, since the peer has had ample time for a duty. It is excused if it may be waiting for a reply. */
   neglected(duty: string, did: string, hint = ""): never {
     if (this.held > 0) throw new Unreached(`${did} while a reply was delayed`);
-    if (this.#extendsVotes && (duty === DUTIES.win || duty === DUTIES.campaign)) {
-      throw new Unreached("asked for votes with fields of its own, as in Pre-Vote, and was not elected");
+    if (this.#extraField !== undefined && (duty === DUTIES.win || duty === DUTIES.campaign)) {
+      throw new Unreached(
+        `asked for votes with the field \`${this.#extraField}\`, as in Pre-Vote, and was not elected`,
+      );
     }
     throw this.#failure(`${did} in ${PATIENCE_MS / 1000} seconds. ${hint}`, duty);
   }
@@ -376,7 +378,7 @@ export class Stage {
     if (request.from !== PEER) return this.settle(LOSS_MS).then(() => undefined);
     if (request.to === PEER) return this.settle(1).then(() => this.#sandbox.deliver(request));
     if (request.method === "requestVote" && request.args.term > this.lastCampaign) this.#voteRequest = request.args;
-    this.#extendsVotes ||= request.method === "requestVote" && !isPlain(request.args, REQUESTS.requestVote);
+    if (request.method === "requestVote") this.#extraField ??= extraFields(request.args, REQUESTS.requestVote)[0];
     const reply = this.answer(request);
     if (reply !== undefined && lastIndexOf(request) > (this.#delivered.get(request.to) ?? 0)) {
       this.#delivered.set(request.to, lastIndexOf(request));

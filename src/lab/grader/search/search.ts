@@ -37,6 +37,7 @@ type RunWith = (reusesLoad: boolean, steps?: readonly Step[]) => Promise<SearchR
 export async function runSearch(search: Search, seed: number, play: Play): Promise<Trial> {
   const totals = { rpcs: 0, bytes: 0, commands: 0, elections: 0 };
   let sharesLoad = true;
+  let unchecked: string | undefined;
   for (let attempt = 0; ; attempt++) {
     const runWith: RunWith = (reusesLoad, steps) =>
       runOnce(search, seed, attempt, (sandbox) => play(sandbox, reusesLoad), steps);
@@ -47,6 +48,7 @@ export async function runSearch(search: Search, seed: number, play: Play): Promi
     }
     if (run.failure !== undefined) return explained(await shrunk(run, runWith));
     for (const key of ["rpcs", "bytes", "commands", "elections"] as const) totals[key] += run.cluster.totals[key];
+    unchecked ??= run.sandbox.unchecked;
     if (attempt < search.runs - 1) continue;
 
     // No schedule here obliges a solution to make progress, but without any the search has shown nothing.
@@ -54,6 +56,7 @@ export async function runSearch(search: Search, seed: number, play: Play): Promi
     const { elections, ...shown } = totals;
     if (elections === 0) sandbox.spoil("no peer became the leader");
     else if (search.part !== "3A" && totals.commands === 0) sandbox.spoil("no peer applied a command");
+    else if (unchecked !== undefined) sandbox.spoil(`a request ${unchecked}, so its replies were not checked`);
     return { sandbox, failure: undefined, totals: { ...shown, seconds: search.runs * search.steps } };
   }
 }
