@@ -14,9 +14,13 @@ export function raftOf(peer: number | undefined): Owner {
   return { subject: peer === undefined ? "The solution" : `Peer ${peer}`, file: "raft", peer };
 }
 
-/** @param did such as "it began 1000 requests". */
-export function endlessLoop(owner: Owner, did: string): Failure {
-  return new Failure(`${owner.subject} is in an endless loop: ${did}.`, { ...owner, isEndless: true });
+/**
+ * @param did such as "it began 1000 requests".
+ * @param lines where the solution was at that moment.
+ */
+export function endlessLoop(owner: Owner, did: string, lines: readonly string[] = []): Failure {
+  const message = [`${owner.subject} is in an endless loop: ${did}.`, ...lines].join("\n");
+  return new Failure(message, { ...owner, isEndless: true });
 }
 
 interface FailureOptions {

@@ -5,10 +5,11 @@ import { ClusterWatch } from "../../testing/watch.ts";
 import type { RaftCluster } from "../scenarios/lab.ts";
 import { Failure } from "./failure.ts";
 import { Network } from "./network.ts";
+import { seconds } from "./rows.ts";
 import type { Sandbox } from "./sandbox.ts";
-import { diagnose, ELECTION } from "./stall.ts";
+import { diagnose, ELECTION, NO_WAITING } from "./stall.ts";
 
-const MAJORITY = "§5.2: a candidate becomes the leader only with the votes of a majority";
+const HEARTBEATS = "§5.1, §5.2: a leader keeps sending heartbeats, and steps down when a message shows a later term";
 const TERMS = "§5.1, §5.2: a server adopts any later term that it sees, and heartbeats prevent new elections";
 const AGREEMENT = "§5.3: a leader brings its followers' logs up to date, and every server applies what is committed";
 
@@ -90,9 +91,27 @@ export function startLabCluster(sandbox: Sandbox): RaftCluster {
   // A leader that retries at once turns a follower's refusal into a loop. The lack of a leader explains no loop.
   sandbox.explainLoop = (failure) => {
     const { rule, lines } = diagnoseSince(sandbox.now - 1_000);
-    if (rule === undefined || rule === ELECTION) return failure;
+    if (rule === undefined || rule === ELECTION || rule === NO_WAITING) return failure;
     return new Failure([failure.message, ...lines].join("\n"), { ...failure, rule });
   };
+
+  sandbox.explainLate = (failure) => {
+    const { rule = AGREEMENT, lines } = diagnoseSince(0);
+    return new Failure([failure.message, ...lines].join("\n"), { rule });
+  };
+
+  /** The monitor has checked the votes of every leader. So one that should not be there has missed a later term. */
+  async function checkNoLeader() {
+    const old = [...helpers.connected].map(peer).find(({ number }) => sandbox.stateOf(number).isLeader)?.number;
+    if (old === undefined) return;
+    const { term } = sandbox.stateOf(old);
+    const latest = Math.max(...peers.map(({ number }) => sandbox.stateOf(number).term));
+    const sentAt = sandbox.events.findLast((event) => event.kind === "request" && event.from === old)?.at ?? 0;
+    const later = latest > term ? `, and has not adopted term ${latest}` : "";
+    const did = `still leads term ${term} without a majority${later}. Its last request was at ${seconds(sentAt)}`;
+    const { lines } = diagnoseSince(sentAt);
+    throw new Failure([`Peer ${old} ${did}.`, ...lines].join("\n"), { rule: HEARTBEATS, peer: old });
+  }
 
   /** Adds a diagnosis to the failures of a helper that waits. The rule of a finding replaces the general one. */
   function waiting<Args extends unknown[], Result>(general: string, helper: (...args: Args) => Promise<Result>) {
@@ -112,7 +131,7 @@ export function startLabCluster(sandbox: Sandbox): RaftCluster {
     peer,
     faults: { labrpc: async (profile) => void Object.assign(network, { profile }) },
     checkOneLeader: waiting(ELECTION, checkOneLeader),
-    checkNoLeader: checking(MAJORITY, helpers.checkNoLeader),
+    checkNoLeader,
     checkTerms: checking(TERMS, helpers.checkTerms),
     one: waiting(AGREEMENT, helpers.one),
     wait: waiting(AGREEMENT, helpers.wait),

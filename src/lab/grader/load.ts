@@ -1,15 +1,19 @@
 import Module, { createRequire, register } from "node:module";
+import { sep } from "node:path";
 import { errorTagOf } from "../../base/error-data.ts";
 import { RaftError } from "../../base/errors.ts";
 import { isObject } from "../../base/is-object.ts";
 import { importDefault } from "../../machine/load.ts";
+import { findTsx } from "../../machine/tsx.ts";
 import { hosts } from "../../testing/globals/host.ts";
 import type { SolutionClass } from "../../testing/lab-solution.ts";
 import { asModule } from "../../threads/loader.ts";
 import type { SolutionFile } from "./failure.ts";
 import type { ServiceClasses } from "./kv/servers.ts";
 import { moduleHook } from "./real-work.ts";
-import { type Actor, type Sandbox, withLines } from "./sandbox.ts";
+import type { Actor, Sandbox } from "./sandbox.ts";
+import { withLines } from "./solution-lines.ts";
+import { placeOfSyntaxError } from "./syntax-error.ts";
 
 type Found = { readonly url: string };
 type Hook = (name: string, context: { parentURL?: string }, next: (name: string, context: object) => Found) => unknown;
@@ -60,12 +64,18 @@ async function loadModule(href: string, sandbox: Sandbox, file: SolutionFile, ac
   };
   // The first import registers tsx, if the file is TypeScript and tsx is installed. Node.js alone fails on `export` in a
   // CommonJS package.
-  const loading = isFirst ? importDefault(href, ["--import=tsx"], load) : load().then((one) => one.default);
+  const loading = isFirst ? importDefault(href, tsxFlags(), load) : load().then((one) => one.default);
   known.add(href);
-  const loaded = await loading.catch((error: unknown) => {
-    throw new Error(explain(error));
+  const loaded = await loading.catch(async (error: unknown) => {
+    throw new Error(await explain(href, error));
   });
   return (loaded as { exports: Exports }).exports;
+}
+
+/** Flags that ask for tsx. A submission without its own gets that of the working directory, or of flotilla's project. */
+function tsxFlags(): string[] {
+  const found = [process.cwd() + sep, import.meta.url].flatMap((near) => findTsx(near, []) ?? []);
+  return ["tsx", ...found].map((path) => `--import=${path}`);
 }
 
 /**
@@ -98,11 +108,14 @@ function keepLoadersOutside(): void {
 }
 
 /** Node's own error, with advice. `importDefault` wraps it in one that speaks of a state machine. */
-function explain(error: unknown): string {
-  const cause = withLines(error instanceof RaftError ? error.cause : error);
+async function explain(href: string, error: unknown): Promise<string> {
+  const thrown = error instanceof RaftError ? error.cause : error;
+  const place = await placeOfSyntaxError(thrown, href, findTsx(href, tsxFlags()));
+  const cause = [withLines(thrown), ...place].join("\n");
   if (/Unexpected token 'export'|import statement outside a module/.test(cause)) {
     return `${cause}\nSet "type": "module" in package.json, or end the file's name with .mts or .mjs.`;
   }
-  if (errorTagOf(error) !== "needs-tsx") return cause;
+  const isTypo = Object(thrown).code === "ERR_INVALID_TYPESCRIPT_SYNTAX";
+  if (errorTagOf(error) !== "needs-tsx" || isTypo) return cause;
   return `${cause}\nIf this is TypeScript that Node ${process.versions.node} cannot load, install tsx: npm install --save-dev tsx`;
 }

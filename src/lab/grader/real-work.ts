@@ -9,13 +9,11 @@ import { intercept } from "../../testing/globals/replace.ts";
 import { queueMicrotask } from "../../timers.ts";
 import type { LabEvent } from "./events.ts";
 import { Failure, type Owner } from "./failure.ts";
+import { currentLines, traced } from "./solution-lines.ts";
 
 const ADVICE =
   "Virtual time does not wait for real work, so a seed would not repeat the run. Use a synchronous function, such as " +
   "gzipSync, or do the work at the top of the module.";
-
-/** Enough to reach the solution's line from within Node's module loader. */
-const STACK_FRAMES = 40;
 
 /** A synchronous module hook calls this, so that it can be intercepted. */
 export const moduleHook = { onResolve: <Found>(found: Found) => found };
@@ -32,14 +30,11 @@ interface WatchedTest {
  */
 export class RealWork {
   readonly #run: WatchedTest;
-  readonly #withLines: (error: Error) => string;
   /** The latest work on a file, with the solution's lines. */
   #fileWork: string | undefined;
 
-  /** @param withLines prints an error's headline, and then the solution's lines of its stack. */
-  constructor(run: WatchedTest, withLines: (error: Error) => string) {
+  constructor(run: WatchedTest) {
     this.#run = run;
-    this.#withLines = withLines;
   }
 
   /** The peer has called a function whose result it needs. */
@@ -74,7 +69,7 @@ export class RealWork {
   }
 
   #locate(name: string): string | undefined {
-    const [, ...lines] = this.#withLines(traced()).split("\n");
+    const lines = currentLines();
     return lines.length === 0 ? undefined : [name, ...lines].join("\n");
   }
 }
@@ -145,13 +140,4 @@ function asynchronous(module: object): string[] {
 function afterPromises(task: () => void): void {
   // biome-ignore lint/plugin: nothing fakes timers in the grader's threads.
   queueMicrotask(() => process.nextTick(task));
-}
-
-/** An error with a long stack. */
-function traced(): Error {
-  const { stackTraceLimit } = Error;
-  Error.stackTraceLimit = STACK_FRAMES;
-  const error = new Error("real work");
-  Error.stackTraceLimit = stackTraceLimit;
-  return error;
 }

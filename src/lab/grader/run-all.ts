@@ -23,6 +23,8 @@ export type { Failed, Files, Outcome } from "./task.ts";
 const STALL_MS = { loading: 10_000, running: 2_500 };
 /** Node.js never frees a module, and each run loads the solution again. So threads are replaced after this many runs. */
 const RUNS_PER_POOL = 2_000;
+/** The threads that a solution starts end only with their parent. So that is replaced when it has more than these. */
+const MAX_STARTED_THREADS = 6;
 
 /** A solution's file cannot be loaded, or lacks the class. */
 export class LoadError extends Error {
@@ -43,22 +45,22 @@ type Threads = Pool<Task, Outcome | Unloadable>;
  * @throws an AbortError if the signal is aborted.
  */
 export async function* runAll(hrefs: Files, runs: readonly TestRun[], threads: number, signal: AbortSignal) {
-  for (let first = 0; first < runs.length; first += RUNS_PER_POOL) {
-    const batch = runs.slice(first, first + RUNS_PER_POOL);
-    const pool: Threads = startPool("lab/grader/worker", Math.min(threads, batch.length), 64);
+  const queue = [...runs];
+  while (queue.length > 0) {
+    const pool: Threads = startPool("lab/grader/worker", Math.min(threads, queue.length), 64);
     const pending: Promise<Outcome>[] = [];
-    let isEnded = false;
+    let runsLeft = RUNS_PER_POOL;
     const begin = () => {
-      const run = isEnded ? undefined : batch.shift();
+      const run = runsLeft-- > 0 ? queue.shift() : undefined;
       if (run === undefined) return;
       const outcome = runOne(pool, hrefs, run, signal);
       pending.push(outcome);
       outcome.then(
         (one) => {
-          isEnded ||= isEndless(one);
+          if (isEndless(one) || (one.startedThreads ?? 0) > MAX_STARTED_THREADS) runsLeft = 0;
           begin();
         },
-        () => (isEnded = true),
+        () => (runsLeft = 0),
       );
     };
     try {
@@ -69,13 +71,14 @@ export async function* runAll(hrefs: Files, runs: readonly TestRun[], threads: n
         if (isEndless(outcome)) return;
       }
     } finally {
-      isEnded = true;
+      runsLeft = 0;
       await pool.destroy();
     }
   }
 }
 
-function isEndless(outcome: Outcome): boolean {
+/** Whether the solution was in an endless loop. */
+export function isEndless(outcome: Outcome): boolean {
   return "error" in outcome && outcome.error.isEndless;
 }
 

@@ -1,7 +1,6 @@
-import { fileURLToPath } from "node:url";
 import { isObject } from "../../base/is-object.ts";
 import { hashSeed, type Random, seededRandom } from "../../base/random.ts";
-import { headlineOf, isError, messageOf } from "../../base/thrown.ts";
+import { messageOf } from "../../base/thrown.ts";
 import { inspectShort } from "../../testing/inspect-short.ts";
 import type {
   ApplyMessage,
@@ -20,6 +19,7 @@ import { Monitor } from "./monitor.ts";
 import { RealWork } from "./real-work.ts";
 import { Service, type SnapshotIndex, snapshotOf } from "./service.ts";
 import { copyOf, misfit, REQUESTS, SHAPES, type Shape } from "./shapes.ts";
+import { currentLines, withLines } from "./solution-lines.ts";
 import { type Host, hosts, installVirtualGlobals } from "./virtual-globals.ts";
 
 /** The lab's limit for a test. */
@@ -108,6 +108,8 @@ export class Sandbox {
   onStep: () => void = () => {};
   /** Called when a peer has begun too many requests and timers. It may add a diagnosis to the failure. */
   explainLoop: (failure: Failure) => Failure = (failure) => failure;
+  /** Called when the test has reached its limit of virtual time. It may add a diagnosis to the failure. */
+  explainLate: (failure: Failure) => Failure = (failure) => failure;
   readonly #test: Test;
   readonly #seed: number;
   readonly #queue: EventQueue;
@@ -118,7 +120,7 @@ export class Sandbox {
   /** The peers whose code has run in this step. */
   readonly #entered = new Set<number>();
   readonly #delivered = new WeakSet<Request>();
-  readonly #realWork = new RealWork(this, withLines);
+  readonly #realWork = new RealWork(this);
   #class: SolutionClass | undefined;
   #loadAgain: (() => Promise<SolutionClass>) | undefined;
   /** Virtual time stands still until this settles. */
@@ -153,6 +155,11 @@ export class Sandbox {
   /** Lets a {@link Monitor} watch the run, as `Test.isMonitored` does. No peer may have started. */
   monitor(): void {
     this.#monitor = new Monitor(this.peers);
+  }
+
+  /** See `Monitor.unchecked`. */
+  get unchecked(): string | undefined {
+    return this.#monitor?.unchecked;
   }
 
   /** Whether the run has ended, or has failed. */
@@ -217,7 +224,8 @@ export class Sandbox {
       this.#entered.clear();
       if (isDone || this.#isOver) break;
       this.steps++;
-      if (!this.#queue.step(maxMs)) this.fail(new Failure(`The test did not finish in ${maxMs / 1_000} seconds.`));
+      if (this.#queue.step(maxMs)) continue;
+      this.fail(this.explainLate(new Failure(`The test did not finish in ${maxMs / 1_000} seconds.`)));
     }
     this.#isOver = true;
     await nextIteration();
@@ -392,7 +400,7 @@ export class Sandbox {
         if (time.now - since >= 1_000) [since, spent] = [time.now, 0];
         if (!self.isAlive || ++spent !== limit) return;
         const did = `it began ${limit} requests and timers within a second. Let the loop end, or pause`;
-        this.fail(this.explainLoop(endlessLoop(owner, did)));
+        this.fail(this.explainLoop(endlessLoop(owner, did, currentLines())));
       },
     };
     return self;
@@ -531,14 +539,4 @@ function checked<Value>(peer: number, what: string, value: Value, shape: Shape):
   const problem = misfit(value, shape);
   if (problem === undefined) return value;
   throw new Failure(`Peer ${peer} got the shape of ${what} wrong: ${problem}.`, { peer });
-}
-
-/** An error with the solution's lines of its stack. */
-export function withLines(thrown: unknown): string {
-  const tester = new URL("../..", import.meta.url);
-  const foreign = [tester.href, fileURLToPath(tester), "node:", "node_modules"];
-  const lines = (isError(thrown) ? String(thrown.stack) : "")
-    .split("\n")
-    .filter((line) => /^\s+at .*:\d+/.test(line) && !foreign.some((part) => line.includes(part)));
-  return [headlineOf(thrown), ...lines.slice(0, 5)].join("\n").replace(/(\?|%3F)lab-run=\d+/g, "");
 }

@@ -1,9 +1,11 @@
-import type { LabEvent } from "./events.ts";
+import { type Scope, waitForOpenCall } from "./open-calls.ts";
 import { revealedLogs } from "./revealed-logs.ts";
 import { type RoleInTerm, revealedRoles } from "./revealed-roles.ts";
 import { entry, type Row, rowsOf } from "./rows.ts";
 
 export const ELECTION = "§5.2: a connected majority elects a leader, and the lab gives it five seconds";
+export const NO_WAITING =
+  "§5.1, §5.2: requests go out in parallel, and neither a heartbeat nor an election waits for a reply";
 const CONSISTENCY =
   "§5.3, Figure 2: a follower accepts a request whose previous entry it has, and a leader goes back after a rejection";
 const BACKTRACKING = "The end of §5.3, and the lab's limits: a leader skips many conflicting entries at a time";
@@ -14,10 +16,7 @@ const MIN_REJECTIONS = 5;
 const RECENT_MS = 1_000;
 
 /** A wait of one of the lab's tests that has timed out. Times are virtual milliseconds. */
-interface Stall {
-  readonly events: readonly LabEvent[];
-  readonly since: number;
-  readonly now: number;
+interface Stall extends Scope {
   readonly peers: readonly { readonly isConnected: boolean; readonly applied: number }[];
 }
 
@@ -43,8 +42,14 @@ export function diagnose(stall: Stall): { readonly rule: string | undefined; rea
   const states = statesOf(rows, stall);
   const connected = states.filter(({ isConnected }) => isConnected);
   const waited = rows.filter(({ event }) => event.at >= stall.since);
-  const finding = noLeader(waited, connected, stall) ?? noRepair(waited, connected, stall);
-  return { rule: finding?.rule, lines: [...(finding?.lines ?? []), ...states.map(describe)] };
+  const finding =
+    noLeader(waited, connected, stall) ?? noRepair(waited, connected, stall) ?? slowRepair(waited, connected);
+  const wait = waitForOpenCall(stall);
+  const advice = "Send to all peers at once, and handle each reply when it comes.";
+  const lines = [...(finding?.lines ?? []), ...(wait === undefined ? [] : [wait, advice]), ...states.map(describe)];
+  // Waiting explains the lack of a leader, but no rejection.
+  const isCause = wait !== undefined && (finding === undefined || finding.rule === ELECTION);
+  return { rule: isCause ? NO_WAITING : finding?.rule, lines };
 }
 
 function statesOf(rows: readonly Row[], { peers, now }: Stall): PeerState[] {
@@ -96,10 +101,10 @@ function noLeader(rows: readonly Row[], connected: readonly PeerState[], { since
 
 /** A finding about the first follower that lacks the latest leader's last entry, and keeps rejecting requests. */
 function noRepair(rows: readonly Row[], connected: readonly PeerState[], { now }: Stall): Finding | undefined {
-  const [leader] = connected.toSorted((one, other) => other.ledUntil - one.ledUntil || other.term - one.term);
+  const leader = latestLeader(connected);
   for (const { peer, terms, lastEntry } of connected) {
     if (leader === undefined || lastEntry === leader.lastEntry) continue;
-    const rejections = rejectionsOf(rows, leader.peer, peer);
+    const rejections = rejectionsOf(rows, peer).filter(({ from }) => from === leader.peer);
     if (rejections.length < MIN_REJECTIONS) continue;
     const [first, last] = [rejections[0], rejections.at(-1)];
     if (first === undefined || last === undefined || now - last.at > RECENT_MS) continue;
@@ -121,19 +126,53 @@ function noRepair(rows: readonly Row[], connected: readonly PeerState[], { now }
       const choice = "If the follower has that entry, it must accept. If not, the leader must go back further.";
       return { rule: CONSISTENCY, lines: [seen, stuck, choice] };
     }
-    const indexes = [...new Set(rejections.map(({ index }) => index))].sort((one, other) => other - one);
-    const isStepwise = indexes.every((index, at) => index + at === indexes[0]);
-    if (isStepwise && indexes.length >= MIN_REJECTIONS && last.index < first.index) {
-      const slow = `The leader goes back by one entry at a time: prevLogIndex went from ${indexes[0]} to ${indexes.at(-1)}.`;
-      return { rule: BACKTRACKING, lines: [seen, slow] };
-    }
   }
   return undefined;
 }
 
-/** The rejections that have reached a leader since the follower last accepted entries, except those for a stale term. */
-function rejectionsOf(rows: readonly Row[], leader: number, follower: number) {
-  const rejections: { at: number; sentAt: number; term: number; index: number; prevLogTerm: number }[] = [];
+/**
+ * A finding about the first follower for which no leader has gone back by more entries than it got rejections. Replies
+ * may be delayed and leaders may change, so the rejected indexes need not be consecutive.
+ */
+function slowRepair(rows: readonly Row[], connected: readonly PeerState[]): Finding | undefined {
+  for (const { peer, lastEntry } of connected) {
+    if (lastEntry === latestLeader(connected)?.lastEntry) continue;
+    const rejections = rejectionsOf(rows, peer);
+    const steps = stepsBack(rows, peer, rejections[0]?.sentAt ?? Number.POSITIVE_INFINITY);
+    const fallen = steps.reduce((sum, { entries }) => sum + entries, 0);
+    if (fallen < MIN_REJECTIONS || steps.some((step) => step.entries > step.rejections)) continue;
+    const seen = `Peer ${peer} has rejected ${rejections.length} requests, and accepted no entry.`;
+    const slow = `The leader goes back by one entry at a time: prevLogIndex fell by only ${fallen} in that time.`;
+    return { rule: BACKTRACKING, lines: [seen, slow] };
+  }
+  return undefined;
+}
+
+/** Each fall of `prevLogIndex` between two requests of one term to a follower, with the rejections that came between them. */
+function stepsBack(rows: readonly Row[], follower: number, since: number) {
+  const steps: { entries: number; rejections: number }[] = [];
+  const byTerm = new Map<number, { index: number; rejections: number }>();
+  for (const { event, request } of rows) {
+    if (request?.to !== follower || request.method !== "appendEntries" || event.at < since) continue;
+    const { term, prevLogIndex: index } = request.args;
+    const last = byTerm.get(term);
+    if (event.kind === "answer" && last !== undefined && Object(event.reply).success === false) last.rejections++;
+    if (event.kind !== "request") continue;
+    if (last !== undefined && index < last.index)
+      steps.push({ entries: last.index - index, rejections: last.rejections });
+    if (index !== last?.index) byTerm.set(term, { index, rejections: 0 });
+  }
+  return steps;
+}
+
+function latestLeader(connected: readonly PeerState[]): PeerState | undefined {
+  return connected.toSorted((one, other) => other.ledUntil - one.ledUntil || other.term - one.term)[0];
+}
+
+/** The rejections that have reached leaders since the follower last accepted entries, except those for a stale term. */
+function rejectionsOf(rows: readonly Row[], follower: number) {
+  const rejections: { from: number; at: number; sentAt: number; term: number; index: number; prevLogTerm: number }[] =
+    [];
   let acceptedAt = 0;
   for (const { event, request } of rows) {
     if (request?.to !== follower || request.method !== "appendEntries") continue;
@@ -141,8 +180,8 @@ function rejectionsOf(rows: readonly Row[], leader: number, follower: number) {
     const { term, prevLogIndex: index, prevLogTerm, entries } = request.args;
     if (event.reply.success) {
       if (event.kind === "reply" && entries.length > 0) acceptedAt = event.at;
-    } else if (event.kind === "answer" && request.from === leader && event.reply.term <= term) {
-      rejections.push({ at: event.at, sentAt: request.at, term, index, prevLogTerm });
+    } else if (event.kind === "answer" && event.reply.term <= term) {
+      rejections.push({ from: request.from, at: event.at, sentAt: request.at, term, index, prevLogTerm });
     }
   }
   return rejections.filter(({ sentAt }) => sentAt >= acceptedAt);

@@ -54,6 +54,8 @@ export interface Failed extends Pick<Failure, "message" | "rule" | "peer" | "isE
 export type Outcome = Pick<TestRun, "seed" | "stopAt"> & {
   readonly events: readonly LabEvent[];
   readonly trace: readonly string[];
+  /** How many threads the run's thread has started in all its runs, as a logger's transport does at each load. */
+  readonly startedThreads?: number;
 } & (
     | { readonly verdict: "passed"; readonly columns: LabColumns }
     /** A legal move has spoilt every attempt at a script. `reason` is such as "the peer did not grant a vote". */

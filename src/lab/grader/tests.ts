@@ -58,13 +58,19 @@ function ofScenario(scenario: Scenario<RaftLab>, part: Test["part"]): GradedTest
       sleep: (ms) => sandbox.sleep(ms),
       isStrict: true,
     });
+    const { explainLate } = sandbox;
+    const atStep = (error: unknown, rule: string | undefined) =>
+      new Failure(`${messageOf(error)}\nThe test's step: ${lab.lastStep}.`, { rule });
+    sandbox.explainLate = (late) => {
+      const explained = explainLate(late);
+      return atStep(explained, explained.rule);
+    };
     try {
       await lab.network({ unreliable: scenario.unreliable });
       await scenario.run(lab);
       return await lab.cluster.totals();
     } catch (error) {
-      const rule = error instanceof Failure ? error.rule : (RULES[scenario.name] ?? RULES[part]);
-      throw new Failure(`${messageOf(error)}\nThe test's step: ${lab.lastStep}.`, { rule });
+      throw atStep(error, error instanceof Failure ? error.rule : (RULES[scenario.name] ?? RULES[part]));
     }
   }
   async function grade(seed: number, play: Play): Promise<Trial> {

@@ -7,6 +7,7 @@ import { serviceTests } from "./kv/tests.ts";
 import { serviceTimelineOf } from "./kv/timeline.ts";
 import { loadService, loadSolution } from "./load.ts";
 import type { Actor, Sandbox } from "./sandbox.ts";
+import { currentLines } from "./solution-lines.ts";
 import {
   ENTRIES,
   EXITING,
@@ -29,6 +30,10 @@ const LAST_EVENTS = { script: 30, lab: 30, search: 100 };
 const MAX_MICROTASKS = 200_000;
 
 process.setSourceMapsEnabled(true);
+
+/** See `Outcome.startedThreads`. */
+let startedThreads = 0;
+process.on("worker", () => startedThreads++);
 
 class LoadFailure extends Error {
   readonly result: Unloadable;
@@ -103,7 +108,7 @@ function watchMicrotasks(task: Task, sandbox: Sandbox) {
     init() {
       if (Atomics.add(pulse, MICROTASKS, 1) !== MAX_MICROTASKS) return;
       const did = "its promises kept running, and never waited for a timer or a reply. Let the loop await one";
-      const endless = endlessLoop(hosts.getStore()?.owner ?? raftOf(undefined), did);
+      const endless = endlessLoop(hosts.getStore()?.owner ?? raftOf(undefined), did, currentLines());
       // Within a peer, the globals are virtual.
       hosts.run(undefined, () => {
         new BroadcastChannel(task.channel).postMessage(outcomeOf(task, { sandbox, failure: sandbox.fail(endless) }));
@@ -124,6 +129,7 @@ function outcomeOf(task: Task, { sandbox, failure, totals }: Trial, last = LAST_
   const kept = {
     seed,
     stopAt,
+    startedThreads,
     events: task.keepsEvents ? events : [],
     trace: task.isTraced ? draw(events, peers) : [],
   };

@@ -2,6 +2,7 @@ import type { AppendEntriesArgs, Environment } from "flotilla/testing";
 import { describe, expect, test } from "vitest";
 import { tests } from "../../../src/lab/grader/tests.ts";
 import type { SolutionClass } from "../../../src/testing/lab-solution.ts";
+import { edited } from "./fixtures/edited.ts";
 import Plain from "./fixtures/plain.ts";
 
 const FINDING = /No connected peer|has rejected/;
@@ -95,3 +96,85 @@ describe.each([1, 2])("the diagnosis of a stall, with seed %i", (seed) => {
     expect(text).not.toMatch(FINDING);
   });
 });
+
+async function failuresOf(name: string, edits: Parameters<typeof edited>[0], seeds: number): Promise<string[]> {
+  const test = tests.find((one) => one.name === name);
+  const Class = edited(edits)();
+  const failures: string[] = [];
+  for (let seed = 1; seed <= seeds; seed++) {
+    const { failure } = (await test?.grade(seed, (sandbox) => sandbox.run(Class))) ?? {};
+    if (failure !== undefined) failures.push(`${failure.rule}\n${failure.message}`);
+  }
+  expect(failures.length).toBeGreaterThan(0);
+  return failures;
+}
+
+const AWAITS_HEARTBEATS = [
+  ["this.sendTimer = setTimeout(() => {", "this.sendTimer = setTimeout(async () => {"],
+  [
+    "for (const peer of this.others) void this.replicate(peer);",
+    "await Promise.all(this.others.map((peer) => this.replicate(peer)));",
+  ],
+] as const;
+
+test("an old leader that awaits its heartbeats is not blamed for its votes", async () => {
+  for (const text of await failuresOf("ReElection3A", AWAITS_HEARTBEATS, 100)) {
+    expect(text).not.toContain("votes of a majority");
+    expect(text).toMatch(/still leads term \d+.*Its last request was at.* was open\..*peer 0: /s);
+  }
+});
+
+test("a test that reaches its time limit names the leader that waits, the peers and the step", async () => {
+  const failures = await failuresOf("SnapshotInstallUnreliable3D", AWAITS_HEARTBEATS, 8);
+  expect(failures.some((text) => text.includes("did not finish in 120 seconds"))).toBe(true);
+  for (const text of failures)
+    expect(text).toMatch(/waits for a reply.*led term.* was open\..*peer 2: .*The test's step/s);
+});
+
+test("a leader with rare heartbeats is not said to wait", async () => {
+  const edits = [
+    ["HEARTBEAT_MS = 100", "HEARTBEAT_MS = 700"],
+    ["ELECTION_MS = 300", "ELECTION_MS = 1500"],
+    ["this.commit(Math.min(args.leaderCommit,", "if (args.term < 3) $&"],
+  ] as const;
+  for (const text of await failuresOf("Figure8Unreliable3C", edits, 3)) expect(text).not.toContain("was open");
+});
+
+const ASKS = "for (const peer of this.others) void this.askForVote(peer);";
+const WINS = "if (this.votes.size > this.env.peers / 2) this.lead();";
+
+test.each([
+  [
+    "awaits all votes",
+    /had a majority in term \d+ at .*, but did not lead while its requestVote/,
+    `const { term } = this; Promise.all(this.others.map((peer) => this.askForVote(peer))).then(() => {
+      if (this.term === term && this.role === "candidate") ${WINS} });`,
+  ],
+  [
+    "asks one peer after another",
+    /but did not (ask peer \d|lead) while its requestVote/,
+    `(async () => { const { term } = this; for (const peer of this.others) {
+      if (this.term !== term || this.role !== "candidate") return;
+      await this.askForVote(peer); if (this.role === "candidate") ${WINS} } })();`,
+  ],
+])("a candidate that %s is named", async (_, expected, code) => {
+  const edits = [
+    [WINS, ""],
+    [ASKS, code],
+  ] as const;
+  for (const text of await failuresOf("ManyElections3A", edits, 10)) expect(text).toMatch(expected);
+});
+
+test.each(["return this.replicate(peer);", ""])(
+  "a leader that decrements nextIndex at every rejection is diagnosed, with the retry %j",
+  { timeout: 120_000 },
+  async (retry) => {
+    const edits = [
+      [
+        "if (this.nextIndex[peer] !== prevLogIndex + 1) return;",
+        `this.nextIndex[peer] = Math.max(1, this.nextIndex[peer] - 1); ${retry} return;`,
+      ],
+    ] as const;
+    for (const text of await failuresOf("Figure8Unreliable3C", edits, 4)) expect(text).toContain("one entry at a time");
+  },
+);
