@@ -7,6 +7,7 @@ import { recordMoments } from "../page/record-moments.ts";
 import { recordingHtml } from "../page/recording.ts";
 import { timeline } from "../testing/timeline.ts";
 import { interruptible } from "./interrupt.ts";
+import { prepareJsonFile, writeJson } from "./lab/json-file.ts";
 import { select } from "./lab/select.ts";
 import { type LabRun, tableOf } from "./lab/table.ts";
 import { stderr, stdout } from "./output.ts";
@@ -15,7 +16,7 @@ import { parseInteger, parseWithArguments, printAnswer, UsageError } from "./usa
 const HELP = `flotilla lab [name...]: runs the tests of MIT's 6.5840 labs 3 and 4, and prints their figures beside MIT's
 
 A name selects every test whose name contains it, such as "3B". Without a name all tests run, which takes minutes.
-2A to 2D are the older names of 3A to 3D.
+2A to 2D are the older names of 3A to 3D. MIT's spelling, such as TestInitialElection3A, works too.
 
 Your own Raft:
   --init <file>  writes a skeleton, in TypeScript or JavaScript according to the file's name; overwrites nothing
@@ -31,12 +32,14 @@ Your own key-value service:
                     search on a model of Raft, Search4A or Search4B
 
 Options:
-  --times <n>    how often each test runs (default 1); the figures are medians
-  --seed <n>     the seed of all random choices (default: random, printed when a test fails); thread timing varies
-  --json         prints the figures of every run as JSON instead of the table
-  --trace        prints a timeline of every run, with a column for each peer; to stderr with --json
-  --page <file>  writes the first run that fails, or else the last one, as an HTML file to read step by step
-  --help         this text
+  --times <n>         how often each test runs (default 1); the figures are medians
+  --seed <n>          the seed of all random choices (default: random, printed when a test fails); thread timing varies
+  --fail-fast         stops at the first failure
+  --json              prints the figures of every run as JSON instead of the table
+  --json-file <file>  writes those figures to a file, beside the table
+  --trace             prints a timeline of every run, with a column for each peer; to stderr with --json
+  --page <file>       writes the first run that fails, or else the last one, as an HTML file to read step by step
+  --help              this text
 
 Tests:
 ${scenarios.map(({ name, title }) => `  ${name.padEnd(59)} ${title}`).join("\n")}
@@ -63,6 +66,7 @@ interface Plan {
   readonly times: number;
   /** The seed of every run. Undefined: each run draws its own. */
   readonly seed: number | undefined;
+  readonly failFast: boolean;
   readonly trace: ((line: string) => void) | undefined;
   /** Receives the recording of each run, if a page was requested. */
   readonly keep: ((run: KeptRun) => void) | undefined;
@@ -79,6 +83,8 @@ export async function lab(args: string[]): Promise<number> {
     times: { type: "string", default: "1" },
     seed: { type: "string" },
     json: { type: "boolean", default: false },
+    "json-file": { type: "string" },
+    "fail-fast": { type: "boolean", default: false },
     trace: { type: "boolean", default: false },
     page: { type: "string" },
     help: { type: "boolean", default: false },
@@ -99,9 +105,12 @@ export async function lab(args: string[]): Promise<number> {
   }
   const times = parseInteger("times", values.times, 1, 10_000);
   const seed = values.seed === undefined ? undefined : parseInteger("seed", values.seed, 0, 2 ** 32 - 1);
+  const { json, page, "json-file": jsonFile, "fail-fast": failFast } = values;
+  if (jsonFile !== undefined) await prepareJsonFile(jsonFile, [values.raft, kv]);
   if (graded !== undefined) {
     const { grade } = await import("./lab/grade.ts");
-    return grade({ raft: values.raft, kv }, positionals, { ...values, times, seed: seed ?? randomInt(2 ** 31) });
+    const options = { times, seed: seed ?? randomInt(2 ** 31), json, jsonFile, failFast, trace: values.trace, page };
+    return grade({ raft: values.raft, kv }, positionals, options);
   }
   const selected = select(scenarios, positionals);
 
@@ -113,10 +122,10 @@ export async function lab(args: string[]): Promise<number> {
   };
   return interruptible("flotilla lab: ended early\n", async (signal) => {
     const print = values.json ? undefined : (line: string) => void stdout.write(`${line}\n`);
-    const plan = { selected, times, seed, trace, keep: values.page === undefined ? undefined : keep, signal };
+    const plan = { selected, times, seed, failFast, trace, keep: page === undefined ? undefined : keep, signal };
     const tested = await testAll(plan, print);
     if (values.page !== undefined && kept !== undefined) await writeFile(values.page, await pageOf(kept));
-    if (values.json) stdout.write(`${JSON.stringify(tested.map(asJson), undefined, 2)}\n`);
+    await writeJson(tested.map(asJson), { json, jsonFile });
     return tested.every(({ runs }) => runs.every((run) => "columns" in run)) ? 0 : 1;
   });
 }
@@ -131,13 +140,15 @@ async function testAll(plan: Plan, print: ((line: string) => void) | undefined):
   for (const line of heading) print?.(line.trimEnd());
   for (const scenario of plan.selected) {
     const runs: LabRun[] = [];
-    for (let time = 1; time <= plan.times; time++) {
+    const isOver = () => plan.failFast && runs.some((run) => "error" in run);
+    for (let time = 1; time <= plan.times && !isOver(); time++) {
       const run = await runOnce(scenario, plan);
       if ("error" in run) stderr.write(`${run.error.message}\n`);
       runs.push(run);
     }
     tested.push({ scenario, runs });
     print?.(row(scenario, runs));
+    if (isOver()) break;
   }
   return tested;
 }

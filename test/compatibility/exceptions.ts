@@ -339,4 +339,11 @@ export const EXCEPTIONS: readonly Exception[] = [
       "passes if a restore makes both states alike, as a binary one does. So a field that `restore` " +
       "drops from it is noticed only if a result or a query shows it.",
   },
+  {
+    versions: ["90eb0ef", "ec3c4a1"],
+    reason:
+      "The grader has three more scripts, and checks a reply whatever extra fields it has, so an unsafe solution that " +
+      "passed may fail. A search has no verdict if a request has an extra field. With `--json`, the tests run in a " +
+      "child process, and go on with the next part after an endless loop.",
+  },
 ];

@@ -1,39 +1,25 @@
 import { existsSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
-import { availableParallelism } from "node:os";
 import { dirname } from "node:path";
-import { pathToFileURL } from "node:url";
 import { servicePageOf } from "../../lab/grader/kv/page.ts";
 import { serviceTests } from "../../lab/grader/kv/tests.ts";
 import { pageOf } from "../../lab/grader/page.ts";
 import { type Failed, type Files, LoadError, type Outcome, runAll } from "../../lab/grader/run-all.ts";
 import { type GradedTest, tests } from "../../lab/grader/tests.ts";
-import { performance } from "../../timers.ts";
 import { interruptible } from "../interrupt.ts";
-import { type Output, stderr, stdout } from "../output.ts";
+import { stderr, stdout } from "../output.ts";
 import { UsageError } from "../usage.ts";
 import { gradeCommand } from "./command-line.ts";
+import { runInChild } from "./in-child.ts";
+import { writeJson } from "./json-file.ts";
+import { type Graded, hasDebugger, hrefsOf, type RunOptions, runTests } from "./run-tests.ts";
 import { selectGraded } from "./select.ts";
-import { tableOf } from "./table.ts";
 
-/** How often progress is printed where a line cannot be overwritten. */
-const PROGRESS_MS = 5_000;
 /** A longer list of later failures would push the first one off the screen. */
 const MAX_LATER_FAILURES = 10;
 
-interface GradeOptions {
-  readonly times: number;
-  /** The first seed. The others follow it. */
-  readonly seed: number;
-  readonly json: boolean;
-  readonly trace: boolean;
+interface GradeOptions extends RunOptions {
   readonly page?: string | undefined;
-}
-
-/** A test with its outcomes. After an endless loop, it has fewer than were planned. */
-interface Graded {
-  readonly test: GradedTest;
-  readonly runs: Outcome[];
 }
 
 /** `lab --raft` and `lab --kv`: tests a solution. @returns the exit code. @throws UsageError */
@@ -52,7 +38,8 @@ export async function grade(files: Files, names: readonly string[], options: Gra
         const init = file === "kv" ? "--init-kv kv.ts" : "--init raft.ts";
         throw new LoadError(`There is no such file. \`flotilla lab ${init}\` writes one.`, file);
       }
-      await runTests(files, graded, options, signal);
+      const mayFork = !(await hasDebugger()) && process.permission?.has("child") !== false;
+      await (options.json && mayFork ? runInChild : runTests)(files, graded, options, signal);
     } catch (error) {
       if (!(error instanceof LoadError)) throw error;
       stderr.write(`flotilla: ${files[error.file]} cannot be loaded as a solution. ${error.message}\n`);
@@ -61,69 +48,15 @@ export async function grade(files: Files, names: readonly string[], options: Gra
     const all = graded.flatMap(({ test, runs }) => runs.map((run) => ({ test, run })));
     const shown = all.find(({ run }) => "error" in run) ?? all.at(-1);
     if (options.page !== undefined && shown !== undefined) await writePage(options.page, files, shown, signal);
-    const text = options.json
-      ? JSON.stringify(
-          graded.map((one) => asJson(files, one)),
-          undefined,
-          2,
-        )
-      : summaryOf(files, graded, options).join("\n");
-    stdout.write(`${text}\n`);
+    const figures = graded.map((one) => asJson(files, one));
+    await writeJson(figures, options);
+    if (!options.json) stdout.write(`${summaryOf(files, graded, options).join("\n")}\n`);
     return all.some(({ run }) => "error" in run) ? 1 : 0;
   });
 }
 
-/** Fills in the outcomes, and prints each row of the table as soon as it is known. */
-async function runTests(files: Files, graded: readonly Graded[], options: GradeOptions, signal: AbortSignal) {
-  const { times, json, trace: isTraced } = options;
-  const seeds = Array.from({ length: times }, (_, at) => (options.seed + at) % 2 ** 32);
-  const planned = graded.flatMap(({ test }) => seeds.map((seed) => ({ name: test.name, seed, isTraced })));
-  // A debugger would show the breakpoints of several threads at once.
-  const threads = process.features.inspector && (await import("node:inspector")).url() ? 1 : availableParallelism();
-  const progress = progressOn(stderr);
-  const print = (lines: readonly string[], stream: Output = stdout) => {
-    progress.clear();
-    stream.write(lines.map((line) => `${line.trimEnd()}\n`).join(""));
-  };
-  const { heading, row } = tableOf(files.kv === undefined ? tests : serviceTests);
-  let [done, failed] = [0, 0];
-  try {
-    for await (const outcome of runAll(hrefsOf(files), planned, threads, signal)) {
-      const { test, runs } = graded[Math.floor(done / times)] as Graded;
-      if (done++ === 0 && !json) print(heading);
-      if ("error" in outcome) failed++;
-      runs.push({ ...outcome, trace: [] });
-      if (isTraced) print([`--- ${test.name}, seed ${outcome.seed}`, ...outcome.trace], json ? stderr : undefined);
-      if (!json && (runs.length === times || ("error" in outcome && outcome.error.isEndless))) {
-        print([row(test, runs, runs.filter(({ verdict }) => verdict === "none").length)]);
-      }
-      if (times > 1) progress.show(`${done} of ${planned.length} runs, ${failed} failed`);
-    }
-  } finally {
-    progress.clear();
-  }
-}
-
-function hrefsOf({ raft, kv }: Files): Files {
-  return { raft: raft && pathToFileURL(raft).href, kv: kv && pathToFileURL(kv).href };
-}
-
-function progressOn(stream: Output) {
-  let shownAt = Number.NEGATIVE_INFINITY;
-  return {
-    clear: () => void (stream.isTTY && stream.write("\r\u001b[K")),
-    show(text: string) {
-      if (stream.isTTY) stream.write(`\r${text}`);
-      else if (performance.now() - shownAt >= PROGRESS_MS) {
-        shownAt = performance.now();
-        stream.write(`${text}\n`);
-      }
-    },
-  };
-}
-
 /** The counts, the first failure in full, and a line for each of the next. */
-function summaryOf(files: Files, graded: readonly Graded[], { times, seed }: GradeOptions): string[] {
+function summaryOf(files: Files, graded: readonly Graded[], { times, seed, failFast }: GradeOptions): string[] {
   const failuresOf = ({ test, runs }: Graded) => runs.flatMap((run) => ("error" in run ? [{ test, ...run }] : []));
   const [first, ...others] = graded.flatMap((one) => failuresOf(one).slice(0, 1));
   const seeds = times === 1 ? `seed ${seed}` : `${times} seeds from ${seed}`;
@@ -151,7 +84,7 @@ function summaryOf(files: Files, graded: readonly Graded[], { times, seed }: Gra
     `Failed ${1 + others.length} of ${graded.length} tests, with ${seeds}.`,
     ...(undecided.length > 0 ? [`${count}.`] : []),
     ...(times > 1 ? [`${failedSeeds} of ${times} seeds failed.`] : []),
-    ...(skipped > 0 ? [`Not run after the endless loop: ${skipped}.`] : []),
+    ...(skipped > 0 ? [`Not run after the ${failFast ? "first failure" : "endless loop"}: ${skipped}.`] : []),
     "",
     `The first failure: ${first.test.name} (${first.test.title}), seed ${first.seed}`,
     ...(files.kv !== undefined && files.raft !== undefined && blamed !== undefined ? [`At fault: ${blamed}`] : []),
@@ -165,7 +98,7 @@ function summaryOf(files: Files, graded: readonly Graded[], { times, seed }: Gra
   ];
 }
 
-/** A test has no verdict only if no seed gave one. It has failed if an endless loop kept it from running. */
+/** A test has no verdict only if no seed gave one. It has failed if another failure kept it from running. */
 function verdictOf(runs: readonly Outcome[]): Outcome["verdict"] {
   if (runs.length === 0 || runs.some(({ verdict }) => verdict === "failed")) return "failed";
   return runs.some(({ verdict }) => verdict === "passed") ? "passed" : "none";

@@ -1,4 +1,5 @@
 import { scenarios } from "../../lab/scenarios/index.ts";
+import { foldWords, outputWidth } from "../table.ts";
 import { UsageError } from "../usage.ts";
 
 interface Named {
@@ -8,7 +9,7 @@ interface Named {
 
 /**
  * The tests that `names` select: all of a part, or all whose names contain a text. Letter case
- * does not matter, and 2A to 2D stand for 3A to 3D. Without names, all are selected.
+ * does not matter, 2A to 2D stand for 3A to 3D, and MIT's prefix "Test" is ignored. Without names, all are selected.
  * @param prefersWhole whether a whole name selects that test alone, although another name contains it.
  * @throws UsageError for a name that selects none.
  */
@@ -42,6 +43,8 @@ export function selectGraded<Test extends Named>(
     if (matching(scenarios, name, true).length > 0) {
       throw new UsageError(`"${name}" tests only flotilla's own service; with --kv, the parts are 4A and 4B`);
     }
+    const known = foldWords(tests[graded].map((test) => test.name).join(" "), outputWidth());
+    throw new UsageError([`no lab test matches "${name}"; there are:`, ...known.map((line) => line.trim())].join("\n"));
   }
   return select(tests[graded], names, true);
 }
@@ -50,5 +53,6 @@ function matching<Test extends Named>(tests: readonly Test[], name: string, pref
   const text = name.toLowerCase().replace(/2(?=[a-d]$)/, "3");
   const whole = tests.find((test) => test.name.toLowerCase() === text);
   if (prefersWhole && whole !== undefined) return [whole];
-  return tests.filter((test) => test.name.toLowerCase().includes(text) || test.part.toLowerCase() === text);
+  const found = tests.filter((test) => test.name.toLowerCase().includes(text) || test.part.toLowerCase() === text);
+  return found.length === 0 && /^test./.test(text) ? matching(tests, text.slice("test".length), true) : found;
 }
