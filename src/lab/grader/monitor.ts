@@ -271,7 +271,10 @@ export class Monitor {
     }
     const promises = this.#promisesOf(peer);
     promises.term = Math.max(promises.term, term);
-    const last = log[lastPromised(args, reply)] ?? previous;
+    // In etcd's Raft, a follower answers a request that begins before its commit index with that index, and stores nothing.
+    const mayBePartial =
+      previous.index < this.#committed.entry.index && extraFields(reply, SHAPES.appendEntries).length > 0;
+    const last = mayBePartial ? previous : (log[previous.index + args.entries.length] ?? previous);
     // A later leader may have replaced the entries while this reply was waiting.
     if (promises.heard > term || last.index <= promises.kept.index) return;
     // An acknowledgement is decided in its term, so the peer had these entries when it voted in any later one.
@@ -312,16 +315,6 @@ export class Monitor {
 
 function isAccepted({ method }: Request, reply: Reply): boolean {
   return method !== "installSnapshot" && Reflect.get(reply, method === "requestVote" ? "voteGranted" : "success");
-}
-
-/**
- * The last index that a success promises: that of the request, unless the reply names an earlier one of its entries. In
- * etcd's Raft, a follower answers a request that begins before its commit index with that index, and stores nothing.
- */
-function lastPromised({ prevLogIndex, entries }: AppendEntriesArgs, reply: Reply): number {
-  const values: unknown[] = extraFields(reply, SHAPES.appendEntries).map((field) => Reflect.get(reply, field));
-  const named = values.filter((value) => Number.isInteger(value) && Number(value) > prevLogIndex);
-  return Math.min(prevLogIndex + entries.length, ...named.map(Number));
 }
 
 function lastOf({ lastLogIndex, lastLogTerm }: RequestVoteArgs): Position {

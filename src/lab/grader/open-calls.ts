@@ -9,6 +9,9 @@ const UNKNOWN_INTERVAL_MS = 500;
 /** A candidate that is idle for this long does not merely batch its work. */
 const IDLE_MS = 100;
 
+const ADVICE = "Send to all peers at once, and handle each reply when it comes.";
+const MISCOUNT = "Either it waits for that reply, or it miscounts: its own vote counts too.";
+
 type Call = Request & { readonly sentAt: number; answeredAt: number; reply?: Reply | undefined };
 
 /** A peer's time in one role and term. */
@@ -92,8 +95,9 @@ function heartbeatInterval(tenures: readonly Tenure[]): number | undefined {
   let longest = 0;
   for (const tenure of tenures.filter(({ role }) => role === "leader")) {
     for (const [begin, end] of silencesOf(tenure, undefined)) {
-      if (end - begin > longest && openDuring(tenure.calls, begin, (begin + end) / 2) === undefined)
-        longest = end - begin;
+      // The search for an open call would be too slow for each request of a burst.
+      if (end - begin <= Math.max(longest, IDLE_MS / 10)) continue;
+      if (openDuring(tenure.calls, begin, (begin + end) / 2) === undefined) longest = end - begin;
     }
   }
   return longest > 0 ? longest : undefined;
@@ -108,7 +112,7 @@ function silentLeader(tenure: Tenure, others: readonly number[], since: number, 
       const open = openDuring(tenure.calls, begin, (begin + end) / 2);
       if (open === undefined) continue;
       const did = `sent nothing${follower === undefined ? "" : ` to peer ${follower}`}`;
-      return `Peer ${tenure.peer} led term ${tenure.term}, but ${did} from ${seconds(begin)} to ${seconds(end)}, ${whileOpen(open)}.`;
+      return `Peer ${tenure.peer} led term ${tenure.term}, but ${did} from ${seconds(begin)} to ${seconds(end)}, ${whileOpen(open)}.\n${ADVICE}`;
     }
   }
   return undefined;
@@ -125,12 +129,12 @@ function idleCandidate(tenure: Tenure, others: readonly number[], peers: number)
     if (!Object(reply).voteGranted || 2 * voters.add(to).size <= peers) continue;
     const open = until - answeredAt >= IDLE_MS ? openDuring(calls, answeredAt, answeredAt + IDLE_MS) : undefined;
     const did = `had a majority in term ${term} at ${seconds(answeredAt)}, but did not lead`;
-    return open && `Peer ${peer} ${did} ${whileOpen(open)}.`;
+    return open && `Peer ${peer} ${did} ${whileOpen(open)}.\n${MISCOUNT}`;
   }
   const unasked = others.find((other) => calls.every(({ to }) => to !== other));
   const open = until - from >= IDLE_MS ? openDuring(calls, until - IDLE_MS, until) : undefined;
   if (unasked === undefined || open === undefined) return undefined;
-  return `Peer ${peer} was a candidate in term ${term}, but did not ask peer ${unasked} ${whileOpen(open)}.`;
+  return `Peer ${peer} was a candidate in term ${term}, but did not ask peer ${unasked} ${whileOpen(open)}.\n${ADVICE}`;
 }
 
 /** The longest of the calls that were open throughout an interval. */

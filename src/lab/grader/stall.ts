@@ -45,11 +45,8 @@ export function diagnose(stall: Stall): { readonly rule: string | undefined; rea
   const finding =
     noLeader(waited, connected, stall) ?? noRepair(waited, connected, stall) ?? slowRepair(waited, connected);
   const wait = waitForOpenCall(stall);
-  const advice = "Send to all peers at once, and handle each reply when it comes.";
-  const lines = [...(finding?.lines ?? []), ...(wait === undefined ? [] : [wait, advice]), ...states.map(describe)];
-  // Waiting explains the lack of a leader, but no rejection.
-  const isCause = wait !== undefined && (finding === undefined || finding.rule === ELECTION);
-  return { rule: isCause ? NO_WAITING : finding?.rule, lines };
+  const lines = [...(finding?.lines ?? []), ...(wait === undefined ? [] : [wait]), ...states.map(describe)];
+  return { rule: finding?.rule ?? (wait === undefined ? undefined : NO_WAITING), lines };
 }
 
 function statesOf(rows: readonly Row[], { peers, now }: Stall): PeerState[] {

@@ -4,8 +4,8 @@ import { pathToFileURL } from "node:url";
 import { isError } from "../../base/thrown.ts";
 import { asModule } from "../../threads/loader.ts";
 
-/** How Node.js begins its report: the file and the line's number, the code, and a mark under the mistake. */
-const PLACE = /^((?:file:|\/|[A-Za-z]:\\).*:\d+)\r?\n(?:.*\r?\n){1,8}?[ \t]*\^+/m;
+/** How Node.js begins its report: the file and the line's number. The code and a mark follow, except at the file's end. */
+const PLACE = /^((?:file:|\/|[A-Za-z]:\\).*:\d+)$(?:(?:\r?\n.*){1,8}?\r?\n[ \t]*\^+)?/m;
 const TIMEOUT_MS = 5_000;
 
 /**

@@ -81,12 +81,14 @@ describe("grading a class", { timeout: 120_000 }, () => {
     ["--raft", "imports-js.mjs", "typo.mjs"],
     ["--raft", "imports-js.mts", "typo.mjs"],
     ["--raft", "imports-ts.mts", "typed.ts"],
+    ["--raft", "open.mjs", "open.mjs"],
     ["--raft", "typo.cjs", "typo.cjs"],
     ["--kv", "imports-js.mjs", "typo.mjs"],
   ])("with %s %s, a syntax error shows line 2 of %s", async (flag, entry, file) => {
     const { lab } = await project({
       ...{ "typo.mjs": TYPO, "typed.ts": TYPO, "typo.cjs": TYPO.replace("export ", "") },
       ...{ "imports-js.mjs": 'import "./typo.mjs";', "imports-js.mts": 'import "./typo.mjs";' },
+      "open.mjs": "export default class {\n",
       "imports-ts.mts": 'import "./typed.ts";',
     });
     const { code, err } = await lab(flag, entry);

@@ -49,6 +49,14 @@ export async function expectConcession(s: Stage, adds: number, accepts: (winner:
   );
 }
 
+/** The peer wins a term, and no follower answers. @returns that term once it has stepped down, as with CheckQuorum. */
+export async function stepDown(s: Stage): Promise<number | undefined> {
+  const term = await s.elect([1], () => undefined);
+  // Polling catches it before its next election.
+  for (const end = s.now + PATIENCE_MS / 2; s.isLeader && s.now < end; ) await s.settle(10);
+  return s.isLeader ? undefined : term;
+}
+
 async function expectNoWin(s: Stage, ms: number, votes: string): Promise<void> {
   s.forbid(await s.within(ms, () => s.isLeader), `became leader of term ${s.term} ${votes}`);
 }
@@ -151,10 +159,8 @@ export const elections: Script[] = [
     title: "a leader that steps down keeps its vote",
     rule: ONE_VOTE,
     async play(s) {
-      const term = await s.elect([1], () => undefined);
-      // Only a solution with CheckQuorum steps down. Polling catches it before its next election.
-      for (const end = s.now + PATIENCE_MS / 2; s.isLeader && s.now < end; ) await s.settle(10);
-      if (s.isLeader) return;
+      const term = await stepDown(s);
+      if (term === undefined) return;
       await expectNoSecondVote(s, term, `won term ${term} with its own vote, and stepped down when nobody answered.`);
     },
   },

@@ -1,4 +1,5 @@
 // Part 3C: the peer restarts as soon as it has promised something, and must still keep the promise.
+import { stepDown } from "./elections.ts";
 import { agree, type Script, type Stage } from "./stage.ts";
 import { saves, savesTerm, TERM_CASES } from "./terms.ts";
 
@@ -46,6 +47,8 @@ export const persistence: Script[] = [
       // A candidate may save while its requests travel, if it counts its own vote only afterwards.
       await s.settle(100);
       await expectVoteKept(s, term, "itself");
+      const won = await stepDown(s);
+      if (won !== undefined) await expectVoteKept(s, won, "itself");
     },
   },
   {

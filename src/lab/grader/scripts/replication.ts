@@ -4,7 +4,7 @@ import type { LabEntry } from "../../../testing/lab-solution.ts";
 import { DUTIES } from "./duties.ts";
 import { DEFEAT, expectConcession, expectNoSecondVote, ONE_VOTE } from "./elections.ts";
 import { agree, lastIndexOf, type Script, type Stage, through } from "./stage.ts";
-import { deposes, TERM_CASES } from "./terms.ts";
+import { deposes, STALE, TERM_CASES } from "./terms.ts";
 import { expectNoReset, expectReset, NO_RESET, RESETS } from "./timer.ts";
 
 export const UP_TO_DATE = "§5.4.1, Figure 2: a server votes only for a candidate whose log is at least as up to date";
@@ -306,6 +306,33 @@ export const replication: Script[] = [
         !(await leader.finds(3)),
         "acknowledged entries 1 to 3, but lost entry 3 when a delayed request brought entry 1 alone.",
       );
+    },
+  },
+  {
+    name: "OverlappingLeaders",
+    title: "a handler that waits checks the term again",
+    rule: STALE,
+    peers: 5,
+    async play(s) {
+      await s.leader(1).store();
+      // A handler may wait for a random time, so one round may not show it.
+      for (let round = 0; round < 12; round++) {
+        const [old, leader] = [s.leader(1, { adds: 1 }), s.leader(2, { adds: 1 })];
+        s.post({
+          term: old.term,
+          leaderId: 1,
+          prevLogIndex: 0,
+          prevLogTerm: 0,
+          entries: [...old.log],
+          leaderCommit: 0,
+        });
+        if (!(await leader.append()).success) continue;
+        await s.pause();
+        s.forbid(
+          !(await s.leader(3, { log: leader.log }).finds(1)),
+          `acknowledged entry 1 of term ${leader.term}, but lost it to a request of term ${old.term} that had arrived just before. Check the term again after an await.`,
+        );
+      }
     },
   },
   {

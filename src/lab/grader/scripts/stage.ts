@@ -216,6 +216,11 @@ export class Stage {
     return reply ?? this.neglected(DUTIES.reply, `did not reply to ${method}`);
   }
 
+  /** Sends a played leader's request, and does not wait for the reply. */
+  post(args: AppendEntriesArgs): void {
+    void this.#sandbox.call(args.leaderId, PEER, "appendEntries", args);
+  }
+
   /** Asks once for a vote, for a candidate with this log. A peer that disregards a candidate (§6) need not reply. */
   requestVote(candidateId: number, term: number, log: readonly LabEntry[] = []) {
     const args = { term, candidateId, lastLogIndex: log.length, lastLogTerm: log.at(-1)?.term ?? 0 };
