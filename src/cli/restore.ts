@@ -5,11 +5,12 @@ import { shellWord } from "../directory/etcd-directory.ts";
 import { isEtcdSnapshot } from "../etcd/snapshot/as-backup.ts";
 import { withSource } from "../etcd/snapshot/source.ts";
 import { parseOptions } from "../options/supervisor-options.ts";
+import type { OpenBackup } from "../storage/backup/read-backup.ts";
 import { storageError } from "../storage/tables/codec.ts";
 import { isArchive, isUrl, needsArchive, reportingToStderr } from "./archives.ts";
 import { interruptible } from "./interrupt.ts";
 import { isDirectory } from "./is-directory.ts";
-import { stdout } from "./output.ts";
+import { stderr, stdout } from "./output.ts";
 import { asPath, asSource, parseWithArguments, printAnswer, UsageError } from "./usage.ts";
 
 const HELP = `flotilla restore <file> <directory>...: creates a new cluster from a backup or from a snapshot of etcd
@@ -73,11 +74,16 @@ export async function restore(args: string[]): Promise<number> {
     }
     const source = file === "-" ? process.stdin : file;
     const names = peers === undefined ? undefined : parseOptions({ peers }).peers;
-    const restored = await withSource(source, signal, (backup) => {
+    const into = (backup: OpenBackup) => {
       const isNumbered = typeof peers === "number" && isEtcdSnapshot(backup.header);
       return restoreInto(target, backup, isNumbered ? memberNames(peers) : names, signal);
+    };
+    let authentication = "";
+    const restored = await withSource(source, signal, into, ({ isAuthEnabled, warning }) => {
+      authentication = isAuthEnabled ? "authentication is on\n" : "authentication is off: anyone can read and write\n";
+      if (warning !== undefined) stderr.write(`warning: ${warning.message}\n`);
     });
-    stdout.write(report(restored, target) + resumedInText(restored));
+    stdout.write(report(restored, target) + authentication + resumedInText(restored));
     return 0;
   }).catch((error: unknown) => Promise.reject(storageError(`${resolve(directory)} cannot be restored`, error)));
 }

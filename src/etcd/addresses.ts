@@ -13,6 +13,16 @@ export function isLoopback(host: string): boolean {
   return /^(?:localhost|(?:::ffff:)?127\..*|::1)$/i.test(host);
 }
 
+/**
+ * The loopback address that "localhost" has left out. Undefined if it is not among the hosts, or another covers that one.
+ * @param bound the addresses that the hosts were resolved to.
+ */
+export function otherLoopback(hosts: readonly string[], bound: readonly string[]): string | undefined {
+  if (!hosts.some((host) => host.toLowerCase() === "localhost") || bound.includes("::")) return undefined;
+  if (!bound.includes("127.0.0.1") && !bound.includes("0.0.0.0")) return "127.0.0.1";
+  return bound.includes("::1") ? undefined : "::1";
+}
+
 /** Parses an HTTP or HTTPS URL with an explicit port; undefined for anything else. */
 export function addressOf(url: string): Address | undefined {
   // `URL` drops a port that is the default of its scheme.

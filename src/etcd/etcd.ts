@@ -63,7 +63,7 @@ export class Etcd {
     const onRefusal = refusalLog((message) => supervisor.warn(new RaftError("ERR_TLS_REFUSED", message)));
     // Nothing below may throw, since only `stop` releases the state.
     this.#state = ClusterState.acquire(supervisor);
-    const { lessor, tokens, alarms, compactor, peerUrls } = this.#state;
+    const { lessor, tokens, alarms, compactor, peerUrls, claims } = this.#state;
     this.#endpoints = new Endpoints(supervisor, {
       address: this.#address,
       metricsAddresses: metrics,
@@ -84,7 +84,7 @@ export class Etcd {
       },
     });
     const membership = new MemberCalls(supervisor, this.#endpoints, peerUrls);
-    const shared: Shared = { lessor, tokens, passwords: this.#passwords, membership };
+    const shared: Shared = { lessor, tokens, passwords: this.#passwords, membership, claims };
   }
 
   /** The current members' URLs, in peer order. Pass them as the `hosts` or `endpoints` option of an etcd client. */

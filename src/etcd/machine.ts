@@ -14,7 +14,7 @@ import {
 } from "./proto/messages.ts";
 import { decode, encode } from "./proto/protobuf.ts";
 import { EMPTY } from "./proto/protobuf-fields.ts";
-import { Access, readUser } from "./store/access.ts";
+import { Access } from "./store/access.ts";
 import {
   authDisable,
   authEnable,
@@ -55,6 +55,7 @@ import { finish, type Steps } from "./store/steps.ts";
 import { Suspended } from "./store/suspended.ts";
 import { Transaction } from "./store/transaction.ts";
 import { readOnlyTxn, txn } from "./store/txn.ts";
+import { unversioned } from "./store/unversioned.ts";
 import { NewVersions } from "./store/versions.ts";
 import { View } from "./store/view.ts";
 import { changes, eventSizes, eventsPage } from "./store/watch-events.ts";
@@ -156,7 +157,8 @@ const QUERIES = {
   UserList: method("UserList", userList),
   RoleGet: method("RoleGet", roleGet),
   RoleList: method("RoleList", roleList),
-  UserPassword: method("UserPassword", ({ state }, { name }) => ({ token: readUser(state, name)?.password ?? "" })),
+  Size: method("Size", ({ index: { versions, bytes } }) => ({ versions, bytes })),
+  Unversioned: method("Unversioned", unversioned),
 } as const satisfies Partial<Record<MethodName, Method<View>>>;
 
 /** A request: its method, message and user, and how many bytes of key-values its response may inline (default: all). */

@@ -59,7 +59,9 @@ export async function startEtcd<Use extends Declared = Called>(
   const cluster = clusterOptions(options);
   return notingTakeover(async (onTakeover) => {
     const start = () => Supervisor.startPrepared(cluster, undefined, { onTakeover });
-    const supervisor = await (options.snapshot === undefined ? start() : startFrom(pathOf(options.snapshot), cluster));
+    const supervisor = await (options.snapshot === undefined
+      ? start()
+      : startFrom(pathOf(options.snapshot), cluster, warn));
     return Etcd.serve(supervisor, { ...options }, () => supervisor.stop());
   });
 }

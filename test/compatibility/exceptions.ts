@@ -342,8 +342,15 @@ export const EXCEPTIONS: readonly Exception[] = [
   {
     versions: ["90eb0ef", "ec3c4a1"],
     reason:
-      "The grader has three more scripts, and checks a reply whatever extra fields it has, so an unsafe solution that " +
+      "The grader has four more scripts, and checks a reply whatever extra fields it has, so an unsafe solution that " +
       "passed may fail. A search has no verdict if a request has an extra field. With `--json`, the tests run in a " +
       "child process, and go on with the next part after an endless loop.",
+  },
+  {
+    versions: ["90eb0ef", "ec3c4a1"],
+    reason:
+      "The etcd server's snapshot keeps auth on in flotilla, and for a root without a password in etcd too. A store of " +
+      "10,000 versions or more is compacted up to five minutes later. `localhost` binds both loopback addresses, and " +
+      "`dbSize` is at least 4,096.",
   },
 ];

@@ -68,7 +68,7 @@ class Bench {
     const start_revision = request.start_revision || this.revision + 1;
     const interest = interestOf(request, FRAGMENT_BYTES);
     const watcher = new CallWatcher(watch, {
-      watch_id: 0,
+      watch_id: 0n,
       interest,
       start_revision,
       progress_notify: false,
@@ -222,3 +222,20 @@ it("a watcher gets a few large revisions of the history in one response, as from
   await bench.reached([watch]);
   expect((await watch.responses()).map(({ events }) => events.length)).toEqual([10]);
 });
+
+it.each([false, true])(
+  "a watcher that is up to date gets about 1 MiB at a time, also if congested: %s",
+  async (isCongested) => {
+    const bench = new Bench();
+    const watch = bench.watch({ key: "k", range_end: "l" });
+    watch.congest(isCongested);
+    for (let at = 0; at < 6; at++) bench.write([put(`k${at}`, 400_000)]);
+    bench.write([put("k6", 700_000), put("k7", 700_000)]);
+    for (let count = 0; count < 5; count++) await turn();
+    watch.congest(false);
+    await bench.reached([watch]);
+    const responses = await watch.responses();
+    expect(responses.map(({ events }) => events.length)).toEqual([2, 2, 2, 2]);
+    expect(responses.map(({ header }) => header?.revision)).toEqual([3, 5, 7, 8]);
+  },
+);

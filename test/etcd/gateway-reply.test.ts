@@ -64,7 +64,7 @@ it("writes long and short messages in order, and yields to the event loop", asyn
   const { client, call } = streamTo(Number.POSITIVE_INFINITY);
   const { source, message } = events(30);
   call.send(message);
-  call.send(encode("WatchResponse", { watch_id: 2 }));
+  call.send(encode("WatchResponse", { watch_id: 2n }));
   expect(call.isCongested).toBe(true);
   await nextTurn();
   expect(source.pulled).toBeLessThan(10);

@@ -59,6 +59,17 @@ function lessorOf(peer: Peer) {
 }
 
 describe("the lessor", () => {
+  it("keeps timing a lease that is granted again before the result of its revocation arrives", async () => {
+    const { lessor, grant, counts } = lessorOf(new Peer());
+    grant(1n, 600);
+    const revoked = lessor.revoke(1n);
+    expect(counts.revoking).toBe(1);
+    lessor.add(1n, 300);
+    await revoked;
+    expect(lessor.left(1n)).toBeGreaterThan(200);
+    expect(lessor.renew(1n)).toBeUndefined();
+  });
+
   it("loads leases in pages, and revokes a bounded number at a time", async () => {
     const peer = new Peer();
     for (let ID = -2_500n; ID < 2_500n; ID++) peer.apply("LeaseGrant", { ID: ID || 9_999n, TTL: ID === -1n ? 600 : 1 });

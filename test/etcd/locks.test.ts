@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { credentials, Client as GrpcClient, type ServiceError } from "@grpc/grpc-js";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type Etcd, startEtcd } from "../../src/etcd/index.ts";
@@ -96,6 +97,25 @@ describe("etcd's services for locks and elections", () => {
     await expect(late.response).rejects.toMatchObject({ code: 5 });
   });
 
+  it.each(["Lock", "Campaign"] as const)("release the places of %s calls that leave together", async (method) => {
+    const join = (lease = 0n) => call(method === "Lock" ? "Lock" : "Election", method, { name: method, lease });
+    const lease = await grant(600);
+    await join(lease).response;
+    for (let round = 0; round < 5; round++) {
+      const waiters = Array.from({ length: 20 }, () => join());
+      for (const { response } of waiters) response.catch(() => {});
+      await expect.poll(() => placesOf(method)).toBe(21);
+      // Each is woken by its predecessor's departure just as it leaves itself. So does a repetition by the holder.
+      for (const { cancel, response } of [...waiters, join(lease)]) {
+        response.catch(() => {});
+        await nextTurn();
+        cancel();
+      }
+      await expect.poll(() => placesOf(method), { timeout: 10_000 }).toBe(1);
+    }
+    expect(await client.get(`${method}/${lease.toString(16)}`)).toHaveLength(1);
+  });
+
   it("elect a leader, and report each successor", async () => {
     const [one, two] = [await grant(600), await grant(600)];
     const text = (message: { readonly kv: Message<"KeyValue"> | undefined }) => String(message.kv?.value);
@@ -109,7 +129,10 @@ describe("etcd's services for locks and elections", () => {
       (bytes: Buffer) => decode("LeaderResponse", bytes),
       "e",
     );
-    stream.on("data", (message: Message<"LeaderResponse">) => observed.push(text(message)));
+    stream.on("data", (message: Message<"LeaderResponse">) => {
+      const isCurrent = Number(message.header?.revision) >= Number(message.kv?.mod_revision);
+      observed.push(isCurrent ? text(message) : "a stale header");
+    });
     stream.on("error", () => {});
 
     const { leader } = await call("Election", "Campaign", { name: "e", lease: one, value: Buffer.from("one") })

@@ -32,7 +32,12 @@ const REQUESTS: readonly [service: string, method: string, type: MessageName, me
       ],
     },
   ],
-  ["Watch", "Watch", "WatchRequest", { create_request: { key: "a", filters: ["NOPUT", "NODELETE"], watch_id: -1 } }],
+  [
+    "Watch",
+    "Watch",
+    "WatchRequest",
+    { create_request: { key: "a", filters: ["NOPUT", "NODELETE"], watch_id: 2n ** 63n - 1n } },
+  ],
   ["Watch", "Watch", "WatchRequest", { progress_request: {} }],
 ];
 

@@ -361,7 +361,7 @@ export class ModelEtcd {
     if (!this.#watches.has(watch)) return;
     watch.watcher.onResponse({
       header: undefined,
-      watch_id: 0,
+      watch_id: 0n,
       created: false,
       canceled: false,
       compact_revision: 0,

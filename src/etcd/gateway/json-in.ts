@@ -1,6 +1,7 @@
 import { EtcdError } from "../errors.ts";
 import type { Fields, MessageName } from "../proto/messages.ts";
 import { encode } from "../proto/protobuf.ts";
+import { safeInteger } from "../proto/protobuf-fields.ts";
 import { JsonReader } from "./json-reader.ts";
 import { quoted } from "./responses.ts";
 import { type Field, schemaOf } from "./schema.ts";
@@ -58,7 +59,7 @@ function readValue(reader: JsonReader, field: Field): unknown {
     case "id":
       return BigInt.asUintN(64, readInteger(reader, field));
     case "int":
-      return Math.min(Number(readInteger(reader, field)), MAX_INT);
+      return safeInteger(readInteger(reader, field));
     case "bool":
       if (reader.peek() !== "t" && reader.peek() !== "f") throw reader.unexpected(`true or false for "${field.name}"`);
       return reader.literal() === "true";
@@ -78,9 +79,6 @@ function readEnum(reader: JsonReader, { name, names }: Field): string {
   if (found === undefined) throw invalid(`"${name}" must be one of ${names.join(", ")}, got ${quoted(literal)}`);
   return found;
 }
-
-/** The largest double below 2 ** 63. Larger int64 values would be rounded up, and wrap around. */
-const MAX_INT = 2 ** 63 - 1_024;
 
 function readInteger(reader: JsonReader, { name, integer }: Field): bigint {
   const isString = reader.peek() === '"';

@@ -19,6 +19,8 @@ export interface MessageOptions {
   /** Text to write around the JSON. Default: none. */
   readonly before?: string;
   readonly after?: string;
+  /** Whether a message that is in memory becomes one chunk. Some clients parse a stream chunk by chunk. Default: false. */
+  readonly isOneChunk?: boolean;
   /** Called when a large message has to wait before any of it is written. It may throw to drop the message. */
   readonly onCongested?: () => void;
 }
@@ -80,12 +82,26 @@ export class Reply {
    * @throws what the parts of a long message throw, and what `onCongested` throws.
    */
   async message(type: MessageName, message: Outgoing, options: MessageOptions = {}): Promise<void> {
-    const { before = "", after = "", onCongested } = options;
+    const { before = "", after = "", isOneChunk = false, onCongested } = options;
     if (message.length <= SMALL_BYTES && this.#written < STEP_CHARACTERS) await this.ready();
     else await this.#nextStep(onCongested);
     if (this.isOver) return;
+    if (isOneChunk && message instanceof Uint8Array) return this.#writeWhole(before, piecesOf(type, message), after);
     const write = () => this.#writePieces(before, piecesOf(type, message), after);
     await (message instanceof Uint8Array ? write() : this.exchange.withPages(message.length, write));
+  }
+
+  async #writeWhole(before: string, pieces: Iterable<string> | AsyncIterable<string>, after: string): Promise<void> {
+    let text = before;
+    let stepEnd = STEP_CHARACTERS;
+    for await (const piece of pieces) {
+      text += piece;
+      if (text.length < stepEnd) continue;
+      stepEnd = text.length + STEP_CHARACTERS;
+      await ownIteration();
+      if (this.isOver) return;
+    }
+    await this.#write(text + after, false);
   }
 
   async #writePieces(before: string, pieces: Iterable<string> | AsyncIterable<string>, after: string): Promise<void> {

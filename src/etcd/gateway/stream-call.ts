@@ -8,7 +8,7 @@ import { streamErrorResponse } from "./responses.ts";
 /** A call is congested while it has queued more than this, in bytes. */
 const MAX_QUEUED_BYTES = 64 << 10;
 
-const LINE = { before: '{"result":', after: "}\n" } as const;
+const LINE = { before: '{"result":', after: "}\n", isOneChunk: true } as const;
 
 /** A streaming call whose response has one line of JSON per message, in the order sent. */
 export class StreamCall implements RpcCall {

@@ -14,19 +14,29 @@ const CHECK_MS = 1_000;
 const CHECKS_PER_PERIOD = 10;
 /** The longest interval between those checks, in milliseconds. */
 const MAX_CHECK_MS = 3_600_000;
+/** A store with fewer versions is compacted at every check. */
+const SMALL_VERSIONS = 10_000;
+/** A larger one waits until the writes amount to this share of it, or for `MAX_DELAY_MS`, which is etcd's interval. */
+const NEW_SHARE = 0.1;
+const MAX_DELAY_MS = 300_000;
 
-/** Compacts the history periodically, so that it does not grow without bound. */
+/**
+ * Compacts the history periodically, so that it does not grow without bound. A purge reads the whole store, so a large
+ * store is compacted less often, which keeps the cost of a write constant.
+ */
 export class AutoCompaction {
-  readonly #compactor: Pick<Compactor, "revision" | "compact">;
+  readonly #compactor: Pick<Compactor, "size" | "compact">;
   readonly #timer: NodeJS.Timeout;
   /** The revisions that checks have seen within the retention period, each with a time by which it existed. Oldest first. */
   readonly #seen = new Fifo<{ readonly revision: number; readonly at: number }>();
   /** The latest revision that existed one retention period ago. */
   #aged = 0;
   #compacted = 0;
+  /** When the last compaction ended, and the least size of the store since. */
+  #last = { at: Number.NEGATIVE_INFINITY, bytes: 0 };
   #isBusy = false;
 
-  constructor(compactor: Pick<Compactor, "revision" | "compact">, keep: KeptHistory) {
+  constructor(compactor: Pick<Compactor, "size" | "compact">, keep: KeptHistory) {
     this.#compactor = compactor;
     const { ms, revisions = 0 }: { readonly ms?: number; readonly revisions?: number } = keep;
     const oldestKept = (current: number) => (ms === undefined ? current - revisions : this.#before(current, ms));
@@ -42,16 +52,24 @@ export class AutoCompaction {
     if (this.#isBusy) return;
     this.#isBusy = true;
     try {
-      // A local read lets an idle cluster sleep. A stale revision only keeps more history.
-      const revision = oldestKept(await this.#compactor.revision("local"));
-      if (revision > this.#compacted) {
+      // A stale revision only keeps more history.
+      const { revision: current, versions, bytes } = await this.#compactor.size();
+      const revision = oldestKept(current);
+      this.#last.bytes = Math.min(this.#last.bytes, bytes);
+      if (revision > this.#compacted && this.#isDue(revision, versions, bytes)) {
         await this.#compactor.compact(revision);
         this.#compacted = revision;
+        this.#last = { at: performance.now(), bytes: (await this.#compactor.size()).bytes };
       }
     } catch {
       // A later check retries.
     }
     this.#isBusy = false;
+  }
+
+  #isDue(revision: number, versions: number, bytes: number): boolean {
+    if (versions < SMALL_VERSIONS || performance.now() - this.#last.at >= MAX_DELAY_MS) return true;
+    return revision - this.#compacted >= NEW_SHARE * versions || bytes - this.#last.bytes >= NEW_SHARE * bytes;
   }
 
   /** Records the current revision. @returns the one that was current `ms` ago; 0 if no check ran then. */

@@ -4,6 +4,7 @@ import type { PeerId } from "../../raft/message.ts";
 import { Tokens } from "../auth/tokens.ts";
 import type { EtcdQuery } from "../machine.ts";
 import { Alarms } from "./alarms.ts";
+import { Claims } from "./claims.ts";
 import { Compactor } from "./compactor.ts";
 import { Lessor } from "./lessor.ts";
 
@@ -21,6 +22,7 @@ export class ClusterState {
   readonly compactor: Compactor;
   readonly alarms = new Alarms();
   readonly tokens = new Tokens();
+  readonly claims = new Claims();
   /** The peer URLs that clients gave for the members that they added. They are only listed, never connected to. */
   readonly peerUrls = new Map<PeerId, readonly string[]>();
   readonly #supervisor: Supervisor;

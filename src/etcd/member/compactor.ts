@@ -43,6 +43,14 @@ export class Compactor {
     return revision;
   }
 
+  /** The revision and the size of some peer's store. The read is local, so it lets an idle cluster sleep. */
+  async size(): Promise<{ readonly revision: number; readonly versions: number; readonly bytes: number }> {
+    const query: EtcdQuery = ["Size", new Uint8Array(), null];
+    const [revision, response] = await this.#session.query<EtcdResult>(query, { consistency: "local" });
+    const { versions, bytes } = decode("SizeResponse", response);
+    return { revision, versions, bytes };
+  }
+
   /** Compacts the history up to a revision, unless that is done already, and purges it. @throws RaftError as a command does. */
   async compact(revision: number): Promise<void> {
     await this.#propose("Compact", encode("CompactionRequest", { revision })).catch((error: unknown) => {

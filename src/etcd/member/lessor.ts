@@ -25,7 +25,7 @@ interface Lease {
   /** By the lessor's clock, in milliseconds. */
   expiresAt: number;
   /** The value of `#revocations` when the lease was last known to exist. */
-  readonly revocations: number;
+  revocations: number;
   /** How many renewals arrived in time and still wait for the leader. */
   renewing: number;
   /** Resolves when the revocation of the expired lease has succeeded or failed. */
@@ -101,6 +101,19 @@ export class Lessor {
     this.#leases.delete(ID);
   }
 
+  /**
+   * Awaits a revocation that has just been proposed, and forgets the lease. If the lease was added again meanwhile, that
+   * may be a later grant of the same id. It then keeps its deadline, and its next renewal asks the cluster.
+   */
+  async removeAfter<Result>(ID: bigint, revocation: Promise<Result>): Promise<Result> {
+    const before = this.#leases.get(ID);
+    const result = await revocation;
+    const lease = this.#leases.get(ID);
+    if (lease === before) this.remove(ID);
+    else if (lease !== undefined) lease.revocations = UNCONFIRMED;
+    return result;
+  }
+
   /** Records how many revocations the leader has applied. */
   count(revocations: number): void {
     this.#revocations = revocations;
@@ -173,11 +186,10 @@ export class Lessor {
     const ID = BigInt.asUintN(64, requestedId);
     const command: EtcdCommand = ["LeaseRevoke", encode("LeaseRevokeRequest", { ID }), null];
     try {
-      await this.#session.propose(command, limits);
+      await this.removeAfter(ID, this.#session.propose(command, limits));
     } catch (error) {
       throw errorOf(error);
     }
-    this.remove(ID);
   }
 
   /** Stops the clock. No further lease is revoked. */

@@ -9,6 +9,7 @@ import { performance } from "../../timers.ts";
 import { refusal, refusalOf } from "../errors.ts";
 import type { Limits } from "../limits.ts";
 import type { EtcdCommand, EtcdQuery, EtcdResult, EtcdStep, Requester } from "../machine.ts";
+import type { Message } from "../proto/messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
 import { Semaphore } from "../semaphore.ts";
 import type { KeyRange } from "../store/key-index.ts";
@@ -324,6 +325,25 @@ export class Member {
     } finally {
       inFlight.count--;
     }
+  }
+
+  /** Like {@link holdHistory}, but linearizable, and with the state of that revision that has no history. */
+  async holdState(signal: AbortSignal): Promise<Revisions & Hold & Message<"UnversionedResponse">> {
+    const inFlight = this.holds.enter();
+    try {
+      const [current, response] = await withIdleTimeout(this.#supervisor, signal, (options) =>
+        this.#queryPeer(["Unversioned", new Uint8Array(), null], "linearizable", options),
+      );
+      const state = decode("UnversionedResponse", response);
+      return { ...state, current, ...this.holds.hold(state.compacted, signal) };
+    } finally {
+      inFlight.count--;
+    }
+  }
+
+  /** Writes to the cluster's logger, or else emits a process warning. */
+  warn(warning: RaftError): void {
+    this.#supervisor.warn(warning);
   }
 
   /** Resolves once the peer has applied all that is committed. It rejects at once if the peer is down. */

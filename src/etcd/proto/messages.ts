@@ -12,9 +12,9 @@ export interface Scalars {
   bytes: Uint8Array;
   string: string;
   bool: boolean;
-  /** A 64-bit integer that stays below 2 ** 53, such as a revision. */
+  /** A 64-bit integer, such as a revision. One beyond the safe integers is read as the nearest of them. */
   int: number;
-  /** The full 64-bit id of a lease, member or cluster, unsigned. */
+  /** The full 64-bit id of a lease, watcher, member or cluster, unsigned. */
   id: bigint;
 }
 
@@ -124,14 +124,14 @@ export const MESSAGES = {
     progress_notify: [4, "bool"],
     filters: [5, ["FilterType"]],
     prev_kv: [6, "bool"],
-    watch_id: [7, "int"],
+    watch_id: [7, "id"],
     fragment: [8, "bool"],
   },
-  WatchCancelRequest: { watch_id: [1, "int"] },
+  WatchCancelRequest: { watch_id: [1, "id"] },
   WatchProgressRequest: {},
   WatchResponse: {
     ...HEADER,
-    watch_id: [2, "int"],
+    watch_id: [2, "id"],
     created: [3, "bool"],
     canceled: [4, "bool"],
     compact_revision: [5, "int"],
@@ -252,6 +252,15 @@ export const MESSAGES = {
   StoredUser: { name: [1, "string"], password: [2, "string"], roles: [3, ["string"]], options: [4, "UserAddOptions"] },
   StoredRole: { name: [1, "string"], keyPermission: [2, ["Permission"]] },
 
+  SizeResponse: { ...HEADER, versions: [2, "int"], bytes: [3, "int"] },
+  UnversionedResponse: {
+    ...HEADER,
+    compacted: [2, "int"],
+    leases: [3, ["StoredLease"]],
+    isAuthEnabled: [4, "bool"],
+    users: [5, ["StoredUser"]],
+    roles: [6, ["StoredRole"]],
+  },
   VersionsPartRequest: { revision: [1, "int"], from: [2, "string"], compacted: [3, "int"] },
   VersionsPartResponse: { ...HEADER, kvs: [2, ["bytes"]], next: [3, "string"] },
   HashPartRequest: { revision: [1, "int"], hash: [2, "int"], from: [3, "string"], compacted: [4, "int"] },
@@ -295,7 +304,7 @@ export const ONEOFS: { readonly [Name in MessageName]?: readonly (keyof Messages
 
 /**
  * The integer fields whose rpc.proto type affects their JSON, as "Message.field". All other fields of type `id` are
- * lease ids, which are int64.
+ * the ids of leases and watchers, which are int64.
  */
 export const UNSIGNED: Readonly<Record<string, "uint32" | "uint64">> = {
   "ResponseHeader.cluster_id": "uint64",
@@ -372,8 +381,8 @@ export const METHODS = {
   RangePage: ["RangePageRequest", "PageResponse"],
   EventSizes: ["EventsRequest", "EventSizesResponse"],
   EventsPage: ["EventsRequest", "PageResponse"],
-  // For snapshots: `token` is the hash of the user's password.
-  UserPassword: ["AuthUserGetRequest", "AuthenticateResponse"],
+  Size: ["StatusRequest", "SizeResponse"],
+  Unversioned: ["SnapshotRequest", "UnversionedResponse"],
 } as const satisfies Record<string, readonly [request: MessageName, response: MessageName]>;
 
 export type MethodName = keyof typeof METHODS;

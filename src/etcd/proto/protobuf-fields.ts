@@ -96,7 +96,7 @@ export class FieldReader {
         return value;
       }
     }
-    return Number(BigInt.asIntN(64, this.id()));
+    return safeInteger(BigInt.asIntN(64, this.id()));
   }
 
   id(): bigint {
@@ -252,3 +252,8 @@ class FieldWriter {
 
 /** The writer of this thread. */
 export const writer = new FieldWriter();
+
+/** The nearest safe integer. The nearest double could be 2^63, which becomes negative when it is encoded again. */
+export function safeInteger(value: bigint): number {
+  return Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number(value), Number.MAX_SAFE_INTEGER));
+}

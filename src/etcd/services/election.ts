@@ -1,17 +1,18 @@
 import type { Tokens } from "../auth/tokens.ts";
 import { EtcdError, errorOf } from "../errors.ts";
+import type { Claims } from "../member/claims.ts";
+import type { Member } from "../member/member.ts";
 import type { Message } from "../proto/messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
 import { Client, type Method, type UnaryMethods } from "../transport/call.ts";
 import { type Backing, Queue, type QueueKey } from "./queue.ts";
 
-export function electionService(backing: Backing): UnaryMethods {
+export function electionService(backing: Backing, claims: Claims): UnaryMethods {
   return {
     async Campaign(bytes, user, client) {
       const { name, lease, value } = decode("CampaignRequest", bytes);
-      const queue = new Queue(backing, name, user, client);
-      const place = await queue.join(lease, value);
-      return encode("CampaignResponse", { header: await queue.waitForFront(place), leader: { name, ...place } });
+      const { header, place } = await new Queue(backing, name, user, client).acquire(lease, value, claims);
+      return encode("CampaignResponse", { header, leader: { name, ...place } });
     },
     async Proclaim(bytes, user, client) {
       const { leader, value } = decode("ProclaimRequest", bytes);
@@ -33,7 +34,7 @@ export function electionService(backing: Backing): UnaryMethods {
 }
 
 /** The Observe method: reports the leader whenever it or its value changes. */
-export function observeMethod(backing: Backing, tokens: Tokens): Method {
+export function observeMethod(member: Member, backing: Backing, tokens: Tokens): Method {
   return (call) => {
     const client = new Client();
     const observe = async (bytes: Uint8Array) => {
@@ -46,8 +47,9 @@ export function observeMethod(backing: Backing, tokens: Tokens): Method {
           let [kv] = kvs;
           if (kv === undefined) await queue.nextPlace(revision + 1);
           while (kv !== undefined) {
-            call.send(encode("LeaderResponse", { header, kv }));
-            const event = await queue.next({ key: kv.key, range_end: "" }, Math.max(revision, kv.mod_revision) + 1);
+            const current = Math.max(revision, kv.mod_revision);
+            call.send(encode("LeaderResponse", { header: member.header(current), kv }));
+            const event = await queue.next({ key: kv.key, range_end: "" }, current + 1);
             kv = event?.type === "PUT" ? event.kv : undefined;
           }
         }

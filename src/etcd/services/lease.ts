@@ -57,9 +57,7 @@ export function leaseService(member: Member, lessor: Lessor, listings: Listings)
     },
     async LeaseRevoke(bytes, user) {
       const { ID } = decode("LeaseRevokeRequest", bytes);
-      const response = await member.propose("LeaseRevoke", bytes, user || NO_TOKEN);
-      lessor.remove(ID);
-      return response;
+      return lessor.removeAfter(ID, member.propose("LeaseRevoke", bytes, user || NO_TOKEN));
     },
     async LeaseTimeToLive(bytes, user, client) {
       const { keys } = decode("LeaseTimeToLiveRequest", bytes);

@@ -8,14 +8,19 @@ import { decode, encode } from "../proto/protobuf.ts";
 import type { Client, UnaryMethods } from "../transport/call.ts";
 import { ETCD_VERSION } from "./cluster.ts";
 
+/** One page. `etcdctl endpoint status` divides by the size. */
+const MIN_DB_BYTES = 4_096;
+
 export function maintenanceService(member: Member, membership: MemberCalls): UnaryMethods {
   return {
     async Status(bytes, user) {
       const response = await member.query("Status", bytes, user, "local");
       const { leader, commitIndex, currentTerm, lastApplied } = await member.peer.status();
-      const { dbSize } = decode("StatusResponse", response);
+      const dbSize = Math.max(decode("StatusResponse", response).dbSize, MIN_DB_BYTES);
+      // A field appended to an encoded message replaces the earlier one.
       const status = encode("StatusResponse", {
         version: ETCD_VERSION,
+        dbSize,
         dbSizeInUse: dbSize,
         leader: leader === undefined ? 0n : member.idOf(leader),
         raftIndex: commitIndex,

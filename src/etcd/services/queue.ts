@@ -1,9 +1,10 @@
 import { equalBytes } from "../../base/bytes.ts";
 import { EtcdError } from "../errors.ts";
+import type { Claims } from "../member/claims.ts";
 import type { Fields, Message } from "../proto/messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
 import type { KeyRange } from "../store/key-index.ts";
-import { type Client, type Method, type UnaryMethod, whole } from "../transport/call.ts";
+import { Client, type Method, type UnaryMethod, whole } from "../transport/call.ts";
 
 /** The TTL of the lease granted to a client that supplies none, in seconds. As in etcd, it is never renewed. */
 const DEFAULT_TTL = 60;
@@ -45,40 +46,50 @@ export class Queue {
   }
 
   /**
-   * Joins the end of the queue, or finds the place that this lease already has.
+   * Joins the end of the queue, or finds the place that this lease already has, and waits until that is at the front.
    * @param lease 0n to grant a new one.
+   * @throws EtcdError if the lease ends or the client disconnects. The place is then released, unless it was at the front
+   * before the call, or another call with this lease still waits or has succeeded.
    */
-  async join(lease: bigint, value: Uint8Array): Promise<QueueKey> {
+  async acquire(lease: bigint, value: Uint8Array, claims: Claims) {
     const ID = lease === 0n ? await this.#grant() : lease;
     // As Go formats a signed 64-bit integer.
     const key = this.#keys.key + BigInt.asIntN(64, ID).toString(16);
-    const { header, succeeded, responses } = await this.#txn({
-      compare: [{ target: "CREATE", key, create_revision: 0 }],
-      success: [{ request_put: { key, value, lease: ID } }],
-      failure: [{ request_range: { key } }],
+    return claims.during(key, async (claim) => {
+      const { place, isNew } = await this.#join(key, ID, value);
+      const owe = () => claim.owe(place.rev, () => this.resign(place));
+      if (isNew) owe();
+      const header = await this.#waitForFront(place, owe);
+      if (this.#client.isGone) throw gone();
+      claim.keep(place.rev);
+      return { header, place };
     });
-    if (succeeded) return { key, rev: header?.revision ?? 0, lease: ID };
-    const found = responses[0]?.response_range?.kvs[0];
-    const place = { key, rev: found?.create_revision ?? 0, lease: ID };
-    if (found !== undefined && !equalBytes(found.value, value)) await this.put(place, value);
-    return place;
   }
 
-  /**
-   * Waits until this place is at the front of the queue.
-   * @throws EtcdError if its lease ends or the client disconnects; the place is then released.
-   */
-  async waitForFront({ key, rev }: QueueKey): Promise<Message<"ResponseHeader"> | undefined> {
+  async #join(key: string, lease: bigint, value: Uint8Array): Promise<{ place: QueueKey; isNew: boolean }> {
+    const { header, succeeded, responses } = await this.#txn({
+      compare: [{ target: "CREATE", key, create_revision: 0 }],
+      success: [{ request_put: { key, value, lease } }],
+      failure: [{ request_range: { key } }],
+    });
+    if (succeeded) return { place: { key, rev: header?.revision ?? 0, lease }, isNew: true };
+    const found = responses[0]?.response_range?.kvs[0];
+    const place = { key, rev: found?.create_revision ?? 0, lease };
+    if (found !== undefined && !equalBytes(found.value, value)) await this.put(place, value);
+    return { place, isNew: false };
+  }
+
+  /** @param onBehind called whenever another place is seen ahead. */
+  async #waitForFront({ key, rev }: QueueKey, onBehind: () => void): Promise<Message<"ResponseHeader"> | undefined> {
     for (;;) {
-      const before = await this.#range({ ...this.#keys, ...LAST, max_create_revision: rev - 1 });
+      // The answer decides whether the place is released, so the client's departure must not cancel this read.
+      const reader = new Client();
+      const ahead = { ...this.#keys, ...LAST, max_create_revision: rev - 1 };
+      const before = await this.#range(ahead, reader).finally(() => reader.leave());
       const [last] = before.kvs;
       if (last === undefined) break;
-      try {
-        await this.next({ key: last.key, range_end: "" }, (before.header?.revision ?? 0) + 1, "NOPUT");
-      } catch (error) {
-        await this.leave(key);
-        throw error;
-      }
+      onBehind();
+      await this.next({ key: last.key, range_end: "" }, (before.header?.revision ?? 0) + 1, "NOPUT");
     }
     const { header, kvs } = await this.#range({ key });
     if (kvs[0]?.create_revision === rev) return header;
@@ -135,7 +146,7 @@ export class Queue {
         close();
         reject(error);
       };
-      const onGone = () => end(new EtcdError("CANCELLED", "the client has disconnected"));
+      const onGone = () => end(gone());
       const take = (bytes: Uint8Array) => {
         const { events, canceled, cancel_reason } = decode("WatchResponse", bytes);
         if (cancel_reason !== "") end(new EtcdError("PERMISSION_DENIED", cancel_reason));
@@ -162,8 +173,8 @@ export class Queue {
     });
   }
 
-  async #range(request: Fields<"RangeRequest">): Promise<Message<"RangeResponse">> {
-    const bytes = await this.#backing.Range(encode("RangeRequest", request), this.#user, this.#client);
+  async #range(request: Fields<"RangeRequest">, client = this.#client): Promise<Message<"RangeResponse">> {
+    const bytes = await this.#backing.Range(encode("RangeRequest", request), this.#user, client);
     return decode("RangeResponse", await whole(bytes));
   }
 
@@ -175,3 +186,7 @@ export class Queue {
 }
 
 const LAST = { sort_target: "CREATE", sort_order: "DESCEND", limit: 1, keys_only: true } as const;
+
+function gone(): EtcdError {
+  return new EtcdError("CANCELLED", "the client has disconnected");
+}

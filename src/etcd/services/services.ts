@@ -1,3 +1,4 @@
+import type { Claims } from "../member/claims.ts";
 import type { Member } from "../member/member.ts";
 import type { MemberCalls } from "../member/member-calls.ts";
 import { snapshotMethod } from "../snapshot/save.ts";
@@ -23,10 +24,11 @@ export interface Services {
 /** What the members of a cluster share. */
 export interface Shared extends AuthShared {
   readonly membership: MemberCalls;
+  readonly claims: Claims;
 }
 
 export function servicesOf(member: Member, shared: Shared): Services {
-  const { lessor, tokens, membership } = shared;
+  const { lessor, tokens, membership, claims } = shared;
   const listings = new Listings();
   const KV = kvService(member);
   const Lease = leaseService(member, lessor, listings);
@@ -36,8 +38,8 @@ export function servicesOf(member: Member, shared: Shared): Services {
     Auth: authService(member, shared, listings),
     KV,
     Lease,
-    Lock: lockService(backing),
-    Election: electionService(backing),
+    Lock: lockService(backing, claims),
+    Election: electionService(backing, claims),
     Cluster: clusterService(member, membership),
     Maintenance: maintenanceService(member, membership),
     Health: healthService,
@@ -45,7 +47,7 @@ export function servicesOf(member: Member, shared: Shared): Services {
   const streams = {
     Watch: { Watch },
     Lease: { LeaseKeepAlive: keepAliveMethod(member, lessor, tokens) },
-    Election: { Observe: observeMethod(backing, tokens) },
+    Election: { Observe: observeMethod(member, backing, tokens) },
     Health: { Watch: watchHealth },
     Maintenance: { Snapshot: snapshotMethod(member, tokens) },
   };

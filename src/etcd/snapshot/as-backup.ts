@@ -3,6 +3,7 @@ import type { Stats } from "node:fs";
 import type { FileHandle } from "node:fs/promises";
 import { equalBytes } from "../../base/bytes.ts";
 import { pack } from "../../machine/codec.ts";
+import type { StateRecord } from "../../machine/offers.ts";
 import { joinContent } from "../../machine/snapshot-content.ts";
 import { snapshotOf } from "../../replica/durable-state.ts";
 import type { BackupHeader } from "../../storage/backup/backup-format.ts";
@@ -12,7 +13,7 @@ import type { KeyedRecord } from "../../storage/tables/records.ts";
 import { nextIteration, wallNow } from "../../timers.ts";
 import { VERSION } from "../../version.ts";
 import { BoltReader, damaged } from "./bolt-reader.ts";
-import { importedRecords } from "./imported-records.ts";
+import { type Imported, importedRecords } from "./imported-records.ts";
 
 /**
  * Every page size is a multiple of this, so the remainder of the file size shows whether a hash follows the database.
@@ -31,7 +32,11 @@ const ORIGIN = "etcd-snapshot-";
  * @returns undefined if the file is not a bbolt database.
  * @throws RaftError `ERR_STORAGE_CORRUPT`, also while the parts are read.
  */
-export async function asBackup(file: FileHandle, signal?: AbortSignal): Promise<OpenBackup | undefined> {
+export async function asBackup(
+  file: FileHandle,
+  signal?: AbortSignal,
+  onImported?: (imported: Imported) => void,
+): Promise<OpenBackup | undefined> {
   const stats = await file.stat();
   const database = BoltReader.open(file.fd, stats.size);
   if (database === undefined) return undefined;
@@ -50,7 +55,7 @@ export async function asBackup(file: FileHandle, signal?: AbortSignal): Promise<
     state: { index: INDEX, term: 1, time: wallNow(), version: 0, bytes: 0 },
     lastIndex: INDEX,
   };
-  return { header, parts: partsOf(file, stats, database, signal) };
+  return { header, parts: partsOf(file, stats, importedRecords(database, onImported), signal) };
 }
 
 /** Whether a header was created by {@link asBackup}. */
@@ -61,12 +66,12 @@ export function isEtcdSnapshot({ cluster }: BackupHeader): boolean {
 async function* partsOf(
   file: FileHandle,
   stats: Stats,
-  database: BoltReader,
+  records: Iterable<StateRecord>,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<BackupPart> {
   try {
     if (stats.size % SECTOR_BYTES === HASH_BYTES) await checkHash(file, stats.size - HASH_BYTES, signal);
-    for (const data of joinContent({ count: 0, records: [] }, snapshotOf(packedRecords(database)))) {
+    for (const data of joinContent({ count: 0, records: [] }, snapshotOf(packedRecords(records)))) {
       yield { kind: "state", data };
       await nextIteration();
       signal?.throwIfAborted();
@@ -78,8 +83,8 @@ async function* partsOf(
   }
 }
 
-function* packedRecords(database: BoltReader): Generator<KeyedRecord> {
-  for (const [key, value] of importedRecords(database)) yield { key, value: pack(value) };
+function* packedRecords(records: Iterable<StateRecord>): Generator<KeyedRecord> {
+  for (const [key, value] of records) yield { key, value: pack(value) };
 }
 
 /** Compares the first bytes of a file with the hash that follows them. */

@@ -1,28 +1,25 @@
 import { createHash } from "node:crypto";
 import type { FileHandle } from "node:fs/promises";
 import { compareBytes } from "../../base/bytes.ts";
-import type { Consistency } from "../../client/protocol.ts";
+import { RaftError } from "../../base/errors.ts";
 import { authorize } from "../auth/authorize.ts";
 import type { Tokens } from "../auth/tokens.ts";
 import { errorOf } from "../errors.ts";
-import type { EtcdQuery } from "../machine.ts";
 import type { Member } from "../member/member.ts";
-import { type Fields, METHODS, type Message, type RequestOf, type ResponseOf } from "../proto/messages.ts";
+import type { Message } from "../proto/messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
 import { Semaphore } from "../semaphore.ts";
 import { ROOT } from "../store/access.ts";
 import type { Method } from "../transport/call.ts";
 import type { Entry } from "./bolt-format.ts";
 import { BoltWriter } from "./bolt-writer.ts";
-import { FINISHED_COMPACTION, revisionKey, SCHEDULED_COMPACTION } from "./etcd-layout.ts";
+import { AUTH_WAS_ENABLED, FINISHED_COMPACTION, revisionKey, SCHEDULED_COMPACTION } from "./etcd-layout.ts";
 import { withTemporaryFile } from "./temporary-file.ts";
 
 /* Snapshots in etcd's own storage format, from which `etcdutl snapshot restore` can create an etcd cluster. */
 
 /** The size of the chunks sent to a client, in bytes. */
 const BLOB_BYTES = 64 << 10;
-/** How many leases are requested at a time. */
-const LEASES = 1_000;
 /**
  * How many snapshots a member writes or sends at a time. Each needs a temporary file as large as the store. Further
  * calls wait.
@@ -30,6 +27,9 @@ const LEASES = 1_000;
 const MAX_SNAPSHOTS = 2;
 /** The prefix of a bcrypt hash, the only kind that etcd can verify. */
 const BCRYPT = /^\$2[a-z]?\$/;
+const OPEN_IN_ETCD =
+  "etcd would restore this snapshot with authentication off, since it cannot verify a password that was set in " +
+  "flotilla. There, run `etcdctl user passwd root` and `etcdctl auth enable`. flotilla restores it with authentication on";
 
 /** The Snapshot method: sends the database, followed by its SHA-256. */
 export function snapshotMethod(member: Member, tokens: Tokens): Method {
@@ -71,36 +71,16 @@ export function snapshotMethod(member: Member, tokens: Tokens): Method {
 
 /** Writes a member's entire state. @returns the size. */
 async function write(member: Member, database: BoltWriter, signal: AbortSignal): Promise<number> {
-  const query = async <Name extends EtcdQuery[0]>(
-    name: Name,
-    request: Fields<RequestOf<Name>>,
-    consistency: Consistency = "linearizable",
-  ): Promise<Message<ResponseOf<Name>>> => {
-    signal.throwIfAborted();
-    const [requestType, responseType] = METHODS[name];
-    const bytes = await member.query(name, encode<RequestOf<Name>>(requestType, request), null, consistency);
-    return decode<ResponseOf<Name>>(responseType, bytes);
-  };
-  /** The TTL of each lease. */
-  const granted = new Map<bigint, number>();
-  const readLeases = async () => {
-    const unknown = (await query("LeaseLeases", {})).leases.filter(({ ID }) => !granted.has(ID));
-    for (let at = 0; at < unknown.length; at += LEASES) {
-      const found = await Promise.all(unknown.slice(at, at + LEASES).map(({ ID }) => query("LeaseTimeToLive", { ID })));
-      for (const { ID, TTL, grantedTTL } of found) if (TTL >= 0) granted.set(ID, grantedTTL);
-    }
-  };
-  // Leases have no history, and a key whose lease is missing would never expire. So they are read just before and after the revision.
-  await readLeases();
-  const { current: revision, compacted, touch, release } = await member.holdHistory(signal);
-  await readLeases();
+  const { current: revision, compacted, touch, release, ...state } = await member.holdState(signal);
 
   async function* versions(): AsyncGenerator<Entry> {
     let last = 0;
     let change = 0;
     for (let from: string | undefined; from !== ""; ) {
-      const request = { revision, compacted, from: from ?? "" };
-      const part: Message<"VersionsPartResponse"> = await query("VersionsPart", request, "local");
+      signal.throwIfAborted();
+      const request = encode("VersionsPartRequest", { revision, compacted, from: from ?? "" });
+      const response = await member.query("VersionsPart", request, null, "local");
+      const part: Message<"VersionsPartResponse"> = decode("VersionsPartResponse", response);
       touch();
       for (const kv of part.kvs) {
         const { mod_revision, version } = decode("KeyValue", kv);
@@ -112,47 +92,26 @@ async function write(member: Member, database: BoltWriter, signal: AbortSignal):
     }
   }
 
-  function* leases(): Generator<Entry> {
-    for (const [ID, TTL] of [...granted].sort(([one], [other]) => (one < other ? -1 : 1))) {
-      yield [number(ID), encode("StoredLease", { ID, TTL })];
-    }
-  }
-
-  const names = async (method: "UserList" | "RoleList") => {
-    const all = method === "UserList" ? (await query(method, {})).users : (await query("RoleList", {})).roles;
-    return all.map((name) => [name, Buffer.from(name)] as const).sort(([, one], [, other]) => compareBytes(one, other));
-  };
-
-  async function* roles(): AsyncGenerator<Entry> {
-    for (const [role, name] of await names("RoleList")) {
-      const { perm } = await query("RoleGet", { role });
-      yield [name, encode("StoredRole", { name: role, keyPermission: perm })];
-    }
-  }
-
-  const passwordOf = async (name: string) => (await query("UserPassword", { name })).token;
-
-  async function* users(): AsyncGenerator<Entry> {
-    for (const [name, bytes] of await names("UserList")) {
-      const { roles } = await query("UserGet", { name });
-      const password = await passwordOf(name);
-      yield [bytes, encode("StoredUser", { name, password, roles, options: { no_password: password === "" } })];
-    }
-  }
-
   // If etcd cannot verify root's password, root would be locked out after a restore.
-  const isAuthEnabled = (await query("AuthStatus", {})).enabled && BCRYPT.test(await passwordOf(ROOT));
+  const { password = "" } = state.users.find(({ name }) => name === ROOT) ?? {};
+  const isOnlyForFlotilla = state.isAuthEnabled && password !== "" && !BCRYPT.test(password);
+  if (isOnlyForFlotilla) member.warn(new RaftError("ERR_ETCD_SNAPSHOT", OPEN_IN_ETCD));
+  const leases = state.leases.map((lease): Entry => [number(lease.ID), encode("StoredLease", lease)]);
+  const roles = state.roles.map((role): Entry => [Buffer.from(role.name), encode("StoredRole", role)]);
+  const users = state.users.map((user): Entry => [Buffer.from(user.name), encode("StoredUser", user)]);
+  const marks: Entry[] = isOnlyForFlotilla ? [[Buffer.from(AUTH_WAS_ENABLED), Buffer.of(1)]] : [];
   await database.bucket("alarm", []);
   await database.bucket("auth", [
-    [Buffer.from("authEnabled"), Buffer.of(isAuthEnabled ? 1 : 0)],
+    [Buffer.from("authEnabled"), Buffer.of(state.isAuthEnabled && !isOnlyForFlotilla ? 1 : 0)],
     [Buffer.from("authRevision"), number(1n)],
+    ...marks,
   ]);
-  await database.bucket("authRoles", roles());
-  await database.bucket("authUsers", users());
+  await database.bucket("authRoles", byKey(roles));
+  await database.bucket("authUsers", byKey(users));
   await database.bucket("cluster", []);
   await database.bucket("key", versions());
   release();
-  await database.bucket("lease", leases());
+  await database.bucket("lease", byKey(leases));
   await database.bucket("members", []);
   await database.bucket("members_removed", []);
   const compactions = compacted > 0 ? [FINISHED_COMPACTION, SCHEDULED_COMPACTION] : [];
@@ -163,6 +122,10 @@ async function write(member: Member, database: BoltWriter, signal: AbortSignal):
     ),
   ]);
   return database.end();
+}
+
+function byKey(entries: Entry[]): Entry[] {
+  return entries.sort(([one], [other]) => compareBytes(one, other));
 }
 
 function number(value: bigint): Buffer {

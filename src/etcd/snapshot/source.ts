@@ -8,6 +8,7 @@ import { type BackupPart, type OpenBackup, openBackup } from "../../storage/back
 import { corrupt, storageError } from "../../storage/tables/codec.ts";
 import { asBackup } from "./as-backup.ts";
 import { HEADER_BYTES, MAGIC } from "./bolt-format.ts";
+import type { Imported } from "./imported-records.ts";
 import { withTemporaryFile } from "./temporary-file.ts";
 
 /** Enough bytes to identify a file's format. */
@@ -29,6 +30,7 @@ const FOREIGN: readonly (readonly [RegExp, string])[] = [
  * Calls `use` with the content of a flotilla backup or an etcd snapshot, distinguished by their first bytes. A snapshot
  * needs random access, so one from a pipe is first copied to a temporary file.
  * @param source a path, or a stream, which is destroyed at the end.
+ * @param onImported called when all of an etcd snapshot has been read.
  * @throws RaftError `ERR_INVALID_OPTION` for a directory; `ERR_STORAGE_CORRUPT`, which names the file and the cause;
  * `ERR_STORAGE_FAILED` if it cannot be read; whatever `use` throws.
  */
@@ -36,6 +38,7 @@ export async function withSource<Result>(
   source: string | Readable,
   signal: AbortSignal | undefined,
   use: (backup: OpenBackup) => Promise<Result>,
+  onImported?: (imported: Imported) => void,
 ): Promise<Result> {
   const name = typeof source === "string" ? source : "the input";
   const fail = (error: unknown): never => {
@@ -48,7 +51,7 @@ export async function withSource<Result>(
     const { head, all } = await peek(stream).catch(fail);
     if (isBackup(head)) return await use(await openBackup(all));
     const useSnapshot = async (file: FileHandle) => {
-      const { header, parts } = (await asBackup(file, signal).catch(fail)) ?? fail(foreign(head));
+      const { header, parts } = (await asBackup(file, signal, onImported).catch(fail)) ?? fail(foreign(head));
       return use({ header, parts: failingWith(fail, parts) });
     };
     if (isFile) {

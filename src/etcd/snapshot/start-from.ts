@@ -1,8 +1,10 @@
 import { Supervisor } from "../../actors/supervisor.ts";
 import { fillDirectory } from "../../backup/make-cluster.ts";
 import { RaftError } from "../../base/errors.ts";
+import type { Warn } from "../../base/option-names.ts";
 import { findIdentity } from "../../directory/identity-file.ts";
 import type { SupervisorInput } from "../../options/supervisor-options.ts";
+import type { OpenBackup } from "../../storage/backup/read-backup.ts";
 import { withSource } from "./source.ts";
 
 /** Matches the state machine's module, wherever it was installed, in a backup that records no kinds. */
@@ -14,12 +16,12 @@ const ETCD_MACHINE = /\/etcd\/machine\.[jt]s$/;
  * @throws RaftError `ERR_INVALID_OPTION` if the directory has other content; the errors of `withSource`, `restore` and
  * `Supervisor.start`.
  */
-export function startFrom(file: string, options: SupervisorInput): Promise<Supervisor> {
+export function startFrom(file: string, options: SupervisorInput, warn: Warn): Promise<Supervisor> {
   if (options.directories !== undefined) {
     const advice = `run \`flotilla restore ${file} <directory>...\` once, and omit the snapshot option`;
     throw new RaftError("ERR_INVALID_OPTION", `snapshot: not available with the option directories; ${advice}`);
   }
-  return withSource(file, undefined, (backup) => {
+  const start = (backup: OpenBackup) => {
     const { cluster, lastIndex, machine, machineKinds } = backup.header;
     const isEtcd = machineKinds?.includes("etcd") ?? (machine === undefined || ETCD_MACHINE.test(machine));
     if (!isEtcd) {
@@ -38,5 +40,6 @@ export function startFrom(file: string, options: SupervisorInput): Promise<Super
         );
       }
     });
-  });
+  };
+  return withSource(file, undefined, start, ({ warning }) => warning && warn(warning));
 }

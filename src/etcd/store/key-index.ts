@@ -44,6 +44,8 @@ export class KeyIndex {
   purged = -1;
   /** The size of all versions in the store, in bytes. */
   bytes = 0;
+  /** The number of these versions. */
+  versions = 0;
   isAuthEnabled = false;
   /** In grant order. */
   readonly leases = new Map<bigint, Lease>();
@@ -88,6 +90,7 @@ export class KeyIndex {
     version.change = this.#changes++;
     this.revision = mod_revision;
     this.bytes += bytes;
+    this.versions++;
     const last = this.#keys.add(version);
     if (last !== undefined && last.lease !== lease) this.leases.get(last.lease)?.keys.delete(version.key);
     if (lease !== 0n) this.leases.get(lease)?.keys.add(version.key);
@@ -105,7 +108,10 @@ export class KeyIndex {
 
   /** Removes the first versions of a key, which have not survived a compaction. */
   removeFirst(key: string, count: number): void {
-    for (const { bytes } of this.#keys.removeFirst(key, count)) this.bytes -= bytes;
+    for (const { bytes } of this.#keys.removeFirst(key, count)) {
+      this.bytes -= bytes;
+      this.versions--;
+    }
   }
 }
 

@@ -86,5 +86,6 @@ export const PERMITS = {
   VersionsPart: administrators,
   UserList: administrators,
   RoleList: administrators,
-  UserPassword: administrators,
+  Size: administrators,
+  Unversioned: administrators,
 } as const satisfies { readonly [Name in MethodName]?: Permit<Name> };

@@ -113,8 +113,8 @@ export function passes(type: Message<"Event">["type"], { filters }: Pick<WatchRe
 }
 
 /**
- * A step includes a few versions even if they are large, up to this size: etcd's clients expect their events in one
- * response.
+ * A step includes a few versions even if they are large, up to this size: etcd's clients expect the history in one
+ * response. `watch/batch.ts` cuts a step for a watcher that is up to date.
  */
 const FEW = { versions: 16, bytes: 16 << 20 } as const;
 

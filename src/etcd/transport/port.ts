@@ -1,6 +1,7 @@
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer, TLSSocket } from "node:tls";
 import { clearTimeout, setTimeout } from "../../timers.ts";
+import { otherLoopback } from "../addresses.ts";
 import type { Limits } from "../limits.ts";
 import { unimplemented } from "../services/unimplemented.ts";
 import type { BaseExchange } from "./base-exchange.ts";
@@ -26,6 +27,14 @@ const HTTP2_START = "PRI ";
 
 /** How long clients have to read GOAWAY when the port closes, in milliseconds. */
 const GOAWAY_MS = 200;
+
+/** The idle time after which TCP probes a connection, as in etcd, so that one whose client has vanished ends. */
+const KEEPALIVE_MS = 30_000;
+
+/** The errors of binding an address that this machine lacks. */
+const ABSENT_ADDRESS: readonly unknown[] = ["EADDRNOTAVAIL", "EAFNOSUPPORT", "EPROTONOSUPPORT"];
+/** How many free ports are tried for one that is free at both loopback addresses. */
+const MAX_PORT_ATTEMPTS = 10;
 
 /** An accepted connection. */
 interface Link {
@@ -77,25 +86,47 @@ export class Port {
   }
 
   /**
-   * @param hosts the addresses to listen on.
+   * @param hosts the addresses to listen on. "localhost" stands for both loopback addresses, since clients resolve it
+   * to either.
    * @param port 0 picks one that is free at the first address.
    * @returns the port.
    */
   async listen(hosts: readonly string[], port: number): Promise<number> {
-    let number = port;
-    for (const host of hosts) {
-      const server = this.#create();
-      this.#servers.push(server);
-      await new Promise<void>((resolve, reject) => {
-        server.once("error", reject);
-        server.listen({ host, port: number }, () => {
-          server.off("error", reject);
-          resolve();
-        });
-      });
-      number = (server.address() as AddressInfo).port;
+    for (let attempt = 1; ; attempt++) {
+      let number = port;
+      const bound: string[] = [];
+      for (const host of hosts) {
+        const found = await this.#bind(host, number);
+        number = found.port;
+        bound.push(found.address);
+      }
+      const other = otherLoopback(hosts, bound);
+      if (other === undefined) return number;
+      const error = await this.#bind(other, number).then(
+        () => undefined,
+        (failure: NodeJS.ErrnoException) => (ABSENT_ADDRESS.includes(failure.code) ? undefined : failure),
+      );
+      if (error === undefined) return number;
+      if (port !== 0 || attempt === MAX_PORT_ATTEMPTS) {
+        const risk = "Clients that resolve localhost to that address do not reach this server.";
+        process.emitWarning(`etcd listens at localhost:${number}, but not at ${other}: ${error.message}. ${risk}`);
+        return number;
+      }
+      for (const server of this.#servers.splice(0)) server.close();
     }
-    return number;
+  }
+
+  async #bind(host: string, port: number): Promise<AddressInfo> {
+    const server = this.#create();
+    this.#servers.push(server);
+    await new Promise<void>((resolve, reject) => {
+      server.once("error", reject);
+      server.listen({ host, port }, () => {
+        server.off("error", reject);
+        resolve();
+      });
+    });
+    return server.address() as AddressInfo;
   }
 
   /** While not open, drops all existing and new connections. The port stays bound. */
@@ -142,7 +173,8 @@ export class Port {
       return;
     }
     this.#links.set(key, { socket, account });
-    socket.setNoDelay(true).on("close", () => {
+    socket.setNoDelay(true).setKeepAlive(true, KEEPALIVE_MS);
+    socket.on("close", () => {
       this.#links.delete(key);
       this.#budget.close(account);
     });

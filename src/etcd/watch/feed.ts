@@ -21,6 +21,8 @@ export interface Watcher {
    * events.
    */
   next: number;
+  /** Whether it has asked for earlier revisions, and has never been live. The feed sets it. */
+  readsHistory: boolean;
   /** Whether its client must read before it gets more. */
   readonly isCongested: boolean;
   drained(): Promise<void>;
@@ -79,6 +81,7 @@ export class Feed {
   add(watcher: Watcher, current: number): void {
     this.#current = Math.max(this.#current, current);
     this.#watchers.add(watcher);
+    watcher.readsHistory = watcher.next <= current;
     this.#place(watcher);
   }
 
@@ -131,6 +134,7 @@ export class Feed {
     if (!this.#watchers.has(watcher)) return;
     if (!this.#isFollowing) this.#revision = this.#current;
     if (watcher.next > this.#revision) {
+      watcher.readsHistory = false;
       this.#live.add(watcher);
       if (!this.#isFollowing) this.#follow();
     } else if (watcher.isCongested) watcher.drained().then(() => this.#place(watcher));

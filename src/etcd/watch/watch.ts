@@ -11,7 +11,7 @@ import { CallWatcher, type WatchCall } from "./watcher.ts";
 /** The error codes that refuse only one watcher. Any other error ends the whole call. */
 const ABOUT_USERS: readonly Code[] = ["PERMISSION_DENIED", "INVALID_ARGUMENT", "UNAUTHENTICATED"];
 /** The watch id of a response that belongs to no watcher, or to all of a call. */
-const NO_WATCHER = -1;
+const NO_WATCHER = BigInt.asUintN(64, -1n);
 /** A watcher whose keys are longer than this counts as several watchers, which bounds their total memory. */
 const KEY_BYTES_PER_WATCHER = 256;
 
@@ -33,13 +33,14 @@ export function watchMethod(member: Member, tokens: Tokens): Method {
 class Watch implements WatchCall {
   readonly member: Member;
   readonly call: RpcCall;
+  sentRevision = 0;
   readonly #tokens: Tokens;
   /** The count for `maxWatchers`, shared by all calls at the member. */
   readonly #load: { watchers: number };
-  readonly #watchers = new Map<number, CallWatcher>();
+  readonly #watchers = new Map<bigint, CallWatcher>();
   readonly #end = new AbortController();
   readonly #timer: NodeJS.Timeout;
-  #nextId = 0;
+  #nextId = 0n;
   #created = 0;
   /** Resolves when all requests so far have been processed. */
   #taken: Promise<unknown> = Promise.resolve();
@@ -76,7 +77,7 @@ class Watch implements WatchCall {
     this.member.feed.settle();
   }
 
-  remove(watch_id: number): void {
+  remove(watch_id: bigint): void {
     const watcher = this.#watchers.get(watch_id);
     if (watcher === undefined) return;
     this.member.feed.remove(watcher);
@@ -143,7 +144,7 @@ class Watch implements WatchCall {
       this.#refuse(reason, current);
       return;
     }
-    const watch_id = request.watch_id === 0 ? this.#newId() : request.watch_id;
+    const watch_id = request.watch_id === 0n ? this.#newId() : request.watch_id;
     this.send({ watch_id, created: true }, current);
     const start_revision = request.start_revision || current + 1;
     if (start_revision < compacted) {
@@ -160,7 +161,7 @@ class Watch implements WatchCall {
   }
 
   /** Ids are never reused, since the client may still cancel the watcher that had one. */
-  #newId(): number {
+  #newId(): bigint {
     while (this.#watchers.has(this.#nextId)) this.#nextId++;
     return this.#nextId++;
   }
@@ -172,18 +173,21 @@ class Watch implements WatchCall {
     const { maxWatchers } = this.member.limits;
     if (this.#load.watchers + weightOf(interest) > maxWatchers)
       return `flotilla: there are ${maxWatchers} watchers already`;
-    const isTaken = watch_id !== 0 && this.#watchers.has(watch_id);
+    const isTaken = watch_id !== 0n && this.#watchers.has(watch_id);
     return isTaken ? "mvcc: duplicate watch ID provided on the WatchStream" : undefined;
   }
 
-  #cancel(watch_id: number, revision: number): void {
+  #cancel(watch_id: bigint, revision: number): void {
     if (!this.#watchers.has(watch_id)) return;
     this.remove(watch_id);
     this.send({ watch_id, canceled: true }, revision);
     this.member.feed.settle();
   }
 
-  /** Notifies the client that it has all events up to a revision, as soon as that is true. */
+  /**
+   * Notifies the client that it has all events up to this revision or a later one, as soon as that is true. A client
+   * resumes from the revision of a notification, so that must not be below an event that the call has sent.
+   */
   async #notifyProgress(revision: number): Promise<void> {
     if (this.#progress?.revision !== revision) {
       this.#progress = { revision, reached: this.member.feed.reached([...this.#watchers.values()], revision) };
@@ -192,7 +196,12 @@ class Watch implements WatchCall {
     await this.#progress.reached;
     // The response covers all watchers of the call, including any created meanwhile.
     if (this.#created !== created) return this.#notifyProgress(revision);
-    this.send({ watch_id: NO_WATCHER }, revision);
+    if (this.sentRevision <= revision) return this.send({ watch_id: NO_WATCHER }, revision);
+    // Under steady writes, waiting for each later revision would never end.
+    const { feed } = this.member;
+    const areAllLive = [...this.#watchers.values()].every((watcher) => feed.isLive(watcher));
+    if (areAllLive && feed.revision >= this.sentRevision) return this.send({ watch_id: NO_WATCHER }, feed.revision);
+    return this.#notifyProgress(this.sentRevision);
   }
 }
 

@@ -15,14 +15,16 @@ export interface WatchCall {
   readonly call: RpcCall;
   /** Aborts when the call is over. */
   readonly signal: AbortSignal;
+  /** The latest revision of a response with events. */
+  sentRevision: number;
   /** Like `call.drained()`, with one promise for all watchers. */
   drained(): Promise<void>;
   send(response: Fields<"WatchResponse">, revision?: number): void;
-  remove(watch_id: number): void;
+  remove(watch_id: bigint): void;
 }
 
 export interface WatcherOptions {
-  readonly watch_id: number;
+  readonly watch_id: bigint;
   readonly interest: Interest;
   readonly start_revision: number;
   readonly progress_notify: boolean;
@@ -34,6 +36,7 @@ export interface WatcherOptions {
 export class CallWatcher implements Watcher {
   readonly interest: Interest;
   next: number;
+  readsHistory = false;
   readonly #watch: WatchCall;
   readonly #options: WatcherOptions;
   /** Whether it has sent events since the last round of progress notifications, which only idle watchers receive. */
@@ -55,9 +58,9 @@ export class CallWatcher implements Watcher {
   }
 
   send(batch: Batch): void {
-    const parts = batch.eventsFor(this.interest, this.next, this.#options.compacted);
-    for (const [at, events] of parts.entries()) {
-      this.#watch.call.send(Buffer.concat([this.#head(batch.revision, at < parts.length - 1), events]));
+    const responses = batch.responsesFor(this.interest, this.next, this.#options.compacted, this.readsHistory);
+    for (const { revision, fragment, events } of responses) {
+      this.#watch.call.send(Buffer.concat([this.#head(revision, fragment), events]));
     }
   }
 
@@ -95,7 +98,7 @@ export class CallWatcher implements Watcher {
   notifyProgress(): void {
     const { feed } = this.#watch.member;
     const { watch_id, progress_notify, start_revision } = this.#options;
-    const isUpToDate = feed.isLive(this) && feed.revision >= start_revision - 1;
+    const isUpToDate = feed.isLive(this) && feed.revision >= Math.max(start_revision - 1, this.#watch.sentRevision);
     if (progress_notify && !this.#hasSent && isUpToDate && !this.isCongested)
       this.#watch.send({ watch_id }, feed.revision);
     this.#hasSent = false;
@@ -104,6 +107,7 @@ export class CallWatcher implements Watcher {
   /** The fields of a response before its events. */
   #head(revision: number, fragment: boolean): Uint8Array {
     this.#hasSent = true;
+    this.#watch.sentRevision = Math.max(this.#watch.sentRevision, revision);
     const header = this.#watch.member.header(revision);
     return encode("WatchResponse", { header, watch_id: this.#options.watch_id, fragment });
   }
