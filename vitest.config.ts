@@ -10,13 +10,16 @@ import { SlowFirst } from "./test/built/sequencer.ts";
 import { testFiles } from "./test/built/test-files.ts";
 
 /** The tests which show that threads can start from source, under vitest as under tsx. */
-const FROM_SOURCE = ["test/actors/supervisor.slow.test.ts", "test/threads/pool.slow.test.ts"];
+const FROM_SOURCE = ["test/actors/supervisor.slow.test.ts", "test/cluster/threads/pool.slow.test.ts"];
 
 /** Test clusters keep their heartbeats by default. These tests inject faults, and must also pass if the clusters sleep. */
-const ALSO_QUIESCENT = ["test/lab/{elections,agreement,persistence}.slow.test.ts", "test/testing/cluster.slow.test.ts"];
+const ALSO_QUIESCENT = [
+  "test/tools/lab/{elections,agreement,persistence}.slow.test.ts",
+  "test/tools/testing/cluster.slow.test.ts",
+];
 
 /** The lab's tests, which have the lab's time limits. */
-const LAB = ["test/lab/*.slow.test.ts"];
+const LAB = ["test/tools/lab/*.slow.test.ts"];
 
 /** The repository's folder, with forward slashes as in vite's module ids. It ends with one. */
 const ROOT = fileURLToPath(new URL(".", import.meta.url)).replaceAll("\\", "/");
@@ -27,7 +30,9 @@ const SHARING = sharingTests(ROOT);
 const REPLACED = [
   ["test", "fast-check", "fast-check.ts"],
   ["src", "/thread.ts", "thread.ts"],
-  ...["threads", "storage/inspection", "cli/bench"].map((folder) => [`src/${folder}`, "/home.ts", "home.ts"] as const),
+  ...["cluster/threads", "storage/inspection", "cli/bench"].map(
+    (folder) => [`src/${folder}`, "/home.ts", "home.ts"] as const,
+  ),
   ["test/storage", "/fixtures/thread.ts", "storage-thread.ts"],
   ["test/soak/apps", "/program.ts", "app.ts"],
   ["test/soak", "/apps/program.ts", "app.ts"],

@@ -3,7 +3,7 @@ import { CannotRun } from "../src/cli/bench/harness/bench.ts";
 import type { ClosedLoop } from "../src/cli/bench/harness/loops.ts";
 import { integer, listOf, option, someOf } from "../src/cli/bench/harness/options.ts";
 import { findProgram } from "../src/cli/bench/harness/process.ts";
-import { hasMinio, startMinio } from "../test/archive/fixtures/minio.ts";
+import { hasMinio, startMinio } from "../test/cluster/archive/fixtures/minio.ts";
 import { measureRecovery } from "./archive/recovery.ts";
 import { type Lab, newArchive, startSite } from "./archive/site.ts";
 import { measureTraffic } from "./archive/traffic.ts";

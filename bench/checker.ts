@@ -1,4 +1,4 @@
-import { generateHistory, type Workload } from "../test/testing/history-workload.ts";
+import { generateHistory, type Workload } from "../test/tools/testing/history-workload.ts";
 import { answerHelp } from "./helpers/help.mjs";
 import { importBuilt } from "./helpers/measured.mjs";
 
@@ -7,11 +7,11 @@ answerHelp(`npx tsx bench/checker.ts
 Measures how long checkLinearizable takes for linearizable histories of a map, and for the same histories with one
 stale read. It has no options, and takes several minutes.`);
 
-const { checkLinearizable } = await importBuilt<typeof import("../src/testing/linearizability/check.ts")>(
-  "testing/linearizability/check",
+const { checkLinearizable } = await importBuilt<typeof import("../src/tools/testing/linearizability/check.ts")>(
+  "tools/testing/linearizability/check",
 );
-const { keyValueModel } = await importBuilt<typeof import("../src/testing/linearizability/key-value.ts")>(
-  "testing/linearizability/key-value",
+const { keyValueModel } = await importBuilt<typeof import("../src/tools/testing/linearizability/key-value.ts")>(
+  "tools/testing/linearizability/key-value",
 );
 
 const WORKLOADS: readonly (Omit<Workload, "seed"> & { readonly title: string })[] = [

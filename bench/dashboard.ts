@@ -3,7 +3,7 @@ import { forEachIndex } from "../src/cli/bench/harness/clients.ts";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
 import { integer, option, RUNS } from "../src/cli/bench/harness/options.ts";
 import { measure } from "../src/cli/bench/harness/rounds.ts";
-import type * as entry from "../src/dashboard/index.ts";
+import type * as entry from "../src/services/dashboard/index.ts";
 import { loadBuild } from "./helpers/build.ts";
 import { BUILD, importBuilt } from "./helpers/measured.mjs";
 import { runScript } from "./helpers/script.ts";
@@ -46,7 +46,7 @@ await runScript({
   },
   async run(context, { objects, tasks, runs }) {
     const { open, PermanentError } = await loadBuild(BUILD);
-    const { dashboard } = await importBuilt<typeof entry>("dashboard/index");
+    const { dashboard } = await importBuilt<typeof entry>("services/dashboard/index");
     await using folder = await subfolder(context);
     await using app = await open({ Patient }, { directory: folder.path, logger: SILENT });
     await forEachIndex(objects, OUTSTANDING, (at) => app.Patient.get(String(at)).register(`030 ${at}`));

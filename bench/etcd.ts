@@ -6,8 +6,8 @@ import { parseArgs, promisify } from "node:util";
 import { messageOf } from "../src/base/thrown.ts";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
 import { median } from "../src/cli/quantiles.ts";
-import { decode, encode } from "../src/etcd/proto/protobuf.ts";
-import { EtcdClient, type Reply } from "../test/etcd/client.ts";
+import { decode, encode } from "../src/services/etcd/proto/protobuf.ts";
+import { EtcdClient, type Reply } from "../test/services/etcd/client.ts";
 import { markTraces, type Traces } from "./etcd/traces.ts";
 import { Client } from "./etcd-large/client.ts";
 

@@ -1,6 +1,6 @@
 import { measure } from "../src/cli/bench/harness/rounds.ts";
 import { parseInteger } from "../src/cli/usage.ts";
-import { EtcdServers } from "../test/hosts/etcd-servers.ts";
+import { EtcdServers } from "../test/services/hosts/etcd-servers.ts";
 import { BUILD } from "./helpers/measured.mjs";
 import { runScript } from "./helpers/script.ts";
 import { forkSubject } from "./helpers/subject.ts";

@@ -1,7 +1,7 @@
 import { parseArgs } from "node:util";
 import { median } from "../src/cli/quantiles.ts";
 import { DEFAULT_LIMITS } from "../src/raft/options.ts";
-import type { Plan } from "../src/testing/simulator/plan.ts";
+import type { Plan } from "../src/tools/testing/simulator/plan.ts";
 import { answerHelp } from "./helpers/help.mjs";
 import { importBuilt } from "./helpers/measured.mjs";
 
@@ -16,9 +16,12 @@ Options:
   --for <ms>   the virtual time of each (60000)
   --warm <n>   the number of warm-up seeds, which are not counted (20)`);
 
-const { KeyValueMap } = await importBuilt<typeof import("../src/kv/map/key-value.ts")>("kv/map/key-value");
-const { drawPlan } = await importBuilt<typeof import("../src/testing/simulator/plan.ts")>("testing/simulator/plan");
-const { runPlan } = await importBuilt<typeof import("../src/testing/simulator/run.ts")>("testing/simulator/run");
+const { KeyValueMap } =
+  await importBuilt<typeof import("../src/cluster/kv/map/key-value.ts")>("cluster/kv/map/key-value");
+const { drawPlan } =
+  await importBuilt<typeof import("../src/tools/testing/simulator/plan.ts")>("tools/testing/simulator/plan");
+const { runPlan } =
+  await importBuilt<typeof import("../src/tools/testing/simulator/run.ts")>("tools/testing/simulator/run");
 
 const { values } = parseArgs({
   options: {

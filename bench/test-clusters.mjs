@@ -11,7 +11,7 @@ Arguments:
   rounds  the number of rounds (5)`);
 
 const { KvClient } = await importBuilt("kv");
-const { simulateCluster, spawnCluster } = await importBuilt("testing/index");
+const { simulateCluster, spawnCluster } = await importBuilt("tools/testing/index");
 
 async function cpuMs(start) {
   const began = process.cpuUsage();

@@ -6,7 +6,7 @@ import { resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { build } from "esbuild";
 
-const FOLDERS = { page: "../src/page/browser/", diagram: "../src/page/browser/diagram/" };
+const FOLDERS = { page: "../src/tools/page/browser/", diagram: "../src/tools/page/browser/diagram/" };
 
 /**
  * @param {keyof typeof FOLDERS} name
@@ -37,5 +37,6 @@ export async function bundlePage(name) {
 const [, script = ""] = process.argv;
 if (existsSync(script) && import.meta.url === pathToFileURL(realpathSync(script)).href) {
   const [dist = "dist"] = process.argv.slice(2);
-  for (const name of Object.keys(FOLDERS)) await writeFile(resolve(dist, `page/${name}.html`), await bundlePage(name));
+  for (const name of Object.keys(FOLDERS))
+    await writeFile(resolve(dist, `tools/page/${name}.html`), await bundlePage(name));
 }

@@ -1,8 +1,8 @@
 // Checks the imports in `src`, below the working directory: against the layers of scripts/layers.mjs, against the
-// interface that each folder declares, and for cycles.
+// interface that each component declares, and for cycles.
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { posix, sep } from "node:path";
-import { COMMON, LAYERS, SELF_CONTAINED, TOOLS } from "./layers.mjs";
+import { COMMON, componentOf, LAYERS, SELF_CONTAINED, TOOLS } from "./layers.mjs";
 
 /** The relative specifiers of static imports, re-exports, and `import()` as a call or a type. */
 const IMPORT = /\b(?:from|import)\s*\(?\s*"(\.\.?\/[^"]+)"/g;
@@ -15,7 +15,7 @@ function partOf(path) {
 
 function mayImport(part, target) {
   const allowed = [part, ...LAYERS[part], ...(SELF_CONTAINED.includes(part) ? [] : COMMON)];
-  return allowed.includes(target) || allowed.includes(`${target?.split("/")[0]}/*`);
+  return target !== undefined && (allowed.includes(target) || allowed.includes(`${componentOf(target)}/*`));
 }
 
 function importsOf(file) {
@@ -33,9 +33,7 @@ function violationsIn(file) {
     .map((target) => `src/${file} imports ${posix.join("src", target)}, which ${part} may not import`);
 }
 
-const folderOf = (path) => path.split("/")[0];
-
-/** The files that a folder lets other folders import, as paths below `src`. */
+/** The files that a component lets other components import, as paths below `src`. */
 function interfaceOf(folder) {
   const file = `src/${folder}/interface.json`;
   const { modules = [], forTools = [] } = existsSync(file) ? JSON.parse(readFileSync(file, "utf8")) : {};
@@ -43,28 +41,30 @@ function interfaceOf(folder) {
   return { modules: modules.map(inFolder), forTools: forTools.map(inFolder) };
 }
 
-/** A file's imports from folders that have an interface. The package's entry points, directly in `src`, need none. */
+/** A file's imports from components that have an interface. The package's entry points, directly in `src`, need none. */
 function foreignImportsOf(file) {
   if (!file.includes("/")) return [];
   return imports
     .get(file)
-    .filter((target) => target.includes("/") && ![folderOf(file), ...COMMON].includes(folderOf(target)));
+    .filter((target) => target.includes("/") && ![componentOf(file), ...COMMON].includes(componentOf(target)));
 }
 
 function undeclaredIn(file) {
   return foreignImportsOf(file).flatMap((target) => {
-    const { modules, forTools } = interfaceOf(folderOf(target));
-    if (modules.includes(target) || (TOOLS.includes(folderOf(file)) && forTools.includes(target))) return [];
-    return [`src/${file} imports src/${target}, which src/${folderOf(target)}/interface.json does not offer to it`];
+    const { modules, forTools } = interfaceOf(componentOf(target));
+    if (modules.includes(target) || (TOOLS.includes(componentOf(file)) && forTools.includes(target))) return [];
+    return [`src/${file} imports src/${target}, which src/${componentOf(target)}/interface.json does not offer to it`];
   });
 }
 
 function unusedDeclarations() {
   const used = new Set(files.flatMap(foreignImportsOf));
-  return [...new Set(files.map(folderOf))]
+  return [...new Set(files.map(componentOf))]
     .flatMap((folder) => Object.values(interfaceOf(folder)).flat())
     .filter((target) => !used.has(target))
-    .map((target) => `src/${folderOf(target)}/interface.json declares src/${target}, which no other folder imports`);
+    .map(
+      (target) => `src/${componentOf(target)}/interface.json declares src/${target}, which no other component imports`,
+    );
 }
 
 const visited = new Set();

@@ -12,7 +12,16 @@ import { fileURLToPath } from "node:url";
 import { parseAst } from "rolldown/parseAst";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
-const MEASURED = ["raft", "storage", "replica", "hosts", "archive", "object/store", "object/executor", "object/runner"];
+const MEASURED = [
+  "raft",
+  "storage",
+  "cluster/replica",
+  "services/hosts",
+  "cluster/archive",
+  "services/object/store",
+  "services/object/executor",
+  "services/object/runner",
+];
 const PROBES = "src/base/probes.ts";
 
 const [command, folder, ...vitestArguments] = process.argv.slice(2);

@@ -2,7 +2,7 @@ import { PassThrough } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { runAuctions, streamLot } from "../examples/auction-house.ts";
 import Auction, { type Mail } from "../examples/auction-machine.ts";
-import { simulateCluster } from "../src/testing/index.ts";
+import { simulateCluster } from "../src/tools/testing/index.ts";
 
 const DAY_MS = 86_400_000;
 

@@ -248,7 +248,7 @@ test("deploying.ts ends after SIGTERM while a request stays open, as one for liv
 });
 
 test("the example expiring-map.ts passes the simulator", async () => {
-  const { simulate } = await import("../src/testing/index.ts");
+  const { simulate } = await import("../src/tools/testing/index.ts");
   const report = await simulate({ machine: pathOf("expiring-map.ts"), seeds: [1, 5], forMs: 5_000 });
   expect(report.failures).toEqual([]);
 });
@@ -258,7 +258,7 @@ test("the example opentelemetry.ts exports every metric that there is", async ()
   const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { cwd: await temporaryFolder() });
   expect(withoutStallWarning(stderr)).toBe("");
   const exported = [...stdout.matchAll(/ name: '(flotilla_\w+)'/g)].map(([, name]) => name);
-  const files = ["src/monitoring/metrics.ts", "src/actors/peer-metrics.ts"];
+  const files = ["src/cluster/monitoring/metrics.ts", "src/actors/peer-metrics.ts"];
   const source = (await Promise.all(files.map((file) => readFile(join(ROOT, file), "utf8")))).join("");
   const known = [...source.matchAll(/"(flotilla_\w+)"/g)].map(([, name]) => name);
   expect(exported.sort()).toEqual(known.sort());

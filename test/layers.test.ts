@@ -19,24 +19,31 @@ function check(sources: Record<string, string>) {
 }
 
 test("the import check accepts a layer's own files, lower layers and common modules", () => {
-  const source = 'import "../b.ts"; import "../../client/c.ts"; import "../../timers.ts";';
-  const sources = { "etcd/store/a.ts": source, "client/interface.json": '{ "modules": ["c.ts"] }' };
+  const source = 'import "../b.ts"; import "../../../cluster/client/c.ts"; import "../../../timers.ts";';
+  const sources = { "services/etcd/store/a.ts": source, "cluster/client/interface.json": '{ "modules": ["c.ts"] }' };
   expect(check(sources)).toMatchObject({ status: 0, stderr: "" });
 });
 
-test("the import check holds other folders to a folder's interface, and the interface to what they use", () => {
-  const client = { "client/c.ts": "", "client/interface.json": '{ "forTools": ["c.ts"] }' };
-  const source = 'import "../client/c.ts";';
-  expect(check({ ...client, "cli/a.ts": source })).toMatchObject({ status: 0, stderr: "" });
-  expect(check({ ...client, "etcd/a.ts": source }).stderr).toContain("src/client/interface.json does not offer to it");
-  expect(check(client).stderr).toContain("declares src/client/c.ts, which no other folder imports");
+test("the import check holds other components to a component's interface, and the interface to what they use", () => {
+  const client = { "cluster/client/c.ts": "", "cluster/client/interface.json": '{ "forTools": ["c.ts"] }' };
+  const tool = { "cli/a.ts": 'import "../cluster/client/c.ts";' };
+  const service = { "services/etcd/a.ts": 'import "../../cluster/client/c.ts";' };
+  const sibling = { "cluster/replica/a.ts": 'import "../client/c.ts";' };
+  expect(check({ ...client, ...tool })).toMatchObject({ status: 0, stderr: "" });
+  expect(check({ ...client, ...service }).stderr).toContain("src/cluster/client/interface.json does not offer to it");
+  expect(check({ ...client, ...sibling }).stderr).toContain("does not offer to it");
+  expect(check(client).stderr).toContain("declares src/cluster/client/c.ts, which no other component imports");
 });
 
 test.each([
   ["raft/a.ts", 'import { now } from "../timers.ts";', "imports src/timers.ts, which raft may not"],
-  ["machine/a.ts", 'export type { B } from "../kv/map/b.ts";', "imports src/kv/map/b.ts, which machine may not"],
+  [
+    "machine/a.ts",
+    'export type { B } from "../cluster/kv/map/b.ts";',
+    "imports src/cluster/kv/map/b.ts, which machine may not",
+  ],
   ["actors/transport/a.ts", 'await import("../peer/b.ts");', "which actors/transport may not"],
-  ["object/state/a.ts", 'import type { B } from "../store/b.ts";', "which object/state may not"],
+  ["services/object/state/a.ts", 'import type { B } from "../store/b.ts";', "which services/object/state may not"],
   ["unlisted/a.ts", "", "belongs to no layer"],
 ])("the import check rejects %s with %j", (file, source, message) => {
   expect(check({ [file]: source })).toMatchObject({ status: 1, stderr: expect.stringContaining(message) });

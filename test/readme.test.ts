@@ -48,7 +48,7 @@ test("the README shows four examples, which other tests run", async () => {
 });
 
 test("the README says how many checks the grader runs", async () => {
-  const { tests } = await import("../src/lab/grader/tests.ts");
+  const { tests } = await import("../src/tools/lab/grader/tests.ts");
   expect(await read("README.md")).toContain(`runs ${tests.length} checks on a Raft`);
 });
 
@@ -93,7 +93,7 @@ test.each(["leader-lost.ts", "lost-reply.ts", "test-a-deploy.ts"])(
 test("docs/guides/testing.md begins with a suite that runs here, and shows its state machine", async () => {
   const [suite, machine] = codeBlocks(await read("docs/guides/testing.md"));
   const asUser = async (path: string) =>
-    (await read(`test/testing/${path}`))
+    (await read(`test/tools/testing/${path}`))
       .replace("../../src/testing/index.ts", "flotilla/testing")
       .replace("../../../src/index.ts", "flotilla")
       .replace("./fixtures/", "./")
@@ -144,7 +144,7 @@ test("the recipes for history are parts of examples/history, which other tests r
 test("the table of options has every option, and no other", async () => {
   const table = (await read("docs/reference/options.md")).split("\n## ")[0] ?? "";
   const named = [...table.matchAll(/^\| `(\w+)` +\|/gm)].map(([, name]) => name);
-  const { optionsSchema } = await import("../src/options/schema.ts");
+  const { optionsSchema } = await import("../src/cluster/options/schema.ts");
   expect(named.sort()).toEqual(Object.keys(optionsSchema.entries).sort());
 });
 
@@ -215,11 +215,11 @@ test.each(PAGES.filter((page) => !page.includes("/api/")))("all headings that %s
 
 test("all metrics that the pages name exist", async () => {
   const files = [
-    "src/monitoring/metrics.ts",
+    "src/cluster/monitoring/metrics.ts",
     "src/actors/peer-metrics.ts",
     "src/actors/archive-metrics.ts",
-    "src/object/api/metrics.ts",
-    "src/object/activity/metrics.ts",
+    "src/services/object/api/metrics.ts",
+    "src/services/object/activity/metrics.ts",
   ];
   const source = (await Promise.all(files.map((file) => read(file)))).join("");
   for (const page of PAGES) {

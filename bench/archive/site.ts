@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { BenchContext } from "../../src/cli/bench/harness/bench.ts";
 import { subfolder } from "../../src/cli/bench/harness/folder.ts";
 import { type Program, startProcess } from "../../src/cli/bench/harness/process.ts";
-import { type Minio, s3Env } from "../../test/archive/fixtures/minio.ts";
+import { type Minio, s3Env } from "../../test/cluster/archive/fixtures/minio.ts";
 import { BUILD } from "../helpers/measured.mjs";
 import { type Forked, forkSubject } from "../helpers/subject.ts";
 import type { Setup, Shop } from "./shop-process.ts";

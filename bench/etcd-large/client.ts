@@ -1,6 +1,6 @@
 import { deferred } from "../../src/base/deferred.ts";
-import { decode, encode } from "../../src/etcd/proto/protobuf.ts";
-import { Connection, type RawCall } from "../../test/etcd/differential/connection.ts";
+import { decode, encode } from "../../src/services/etcd/proto/protobuf.ts";
+import { Connection, type RawCall } from "../../test/services/etcd/differential/connection.ts";
 
 /** The numbers of the repeated fields that are counted. */
 export const KVS = 2;

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { forEachIndex } from "../../src/cli/bench/harness/clients.ts";
 import type { Sample } from "../../src/cli/bench/harness/figures.ts";
 import { timed } from "../../src/cli/bench/harness/meter.ts";
-import { encode } from "../../src/etcd/proto/protobuf.ts";
+import { encode } from "../../src/services/etcd/proto/protobuf.ts";
 import { runBurst } from "../helpers/burst.ts";
 import { type Client, countFields, KVS } from "./client.ts";
 import type { Server } from "./server.ts";

@@ -4,7 +4,7 @@ import { pathToFileURL } from "node:url";
 import { type EtcdMember, etcdMembers } from "../../src/cli/bench/harness/etcd-members.ts";
 import { cpuSecondsOf } from "../../src/cli/bench/harness/meter.ts";
 import { type Program, startProcess } from "../../src/cli/bench/harness/process.ts";
-import type { StartOptions } from "../../src/etcd/index.ts";
+import type { StartOptions } from "../../src/services/etcd/index.ts";
 import { Client } from "./client.ts";
 
 type Launch = (verify: StartOptions["verify"]) => Program;
@@ -33,7 +33,7 @@ export class Server implements AsyncDisposable {
     const [etcd] = (await etcdMembers(directory, 1, ["--quota-backend-bytes", `${ETCD_QUOTA_BYTES}`])) as [EtcdMember];
     return new Server(name, etcd.url, (verify) => {
       if (checkout === undefined) return etcd.start();
-      const module = pathToFileURL(join(checkout, "dist/etcd/index.js")).href;
+      const module = pathToFileURL(join(checkout, "dist/services/etcd/index.js")).href;
       const options = JSON.stringify({ peers: 1, port: Number(new URL(etcd.url).port), directory, verify });
       return startProcess(process.execPath, ["--input-type=module", "--eval", FLOTILLA, module, options]);
     });

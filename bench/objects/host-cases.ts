@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { sum } from "../../src/cli/quantiles.ts";
-import { EtcdServers, hasEtcd } from "../../test/hosts/etcd-servers.ts";
+import { EtcdServers, hasEtcd } from "../../test/services/hosts/etcd-servers.ts";
 import type { BurstResult } from "../helpers/burst.ts";
 import { type Forked, startEach } from "../helpers/subject.ts";
 import type { FlotillaSubject, Subject } from "./subject.ts";

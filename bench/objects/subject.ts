@@ -1,5 +1,5 @@
-import type { EtcdOptions } from "../../src/hosts/options.ts";
-import type { SupervisorOptions } from "../../src/options/supervisor-options.ts";
+import type { SupervisorOptions } from "../../src/cluster/options/supervisor-options.ts";
+import type { EtcdOptions } from "../../src/services/hosts/options.ts";
 import type { BurstResult } from "../helpers/burst.ts";
 import type { TimerLoad } from "./timers.ts";
 import type { Load, WorkloadName } from "./workloads.ts";

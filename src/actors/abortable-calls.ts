@@ -1,5 +1,5 @@
 import { forgetAbort, whenAborted } from "../base/abort.ts";
-import type { Control } from "../threads/control.ts";
+import type { Control } from "../cluster/threads/control.ts";
 import type { CallLimits, SupervisorApi } from "./supervision/supervisor-thread.ts";
 
 /** Calls procedures of the supervisor's thread that take a signal. A signal cannot be sent, so the calls are numbered. */

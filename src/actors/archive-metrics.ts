@@ -1,5 +1,5 @@
-import type { Archiver } from "../archive/archiver.ts";
-import { counter, gauge, type Metric } from "../monitoring/metrics.ts";
+import type { Archiver } from "../cluster/archive/archiver.ts";
+import { counter, gauge, type Metric } from "../cluster/monitoring/metrics.ts";
 
 /** The metrics that only a cluster with an archive has. */
 export function archiveMetrics({ lagMs, failures, bytes }: Archiver["status"]): Metric[] {

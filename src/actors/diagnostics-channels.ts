@@ -1,6 +1,6 @@
 import { channel, tracingChannel } from "node:diagnostics_channel";
-import type { Proposed } from "../client/call-options.ts";
-import type { ClusterEvent } from "../monitoring/cluster-event.ts";
+import type { Proposed } from "../cluster/client/call-options.ts";
+import type { ClusterEvent } from "../cluster/monitoring/cluster-event.ts";
 import type { PeerId } from "../raft/message.ts";
 
 // The channels of node:diagnostics_channel that flotilla publishes on. diagnostics.ts has the types of their messages.

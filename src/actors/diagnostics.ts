@@ -1,5 +1,5 @@
-import type { Proposed } from "../client/call-options.ts";
-import type { ClusterEvent } from "../monitoring/cluster-event.ts";
+import type { Proposed } from "../cluster/client/call-options.ts";
+import type { ClusterEvent } from "../cluster/monitoring/cluster-event.ts";
 import type { PeerId } from "../raft/message.ts";
 import type { Supervisor } from "./supervisor.ts";
 

@@ -6,7 +6,7 @@ import { invalidOption } from "../base/invalid-option.ts";
 import { strictOptions, type Warn } from "../base/option-names.ts";
 import { SIGNAL } from "../base/option-types.ts";
 import { type PeerRef, peerIdOf } from "../base/peer-ref.ts";
-import { aborted } from "../client/call-errors.ts";
+import { aborted } from "../cluster/client/call-errors.ts";
 import type { Message, MessageType, PeerId } from "../raft/message.ts";
 import type { HeldMessage, Hold, HoldMatch } from "./fault-control.ts";
 import {

@@ -1,9 +1,9 @@
 import * as v from "valibot";
 import { invalidOption } from "../base/invalid-option.ts";
 import { isPeerRef, peerIdOf } from "../base/peer-ref.ts";
-import { MAX_PEERS } from "../directory/peer-names.ts";
-import { numberThat, optionsObject, parseStrictly } from "../options/parse-strictly.ts";
-import { path, peerRef } from "../options/schema.ts";
+import { MAX_PEERS } from "../cluster/directory/peer-names.ts";
+import { numberThat, optionsObject, parseStrictly } from "../cluster/options/parse-strictly.ts";
+import { path, peerRef } from "../cluster/options/schema.ts";
 import type { PeerId } from "../raft/message.ts";
 
 /** The cancellation and the timeout of a membership change, a leadership transfer or `Supervisor.snapshot`. */

@@ -5,7 +5,7 @@ import {
   eventMetrics,
   gauge,
   type Metric,
-} from "../monitoring/metrics.ts";
+} from "../cluster/monitoring/metrics.ts";
 import type { PeerId } from "../raft/message.ts";
 import { type PeerStatus, ROLES, STATES } from "./shared/status-table.ts";
 import type { Counters } from "./transport/network.ts";

@@ -1,9 +1,9 @@
 import { type Clock, NODE_CLOCK, sleep } from "../base/clock.ts";
-import { logText } from "../monitoring/logger.ts";
-import type { ParsedOptions } from "../options/supervisor-options.ts";
+import { logText } from "../cluster/monitoring/logger.ts";
+import type { ParsedOptions } from "../cluster/options/supervisor-options.ts";
+import type { MachineCalls } from "../cluster/threads/machine-calls.ts";
 import type { PeerId } from "../raft/message.ts";
 import { isQuorum } from "../raft/quorum.ts";
-import type { MachineCalls } from "../threads/machine-calls.ts";
 import type { PeerStatus } from "./shared/status-table.ts";
 
 const POLL_MS = 5;

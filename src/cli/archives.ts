@@ -1,8 +1,8 @@
 import { existsSync, opendirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { RestoreOptions } from "../actors/backups.ts";
-import { archiveUrl, isArchiveSource } from "../archive/location.ts";
-import { IDENTITY_FILE, SPARE_FILE } from "../directory/identity-file.ts";
+import { archiveUrl, isArchiveSource } from "../cluster/archive/location.ts";
+import { IDENTITY_FILE, SPARE_FILE } from "../cluster/directory/identity-file.ts";
 import { wallNow } from "../timers.ts";
 import { stderr } from "./output.ts";
 import { UsageError } from "./usage.ts";

@@ -1,7 +1,7 @@
 import { createReadStream } from "node:fs";
 import { join, resolve } from "node:path";
-import { type BackupResult, makeBackup } from "../backup/make-backup.ts";
-import { shellWord } from "../directory/etcd-directory.ts";
+import { type BackupResult, makeBackup } from "../cluster/backup/make-backup.ts";
+import { shellWord } from "../cluster/directory/etcd-directory.ts";
 import { reach } from "../storage/inspection/hung-disk.ts";
 import { StoreReader } from "../storage/inspection/read-store.ts";
 import { isUrl, refuseArchives } from "./archives.ts";
@@ -88,7 +88,7 @@ async function fromEtcd(paths: readonly string[], file: string, values: Values, 
   const etcd = await etcdOptionsOf("backup", values);
   if (paths.length > 0) throw new UsageError(`backup: with --etcd, expected only the file, got also "${paths[0]}"`);
   if (values.salvage) throw new UsageError("backup: --salvage is for directories, not for --etcd");
-  const { backupFromEtcd } = await import("../hosts/live-backup.ts");
+  const { backupFromEtcd } = await import("../services/hosts/live-backup.ts");
   const write = (path: string) => backupFromEtcd(etcd, path, { overwrite: values.overwrite, signal });
   // The backup may start over, so it goes to stdout through a file.
   const print = async (folder: string) => {

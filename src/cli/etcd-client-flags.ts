@@ -1,5 +1,5 @@
 import { readFile } from "node:fs/promises";
-import type { EtcdOptions } from "../hosts/index.ts";
+import type { EtcdOptions } from "../services/hosts/index.ts";
 import { UsageError } from "./usage.ts";
 
 /** The options of the commands that connect to the etcd of hosts. */

@@ -1,5 +1,5 @@
 import type { Supervisor } from "../actors/supervisor.ts";
-import type { Logger } from "../monitoring/logger.ts";
+import type { Logger } from "../cluster/monitoring/logger.ts";
 import { majority } from "../raft/quorum.ts";
 import { withFlags } from "./flag-advice.ts";
 import { stderr } from "./output.ts";

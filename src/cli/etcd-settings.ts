@@ -1,4 +1,4 @@
-import type { KeptHistory, LimitOptions } from "../etcd/index.ts";
+import type { KeptHistory, LimitOptions } from "../services/etcd/index.ts";
 import type { EtcdFlags } from "./etcd-flags.ts";
 import { goDuration, goInteger } from "./go-syntax.ts";
 import { parseInteger, UsageError } from "./usage.ts";

@@ -1,10 +1,10 @@
 import * as v from "valibot";
 import { RaftError } from "../base/errors.ts";
-import { peerName } from "../directory/peer-names.ts";
-import { type Address, addressOf } from "../etcd/addresses.ts";
-import { startEtcd } from "../etcd/index.ts";
-import { ETCD_VERSION } from "../etcd/services/cluster.ts";
-import { storedPeers } from "../etcd/stored-peers.ts";
+import { peerName } from "../cluster/directory/peer-names.ts";
+import { type Address, addressOf } from "../services/etcd/addresses.ts";
+import { startEtcd } from "../services/etcd/index.ts";
+import { ETCD_VERSION } from "../services/etcd/services/cluster.ts";
+import { storedPeers } from "../services/etcd/stored-peers.ts";
 import { failureLogger, report, untilNoneIsLeft } from "./etcd-failures.ts";
 import { type EtcdFlags, parseFlags } from "./etcd-flags.ts";
 import { etcdHelp } from "./etcd-help.ts";

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
-import { judgeStore } from "../backup/stored-logs.ts";
 import { messageOf } from "../base/thrown.ts";
-import { readWatermarks, type Watermarks } from "../directory/watermark-file.ts";
+import { judgeStore } from "../cluster/backup/stored-logs.ts";
+import { readWatermarks, type Watermarks } from "../cluster/directory/watermark-file.ts";
 import { isSilence } from "../storage/inspection/hung-disk.ts";
 import { hasGone, inspectStore } from "../storage/inspection/inspect-store.ts";
 import { StoreReader } from "../storage/inspection/read-store.ts";
@@ -105,7 +105,7 @@ async function inspectAll(reader: StoreReader, directory: string, others: string
   for (;;) {
     const found = await find();
     // They come first, since the stores of a running cluster advance.
-    const watermarks = await reader.call("directory/watermark-file", { readWatermarks }, found.folders);
+    const watermarks = await reader.call("cluster/directory/watermark-file", { readWatermarks }, found.folders);
     const stores: Inspected[] = [];
     for (const store of found.stores) stores.push(await inspectOne(reader, store, watermarks, range));
     const isSound = stores.every(({ report }) => report.problems.length === 0);

@@ -1,6 +1,6 @@
 import { existsSync, statSync } from "node:fs";
 import { resolve } from "node:path";
-import { findIdentity } from "../directory/identity-file.ts";
+import { findIdentity } from "../cluster/directory/identity-file.ts";
 import { HungDisk, reach } from "../storage/inspection/hung-disk.ts";
 import type { StoreReader } from "../storage/inspection/read-store.ts";
 import { ReaderFailure } from "../storage/inspection/reading-child.ts";

@@ -1,11 +1,11 @@
 import { randomInt } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import type { Supervisor } from "../actors/supervisor.ts";
-import { runScenario, type Scenario, scenarios } from "../lab/scenarios/index.ts";
-import type { Moment } from "../page/frame.ts";
-import { recordMoments } from "../page/record-moments.ts";
-import { recordingHtml } from "../page/recording.ts";
-import { timeline } from "../testing/timeline.ts";
+import { runScenario, type Scenario, scenarios } from "../tools/lab/scenarios/index.ts";
+import type { Moment } from "../tools/page/frame.ts";
+import { recordMoments } from "../tools/page/record-moments.ts";
+import { recordingHtml } from "../tools/page/recording.ts";
+import { timeline } from "../tools/testing/timeline.ts";
 import { interruptible } from "./interrupt.ts";
 import { prepareJsonFile, writeJson } from "./lab/json-file.ts";
 import { select } from "./lab/select.ts";

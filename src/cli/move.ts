@@ -1,4 +1,4 @@
-import { moveFromEtcd, moveToEtcd } from "../hosts/index.ts";
+import { moveFromEtcd, moveToEtcd } from "../services/hosts/index.ts";
 import { refuseArchives } from "./archives.ts";
 import { ETCD_HELP, ETCD_OPTIONS, etcdOptionsOf } from "./etcd-client-flags.ts";
 import { interruptible } from "./interrupt.ts";

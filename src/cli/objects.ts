@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
-import { CLASS_NAME } from "../object/common/limits.ts";
-import { nameOf, SINGLETON } from "../object/common/object-names.ts";
-import type { StoredObjects } from "../object/data/stored-objects.ts";
-import { parseOptions } from "../options/supervisor-options.ts";
+import { parseOptions } from "../cluster/options/supervisor-options.ts";
+import { CLASS_NAME } from "../services/object/common/limits.ts";
+import { nameOf, SINGLETON } from "../services/object/common/object-names.ts";
+import type { StoredObjects } from "../services/object/data/stored-objects.ts";
 import { isArchive, needsArchive } from "./archives.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { isDirectory, isFile } from "./is-directory.ts";

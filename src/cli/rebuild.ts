@@ -1,4 +1,4 @@
-import { rebuildPeers } from "../backup/rebuild.ts";
+import { rebuildPeers } from "../cluster/backup/rebuild.ts";
 import { refuseArchives } from "./archives.ts";
 import { stdout } from "./output.ts";
 import { asPath, parseWithArguments, printAnswer, UsageError } from "./usage.ts";

@@ -1,10 +1,10 @@
 import { resolve } from "node:path";
 import { restore as restoreCluster } from "../actors/backups.ts";
-import { type RestoreResult, restoreInto } from "../backup/make-cluster.ts";
-import { shellWord } from "../directory/etcd-directory.ts";
-import { isEtcdSnapshot } from "../etcd/snapshot/as-backup.ts";
-import { withSource } from "../etcd/snapshot/source.ts";
-import { parseOptions } from "../options/supervisor-options.ts";
+import { type RestoreResult, restoreInto } from "../cluster/backup/make-cluster.ts";
+import { shellWord } from "../cluster/directory/etcd-directory.ts";
+import { parseOptions } from "../cluster/options/supervisor-options.ts";
+import { isEtcdSnapshot } from "../services/etcd/snapshot/as-backup.ts";
+import { withSource } from "../services/etcd/snapshot/source.ts";
 import type { OpenBackup } from "../storage/backup/read-backup.ts";
 import { storageError } from "../storage/tables/codec.ts";
 import { isArchive, isUrl, needsArchive, reportingToStderr } from "./archives.ts";

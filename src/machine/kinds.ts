@@ -43,9 +43,9 @@ export function loadedKinds(module: string | undefined): StateMachineKind[] {
 }
 
 const BUILT_IN_MODULES = {
-  "kv/map/durable-key-value": "durable-map",
-  "object/store/object-store": "objects",
-  "etcd/machine": "etcd",
+  "cluster/kv/map/durable-key-value": "durable-map",
+  "services/object/store/object-store": "objects",
+  "services/etcd/machine": "etcd",
 } as const;
 
 /** The first of the {@link loadedKinds} of a module, without loading it. */

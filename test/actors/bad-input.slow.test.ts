@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { Worker } from "node:worker_threads";
 import { beforeAll, describe, expect, it, vi } from "vitest";
 import { Supervisor } from "../../src/actors/supervisor.ts";
-import type { SupervisorOptions } from "../../src/options/supervisor-options.ts";
+import type { SupervisorOptions } from "../../src/cluster/options/supervisor-options.ts";
 import {
   allFollow,
   allUp,

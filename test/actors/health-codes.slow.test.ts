@@ -1,10 +1,10 @@
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { readIdentity } from "../../src/directory/identity-file.ts";
+import { readIdentity } from "../../src/cluster/directory/identity-file.ts";
+import { RECENT_MS } from "../../src/cluster/monitoring/incidents.ts";
 import { type HealthOptions, type ProblemCode, Supervisor, type SupervisorOptions } from "../../src/index.ts";
-import { RECENT_MS } from "../../src/monitoring/incidents.ts";
-import { simulateCluster } from "../../src/testing/index.ts";
+import { simulateCluster } from "../../src/tools/testing/index.ts";
 import { allFollow, PATIENT, raftError, startCluster, temporaryFolder } from "./fixtures/cluster.ts";
 import { emptyDirectories, put } from "./fixtures/directories.ts";
 
@@ -274,7 +274,10 @@ test.for(cases)("$code ends with $end", async ({ code, arrange }) => {
 });
 
 test("an attached process does not warn of a new peer that could not be added", async () => {
-  const machine = { module: new URL("../directory/fixtures/made-once.ts", import.meta.url), options: { claim: "" } };
+  const machine = {
+    module: new URL("../cluster/directory/fixtures/made-once.ts", import.meta.url),
+    options: { claim: "" },
+  };
   machine.options.claim = join(temporaryFolder(), "claim");
   const directory = temporaryFolder();
   const options = { directory, machine, peers: 1, attach: true } as const;

@@ -1,8 +1,8 @@
 import { expect, inject, test } from "vitest";
 import { errorTagOf } from "../../src/base/error-data.ts";
 import { durableKeyValueMap } from "../../src/index.ts";
-import { simulateCluster, spawnCluster } from "../../src/testing/index.ts";
-import { Draw } from "../../src/testing/simulator/draw.ts";
+import { simulateCluster, spawnCluster } from "../../src/tools/testing/index.ts";
+import { Draw } from "../../src/tools/testing/simulator/draw.ts";
 import { seeds } from "../built/seed.ts";
 import { Clients, KEYS } from "./clients.ts";
 import { faultsOf } from "./faults.ts";

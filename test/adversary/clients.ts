@@ -1,4 +1,4 @@
-import { History } from "../../src/testing/index.ts";
+import { History } from "../../src/tools/testing/index.ts";
 import type { Input, Watched } from "./oracle.ts";
 import type { Run } from "./run.ts";
 import { watchAwhile } from "./watchers.ts";

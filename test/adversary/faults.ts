@@ -1,5 +1,5 @@
 import type { DiskFault } from "../../src/actors/shared/disk-faults.ts";
-import type { Cluster } from "../../src/testing/index.ts";
+import type { Cluster } from "../../src/tools/testing/index.ts";
 import type { HostileNetwork } from "./network.ts";
 import type { Run } from "./run.ts";
 

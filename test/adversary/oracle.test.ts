@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { OperationOutcome } from "../../src/testing/history.ts";
+import type { OperationOutcome } from "../../src/tools/testing/history.ts";
 import { checkAppends, checkWatch } from "./oracle.ts";
 
 const append = (value: string, outcome: OperationOutcome = "ok") =>

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Operation } from "../../src/testing/index.ts";
+import type { Operation } from "../../src/tools/testing/index.ts";
 
 export type Input = { op: "get"; key: string } | { op: "append"; key: string; value: string };
 type Call = Operation<Input, unknown>;

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { RaftError } from "../../src/index.ts";
-import type { Cluster, SimulatedCluster } from "../../src/testing/index.ts";
-import type { Draw } from "../../src/testing/simulator/draw.ts";
+import type { Cluster, SimulatedCluster } from "../../src/tools/testing/index.ts";
+import type { Draw } from "../../src/tools/testing/simulator/draw.ts";
 
 /** What the adversary and the clients share: the cluster, the random choices, and the tasks in the background. */
 export class Run {

@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { expect, it } from "vitest";
 import { isEqual } from "../../src/base/is-equal.ts";
-import { KeyValueMap } from "../../src/kv/map/key-value.ts";
-import { simulateCluster } from "../../src/testing/index.ts";
+import { KeyValueMap } from "../../src/cluster/kv/map/key-value.ts";
+import { simulateCluster } from "../../src/tools/testing/index.ts";
 
 const invalid = () => ({ due: [new Date(Number.NaN)] });
 

@@ -2,11 +2,11 @@ import { beforeEach, expect, test, vi } from "vitest";
 import { Operation } from "../../src/actors/supervision/operation.ts";
 import { NODE_CLOCK, sleep } from "../../src/base/clock.ts";
 import { withTimeout } from "../../src/base/with-timeout.ts";
-import { waitArchived } from "../../src/client/archived.ts";
-import { Purge } from "../../src/client/purge.ts";
-import { budgetOf, RequestSplitter } from "../../src/etcd/gateway/request-splitter.ts";
-import { limitsOf } from "../../src/etcd/limits.ts";
-import { HeldRequests } from "../../src/object/serving/held-requests.ts";
+import { waitArchived } from "../../src/cluster/client/archived.ts";
+import { Purge } from "../../src/cluster/client/purge.ts";
+import { budgetOf, RequestSplitter } from "../../src/services/etcd/gateway/request-splitter.ts";
+import { limitsOf } from "../../src/services/etcd/limits.ts";
+import { HeldRequests } from "../../src/services/object/serving/held-requests.ts";
 import { clearInterval, clearTimeout, delay, MAX_TIMER_MS, setInterval, setTimeout } from "../../src/timers.ts";
 
 const YEAR_MS = 365 * 86_400_000;

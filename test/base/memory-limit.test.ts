@@ -4,11 +4,11 @@ import { promisify } from "node:util";
 import { Worker } from "node:worker_threads";
 import { afterEach, expect, inject, test, vi } from "vitest";
 import { fitted, heapLimits } from "../../src/base/memory-limit.ts";
-import { limitsOf } from "../../src/etcd/limits.ts";
-import { parseHostOptions } from "../../src/hosts/options.ts";
-import { parseObjectOptions } from "../../src/object/serving/options.ts";
-import { parseOptions } from "../../src/options/supervisor-options.ts";
-import { spawnThread } from "../../src/threads/thread.ts";
+import { parseOptions } from "../../src/cluster/options/supervisor-options.ts";
+import { spawnThread } from "../../src/cluster/threads/thread.ts";
+import { limitsOf } from "../../src/services/etcd/limits.ts";
+import { parseHostOptions } from "../../src/services/hosts/options.ts";
+import { parseObjectOptions } from "../../src/services/object/serving/options.ts";
 import { compiled } from "../built/compiled.ts";
 import { ownModule } from "../built/home.ts";
 
@@ -53,7 +53,10 @@ test("the default of maxPendingBytes has room for the largest command", () => {
 test("a new thread gets a small young generation, and Node's own limit for the old one", async () => {
   limitTo(256 * MIB);
   expect(heapLimits()).toEqual({ maxYoungGenerationSizeMb: 3 });
-  const worker = spawnThread("threads/task-thread", { workerData: { module: "version" } }).on("error", () => {});
+  const worker = spawnThread("cluster/threads/task-thread", { workerData: { module: "version" } }).on(
+    "error",
+    () => {},
+  );
   const { resourceLimits } = worker;
   await worker.terminate();
   expect(resourceLimits).toMatchObject({ maxYoungGenerationSizeMb: 3 });
@@ -67,8 +70,8 @@ test("a memory limit never enlarges a young generation", () => {
 test.each([
   ["actors/peer/peer", 24],
   ["actors/supervision/supervisor-thread", 24],
-  ["object/runner/runner-thread", 24],
-  ["hosts/replica-thread", 12],
+  ["services/object/runner/runner-thread", 24],
+  ["services/hosts/replica-thread", 12],
 ] as const)("without a limit, the young generation of %s has %d MB", async (module, megabytes) => {
   limitTo(undefined);
   const worker = spawnThread(module, {}).on("error", () => {});
@@ -96,7 +99,9 @@ test("a thread fits its own caches to the limit that its parent has read", async
 });
 
 test("a thread with one of flotilla's own machines has the usual young generation", async () => {
-  const worker = spawnThread("threads/task-thread", { imports: ownModule("object/store/object-store").href });
+  const worker = spawnThread("cluster/threads/task-thread", {
+    imports: ownModule("services/object/store/object-store").href,
+  });
   const { resourceLimits } = worker.on("error", () => {});
   await worker.terminate();
   expect(resourceLimits).toMatchObject(heapLimits());

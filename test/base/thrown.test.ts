@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { areDetails, describeThrown, detailsOf, headlineOf, withDetails } from "../../src/base/thrown.ts";
-import { receiveThrown, sendThrown } from "../../src/object/runner/thrown.ts";
-import { isPermanent, PermanentError } from "../../src/object/schedules/retry.ts";
-import { AWKWARD, fetchFailure } from "../object/fixtures/throwing.ts";
+import { receiveThrown, sendThrown } from "../../src/services/object/runner/thrown.ts";
+import { isPermanent, PermanentError } from "../../src/services/object/schedules/retry.ts";
+import { AWKWARD, fetchFailure } from "../services/object/fixtures/throwing.ts";
 
 const copied = (thrown: unknown) => receiveThrown(structuredClone(sendThrown(thrown)));
 

@@ -13,16 +13,19 @@ const UNITS = {
     trace-sampler unused-buffers write-back-schedule write-back-steps`,
   "actors/transport": `faults inbox labrpc links network wakeup wire`,
   "actors/shared": "status-table",
-  testing: "verdicts scripted/simulated",
+  "tools/testing": "verdicts scripted/simulated",
   "actors/supervision": `backoff-warning first-election first-start leadership lifecycle-state membership
     peer-lifecycle scrubber shortage verdict verify-once`,
-  client: `alarm channel leaders numbered proposer watch`,
+  "cluster/client": `alarm channel leaders numbered proposer watch`,
   machine: `apply contract msgpack overlay rows sessions snapshot-content`,
-  replica: `durable-state incoming-state snapshotter unusable-snapshots`,
-  storage: `changed-in-use checked-backups checked-commits codec contradictions damaged-pages flush
-    journal machine-keys malformed-backups memory ordered-keys packed-table permanent-errors
-    replacement opened-twice torn-writes`,
-  threads: `app-flags foreign-messages machine-calls restarter watchdog`,
+  "cluster/replica": `durable-state incoming-state snapshotter unusable-snapshots`,
+  storage: "changed-in-use contradictions memory opened-twice packed-table replacement",
+  "storage/backup": "checked-backups malformed-backups",
+  "storage/files": "permanent-errors",
+  "storage/journal": "journal torn-writes",
+  "storage/lmdb": "checked-commits damaged-pages flush machine-keys ordered-keys",
+  "storage/tables": "codec",
+  "cluster/threads": `app-flags foreign-messages machine-calls restarter watchdog`,
   base: `abort async-queue backoff bytes clock crc32 error-data fifo monotonic node-config sorted-keys thrown
     warn-once without-stack`,
   built: "core",
@@ -30,18 +33,18 @@ const UNITS = {
 
 /** One real case of each main feature, with threads, files and processes as a user's program has them. */
 const REAL_CASES = [
-  "lab/elections.slow", // The lab's part 3A.
+  "tools/lab/elections.slow", // The lab's part 3A.
   "machine/contract-on-peers", // A state machine of one's own.
   "machine/sources", // Its clocks and random numbers, of which newer versions of Node.js have more.
-  "kv/restart", // All peers are killed under load, and restarted.
-  "testing/timeline", // `spawnCluster`.
-  "testing/contract/simulated", // `simulateCluster`.
+  "cluster/kv/restart", // All peers are killed under load, and restarted.
+  "tools/testing/timeline", // `spawnCluster`.
+  "tools/testing/contract/simulated", // `simulateCluster`.
   "cli/bench/own-machine", // A benchmark.
-  "object/real-peers", // Objects.
-  "dashboard/real-peers", // The dashboard.
-  "etcd/serve", // The etcd server.
-  "object/on-hosts", // Hosts, on that server.
-  "lab/grader/kv/command", // A grader.
+  "services/object/real-peers", // Objects.
+  "services/dashboard/real-peers", // The dashboard.
+  "services/etcd/serve", // The etcd server.
+  "services/object/on-hosts", // Hosts, on that server.
+  "tools/lab/grader/kv/command", // A grader.
 ];
 
 /** The paths of those files, relative to the repository. */

@@ -41,9 +41,13 @@ test("the source isolates no test, since it leaves nothing behind", () => {
 });
 
 test("the graders' tests share a process", () => {
-  expect(sharingAmong({ "lab/grader/a.test.ts": "" })).toEqual([join("test", "lab", "grader", "a.test.ts")]);
+  expect(sharingAmong({ "tools/lab/grader/a.test.ts": "" })).toEqual([
+    join("test", "tools", "lab", "grader", "a.test.ts"),
+  ]);
 });
 
 test("the lab's tests get their own processes", () => {
-  expect(sharingAmong({ "a.slow.test.ts": "", "lab/b.slow.test.ts": "" })).toEqual([join("test", "a.slow.test.ts")]);
+  expect(sharingAmong({ "a.slow.test.ts": "", "tools/lab/b.slow.test.ts": "" })).toEqual([
+    join("test", "a.slow.test.ts"),
+  ]);
 });

@@ -22,6 +22,6 @@ const ISOLATING = [
  */
 export function sharingTests(root: string): string[] {
   return testsReaching(root, ISOLATING)
-    .filter(({ path, reaches }) => !reaches && dirname(path) !== "test/lab")
+    .filter(({ path, reaches }) => !reaches && dirname(path) !== "test/tools/lab")
     .map(({ path }) => path);
 }

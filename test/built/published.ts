@@ -8,16 +8,18 @@ export const PUBLISHED: readonly string[] = pathsOf({
   // Kills. A file with one such case among others starts that case's program with `published` instead.
   "": "booking-deploy.slow booking-example.slow",
   actors: "exit.slow supervision/killed-changes.slow",
-  backup: "killed.slow killed-app.slow",
-  directory: "lost-directory.slow temporary-folders.slow",
-  object: "changed-class.slow legacy/killed-upgrade.slow purge/kills.slow",
+  "cluster/backup": "killed.slow killed-app.slow",
+  "cluster/directory": "lost-directory.slow temporary-folders.slow",
+  "services/object": "changed-class.slow legacy/killed-upgrade.slow purge/kills.slow",
   operator: "operator.slow",
   soak: "kills/run-killed",
-  storage: "directory-lock.slow kill.slow liveness-socket lock-renewer.slow power-losses.slow reader-pid reading-child",
+  storage: "kill.slow power-losses.slow",
+  "storage/inspection": "reader-pid reading-child",
+  "storage/lock": "directory-lock.slow liveness-socket lock-renewer.slow",
   // Packaging. The other tests in that folder use only a project that has the published files installed.
   built: "published",
   package: "flags.slow launchers.slow loading.slow package.slow",
   // `attach` and the archive, also with kills.
   "actors/attach": "processes.slow",
-  archive: "first-base.slow kills.slow",
+  "cluster/archive": "first-base.slow kills.slow",
 });

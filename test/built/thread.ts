@@ -1,15 +1,15 @@
 import { existsSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import { beforeAll, inject } from "vitest";
-import type { ThreadLease } from "../../src/threads/idle-threads.ts";
-import { type RunOptions, startRun as start, type ThreadModule } from "../../src/threads/thread.ts";
+import type { ThreadLease } from "../../src/cluster/threads/idle-threads.ts";
+import { type RunOptions, startRun as start, type ThreadModule } from "../../src/cluster/threads/thread.ts";
 import { compiled } from "./compiled.ts";
 
 const ROOT = new URL("../../", import.meta.url).href;
 
-// Replaces src/threads/thread.ts in tests.
+// Replaces src/cluster/threads/thread.ts in tests.
 
-export { spawnThread } from "../../src/threads/thread.ts";
+export { spawnThread } from "../../src/cluster/threads/thread.ts";
 
 declare module "vitest" {
   interface ProvidedContext {
@@ -42,7 +42,7 @@ function chooseReuse(reuseThreads: boolean): void {
 
 export function startRun(module: ThreadModule, options: RunOptions, flags?: readonly string[]): ThreadLease {
   const { workerData: data, reuseThreads = chosenReuse ?? inject("reuseThreads") } = options;
-  if (module === "object/runner/runner-thread") {
+  if (module === "services/object/runner/runner-thread") {
     return start(module, { ...options, reuseThreads, workerData: withBuiltClasses(data) }, flags);
   }
   if (module === "actors/supervision/supervisor-thread") {

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { expect, test, vi } from "vitest";
 import { emit, enqueue, open, PermanentError, replicate, schedule } from "../../src/index.ts";
-import { exportLines } from "../../src/object/data/export.ts";
-import { importLines } from "../../src/object/data/import.ts";
-import { readObjects } from "../../src/object/data/stored-objects.ts";
+import { exportLines } from "../../src/services/object/data/export.ts";
+import { importLines } from "../../src/services/object/data/import.ts";
+import { readObjects } from "../../src/services/object/data/stored-objects.ts";
 import { temporaryFolder } from "../actors/fixtures/cluster.ts";
 import { isInstalled } from "../fixtures/programs.ts";
 

@@ -7,12 +7,12 @@ import { join } from "node:path";
 import type { TLSSocket } from "node:tls";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { type TlsFlags, tlsOf } from "../../src/cli/etcd-tls.ts";
-import { limitsOf } from "../../src/etcd/limits.ts";
-import type { Method } from "../../src/etcd/transport/call.ts";
-import type { Exchange } from "../../src/etcd/transport/exchange.ts";
-import { Pause } from "../../src/etcd/transport/pause.ts";
-import { Port } from "../../src/etcd/transport/port.ts";
-import { refusalLog } from "../../src/etcd/transport/tls-refusals.ts";
+import { limitsOf } from "../../src/services/etcd/limits.ts";
+import type { Method } from "../../src/services/etcd/transport/call.ts";
+import type { Exchange } from "../../src/services/etcd/transport/exchange.ts";
+import { Pause } from "../../src/services/etcd/transport/pause.ts";
+import { Port } from "../../src/services/etcd/transport/port.ts";
+import { refusalLog } from "../../src/services/etcd/transport/tls-refusals.ts";
 
 const hasOpenssl = /^OpenSSL [3-9]/.test(String(spawnSync("openssl", ["version"]).stdout));
 let directory = "";

@@ -2,9 +2,9 @@ import { expect, test } from "vitest";
 import { parseTime } from "../../src/base/parse-time.ts";
 import { messageOf } from "../../src/base/thrown.ts";
 import { withFlags } from "../../src/cli/flag-advice.ts";
-import { absent } from "../../src/directory/copies.ts";
-import { parseEtcdOptions } from "../../src/hosts/options.ts";
-import { parseOptions } from "../../src/options/supervisor-options.ts";
+import { absent } from "../../src/cluster/directory/copies.ts";
+import { parseOptions } from "../../src/cluster/options/supervisor-options.ts";
+import { parseEtcdOptions } from "../../src/services/hosts/options.ts";
 
 function errorOf(call: () => unknown): string {
   try {

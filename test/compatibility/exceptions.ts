@@ -90,7 +90,7 @@ export const EXCEPTIONS: readonly Exception[] = [
     reason:
       "A `migrate` that changes the items of a field gets copies of them in `old`, so `===` does not find them, and a " +
       "later step does not see an earlier one there. One that changes a record or collection other than an item through " +
-      "both `old` and `this` is refused. Migrations of 3582db5f rely on the copies; see test/object/migrations/cases.js.",
+      "both `old` and `this` is refused. Migrations of 3582db5f rely on the copies; see test/services/object/migrations/cases.js.",
   },
   {
     versions: ["90eb0ef"],
@@ -98,7 +98,7 @@ export const EXCEPTIONS: readonly Exception[] = [
       "A record whose list `migrate` searches with `indexOf` or `includes` stays shared with `old` when an item is " +
       "removed, as in 3582db5f, whose migrations would otherwise get the item back. So a loop over that list in `old` " +
       'skips items, with a warning. Loop over a copy of the list in `this`. See "remove from a list within a record, ' +
-      'while looping over old" in test/object/migrations/cases.js.',
+      'while looping over old" in test/services/object/migrations/cases.js.',
   },
   {
     versions: ["e88c317", "90eb0ef"],

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { inspectArchive } from "../../src/archive/inspect-archive.ts";
+import { inspectArchive } from "../../src/cluster/archive/inspect-archive.ts";
 import { open, type RestoreOptions, restore } from "../../src/index.ts";
 import { Lottery, lotteryIn, type Moment } from "./lottery.ts";
 import { unpackAside } from "./open-states.ts";

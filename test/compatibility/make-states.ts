@@ -7,9 +7,9 @@ import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { brotliCompressSync, constants } from "node:zlib";
-import type * as etcd from "../../src/etcd/index.ts";
-import type * as hosts from "../../src/hosts/index.ts";
 import type * as flotilla from "../../src/index.ts";
+import type * as etcd from "../../src/services/etcd/index.ts";
+import type * as hosts from "../../src/services/hosts/index.ts";
 import type { StoreReport } from "../../src/storage/inspection/store-report.ts";
 import { Lottery, lotteryIn, type Moment } from "./lottery.ts";
 import { writeMill } from "./mill.ts";
@@ -286,7 +286,7 @@ if (existsSync(join(checkout, "dist/object/open.js"))) {
 if (version === "efff7d5") {
   const built: typeof flotilla = await load("index.js");
   await make("staggered-upgraded", async (directory) => {
-    unpackFile(new URL("staggered-objects.a59e1bf.tar.br", import.meta.url), directory);
+    unpackFile(new URL("data/staggered-objects.a59e1bf.tar.br", import.meta.url), directory);
     const farm = await built.open(farmOf(built, 7), { directory, runTimers: false });
     await Promise.all(farm.supervisor.peers.map((peer) => peer.snapshot()));
     await farm.stop();
@@ -319,7 +319,7 @@ async function latestVoters(directory: string): Promise<(readonly string[] | und
 }
 
 function pathOf(name: string, ending: string): string {
-  return fileURLToPath(new URL(`${name}.${version}.${ending}`, import.meta.url));
+  return fileURLToPath(new URL(`data/${name}.${version}.${ending}`, import.meta.url));
 }
 
 /** Makes an archive of a directory, unless it exists: old files are never replaced, since they could not be made again. */

@@ -35,6 +35,6 @@ else {
   }
   const commit = execFileSync("git", ["rev-parse", "--short=7", "HEAD"], { cwd: checkout, encoding: "utf8" }).trim();
   const tar = execFileSync("tar", ["-c", "--sparse", "-C", folder, "."], { maxBuffer: 1 << 30 });
-  writeFileSync(new URL(`wallets.${commit.slice(0, 7)}.tar.br`, import.meta.url), brotliCompressSync(tar));
+  writeFileSync(new URL(`data/wallets.${commit.slice(0, 7)}.tar.br`, import.meta.url), brotliCompressSync(tar));
   rmSync(folder, { recursive: true });
 }

@@ -32,7 +32,7 @@ if (given === undefined) throw new Error("expected the path of a checkout in whi
 const checkout = resolve(given);
 const built = pathToFileURL(join(checkout, "dist")).href;
 const { stdout } = await run("git", ["rev-parse", "--short=7", "HEAD"], { cwd: checkout });
-const version = fileURLToPath(new URL(stdout.trim(), import.meta.url));
+const version = fileURLToPath(new URL(`data/${stdout.trim()}`, import.meta.url));
 await mkdir(version, { recursive: true });
 const temporary = await mkdtemp(join(tmpdir(), "flotilla-promises-"));
 try {

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import * as flotilla from "../../src/index.ts";
 import { PATIENT } from "../actors/fixtures/cluster.ts";
-import { all, take } from "../object/history/entries.ts";
-import { filesWith } from "../object/purge/fixtures/customers.ts";
+import { all, take } from "../services/object/history/entries.ts";
+import { filesWith } from "../services/object/purge/fixtures/customers.ts";
 import { customersOf, fieldsOf } from "./mill-customers.ts";
 import { unpackAside } from "./open-states.ts";
 import { partsIn } from "./shop.ts";

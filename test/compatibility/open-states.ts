@@ -24,11 +24,11 @@ export const BEYOND_GAP = { asymmetricMatch: (position: number) => position > 2 
 
 export type LedgerKind = keyof typeof KINDS;
 
-/** Unpacks an archive of this folder into a directory that is removed after the test. */
+/** Unpacks an archive in `data` into a directory that is removed after the test. */
 export function unpackAside(file: string): string {
   const directory = mkdtempSync(join(tmpdir(), "flotilla-promises-test-"));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-  unpackFile(new URL(file, import.meta.url), directory);
+  unpackFile(new URL(`data/${file}`, import.meta.url), directory);
   return directory;
 }
 

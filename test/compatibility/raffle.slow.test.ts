@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { inspectArchive } from "../../src/archive/inspect-archive.ts";
+import { inspectArchive } from "../../src/cluster/archive/inspect-archive.ts";
 import { open } from "../../src/index.ts";
 import { Lottery } from "./lottery.ts";
 import { unpackAside } from "./open-states.ts";

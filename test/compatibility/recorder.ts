@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type * as flotilla from "../../src/index.ts";
-import type * as testing from "../../src/testing/index.ts";
+import type * as testing from "../../src/tools/testing/index.ts";
 
 // An app that makes a recording of a cluster and a history of its clients, for `make.ts`. Its arguments are the URL of
 // the folder with a built flotilla, and the folder for the results.

@@ -1,9 +1,9 @@
 import { createReadStream } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
-import { startEtcd } from "../../src/etcd/index.ts";
 import { open, restore } from "../../src/index.ts";
-import { importLines } from "../../src/object/data/import.ts";
+import { startEtcd } from "../../src/services/etcd/index.ts";
+import { importLines } from "../../src/services/object/data/import.ts";
 import { unpackAside } from "./open-states.ts";
 import { Member, type Roster } from "./roster.ts";
 import { partsIn } from "./shop.ts";

@@ -1,10 +1,10 @@
 import { createReadStream } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
-import { startEtcd } from "../../src/etcd/index.ts";
 import * as flotilla from "../../src/index.ts";
-import { importLines } from "../../src/object/data/import.ts";
-import { all } from "../object/fixtures/classes.ts";
+import { startEtcd } from "../../src/services/etcd/index.ts";
+import { importLines } from "../../src/services/object/data/import.ts";
+import { all } from "../services/object/fixtures/classes.ts";
 import { BEYOND_GAP, unpackAside } from "./open-states.ts";
 import { FAR, KEY, NOTES, partsIn, type Shop, shopOf } from "./shop.ts";
 import { OBJECT_PREFIXES } from "./states.ts";

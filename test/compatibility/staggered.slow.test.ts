@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { etcdMachine } from "../../src/etcd/index.ts";
 import * as flotilla from "../../src/index.ts";
+import { etcdMachine } from "../../src/services/etcd/index.ts";
 import { inspectStore } from "../../src/storage/inspection/inspect-store.ts";
 import { unpackAside } from "./open-states.ts";
 import { farmOf, STAGGERED_OPTIONS } from "./staggered.ts";

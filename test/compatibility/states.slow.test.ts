@@ -1,16 +1,16 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { startEtcd } from "../../src/etcd/index.ts";
-import { etcdMachine } from "../../src/etcd/machine.ts";
-import { Host } from "../../src/hosts/index.ts";
 import { restore, Supervisor } from "../../src/index.ts";
+import { startEtcd } from "../../src/services/etcd/index.ts";
+import { etcdMachine } from "../../src/services/etcd/machine.ts";
+import { Host } from "../../src/services/hosts/index.ts";
 import { checkLedger, type LedgerKind, unpackAside } from "./open-states.ts";
 import { ETCD_COMMANDS, ETCD_QUERIES, HOSTS_PREFIX, OBJECT_PREFIXES } from "./states.ts";
 import { keep } from "./versions.ts";
 
-const HERE = new URL(".", import.meta.url);
-const STORED = readdirSync(HERE).flatMap((file) => {
+const DATA = new URL("data/", import.meta.url);
+const STORED = readdirSync(DATA).flatMap((file) => {
   const [, name, version] = /^([\w-]+)\.([0-9a-f]{7})\.tar\.br$/.exec(file) ?? [];
   return name === undefined || version === undefined ? [] : [{ name, version, file }];
 });
@@ -67,7 +67,7 @@ test.each(STORED.filter(({ name }) => name === "etcd"))(
         const [revision, response] = await supervisor.query<readonly [number, Uint8Array]>(query);
         answers.push([query[0], revision, Buffer.from(response).toString("base64")]);
       }
-      const stored: Answer[] = JSON.parse(readFileSync(new URL(`etcd.${version}.json`, HERE), "utf8"));
+      const stored: Answer[] = JSON.parse(readFileSync(new URL(`etcd.${version}.json`, DATA), "utf8"));
       expect(answers).toEqual(stored.map(withAuthRevision));
       const put = ETCD_COMMANDS.find(([name]) => name === "Put");
       const [before] = await supervisor.query<readonly [number]>(ETCD_QUERIES[0]);

@@ -1,6 +1,6 @@
-import type { EtcdCommand, EtcdQuery } from "../../src/etcd/machine.ts";
-import { type Fields, METHODS, type RequestOf } from "../../src/etcd/proto/messages.ts";
-import { encode } from "../../src/etcd/proto/protobuf.ts";
+import type { EtcdCommand, EtcdQuery } from "../../src/services/etcd/machine.ts";
+import { type Fields, METHODS, type RequestOf } from "../../src/services/etcd/proto/messages.ts";
+import { encode } from "../../src/services/etcd/proto/protobuf.ts";
 
 // What the stored directories with a replicated object and with etcd's state hold. `make-states.ts` writes it and
 // `states.slow.test.ts` expects it, so it never changes. A later version may only add content of another kind, in

@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 import { brotliDecompressSync } from "node:zlib";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { durableKeyValueMap, type KeyValueEntry, Supervisor } from "../../src/index.ts";
-import { checkConformance, explainRejection, readRecords, replay } from "../../src/testing/index.ts";
+import { checkConformance, explainRejection, readRecords, replay } from "../../src/tools/testing/index.ts";
 import { command } from "../built/command.ts";
 import { until } from "../soak/load.ts";
 import { COUNTED, type Stored, valueAt, write } from "./content.ts";
@@ -103,7 +103,7 @@ test.each(["memory-killed", "durable-killed", "own-killed", "young"])(
     keep("backup", "format 1", async () => {
       const folder = mkdtempSync(join(tmpdir(), "flotilla-promises-test-"));
       onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-      const packed = readFileSync(new URL(`${name}.backup-1.br`, import.meta.url));
+      const packed = readFileSync(new URL(`data/${name}.backup-1.br`, import.meta.url));
       writeFileSync(join(folder, "backup"), brotliDecompressSync(packed));
       await flotilla("restore", join(folder, "backup"), join(folder, "restored"));
       const stored: Stored =

@@ -4,10 +4,11 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { brotliCompressSync, brotliDecompressSync, constants } from "node:zlib";
 
-const HERE = fileURLToPath(new URL(".", import.meta.url));
+/** The folder with what earlier versions have written. */
+const DATA = fileURLToPath(new URL("data", import.meta.url));
 
 /** The commits of the versions with which flotilla must stay compatible. */
-export const VERSIONS = readdirSync(HERE).filter((name) => /^[0-9a-f]{7}$/.test(name));
+export const VERSIONS = readdirSync(DATA).filter((name) => /^[0-9a-f]{7}$/.test(name));
 
 /** The versions whose folder has this file. All have what `record-release.ts` writes, and some what `make.ts` does. */
 export function versionsWith(file: string): string[] {
@@ -16,14 +17,14 @@ export function versionsWith(file: string): string[] {
 
 /** The versions that have made an archive of this name with `make-states.ts`. */
 export function versionsOf(name: string): string[] {
-  return readdirSync(HERE).flatMap((file) =>
+  return readdirSync(DATA).flatMap((file) =>
     file.startsWith(`${name}.`) && file.endsWith(".tar.br") ? (file.split(".")[1] ?? []) : [],
   );
 }
 
 /** The folder with the files of a version. */
 export function folderOf(version: string): string {
-  return join(HERE, version);
+  return join(DATA, version);
 }
 
 /** The lock of a killed process names its machine, for which another one would wait. Its socket cannot be copied. */

@@ -15,7 +15,7 @@ class Counter {
 test("objects of format 2 open if their saved state is older than their first command", async () => {
   const root = mkdtempSync(join(tmpdir(), "flotilla-young-"));
   onTestFinished(() => rmSync(root, { recursive: true, force: true }));
-  const stored = readFileSync(new URL("young-objects.ea6ca9d.backup-1.br", import.meta.url));
+  const stored = readFileSync(new URL("data/young-objects.ea6ca9d.backup-1.br", import.meta.url));
   writeFileSync(join(root, "backup 2"), brotliDecompressSync(stored));
   // The second round restores a backup of the upgraded cluster, which still begins with that state.
   for (const count of [2, 3]) {

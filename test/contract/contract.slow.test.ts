@@ -2,8 +2,8 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeAll, describe, it } from "vitest";
-import { startEtcd } from "../../src/etcd/index.ts";
-import { simulate } from "../../src/testing/index.ts";
+import { startEtcd } from "../../src/services/etcd/index.ts";
+import { simulate } from "../../src/tools/testing/index.ts";
 import { CASES } from "./cases.ts";
 import { ENGINES, type EngineName, machineOf, type Storage } from "./engines.ts";
 

@@ -1,9 +1,9 @@
 import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { expect, vi } from "vitest";
-import type { Engine } from "../../src/client/engine.ts";
-import { Host } from "../../src/hosts/index.ts";
+import type { Engine } from "../../src/cluster/client/engine.ts";
 import { type ClusterEvent, type RaftError, type SharedCluster, Supervisor } from "../../src/index.ts";
+import { Host } from "../../src/services/hosts/index.ts";
 import { PATIENT } from "../actors/fixtures/cluster.ts";
 import type { Variant } from "./fixtures/machines.ts";
 

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from "vitest";
-import { simulateCluster } from "../../src/testing/index.ts";
+import { simulateCluster } from "../../src/tools/testing/index.ts";
 import { newDirectory, share } from "../actors/attach/shared.ts";
 import { PATIENT, raftError, startCluster } from "../actors/fixtures/cluster.ts";
 

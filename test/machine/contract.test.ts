@@ -1,18 +1,18 @@
 // @ts-nocheck: these machines break their interface on purpose.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { describe, expect, it } from "vitest";
-import { machineThrew } from "../../src/client/machine-threw.ts";
-import EtcdMachine from "../../src/etcd/machine.ts";
-import DurableKeyValueMap from "../../src/kv/map/durable-key-value.ts";
-import { KeyValueMap } from "../../src/kv/map/key-value.ts";
+import { machineThrew } from "../../src/cluster/client/machine-threw.ts";
+import DurableKeyValueMap from "../../src/cluster/kv/map/durable-key-value.ts";
+import { KeyValueMap } from "../../src/cluster/kv/map/key-value.ts";
+import { DurableState } from "../../src/cluster/replica/durable-state.ts";
+import { Replica } from "../../src/cluster/replica/replica.ts";
 import { decode, decodeResults, encodeResults, pack } from "../../src/machine/codec.ts";
 import { factoryOf } from "../../src/machine/load.ts";
 import { packOpenSession, packSessionCommand } from "../../src/machine/sessions.ts";
-import ObjectStore from "../../src/object/store/object-store.ts";
 import { EMPTY_SAVE } from "../../src/raft/effects.ts";
 import { EntryKind, EntryReader, packEntries, stampBatch } from "../../src/raft/entry.ts";
-import { DurableState } from "../../src/replica/durable-state.ts";
-import { Replica } from "../../src/replica/replica.ts";
+import EtcdMachine from "../../src/services/etcd/machine.ts";
+import ObjectStore from "../../src/services/object/store/object-store.ts";
 import { MemoryDisk, MemoryStore } from "../../src/storage/memory.ts";
 import { onePeer, query } from "../actors/fixtures/one-peer.ts";
 

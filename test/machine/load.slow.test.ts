@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { KeyValueMap } from "../../src/kv/map/key-value.ts";
+import { KeyValueMap } from "../../src/cluster/kv/map/key-value.ts";
+import { loadMachine } from "../../src/cluster/replica/load-machine.ts";
 import type { StateMachine } from "../../src/machine/state-machine.ts";
-import { loadMachine } from "../../src/replica/load-machine.ts";
 
 const run = promisify(execFile);
 const COUNTER = new URL("./fixtures/counter.ts", import.meta.url);
@@ -104,7 +104,7 @@ describe("loadMachine, compiled, in a thread", () => {
         rootDir: join(root, "src"),
         typeRoots: [join(root, "node_modules/@types")],
       },
-      files: [join(root, "src/replica/load-machine.ts")],
+      files: [join(root, "src/cluster/replica/load-machine.ts")],
       include: [],
     };
     await writeFile(join(folder, "tsconfig.json"), JSON.stringify(config));

@@ -4,8 +4,8 @@ import { afterEach, describe, expect, it, vi } from "vitest";
 import { open, Supervisor } from "../../src/index.ts";
 import { decode, encode } from "../../src/machine/codec.ts";
 import { runAt, seedCommands } from "../../src/machine/command-clock.ts";
-import { COMMAND_READINGS, withReadings } from "../../src/testing/globals/readings.ts";
-import { openInMemory, simulateCluster } from "../../src/testing/index.ts";
+import { COMMAND_READINGS, withReadings } from "../../src/tools/testing/globals/readings.ts";
+import { openInMemory, simulateCluster } from "../../src/tools/testing/index.ts";
 
 // Reads every source of time and randomness in every place. `Temporal` is among them if Node.js has it.
 

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { restore } from "../../src/index.ts";
 import { inspectStore } from "../../src/storage/inspection/inspect-store.ts";
-import { simulateCluster } from "../../src/testing/index.ts";
+import { simulateCluster } from "../../src/tools/testing/index.ts";
 import { PATIENT, raftError, startCluster, temporaryFolder } from "../actors/fixtures/cluster.ts";
 import { balanceOf, deploy, kill, pay, type Release, walletOf } from "./fixtures/releases.ts";
 

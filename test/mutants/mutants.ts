@@ -318,31 +318,31 @@ const SNAPSHOTS: readonly Mutant[] = [
     "Array.from(records, (record) => {",
     "Array.from([...records].slice(0, 0), (record) => {",
   ]),
-  mutant("kv/map/key-value.ts", "the state is merged with the snapshot's", [
+  mutant("cluster/kv/map/key-value.ts", "the state is merged with the snapshot's", [
     "this.#cells = cells;",
     "for (const cell of this.#cells.all()) if (cells.get(cell.key) === undefined) cells.set(cell.key, cell); this.#cells = cells;",
     "this.#cells = cells; this.#index = index; this.#history = this.#history.emptyAfter(index);",
   ]),
-  mutant("kv/map/key-value.ts", "a snapshot contains later writes", [
+  mutant("cluster/kv/map/key-value.ts", "a snapshot contains later writes", [
     "return chunks(this.#cells.all(), this.#cells.size, this.#index);",
     "const cells = this.#cells; return { [Symbol.iterator]: () => chunks(cells.all(), cells.size, this.#index)[Symbol.iterator]() };",
   ]),
-  mutant("kv/map/memory-cells.ts", "a removed key reappears if its value was stored as bytes", [
+  mutant("cluster/kv/map/memory-cells.ts", "a removed key reappears if its value was stored as bytes", [
     "this.#place(found, REMOVED, 0);",
     "",
     "this.#sorted?.delete(key); this.#place(found, REMOVED, 0);",
   ]),
-  mutant("kv/map/memory-cells.ts", "a snapshot lacks keys that were removed later", [
+  mutant("cluster/kv/map/memory-cells.ts", "a snapshot lacks keys that were removed later", [
     "const chunkOf = this.#chunkOf.slice(0, this.#numbers);",
     "const chunkOf = this.#chunkOf.subarray(0, this.#numbers);",
     "for (const chunk of chunks) chunk?.retain(); const chunkOf = this.#chunkOf.slice(0, this.#numbers);",
   ]),
-  mutant("kv/map/memory-cells.ts", "a snapshot contains values that were put as bytes later", [
+  mutant("cluster/kv/map/memory-cells.ts", "a snapshot contains values that were put as bytes later", [
     "const starts = this.#starts.slice(0, this.#numbers);",
     "const starts = this.#starts.subarray(0, this.#numbers);",
     "const chunkOf = this.#chunkOf.slice(0, this.#numbers); const starts = this.#starts.slice(0, this.#numbers);",
   ]),
-  mutant("kv/map/memory-cells.ts", "an older decoded value hides a newer one that was put as bytes", [
+  mutant("cluster/kv/map/memory-cells.ts", "an older decoded value hides a newer one that was put as bytes", [
     "else if (chunk !== CELL) this.#cells",
     "else if (chunk === REMOVED) this.#cells",
     "else if (chunk !== CELL) this.#cells[entry] = undefined;",
@@ -352,7 +352,7 @@ const SNAPSHOTS: readonly Mutant[] = [
     "",
     "setUint32(batch.bytes, 0, 0); setFloat64(batch.bytes, 40, position);",
   ]),
-  mutant("kv/map/key-value.ts", "a put as bytes reports that a new key existed already", [
+  mutant("cluster/kv/map/key-value.ts", "a put as bytes reports that a new key existed already", [
     ": put.version > 1;",
     ": put.version > 0;",
     "{ ok: true, version: put.version } : put.version > 1;",
@@ -361,7 +361,7 @@ const SNAPSHOTS: readonly Mutant[] = [
     "if (installed || state.hardStateChanged) sendAfterSave(",
     "if (state.hardStateChanged) sendAfterSave(",
   ]),
-  mutant("replica/snapshotter.ts", "the last chunk of a snapshot is missing", [
+  mutant("cluster/replica/snapshotter.ts", "the last chunk of a snapshot is missing", [
     "if (this.#filled > 0 || done) {",
     "if (this.#chunks === 0 || !done) {",
     "if (this.#filled > 0 || done) { if (!taker.stageChunk(this.#chunks, this.#chunk.subarray(0, this.#filled))) return true;",
@@ -383,7 +383,7 @@ const SNAPSHOTS: readonly Mutant[] = [
 ];
 
 const APPLYING: readonly Mutant[] = [
-  mutant("replica/replica.ts", "the last entry of a snapshot is applied again", [
+  mutant("cluster/replica/replica.ts", "the last entry of a snapshot is applied again", [
     "this.#lastApplied = index; this.#lastTime = time; this.#stateVersion",
     "this.#lastApplied = index - 1; this.#lastTime = time; this.#stateVersion",
   ]),
@@ -494,11 +494,11 @@ const APPLYING: readonly Mutant[] = [
     "this.#outbox.send(this.#chunkRequests.keep(before));",
     'for (const { message } of before) if (message.type === "InstallSnapshot") this.#options.release?.(message.data.buffer as ArrayBuffer); this.#outbox.send(this.#chunkRequests.keep(before));',
   ]),
-  mutant("replica/replica.ts", "an arriving state is not copied out of its packets, which are then freed", [
+  mutant("cluster/replica/replica.ts", "an arriving state is not copied out of its packets, which are then freed", [
     "incoming.add(data.slice());",
     "incoming.add(data);",
   ]),
-  mutant("replica/incoming-state.ts", "the leader's snapshot is installed without its sessions", [
+  mutant("cluster/replica/incoming-state.ts", "the leader's snapshot is installed without its sessions", [
     "const restored = Sessions.restore(sessions);",
     "const restored = Sessions.restore([]);",
   ]),
@@ -515,11 +515,11 @@ const APPLYING: readonly Mutant[] = [
 ];
 
 const CLIENTS: readonly Mutant[] = [
-  mutant("client/channel.ts", "a command that was sent is reported as not applied", [
+  mutant("cluster/client/channel.ts", "a command that was sent is reported as not applied", [
     "call.id = this.#nextId++; call.indeterminate++;",
     "call.id = this.#nextId++;",
   ]),
-  mutant("client/session-pipeline.ts", "a session acknowledges results that it has not received", [
+  mutant("cluster/client/session-pipeline.ts", "a session acknowledges results that it has not received", [
     "const acknowledged = window.first?.sequence ?? sequence;",
     "const acknowledged = sequence;",
   ]),
@@ -722,8 +722,8 @@ const MEMBERSHIP: readonly Mutant[] = [
   ]),
 ];
 
-const EXECUTOR = "object/executor/executor.ts";
-const CACHE_SYNC = "object/executor/cache-sync.ts";
+const EXECUTOR = "services/object/executor/executor.ts";
+const CACHE_SYNC = "services/object/executor/cache-sync.ts";
 
 const QUIESCENCE: readonly Mutant[] = [
   mutant("raft/quiescence.ts", "quiescence: a follower that wakes keeps its long election timer", [
@@ -734,7 +734,7 @@ const QUIESCENCE: readonly Mutant[] = [
     "if (leadership.isAsleep || !state.isQuiescent) leadership.consentRound",
     "if (!state.isQuiescent) leadership.consentRound",
   ]),
-  mutant("client/proposer.ts", "quiescence: a call wakes no follower", ["this.#sleepers.onCall(call);", ""]),
+  mutant("cluster/client/proposer.ts", "quiescence: a call wakes no follower", ["this.#sleepers.onCall(call);", ""]),
   mutant("raft/quiescence.ts", "quiescence: a leader that wakes sends no heartbeat until the probe", [
     "if (leadership.isAsleep) leadership.heartbeatAt = state.clock;",
     "",
@@ -753,19 +753,19 @@ const DEFERRAL: readonly Mutant[] = [
 ];
 
 const OBJECTS: readonly Mutant[] = [
-  mutant("object/store/object-store.ts", "objects: a commit ignores the version", [
+  mutant("services/object/store/object-store.ts", "objects: a commit ignores the version", [
     "versionOf(state) === expected",
     "true",
   ]),
-  mutant("object/store/recent-changes.ts", "objects: only the last of several changes is sent", [
+  mutant("services/object/store/recent-changes.ts", "objects: only the last of several changes is sent", [
     "for (const change of commit.changes) changes.push(change);",
     "changes.splice(0, changes.length, ...commit.changes);",
   ]),
-  mutant("object/store/object-rows.ts", "objects: removed rows stay in the store", [
+  mutant("services/object/store/object-rows.ts", "objects: removed rows stay in the store", [
     "if (text.startsWith(REMOVED)) blindDelete(state, prefix + key); else state",
     "if (!text.startsWith(REMOVED)) state",
   ]),
-  mutant("object/store/commit-leases.ts", "objects: a commit lease ends only by the log's time", [
+  mutant("services/object/store/commit-leases.ts", "objects: a commit lease ends only by the log's time", [
     "|| queue.some(([waiting]) => waiting === executor);",
     ";",
   ]),
@@ -793,31 +793,32 @@ const OBJECTS: readonly Mutant[] = [
     "for (const call of calls) if (!call.isRead) queue.fail(call, error);",
     "",
   ]),
-  mutant("object/executor/committer.ts", "objects: a sole owner ignores a commit of unknown outcome", [
+  mutant("services/object/executor/committer.ts", "objects: a sole owner ignores a commit of unknown outcome", [
     '(error as RaftError).outcome === "unknown" ? "indeterminate" : before',
     '(error as RaftError).outcome === undefined ? "indeterminate" : before',
   ]),
-  mutant("object/executor/call-queue.ts", "objects: a call that is abandoned during its commit counts as not applied", [
-    "!call.isRead && this.#taken.includes(call)",
-    "false",
-  ]),
-  mutant("object/runner/instance-runner.ts", "objects: local reads see the batch in flight", [
+  mutant(
+    "services/object/executor/call-queue.ts",
+    "objects: a call that is abandoned during its commit counts as not applied",
+    ["!call.isRead && this.#taken.includes(call)", "false"],
+  ),
+  mutant("services/object/runner/instance-runner.ts", "objects: local reads see the batch in flight", [
     'this.cache.show("before");',
     "void calls;",
   ]),
-  mutant("object/state/large-state.ts", "objects: a call that throws is not undone", [
+  mutant("services/object/state/large-state.ts", "objects: a call that throws is not undone", [
     "graph.stamps.returnBorrowed(); this.#undo();",
     "graph.isOpen = false; this.#untouch();",
   ]),
-  mutant("object/state/large-state.ts", "objects: the pages of a rolled-back batch count as stored", [
+  mutant("services/object/state/large-state.ts", "objects: the pages of a rolled-back batch count as stored", [
     "this.#pages.discard();",
     "this.#pages.keep();",
     'this.#move(this.#sealed, "before"); this.#pages.discard();',
   ]),
 ];
 
-const BATCH = "object/runner/open-batch.ts";
-const TRANSACTION = "object/runner/transaction.ts";
+const BATCH = "services/object/runner/open-batch.ts";
+const TRANSACTION = "services/object/runner/transaction.ts";
 
 /** They are simulated with many objects, by their names. */
 const MANY_OBJECTS: readonly Mutant[] = [
@@ -834,24 +835,27 @@ const MANY_OBJECTS: readonly Mutant[] = [
     "throw this.abort(INTERRUPTED);",
     "throw INTERRUPTED;",
   ]),
-  mutant("object/runner/due-timers.ts", "many objects: a timer that its batch has superseded still runs", [
+  mutant("services/object/runner/due-timers.ts", "many objects: a timer that its batch has superseded still runs", [
     "return (changedAt.get(object) ?? 0) <= setAt && (changedAt.get(timerName(object, key)) ?? 0) <= setAt;",
     "return changedAt.has(object + key) || setAt >= 0;",
   ]),
-  mutant("object/methods/timer-rules.ts", "many objects: a timer that has run runs again", [
+  mutant("services/object/methods/timer-rules.ts", "many objects: a timer that has run runs again", [
     "if (everyMs === undefined) return null;",
     "if (everyMs === undefined) return { method, given, ...dueAt(now + 500) };",
   ]),
-  mutant("object/methods/timer-rules.ts", "many objects: an interval has no successor", [
+  mutant("services/object/methods/timer-rules.ts", "many objects: an interval has no successor", [
     "if (everyMs === undefined) return null;",
     "if (everyMs === undefined || at > 0) return null;",
   ]),
-  mutant("object/store/timers.ts", "many objects: timers run early", ["sortable(time + 1)", "sortable(time + 50)"]),
-  mutant("object/store/effects.ts", "many objects: a deleted object keeps its timers", [
+  mutant("services/object/store/timers.ts", "many objects: timers run early", [
+    "sortable(time + 1)",
+    "sortable(time + 50)",
+  ]),
+  mutant("services/object/store/effects.ts", "many objects: a deleted object keeps its timers", [
     "cancelTimers(state, effect[1]);",
     "void cancelTimers;",
   ]),
-  mutant("object/executor/timer-watch.ts", "many objects: an executor overlooks the timers that it has set", [
+  mutant("services/object/executor/timer-watch.ts", "many objects: an executor overlooks the timers that it has set", [
     "if (timer?.due != null) this.#expect(object, timer.due);",
     "",
   ]),
@@ -860,19 +864,19 @@ const MANY_OBJECTS: readonly Mutant[] = [
     "",
   ]),
   mutant(BATCH, "many objects: a batch overlooks its own receipts", ["this.#receipts.set(key, added);", ""]),
-  mutant("object/runner/object-cache.ts", "many objects: a change is not applied to a cached object", [
+  mutant("services/object/runner/object-cache.ts", "many objects: a change is not applied to a cached object", [
     "object.addChange(change[2]);",
     "void object;",
   ]),
-  mutant("object/runner/object-cache.ts", "many objects: a deletion is not applied to a cached object", [
+  mutant("services/object/runner/object-cache.ts", "many objects: a deletion is not applied to a cached object", [
     "else object.discard();",
     "",
   ]),
 ];
 
-const TASK_STORE = "object/store/tasks.ts";
-const WORKER = "object/tasks/worker.ts";
-const ATTEMPT = "object/tasks/attempt.ts";
+const TASK_STORE = "services/object/store/tasks.ts";
+const WORKER = "services/object/tasks/worker.ts";
+const ATTEMPT = "services/object/tasks/attempt.ts";
 
 /** They are simulated with workers, by their names. */
 const TASKS: readonly Mutant[] = [
@@ -880,11 +884,11 @@ const TASKS: readonly Mutant[] = [
     "this.effects.length = effects;",
     "this.effects = this.effects.filter(([op], at) => at < effects || op === TASK);",
   ]),
-  mutant("object/store/effects.ts", "tasks: a delayed task is not stored", [
+  mutant("services/object/store/effects.ts", "tasks: a delayed task is not stored", [
     "else tasks.enqueue(effect[1], effect[2], effect[3]);",
     "else if (effect[3].at <= now) tasks.enqueue(effect[1], effect[2], effect[3]);",
   ]),
-  mutant("object/store/effects.ts", "tasks: a deleted object gets its callbacks", [
+  mutant("services/object/store/effects.ts", "tasks: a deleted object gets its callbacks", [
     "cancelCallbacks(state, effect[1]);",
     "void cancelCallbacks;",
   ]),
@@ -893,11 +897,11 @@ const TASKS: readonly Mutant[] = [
     "`${this.#work.id}.${(++this.#keys).toString(36)}`",
     "(++this.#keys).toString(36)",
   ]),
-  mutant("object/methods/plan-task.ts", "tasks: a delay is ignored", [
+  mutant("services/object/methods/plan-task.ts", "tasks: a delay is ignored", [
     "Math.max(now, now + delayMs, notBefore)",
     "Math.max(now, delayMs, notBefore)",
   ]),
-  mutant("object/executor/direct-leases.ts", "tasks: a direct lease ignores the task's group", [
+  mutant("services/object/executor/direct-leases.ts", "tasks: a direct lease ignores the task's group", [
     "task === null || task.group !== undefined",
     "task === null",
   ]),
@@ -1011,7 +1015,7 @@ const TASKS: readonly Mutant[] = [
  * - A second RequestVote of the same candidate that gets no vote. That only costs a term.
  *
  * Also left out: a worker that takes the refusal of an old report for the loss of a new lease. It needs an order of events
- * that is too rare, and test/object/tasks/task-leases.test.ts plays it.
+ * that is too rare, and test/services/object/tasks/task-leases.test.ts plays it.
  */
 
 /** The bugs that test/mutants/run.ts plants, one at a time. */

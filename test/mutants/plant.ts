@@ -10,9 +10,9 @@ const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const TSC = join(ROOT, "node_modules/typescript/bin/tsc");
 /** The modules with which mutants of replicated objects are simulated, by the first words of their names. */
 export const OBJECT_FIXTURES: Readonly<Record<string, string>> = {
-  objects: "test/object/fixtures/accounts.ts",
-  "many objects": "test/object/fixtures/bank.ts",
-  tasks: "test/testing/simulator/fixtures/shop.ts",
+  objects: "test/services/object/fixtures/accounts.ts",
+  "many objects": "test/services/object/fixtures/bank.ts",
+  tasks: "test/tools/testing/simulator/fixtures/shop.ts",
 };
 
 /** Reads all of `src`. */

@@ -12,11 +12,15 @@ const [folder = "", first = "1", last = "1", forMs = "10000", file] = positional
 const urlOf = (path: string) => pathToFileURL(join(folder, path)).href;
 const load = async <Module>(path: string): Promise<Module> => await import(urlOf(path));
 
-const { loadSimulated } = await load<typeof import("../../src/testing/simulator/worker.ts")>(
-  "src/testing/simulator/worker.ts",
+const { loadSimulated } = await load<typeof import("../../src/tools/testing/simulator/worker.ts")>(
+  "src/tools/testing/simulator/worker.ts",
 );
-const { drawPlan } = await load<typeof import("../../src/testing/simulator/plan.ts")>("src/testing/simulator/plan.ts");
-const { runPlan } = await load<typeof import("../../src/testing/simulator/run.ts")>("src/testing/simulator/run.ts");
+const { drawPlan } = await load<typeof import("../../src/tools/testing/simulator/plan.ts")>(
+  "src/tools/testing/simulator/plan.ts",
+);
+const { runPlan } = await load<typeof import("../../src/tools/testing/simulator/run.ts")>(
+  "src/tools/testing/simulator/run.ts",
+);
 
 const simulated = await loadSimulated({ module: file === undefined ? undefined : urlOf(file) });
 let found: { seeds: number; check: string; message: string } | undefined;

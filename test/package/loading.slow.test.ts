@@ -71,8 +71,8 @@ const LARGE_PACKAGES = [
   "yaml",
 ];
 const FOR_OBJECTS = ["acorn", "croner"];
-const TOOLS = ["cli/", "dashboard/", "lab/", "page/", "testing/"];
-const NOT_IN_THREADS = [...TOOLS, "etcd/", "hosts/", "client/client"];
+const TOOLS = ["cli/", "services/dashboard/", "tools/lab/", "tools/page/", "tools/testing/"];
+const NOT_IN_THREADS = [...TOOLS, "services/etcd/", "services/hosts/", "cluster/client/client"];
 const PEER = "actors/peer/peer";
 const SUPERVISOR = "actors/supervision/supervisor-thread";
 
@@ -81,11 +81,15 @@ function threadsOf(threads: readonly Loaded[], start: string): Loaded[] {
 }
 
 test.each([
-  ["flotilla", 15, [...TOOLS, "etcd/", "hosts/", "actors/peer/", "raft/raft"]],
+  ["flotilla", 15, [...TOOLS, "services/etcd/", "services/hosts/", "actors/peer/", "raft/raft"]],
   ["flotilla/raft", 3, [...TOOLS, "actors/", "machine/", "storage/", "home"]],
-  ["flotilla/etcd", 16, [...TOOLS, "object/", "hosts/host", "actors/peer/"]],
-  ["flotilla/hosts", 16, [...TOOLS, "object/", "etcd/member/", "actors/peer/"]],
-  ["flotilla/testing", 10, ["cli/", "page/", "etcd/", "object/", "lab/", "testing/simulator/world"]],
+  ["flotilla/etcd", 16, [...TOOLS, "services/object/", "services/hosts/host", "actors/peer/"]],
+  ["flotilla/hosts", 16, [...TOOLS, "services/object/", "services/etcd/member/", "actors/peer/"]],
+  [
+    "flotilla/testing",
+    10,
+    ["cli/", "tools/page/", "services/etcd/", "services/object/", "tools/lab/", "tools/testing/simulator/world"],
+  ],
 ])("importing %s loads only its own bundles", async (name, maxFiles, unwanted) => {
   const { threads } = await run(`import "${name}";`);
   expect(threads).toHaveLength(1);
@@ -99,7 +103,8 @@ test.each([
 test("the dashboard loads Hono, and no other tool", async () => {
   const { threads } = await run(`import "flotilla/dashboard";`);
   expect(threads).toHaveLength(1);
-  for (const thread of threads) expectLean(thread, 20, ["cli/", "lab/", "page/", "testing/"], [...FOR_OBJECTS, "hono"]);
+  for (const thread of threads)
+    expectLean(thread, 20, ["cli/", "tools/lab/", "tools/page/", "tools/testing/"], [...FOR_OBJECTS, "hono"]);
 });
 
 test("the live page loads nothing of the dashboard", async () => {
@@ -111,7 +116,8 @@ test("the live page loads nothing of the dashboard", async () => {
 test("a simulated cluster starts no thread, and loads no objects", async () => {
   const { threads } = await run(`import { simulateCluster } from "flotilla/testing"; await simulateCluster();`);
   expect(threads).toHaveLength(1);
-  for (const thread of threads) expectLean(thread, 19, ["cli/", "page/", "etcd/", "object/", "lab/"]);
+  for (const thread of threads)
+    expectLean(thread, 19, ["cli/", "tools/page/", "services/etcd/", "services/object/", "tools/lab/"]);
 });
 
 const MACHINE = "apply() {} query() {} snapshot() { return new Uint8Array(); } restore() {}";
@@ -128,11 +134,11 @@ test.each([
     await supervisor.stop();`);
   const [peers, supervisors] = [threadsOf(threads, PEER), threadsOf(threads, SUPERVISOR)];
   expect([threads.length, peers.length, supervisors.length]).toEqual([3, 1, 1]);
-  const ofArchive = threads.flatMap(({ modules }) => modules.filter((module) => module.startsWith("archive/")));
+  const ofArchive = threads.flatMap(({ modules }) => modules.filter((module) => module.startsWith("cluster/archive/")));
   const forEveryStart = ["archived-log", "has-writers", "location", "takeover-note"];
-  expect(ofArchive.sort()).toEqual(forEveryStart.map((module) => `archive/${module}`));
-  const others = [...NOT_IN_THREADS, "object/"];
-  for (const peer of peers) expectLean(peer, 10, [...others, "actors/supervision/", "options/schema"]);
+  expect(ofArchive.sort()).toEqual(forEveryStart.map((module) => `cluster/archive/${module}`));
+  const others = [...NOT_IN_THREADS, "services/object/"];
+  for (const peer of peers) expectLean(peer, 10, [...others, "actors/supervision/", "cluster/options/schema"]);
   for (const supervisor of supervisors) {
     expectLean(supervisor, 8, [...others, "actors/peer/", "raft/raft", "machine/codec"]);
     expect(supervisor.packages).toEqual([]);
@@ -153,7 +159,7 @@ test("a state machine that imports flotilla shares its peer's modules", async ()
   const peers = threadsOf(threads, PEER);
   expect(peers).toHaveLength(1);
   for (const peer of peers) {
-    expectLean(peer, 22, [...TOOLS, "etcd/", "hosts/"], FOR_OBJECTS);
+    expectLean(peer, 22, [...TOOLS, "services/etcd/", "services/hosts/"], FOR_OBJECTS);
     expect(new Set(peer.modules).size).toBe(peer.modules.length);
   }
 });
@@ -167,7 +173,8 @@ test("a peer that stores objects loads no executor", async () => {
   expect(stdout).toBe("1\n");
   const peers = threadsOf(threads, PEER);
   expect(peers).toHaveLength(1);
-  for (const peer of peers) expectLean(peer, 14, [...NOT_IN_THREADS, "object/executor/", "object/runner/"]);
+  for (const peer of peers)
+    expectLean(peer, 14, [...NOT_IN_THREADS, "services/object/executor/", "services/object/runner/"]);
 });
 
 test("an archive in a folder loads no client for S3", async () => {
@@ -175,7 +182,7 @@ test("an archive in a folder loads no client for S3", async () => {
     import { Supervisor } from "flotilla";
     const supervisor = await Supervisor.start({ peers: 1, directory: "archived", archive: "archive" });
     await supervisor.stop();`);
-  expect(threadsOf(threads, "archive/folder-bucket")).not.toEqual([]);
+  expect(threadsOf(threads, "cluster/archive/folder-bucket")).not.toEqual([]);
   expect(threads.flatMap(({ packages }) => packages)).not.toContain("@aws-sdk");
 });
 
@@ -184,7 +191,8 @@ test("the process that reads stores loads no peer", async () => {
   const { threads } = await run(`
     await import("./node_modules/flotilla/dist/storage/inspection/reading-process.js").catch(() => {});`);
   expect(threads).toHaveLength(1);
-  for (const reader of threads) expectLean(reader, 7, [...NOT_IN_THREADS, "object/", "actors/peer/", "raft/raft"]);
+  for (const reader of threads)
+    expectLean(reader, 7, [...NOT_IN_THREADS, "services/object/", "actors/peer/", "raft/raft"]);
 });
 
 test("all entry points have the same classes, under their own names", async () => {

@@ -5,7 +5,7 @@ import { dirname, join, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { s3Env } from "../archive/fixtures/minio.ts";
+import { s3Env } from "../cluster/archive/fixtures/minio.ts";
 import { withoutStallWarning } from "../fixtures/stall-warning.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
@@ -114,8 +114,8 @@ describe("the package", { timeout: LONG_MS }, () => {
     expect(await readdir(join(packed, "scripts"))).toEqual(["flotilla.mjs"]);
     const files = await readdir(join(packed, "dist"), { recursive: true });
     expect(files.filter((file) => /\.\w+$/.test(file) && !/\.(js|d\.ts)$/.test(file))).toEqual([
-      "page/diagram.html",
-      "page/page.html",
+      "tools/page/diagram.html",
+      "tools/page/page.html",
     ]);
     expect(files.filter((file) => file.endsWith(".bundled.js"))).not.toEqual([]);
     expect(await readdir(join(packed, "bench"))).toEqual(["README.md", "rivals"]);
@@ -153,7 +153,7 @@ describe("the package", { timeout: LONG_MS }, () => {
 
   test("has doc comments in its declarations, and only hints for bundlers in its JavaScript", async () => {
     const files = await packedFiles();
-    expect(String(files.get("dist/object/open.d.ts"))).toContain("@throws");
+    expect(String(files.get("dist/services/object/open.d.ts"))).toContain("@throws");
     const code = [...files].flatMap(([name, content]) => (/^dist.*\.js$/.test(name) ? String(content) : [])).join("");
     expect(code.match(/^\s*\/\*\*.*/gm)).toBeNull();
     expect(code).toMatch(/\/\* @vite-ignore \*\/\s+href/);

@@ -45,7 +45,7 @@ it.each(["arm64", "x64"])("a 64-bit Node.js is accepted (%s)", (arch) => {
   expect(checkRuntime).not.toThrow();
 });
 
-it.each(["index", "storage/index", "etcd/index", "hosts/index", "testing/index"])(
+it.each(["index", "storage/index", "services/etcd/index", "services/hosts/index", "tools/testing/index"])(
   "importing %s under Deno fails with the reason",
   async (module) => {
     await expect(asDeno(built(module))).rejects.toThrow(`Error: ${REFUSAL}\n`);

@@ -23,9 +23,9 @@ const { values: args } = parseArgs({
 const run = promisify(execFile);
 
 const PROGRAM = `
-import { KeyValueMap } from "${ROOT}dist/kv/map/key-value.js";
-import { drawPlan } from "${ROOT}dist/testing/simulator/plan.js";
-import { runPlan } from "${ROOT}dist/testing/simulator/run.js";
+import { KeyValueMap } from "${ROOT}dist/cluster/kv/map/key-value.js";
+import { drawPlan } from "${ROOT}dist/tools/testing/simulator/plan.js";
+import { runPlan } from "${ROOT}dist/tools/testing/simulator/run.js";
 const hashes = [];
 for (let seed = 1; seed <= ${Number(args.seeds)}; seed++) {
   const plan = drawPlan(seed, { forMs: ${Number(args.for)} });

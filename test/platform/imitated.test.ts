@@ -16,11 +16,11 @@ import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } fro
 import { removeFile, removeTree, removeTreeSync } from "../../src/base/busy-files.ts";
 import { momentNow } from "../../src/base/moment.ts";
 import { realPathOf } from "../../src/base/real-path.ts";
-import { shellWord } from "../../src/directory/etcd-directory.ts";
-import { openCluster } from "../../src/directory/open-cluster.ts";
-import { checkPeerName } from "../../src/directory/peer-names.ts";
-import { countsAsEmpty } from "../../src/directory/unfinished-restore.ts";
-import { parseOptions } from "../../src/options/supervisor-options.ts";
+import { shellWord } from "../../src/cluster/directory/etcd-directory.ts";
+import { openCluster } from "../../src/cluster/directory/open-cluster.ts";
+import { checkPeerName } from "../../src/cluster/directory/peer-names.ts";
+import { countsAsEmpty } from "../../src/cluster/directory/unfinished-restore.ts";
+import { parseOptions } from "../../src/cluster/options/supervisor-options.ts";
 import { BookmarkWriter, readBookmark } from "../../src/storage/files/bookmark.ts";
 import { makeDirectorySynced, replaceSynced, syncNames } from "../../src/storage/files/durable-files.ts";
 import { isPermanent } from "../../src/storage/files/permanent-errors.ts";

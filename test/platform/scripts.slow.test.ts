@@ -46,7 +46,7 @@ test.each([
 
 test("the page is built when the path of its script has a link in it", () => {
   symlinkSync(SCRIPTS, join(root, "scripts"), "junction");
-  mkdirSync(join(root, "page"));
+  mkdirSync(join(root, "tools/page"), { recursive: true });
   spawnSync(process.execPath, [join(root, "scripts/bundle-page.mjs"), root]);
-  expect(readFileSync(join(root, "page/page.html"), "utf8")).toContain("<script");
+  expect(readFileSync(join(root, "tools/page/page.html"), "utf8")).toContain("<script");
 });

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import type { RaftOptions } from "../../src/raft/options.ts";
-import { checkConformance } from "../../src/testing/conformance.ts";
-import { replay } from "../../src/testing/replay.ts";
-import { recording } from "../testing/recording.ts";
+import { checkConformance } from "../../src/tools/testing/conformance.ts";
+import { replay } from "../../src/tools/testing/replay.ts";
+import { recording } from "../tools/testing/recording.ts";
 import { Cluster } from "./cluster.ts";
 import { Disk } from "./disk.ts";
 import { pack } from "./entries.ts";

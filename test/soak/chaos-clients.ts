@@ -1,8 +1,8 @@
 import type { RaftError } from "../../src/base/errors.ts";
 import type { Random } from "../../src/base/random.ts";
-import type { Engine } from "../../src/client/engine.ts";
+import type { Engine } from "../../src/cluster/client/engine.ts";
 import type { CompareAndSwapResult, KeyValueEntry, KvClient, KvReadOptions, SetResult } from "../../src/kv.ts";
-import type { History, KeyValueInput } from "../../src/testing/index.ts";
+import type { History, KeyValueInput } from "../../src/tools/testing/index.ts";
 import { sleep, until } from "./load.ts";
 
 const SESSIONS = 20;

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { performance } from "node:perf_hooks";
 import { hashSeed, seededRandom } from "../../src/base/random.ts";
 import type * as kv from "../../src/kv.ts";
-import type * as testing from "../../src/testing/index.ts";
+import type * as testing from "../../src/tools/testing/index.ts";
 import { ChaosClients, inSession, plainly } from "./chaos-clients.ts";
 import { sleep, until } from "./load.ts";
 import { type Figures, loadFlotilla, loadMap, runForMinutes, type TimedSoakOptions } from "./script.ts";
@@ -30,7 +30,7 @@ export async function chaos({ minutes, seed, dist, out, durable }: TimedSoakOpti
   const { Supervisor } = await loadFlotilla(dist);
   const { KvClient } = (await import(dist ? "../../dist/kv.js" : "../../src/kv.ts")) as typeof kv;
   const { checkLinearizable, drawNemesis, explain, formatHistory, History, keyValueModel, runNemesis } = (await import(
-    dist ? "../../dist/testing/index.js" : "../../src/testing/index.ts"
+    dist ? "../../dist/tools/testing/index.js" : "../../src/tools/testing/index.ts"
   )) as typeof testing;
   if (out !== undefined) writeFileSync(out, "");
   const supervisor = await Supervisor.start({

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { RaftError } from "../../src/base/errors.ts";
 import { hashSeed, seededRandom } from "../../src/base/random.ts";
-import * as testing from "../../src/testing/index.ts";
+import * as testing from "../../src/tools/testing/index.ts";
 import { ChaosClients, type Perform } from "./chaos-clients.ts";
 import { Disks } from "./healing/disks.ts";
 import { Episodes } from "./healing/episodes.ts";

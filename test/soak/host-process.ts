@@ -1,7 +1,7 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import type { EtcdOptions } from "../../src/hosts/options.ts";
 import type * as flotilla from "../../src/index.ts";
+import type { EtcdOptions } from "../../src/services/hosts/options.ts";
 import type { HostAnswer, HostCall, HostNews } from "./apps/host-app.ts";
 import { sleep } from "./load.ts";
 

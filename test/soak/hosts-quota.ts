@@ -1,6 +1,6 @@
 import type { RaftError } from "../../src/base/errors.ts";
-import type * as hosts from "../../src/hosts/host.ts";
-import { EtcdServers } from "../hosts/etcd-servers.ts";
+import type * as hosts from "../../src/services/hosts/host.ts";
+import { EtcdServers } from "../services/hosts/etcd-servers.ts";
 import { sleep } from "./load.ts";
 import { type Figures, runWithMegabytes } from "./script.ts";
 
@@ -29,7 +29,9 @@ interface Seen {
  * manual prescribes. Fails if etcd raises an alarm, or if no command succeeds for a minute.
  */
 export async function hostsQuota({ megabytes, dist }: { megabytes: number; dist: boolean }): Promise<Figures> {
-  const { Host }: typeof hosts = await import(dist ? "../../dist/hosts/host.js" : "../../src/hosts/host.ts");
+  const { Host }: typeof hosts = await import(
+    dist ? "../../dist/services/hosts/host.js" : "../../src/services/hosts/host.ts"
+  );
   const blocks = Math.ceil((megabytes * 1e6) / BLOCK_BYTES);
   const stateBytes = blocks * BLOCK_BYTES;
   const quotaBytes = 3 * stateBytes + (64 << 20);

@@ -1,7 +1,7 @@
 import { closedLoop } from "../../src/cli/bench/harness/loops.ts";
 import { median } from "../../src/cli/quantiles.ts";
-import type * as hosts from "../../src/hosts/host.ts";
-import { EtcdServers } from "../hosts/etcd-servers.ts";
+import type * as hosts from "../../src/services/hosts/host.ts";
+import { EtcdServers } from "../services/hosts/etcd-servers.ts";
 import { etcdClients } from "./apps/etcd-client.ts";
 import { runAsScript, type SoakOptions } from "./script.ts";
 
@@ -16,7 +16,9 @@ type Call = (count: number) => Promise<unknown>;
  * `times` interleaved rounds.
  */
 async function hostsSpeed({ times, dist }: SoakOptions) {
-  const { Host }: typeof hosts = await import(dist ? "../../dist/hosts/host.js" : "../../src/hosts/host.ts");
+  const { Host }: typeof hosts = await import(
+    dist ? "../../dist/services/hosts/host.js" : "../../src/services/hosts/host.ts"
+  );
   const etcd = await EtcdServers.start(3);
   const figures: Record<string, string> = {};
   try {

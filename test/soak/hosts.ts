@@ -1,7 +1,7 @@
 import { hashSeed, type Random, seededRandom } from "../../src/base/random.ts";
 import type * as flotilla from "../../src/index.ts";
-import type * as testing from "../../src/testing/index.ts";
-import { EtcdServers } from "../hosts/etcd-servers.ts";
+import type * as testing from "../../src/tools/testing/index.ts";
+import { EtcdServers } from "../services/hosts/etcd-servers.ts";
 import { ChaosClients, type Perform } from "./chaos-clients.ts";
 import { HostProcess, type HostProcessOptions } from "./host-process.ts";
 import { sleep } from "./load.ts";
@@ -92,7 +92,7 @@ async function prepare(etcd: EtcdServers, { seed, dist, compact = false }: Timed
 
 async function playRounds(run: Run, { minutes, seed, dist }: TimedSoakOptions): Promise<Figures> {
   const { checkLinearizable, explain, History, keyValueModel } = (await import(
-    dist ? "../../dist/testing/index.js" : "../../src/testing/index.ts"
+    dist ? "../../dist/tools/testing/index.js" : "../../src/tools/testing/index.ts"
   )) as typeof testing;
   const clients = new ChaosClients(run.random, (client, isPlain): Perform => {
     const process = pick(run, run.processes);

@@ -3,8 +3,8 @@ import { mkdirSync, mkdtempSync, readdirSync, realpathSync, rmSync } from "node:
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Supervisor } from "../../src/actors/supervisor.ts";
-import { findCluster, storedPeersOf } from "../../src/directory/stored-cluster.ts";
-import { Draw } from "../../src/testing/simulator/draw.ts";
+import { findCluster, storedPeersOf } from "../../src/cluster/directory/stored-cluster.ts";
+import { Draw } from "../../src/tools/testing/simulator/draw.ts";
 import { CHANGES, type Change, type ChangeName, optionsFor } from "./apps/changes.ts";
 import type { ChangingOptions } from "./apps/changing-app.ts";
 import { copyTree, type Layout, optionsOf, PATIENT } from "./apps/lagging-cluster.ts";

@@ -8,14 +8,14 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import type * as backupsModule from "../../src/actors/backups.ts";
 import type { Supervisor } from "../../src/actors/supervisor.ts";
-import type * as rebuildModule from "../../src/backup/rebuild.ts";
-import { findCluster, storedPeersOf } from "../../src/directory/stored-cluster.ts";
-import type * as etcdModule from "../../src/etcd/index.ts";
-import type * as hostsModule from "../../src/hosts/index.ts";
+import type * as rebuildModule from "../../src/cluster/backup/rebuild.ts";
+import { findCluster, storedPeersOf } from "../../src/cluster/directory/stored-cluster.ts";
+import type * as etcdModule from "../../src/services/etcd/index.ts";
+import type * as hostsModule from "../../src/services/hosts/index.ts";
 import { backupOf } from "../../src/storage/backup/write-backup.ts";
 import { openForReading } from "../../src/storage/inspection/lmdb-reader.ts";
 import { readMeta } from "../../src/storage/tables/layout.ts";
-import { Draw } from "../../src/testing/simulator/draw.ts";
+import { Draw } from "../../src/tools/testing/simulator/draw.ts";
 import { catchUp } from "./kills/catch-up.ts";
 import { runKilled } from "./kills/run-killed.ts";
 import { type Figures, loadFlotilla, runAsScript, type SoakOptions } from "./script.ts";
@@ -57,7 +57,7 @@ export interface KilledToolsOptions extends SoakOptions {
 export async function killedTools(options: KilledToolsOptions): Promise<Figures> {
   const { times, seed, dist, command = commandOf(dist), counts = [1, 3], startsAfter = () => true } = options;
   const root = realpathSync(mkdtempSync(join(tmpdir(), "flotilla-killed-")));
-  const { startEtcd } = await load<typeof etcdModule>("etcd/index", dist);
+  const { startEtcd } = await load<typeof etcdModule>("services/etcd/index", dist);
   const server = await startEtcd({ peers: 1, durability: "process" });
   const figures: Record<string, string> = {};
   try {
@@ -183,8 +183,8 @@ class Stage {
   /** Does what the command does, without the cost of a process. */
   async #runHere(tool: Tool): Promise<unknown> {
     const { restore } = await load<typeof backupsModule>("actors/backups", this.#dist);
-    const { rebuildPeers } = await load<typeof rebuildModule>("backup/rebuild", this.#dist);
-    const { moveFromEtcd, moveToEtcd } = await load<typeof hostsModule>("hosts/index", this.#dist);
+    const { rebuildPeers } = await load<typeof rebuildModule>("cluster/backup/rebuild", this.#dist);
+    const { moveFromEtcd, moveToEtcd } = await load<typeof hostsModule>("services/hosts/index", this.#dist);
     const target = this.#directories.length === 1 ? (this.#directories[0] as string) : this.#directories;
     if (tool === "restore") return restore(join(this.#folder, "backup"), target);
     if (tool === "rebuild") return rebuildPeers(target, ["p2"]);
@@ -266,7 +266,7 @@ class Stage {
   }
 
   async #checkHost(expected: string): Promise<void> {
-    const { Host } = await load<typeof hostsModule>("hosts/index", this.#dist);
+    const { Host } = await load<typeof hostsModule>("services/hosts/index", this.#dist);
     const host = await Host.start({ etcd: { hosts: this.#hosts, prefix: this.#prefix(this.#moves) } });
     try {
       assert.ok((await host.query(GET, PATIENT)) === expected, "the host has the wrong data");

@@ -1,7 +1,7 @@
 import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
 import { type LabRun, tableOf } from "../../src/cli/lab/table.ts";
-import type * as lab from "../../src/lab/scenarios/index.ts";
+import type * as lab from "../../src/tools/lab/scenarios/index.ts";
 
 // Runs the lab's scenarios many times, several at once:
 //
@@ -20,7 +20,7 @@ const { values, positionals } = parseArgs({
   },
 });
 
-const module = values.dist ? "../../dist/lab/scenarios/index.js" : "../../src/lab/scenarios/index.ts";
+const module = values.dist ? "../../dist/tools/lab/scenarios/index.js" : "../../src/tools/lab/scenarios/index.ts";
 const { runScenario, scenarios } = (await import(module)) as typeof lab;
 const selected = scenarios.filter(
   ({ name }) => positionals.length === 0 || positionals.some((part) => name.toLowerCase().includes(part.toLowerCase())),

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Supervisor } from "../../src/actors/supervisor.ts";
 import { openLoop } from "../../src/cli/bench/harness/loops.ts";
 import { median } from "../../src/cli/quantiles.ts";
-import { openPage } from "../../src/page/index.ts";
+import { openPage } from "../../src/tools/page/index.ts";
 
 // Measures what one viewer of the page costs a busy cluster: npx tsx test/soak/page-cost.ts [commands a second] [rounds]
 // The same load runs alternately with and without a viewer, and the CPU time of the whole process is compared.

@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, realpathSync, rmSync }
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { type Random, seededRandom } from "../../src/base/random.ts";
-import { IDENTITY_FILE } from "../../src/directory/identity-file.ts";
+import { IDENTITY_FILE } from "../../src/cluster/directory/identity-file.ts";
 import { membersOf } from "../../src/raft/configurations.ts";
 import type { Told } from "./apps/told.ts";
 import { RecordedDisk } from "./power/disk.ts";

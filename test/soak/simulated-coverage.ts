@@ -1,10 +1,10 @@
 import { Session } from "node:inspector/promises";
 import { parseArgs } from "node:util";
 import { ROLES } from "../../src/actors/shared/status-table.ts";
-import { KeyValueMap } from "../../src/kv/map/key-value.ts";
-import { CRASH_POINTS, type CrashPoint, rolesAt } from "../../src/testing/simulator/crash-points.ts";
-import { drawPlan } from "../../src/testing/simulator/plan.ts";
-import { runPlan } from "../../src/testing/simulator/run.ts";
+import { KeyValueMap } from "../../src/cluster/kv/map/key-value.ts";
+import { CRASH_POINTS, type CrashPoint, rolesAt } from "../../src/tools/testing/simulator/crash-points.ts";
+import { drawPlan } from "../../src/tools/testing/simulator/plan.ts";
+import { runPlan } from "../../src/tools/testing/simulator/run.ts";
 
 /*
  * Measures what the simulator reaches: which branches of src/raft (V8's blocks), and how often peers died at each point

@@ -1,4 +1,4 @@
-import { objectOf, schedule } from "../../../src/object/methods/in-methods.ts";
+import { objectOf, schedule } from "../../../src/services/object/methods/in-methods.ts";
 
 /** One of many objects. Its note sets its size. */
 class Account {

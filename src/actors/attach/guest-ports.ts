@@ -1,5 +1,5 @@
-import type { Proposer } from "../../client/proposer.ts";
-import type { ChannelReply, ChannelRequest } from "../../client/protocol.ts";
+import type { Proposer } from "../../cluster/client/proposer.ts";
+import type { ChannelReply, ChannelRequest } from "../../cluster/client/protocol.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { ChannelMessage } from "./messages.ts";
 

@@ -1,7 +1,7 @@
 import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
 import { withTimeout } from "../../base/with-timeout.ts";
-import { Control } from "../../threads/control.ts";
-import { spawnThread } from "../../threads/thread.ts";
+import { Control } from "../../cluster/threads/control.ts";
+import { spawnThread } from "../../cluster/threads/thread.ts";
 import type { SnapshotDemand } from "../shared/protocol.ts";
 import type { RelayApi, RelayData } from "./relay-thread.ts";
 

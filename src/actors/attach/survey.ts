@@ -2,7 +2,7 @@ import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { RaftError } from "../../base/errors.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
-import { IDENTITY_FILE, SPARE_FILE } from "../../directory/identity-file.ts";
+import { IDENTITY_FILE, SPARE_FILE } from "../../cluster/directory/identity-file.ts";
 import { isShortage } from "../../storage/files/shortage.ts";
 import { type Holder, parseHolder } from "../../storage/lock/holder.ts";
 import { lockFile } from "../../storage/lock/lock-chain.ts";

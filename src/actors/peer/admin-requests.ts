@@ -1,5 +1,5 @@
+import { isCanonical } from "../../cluster/replica/load-machine.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
-import { isCanonical } from "../../replica/load-machine.ts";
 import type { DigestReport, DigestRequest } from "../shared/digests.ts";
 import type { AdminAnswer, AdminRequest, PeerEvent } from "../shared/protocol.ts";
 import type { Driver } from "./driver.ts";

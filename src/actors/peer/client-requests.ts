@@ -1,13 +1,13 @@
 import type { ErrorData } from "../../base/error-data.ts";
-import type { ChannelRequest, Consistency } from "../../client/protocol.ts";
+import type { ChannelRequest, Consistency } from "../../cluster/client/protocol.ts";
+import { Queries, type QueryBatch } from "../../cluster/replica/queries.ts";
+import type { Replies } from "../../cluster/replica/replies.ts";
 import type { Applied } from "../../machine/apply.ts";
 import { encodeResults } from "../../machine/codec.ts";
 import type { Effects } from "../../raft/effects.ts";
 import { BATCH_HEADER_BYTES, ENTRY_HEADER_BYTES } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
-import { Queries, type QueryBatch } from "../../replica/queries.ts";
-import type { Replies } from "../../replica/replies.ts";
 import { PendingCommands } from "./pending.ts";
 
 type Proposal = ChannelRequest & { kind: "propose" };

@@ -1,6 +1,6 @@
 import { deferred } from "../../base/deferred.ts";
+import type { Parent } from "../../cluster/threads/parent.ts";
 import type { LogEnd } from "../../raft/log-end.ts";
-import type { Parent } from "../../threads/parent.ts";
 import type { PeerControl } from "../shared/protocol.ts";
 
 /** The control messages that only a running peer acts on. */

@@ -1,10 +1,10 @@
-import type { PeerDebugState } from "../../monitoring/debug-state.ts";
-import type { AppliedEntry, TraceStep } from "../../monitoring/trace.ts";
-import type { TraceLevel } from "../../options/settings.ts";
+import type { PeerDebugState } from "../../cluster/monitoring/debug-state.ts";
+import type { AppliedEntry, TraceStep } from "../../cluster/monitoring/trace.ts";
+import type { TraceLevel } from "../../cluster/options/settings.ts";
+import type { Replies } from "../../cluster/replica/replies.ts";
 import type { TermRun } from "../../raft/log.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
-import type { Replies } from "../../replica/replies.ts";
 import { StepReporter } from "../recording/step-reporter.ts";
 import type { TracedRaft } from "../recording/traced-raft.ts";
 import type { AppliedListener } from "./applier.ts";

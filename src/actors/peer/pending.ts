@@ -1,7 +1,7 @@
 import type { ErrorData } from "../../base/error-data.ts";
 import { Fifo } from "../../base/fifo.ts";
+import type { Answer } from "../../cluster/replica/replies.ts";
 import type { Appended } from "../../raft/raft.ts";
-import type { Answer } from "../../replica/replies.ts";
 
 /** Commands of one client that were appended together. */
 interface Waiting<Result> {

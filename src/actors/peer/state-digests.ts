@@ -1,9 +1,9 @@
 import { isUtf8 } from "node:buffer";
 import { equalBytes } from "../../base/bytes.ts";
 import { crc32 } from "../../base/crc32.ts";
-import type { StateDigests } from "../../directory/evidence-file.ts";
+import type { StateDigests } from "../../cluster/directory/evidence-file.ts";
+import type { Replica } from "../../cluster/replica/replica.ts";
 import { runAt } from "../../machine/command-clock.ts";
-import type { Replica } from "../../replica/replica.ts";
 
 /** A larger snapshot is not read to its end. A small log can build a large state. */
 const MAX_BYTES = 32 << 20;

@@ -2,9 +2,9 @@ import { createHash, type Hash } from "node:crypto";
 import { equalBytes } from "../../base/bytes.ts";
 import { RaftError } from "../../base/errors.ts";
 import { headlineOf, isInstance } from "../../base/thrown.ts";
+import type { FrozenState } from "../../cluster/replica/durable-state.ts";
+import type { MachineCalls } from "../../cluster/threads/machine-calls.ts";
 import { type ByteRange, EntryKind, packEntries } from "../../raft/entry.ts";
-import type { FrozenState } from "../../replica/durable-state.ts";
-import type { MachineCalls } from "../../threads/machine-calls.ts";
 import type { DigestReport } from "../shared/digests.ts";
 
 /** The time budget for hashing per loop iteration, in milliseconds. Commits are delayed by no more than that. */

@@ -1,4 +1,4 @@
-import type { Settings } from "../../options/settings.ts";
+import type { Settings } from "../../cluster/options/settings.ts";
 import { piggybackMs, type RaftOptions, snapshotTails } from "../../raft/options.ts";
 
 /** How many bytes a spare follower may lack until the next heartbeat. It can save as many with one write to its journal. */

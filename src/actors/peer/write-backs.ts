@@ -1,5 +1,5 @@
+import type { Replica } from "../../cluster/replica/replica.ts";
 import { EMPTY_SAVE } from "../../raft/effects.ts";
-import type { Replica } from "../../replica/replica.ts";
 import type { MachineChange, PeerStore } from "../../storage/store.ts";
 import type { WriteBackSchedule } from "./write-back-schedule.ts";
 

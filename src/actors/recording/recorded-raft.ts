@@ -1,6 +1,6 @@
 import { lenientOptions } from "../../base/option-names.ts";
 import { processWarning } from "../../base/process-warning.ts";
-import type { TraceStep } from "../../monitoring/trace.ts";
+import type { TraceStep } from "../../cluster/monitoring/trace.ts";
 import type { Effects } from "../../raft/effects.ts";
 import { configurationIn, parseBatch } from "../../raft/entry.ts";
 import type { Stored, StoreReader } from "../../raft/initial-state.ts";

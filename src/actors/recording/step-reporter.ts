@@ -1,4 +1,4 @@
-import type { TracedMessage, TraceStep, UntimedStep } from "../../monitoring/trace.ts";
+import type { TracedMessage, TraceStep, UntimedStep } from "../../cluster/monitoring/trace.ts";
 import type { Effects } from "../../raft/effects.ts";
 import type { Message, PeerId } from "../../raft/message.ts";
 import type { Appended, Raft } from "../../raft/raft.ts";

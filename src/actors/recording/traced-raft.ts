@@ -1,4 +1,4 @@
-import type { TraceStep } from "../../monitoring/trace.ts";
+import type { TraceStep } from "../../cluster/monitoring/trace.ts";
 import type { Effects } from "../../raft/effects.ts";
 import type { Stored, StoreReader } from "../../raft/initial-state.ts";
 import type { MembershipChange, Refusal } from "../../raft/membership.ts";

@@ -1,9 +1,9 @@
-import type { Archiver } from "../../archive/archiver.ts";
-import { openArchiver } from "../../archive/open-archiver.ts";
 import { forgetAbort, whenAborted } from "../../base/abort.ts";
 import { errorData } from "../../base/error-data.ts";
 import { RaftError } from "../../base/errors.ts";
-import type { ArchiveAnswer } from "../../client/archived.ts";
+import type { Archiver } from "../../cluster/archive/archiver.ts";
+import { openArchiver } from "../../cluster/archive/open-archiver.ts";
+import type { ArchiveAnswer } from "../../cluster/client/archived.ts";
 import { expendableIn } from "../../machine/expendable.ts";
 import { kindOfModule } from "../../machine/kinds.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";

@@ -1,6 +1,6 @@
 import { fromErrorData } from "../../base/error-data.ts";
 import type { RaftError } from "../../base/errors.ts";
-import type { Claim, ClusterDirectories } from "../../directory/cluster-directories.ts";
+import type { Claim, ClusterDirectories } from "../../cluster/directory/cluster-directories.ts";
 import type { PeerId } from "../../raft/message.ts";
 
 /** The access of one peer to its directory. */

@@ -1,5 +1,5 @@
 import { deferred } from "../../base/deferred.ts";
-import type { EventData } from "../../monitoring/cluster-event.ts";
+import type { EventData } from "../../cluster/monitoring/cluster-event.ts";
 import { compareLogs, type LogEnd } from "../../raft/log-end.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";

@@ -1,13 +1,13 @@
 import { deferred } from "../../base/deferred.ts";
 import { type ErrorData, fromErrorData } from "../../base/error-data.ts";
-import { salvageAdvice } from "../../directory/advice.ts";
-import { describeAbsences } from "../../directory/copies.ts";
-import type { EventData } from "../../monitoring/cluster-event.ts";
+import { salvageAdvice } from "../../cluster/directory/advice.ts";
+import { describeAbsences } from "../../cluster/directory/copies.ts";
+import type { EventData } from "../../cluster/monitoring/cluster-event.ts";
+import { returnAdvice } from "../../cluster/replica/version-check.ts";
+import type { RestartSettings } from "../../cluster/threads/restarter.ts";
 import { compareLogs } from "../../raft/log-end.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { isQuorum } from "../../raft/quorum.ts";
-import { returnAdvice } from "../../replica/version-check.ts";
-import type { RestartSettings } from "../../threads/restarter.ts";
 import type { ConfigurationReport } from "../shared/protocol.ts";
 
 /** How many times a peer may die during the first start if the restart policy sets no limit. */

@@ -1,5 +1,5 @@
-import type { ClusterDirectories } from "../../directory/cluster-directories.ts";
-import { mergeWatermarks, type Watermarks } from "../../directory/watermark-file.ts";
+import type { ClusterDirectories } from "../../cluster/directory/cluster-directories.ts";
+import { mergeWatermarks, type Watermarks } from "../../cluster/directory/watermark-file.ts";
 import type { Watermark } from "../../storage/watermark.ts";
 
 type WatermarkFiles = Pick<ClusterDirectories, "readWatermarks" | "writeWatermarks">;

@@ -1,7 +1,7 @@
 import { type Clock, NODE_CLOCK, sleep } from "../../base/clock.ts";
 import { RaftError } from "../../base/errors.ts";
-import type { EventData } from "../../monitoring/cluster-event.ts";
-import type { Settings } from "../../options/settings.ts";
+import type { EventData } from "../../cluster/monitoring/cluster-event.ts";
+import type { Settings } from "../../cluster/options/settings.ts";
 import { membersOf } from "../../raft/configurations.ts";
 import type { Configuration } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";

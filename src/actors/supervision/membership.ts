@@ -1,9 +1,9 @@
 import { RaftError } from "../../base/errors.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
-import type { Intent, Predecessor, Succession } from "../../directory/intents.ts";
-import { MAX_PEERS } from "../../directory/peer-names.ts";
-import type { ClusterConfiguration } from "../../monitoring/cluster-event.ts";
-import type { Settings } from "../../options/settings.ts";
+import type { Intent, Predecessor, Succession } from "../../cluster/directory/intents.ts";
+import { MAX_PEERS } from "../../cluster/directory/peer-names.ts";
+import type { ClusterConfiguration } from "../../cluster/monitoring/cluster-event.ts";
+import type { Settings } from "../../cluster/options/settings.ts";
 import { membersOf } from "../../raft/configurations.ts";
 import type { Configuration } from "../../raft/entry.ts";
 import type { MembershipChange } from "../../raft/membership.ts";

@@ -1,4 +1,4 @@
-import type { ClusterEvent } from "../../monitoring/cluster-event.ts";
+import type { ClusterEvent } from "../../cluster/monitoring/cluster-event.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { FaultTable } from "../transport/faults.ts";
 

@@ -1,5 +1,5 @@
-import type { ArchivedLog, LogPage } from "../../archive/archived-log.ts";
 import { RaftError } from "../../base/errors.ts";
+import type { ArchivedLog, LogPage } from "../../cluster/archive/archived-log.ts";
 import type { IsExpendable } from "../../machine/expendable.ts";
 import { parseBatches } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";

@@ -1,12 +1,12 @@
 import { dirname } from "node:path";
 import { RaftError } from "../../base/errors.ts";
-import type { ClusterDirectories } from "../../directory/cluster-directories.ts";
-import type { Predecessor } from "../../directory/intents.ts";
-import type { PeerDirectory } from "../../directory/stored-cluster.ts";
-import type { MemberProgress } from "../../monitoring/lag-tracker.ts";
+import type { ClusterDirectories } from "../../cluster/directory/cluster-directories.ts";
+import type { Predecessor } from "../../cluster/directory/intents.ts";
+import type { PeerDirectory } from "../../cluster/directory/stored-cluster.ts";
+import type { MemberProgress } from "../../cluster/monitoring/lag-tracker.ts";
+import { MachineCalls } from "../../cluster/threads/machine-calls.ts";
+import { Preloads } from "../../cluster/threads/preloads.ts";
 import type { PeerId } from "../../raft/message.ts";
-import { MachineCalls } from "../../threads/machine-calls.ts";
-import { Preloads } from "../../threads/preloads.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
 import { DiskFaults } from "../shared/disk-faults.ts";
 import type { HoldNotice, Notification, SupervisorData } from "../shared/protocol.ts";

@@ -1,9 +1,9 @@
-import { WRITERS_FILE } from "../../archive/has-writers.ts";
 import { forgetAbort, whenAborted } from "../../base/abort.ts";
 import { invariant, RaftError, type RaftErrorCode } from "../../base/errors.ts";
-import { blockedBy, type PurgeAnswer, type PurgeState } from "../../client/purge.ts";
-import type { ClusterDirectories } from "../../directory/cluster-directories.ts";
-import type { Space } from "../../directory/peer-folders.ts";
+import { WRITERS_FILE } from "../../cluster/archive/has-writers.ts";
+import { blockedBy, type PurgeAnswer, type PurgeState } from "../../cluster/client/purge.ts";
+import type { ClusterDirectories } from "../../cluster/directory/cluster-directories.ts";
+import type { Space } from "../../cluster/directory/peer-folders.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { delay } from "../../timers.ts";
 import type { StatusTable } from "../shared/status-table.ts";

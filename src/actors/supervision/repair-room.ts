@@ -1,5 +1,5 @@
 import { RaftError } from "../../base/errors.ts";
-import type { Space } from "../../directory/peer-folders.ts";
+import type { Space } from "../../cluster/directory/peer-folders.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { performance } from "../../timers.ts";
 

@@ -1,5 +1,5 @@
-import type { Succession } from "../../directory/intents.ts";
-import type { ClusterConfiguration } from "../../monitoring/cluster-event.ts";
+import type { Succession } from "../../cluster/directory/intents.ts";
+import type { ClusterConfiguration } from "../../cluster/monitoring/cluster-event.ts";
 import type { PeerId } from "../../raft/message.ts";
 
 /** All that decides how a replacement continues. */

@@ -1,6 +1,6 @@
 import { invariant } from "../../base/errors.ts";
-import type { Intent, Predecessor, Succession } from "../../directory/intents.ts";
-import type { ClusterConfiguration } from "../../monitoring/cluster-event.ts";
+import type { Intent, Predecessor, Succession } from "../../cluster/directory/intents.ts";
+import type { ClusterConfiguration } from "../../cluster/monitoring/cluster-event.ts";
 import { membersOf } from "../../raft/configurations.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { Operation } from "./operation.ts";

@@ -1,9 +1,9 @@
 import { type Backoff, backoff } from "../../base/backoff.ts";
 import { errorData } from "../../base/error-data.ts";
 import { RaftError } from "../../base/errors.ts";
-import type { EventData, ScrubData } from "../../monitoring/cluster-event.ts";
-import type { ScrubFinding } from "../../monitoring/scrub-report.ts";
-import type { ScrubSettings } from "../../options/settings.ts";
+import type { EventData, ScrubData } from "../../cluster/monitoring/cluster-event.ts";
+import type { ScrubFinding } from "../../cluster/monitoring/scrub-report.ts";
+import type { ScrubSettings } from "../../cluster/options/settings.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { markDiverged } from "../../storage/files/divergence.ts";
 import { clearTimeout, delay, performance, setTimeout } from "../../timers.ts";

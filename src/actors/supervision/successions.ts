@@ -1,8 +1,8 @@
 import { RaftError } from "../../base/errors.ts";
 import { isSamePath } from "../../base/real-path.ts";
-import { isSamePair, type Succession } from "../../directory/intents.ts";
-import { isReplacement } from "../../directory/replacement-names.ts";
-import type { ClusterConfiguration } from "../../monitoring/cluster-event.ts";
+import { isSamePair, type Succession } from "../../cluster/directory/intents.ts";
+import { isReplacement } from "../../cluster/directory/replacement-names.ts";
+import type { ClusterConfiguration } from "../../cluster/monitoring/cluster-event.ts";
 import { membersOf } from "../../raft/configurations.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { Leadership } from "./leadership.ts";

@@ -1,5 +1,5 @@
 import { RaftError } from "../../base/errors.ts";
-import type { ScrubFinding } from "../../monitoring/scrub-report.ts";
+import type { ScrubFinding } from "../../cluster/monitoring/scrub-report.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { majority } from "../../raft/quorum.ts";
 import type { Digest } from "./comparison.ts";

@@ -1,7 +1,7 @@
 import { access } from "node:fs/promises";
 import { RaftError } from "../../base/errors.ts";
-import type { EventData } from "../../monitoring/cluster-event.ts";
-import type { Verify } from "../../options/settings.ts";
+import type { EventData } from "../../cluster/monitoring/cluster-event.ts";
+import type { Verify } from "../../cluster/options/settings.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { StoreReader } from "../../storage/inspection/read-store.ts";
 import { dataFile } from "../../storage/lmdb/lmdb-file.ts";

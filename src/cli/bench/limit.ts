@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { runTask } from "../../threads/task.ts";
+import { runTask } from "../../cluster/threads/task.ts";
 import { delay } from "../../timers.ts";
 import { sum } from "../quantiles.ts";
 import { type BenchContext, defineBench, type RunContext } from "./harness/bench.ts";

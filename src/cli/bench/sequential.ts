@@ -1,4 +1,4 @@
-import { KvClient } from "../../kv/client.ts";
+import { KvClient } from "../../cluster/kv/client.ts";
 import { defineBench } from "./harness/bench.ts";
 import { startCluster } from "./harness/cluster.ts";
 import { Latencies } from "./harness/latencies.ts";

@@ -1,8 +1,8 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import type { SupervisorOptions } from "../../cluster/options/supervisor-options.ts";
+import { asModule, loaderForThreads } from "../../cluster/threads/loader.ts";
 import { isSource, ownModule } from "../../home.ts";
-import type { SupervisorOptions } from "../../options/supervisor-options.ts";
-import { asModule, loaderForThreads } from "../../threads/loader.ts";
 import { defineBench, type RunContext } from "./harness/bench.ts";
 import type { Sample } from "./harness/figures.ts";
 import { subfolder } from "./harness/folder.ts";

@@ -1,4 +1,4 @@
-import type { ClusterEvent } from "../../monitoring/cluster-event.ts";
+import type { ClusterEvent } from "../../cluster/monitoring/cluster-event.ts";
 
 /** The line that the demo prints for an event; undefined if it prints none. */
 export function describe(event: ClusterEvent): string | undefined {

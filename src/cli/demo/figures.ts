@@ -1,5 +1,5 @@
 import { performance } from "node:perf_hooks";
-import type { ClusterEvent } from "../../monitoring/cluster-event.ts";
+import type { ClusterEvent } from "../../cluster/monitoring/cluster-event.ts";
 import { majority } from "../../raft/quorum.ts";
 import { median } from "../quantiles.ts";
 import type { Attempt } from "./attempts.ts";

@@ -1,4 +1,4 @@
-import { openCluster } from "../../directory/open-cluster.ts";
+import { openCluster } from "../../cluster/directory/open-cluster.ts";
 import { decode } from "../../machine/codec.ts";
 import { EntryKind, forEachEntry } from "../../raft/entry.ts";
 import { noGate } from "../../storage/gate.ts";

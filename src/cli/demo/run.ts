@@ -3,8 +3,8 @@ import { aborted } from "node:util";
 import type { Peer } from "../../actors/peer-handle.ts";
 import { Supervisor } from "../../actors/supervisor.ts";
 import { hashSeed, seededRandom } from "../../base/random.ts";
-import type { Page } from "../../page/open-page.ts";
 import { clearInterval, setInterval } from "../../timers.ts";
+import type { Page } from "../../tools/page/open-page.ts";
 import { describe, problemIn } from "./events.ts";
 import { Figures } from "./figures.ts";
 import { play, type Step } from "./script.ts";
@@ -115,7 +115,7 @@ export async function run(options: RunOptions): Promise<DemoResult> {
     const slow = isSlow ? { delayMs: SLOW_DELAY_MS, sendCommand } : {};
     const pageOptions = { ...slow, destroyDisks: isTemporary };
     if (viewing !== undefined) {
-      const { openPage } = await import("../../page/open-page.ts");
+      const { openPage } = await import("../../tools/page/open-page.ts");
       page = await openPage(supervisor, pageOptions);
     }
     for (let at = 0; !isSlow && at < count; at++) {

@@ -4,11 +4,11 @@ import { join } from "node:path";
 import { Supervisor } from "../../actors/supervisor.ts";
 import { removeTree } from "../../base/busy-files.ts";
 import { RaftError } from "../../base/errors.ts";
-import { writeIdentity } from "../../directory/identity-file.ts";
-import type { StoredCluster } from "../../directory/stored-cluster.ts";
+import { writeIdentity } from "../../cluster/directory/identity-file.ts";
+import type { StoredCluster } from "../../cluster/directory/stored-cluster.ts";
+import type { ScrubFinding } from "../../cluster/monitoring/scrub-report.ts";
+import type { SupervisorOptions } from "../../cluster/options/supervisor-options.ts";
 import { ownModule } from "../../home.ts";
-import type { ScrubFinding } from "../../monitoring/scrub-report.ts";
-import type { SupervisorOptions } from "../../options/supervisor-options.ts";
 import { copyFiles } from "../../storage/backup/copy-store.ts";
 import { isStore } from "../../storage/inspection/inspect-store.ts";
 import { findHolder, silenceTimeoutOf } from "../../storage/lock/holder.ts";
@@ -20,9 +20,9 @@ import type { FoundStores } from "./stores.ts";
 
 /** The names of the built-in durable state machines, and their modules. */
 const BUILT_IN = new Map([
-  ["durable-map", "kv/map/durable-key-value"],
-  ["etcd", "etcd/machine"],
-  ["objects", "object/store/object-store"],
+  ["durable-map", "cluster/kv/map/durable-key-value"],
+  ["etcd", "services/etcd/machine"],
+  ["objects", "services/object/store/object-store"],
 ]);
 
 const POLL_MS = 20;

@@ -1,10 +1,10 @@
 import { dirname, isAbsolute } from "node:path";
 import type { ConfigurationReport } from "../../actors/shared/protocol.ts";
 import { latestVoters } from "../../actors/supervision/first-start.ts";
-import { refusalOf } from "../../backup/rebuild.ts";
-import { MOVED_ADVICE, SILENT_ADVICE } from "../../directory/advice.ts";
-import { shellWord } from "../../directory/etcd-directory.ts";
-import { initialOf } from "../../directory/identity.ts";
+import { refusalOf } from "../../cluster/backup/rebuild.ts";
+import { MOVED_ADVICE, SILENT_ADVICE } from "../../cluster/directory/advice.ts";
+import { shellWord } from "../../cluster/directory/etcd-directory.ts";
+import { initialOf } from "../../cluster/directory/identity.ts";
 import { isQuorum } from "../../raft/quorum.ts";
 import type { StoreReport } from "../../storage/inspection/store-report.ts";
 import { describeLaterFormat } from "../../storage/tables/opening.ts";

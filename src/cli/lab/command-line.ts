@@ -1,4 +1,4 @@
-import type { Files } from "../../lab/grader/run-all.ts";
+import type { Files } from "../../tools/lab/grader/run-all.ts";
 
 /** The command that tests a solution, for a shell. */
 export function gradeCommand(files: Files, ...args: readonly string[]): string {

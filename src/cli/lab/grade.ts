@@ -1,11 +1,11 @@
 import { existsSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
-import { servicePageOf } from "../../lab/grader/kv/page.ts";
-import { serviceTests } from "../../lab/grader/kv/tests.ts";
-import { pageOf } from "../../lab/grader/page.ts";
-import { type Failed, type Files, LoadError, type Outcome, runAll } from "../../lab/grader/run-all.ts";
-import { type GradedTest, tests } from "../../lab/grader/tests.ts";
+import { servicePageOf } from "../../tools/lab/grader/kv/page.ts";
+import { serviceTests } from "../../tools/lab/grader/kv/tests.ts";
+import { pageOf } from "../../tools/lab/grader/page.ts";
+import { type Failed, type Files, LoadError, type Outcome, runAll } from "../../tools/lab/grader/run-all.ts";
+import { type GradedTest, tests } from "../../tools/lab/grader/tests.ts";
 import { interruptible } from "../interrupt.ts";
 import { stderr, stdout } from "../output.ts";
 import { UsageError } from "../usage.ts";

@@ -1,6 +1,6 @@
 import { enclose, onlyOwn } from "../../base/own-messages.ts";
 import { messageOf } from "../../base/thrown.ts";
-import { type Files, LoadError, type Outcome } from "../../lab/grader/run-all.ts";
+import { type Files, LoadError, type Outcome } from "../../tools/lab/grader/run-all.ts";
 import { listenForInterrupt } from "../interrupt.ts";
 import { checkOutput } from "../output.ts";
 import { type Graded, type RunOptions, runTests, testsOf } from "./run-tests.ts";

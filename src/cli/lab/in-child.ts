@@ -2,7 +2,7 @@ import { fork } from "node:child_process";
 import { once } from "node:events";
 import { enclose, onlyOwn } from "../../base/own-messages.ts";
 import { ownModule } from "../../home.ts";
-import { type Files, LoadError } from "../../lab/grader/run-all.ts";
+import { type Files, LoadError } from "../../tools/lab/grader/run-all.ts";
 import type { Reply, Request } from "./grading-process.ts";
 import type { Graded, RunOptions } from "./run-tests.ts";
 

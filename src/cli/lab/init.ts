@@ -1,8 +1,8 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { basename, dirname } from "node:path";
 import { describeThrown } from "../../base/thrown.ts";
-import { kvSkeleton } from "../../lab/grader/kv/skeleton.ts";
-import { skeletonFor } from "../../lab/grader/skeleton.ts";
+import { kvSkeleton } from "../../tools/lab/grader/kv/skeleton.ts";
+import { skeletonFor } from "../../tools/lab/grader/skeleton.ts";
 import { printAnswer, UsageError } from "../usage.ts";
 import { gradeCommand } from "./command-line.ts";
 

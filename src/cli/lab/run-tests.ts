@@ -1,9 +1,9 @@
 import { availableParallelism } from "node:os";
 import { pathToFileURL } from "node:url";
-import { serviceTests } from "../../lab/grader/kv/tests.ts";
-import { type Files, isEndless, type Outcome, runAll } from "../../lab/grader/run-all.ts";
-import { type GradedTest, tests } from "../../lab/grader/tests.ts";
 import { performance } from "../../timers.ts";
+import { serviceTests } from "../../tools/lab/grader/kv/tests.ts";
+import { type Files, isEndless, type Outcome, runAll } from "../../tools/lab/grader/run-all.ts";
+import { type GradedTest, tests } from "../../tools/lab/grader/tests.ts";
 import { type Output, stderr, stdout } from "../output.ts";
 import type { JsonTargets } from "./json-file.ts";
 import { tableOf } from "./table.ts";

@@ -1,4 +1,4 @@
-import { scenarios } from "../../lab/scenarios/index.ts";
+import { scenarios } from "../../tools/lab/scenarios/index.ts";
 import { foldWords, outputWidth } from "../table.ts";
 import { UsageError } from "../usage.ts";
 

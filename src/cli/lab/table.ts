@@ -1,4 +1,4 @@
-import type { LabColumns, Scenario } from "../../lab/scenarios/index.ts";
+import type { LabColumns, Scenario } from "../../tools/lab/scenarios/index.ts";
 import { quantile } from "../quantiles.ts";
 import { fold, outputWidth, transpose } from "../table.ts";
 

@@ -1,11 +1,11 @@
 import { parseTime } from "../../base/parse-time.ts";
-import { storedEntries } from "../../object/data/history-lines.ts";
-import { STAND_INS } from "../../object/data/stand-ins.ts";
-import type { StoredObjects } from "../../object/data/stored-objects.ts";
-import { decodeEntry, type FieldChange, type HistoryEntry } from "../../object/history/entry.ts";
-import { continuedAfter, type HistoryQuery, type StoredEntry } from "../../object/store/history/format.ts";
-import { serialize } from "../../object/values/copy.ts";
-import type { Json } from "../../object/values/format.ts";
+import { storedEntries } from "../../services/object/data/history-lines.ts";
+import { STAND_INS } from "../../services/object/data/stand-ins.ts";
+import type { StoredObjects } from "../../services/object/data/stored-objects.ts";
+import { decodeEntry, type FieldChange, type HistoryEntry } from "../../services/object/history/entry.ts";
+import { continuedAfter, type HistoryQuery, type StoredEntry } from "../../services/object/store/history/format.ts";
+import { serialize } from "../../services/object/values/copy.ts";
+import type { Json } from "../../services/object/values/format.ts";
 import { UsageError } from "../usage.ts";
 import { jsonOf, printable } from "./printable.ts";
 import type { QueryValues } from "./query.ts";

@@ -1,21 +1,28 @@
 import { inspect } from "node:util";
-import { classIn, idIn, nameOf, queueIn, SINGLETON } from "../../object/common/object-names.ts";
-import { consumersOf, indexesOf, objectLines, positionsOf, rateLines, timerLines } from "../../object/data/export.ts";
-import { storedEntries } from "../../object/data/history-lines.ts";
-import type { TimerLine } from "../../object/data/lines.ts";
-import { type Overdue, overdueWork } from "../../object/data/overdue.ts";
-import { STAND_INS } from "../../object/data/stand-ins.ts";
-import type { StoredObjects } from "../../object/data/stored-objects.ts";
-import type { HistoryStatus } from "../../object/store/history/format.ts";
+import { classIn, idIn, nameOf, queueIn, SINGLETON } from "../../services/object/common/object-names.ts";
+import {
+  consumersOf,
+  indexesOf,
+  objectLines,
+  positionsOf,
+  rateLines,
+  timerLines,
+} from "../../services/object/data/export.ts";
+import { storedEntries } from "../../services/object/data/history-lines.ts";
+import type { TimerLine } from "../../services/object/data/lines.ts";
+import { type Overdue, overdueWork } from "../../services/object/data/overdue.ts";
+import { STAND_INS } from "../../services/object/data/stand-ins.ts";
+import type { StoredObjects } from "../../services/object/data/stored-objects.ts";
+import type { HistoryStatus } from "../../services/object/store/history/format.ts";
 import {
   type Backlog,
   HISTORY_STATUS,
   type Layouts,
   type LayoutsText,
   needsVerification,
-} from "../../object/store/protocol.ts";
-import { Decoder } from "../../object/values/decoder.ts";
-import type { Json } from "../../object/values/format.ts";
+} from "../../services/object/store/protocol.ts";
+import { Decoder } from "../../services/object/values/decoder.ts";
+import type { Json } from "../../services/object/values/format.ts";
 import { wallNow } from "../../timers.ts";
 import { formatTable, outputWidth } from "../table.ts";
 import { showFailures } from "./failures.ts";

@@ -1,8 +1,8 @@
 import { restore } from "../../actors/backups.ts";
-import { type RestoreResult, restoreInto } from "../../backup/make-cluster.ts";
-import { isEtcdSnapshot } from "../../etcd/snapshot/as-backup.ts";
-import { withSource } from "../../etcd/snapshot/source.ts";
-import { readObjects, type StoredObjects } from "../../object/data/stored-objects.ts";
+import { type RestoreResult, restoreInto } from "../../cluster/backup/make-cluster.ts";
+import { isEtcdSnapshot } from "../../services/etcd/snapshot/as-backup.ts";
+import { withSource } from "../../services/etcd/snapshot/source.ts";
+import { readObjects, type StoredObjects } from "../../services/object/data/stored-objects.ts";
 import { reportingToStderr } from "../archives.ts";
 import { stderr } from "../output.ts";
 import { inTemporaryFolder } from "../temporary-folder.ts";

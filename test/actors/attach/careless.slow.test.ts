@@ -4,10 +4,10 @@ import { type Attachment, findOwner } from "../../../src/actors/attach/connect.t
 import { encodeFrame } from "../../../src/actors/attach/frames.ts";
 import { machineKind, type OwnerMessage } from "../../../src/actors/attach/messages.ts";
 import { survey } from "../../../src/actors/attach/survey.ts";
-import type { ChannelRequest } from "../../../src/client/protocol.ts";
+import type { ChannelRequest } from "../../../src/cluster/client/protocol.ts";
+import { packQueries } from "../../../src/cluster/replica/queries.ts";
 import { KvClient } from "../../../src/kv.ts";
 import { encodeRange } from "../../../src/machine/codec.ts";
-import { packQueries } from "../../../src/replica/queries.ts";
 import { connectSocket } from "../../../src/storage/lock/liveness-socket.ts";
 import { newDirectory, share } from "./shared.ts";
 

@@ -19,8 +19,8 @@ useReusedThreads();
 /** More flags for the supervisors' threads that start from now on. */
 const preloads = vi.hoisted((): string[] => []);
 
-vi.mock("../../../src/threads/thread.ts", async (original) => {
-  const threads = await original<typeof import("../../../src/threads/thread.ts")>();
+vi.mock("../../../src/cluster/threads/thread.ts", async (original) => {
+  const threads = await original<typeof import("../../../src/cluster/threads/thread.ts")>();
   const { appFlags } = await import("../../../src/base/app-flags.ts");
   const startRun: typeof threads.startRun = (module, options, flags = appFlags().common) =>
     threads.startRun(module, options, module.endsWith("supervisor-thread") ? [...flags, ...preloads] : flags);
@@ -126,7 +126,7 @@ test("a takeover that has waited for absent disks verifies their stores before t
 
 test("objects are verified in the background too", async () => {
   // Classes that are given directly would share one cluster in this thread.
-  const classes = new URL("../../object/fixtures/help-desk.ts", import.meta.url);
+  const classes = new URL("../../services/object/fixtures/help-desk.ts", import.meta.url);
   const options = { directory: temporaryFolder(), attach: true, peers: 1 } as const;
   const log = keepLog();
   await using owner = await open(classes, options);

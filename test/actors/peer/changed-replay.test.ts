@@ -2,7 +2,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { backup, restore, type SupervisorOptions } from "../../../src/index.ts";
-import { spawnCluster } from "../../../src/testing/cluster.ts";
+import { spawnCluster } from "../../../src/tools/testing/cluster.ts";
 import { startPatient, temporaryFolder } from "../fixtures/cluster.ts";
 
 const COUNTER = `export default class {

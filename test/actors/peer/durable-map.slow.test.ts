@@ -1,8 +1,8 @@
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import type { Supervisor } from "../../../src/actors/supervisor.ts";
-import { durableKeyValueMap } from "../../../src/kv/map/durable-key-value.ts";
-import type { SupervisorOptions } from "../../../src/options/supervisor-options.ts";
+import { durableKeyValueMap } from "../../../src/cluster/kv/map/durable-key-value.ts";
+import type { SupervisorOptions } from "../../../src/cluster/options/supervisor-options.ts";
 import { inspectStore } from "../../../src/storage/inspection/inspect-store.ts";
 import { sleep, until } from "../../soak/load.ts";
 import { allUp, PATIENT, Recorder, startCluster, startPatient, temporaryFolder } from "../fixtures/cluster.ts";

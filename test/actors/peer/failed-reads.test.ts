@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
 import { StateChunks } from "../../../src/actors/peer/state-chunks.ts";
+import { DurableState } from "../../../src/cluster/replica/durable-state.ts";
 import { type BuiltInWriter, DEFER } from "../../../src/machine/built-in-writer.ts";
 import type { DurableStateMachine, StateReader, StateWriter } from "../../../src/machine/state-machine.ts";
 import { EMPTY_SAVE } from "../../../src/raft/effects.ts";
-import { DurableState } from "../../../src/replica/durable-state.ts";
 import { backupOf } from "../../../src/storage/backup/write-backup.ts";
 import { MemoryDisk } from "../../../src/storage/memory.ts";
 import { metaWrite } from "../../../src/storage/tables/layout.ts";

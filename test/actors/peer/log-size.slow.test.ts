@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import DurableKeyValueMap from "../../../src/kv/map/durable-key-value.ts";
+import DurableKeyValueMap from "../../../src/cluster/kv/map/durable-key-value.ts";
 import type { DurableStateMachine, StateMachine } from "../../../src/machine/state-machine.ts";
 import { MemoryDisk } from "../../../src/storage/memory.ts";
 import { CLIENT, onePeer, propose } from "../fixtures/one-peer.ts";

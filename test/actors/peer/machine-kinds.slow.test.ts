@@ -1,9 +1,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { etcdMachine } from "../../../src/etcd/machine.ts";
-import { startEtcd } from "../../../src/etcd/start.ts";
 import { backup, durableKeyValueMap, open, restore, Supervisor } from "../../../src/index.ts";
+import { etcdMachine } from "../../../src/services/etcd/machine.ts";
+import { startEtcd } from "../../../src/services/etcd/start.ts";
 import { inspectStore } from "../../../src/storage/inspection/inspect-store.ts";
 import { startPatient, temporaryFolder } from "../fixtures/cluster.ts";
 import { emptyDirectories } from "../fixtures/directories.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { PendingCommands } from "../../../src/actors/peer/pending.ts";
-import type { Answer } from "../../../src/replica/replies.ts";
+import type { Answer } from "../../../src/cluster/replica/replies.ts";
 
 /** Encodes each result as one byte, so that tests can read them. */
 const encode = (results: readonly number[]) => Uint8Array.from(results);

@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { Supervisor } from "../../../src/actors/supervisor.ts";
-import type { SupervisorOptions } from "../../../src/options/supervisor-options.ts";
+import type { SupervisorOptions } from "../../../src/cluster/options/supervisor-options.ts";
 import { sleep, until } from "../../soak/load.ts";
 import { allFollow, applied, othersOf, Recorder, startCluster } from "../fixtures/cluster.ts";
 

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { KvClient } from "../../../src/kv/client.ts";
+import { KvClient } from "../../../src/cluster/kv/client.ts";
 import { allFollow, othersOf, PATIENT, raftError, startCluster } from "../fixtures/cluster.ts";
 
 const get = { op: "get", key: "k" };

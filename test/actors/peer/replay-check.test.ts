@@ -1,12 +1,12 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { ReplayCheck, type ReplayCheckOptions } from "../../../src/actors/peer/replay-check.ts";
-import type { Evidence } from "../../../src/directory/evidence-file.ts";
+import type { Evidence } from "../../../src/cluster/directory/evidence-file.ts";
+import { Replica } from "../../../src/cluster/replica/replica.ts";
 import { pack } from "../../../src/machine/codec.ts";
 import { commandTime } from "../../../src/machine/command-clock.ts";
 import { packOpenSession, packSessionCommand } from "../../../src/machine/sessions.ts";
 import type { StateMachine } from "../../../src/machine/state-machine.ts";
 import { type Batch, EntryKind, EntryReader, packEntries, stampBatch } from "../../../src/raft/entry.ts";
-import { Replica } from "../../../src/replica/replica.ts";
 
 const entry = (firstIndex: number, data: Uint8Array, kind: EntryKind = EntryKind.command, term = 1) =>
   stampBatch(packEntries(kind, [data]), { firstIndex, term, time: 100 * firstIndex });

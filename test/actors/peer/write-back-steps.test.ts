@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from "vitest";
-import DurableKeyValueMap from "../../../src/kv/map/durable-key-value.ts";
+import DurableKeyValueMap from "../../../src/cluster/kv/map/durable-key-value.ts";
 import { CLIENT, onePeer, propose } from "../fixtures/one-peer.ts";
 
 const put = (key: string, bytes: number) => ({ op: "put", key, value: new Uint8Array(bytes) });

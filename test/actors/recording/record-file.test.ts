@@ -4,9 +4,9 @@ import { expect, it } from "vitest";
 import type { RaftRecord } from "../../../src/actors/recording/record.ts";
 import { RecordFile, readRecord, recordPath } from "../../../src/actors/recording/record-file.ts";
 import { RaftError } from "../../../src/base/errors.ts";
-import { findDifference } from "../../../src/testing/difference.ts";
-import { readRecords } from "../../../src/testing/read-records.ts";
-import { recordSchedule } from "../../testing/recording.ts";
+import { findDifference } from "../../../src/tools/testing/difference.ts";
+import { readRecords } from "../../../src/tools/testing/read-records.ts";
+import { recordSchedule } from "../../tools/testing/recording.ts";
 import { temporaryFolder } from "../fixtures/cluster.ts";
 
 const records = recordSchedule(3, 1);

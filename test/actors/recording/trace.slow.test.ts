@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { Supervisor } from "../../../src/actors/supervisor.ts";
-import type { ClusterEvent } from "../../../src/monitoring/cluster-event.ts";
-import type { TraceStep } from "../../../src/monitoring/trace.ts";
+import type { ClusterEvent } from "../../../src/cluster/monitoring/cluster-event.ts";
+import type { TraceStep } from "../../../src/cluster/monitoring/trace.ts";
 import { until } from "../../soak/load.ts";
 import { allUp, PATIENT, Recorder, startCluster } from "../fixtures/cluster.ts";
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { TracedRaft } from "../../../src/actors/recording/traced-raft.ts";
-import type { TraceStep } from "../../../src/monitoring/trace.ts";
+import type { TraceStep } from "../../../src/cluster/monitoring/trace.ts";
 import type { AppendEntries, Message } from "../../../src/raft/message.ts";
 import { DEFAULT_LIMITS } from "../../../src/raft/options.ts";
 import { Disk } from "../../raft/disk.ts";

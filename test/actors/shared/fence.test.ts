@@ -11,14 +11,14 @@ import { createLinks } from "../../../src/actors/transport/link-memory.ts";
 import { firstRoster } from "../../../src/actors/transport/roster.ts";
 import { wake } from "../../../src/actors/transport/wakeup.ts";
 import { momentNow } from "../../../src/base/moment.ts";
-import { AppEnd, createChannelMemory } from "../../../src/client/channel-ends.ts";
-import type { ChannelReply } from "../../../src/client/protocol.ts";
+import { AppEnd, createChannelMemory } from "../../../src/cluster/client/channel-ends.ts";
+import type { ChannelReply } from "../../../src/cluster/client/protocol.ts";
+import type { Settings } from "../../../src/cluster/options/settings.ts";
+import { createMachineCalls } from "../../../src/cluster/threads/machine-calls.ts";
+import { spawnThread } from "../../../src/cluster/threads/thread.ts";
 import { pack } from "../../../src/machine/codec.ts";
-import type { Settings } from "../../../src/options/settings.ts";
 import { EntryKind, packEntries } from "../../../src/raft/entry.ts";
 import { createFence, Fence } from "../../../src/storage/lock/fence.ts";
-import { createMachineCalls } from "../../../src/threads/machine-calls.ts";
-import { spawnThread } from "../../../src/threads/thread.ts";
 
 /** Long enough for a peer to do what it should not. */
 const MS = 300;

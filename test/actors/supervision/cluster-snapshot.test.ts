@@ -1,5 +1,5 @@
 import { describe, expect, inject, onTestFinished, test } from "vitest";
-import { type SimulatedClusterOptions, simulateCluster, type TestCluster } from "../../../src/testing/index.ts";
+import { type SimulatedClusterOptions, simulateCluster, type TestCluster } from "../../../src/tools/testing/index.ts";
 import { PATIENT, startCluster, temporaryFolder } from "../fixtures/cluster.ts";
 
 /** Expects that no peer has an entry after its snapshot. */
@@ -32,7 +32,7 @@ test("right after a start, it covers the commands of the last run, so that chang
 
 describe.each([
   ["in memory", undefined],
-  ["durable", new URL("../../../src/kv/map/durable-key-value.ts", import.meta.url)],
+  ["durable", new URL("../../../src/cluster/kv/map/durable-key-value.ts", import.meta.url)],
 ])("with a machine that is %s", (_kind, machine) => {
   const put = (value: number) => ({ op: "put", key: "a", value });
   const get = { op: "get", key: "a" };

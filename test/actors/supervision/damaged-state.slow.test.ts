@@ -2,8 +2,8 @@ import { closeSync, openSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { backup, durableKeyValueMap, open, restore, type Supervisor } from "../../../src/index.ts";
-import { consumersOf } from "../../../src/object/data/export.ts";
-import { readObjects } from "../../../src/object/data/stored-objects.ts";
+import { consumersOf } from "../../../src/services/object/data/export.ts";
+import { readObjects } from "../../../src/services/object/data/stored-objects.ts";
 import { PATIENT, Recorder, startPatient, temporaryFolder } from "../fixtures/cluster.ts";
 
 const CARELESS = new URL("../fixtures/careless-texts.ts", import.meta.url);

@@ -1,8 +1,8 @@
 import { expect, onTestFailed, onTestFinished, test } from "vitest";
 import type { Peer } from "../../../src/actors/peer-handle.ts";
 import { Supervisor } from "../../../src/actors/supervisor.ts";
-import { KvClient } from "../../../src/kv/client.ts";
-import { parseOptions } from "../../../src/options/supervisor-options.ts";
+import { KvClient } from "../../../src/cluster/kv/client.ts";
+import { parseOptions } from "../../../src/cluster/options/supervisor-options.ts";
 import { allFollow, PATIENT } from "../fixtures/cluster.ts";
 
 test("a cluster whose every write outlasts the default timeout replaces a peer, and warns once", async () => {

@@ -2,8 +2,8 @@ import { expect, it } from "vitest";
 import { FirstStart } from "../../../src/actors/supervision/first-start.ts";
 import { deferred } from "../../../src/base/deferred.ts";
 import type { ErrorData } from "../../../src/base/error-data.ts";
-import type { EventData } from "../../../src/monitoring/cluster-event.ts";
-import type { RestartSettings } from "../../../src/threads/restarter.ts";
+import type { EventData } from "../../../src/cluster/monitoring/cluster-event.ts";
+import type { RestartSettings } from "../../../src/cluster/threads/restarter.ts";
 import { raftError } from "../fixtures/cluster.ts";
 
 const RESTART: RestartSettings = { intensity: 2, periodMs: 1, backoffMs: [1, 1] };

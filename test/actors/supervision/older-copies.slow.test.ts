@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { backup } from "../../../src/actors/backups.ts";
 import { Supervisor } from "../../../src/actors/supervisor.ts";
-import { WATERMARK_FILE } from "../../../src/directory/watermark-file.ts";
+import { WATERMARK_FILE } from "../../../src/cluster/directory/watermark-file.ts";
 import { until } from "../../soak/load.ts";
 import { allUp, applied, raftError, startCluster, temporaryFolder } from "../fixtures/cluster.ts";
 import { emptyDirectories, get, put } from "../fixtures/directories.ts";

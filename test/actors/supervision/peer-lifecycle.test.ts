@@ -7,9 +7,9 @@ import { PeerLifecycle, type PeerLifecycleOptions } from "../../../src/actors/su
 import { VersionAdmission } from "../../../src/actors/supervision/version-admission.ts";
 import type { Network } from "../../../src/actors/transport/network.ts";
 import { firstRoster } from "../../../src/actors/transport/roster.ts";
-import type { EventData } from "../../../src/monitoring/cluster-event.ts";
-import { createMachineCalls, MachineCalls } from "../../../src/threads/machine-calls.ts";
-import { Preloads } from "../../../src/threads/preloads.ts";
+import type { EventData } from "../../../src/cluster/monitoring/cluster-event.ts";
+import { createMachineCalls, MachineCalls } from "../../../src/cluster/threads/machine-calls.ts";
+import { Preloads } from "../../../src/cluster/threads/preloads.ts";
 import { raftError } from "../fixtures/cluster.ts";
 
 /** Whether the gate of the peer can be taken. If not, its thread hangs in native code. */
@@ -29,7 +29,7 @@ let noThread: Error | undefined;
 /** The thread that was started last. */
 let lastThread: EventEmitter | undefined;
 
-// vitest.config.ts puts this module in the place of src/threads/thread.ts.
+// vitest.config.ts puts this module in the place of src/cluster/threads/thread.ts.
 vi.mock("../../built/thread.ts", () => ({
   startRun() {
     if (noThread !== undefined) throw noThread;

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { spawnCluster } from "../../../src/testing/index.ts";
+import { spawnCluster } from "../../../src/tools/testing/index.ts";
 
 it("a removal that loses its majority after it was appended has an unknown outcome, and names the new voters", async () => {
   await using cluster = await spawnCluster({ electionMs: [2_000, 3_000] });

@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import type { Supervisor } from "../../../src/actors/supervisor.ts";
-import { nextReplacement } from "../../../src/directory/replacement-names.ts";
-import { KvClient } from "../../../src/kv/client.ts";
+import { nextReplacement } from "../../../src/cluster/directory/replacement-names.ts";
+import { KvClient } from "../../../src/cluster/kv/client.ts";
 import { allFollow, allUp, PATIENT, Recorder, STEADY, startCluster, temporaryFolder } from "../fixtures/cluster.ts";
 import { emptyDirectories, get, put, unmount } from "../fixtures/directories.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { isPending, nextStep, type Situation, type Step } from "../../../src/actors/supervision/replacement-steps.ts";
-import { isSamePair, type Succession } from "../../../src/directory/intents.ts";
+import { isSamePair, type Succession } from "../../../src/cluster/directory/intents.ts";
 
 type State = Omit<Situation, "isUp">;
 

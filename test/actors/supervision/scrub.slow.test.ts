@@ -4,13 +4,13 @@ import { describe, expect, it, vi } from "vitest";
 import type { Peer } from "../../../src/actors/peer-handle.ts";
 import type { Supervisor } from "../../../src/actors/supervisor.ts";
 import { inspect } from "../../../src/cli/inspect.ts";
-import { etcdMachine } from "../../../src/etcd/machine.ts";
-import { encode } from "../../../src/etcd/proto/protobuf.ts";
+import { durableKeyValueMap } from "../../../src/cluster/kv/map/durable-key-value.ts";
+import type { ScrubReport } from "../../../src/cluster/monitoring/scrub-report.ts";
 import { ownModule } from "../../../src/home.ts";
-import { durableKeyValueMap } from "../../../src/kv/map/durable-key-value.ts";
-import type { ScrubReport } from "../../../src/monitoring/scrub-report.ts";
-import { lineOf, REMOVED } from "../../../src/object/state/lines.ts";
-import { ABSENT, COMMIT, ROWS } from "../../../src/object/store/protocol.ts";
+import { etcdMachine } from "../../../src/services/etcd/machine.ts";
+import { encode } from "../../../src/services/etcd/proto/protobuf.ts";
+import { lineOf, REMOVED } from "../../../src/services/object/state/lines.ts";
+import { ABSENT, COMMIT, ROWS } from "../../../src/services/object/store/protocol.ts";
 import {
   allFollow,
   applied,
@@ -225,7 +225,7 @@ it.each([
   ["the map", undefined, mapCommand],
   ["the durable map", durableKeyValueMap, mapCommand],
   ["etcd", etcdMachine, etcdCommand],
-  ["the object store", ownModule("object/store/object-store"), objectCommand],
+  ["the object store", ownModule("services/object/store/object-store"), objectCommand],
 ])(
   "%s raises no false alarm after a restart and an installed snapshot, under load",
   async (_what, machine, command) => {

@@ -3,8 +3,8 @@ import { expect, it, onTestFinished } from "vitest";
 import { HiddenShortage } from "../../../src/actors/supervision/hidden-shortage.ts";
 import { isFatal } from "../../../src/actors/supervision/lifecycle-state.ts";
 import { RaftError, type RaftErrorCode } from "../../../src/base/errors.ts";
-import type { EventData } from "../../../src/monitoring/cluster-event.ts";
-import { Restarter } from "../../../src/threads/restarter.ts";
+import type { EventData } from "../../../src/cluster/monitoring/cluster-event.ts";
+import { Restarter } from "../../../src/cluster/threads/restarter.ts";
 
 function causedBy(code: RaftErrorCode, cause: string | number): RaftError {
   return new RaftError(code, "failed", { cause: Object.assign(new Error("no"), { code: cause }) });

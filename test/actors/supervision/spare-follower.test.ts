@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
-import { simulateCluster } from "../../../src/testing/index.ts";
+import { simulateCluster } from "../../../src/tools/testing/index.ts";
 
 const PUT = { op: "put", key: "k", value: "v" } as const;
 const GET = { op: "get", key: "k" } as const;

@@ -2,9 +2,9 @@ import { MessageChannel, receiveMessageOnPort } from "node:worker_threads";
 import { expect, it, onTestFinished } from "vitest";
 import { createLinks, LinkTable } from "../../../src/actors/transport/link-memory.ts";
 import { ThreadLinks } from "../../../src/actors/transport/outbox.ts";
-import { parseHostOptions } from "../../../src/hosts/options.ts";
 import { KvClient } from "../../../src/kv.ts";
-import { simulateCluster, spawnCluster } from "../../../src/testing/index.ts";
+import { parseHostOptions } from "../../../src/services/hosts/options.ts";
+import { simulateCluster, spawnCluster } from "../../../src/tools/testing/index.ts";
 
 const routing = "supervisor";
 

@@ -3,9 +3,9 @@ import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { startEtcd } from "../../../src/etcd/index.ts";
-import { EtcdClient } from "../../etcd/client.ts";
+import { startEtcd } from "../../../src/services/etcd/index.ts";
 import { isInstalled } from "../../fixtures/programs.ts";
+import { EtcdClient } from "../../services/etcd/client.ts";
 
 const SCRIPT = ["--import", "tsx", fileURLToPath(new URL("../../../bench/etcd.ts", import.meta.url))];
 

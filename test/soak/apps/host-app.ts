@@ -1,8 +1,8 @@
 import type { ErrorData } from "../../../src/base/error-data.ts";
-import type * as hosts from "../../../src/hosts/host.ts";
-import type { EtcdOptions } from "../../../src/hosts/options.ts";
 import type * as kv from "../../../src/kv.ts";
-import type { KeyValueInput } from "../../../src/testing/index.ts";
+import type * as hosts from "../../../src/services/hosts/host.ts";
+import type { EtcdOptions } from "../../../src/services/hosts/options.ts";
+import type { KeyValueInput } from "../../../src/tools/testing/index.ts";
 import { inSession, type Perform, plainly } from "../chaos-clients.ts";
 
 // A process with a host, which makes the calls that its parent sends.
@@ -28,7 +28,9 @@ export interface HostNews {
 
 const [name = "", dist, etcd = ""] = process.argv.slice(2);
 const isBuilt = dist === "dist";
-const { Host }: typeof hosts = await import(isBuilt ? "../../../dist/hosts/host.js" : "../../../src/hosts/host.ts");
+const { Host }: typeof hosts = await import(
+  isBuilt ? "../../../dist/services/hosts/host.js" : "../../../src/services/hosts/host.ts"
+);
 const { KvClient }: typeof kv = await import(isBuilt ? "../../../dist/kv.js" : "../../../src/kv.ts");
 const host = await Host.start({ name, etcd: JSON.parse(etcd) as EtcdOptions });
 const performers = new Map<string, Perform>();

@@ -1,6 +1,6 @@
 import { workerData } from "node:worker_threads";
-import { KeyValueMap } from "../../../src/kv/map/key-value.ts";
-import type { KeyValueQuery } from "../../../src/kv/map/key-value-types.ts";
+import { KeyValueMap } from "../../../src/cluster/kv/map/key-value.ts";
+import type { KeyValueQuery } from "../../../src/cluster/kv/map/key-value-types.ts";
 
 /** A map that can crash the supervisor's thread, by sending it an invalid message. */
 export default class SupervisorKiller extends KeyValueMap {

@@ -1,4 +1,4 @@
-import type { ClusterConfiguration } from "../../../src/monitoring/cluster-event.ts";
+import type { ClusterConfiguration } from "../../../src/cluster/monitoring/cluster-event.ts";
 import type { History } from "../load.ts";
 
 /** Parses the output of `under-load.ts`. */

@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { isSocketName } from "../../../src/actors/attach/files.ts";
-import { readIdentity } from "../../../src/directory/identity-file.ts";
+import { readIdentity } from "../../../src/cluster/directory/identity-file.ts";
 import { codeOf } from "../../../src/storage/files/sync.ts";
 
 /** The three names in each directory that belong to no peer. */

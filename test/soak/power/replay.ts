@@ -1,6 +1,6 @@
 import { rmSync } from "node:fs";
-import type { ClusterConfiguration } from "../../../src/monitoring/cluster-event.ts";
-import type { SupervisorOptions } from "../../../src/options/supervisor-options.ts";
+import type { ClusterConfiguration } from "../../../src/cluster/monitoring/cluster-event.ts";
+import type { SupervisorOptions } from "../../../src/cluster/options/supervisor-options.ts";
 import { HERE } from "../../fixtures/surroundings.ts";
 import { startApp } from "../apps/start.ts";
 import { Told } from "../apps/told.ts";

@@ -1,11 +1,11 @@
-import { type OpenedCluster, openCluster } from "../../../src/directory/open-cluster.ts";
-import type { PeerDirectory } from "../../../src/directory/stored-cluster.ts";
-import DurableKeyValueMap from "../../../src/kv/map/durable-key-value.ts";
-import { KeyValueMap } from "../../../src/kv/map/key-value.ts";
+import { type OpenedCluster, openCluster } from "../../../src/cluster/directory/open-cluster.ts";
+import type { PeerDirectory } from "../../../src/cluster/directory/stored-cluster.ts";
+import DurableKeyValueMap from "../../../src/cluster/kv/map/durable-key-value.ts";
+import { KeyValueMap } from "../../../src/cluster/kv/map/key-value.ts";
+import { DurableState } from "../../../src/cluster/replica/durable-state.ts";
+import { Replica } from "../../../src/cluster/replica/replica.ts";
 import { EntryReader } from "../../../src/raft/entry.ts";
 import { majority } from "../../../src/raft/quorum.ts";
-import { DurableState } from "../../../src/replica/durable-state.ts";
-import { Replica } from "../../../src/replica/replica.ts";
 import { LmdbStore, noGate } from "../../../src/storage/index.ts";
 import { directoriesIn } from "../../actors/fixtures/cluster-directories.ts";
 import { auditKey, type History } from "../load.ts";

@@ -33,7 +33,7 @@ export function findSearches(root: string): Search[] {
   return [...shuffled([...runs.map(testOf), ...scripts]), ...shuffled(others.map(testOf))];
 }
 
-/** A short name, such as `object/deploys/deploys`. */
+/** A short name, such as `services/object/deploys/deploys`. */
 export function nameOf({ file }: Search): string {
   return file === "src/cli/main.ts" ? "simulator" : file.replace(/^test\/|(\.slow)?(\.test)?\.ts$/g, "");
 }

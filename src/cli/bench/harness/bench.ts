@@ -1,4 +1,4 @@
-import type { Routing } from "../../../options/settings.ts";
+import type { Routing } from "../../../cluster/options/settings.ts";
 import type { BenchResult, Incident } from "./document.ts";
 import type { Sample } from "./figures.ts";
 import { describeIncident } from "./incidents.ts";

@@ -2,7 +2,7 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 import type { Peer } from "../../../actors/peer-handle.ts";
 import { Supervisor } from "../../../actors/supervisor.ts";
-import type { SupervisorOptions } from "../../../options/supervisor-options.ts";
+import type { SupervisorOptions } from "../../../cluster/options/supervisor-options.ts";
 import { checkPages } from "../../../storage/inspection/pages.ts";
 import { journalBytes, journalFile } from "../../../storage/journal/journal-file.ts";
 import { recordsIn } from "../../../storage/journal/journal-format.ts";

@@ -1,7 +1,7 @@
 import { mkdir, open, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { messageOf } from "../../../base/thrown.ts";
-import { toText } from "../../../testing/history-file/text.ts";
+import { toText } from "../../../tools/testing/history-file/text.ts";
 import { listenForInterrupt } from "../../interrupt.ts";
 import { stderr, stdout } from "../../output.ts";
 import { parseWithArguments, printAnswer, UsageError } from "../../usage.ts";

@@ -1,5 +1,5 @@
 import type { Supervisor } from "../../../actors/supervisor.ts";
-import type { ClusterEvent } from "../../../monitoring/cluster-event.ts";
+import type { ClusterEvent } from "../../../cluster/monitoring/cluster-event.ts";
 import type { BenchResult, Incident } from "./document.ts";
 
 export const OVERLOADED = "overloaded";

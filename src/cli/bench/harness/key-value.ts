@@ -1,6 +1,6 @@
 import type { Supervisor } from "../../../actors/supervisor.ts";
-import { durableKeyValueMap } from "../../../kv/map/durable-key-value.ts";
-import type { SupervisorOptions } from "../../../options/supervisor-options.ts";
+import { durableKeyValueMap } from "../../../cluster/kv/map/durable-key-value.ts";
+import type { SupervisorOptions } from "../../../cluster/options/supervisor-options.ts";
 import { delay } from "../../../timers.ts";
 import type { RunContext } from "./bench.ts";
 import { forEachIndex, type MakeCall } from "./clients.ts";

@@ -1,4 +1,4 @@
-import type { SupervisorOptions } from "../../../options/supervisor-options.ts";
+import type { SupervisorOptions } from "../../../cluster/options/supervisor-options.ts";
 import { type RunContext, Unmeasurable } from "./bench.ts";
 import type { MakeCall } from "./clients.ts";
 import { type BenchCluster, startCluster } from "./cluster.ts";

@@ -1,4 +1,4 @@
-import type { Routing } from "../../../options/settings.ts";
+import type { Routing } from "../../../cluster/options/settings.ts";
 import type { Bench, BenchContext } from "./bench.ts";
 import { option, someOf } from "./options.ts";
 

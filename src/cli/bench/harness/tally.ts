@@ -1,5 +1,5 @@
 import { RaftError } from "../../../base/errors.ts";
-import { causeOf } from "../../../client/call-errors.ts";
+import { causeOf } from "../../../cluster/client/call-errors.ts";
 import { Latencies } from "./latencies.ts";
 
 /** The outcomes of the calls in a period of time. */

@@ -1,6 +1,6 @@
 import { Inbox, messagesOf } from "../../../actors/transport/inbox.ts";
 import { sleep, wake, wakeupCount } from "../../../actors/transport/wakeup.ts";
-import type { Port } from "../../../threads/task.ts";
+import type { Port } from "../../../cluster/threads/task.ts";
 import { percentilesOf, type Sample } from "../harness/figures.ts";
 import { Latencies } from "../harness/latencies.ts";
 

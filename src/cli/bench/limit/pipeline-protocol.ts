@@ -1,5 +1,5 @@
+import type { Port } from "../../../cluster/threads/task.ts";
 import type { Durability } from "../../../storage/store.ts";
-import type { Port } from "../../../threads/task.ts";
 
 /** How the pipeline writes: with LMDB transactions, or to the journal that a store has in front of LMDB. */
 export type PipelineWrites = "transactions" | "journal";

@@ -1,9 +1,9 @@
 import { once } from "node:events";
 import { join } from "node:path";
 import { wake } from "../../../actors/transport/wakeup.ts";
+import { type Port, runTask } from "../../../cluster/threads/task.ts";
 import { encode } from "../../../machine/codec.ts";
 import { EntryKind, packEntries } from "../../../raft/entry.ts";
-import { type Port, runTask } from "../../../threads/task.ts";
 import { delay } from "../../../timers.ts";
 import type { RunContext } from "../harness/bench.ts";
 import type { Sample } from "../harness/figures.ts";

@@ -3,7 +3,7 @@ import { basename, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { messageOf, unlessThrown } from "../../../base/thrown.ts";
 import { importDefault, importDefaultClass } from "../../../machine/load.ts";
-import { isWorkload, type Workload } from "../../../testing/simulator/workload.ts";
+import { isWorkload, type Workload } from "../../../tools/testing/simulator/workload.ts";
 import { UsageError } from "../../usage.ts";
 import { MAP_KINDS, MAPS, type MapKind } from "../harness/key-value.ts";
 import { integer, option, type Parser, type Values } from "../harness/options.ts";

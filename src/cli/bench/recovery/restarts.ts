@@ -1,6 +1,6 @@
 import type { Peer } from "../../../actors/peer-handle.ts";
 import type { Supervisor } from "../../../actors/supervisor.ts";
-import type { ClusterEvents } from "../../../monitoring/event-feed.ts";
+import type { ClusterEvents } from "../../../cluster/monitoring/event-feed.ts";
 import type { BenchContext, ProgressContext } from "../harness/bench.ts";
 import { anyFollower, snapshotAll, until } from "../harness/cluster.ts";
 import { isolated } from "../harness/isolated.ts";

@@ -1,5 +1,5 @@
 import type { Supervisor } from "../../../actors/supervisor.ts";
-import { KvClient } from "../../../kv/client.ts";
+import { KvClient } from "../../../cluster/kv/client.ts";
 import type { Durability } from "../../../storage/store.ts";
 import type { RunContext } from "../harness/bench.ts";
 import type { MakeCall } from "../harness/clients.ts";

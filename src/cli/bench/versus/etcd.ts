@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { encode } from "../../../etcd/proto/protobuf.ts";
 import { isSource, ownModule, resolvePackage } from "../../../home.ts";
+import { encode } from "../../../services/etcd/proto/protobuf.ts";
 import { CannotRun, type RunContext } from "../harness/bench.ts";
 import { etcdMembers } from "../harness/etcd-members.ts";
 import { subfolder } from "../harness/folder.ts";

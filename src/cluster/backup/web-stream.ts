@@ -1,0 +1,30 @@
+import { Writable } from "node:stream";
+import type { WritableStream } from "node:stream/web";
+import { isError } from "../../base/thrown.ts";
+
+/**
+ * Wraps a web stream, or the writable side of a web transform, and returns any other stream as it is. `pipeline` cannot
+ * write to a web stream twice, since it keeps the lock. `Writable.fromWeb` throws an uncaught error on Node.js 20 if a
+ * batch of writes fails.
+ */
+export function asNodeStream(target: Writable | WritableStream): Writable {
+  const web: unknown = "getWriter" in target ? target : target.writable;
+  if (!("getWriter" in Object(web))) return target as Writable;
+  const writer = (web as WritableStream).getWriter();
+  const settle = (promise: Promise<void>, done: (error?: Error) => void) =>
+    void promise.then(
+      () => done(),
+      (reason: unknown) => done(isError(reason) ? reason : new Error(`the stream has failed: ${String(reason)}`)),
+    );
+  const wrapped = new Writable({
+    write: (chunk, _encoding, done) => settle(writer.write(chunk), done),
+    final: (done) => settle(writer.close(), done),
+    destroy(error, done) {
+      // An abort waits for a pending write, which may never end.
+      if (error !== null) writer.abort(error).catch(() => {});
+      done(error);
+    },
+  });
+  // The stream may fail between two pipelines. The next one then rejects with that error.
+  return wrapped.on("error", () => {});
+}

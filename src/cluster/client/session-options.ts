@@ -1,0 +1,39 @@
+import type { Warn } from "../../base/option-names.ts";
+import type { PeerId } from "../../raft/message.ts";
+import type { Call, CallOptions, Reject, Resolve } from "./call.ts";
+import type { QueryInput } from "./call-options.ts";
+import type { Proposer } from "./proposer.ts";
+import type { Restarts } from "./restarts.ts";
+
+/** The options of a session; see `Session`. */
+export interface SessionOptions {
+  /** The client's name, for the rules of `faults.client`. */
+  readonly client?: string | undefined;
+  /** The peers that its calls may be sent to. Commands wait until the leader is one of them. Default: all. */
+  readonly via?: readonly PeerId[] | undefined;
+  /**
+   * After this many milliseconds without a command, by the time stamps of the log, the cluster drops the session. The next command
+   * opens another. Default 3,600,000, an hour.
+   */
+  readonly expireMs?: number | undefined;
+}
+
+/** What a session needs from its client. */
+export interface SessionHost {
+  readonly proposer: Proposer;
+  readonly maxCommandBytes: number;
+  /** Milliseconds after which a session's call is resent if a fault has dropped it or its reply. */
+  readonly retryMs: number;
+  /** Those of a host's replica. Undefined under a supervisor, whose log never loses a committed entry. */
+  readonly restarts: Restarts | undefined;
+  /** Draws the random number that distinguishes a session from any other with the same id. */
+  readonly drawOwner: () => number;
+  /** Receives the warnings about unknown options. */
+  readonly warn: Warn;
+  /** Waits between two attempts of a caller that polls. */
+  pause(ms: number, signal: AbortSignal): Promise<void>;
+  /** Overrides defaults with a caller's options. @throws RaftError `ERR_INVALID_OPTION`, `ERR_UNKNOWN_PEER` */
+  queryOptions(defaults: CallOptions, input: QueryInput): CallOptions;
+  /** @throws RaftError `ERR_INVALID_COMMAND` if the query cannot be encoded. */
+  submitQuery(query: unknown, options: CallOptions, resolve: Resolve, reject: Reject): Call;
+}

@@ -1,0 +1,48 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { unlessThrown } from "../../base/thrown.ts";
+import { writeBesideStore } from "./beside-store.ts";
+import { checkedText, isIntact } from "./checked-json.ts";
+
+const EVIDENCE_FILE = "evidence";
+/** Raise it whenever a field or the computation of a digest changes. Evidence of another format is ignored. */
+const FORMAT = 2;
+
+/** Digests of the bytes of a state machine's snapshot. */
+export interface StateDigests {
+  readonly inOrder: number;
+  readonly anyOrder: number;
+}
+
+/** The outside inputs that a state machine can read without knowing it. */
+export type Environment = Readonly<Record<"timeZone" | "locale" | "node", string>>;
+
+/**
+ * What a peer had computed from the entries after `base` up to `index`. It is not data: it is never flushed, holds no
+ * value of the user's, and proves nothing if it is missing, damaged or stale.
+ */
+export interface Evidence {
+  /** The state machine's version. */
+  readonly version: number;
+  /** The last entry of the peer's snapshot, or 0. */
+  readonly base: number;
+  readonly index: number;
+  /** The term and the timestamp of that entry, which identify the log. */
+  readonly term: number;
+  readonly time: number;
+  /** The digest of the commands' results. */
+  readonly results: number;
+  readonly state?: StateDigests | undefined;
+  readonly environment: Environment;
+}
+
+/** The evidence in a peer's folder, if it is intact and was written for the store with this id. */
+export function readEvidence(folder: string, store: string): Evidence | undefined {
+  const parsed = unlessThrown(() => JSON.parse(readFileSync(join(folder, EVIDENCE_FILE), "utf8")));
+  return isIntact(parsed) && parsed.format === FORMAT && parsed.store === store ? parsed.evidence : undefined;
+}
+
+/** Replaces the evidence in a peer's folder. An error leaves the old one. */
+export function writeEvidence(folder: string, store: string, evidence: Evidence): void {
+  writeBesideStore(folder, EVIDENCE_FILE, checkedText({ format: FORMAT, store, evidence }));
+}

@@ -1,0 +1,124 @@
+import { lenientOptions } from "../../../base/option-names.ts";
+import { processWarning } from "../../../base/process-warning.ts";
+import { noteBuiltIn } from "../../../machine/kinds.ts";
+import { RowFinder } from "../../../machine/rows.ts";
+import { Source } from "../../../machine/source.ts";
+import type { ApplyContext, Restoration, StateMachine } from "../../../machine/state-machine.ts";
+import { ChangeHistory } from "./change-history.ts";
+import { emptyPut, readPut } from "./encoded-put.ts";
+import { answer, chunks, execute, needsOrder, readHead, SNAPSHOT_FORMAT } from "./key-value-rules.ts";
+import type {
+  KeyValueAnswer,
+  KeyValueCommand,
+  KeyValueQuery,
+  KeyValueResult,
+  KeyValueWrite,
+} from "./key-value-types.ts";
+import { MemoryCells } from "./memory-cells.ts";
+
+/** The names of {@link KeyValueMapOptions}. */
+export const MAP_OPTIONS = lenientOptions<KeyValueMapOptions>("KeyValueMap: ", {
+  maxChanges: true,
+  maxHistoryBytes: true,
+});
+
+/** The options of a key-value map, in memory or durable. */
+export interface KeyValueMapOptions {
+  /** How many of the latest changes each peer keeps for watches, within `maxHistoryBytes`. Default 10,000. */
+  readonly maxChanges?: number;
+  /**
+   * About how much memory those changes may take on each peer, in bytes. A change counts as its key and value, with up to
+   * two bytes for each character, plus 128 bytes. Default 8 MiB.
+   */
+  readonly maxHistoryBytes?: number;
+}
+
+/**
+ * The state machine that clusters run by default: a map from strings to values, each with a version. Invalid commands
+ * throw, and change nothing.
+ */
+export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult, KeyValueQuery, KeyValueAnswer> {
+  readonly version: number = SNAPSHOT_FORMAT;
+  /** Reused for every encoded put, to avoid allocations. */
+  readonly #put = emptyPut();
+  readonly #source = new Source();
+  #cells = new MemoryCells();
+  /** The index of the last command. */
+  #index = 0;
+  #history: ChangeHistory;
+
+  constructor(options: KeyValueMapOptions = {}) {
+    noteBuiltIn("map");
+    MAP_OPTIONS.check(options, processWarning);
+    this.#history = new ChangeHistory(0, options.maxChanges, options.maxHistoryBytes);
+  }
+
+  apply(command: KeyValueCommand, { index }: Pick<ApplyContext, "index"> = { index: this.#index + 1 }): KeyValueResult {
+    this.#index = index;
+    return execute(this.#cells, command, index, this.#history);
+  }
+
+  /**
+   * Applies a put, or a set without a version, if its key is ASCII and its value is not an array, object, date or
+   * undefined. Most commands are of this kind.
+   */
+  applyEncoded(
+    bytes: Uint8Array,
+    start: number,
+    end: number,
+    { index }: Pick<ApplyContext, "index"> = { index: this.#index + 1 },
+  ): KeyValueResult<KeyValueWrite & { op: "put" | "set" }> | undefined {
+    const source = this.#source;
+    const put = this.#put;
+    source.switchTo(bytes);
+    if (!readPut(source, start, end, put) || !this.#cells.put(source, put, index, this.#history)) return undefined;
+    this.#index = index;
+    return put.wantsVersion ? { ok: true, version: put.version } : put.version > 1;
+  }
+
+  query(query: KeyValueQuery): KeyValueAnswer {
+    return answer(this.#cells, query, this.#history);
+  }
+
+  /** Sorts the keys before the first query that needs them in order. For millions of keys this takes seconds. */
+  prepareQuery(query: KeyValueQuery): Iterator<void> | undefined {
+    return needsOrder(query) ? this.#cells.sort() : undefined;
+  }
+
+  /** Takes 10 ms for a million keys. The chunks are encoded lazily. */
+  snapshot(): Iterable<Uint8Array> {
+    return chunks(this.#cells.all(), this.#cells.size, this.#index);
+  }
+
+  restore(source: Iterable<Uint8Array>): void {
+    const restoration = this.beginRestore();
+    for (const chunk of source) restoration.add(chunk);
+    restoration.finish();
+  }
+
+  beginRestore(): Restoration {
+    const finder = new RowFinder();
+    let cells: MemoryCells | undefined;
+    let count = 0;
+    let index = 0;
+    return {
+      add: (chunk) => {
+        for (const place of finder.add(chunk)) {
+          if (cells === undefined) {
+            ({ count, index } = readHead(place));
+            cells = new MemoryCells(count);
+          } else if (cells.size < count) cells.restore(place);
+          else throw new Error(`a snapshot with more entries than the ${count} that its header declares`);
+        }
+      },
+      finish: () => {
+        finder.end();
+        if (cells?.size !== count)
+          throw new Error(`a snapshot that ends after ${cells?.size ?? 0} of ${count} entries`);
+        this.#cells = cells;
+        this.#index = index;
+        this.#history = this.#history.emptyAfter(index);
+      },
+    };
+  }
+}

@@ -1,0 +1,290 @@
+import { randomInt } from "node:crypto";
+import { resolve } from "node:path";
+import { pathToFileURL } from "node:url";
+import * as v from "valibot";
+import { isUrl, localPath } from "../../base/local-path.ts";
+import { overlap } from "../../base/nested-paths.ts";
+import { integerIn } from "../../base/option-types.ts";
+import { isPeerRef, peerIdOf } from "../../base/peer-ref.ts";
+import type { MachineSpec } from "../../machine/load.ts";
+import { DEFAULT_SNAPSHOT_EVERY } from "../../raft/options.ts";
+import { MAX_TIMER_MS } from "../../timers.ts";
+import type { ArchiveSettings } from "../archive/archived-log.ts";
+import { archiveUrl } from "../archive/location.ts";
+import { MAX_PEERS, numberedPeers, peerName } from "../directory/peer-names.ts";
+import type { Logger } from "../monitoring/logger.ts";
+import { refuseIfLoading } from "../threads/loading-modules.ts";
+import type { RestartSettings } from "../threads/restarter.ts";
+import { numberOf, numberThat, optionsObject, where } from "./parse-strictly.ts";
+import type { ScrubSettings, TraceLevel, Verify } from "./settings.ts";
+
+/** The upper limit of `maxCommandBytes`. */
+export const MAX_COMMAND_BYTES = 64 << 20;
+
+/** The URLs from which a thread can import a module. */
+const IMPORTABLE = /^(file|data):/;
+
+function milliseconds(min: number) {
+  return numberThat(
+    (input) => input >= min && input <= MAX_TIMER_MS,
+    `milliseconds, a number from ${min} to ${MAX_TIMER_MS}`,
+  );
+}
+
+const safeInteger = numberOf(integerIn(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER, "an integer"));
+const wholeBytes = numberOf(integerIn(0, Number.MAX_SAFE_INTEGER, "a whole number of bytes"));
+
+/** A `file:` URL, or a path, which is resolved against the working directory. @param name the option's name. */
+export function path(name: string) {
+  return v.pipe(
+    v.custom<URL | string>(isLocation, "a path"),
+    v.transform((location) => resolve(localPath(name, location))),
+  );
+}
+
+function isLocation(input: unknown): boolean {
+  return isUrl(input) || (typeof input === "string" && input !== "");
+}
+
+/** A peer's name, or a handle that stands for it. */
+export const peerRef = v.pipe(
+  v.unknown(),
+  v.transform((peer) => (isPeerRef(peer) ? peerIdOf(peer) : peer)),
+  peerName,
+);
+
+const EXPECTED_PATHS = `an array of 1 to ${MAX_PEERS} paths`;
+
+const paths = v.pipe(
+  v.array(path("directories"), EXPECTED_PATHS),
+  where((all) => all.length >= 1 && all.length <= MAX_PEERS, EXPECTED_PATHS),
+  where(
+    (all) => all.every((one, at) => all.every((other, to) => at === to || !overlap(one, other))),
+    "paths that differ, none of them inside another",
+  ),
+);
+
+function bounds(min: number) {
+  return v.strictTuple([milliseconds(min), milliseconds(min)], "two bounds in milliseconds");
+}
+
+const EXPECTED_PEERS = `a count from 1 to ${MAX_PEERS}, or as many names`;
+
+const peerCount = v.pipe(numberOf(integerIn(1, MAX_PEERS, EXPECTED_PEERS)), v.transform(numberedPeers));
+
+const peerNames = v.pipe(
+  v.array(peerRef, EXPECTED_PEERS),
+  where((names) => names.length >= 1 && names.length <= MAX_PEERS, EXPECTED_PEERS),
+  where(
+    // Some file systems treat "a" and "A" as the same folder.
+    (names) => new Set(names.map((name) => name.toLowerCase())).size === names.length,
+    "names that differ, and not only by case",
+  ),
+);
+
+const EXPECTED_MODULE = "the file: or data: URL, or the path, of a module that exports a class by default";
+
+const EXPECTED_INSTEAD_OF_HTTP =
+  `${EXPECTED_MODULE} (in a test, the environments jsdom and happy-dom turn new URL("./machine.ts", import.meta.url) ` +
+  'into an http: URL: pass a path, or begin the file with "// @vitest-environment node")';
+
+export const machineModule = v.pipe(
+  v.custom<URL | string>(isLocation, EXPECTED_MODULE),
+  v.transform((module) => {
+    if (isUrl(module)) return module.href;
+    // A single letter before the colon is a Windows drive, not a scheme.
+    return /^[a-z][a-z\d+.-]+:/i.test(module) ? module : pathToFileURL(resolve(module)).href;
+  }),
+  where((href) => !/^http:/i.test(href), EXPECTED_INSTEAD_OF_HTTP),
+  where((href) => IMPORTABLE.test(href), EXPECTED_MODULE),
+  // Every kind of start parses its module before it locks a directory or starts a thread.
+  v.transform((href) => {
+    refuseIfLoading(href);
+    return href;
+  }),
+);
+
+const machineAlone = v.pipe(
+  machineModule,
+  v.transform((module) => ({ module, options: undefined })),
+);
+
+export const cloneable = v.pipe(v.unknown(), where(isCloneable, "something that can be sent to a thread"));
+
+const machineWithOptions = optionsObject(
+  "machine.",
+  {
+    module: machineModule,
+    options: v.optional(cloneable),
+  },
+  EXPECTED_MODULE,
+);
+
+const EXPECTED_INTENSITY = "a whole number of crashes or Infinity";
+
+const restartPolicy = optionsObject(
+  "restart.",
+  {
+    intensity: v.optional(
+      numberThat((input) => input >= 0 && (Number.isInteger(input) || input === Infinity), EXPECTED_INTENSITY),
+      10,
+    ),
+    periodMs: v.optional(milliseconds(1), 10_000),
+    backoffMs: v.optional(
+      v.pipe(
+        bounds(0),
+        where(([shortest, longest]) => shortest <= longest, "the longer bound to be no less than the shorter"),
+      ),
+      [10, 1_000],
+    ),
+  },
+  "true, false, or an object with intensity, periodMs and backoffMs",
+);
+
+const restartSwitch = v.pipe(
+  v.boolean(),
+  v.transform((isOn) => isOn && v.parse(restartPolicy, {})),
+);
+
+const scrubPolicy = optionsObject(
+  "scrub.",
+  {
+    everyMs: v.optional(milliseconds(1), 3_600_000),
+    compare: v.optional(v.boolean("true or false")),
+  },
+  "true, false, or an object with everyMs and compare",
+);
+
+export const DEFAULT_SCRUB: ScrubSettings = v.parse(scrubPolicy, {});
+
+const scrubSwitch = v.pipe(
+  v.boolean(),
+  v.transform((isOn) => isOn && DEFAULT_SCRUB),
+);
+
+const EXPECTED_ARCHIVE = 'the path or file: URL of a folder, or a URL such as "s3://bucket/prefix"';
+
+/** @param name the option's name in messages. */
+function archiveLocation(name: string, expected: string) {
+  return v.pipe(
+    v.custom<URL | string>((input) => isUrl(input) || typeof input === "string", expected),
+    v.transform((location) => archiveUrl(name, location)),
+  );
+}
+
+const archiveWithOptions = optionsObject(
+  "archive.",
+  {
+    url: archiveLocation("archive.url", EXPECTED_ARCHIVE),
+    everyMs: v.optional(milliseconds(1), 1_000),
+    retainMs: v.optional(
+      numberThat((input) => input >= 1, "milliseconds, a number from 1 to Infinity"),
+      7 * 86_400_000,
+    ),
+    restore: v.optional(v.union([v.boolean(), v.literal("required")], 'true or false, or "required"'), false),
+    wait: v.optional(v.picklist(["none", "work", "all"], '"none", "work" or "all"')),
+    maxLogBytes: v.optional(wholeBytes, 256 << 20),
+  },
+  EXPECTED_ARCHIVE,
+);
+
+const archiveAlone = v.pipe(
+  archiveLocation("archive", `${EXPECTED_ARCHIVE}, or an object with that as its url`),
+  v.transform((url) => v.parse(archiveWithOptions, { url })),
+);
+
+/**
+ * The schema of `SupervisorOptions`. It fills in the defaults. `v.lazy` chooses between alternatives, because the
+ * errors of `v.union` do not say which alternative was meant.
+ */
+export const optionsSchema = optionsObject("", {
+  peers: v.optional(
+    v.lazy((input): v.GenericSchema<unknown, string[]> => (Array.isArray(input) ? peerNames : peerCount)),
+    3,
+  ),
+  directory: v.optional(path("directory")),
+  directories: v.optional(paths),
+  attach: v.optional(v.boolean("true or false"), false),
+  archive: v.optional(
+    v.lazy(
+      (input): v.GenericSchema<unknown, ArchiveSettings> =>
+        typeof input === "object" && input !== null && !isUrl(input) ? archiveWithOptions : archiveAlone,
+    ),
+  ),
+  machine: v.optional(
+    v.lazy(
+      (input): v.GenericSchema<unknown, MachineSpec> =>
+        typeof input === "object" && !isUrl(input) ? machineWithOptions : machineAlone,
+    ),
+  ),
+  durability: v.optional(v.picklist(["disk", "process"], '"disk" or "process"'), "disk"),
+  heartbeatMs: v.optional(milliseconds(1), 50),
+  electionMs: v.optional(
+    v.pipe(
+      bounds(1),
+      where(([shorter, longer]) => shorter < longer, "the longer bound to be greater than the shorter"),
+    ),
+    [150, 300],
+  ),
+  quiesce: v.optional(v.boolean("true or false"), true),
+  routing: v.optional(v.picklist(["direct", "supervisor"], '"direct" or "supervisor"'), "direct"),
+  reuseThreads: v.optional(v.boolean("true or false")),
+  maxClockDrift: v.optional(
+    numberThat((input) => input >= 0 && input < 1, "a number from 0 up to but not including 1"),
+    0.05,
+  ),
+  restart: v.optional(
+    v.lazy(
+      (input): v.GenericSchema<unknown, RestartSettings | false> =>
+        typeof input === "boolean" ? restartSwitch : restartPolicy,
+    ),
+    {},
+  ),
+  seed: v.optional(safeInteger, () => randomInt(2 ** 32)),
+  maxCommandBytes: v.optional(
+    numberOf(integerIn(1, MAX_COMMAND_BYTES, `a whole number of bytes, from 1 to ${MAX_COMMAND_BYTES}`)),
+    1 << 20,
+  ),
+  maxPendingBytes: v.optional(wholeBytes),
+  snapshotEvery: v.optional(
+    numberOf(integerIn(0, Number.MAX_SAFE_INTEGER, "a whole number of entries, or 0 for never")),
+    DEFAULT_SNAPSHOT_EVERY,
+  ),
+  checkReplay: v.optional(v.union([v.boolean(), v.literal("results")], 'true, false or "results"')),
+  verify: v.optional(v.custom<Verify>(isVerify, '"full", "ends" or false'), "full"),
+  scrub: v.optional(
+    v.lazy(
+      (input): v.GenericSchema<unknown, ScrubSettings | false> =>
+        typeof input === "boolean" ? scrubSwitch : scrubPolicy,
+    ),
+  ),
+  repair: v.optional(v.boolean("true or false"), false),
+  stuckMs: v.optional(milliseconds(0), 10_000),
+  trace: v.optional(v.custom<TraceLevel>(isTrace, 'true, "results", "applied" or false'), false),
+  record: v.optional(path("record")),
+  logCacheBytes: v.optional(wholeBytes),
+  cacheBytes: v.optional(wholeBytes),
+  logger: v.optional(v.custom<Logger>(isLogger, "an object with the functions debug, info, warn and error")),
+});
+
+function isLogger(value: unknown): boolean {
+  const functions: Partial<Record<string, unknown>> = Object(value);
+  return ["debug", "info", "warn", "error"].every((level) => typeof functions[level] === "function");
+}
+
+function isTrace(value: unknown): boolean {
+  return typeof value === "boolean" || value === "applied" || value === "results";
+}
+
+function isVerify(value: unknown): boolean {
+  return value === "full" || value === "ends" || value === false;
+}
+
+function isCloneable(value: unknown): boolean {
+  try {
+    structuredClone(value);
+    return true;
+  } catch {
+    return false;
+  }
+}

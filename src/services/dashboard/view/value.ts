@@ -1,0 +1,72 @@
+import { inspect } from "node:util";
+import { html } from "hono/html";
+import type { PatchChange } from "../../../index.ts";
+import { wallNow } from "../../../timers.ts";
+import { describe, isComposite, partsOf, sizeOf } from "../data/parts.ts";
+import { type Content, type Html, note, table } from "./elements.ts";
+import { cut, formatCount, formatDuration, plural } from "./text.ts";
+
+const MAX_DEPTH = 6;
+const MAX_PARTS = 50;
+/** What a part costs besides its text, in characters. */
+const PART_LENGTH = 8;
+
+/** A stored value, cut short after about `maxLength` characters. */
+export function showValue(value: unknown, maxLength = 1_000): Html {
+  let left = maxLength;
+  const spend = (text: string) => {
+    const shown = cut(text, Math.max(left, 40));
+    left -= shown.length;
+    return shown;
+  };
+  const show = (part: unknown, ancestors: readonly unknown[]): Content => {
+    left -= PART_LENGTH;
+    if (typeof part === "string") return html`<span class="text">${spend(part)}</span>`;
+    if (part instanceof Date) return showDate(part);
+    if (!isComposite(part)) return html`<span class="literal">${spend(describe(part))}</span>`;
+    if (ancestors.includes(part)) return "(circular)";
+    const isList = Array.isArray(part) || part instanceof Set;
+    const path = [...ancestors, part];
+    const shown: Content[] = [];
+    for (const [key, inner] of partsOf(part, 0, path.length > MAX_DEPTH ? 0 : MAX_PARTS)) {
+      if (left <= 0) break;
+      const label = !isList && [part instanceof Map ? show(key, path) : spend(String(key)), ": "];
+      shown.push([label, show(inner, path)]);
+    }
+    const omitted = sizeOf(part) - shown.length;
+    if (omitted > 0) shown.push(`… ${formatCount(omitted)} more`);
+    const name = String(Object.getPrototypeOf(part)?.constructor?.name ?? "Object");
+    const list = shown.map((one, at) => [at > 0 && ", ", one]);
+    return [name !== "Object" && name !== "Array" && `${name} `, isList ? ["[", list, "]"] : ["{ ", list, " }"]];
+  };
+  return html`<code>${show(value, [])}</code>`;
+}
+
+export function showDate(date: Date): Content {
+  if (Number.isNaN(date.getTime())) return "Invalid Date";
+  const iso = date.toISOString();
+  return html`<time datetime="${iso}">${iso.replace("T", " ").replace(/(\.000)?Z/, " UTC")}</time>`;
+}
+
+/** A time to the second, and its distance from now. */
+export function showTime(date: Date): Content {
+  const ms = date.getTime() - wallNow();
+  const distance = ms > 0 ? `in ${formatDuration(ms)}` : `${formatDuration(-ms)} ago`;
+  return [showDate(new Date(Math.floor(date.getTime() / 1_000) * 1_000)), html` <small>(${distance})</small>`];
+}
+
+export function formatPath(keys: readonly unknown[]): string {
+  return keys.map((key) => cut(typeof key === "string" ? key : inspect(key), 80)).join(" › ");
+}
+
+export function showChanges(changes: readonly PatchChange[], maxLength: number): Content {
+  const rows = changes.slice(0, MAX_PARTS).map((change) => {
+    const side = (name: "before" | "after") =>
+      name in change
+        ? showValue(change[name], maxLength)
+        : html`<small>${change.isOmitted ? "not recorded" : "no value"}</small>`;
+    return [formatPath(change.path), html`<del>${side("before")}</del> → <ins>${side("after")}</ins>`];
+  });
+  const omitted = changes.length - rows.length;
+  return [rows.length > 0 && table([], rows, "pairs"), omitted > 0 && note(`And ${plural(omitted, "more change")}.`)];
+}

@@ -1,0 +1,115 @@
+import { html } from "hono/html";
+import type { ScheduledWork } from "../../../index.ts";
+import type { Context } from "../context.ts";
+import type { FoundWork } from "../data/scans.ts";
+import { encodeTally, type Tally } from "../data/tally.ts";
+import { type Selection, selectionOf, stateOf, type WorkItem, type WorkKind } from "../data/work.ts";
+import { queryOf } from "../http/params.ts";
+import { actionLink, badge, buttons, type Content, link, note, postForm, table } from "./elements.ts";
+import { cut, formatCount, formatDuration, plural } from "./text.ts";
+import { showTime, showValue } from "./value.ts";
+
+export function workList(
+  context: Context,
+  kind: WorkKind,
+  selection: Selection,
+  { items, next, isPartial }: FoundWork,
+): Content {
+  const hint = selection.state === "failed" ? " Those that have attempts left are under Retrying." : "";
+  const more = (label: string) => link(context, [kind.page, { ...selection, after: next }], label);
+  return [
+    items.map((item) => workItem(context, item, controls(context, kind, item, selection))),
+    next === undefined
+      ? items.length === 0 && note(`No ${context.params.has("after") ? "more " : ""}${kind.page}.${hint}`)
+      : note(isPartial ? ["The scan has not finished. ", more("Continue")] : more(`Next ${kind.page}`)),
+  ];
+}
+
+function controls(context: Context, kind: WorkKind, item: WorkItem, list: Selection): Content {
+  const selection = { ...selectionOf(item), list: `?${queryOf(list)}` };
+  const state = stateOf(item);
+  const retry = [`retry-${kind.page}`, selection] as const;
+  return buttons(
+    (state === "failed" || state === "retrying") &&
+      // A timer that repeats may catch up on many runs, which the preview counts.
+      ("every" in item && (item.every ?? item.cron) !== undefined
+        ? actionLink(context, retry, "Retry…")
+        : postForm(context, retry, html`<button>Retry</button>`)),
+    state === "scheduled" && actionLink(context, [`run-${kind.page}`, selection], "Run now…"),
+    actionLink(context, [`cancel-${kind.page}`, { ...selection, state: item.state }], "Cancel…"),
+  );
+}
+
+export function workItem(context: Context, item: WorkItem, actions?: Content): Content {
+  const { state, key, origin, due, failures, failedAt, error, stack, cause } = item;
+  const own =
+    "queue" in item
+      ? { Input: showValue(item.input), Group: item.group }
+      : {
+          Arguments: item.args.length > 0 && showValue(item.args),
+          Repeats:
+            item.every === undefined
+              ? item.cron && `${item.cron} ${item.timeZone ?? ""}`
+              : `every ${formatDuration(item.every)}`,
+        };
+  const facts: Record<string, Content> = {
+    ...own,
+    "Not decoded": item.decodeError && cut(item.decodeError, 1_000),
+    Due: state === "waiting" && due && showTime(due),
+    Attempts: failures > 0 && [`${formatCount(failures)} failed`, failedAt && [", the last at ", showTime(failedAt)]],
+    Error: error && [
+      html`<code class="error">${cut(error, 1_000)}</code>`,
+      stack && html`<details><summary>Stack</summary><pre>${cut(stack, 8_000)}</pre></details>`,
+    ],
+    Cause: cause !== undefined && showValue(cause),
+  };
+  const name = "queue" in item ? item.queue : `${item.method}()`;
+  const object = origin?.id && link(context, ["object", { ...origin }], `${origin.class} ${origin.id}`);
+  const rows = Object.entries(facts).filter(([, fact]) => fact);
+  return html`<article><header><div>${badge(stateOf(item))} <b>${name}</b> ${object} <small>${key}</small></div>${actions}</header>${table([], rows, "pairs")}</article>\n`;
+}
+
+const CONDITIONS: Readonly<Record<string, string>> = { error: "error contains", errorGroup: "error is like" };
+
+/** The conditions of a selection, with their labels. */
+export function conditionsOf(selection: Selection): [name: string, label: string, value: string][] {
+  return Object.entries(selection).map(([name, value]) => [name, CONDITIONS[name] ?? name, value]);
+}
+
+/** The scheduled work by queue or method, each with a link that runs it early. */
+export function scheduledList(context: Context, kind: WorkKind, selection: Selection, tally: Tally): Content {
+  const rows = tally.scheduled.map(({ filter, count, lastDue }) => {
+    const own = { ...selection, ...filter, state: "scheduled" };
+    const size = badge(`${formatCount(count)}${tally.next === undefined ? "" : "+"}`, "scheduled");
+    const label = link(context, [kind.page, own], scheduledName(filter));
+    const run = actionLink(context, [`run-${kind.page}`, own], "Run early…");
+    return html`<article><header><div>${size} ${label} <small>the last is due at ${showTime(new Date(lastDue))}</small></div>${run}</header></article>`;
+  });
+  const others = tally.scheduled.reduce((rest, { count }) => rest - count, tally.waiting - tally.retrying);
+  return (
+    rows.length > 0 && [rows, others > 0 && note(`${plural(others, `more ${kind.noun}`)}. Add a filter to see them.`)]
+  );
+}
+
+export function scheduledName(filter: ScheduledWork["filter"]): string {
+  return "queue" in filter ? filter.queue : `${filter.class && `${filter.class}.`}${filter.method}()`;
+}
+
+export function pauseLink(context: Context, queue: string, isPaused: boolean): Content {
+  return actionLink(context, [isPaused ? "resume" : "pause", { queue }], isPaused ? "Resume…" : "Pause…");
+}
+
+export function formatTally({ total, isExact }: Tally, noun: string): string {
+  if (isExact) return plural(total, noun);
+  return total === 0 ? `an unknown number of ${noun}s` : `at least ${plural(total, noun)}`;
+}
+
+/** Offers to continue a count on the current page, if it has not finished. */
+export function continueCount(context: Context, page: string, tally: Tally): Content {
+  if (tally.next === undefined) return false;
+  const query = { ...Object.fromEntries(context.params), done: undefined, counted: encodeTally(tally) };
+  return note([
+    `The count ${tally.isExact ? "by error " : ""}has not finished. `,
+    link(context, [page, query], "Continue counting"),
+  ]);
+}

@@ -1,0 +1,52 @@
+import type { Warn } from "../../base/option-names.ts";
+import { DurableState } from "../../cluster/replica/durable-state.ts";
+import { Replica } from "../../cluster/replica/replica.ts";
+import type { MachineCalls } from "../../cluster/threads/machine-calls.ts";
+import type { Kinds } from "../../machine/kind-rules.ts";
+import { CODE, isDurable } from "../../machine/load.ts";
+import type { AnyStateMachine } from "../../machine/state-machine.ts";
+import { declarationOf } from "../../machine/versions.ts";
+import { EMPTY_SAVE } from "../../raft/effects.ts";
+import { MemoryDisk, MemoryStore } from "../../storage/memory.ts";
+import type { Code } from "./layout.ts";
+import { LogVersions } from "./log-versions.ts";
+
+/** A state machine as a host holds it. */
+export interface MachineReplica {
+  readonly replica: Replica;
+  /** What the replica knows of the versions in the log. Undefined for a built-in state machine. */
+  readonly versions: LogVersions | undefined;
+  readonly code: Code;
+  readonly kinds: Kinds;
+  /** Writes back the changes of a durable state machine. */
+  readonly writeBack: () => void;
+}
+
+/** Even a durable state machine keeps its state in memory here, since etcd provides the durability. */
+export function replicaOf(
+  name: string,
+  machine: AnyStateMachine,
+  kinds: Kinds,
+  calls: Pick<MachineCalls, "enter" | "leave">,
+  warn?: Warn,
+): MachineReplica {
+  const identity = { cluster: "", peer: name, store: "" };
+  const store = MemoryStore.open({ disk: new MemoryDisk(), identity, configuration: { voters: [name] }, born: false });
+  const versions = kinds.includes("own") ? new LogVersions(declarationOf(machine)) : undefined;
+  const held = isDurable(machine) ? new DurableState(machine, store.machine) : machine;
+  const replica = new Replica(name, held, calls, warn, versions);
+  replica.start({ applied: undefined, snapshot: undefined }, () => []);
+  const { canMigrate, isVersioned } = replica.declaration;
+  const code: Code = {
+    version: replica.version,
+    hash: (machine as { readonly [CODE]?: string })[CODE] ?? "",
+    migratesInLog: (canMigrate && isVersioned) || undefined,
+  };
+  const writeBack = () => {
+    const change = replica.change();
+    if (change === undefined) return;
+    store.save(EMPTY_SAVE, change);
+    replica.writtenBack();
+  };
+  return { replica, versions, code, kinds, writeBack };
+}

@@ -1,0 +1,47 @@
+import { existsSync } from "node:fs";
+import { RaftError } from "../../../base/errors.ts";
+import { messageOf } from "../../../base/thrown.ts";
+import { importDefault, importDefaultClass } from "../../../machine/load.ts";
+import { type Catalog, readCatalog } from "../classes/catalog.ts";
+import type { Description } from "../classes/description.ts";
+import { Classes } from "../values/classes.ts";
+import type { SentDescriptions } from "./thread-protocol.ts";
+
+const JAVASCRIPT = /\.([cm]?)js$/;
+
+/** The URL of a module, or that of its TypeScript source if only that exists, as with `import "./shop.js"` under tsx. */
+export function withSource(href: string): string {
+  if (!href.startsWith("file:") || existsSync(new URL(href))) return href;
+  const source = href.replace(JAVASCRIPT, ".$1ts");
+  return [source, `${source}x`].find((candidate) => existsSync(new URL(candidate))) ?? href;
+}
+
+/** The classes that a module exports by default. @throws RaftError `ERR_MACHINE_MODULE` */
+export async function importCatalog(href: string, isMany: boolean, leftOut: readonly string[]): Promise<Catalog> {
+  return readCatalog(await (isMany ? importDefault : importDefaultClass)(href, leftOut), isMany);
+}
+
+/**
+ * Completes the descriptions that the module's thread sent. Arguments and results may be instances of the classes in
+ * `static classes`, so if there are any, the app's thread imports the module too.
+ * @throws RaftError `ERR_MACHINE_MODULE`
+ */
+export async function describeModule(
+  href: string,
+  isMany: boolean,
+  sent: SentDescriptions,
+): Promise<ReadonlyMap<string, Description>> {
+  let catalog: Catalog | undefined;
+  try {
+    if ([...sent.values()].some(({ hasClasses }) => hasClasses)) catalog = await importCatalog(href, isMany, []);
+  } catch (cause) {
+    const message = `the class lists \`classes\`, so the app's thread needs its module too: ${messageOf(cause)}`;
+    throw new RaftError("ERR_MACHINE_MODULE", message, { cause });
+  }
+  return new Map(
+    Array.from(sent, ([name, { hasClasses: _, ...description }]) => [
+      name,
+      { ...description, classes: catalog?.get(name)?.classes ?? new Classes() },
+    ]),
+  );
+}

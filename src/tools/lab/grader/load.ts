@@ -1,0 +1,121 @@
+import Module, { createRequire, register } from "node:module";
+import { sep } from "node:path";
+import { errorTagOf } from "../../../base/error-data.ts";
+import { RaftError } from "../../../base/errors.ts";
+import { isObject } from "../../../base/is-object.ts";
+import { asModule } from "../../../cluster/threads/loader.ts";
+import { importDefault } from "../../../machine/load.ts";
+import { findTsx } from "../../../machine/tsx.ts";
+import { hosts } from "../../testing/globals/host.ts";
+import type { SolutionClass } from "../../testing/lab-solution.ts";
+import type { SolutionFile } from "./failure.ts";
+import type { ServiceClasses } from "./kv/servers.ts";
+import { moduleHook } from "./real-work.ts";
+import type { Actor, Sandbox } from "./sandbox.ts";
+import { withLines } from "./solution-lines.ts";
+import { placeOfSyntaxError } from "./syntax-error.ts";
+
+type Found = { readonly url: string };
+type Hook = (name: string, context: { parentURL?: string }, next: (name: string, context: object) => Found) => unknown;
+type Exports = { readonly [name: string]: unknown; readonly default?: unknown };
+
+const { registerHooks } = Module as { registerHooks?: (hooks: { resolve?: Hook; load?: Hook }) => unknown };
+const { cache } = createRequire(import.meta.url);
+let loads = 0;
+/** The files that this thread has loaded before. */
+const known = new Set<string>();
+
+/**
+ * Evaluates a solution and its own files afresh, so that no run depends on the runs that its thread had before.
+ * @throws Error with a message for the student, if the file cannot be loaded or lacks the class.
+ */
+export async function loadSolution(href: string, sandbox: Sandbox): Promise<SolutionClass> {
+  const outer = (await loadModule(href, sandbox, "raft")).default;
+  const found = isObject(outer) && "default" in outer ? outer.default : outer;
+  if (isClass(found)) return found as SolutionClass;
+  throw new Error("Its default export is not a class. Write `export default class Raft`, or `module.exports = Raft`.");
+}
+
+/** Like {@link loadSolution}, for the service of lab 4. @param actor the server or clerk that gets this load to itself. */
+export async function loadService(href: string, sandbox: Sandbox, actor?: Actor): Promise<ServiceClasses> {
+  const exports = await loadModule(href, sandbox, "kv", actor);
+  const [Server, Clerk] = ["Server", "Clerk"].map((name) => {
+    const found: unknown = exports[name] ?? Object(exports.default)[name];
+    if (isClass(found)) return found;
+    const advice = `Write \`export class ${name}\`, or \`module.exports = { Server, Clerk }\`.`;
+    throw new Error(`It exports no class ${name}. ${advice}`);
+  });
+  return { Server, Clerk } as ServiceClasses;
+}
+
+function isClass(value: unknown): boolean {
+  return typeof value === "function" && value.prototype !== undefined;
+}
+
+async function loadModule(href: string, sandbox: Sandbox, file: SolutionFile, actor?: Actor): Promise<Exports> {
+  const isFirst = !known.has(href);
+  const load = async () => {
+    if (loads === 0) hookResolution();
+    if (isFirst) keepLoadersOutside();
+    for (const path of Object.keys(cache)) if (!path.includes("node_modules")) delete cache[path];
+    const url = `${href}?lab-run=${++loads}`;
+    const exports: Exports = await sandbox.load(() => import(/* @vite-ignore */ url), file, actor);
+    return { default: { exports } };
+  };
+  // The first import registers tsx, if the file is TypeScript and tsx is installed. Node.js alone fails on `export` in a
+  // CommonJS package.
+  const loading = isFirst ? importDefault(href, tsxFlags(), load) : load().then((one) => one.default);
+  known.add(href);
+  const loaded = await loading.catch(async (error: unknown) => {
+    throw new Error(await explain(href, error));
+  });
+  return (loaded as { exports: Exports }).exports;
+}
+
+/** Flags that ask for tsx. A submission without its own gets that of the working directory, or of flotilla's project. */
+function tsxFlags(): string[] {
+  const found = [process.cwd() + sep, import.meta.url].flatMap((near) => findTsx(near, []) ?? []);
+  return ["tsx", ...found].map((path) => `--import=${path}`);
+}
+
+/**
+ * Passes the query of a solution's URL on to the solution's own files, so that these are evaluated again too. This
+ * function is sent to the loader as text.
+ */
+function withRun(specifier: string, { parentURL = "" }, found: Found): Found {
+  const run = /[?&]lab-run=(\d+)/.exec(parentURL)?.[1];
+  const isOwn =
+    found.url.startsWith("file:") && !found.url.includes("/node_modules/") && !/^flotilla\b/.test(specifier);
+  if (run === undefined || !isOwn) return found;
+  const url = new URL(found.url);
+  url.searchParams.set("lab-run", run);
+  return { ...found, url: url.href };
+}
+
+/** Node.js 26 deprecates `register`, and 20 has nothing else. */
+function hookResolution(): void {
+  const resolve: Hook = (name, context, next) => withRun(name, context, moduleHook.onResolve(next(name, context)));
+  if (registerHooks) registerHooks({ resolve });
+  else register(asModule(`export const resolve = async (s, c, next) => (${withRun})(s, c, await next(s, c))`));
+}
+
+/**
+ * Runs the synchronous loaders that are registered so far outside the sandbox. tsx sets a timer when it misses its cache,
+ * which would otherwise count as the solution's, and make two runs with one seed differ.
+ */
+function keepLoadersOutside(): void {
+  registerHooks?.({ load: (url, context, next) => hosts.run(undefined, () => next(url, context)) });
+}
+
+/** Node's own error, with advice. `importDefault` wraps it in one that speaks of a state machine. */
+async function explain(href: string, error: unknown): Promise<string> {
+  const thrown = error instanceof RaftError ? error.cause : error;
+  const place = await placeOfSyntaxError(thrown, href, findTsx(href, tsxFlags()));
+  const cause = [withLines(thrown), ...place].join("\n");
+  if (/Unexpected token 'export'|import statement outside a module/.test(cause)) {
+    return `${cause}\nSet "type": "module" in package.json, or end the file's name with .mts or .mjs.`;
+  }
+  const isTypo = Object(thrown).code === "ERR_INVALID_TYPESCRIPT_SYNTAX";
+  if (errorTagOf(error) !== "needs-tsx" || isTypo) return cause;
+  return `${cause}\nIf this is TypeScript that Node ${process.versions.node} cannot load, install tsx: npm install --save-dev tsx`;
+}

@@ -1,0 +1,158 @@
+import { Supervisor } from "../../actors/supervisor.ts";
+import { RaftError } from "../../base/errors.ts";
+import type { PeerId } from "../../raft/message.ts";
+import { destroyDisk } from "./destroy-disk.ts";
+import { codeOf } from "./fault-code.ts";
+import type { ActiveFaults, Setup } from "./frame.ts";
+import type { HoldAction, ManualFault } from "./manual-fault.ts";
+import { ManualHold } from "./manual-hold.ts";
+import type { PageOptions } from "./options.ts";
+
+/** Executes the requests of the page's buttons on a cluster. */
+export class Controls {
+  readonly setup: Setup;
+  /** The peers whose disks were destroyed. */
+  readonly destroyed = new Set<PeerId>();
+  readonly #supervisor: Supervisor;
+  readonly #options: PageOptions;
+  readonly #inProgress = new Set<Promise<unknown>>();
+  readonly #disks = new Map<PeerId, ActiveFaults["disks"][number][1]>();
+  #hold: ManualHold | undefined;
+  #holdCount = 0;
+  #isDestroying = false;
+  #isLocked = false;
+
+  constructor(supervisor: Supervisor, options: PageOptions) {
+    this.#supervisor = supervisor;
+    this.#options = options;
+    this.setup = {
+      delayMs: options.delayMs ?? 0,
+      canSendCommands: options.sendCommand !== undefined,
+      canDestroyDisks: options.destroyDisks ?? Supervisor.isTemporary(supervisor),
+    };
+  }
+
+  /**
+   * Injects a fault. Resolves with the equivalent code once it is in effect.
+   * @throws RaftError as the supervisor's methods do, and `ERR_INVALID_OPTION` for what the options do not allow.
+   */
+  async inflict(fault: ManualFault): Promise<string> {
+    if (this.#isLocked) throw new RaftError("ERR_STOPPED", "the run is over, and the page only shows its end");
+    const done = fault.kind === "hold" ? this.#actOnHold(fault) : this.#inflict(fault).then(() => codeOf(fault));
+    this.#inProgress.add(done);
+    return done.finally(() => this.#inProgress.delete(done));
+  }
+
+  /** @throws RaftError `ERR_STOPPED` */
+  async activeFaults(): Promise<ActiveFaults> {
+    return { rule: await this.#supervisor.ruleOfAllLinks(), hold: this.#hold?.view, disks: [...this.#disks] };
+  }
+
+  /** Refuses all further requests, and releases the hold. Never rejects. */
+  async close(): Promise<void> {
+    this.#isLocked = true;
+    await this.#hold?.end("release").catch(() => {});
+  }
+
+  /** Closes, ends the page's disk faults, and resolves once the requests in progress have settled. */
+  async lock(): Promise<void> {
+    const repairs = [...this.#disks.keys()].map((peer) => this.#inflict({ kind: "disk", peer, disk: {} }));
+    await Promise.allSettled([this.close(), ...repairs, ...this.#inProgress]);
+  }
+
+  async #actOnHold(fault: HoldAction): Promise<string> {
+    if (fault.action !== "start") {
+      if (this.#hold === undefined) throw new RaftError("ERR_INVALID_OPTION", "the hold has ended");
+      return "message" in fault ? this.#hold.decide(fault) : this.#hold.end(fault.action);
+    }
+    if (this.#hold !== undefined) throw new RaftError("ERR_INVALID_OPTION", "the page has a hold: end that first");
+    this.#hold = new ManualHold(this.#supervisor.faults, fault.match, ++this.#holdCount, () => {
+      this.#hold = undefined;
+    });
+    return this.#hold.started;
+  }
+
+  async #inflict(fault: Exclude<ManualFault, HoldAction>): Promise<void> {
+    const supervisor = this.#supervisor;
+    const { faults } = supervisor;
+    switch (fault.kind) {
+      case "link":
+        return fault.blocked
+          ? faults.link(fault.from, fault.to, { blocked: true })
+          : this.#restore(fault.from, fault.to);
+      case "partition":
+        return faults.partition(...fault.groups);
+      case "all":
+        return this.#setRule(fault.rule);
+      case "disk":
+        return faults.disk(fault.peer, fault.disk).then(() => void this.#disks.set(fault.peer, fault.disk));
+      case "heal":
+        await faults.heal();
+        return this.slowDown();
+      case "command":
+        return this.#sendCommand();
+      case "add":
+        await supervisor.addPeer({ learner: fault.learner });
+        return;
+      case "promote":
+        return supervisor.promotePeer(fault.peer);
+      case "remove":
+        return supervisor.removePeer(fault.peer);
+      case "transfer":
+        await supervisor.transferLeadership(fault.peer);
+        return;
+      case "destroy":
+        return this.#destroy(fault.peer);
+      default:
+        return supervisor.peer(fault.peer)[fault.kind]();
+    }
+  }
+
+  /** Removes the rule of a link. @throws RaftError `ERR_INVALID_OPTION` if something else still blocks it. */
+  async #restore(from: PeerId, to: PeerId): Promise<void> {
+    const supervisor = this.#supervisor;
+    await supervisor.faults.link(from, to, {});
+    if (supervisor.links().find((link) => link.from === from && link.to === to)?.fault !== "blocked") return;
+    const cause = (await supervisor.ruleOfAllLinks()).blocked ? "the rule of all links" : "a partition or an isolation";
+    const message = `The link from ${from} to ${to} stays cut by ${cause}. "Heal the network" ends that.`;
+    throw new RaftError("ERR_INVALID_OPTION", message);
+  }
+
+  /** Applies the option `delayMs`. */
+  async slowDown(): Promise<void> {
+    if (this.setup.delayMs > 0) await this.#setRule({});
+  }
+
+  /** Sets the rule of all links. Its delay is added to the option `delayMs`. */
+  #setRule(rule: Extract<ManualFault, { kind: "all" }>["rule"]): Promise<void> {
+    const { faults } = this.#supervisor;
+    const { delayMs } = this.setup;
+    const [min, max] = rule.delayMs ?? [0, 0];
+    const slowed = delayMs === 0 ? rule : { ...rule, delayMs: [min + delayMs, max + delayMs] };
+    return faults.all(slowed as Parameters<typeof faults.all>[0]);
+  }
+
+  async #destroy(id: PeerId): Promise<void> {
+    if (!this.setup.canDestroyDisks) {
+      throw new RaftError("ERR_INVALID_OPTION", "this page destroys no disks: open it with destroyDisks: true");
+    }
+    if (this.#isDestroying) throw new RaftError("ERR_MEMBERSHIP", "another disk is being destroyed: wait for that");
+    this.#isDestroying = true;
+    try {
+      await destroyDisk(this.#supervisor, id, () => this.destroyed.add(id));
+    } finally {
+      this.#isDestroying = false;
+    }
+  }
+
+  async #sendCommand(): Promise<void> {
+    const { sendCommand } = this.#options;
+    if (sendCommand === undefined) {
+      throw new RaftError(
+        "ERR_INVALID_OPTION",
+        "this page has no command to send: open it with the option sendCommand",
+      );
+    }
+    await sendCommand();
+  }
+}

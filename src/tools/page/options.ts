@@ -1,0 +1,40 @@
+import * as v from "valibot";
+import { lenientOptions, type Warn } from "../../base/option-names.ts";
+import { integerIn } from "../../base/option-types.ts";
+import { numberOf, numberThat, parseStrictly } from "../../cluster/options/parse-strictly.ts";
+
+/** The options of `openPage`. */
+export interface PageOptions {
+  /** The port to listen on at 127.0.0.1, from 0 to 65535. Default: 0, which picks a free port. */
+  readonly port?: number | undefined;
+  /**
+   * Slow motion: delays every message between peers by this many milliseconds, up to 60,000, and draws it in flight.
+   * Healing the network on the page keeps the delay. The cluster's `electionMs` must be several times as long, and
+   * heartbeats are drawn only if it has `trace: true`. Default 0.
+   */
+  readonly delayMs?: number | undefined;
+  /** Proposes one command, when the button "Send a command" is clicked. Default: there is no such button. */
+  readonly sendCommand?: (() => Promise<unknown>) | undefined;
+  /**
+   * Whether the page may delete a peer's store. It never deletes one that the majority needs. Default: only if the
+   * cluster was started without a directory.
+   */
+  readonly destroyDisks?: boolean | undefined;
+}
+
+const MAX_DELAY_MS = 60_000;
+
+const schema = v.object({
+  port: v.optional(numberOf(integerIn(0, 65_535))),
+  delayMs: v.optional(numberThat((ms) => ms >= 0 && ms <= MAX_DELAY_MS, `milliseconds from 0 to ${MAX_DELAY_MS}`)),
+  destroyDisks: v.optional(v.boolean("true or false")),
+  sendCommand: v.optional(v.function("a function")),
+});
+
+const NAMES = lenientOptions<PageOptions>("openPage: ", schema.entries);
+
+/** @throws RaftError `ERR_INVALID_OPTION` */
+export function checkPageOptions(options: PageOptions, warn: Warn): void {
+  NAMES.check(options, warn);
+  parseStrictly(schema, options);
+}

@@ -1,0 +1,21 @@
+import { RaftError } from "../../base/errors.ts";
+import { invalidOption } from "../../base/invalid-option.ts";
+import { intendedName } from "../../base/misspelling.ts";
+import type { TraceLevel } from "../../cluster/options/settings.ts";
+
+/**
+ * Validates `compareResults`, the option of a test's cluster that a supervisor does not know.
+ * @param others the remaining options, among which it may be misspelt.
+ * @throws RaftError `ERR_INVALID_OPTION`
+ */
+export function checkCompareResults(value: unknown, others: object): void {
+  if (typeof value !== "boolean") throw invalidOption("compareResults", "true or false", value);
+  const misspelt = Object.keys(others).find((name) => intendedName(name, ["compareResults"]));
+  if (misspelt === undefined) return;
+  throw new RaftError("ERR_INVALID_OPTION", `${misspelt}: no such option: did you mean compareResults?`);
+}
+
+/** What the peers of a test cluster trace. Results that are compared are part of the `applied` events. */
+export function traceFor(wanted: TraceLevel, compareResults: boolean): TraceLevel {
+  return compareResults && wanted === "applied" ? "results" : wanted;
+}

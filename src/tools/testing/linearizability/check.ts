@@ -1,0 +1,294 @@
+import { availableParallelism } from "node:os";
+import { RaftError } from "../../../base/errors.ts";
+import { lenientOptions } from "../../../base/option-names.ts";
+import { FUNCTION, integerIn, numberIn, optionType, SIGNAL } from "../../../base/option-types.ts";
+import { processWarning } from "../../../base/process-warning.ts";
+import { nextIteration } from "../../../timers.ts";
+import { checkArgument, HISTORY } from "../arguments.ts";
+import type { Operation } from "../history.ts";
+import { hasCopiedInstance, withOriginals } from "../history-version.ts";
+import { inspectShort } from "../inspect-short.ts";
+import { forSearch, warnOfMistakenStates } from "./custom-model.ts";
+import { checkSupported } from "./missing-operation.ts";
+import type { Model } from "./model.ts";
+import { isBuiltIn } from "./models.ts";
+import { checkPartition, type Exhausted, type Limits, now, type PartitionResult } from "./partition.ts";
+import type { Task } from "./worker.ts";
+
+const MODEL = optionType("a model with the functions init and step, such as keyValueModel", (model) =>
+  [Object(model).init, Object(model).step].every(FUNCTION.accepts),
+);
+const CHECK = lenientOptions<CheckOptions>("checkLinearizable: ", {
+  timeoutMs: numberIn("a number of 0 or more", 0),
+  maxSteps: numberIn("a number of 0 or more", 0),
+  threads: integerIn(0, Number.MAX_SAFE_INTEGER, "a whole number of 0 or more"),
+  signal: SIGNAL,
+});
+
+/** Options of {@link checkLinearizable}. */
+export interface CheckOptions {
+  /** The time limit, in milliseconds. Partitions that are not decided by then are undecided. Default: no limit. */
+  readonly timeoutMs?: number;
+  /**
+   * The maximum number of model steps to try per partition. Unlike `timeoutMs`, it gives the same verdict on every
+   * machine. Default: no limit.
+   */
+  readonly maxSteps?: number;
+  /**
+   * How many threads to start for the check. With 0, the calling thread does all the work. Default: the calling thread
+   * works alone for a second, which decides most histories; then one thread per core decides the rest. A custom model
+   * always runs in the calling thread, and yields to the event loop every 10 ms.
+   */
+  readonly threads?: number;
+  /** Aborts the check. The promise then rejects with the signal's reason. */
+  readonly signal?: AbortSignal;
+}
+
+/** A partition whose history is not linearizable: no order of its operations explains all results. */
+export interface Violation<Input = unknown, Output = unknown> {
+  /** The name of the partition. Undefined if the model has no partitions. */
+  readonly partition: string | undefined;
+  /**
+   * The shortest prefix of the partition's history that is already illegal. It ends when `culprit` returns, and
+   * contains all operations called by then.
+   */
+  readonly prefix: readonly Operation<Input, Output>[];
+  /** How many operations of the prefix had returned by its end. The others may or may not have taken effect. */
+  readonly completed: number;
+  /** The operation of the prefix that returns last. Without its result, the prefix is legal. */
+  readonly culprit: Operation<Input, Output>;
+  /** The longest legal order of operations that the search found in the prefix. */
+  readonly order: readonly Operation<Input, Output>[];
+  /** The state after that order, as text. */
+  readonly state: string;
+  /** False if the check reached a limit before it was certain that no shorter prefix is illegal. */
+  readonly isShortest: boolean;
+}
+
+/** The verdict on a history, and how much work it took. */
+export type CheckResult<Input = unknown, Output = unknown> = {
+  /** How many operations were checked: all but the failed ones. */
+  readonly operations: number;
+  readonly partitions: number;
+  /** How many steps of the model were tried. */
+  readonly steps: number;
+} & (
+  | { readonly verdict: "ok" }
+  /**
+   * One violation for each illegal partition, in the order in which their culprits returned. Other partitions may be
+   * undecided.
+   */
+  | { readonly verdict: "illegal"; readonly violations: readonly Violation<Input, Output>[] }
+  /** No partition was found to be illegal, but these could not be decided. */
+  | {
+      readonly verdict: "undecided";
+      readonly undecided: readonly { readonly partition: string | undefined; readonly reason: Exhausted }[];
+    }
+);
+
+interface Partition<Input, Output> {
+  readonly name: string | undefined;
+  readonly operations: Operation<Input, Output>[];
+}
+
+/** How long the calling thread works alone. Shorter checks do not justify the cost of starting threads. */
+const ALONE_MS = 1_000;
+/** The number of tasks per thread, so that threads that finish early can take over work from slower ones. */
+const TASKS_PER_THREAD = 8;
+/** How long the check blocks the calling thread before it yields to the event loop. */
+const SLICE_MS = 10;
+
+/**
+ * Decides whether a history is linearizable (Herlihy & Wing, 1990): whether each operation can be assigned one instant
+ * between its call and its return, such that `model` gives the same results in that order. An operation of unknown
+ * outcome may have taken effect at any time after its call, or never. A failed operation never took effect.
+ *
+ * The search is that of Wing & Gong with Lowe's memoisation, one partition at a time. It can take exponential time, so
+ * set a limit if anything waits for the verdict. "Undecided" in docs/guides/checking.md says what makes a history
+ * easier to decide.
+ *
+ * @throws RaftError `ERR_INVALID_HISTORY` for a malformed operation, or one that a built-in model lacks, whatever its
+ * outcome; `ERR_INVALID_OPTION` for an invalid option; and whatever the model throws.
+ */
+export async function checkLinearizable<State, Input, Output>(
+  history: Iterable<Operation<Input, Output>>,
+  model: Model<State, Input, Output>,
+  options: CheckOptions = {},
+): Promise<CheckResult<Input, Output>> {
+  CHECK.check(options, processWarning);
+  checkArgument("checkLinearizable: history", history, HISTORY);
+  checkArgument("checkLinearizable: model", model, MODEL);
+  const operations = [...history];
+  try {
+    const result = await decide(operations, model, options);
+    if (
+      result.verdict === "illegal" &&
+      operations.some(({ input, output }) => [input, output].some(hasCopiedInstance))
+    ) {
+      const message = "checkLinearizable: instances changed after they were recorded, so the model saw copies";
+      const advice = "If it relies on their identity, as with === or a WeakMap, record ids or plain data instead";
+      processWarning(new RaftError("ERR_INVALID_HISTORY", `${message}. ${advice}.`));
+    }
+    return result;
+  } catch (error) {
+    // Reading a private field of a copy throws a TypeError. One with another cause is thrown again.
+    if (!(error instanceof TypeError)) throw error;
+    const live = operations.map((op) => ({ ...op, input: withOriginals(op.input), output: withOriginals(op.output) }));
+    const result = await decide(live, model, options);
+    const message = "checkLinearizable: the model saw changed instances as they are now, as it failed on their copies";
+    processWarning(new RaftError("ERR_INVALID_HISTORY", `${message} (${error.message}). Record plain data instead.`));
+    return result;
+  }
+}
+
+async function decide<State, I, O>(history: Operation<I, O>[], model: Model<State, I, O>, options: CheckOptions) {
+  const { signal } = options;
+  signal?.throwIfAborted();
+  const limits = {
+    deadline: now() + (options.timeoutMs ?? Number.POSITIVE_INFINITY),
+    maxSteps: options.maxSteps ?? Number.POSITIVE_INFINITY,
+  };
+  const partitions = split(history, model);
+  const threads = threadsFor(model, options.threads);
+  const aloneMs = threads === 0 ? Number.POSITIVE_INFINITY : options.threads === undefined ? ALONE_MS : 0;
+  const untypedModel = model as Model<unknown, I, O>;
+  const returned = new Set<unknown>();
+  const searched = isBuiltIn(model as Model<never, never, never>) ? untypedModel : forSearch(untypedModel, returned);
+  const results = await checkHere(partitions, searched, limits, { signal, until: now() + aloneMs }).finally(() =>
+    warnOfMistakenStates(untypedModel, returned),
+  );
+  const rest = partitions.slice(results.length);
+  if (rest.length > 0) results.push(...(await checkInPool(rest, model.name, limits, threads, signal)));
+  return conclude(partitions, results);
+}
+
+function threadsFor(model: object, wanted: number | undefined): number {
+  if (!isBuiltIn(model as Model<never, never, never>)) return 0;
+  return wanted ?? availableParallelism();
+}
+
+/** Divides a history into partitions, in the order of their first operations. Leaves out failed operations. */
+function split<State, Input, Output>(
+  history: Iterable<Operation<Input, Output>>,
+  model: Model<State, Input, Output>,
+): readonly Partition<Input, Output>[] {
+  const partitions = new Map<string | undefined, Partition<Input, Output>>();
+  const tried = new Set<unknown>();
+  let at = 0;
+  for (const operation of history) {
+    checkOperation(operation, at++);
+    const { input } = operation;
+    const op = (input as { readonly op?: unknown } | undefined)?.op;
+    if (!tried.has(op)) checkSupported(model, input);
+    tried.add(op);
+    if (operation.outcome === "failed") continue;
+    const name = model.partition?.(input);
+    const known = partitions.get(name);
+    if (known === undefined) partitions.set(name, { name, operations: [operation] });
+    else known.operations.push(operation);
+  }
+  return [...partitions.values()];
+}
+
+function checkOperation({ call, return: end, outcome }: Operation<unknown, unknown>, at: number): void {
+  const fail = (message: string) => {
+    throw new RaftError("ERR_INVALID_HISTORY", `operation ${at}: ${message}`);
+  };
+  if (!["ok", "failed", "unknown"].includes(outcome)) {
+    fail(`outcome: expected ok, failed or unknown, got ${inspectShort(outcome)}`);
+  }
+  if (!Number.isFinite(call)) fail(`call: expected a number of nanoseconds, got ${inspectShort(call)}`);
+  if (end === undefined && outcome === "ok") fail("return: missing, but its outcome is ok");
+  if (end !== undefined && !(end >= call)) fail(`return: expected ${call} or later, got ${inspectShort(end)}`);
+}
+
+/**
+ * Decides partitions in this thread, sequentially, until the time `until`.
+ * @returns the results of those that were decided.
+ */
+async function checkHere<Input, Output>(
+  partitions: readonly Partition<Input, Output>[],
+  model: Model<unknown, Input, Output>,
+  limits: Limits,
+  { signal, until }: { readonly signal: AbortSignal | undefined; readonly until: number },
+): Promise<PartitionResult[]> {
+  const results: PartitionResult[] = [];
+  let sliceBegan = now();
+  for (const { operations } of partitions) {
+    if (now() >= until) break;
+    const checking = checkPartition(operations, model, limits);
+    let step = checking.next();
+    while (step.done !== true) {
+      if (now() >= until) return results;
+      if (now() - sliceBegan > SLICE_MS) {
+        await nextIteration();
+        signal?.throwIfAborted();
+        sliceBegan = now();
+      }
+      step = checking.next();
+    }
+    results.push(step.value);
+  }
+  return results;
+}
+
+/** Decides partitions in a pool of threads. @returns their results, in the same order. */
+async function checkInPool(
+  partitions: readonly Partition<unknown, unknown>[],
+  name: string,
+  limits: Limits,
+  threads: number,
+  signal: AbortSignal | undefined,
+): Promise<readonly PartitionResult[]> {
+  // Most checks need no threads, so the pool's module is loaded only here.
+  const { startPool } = await import("../../../cluster/threads/pool.ts");
+  const needed = Math.min(threads, partitions.length);
+  const pool = startPool<Task, PartitionResult[]>("tools/testing/linearizability/worker", needed);
+  try {
+    const size = Math.ceil(partitions.length / (needed * TASKS_PER_THREAD));
+    const tasks = Array.from({ length: Math.ceil(partitions.length / size) }, (_, at) =>
+      partitions.slice(at * size, (at + 1) * size).map(({ operations }) => operations),
+    );
+    const results = await Promise.all(tasks.map((task) => pool.run({ name, partitions: task, limits }, signal)));
+    return results.flat();
+  } catch (error) {
+    signal?.throwIfAborted();
+    throw error;
+  } finally {
+    await pool.destroy();
+  }
+}
+
+function conclude<Input, Output>(
+  partitions: readonly Partition<Input, Output>[],
+  results: readonly PartitionResult[],
+): CheckResult<Input, Output> {
+  const violations: Violation<Input, Output>[] = [];
+  const undecided: { partition: string | undefined; reason: Exhausted }[] = [];
+  let operations = 0;
+  let steps = 0;
+  partitions.forEach((partition, at) => {
+    const result = results[at];
+    operations += partition.operations.length;
+    steps += result?.steps ?? 0;
+    if (result?.verdict === "undecided") undecided.push({ partition: partition.name, reason: result.reason });
+    if (result?.verdict !== "illegal") return;
+    const { prefix } = result;
+    const pick = (picked: readonly number[]) => picked.flatMap((at) => partition.operations[at] ?? []);
+    const [culprit] = pick([prefix.culprit]);
+    if (culprit === undefined) return;
+    violations.push({
+      partition: partition.name,
+      prefix: pick(prefix.operations),
+      completed: prefix.completed,
+      culprit,
+      order: pick(prefix.order),
+      state: prefix.state,
+      isShortest: prefix.isShortest,
+    });
+  });
+  const counts = { operations, partitions: partitions.length, steps };
+  violations.sort((one, other) => (one.culprit.return ?? 0) - (other.culprit.return ?? 0));
+  if (violations.length > 0) return { verdict: "illegal", ...counts, violations };
+  return undecided.length > 0 ? { verdict: "undecided", ...counts, undecided } : { verdict: "ok", ...counts };
+}

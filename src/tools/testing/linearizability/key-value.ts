@@ -1,0 +1,320 @@
+import { lowerBound } from "../../../base/binary-search.ts";
+import { RaftError } from "../../../base/errors.ts";
+import { isObject } from "../../../base/is-object.ts";
+import type { KeyValueWrite } from "../../../cluster/kv/map/key-value-types.ts";
+import { inspectShort } from "../inspect-short.ts";
+import { MissingOperation } from "./missing-operation.ts";
+import { type Model, type ModelOperation, type NarrowModel, type OrUnknown, UNKNOWN } from "./model.ts";
+import { valueKey } from "./value-key.ts";
+
+/** An operation on one key: a command of the key-value map, or an `entry`, which reads value and version. */
+export type KeyValueInput = KeyValueWrite | { readonly op: "entry"; readonly key: string };
+
+/**
+ * The output of an operation on a key:
+ * - `get`: the value; null or undefined if the key is absent.
+ * - `entry`: an object with `value` and `version`; null or undefined if the key is absent.
+ * - `cas`: an object with the boolean `swapped`. If that is false, it may also have the `value` that was found instead.
+ * - `set`: an object with the boolean `ok`, and optionally the key's `version` afterwards.
+ * - `put`, `append`, `delete`: the model ignores the output.
+ */
+export type KeyValueOutput = unknown;
+
+type Operation = ModelOperation<KeyValueInput, KeyValueOutput>;
+
+/** The state of one key. */
+interface Cell {
+  /** Null if the key is absent. */
+  readonly value: unknown;
+  /** How often the key was written since it was created; 0 if it is absent. */
+  readonly version: number;
+}
+
+const ABSENT: Cell = { version: 0, value: null };
+
+/**
+ * The model of flotilla's built-in key-value map. Each key is a partition. Null means an absent key, as in JSON, so no
+ * value is null.
+ *
+ * As in the map, an `append` to an absent key creates it, and an `append` to anything but a string fails. A `set` whose
+ * version differs from the key's changes nothing. A deleted key restarts at version 1.
+ */
+export const keyValueModel: Model<Cell, KeyValueInput, KeyValueOutput> = {
+  name: "key-value",
+  init: () => ABSENT,
+  step: (cell, input, output) => stepCell(cell, input, output, Number.POSITIVE_INFINITY),
+  partition: ({ key }) => key,
+  stateKey: cellKey,
+  describe: describeKeyValue,
+  narrow: narrowKeyValue,
+};
+
+/** A model of this file, or one derived from it, whose keys begin with a value. Null stands for none. */
+export function beginningWith<State, Input, Output>(model: Model<State, Input, Output>, value: unknown): typeof model {
+  // Only a built-in model is checked on several threads.
+  if (value === null || value === undefined) return model;
+  const init = () => ({ value, version: 1 }) as State;
+  return { ...model, init, narrow: (operations) => ({ ...(model.narrow?.(operations) ?? model), init }) };
+}
+
+function cellKey({ value, version }: Cell): string {
+  return `${version} ${value instanceof Unseen ? `unseen ${value.isText}` : valueKey(value)}`;
+}
+
+/** Whether the value of a key equals a value in the history. An {@link Unseen} value never does. */
+function isSame(one: unknown, other: unknown): boolean {
+  if (one instanceof Unseen) return false;
+  return one === other || valueKey(one ?? null) === valueKey(other ?? null);
+}
+
+/** What a `cas` found instead of the expected value: null for an absent key, undefined if its output does not say. */
+function seenInstead(output: object): unknown {
+  return "value" in output ? (output.value ?? null) : undefined;
+}
+
+function isSwapped(output: unknown): boolean {
+  if (isObject(output) && "swapped" in output && typeof output.swapped === "boolean") return output.swapped;
+  throw unexpected("cas", "{ swapped: true }", output);
+}
+
+/** The output of a `set`. Its version is undefined if the history does not have it. */
+function seenSet(output: unknown): { readonly ok: boolean; readonly version: number | undefined } {
+  if (isObject(output) && "ok" in output && typeof output.ok === "boolean") {
+    const { ok, version } = output as { readonly ok: boolean; readonly version?: unknown };
+    if (version === undefined || isVersion(version)) return { ok, version };
+  }
+  throw unexpected("set", "{ ok: true, version: 1 }", output);
+}
+
+function seenEntry(output: unknown): Cell {
+  if (output === null || output === undefined) return ABSENT;
+  if (isObject(output) && "value" in output && "version" in output && isVersion(output.version)) {
+    return { value: output.value ?? null, version: output.version };
+  }
+  throw unexpected("entry", '{ value: "v", version: 1 }', output);
+}
+
+function unexpected(op: string, example: string, output: unknown): RaftError {
+  const message = `${op}: expected an output such as ${example}, got ${inspectShort(output)}`;
+  return new RaftError("ERR_INVALID_HISTORY", message);
+}
+
+function isVersion(value: unknown): value is number {
+  return Number.isSafeInteger(value) && (value as number) >= 0;
+}
+
+function written(value: unknown): unknown {
+  if (value !== null && value !== undefined) return value;
+  throw new RaftError("ERR_INVALID_HISTORY", "expected a value to write, got null, which stands for an absent key");
+}
+
+/**
+ * The state of a key after an operation; undefined if the operation cannot have had this output.
+ * @param cap the highest version that is distinguished: it also stands for all higher ones.
+ */
+function stepCell(cell: Cell, input: KeyValueInput, output: OrUnknown<KeyValueOutput>, cap: number): Cell | undefined {
+  const { value, version } = cell;
+  const put = (next: unknown): Cell => ({ version: Math.min(version + 1, cap), value: next });
+  switch (input.op) {
+    case "get":
+      return output === UNKNOWN || isSame(value, output) ? cell : undefined;
+    case "entry": {
+      if (output === UNKNOWN) return cell;
+      const seen = seenEntry(output);
+      return version === seen.version && isSame(value, seen.value) ? cell : undefined;
+    }
+    case "put":
+      return put(written(input.value));
+    case "set": {
+      const fits = input.version === undefined || input.version === version;
+      const next = fits ? put(written(input.value)) : cell;
+      if (output === UNKNOWN) return next;
+      const seen = seenSet(output);
+      return seen.ok === fits && (seen.version ?? next.version) === next.version ? next : undefined;
+    }
+    case "append":
+      if (value === null) return put(input.value);
+      if (typeof value === "string") return put(value + input.value);
+      if (value instanceof Unseen && value.isText) return put(value);
+      return output === UNKNOWN ? cell : undefined;
+    case "delete":
+      return ABSENT;
+    case "cas": {
+      const swaps = isSame(value, input.expected);
+      const next = swaps ? put(written(input.value)) : cell;
+      if (output === UNKNOWN) return next;
+      if (swaps !== isSwapped(output)) return undefined;
+      const instead = seenInstead(output as object);
+      return swaps || instead === undefined || isSame(value, instead) ? next : undefined;
+    }
+    default:
+      throw new MissingOperation("key-value", input);
+  }
+}
+
+/**
+ * Stands for all strings, or for all other values, that the history does not mention and that no `append` can turn into
+ * one that it does.
+ */
+class Unseen {
+  readonly isText: boolean;
+  constructor(isText: boolean) {
+    this.isText = isText;
+  }
+}
+
+/**
+ * Merges states that the operations of a partition cannot distinguish, so that the search has fewer to try.
+ *
+ * A string only grows at its end, or is replaced. So if a key's value is not a prefix of any string that the history
+ * reads or expects, the exact value does not matter: the same operations will succeed and fail. All such values form
+ * one state. Of the many orders in which appends of unknown outcome may have run, the search then tries only those that
+ * can explain what was read.
+ *
+ * A version only grows until the key is deleted. So all versions above the highest that the history reads or expects
+ * are equivalent. If the history mentions no version, all versions are.
+ */
+function narrowKeyValue(operations: readonly Operation[]): NarrowModel<KeyValueInput, KeyValueOutput> {
+  const { texts, others, highestVersion, needsUnseen } = survey(operations);
+  const cap = highestVersion + 1;
+  const unseenText = new Unseen(true);
+  const unseenOther = new Unseen(false);
+
+  const fold = (value: unknown): unknown => {
+    if (value === null || value === undefined || value instanceof Unseen) return value;
+    if (typeof value === "string") return beginsOneOf(texts, value) ? value : unseenText;
+    return others.has(valueKey(value)) ? value : unseenOther;
+  };
+  return {
+    ...keyValueModel,
+    step(state, input, output) {
+      const next = stepCell(state as Cell, input, output, cap);
+      if (next === undefined) return undefined;
+      const value = fold(next.value);
+      // A write that may never have taken effect, and whose value no operation needs, is not worth trying.
+      if (output === UNKNOWN && value instanceof Unseen && !needsUnseen) return undefined;
+      return value === next.value ? next : { value, version: next.version };
+    },
+    stateKey: (state) => cellKey(state as Cell),
+    effectKey(input) {
+      const { op } = input;
+      if (op === "get" || op === "entry") return undefined;
+      if (op === "delete") return op;
+      if (op === "append") {
+        if (texts.some((text) => text.includes(input.value))) return `append ${valueKey(input.value)}`;
+        return needsUnseen ? "append unseen" : undefined;
+      }
+      const value = fold(input.value);
+      if (value instanceof Unseen && !needsUnseen) return undefined;
+      const after = cellKey({ value, version: 0 });
+      if (op === "cas") return `cas ${valueKey(input.expected ?? null)} ${after}`;
+      return op === "set" && input.version !== undefined ? `set ${input.version} ${after}` : `put ${after}`;
+    },
+  };
+}
+
+interface Survey {
+  /** All strings that are read or expected, sorted by UTF-16 unit. */
+  readonly texts: readonly string[];
+  /** The `valueKey` of all other values that are read or expected. */
+  readonly others: ReadonlySet<string>;
+  /** The highest version that is read, reported or expected; 0 if there is none. */
+  readonly highestVersion: number;
+  /** Whether an unseen value may be needed to explain an output that no absent key and no known string explains. */
+  readonly needsUnseen: boolean;
+}
+
+function survey(operations: readonly Operation[]): Survey {
+  const texts = new Set<string>();
+  const others = new Set<string>();
+  let hasSilentCas = false;
+  let hasAppends = false;
+  let writesNonStrings = false;
+  let hasVersions = false;
+  let highestVersion = 0;
+  const see = (value: unknown) => {
+    if (typeof value === "string") texts.add(value);
+    else if (value !== null && value !== undefined) others.add(valueKey(value));
+  };
+  const seeVersion = (version: number | undefined) => {
+    if (version === undefined) return;
+    if (!isVersion(version)) {
+      const message = `set: version: expected a whole number, 0 for an absent key, got ${inspectShort(version)}`;
+      throw new RaftError("ERR_INVALID_HISTORY", message);
+    }
+    hasVersions = true;
+    highestVersion = Math.max(highestVersion, version);
+  };
+  for (const { input, output } of operations) {
+    switch (input.op) {
+      case "get":
+        if (output !== UNKNOWN) see(output);
+        break;
+      case "entry":
+        if (output === UNKNOWN) break;
+        see(seenEntry(output).value);
+        seeVersion(seenEntry(output).version);
+        break;
+      case "cas": {
+        see(input.expected);
+        if (output === UNKNOWN || isSwapped(output)) break;
+        const instead = seenInstead(output as object);
+        see(instead);
+        hasSilentCas ||= instead === undefined;
+        break;
+      }
+      case "set":
+        seeVersion(input.version);
+        if (output !== UNKNOWN) seeVersion(seenSet(output).version);
+        break;
+      case "append":
+        hasAppends = true;
+        break;
+      default:
+    }
+    const writes = input.op === "put" || input.op === "set" || input.op === "cas";
+    if (writes && typeof input.value !== "string") writesNonStrings = true;
+  }
+  // An unseen write may explain a version, a `cas` that failed without saying what it found, and an `append` that
+  // succeeded, since that needs a string and not, say, a number.
+  const needsUnseen = hasVersions || hasSilentCas || (hasAppends && writesNonStrings);
+  return { texts: [...texts].sort(), others, highestVersion, needsUnseen };
+}
+
+/** Whether a string of `sorted` begins with `text`. If any does, so does the first one that is not less than `text`. */
+function beginsOneOf(sorted: readonly string[], text: string): boolean {
+  return sorted[lowerBound(sorted, text)]?.startsWith(text) === true;
+}
+
+function describeKeyValue(input: KeyValueInput, output: OrUnknown<KeyValueOutput>): string {
+  const { op, key } = input;
+  const show = (value: unknown) => (value === null || value === undefined ? "absent" : inspectShort(value));
+  switch (op) {
+    case "get":
+      return `get ${key}${output === UNKNOWN ? "" : ` → ${show(output)}`}`;
+    case "entry": {
+      if (output === UNKNOWN) return `get ${key}`;
+      const { value, version } = seenEntry(output);
+      return `get ${key} → ${show(value)}, version ${version}`;
+    }
+    case "put":
+    case "append":
+      return `${op} ${key} ${show(input.value)}`;
+    case "set": {
+      const at = input.version === undefined ? "" : ` at version ${input.version}`;
+      const text = `set ${key} ${show(input.value)}${at}`;
+      if (output === UNKNOWN) return text;
+      const { ok, version } = seenSet(output);
+      return `${text} → ${ok ? "done" : "not done"}${version === undefined ? "" : `, version ${version}`}`;
+    }
+    case "cas": {
+      const text = `cas ${key} ${show(input.expected)} to ${show(input.value)}`;
+      if (output === UNKNOWN) return text;
+      if (isSwapped(output)) return `${text} → done`;
+      const instead = seenInstead(output as object);
+      return `${text} → not done${instead === undefined ? "" : `, found ${show(instead)}`}`;
+    }
+    default:
+      return `${op} ${key}`;
+  }
+}

@@ -1,0 +1,81 @@
+import { printed } from "../../../../base/thrown.ts";
+
+/** The names of the simulator's checks. docs/reference/simulator.md describes what is checked. */
+export type CheckName =
+  | "election safety"
+  | "one vote a term"
+  | "asks before it campaigns"
+  | "only voters campaign"
+  | "configuration follows the log"
+  | "one change at a time"
+  | "valid members"
+  | "log matching"
+  | "leader append-only"
+  | "leader completeness"
+  | "state-machine safety"
+  | "committed on a majority"
+  | "never goes back"
+  | "persist before you answer"
+  | "acknowledged stays"
+  | "what was saved is there"
+  | "each entry once"
+  | "each call once"
+  | "instance equals its rows"
+  | "timers are never early"
+  | "tasks follow their calls"
+  | "task keys are unique"
+  | "only a valid lease counts"
+  | "attempts follow the policy"
+  | "groups run in order"
+  | "handlers do not overlap"
+  | "each callback once"
+  | "equal state"
+  | "equal results"
+  | "equal answers"
+  | "bounded memory"
+  | "lease"
+  | "stands by its leader"
+  | "steps down without a majority"
+  | "sleeps when idle"
+  | "wakes for a call"
+  | "real-time order"
+  | "replies are true"
+  | "linearizability"
+  | "liveness"
+  | "catching up"
+  | "every call returns"
+  | "no crash of the code"
+  | "the machine's own check"
+  | "invariant"
+  | "determinism"
+  | "conformance";
+
+/** A call that a model does not allow. */
+export interface RejectedCall {
+  readonly kind: "command" | "query";
+  /** The entry of the command, or the last entry before the query. */
+  readonly entry: number;
+}
+
+/** A failed check. */
+export class Violation extends Error {
+  override readonly name = "Violation";
+  readonly check: CheckName;
+  readonly rejected?: RejectedCall;
+
+  constructor(check: CheckName, message: string, rejected?: RejectedCall) {
+    super(message);
+    this.check = check;
+    if (rejected !== undefined) this.rejected = rejected;
+  }
+}
+
+/** The violation for an uncaught exception or an unhandled rejection. */
+export function unhandledError(error: unknown): Violation {
+  return new Violation("no crash of the code", `an unhandled error would end a real thread: ${printed(error)}`);
+}
+
+/** @throws Violation unless `condition` holds. */
+export function expectThat(condition: boolean, check: CheckName, message: () => string): asserts condition {
+  if (!condition) throw new Violation(check, message());
+}

@@ -1,0 +1,292 @@
+import { availableParallelism } from "node:os";
+import { types } from "node:util";
+import * as v from "valibot";
+import { invalidOption } from "../../../base/invalid-option.ts";
+import { isUrl } from "../../../base/local-path.ts";
+import { lenientOptions } from "../../../base/option-names.ts";
+import { BOOLEAN, FLAG, FUNCTION, integerIn, isOn, numberIn, SIGNAL, tolerant } from "../../../base/option-types.ts";
+import { periodOf } from "../../../base/parse-time.ts";
+import { processWarning } from "../../../base/process-warning.ts";
+import { parseStrictly } from "../../../cluster/options/parse-strictly.ts";
+import { machineModule } from "../../../cluster/options/schema.ts";
+import type { MachineSpec } from "../../../machine/load.ts";
+import { checkArgument, LIST } from "../arguments.ts";
+import { addCounts, type CallCounts, noCalls, warningsOfErrors } from "./call-counts.ts";
+import type { SimulationFailure } from "./investigate.ts";
+import type { RunResult } from "./run.ts";
+import { createRunner } from "./runner.ts";
+import { SeedSearch } from "./seed-search.ts";
+import type { Reduction } from "./shrink.ts";
+
+// `seed` is an option of `spawnCluster` and `drawNemesis`, which also take `peers`.
+const MAX_SEED = 2 ** 32 - 1;
+/** A day. */
+const MAX_MS = 86_400_000;
+const MAX_DATE = Date.UTC(9_999, 0);
+
+const SIMULATE = lenientOptions<SimulateOptions>(
+  "simulate: ",
+  {
+    seeds: { ...LIST, expected: "[first, last]" },
+    machine: true,
+    forMs: numberIn(`a number of milliseconds from 1 to ${MAX_MS}`, 1, MAX_MS),
+    peers: integerIn(1, 7),
+    conformance: FLAG,
+    compareResults: BOOLEAN,
+    traceLines: integerIn(1, 1_000_000),
+    quiesce: FLAG,
+    threads: integerIn(0, 1_024),
+    stuckMs: integerIn(0, MAX_MS),
+    maxFailures: integerIn(1, MAX_SEED),
+    shrink: FLAG,
+    solo: BOOLEAN,
+    soloDate: true,
+    reduction: true,
+    signal: SIGNAL,
+    onResult: tolerant(FUNCTION, (value) => value === null),
+    onSoloProgress: FUNCTION,
+  },
+  { ignored: ["seed"] },
+);
+const MACHINE = lenientOptions<MachineSpec>("simulate: machine.", { module: true, options: true });
+const MODULE = v.object({ machine: machineModule });
+const REDUCTION = lenientOptions<Reduction>("simulate: reduction.", {
+  keep: true,
+  quiet: true,
+  untilMs: true,
+  solo: integerIn(1, 10_000),
+  times: true,
+});
+
+/** Options of {@link simulate}. */
+export interface SimulateOptions {
+  /** The first and the last seed to run, inclusive. Default: [1, 100]. */
+  readonly seeds?: readonly [first: number, last: number];
+  /**
+   * The URL or path of the state machine's module, as for `Supervisor.start`. It must also export a {@link Workload}
+   * named `simulation`. Default: the key-value map, whose client history is then checked for linearizability.
+   */
+  readonly machine?: string | URL | { readonly module: string | URL; readonly options?: unknown } | undefined;
+  /** How long each seed injects faults, in milliseconds of virtual time, from 1 to a day. Default: one minute. */
+  readonly forMs?: number;
+  /** How many peers the cluster has, from 1 to 7. Default: each seed draws a number, and without a `machine` some seeds also change the members. */
+  readonly peers?: number | undefined;
+  /**
+   * Whether to record all peers and check the records, as `checkConformance` does, against a reference that shares no
+   * code with the algorithm. This takes two to three times as long, and more memory. Default: false.
+   */
+  readonly conformance?: boolean;
+  /**
+   * Whether each result of a command and each answer to a query must equal that of a replay of the whole log. The order
+   * of keys does not matter, and errors are compared by their message. States are compared either way. Default: true.
+   */
+  readonly compareResults?: boolean | undefined;
+  /** How many of a failed run's last events its `trace` has, from 1 to a million. Default: 20, or 60 for a solo run. */
+  readonly traceLines?: number | undefined;
+  /**
+   * Whether the clients pause now and then, the cluster sleeps when it is idle, and spare followers may wait for a
+   * heartbeat. A seed's run differs between true and false. A recorded cluster does neither, so true excludes
+   * `conformance`. Default: true for half of the seeds, or false with `conformance`.
+   */
+  readonly quiesce?: boolean | undefined;
+  /**
+   * How many threads to start. With 0, the calling thread runs all seeds, so an endless loop, an exit or an unhandled
+   * rejection hits the caller instead of failing its seed. Default: one per core.
+   */
+  readonly threads?: number | undefined;
+  /** On threads, a seed fails if one call of your code takes this many real milliseconds; 0 for no limit. Default: 10,000. */
+  readonly stuckMs?: number | undefined;
+  /** The simulation stops after this many failed seeds. Default: 1. */
+  readonly maxFailures?: number;
+  /** Whether to rerun the first failed seed with ever fewer faults or steps, to find a short failure. Default: true. */
+  readonly shrink?: boolean;
+  /**
+   * True plays only solo runs, in which the machine runs without a cluster, and needs a `machine` with a {@link
+   * Workload}. False plays only clusters. Default: first the solo runs of all seeds, and then their clusters.
+   */
+  readonly solo?: boolean | undefined;
+  /**
+   * The time at which every solo run begins, for a workload with fixed dates: a `Date`, milliseconds since 1970, or a
+   * text such as "2026-01-01", which is in UTC unless it has a zone. Clusters always begin on 2026-01-01.
+   * Default: half of the runs begin then too, and the others shortly before the turn of a month, a year or a leap day.
+   */
+  readonly soloDate?: Date | number | string | undefined;
+  /**
+   * The part of a seed's plan to run, as in the `reduction` of a {@link SimulationFailure}. Requires a single seed.
+   * Default: the whole plan.
+   */
+  readonly reduction?: Partial<Reduction> | undefined;
+  /** Aborts the simulation. The promise then rejects with the signal's reason. */
+  readonly signal?: AbortSignal | undefined;
+  /**
+   * Called with the result of each seed, which is that of its last solo run if that fails or `solo` is true, and the
+   * number of seeds run so far. Seeds may finish in any order.
+   */
+  readonly onResult?: (result: RunResult, finished: number) => void;
+  /** Called whenever the solo runs of a seed have passed, with the number of such seeds so far. */
+  readonly onSoloProgress?: ((finished: number) => void) | undefined;
+}
+
+/** The result of {@link simulate}. Its counts are those of the clusters, or of the solo runs if no cluster has run. */
+export interface SimulationReport {
+  /** How many seeds were run. */
+  readonly seeds: number;
+  /** The total virtual time of all runs, in seconds. */
+  readonly seconds: number;
+  /** How often processes crashed, by crash point and role: for example `before sweep / leader`. */
+  readonly deaths: Readonly<Record<string, number>>;
+  /** The outcomes of the clients' commands. */
+  readonly commands: CallCounts;
+  /** The outcomes of the clients' queries. */
+  readonly queries: CallCounts;
+  /** How many commands and queries the solo runs have made. */
+  readonly soloCalls: number;
+  /** How many commands the longest solo run has made. Costly runs end early, and later with a longer `forMs`. */
+  readonly longestSoloRun?: number;
+  /** The seeds that failed, in ascending order. */
+  readonly failures: readonly SimulationFailure[];
+  /**
+   * What the simulation has left untested, and each `TypeError` or `ReferenceError` of the machine. These are not
+   * failures.
+   */
+  readonly warnings: readonly string[];
+}
+
+const CHECK_NOT_CALLED =
+  "simulation.check was never called, since only clusters call it. Solo runs call simulation.invariant";
+const NO_SOLO = "false, since solo runs need a machine whose workload has `command`, and replay no cluster";
+
+/**
+ * Runs whole clusters in virtual time, each in one thread, with their disks, network and clients. They use the same
+ * algorithm, driver and state machines as the threads of a real cluster. Every step is checked. A failed check does not
+ * reject the promise: it is listed in the report's `failures`.
+ *
+ * The seed determines everything: the cluster's size, options, workload, latencies, faults, and the order of
+ * simultaneous events. Every failure can therefore be reproduced.
+ *
+ * @throws RaftError `ERR_INVALID_OPTION` for an invalid option; `ERR_MACHINE_MODULE` if the machine's module cannot be
+ * used.
+ */
+export async function simulate(options: SimulateOptions = {}): Promise<SimulationReport> {
+  const { seeds, task, threads, maxFailures } = checkOptions(options);
+  const { signal, solo, reduction, traceLines, onResult, onSoloProgress } = options;
+  const [first, last] = seeds;
+  const size = Math.min(threads, last - first + 1);
+  const runner = createRunner(task, size, signal);
+  const search = new SeedSearch(task, runner, {
+    first,
+    last,
+    maxFailures,
+    threads: size,
+    solo,
+    onResult,
+    onSoloProgress,
+  });
+  const failures: SimulationFailure[] = [];
+  try {
+    const wantsSolo = task.machine.module !== undefined && solo !== false && reduction === undefined;
+    const hasSolo = wantsSolo && (await search.playSoloRuns());
+    if (solo && !hasSolo && reduction?.solo === undefined) throw invalidOption("solo", NO_SOLO, true);
+    if (reduction === undefined && !solo) await search.playClusters();
+    const again = reduction === undefined ? [...search.failed.keys()].sort((one, other) => one - other) : [first];
+    for (const seed of again) {
+      const {
+        result: earlierResult,
+        steps: earlierSteps,
+        solo: length = reduction?.solo,
+      } = search.failed.get(seed) ?? {};
+      const shrink = isOn(options.shrink ?? true) && seed === again[0];
+      const how = { shrink, reduction, traceLines, earlierResult, earlierSteps };
+      let failure: SimulationFailure;
+      if (length === undefined) {
+        const { investigate } = await import("./investigate.ts");
+        failure = await investigate(seed, task, how, runner);
+      } else {
+        const { investigateSolo } = await import("./solo/investigate.ts");
+        failure = await investigateSolo(seed, length, task, how, runner);
+      }
+      if (reduction !== undefined) search.results.push(failure.result);
+      if (failure.result.violation !== undefined) failures.push(failure);
+    }
+  } finally {
+    await runner.destroy();
+  }
+  return reportOf(search, failures);
+}
+
+function reportOf(search: SeedSearch, failures: readonly SimulationFailure[]): SimulationReport {
+  const bySeed = (one: RunResult, other: RunResult) => one.seed - other.seed;
+  const finished = search.results.toSorted(bySeed);
+  const solo = search.soloResults.toSorted(bySeed);
+  const results = solo.length > 0 && finished.every((result) => solo.includes(result)) ? solo : finished;
+  const deaths: Record<string, number> = {};
+  const { commands, queries } = noCalls();
+  for (const result of results) {
+    addCounts(commands, result.commands);
+    addCounts(queries, result.queries);
+    for (const [key, count] of Object.entries(result.deaths)) deaths[key] = (deaths[key] ?? 0) + count;
+  }
+  const seconds = results.reduce((sum, result) => sum + result.seconds, 0);
+  // Errors with one stack are one bug, whatever the command.
+  const all = [...solo, ...finished].flatMap((result) => result.warnings ?? []);
+  const causes = all.map((warning) => warning.slice(warning.indexOf("\n") + 1));
+  const warnings = all.filter((_, at) => causes.indexOf(causes[at] as string) === at);
+  warnings.push(...warningsOfErrors("command", commands), ...warningsOfErrors("query", queries));
+  if (search.hasUncalledCheck && failures.length === 0) warnings.push(CHECK_NOT_CALLED);
+  const seeds = new Set(results.map(({ seed }) => seed)).size;
+  const soloCalls = solo.reduce((sum, { completed }) => sum + completed, 0);
+  const longestSoloRun = solo.reduce((most, { commands }) => Math.max(most, commands.succeeded + commands.threw), 0);
+  return { seeds, seconds, commands, queries, soloCalls, longestSoloRun, deaths, failures, warnings };
+}
+
+/** Checks the options, and fills in the defaults. @throws RaftError `ERR_INVALID_OPTION` */
+export function checkOptions(options: SimulateOptions) {
+  SIMULATE.check(options, processWarning);
+  REDUCTION.check(options.reduction, processWarning);
+  const conformance = isOn(options.conformance);
+  const quiesce = options.quiesce === undefined && !conformance ? ("drawn" as const) : isOn(options.quiesce);
+  const {
+    seeds = [1, 100],
+    forMs = 60_000,
+    peers,
+    threads = availableParallelism(),
+    stuckMs,
+    maxFailures = 1,
+    machine,
+    compareResults = true,
+  } = options;
+  const [first, last] = seeds;
+  for (const seed of [first, last]) checkArgument("seeds", seed, integerIn(0, MAX_SEED));
+  if (last < first)
+    throw invalidOption("seeds", "a non-empty range, with the first seed no greater than the last", seeds);
+  if (options.reduction !== undefined && first !== last)
+    throw invalidOption("reduction", "a single seed with it", seeds);
+  const untilMs = options.reduction?.untilMs ?? forMs;
+  if (typeof untilMs !== "number" || !(untilMs >= 1 && untilMs <= forMs)) {
+    throw invalidOption("reduction.untilMs", `a number of milliseconds from 1 to forMs, which is ${forMs}`, untilMs);
+  }
+  if (quiesce && conformance) throw invalidOption("quiesce", "false, since conformance is true", quiesce);
+  const spec = specOf(machine);
+  // Membership changes test the algorithm. For a user's own module, they would only make failures harder to read.
+  const plan = { forMs, peers, quiesce, mayChange: spec.module === undefined };
+  const task = { machine: spec, plan, conformance, compareResults, stuckMs, soloDate: dateOf(options.soloDate) };
+  return { seeds, task, threads, maxFailures };
+}
+
+function dateOf(date: SimulateOptions["soloDate"]): number | undefined {
+  if (date === undefined) return undefined;
+  const time = typeof date === "string" ? periodOf(date)?.from : types.isDate(date) ? date.getTime() : date;
+  if (typeof time === "number" && time >= 0 && time < MAX_DATE) return Math.floor(time);
+  throw invalidOption("soloDate", "a date from 1970 to 9998, such as 2026-01-01 or 2026-12-24T10:15:00Z", date);
+}
+
+function specOf(machine: SimulateOptions["machine"]): MachineSpec {
+  if (machine === undefined) return { module: undefined };
+  if (typeof machine !== "object" || machine === null || isUrl(machine)) return { module: hrefOf(machine) };
+  MACHINE.check(machine, processWarning);
+  return { module: hrefOf(machine.module), options: machine.options };
+}
+
+function hrefOf(module: unknown): string {
+  return parseStrictly(MODULE, { machine: module }).machine;
+}

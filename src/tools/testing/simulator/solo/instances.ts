@@ -1,0 +1,99 @@
+import { messageOf } from "../../../../base/thrown.ts";
+import { DurableState } from "../../../../cluster/replica/durable-state.ts";
+import { Sessions } from "../../../../machine/sessions.ts";
+import type { AnyStateMachine, StateMachine } from "../../../../machine/state-machine.ts";
+import { MemoryDisk, MemoryStore } from "../../../../storage/memory.ts";
+import type { States, WatchedMachine } from "../checks/states.ts";
+import { Violation } from "../checks/violation.ts";
+import { WatchedDurable } from "../checks/watched.ts";
+import { warningsAbout } from "../machine-warnings.ts";
+
+const STORE = {
+  identity: { cluster: "solo", peer: "p1", store: "p1" },
+  configuration: { voters: ["p1"] },
+  born: false,
+};
+
+interface Instance {
+  readonly watched: WatchedMachine;
+  readonly machine: StateMachine | DurableState;
+}
+
+/**
+ * The instances of a solo run. The full replay applies only the commands. The replica also answers the queries, and is
+ * restored from its snapshots. `States` compares the two as it compares the peers of a cluster.
+ */
+export class Instances {
+  readonly fullReplay: Instance;
+  replica: Instance;
+  /** The replica before the last restore, whose state is out of date. */
+  #retired: Instance;
+  readonly #createMachine: () => AnyStateMachine;
+  readonly #states: States;
+  readonly #wall: () => number;
+
+  constructor(createMachine: () => AnyStateMachine, states: States, wall: () => number) {
+    this.#createMachine = createMachine;
+    this.#states = states;
+    this.#wall = wall;
+    this.fullReplay = this.#start("the full replay");
+    this.replica = this.#start("the replica");
+    this.#retired = this.#start("the replica");
+  }
+
+  /** Compares the states before an entry. @throws Violation */
+  compare(before: number): void {
+    this.#states.compare(this.fullReplay.watched, before);
+    this.#states.compare(this.replica.watched, before);
+  }
+
+  /**
+   * Replaces the replica with one that is restored from its snapshot, before an entry.
+   * @returns the size of the snapshot in bytes.
+   * @throws Violation
+   */
+  restore(into: "a new instance" | "an earlier state", before: number): number {
+    // A restore could hide what a query has changed.
+    this.compare(before);
+    const source = this.replica;
+    this.replica = into === "a new instance" ? this.#create("the replica") : this.#retired;
+    this.#retired = source;
+    const bytes = this.#transfer(source, this.replica);
+    this.#states.compare(this.replica.watched, before);
+    return bytes;
+  }
+
+  #transfer({ machine: source }: Instance, { watched, machine }: Instance): number {
+    const index = this.fullReplay.watched.lastIndex;
+    try {
+      const chunks = [...(source instanceof DurableState ? source.freeze().pieces : source.snapshot())] as Uint8Array[];
+      const bytes = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
+      watched.beginsAt(index);
+      if (machine instanceof DurableState) {
+        machine.restore(chunks, Sessions.restore([]), { index, time: this.#wall(), version: machine.version });
+        machine.open({ index, version: machine.version });
+      } else machine.restore(chunks);
+      return bytes;
+    } catch (error) {
+      const problem = `the snapshot of entry ${index} cannot be taken or restored`;
+      throw new Violation("no crash of the code", `${problem}: ${messageOf(error)}`);
+    }
+  }
+
+  /** An instance with an empty state. */
+  #start(who: string): Instance {
+    const instance = this.#create(who);
+    const { machine } = instance;
+    if (machine instanceof DurableState) machine.open({ index: 0, version: machine.version });
+    return instance;
+  }
+
+  /** An instance that is not open yet, if its machine is durable. */
+  #create(who: string): Instance {
+    const watched = this.#states.watch(this.#createMachine(), who, { wall: this.#wall });
+    warningsAbout(this.#createMachine, watched.inner);
+    if (!(watched instanceof WatchedDurable)) return { watched, machine: watched };
+    const store = MemoryStore.open({ ...STORE, disk: new MemoryDisk() });
+    return { watched, machine: new DurableState(watched, store.machine) };
+  }
+}

@@ -1,0 +1,202 @@
+import { crc32 } from "../../../../base/crc32.ts";
+import { unlessThrown } from "../../../../base/thrown.ts";
+import { type Applied, answerQuery, applyCommand } from "../../../../machine/apply.ts";
+import { decode, encode, encodeResults } from "../../../../machine/codec.ts";
+import type { AnyStateMachine } from "../../../../machine/state-machine.ts";
+import { countCall, emptyResult, noCalls } from "../call-counts.ts";
+import { decodeOutcome, outcomeFrom } from "../checks/outcome.ts";
+import { States } from "../checks/states.ts";
+import { Violation } from "../checks/violation.ts";
+import { checkInvariant } from "../checks/workload-check.ts";
+import { Draw } from "../draw.ts";
+import { Pulse } from "../pulse.ts";
+import type { RunResult } from "../run.ts";
+import { TraceHash } from "../trace-hash.ts";
+import { warningsOfRun } from "../warnings.ts";
+import type { CompletedCommand, Workload } from "../workload.ts";
+import { atTime } from "../workload-clock.ts";
+import { Budget } from "./budget.ts";
+import { SoloClock } from "./clock.ts";
+import { Instances } from "./instances.ts";
+import { drawSteps, type SoloStep, stepsUpTo } from "./steps.ts";
+
+/** The checks at the end restore dozens of snapshots, so only runs up to this length have them. */
+const MAX_FINISHED = 30;
+
+/** Names a solo run, or a part of one. */
+export interface SoloPlan {
+  readonly seed: number;
+  /** The number of commands that the whole run draws. */
+  readonly length: number;
+  /** See `SimulateOptions`. It sets the run's budget. */
+  readonly forMs: number;
+  /** See `Reduction`. Default: all steps. */
+  readonly keep?: readonly number[] | undefined;
+  /** See `Reduction`. */
+  readonly times?: Readonly<Record<number, number>> | undefined;
+  /** The time at which the run begins, in milliseconds since 1970. Default: the seed decides. */
+  readonly date?: number | undefined;
+  readonly compareResults?: boolean | undefined;
+  /** Whether to list the invariant's queries as steps, or to call it only after the last command. Default: neither. */
+  readonly invariant?: "listed" | "last" | undefined;
+}
+
+/** One solo run: draws its commands and queries from the workload, makes them, and checks their outcomes. */
+export class SoloRun {
+  readonly #createMachine: () => AnyStateMachine;
+  readonly #workload: Workload;
+  readonly #plan: SoloPlan;
+  readonly #planned: readonly SoloStep[];
+  readonly #clock: SoloClock;
+  readonly #budget: Budget;
+  readonly #states: States;
+  readonly #steps: SoloStep[] = [];
+  readonly #earlier: CompletedCommand[] = [];
+  readonly #counts = noCalls();
+  readonly #hash = new TraceHash();
+  /** The first violation. It may be thrown within `apply`, where it counts as the command's result. */
+  #reported: unknown;
+  /** The last command, if it has a result. That is not sent yet. */
+  #unsent: { index: number; applied: Applied } | undefined;
+
+  constructor(createMachine: () => AnyStateMachine, workload: Workload, plan: SoloPlan) {
+    const { seed, length, forMs, keep, date, compareResults, invariant } = plan;
+    const all = drawSteps(seed, length);
+    this.#createMachine = createMachine;
+    this.#workload = workload;
+    this.#plan = plan;
+    this.#planned = keep?.flatMap((at) => all[at] ?? []) ?? all;
+    this.#clock = new SoloClock(seed, length, all.at(-1)?.atMs ?? 0, date);
+    this.#budget = new Budget(length, forMs);
+    const machines = { createMachine, compareResults, samplesLargeStates: true };
+    this.#states = new States(invariant === "last" ? machines : { ...machines, workload }, (found) => {
+      this.#reported ??= found;
+    });
+  }
+
+  /** @throws what the workload throws, and RaftError `ERR_INVALID_COMMAND` if it draws what cannot be encoded. */
+  play(): { result: RunResult; steps: SoloStep[] } {
+    let steps = this.#steps;
+    let failed: Violation | undefined;
+    try {
+      this.#takeSteps();
+    } catch (thrown) {
+      const error = this.#reported ?? thrown;
+      if (!(error instanceof Violation)) throw error;
+      failed = error;
+      if (error.rejected !== undefined) steps = stepsUpTo(steps, error.rejected);
+    }
+    const own = steps.filter(({ byInvariant }) => !byInvariant);
+    const atMs = own.at(-1)?.atMs ?? 0;
+    const simulated = { createMachine: this.#createMachine, workload: this.#workload };
+    const warnings = warningsOfRun(simulated, this.#states.warnings);
+    const result = {
+      ...emptyResult(this.#plan.seed),
+      hash: this.#hash.hex,
+      seconds: atMs / 1_000,
+      turns: own.length,
+      completed: own.filter((step) => "input" in step).length,
+      violation: failed && { check: failed.check, message: failed.message, atMs },
+      ...this.#counts,
+      ...(warnings.length > 0 && { warnings }),
+    };
+    return { result, steps };
+  }
+
+  #takeSteps(): void {
+    const instances = new Instances(this.#createMachine, this.#states, () => this.#clock.now);
+    const lastCommand = this.#planned.findLast(({ kind }) => kind === "command");
+    for (const planned of this.#planned) {
+      if (this.#budget.isSpent) break;
+      const step = this.#begin(planned);
+      if (step.kind === "command" || step.kind === "query") this.#call(step, step.kind, instances);
+      else this.#restore(step, instances);
+      if (this.#reported !== undefined) throw this.#reported;
+      const isChecked = this.#plan.invariant === "last" ? planned === lastCommand : step.kind === "command";
+      if (isChecked) this.#checkInvariant(step, instances);
+    }
+    const { lastIndex } = instances.fullReplay.watched;
+    // Otherwise a shrunk run would need a further step, only to have the states compared.
+    instances.compare((this.#steps.at(-1)?.index ?? 0) + 1);
+    if (this.#plan.length <= MAX_FINISHED) this.#states.finish(lastIndex);
+    if (this.#workload.model !== undefined) this.#states.checkModel(this.#workload.model);
+  }
+
+  /** Advances the clock to a step, and lists it. */
+  #begin({ kind, index, atMs }: SoloStep): SoloStep {
+    const given = this.#plan.times?.[index - 1];
+    if (given === undefined) this.#clock.advance(atMs);
+    else this.#clock.advanceTo(given);
+    const time = this.#clock.now;
+    const step = { kind, index, atMs: time - this.#clock.beginsAt, time };
+    this.#steps.push(step);
+    return step;
+  }
+
+  #restore({ kind, index, atMs }: SoloStep, instances: Instances): void {
+    Pulse.current.step(atMs);
+    if (instances.fullReplay.watched.lastIndex === 0) return;
+    const bytes = instances.restore(kind === "restore" ? "a new instance" : "an earlier state", index);
+    this.#budget.restored(bytes);
+  }
+
+  #call(step: SoloStep, kind: "command" | "query", { fullReplay, replica }: Instances): void {
+    const { index } = step;
+    if (kind === "query" && this.#workload.query === undefined) {
+      Pulse.current.step(step.atMs);
+      return;
+    }
+    const drawn = this.#draw(kind, index);
+    const encoded = encode(drawn, kind, Number.POSITIVE_INFINITY);
+    step.input = decode(encoded);
+    // A run that is repeated up to the step in which it hangs ends here, and so has that step's input.
+    Pulse.current.step(step.atMs);
+
+    const context = { index, term: 1, time: this.#clock.now, version: fullReplay.watched.version };
+    const applied =
+      kind === "command"
+        ? applyCommand(fullReplay.machine, decode(encoded), { ...context })
+        : answerQuery(replica.machine, decode(encoded));
+    if (this.#reported !== undefined) return;
+    this.#record(step, kind, encoded, applied);
+    if (kind === "query") return;
+
+    const hasResult = "output" in step;
+    if (hasResult) this.#earlier.push(this.#budget.metered({ command: drawn, result: step.output }));
+    applyCommand(replica.machine, decode(encoded), { ...context });
+    // A peer encodes a result only after it has applied the rest of its batch.
+    if (this.#unsent !== undefined) this.#states.sends(this.#unsent.index, encodeResults([this.#unsent.applied]));
+    this.#unsent = hasResult ? { index, applied } : undefined;
+  }
+
+  /** Draws an input from a seed of its own, so that it adapts to `earlier` if other steps are left out. */
+  #draw(kind: "command" | "query", index: number): unknown {
+    const { random } = new Draw(this.#plan.seed, this.#plan.length, index);
+    return atTime(this.#clock.now, () =>
+      kind === "command"
+        ? this.#workload.command(random, index, this.#earlier)
+        : this.#workload.query?.(random, this.#earlier),
+    );
+  }
+
+  #record(step: SoloStep, kind: "command" | "query", encoded: Uint8Array, applied: Applied): void {
+    const outcome = outcomeFrom(applied);
+    const { result, threw } = decodeOutcome(outcome);
+    if (threw === undefined) step.output = result;
+    else step.threw = `${threw.name}: ${threw.message}`;
+    countCall(kind === "command" ? this.#counts.commands : this.#counts.queries, step.threw);
+    this.#hash.add(crc32(encoded));
+    this.#hash.add(crc32(outcome));
+    this.#budget.called(kind, encoded.length + outcome.length);
+    this.#clock.note(step.input, result);
+  }
+
+  #checkInvariant({ index, atMs }: SoloStep, { replica }: Instances): void {
+    const list = (query: unknown) => {
+      // The invariant may ask what cannot be sent to another thread.
+      const input = unlessThrown(() => structuredClone(query));
+      this.#steps.push({ kind: "query", index, atMs, time: this.#clock.now, byInvariant: true, input });
+    };
+    checkInvariant(this.#workload, replica.watched, this.#plan.invariant === "listed" ? list : undefined);
+  }
+}

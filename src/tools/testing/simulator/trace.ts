@@ -1,0 +1,99 @@
+import type { TracedMessage, TraceStep } from "../../../cluster/monitoring/trace.ts";
+import { describeStep } from "../timeline.ts";
+import type { Watcher } from "./world.ts";
+
+const TIME_WIDTH = 10;
+const COLUMN_WIDTH = 30;
+
+/** The last events of a run as text, with a line for each event and a column for each peer. */
+export class Trace implements Watcher {
+  readonly #peers: number;
+  readonly #keptLines: number;
+  #lines: string[] = [];
+  #dropped = 0;
+
+  /** @param keptLines how many of the last events to keep. */
+  constructor(peers: number, keptLines: number) {
+    this.#peers = peers;
+    this.#keptLines = keptLines;
+  }
+
+  step(peer: string, step: TraceStep): void {
+    const text = describe(step);
+    if (text !== undefined) this.#add(peer, step.at, text);
+  }
+
+  note(peer: string | undefined, at: number, text: string): void {
+    this.#add(peer, at, text);
+  }
+
+  /** The lines, below a header, and below a note on how many were dropped. */
+  get lines(): readonly string[] {
+    const names = Array.from({ length: this.#peers }, (_, at) => `p${at + 1}`.padEnd(COLUMN_WIDTH));
+    const head = `${"seconds".padEnd(TIME_WIDTH)}${names.join("").trimEnd()}`;
+    const kept = this.#lines.slice(-this.#keptLines);
+    const dropped = this.#dropped + this.#lines.length - kept.length;
+    return [head, ...(dropped > 0 ? [`(${dropped} earlier lines omitted)`] : []), ...kept];
+  }
+
+  #add(peer: string | undefined, at: number, text: string): void {
+    const column = peer === undefined ? 0 : Number(peer.slice(1)) - 1;
+    const time = (at / 1_000).toFixed(4).padEnd(TIME_WIDTH);
+    this.#lines.push(time + " ".repeat(column * COLUMN_WIDTH) + (peer === undefined ? `-- ${text}` : text));
+    if (this.#lines.length < 2 * this.#keptLines) return;
+    this.#dropped += this.#keptLines;
+    this.#lines = this.#lines.slice(this.#keptLines);
+  }
+}
+
+function describe(step: TraceStep): string | undefined {
+  switch (step.kind) {
+    case "receive":
+      return isEmptyHeartbeat(step.message) ? undefined : `${step.from}> ${describeMessage(step.message)}`;
+    case "send":
+      return isEmptyHeartbeat(step.message) ? undefined : `>${step.to} ${describeMessage(step.message)}`;
+    case "propose":
+      return `accepts ${step.firstIndex === step.lastIndex ? step.firstIndex : `${step.firstIndex}..${step.lastIndex}`}`;
+    case "snapshot":
+      return step.installed ? `installs snapshot ${step.index}` : `snapshot ${step.index}`;
+    default:
+      return describeStep(step);
+  }
+}
+
+/** Whether a message is a heartbeat that carries nothing new. Traces omit these. */
+function isEmptyHeartbeat(message: TracedMessage): boolean {
+  return message.type === "AppendEntries" && message.isQuiet;
+}
+
+/** A message in a few characters: its type, `t` with its term, and its main fields. */
+function describeMessage(message: TracedMessage): string {
+  const { term } = message;
+  switch (message.type) {
+    case "PreVote":
+    case "RequestVote":
+      return `${message.type} t${term}, log ${message.lastLogIndex}/t${message.lastLogTerm}`;
+    case "PreVoteReply":
+    case "RequestVoteReply":
+      return `${message.voteGranted ? "yes" : "no"}, ${message.type === "PreVoteReply" ? "pre " : ""}t${term}`;
+    case "AppendEntries": {
+      const { prevLogIndex, prevLogTerm, lastIndex, leaderCommit } = message;
+      const entries = lastIndex > prevLogIndex ? `+${prevLogIndex + 1}..${lastIndex}` : "+0";
+      return `AE t${term} @${prevLogIndex}/t${prevLogTerm} ${entries} c${leaderCommit}`;
+    }
+    case "AppendEntriesReply":
+      return message.success
+        ? `AE ok t${term} to ${message.matchIndex}`
+        : `AE no t${term} @${message.prevLogIndex} try ${message.conflictIndex}`;
+    case "InstallSnapshot":
+      return `IS t${term} of ${message.lastIncludedIndex} #${message.chunk}`;
+    case "InstallSnapshotReply":
+      return `IS ${message.installed ? "done" : `next #${message.nextChunk}`} t${term} of ${message.lastIncludedIndex}`;
+    case "TimeoutNow":
+      return `TimeoutNow t${term}`;
+    case "ReadIndex":
+      return `read? t${term}`;
+    case "ReadIndexReply":
+      return message.granted ? `read at ${message.index} t${term}` : `read no t${term}`;
+  }
+}

@@ -1,0 +1,149 @@
+import { threadId } from "node:worker_threads";
+import { everyTick } from "../../../base/ticks.ts";
+import { loadFactory } from "../../../cluster/replica/load-machine.ts";
+import { type MachineSpec, mayLoadOnRetry } from "../../../machine/load.ts";
+import { delay, nextIteration } from "../../../timers.ts";
+import type { Moment } from "../../page/frame.ts";
+import { emptyResult } from "./call-counts.ts";
+import { unhandledError, type Violation } from "./checks/violation.ts";
+import { loadWorkload } from "./load-workload.ts";
+import { LocalTimeWatch, markLocalFormats } from "./local-time.ts";
+import { isObjectWorkload } from "./object-workload.ts";
+import { exportsClasses, loadSimulatedObject } from "./objects/load.ts";
+import { drawPlan, type PlanOptions } from "./plan.ts";
+import { Field, Pulse } from "./pulse.ts";
+import type { RunResult, Simulated } from "./run.ts";
+import { runChecked } from "./run-checked.ts";
+import { type Reduction, reducePlan } from "./shrink.ts";
+import { type SoloPlan, SoloRun } from "./solo/play.ts";
+import type { SoloStep } from "./solo/steps.ts";
+import { Trace } from "./trace.ts";
+
+const BEAT_MS = 50;
+
+/** What all runs of a simulation have in common. */
+export interface Setup {
+  readonly machine: MachineSpec;
+  readonly plan: PlanOptions;
+  /** Whether to check records of all peers against the reference. */
+  readonly conformance: boolean;
+  /** See `CheckedMachines`. */
+  readonly compareResults?: boolean | undefined;
+  readonly stuckMs?: number | undefined;
+  /** The time at which solo runs begin, in milliseconds since 1970. */
+  readonly soloDate?: number | undefined;
+}
+
+/** One run of a seed. */
+export interface Run {
+  readonly seed: number;
+  readonly reduction?: Reduction | { readonly solo: number; readonly keep?: undefined; readonly times?: undefined };
+  /** Overrides that of the setup. */
+  readonly conformance?: boolean;
+  /** Overrides that of the setup. */
+  readonly soloDate?: number;
+  /** See `SoloPlan`. */
+  readonly invariant?: SoloPlan["invariant"];
+  /** What to record: this many lines of a trace, or the content of a page. Default: nothing. */
+  readonly record?: number | "page";
+  /** The step at which an earlier run lost its thread. This one ends before it, and so can return its recording. */
+  readonly stopAt?: number | undefined;
+}
+
+/** The result of a run, with what `Run.record` has asked for. */
+export interface RunOutput {
+  readonly result: RunResult;
+  /** Whether a second run must have the same hash. The methods of an object need not be deterministic. */
+  readonly mustRepeat?: boolean;
+  readonly trace?: readonly string[] | undefined;
+  /** The steps of a solo run that has failed or is recorded. */
+  readonly steps?: readonly SoloStep[] | undefined;
+  /** Whether a solo run's workload has a `check`, which only clusters call. */
+  readonly hasCheck?: boolean;
+  /** Objects and the built-in maps have no workload for solo runs. */
+  readonly hasNoSolo?: true;
+  readonly page?: { readonly moments: readonly Moment[]; readonly history: string } | undefined;
+}
+
+/** A run for a thread of the pool. */
+export interface Task {
+  readonly setup: Setup;
+  readonly run: Run;
+  readonly pulse: SharedArrayBuffer;
+  /** Flags with preloads of the app that were not run in this thread. */
+  readonly leftOut: readonly string[];
+}
+
+/** Loads the state machine and its workload in this thread. */
+export async function loadSimulated(machine: MachineSpec, leftOut?: readonly string[]): Promise<Simulated> {
+  markLocalFormats();
+  const isMany = await exportsClasses(machine, leftOut ?? []);
+  const createMachine = isMany ? undefined : await loadFactory(machine, leftOut);
+  const workload = await loadWorkload(machine);
+  if (isObjectWorkload(workload)) return { object: await loadSimulatedObject(machine, workload, leftOut ?? []) };
+  return { createMachine: createMachine ?? (await loadFactory(machine, leftOut)), workload };
+}
+
+/** Executes a run in this thread. */
+export async function execute(setup: Setup, simulated: Simulated, run: Run): Promise<RunOutput> {
+  const { seed, reduction, record, conformance = setup.conformance } = run;
+  const { compareResults } = setup;
+  const localTime = new LocalTimeWatch();
+  if (reduction?.solo !== undefined) {
+    if ("object" in simulated || !simulated.workload) return { result: emptyResult(seed), hasNoSolo: true };
+    const { createMachine, workload } = simulated;
+    const { solo: length, keep, times } = reduction;
+    const { soloDate: date = setup.soloDate, invariant } = run;
+    const plan = { seed, length, forMs: setup.plan.forMs, keep, times, date, compareResults, invariant };
+    const { result, steps } = localTime.during(() => new SoloRun(createMachine, workload, plan).play());
+    const needsSteps = record !== undefined || result.violation !== undefined;
+    const hasCheck = typeof workload.check === "function";
+    return { result: localTime.addWarning(result), steps: needsSteps ? steps : undefined, hasCheck };
+  }
+  const whole = drawPlan(seed, setup.plan);
+  const plan = reduction?.keep === undefined ? whole : reducePlan(whole, reduction);
+  const trace = typeof record === "number" ? new Trace(plan.peers, record) : undefined;
+  const page = record === "page" ? new (await import("./failure-page.ts")).MomentWatcher() : undefined;
+  const result = await runChecked(plan, simulated, { conformance, compareResults, localTime, watcher: trace ?? page });
+  return {
+    result: localTime.addWarning(result),
+    // The hash of a run covers its results.
+    mustRepeat: compareResults !== false && !("object" in simulated),
+    trace: trace?.lines,
+    page: page && { moments: page.latest, history: page.history },
+  };
+}
+
+/** A pool serves one simulation, so each of its threads loads the module once. */
+let loaded: Simulated | undefined;
+
+/**
+ * Executes a run in a thread of the pool. An error that nothing handles fails the run, as it would end a real peer.
+ * @returns undefined if the module cannot be loaded here, but might be in a thread that runs the app's preloads.
+ */
+export default async function work({ setup, run, pulse, leftOut }: Task): Promise<RunOutput | undefined> {
+  Pulse.current = new Pulse(pulse);
+  Pulse.current.state[Field.thread] = threadId;
+  loaded ??= await loadSimulated(setup.machine, leftOut).catch((error: unknown) => {
+    if (mayLoadOnRetry(error, leftOut)) return undefined;
+    throw error;
+  });
+  if (loaded === undefined) return undefined;
+  Pulse.current.enter("none", 0);
+  let unhandled: Violation | undefined;
+  const onError = (error: unknown) => (unhandled ??= unhandledError(error));
+  // A thread whose event loop runs is not stuck. The check of a history reports no other progress.
+  const stopBeats = everyTick(BEAT_MS, () => Pulse.current.progress());
+  process.on("unhandledRejection", onError).on("uncaughtException", onError);
+  try {
+    const output = await execute(setup, loaded, run);
+    // Node.js reports rejections, and runs the callbacks that the run has left, only in the event loop.
+    await Promise.all([nextIteration(), delay(1)]);
+    if (unhandled === undefined || output.result.violation !== undefined) return output;
+    const violation = { check: unhandled.check, message: unhandled.message, atMs: output.result.seconds * 1_000 };
+    return { ...output, result: { ...output.result, violation } };
+  } finally {
+    process.off("unhandledRejection", onError).off("uncaughtException", onError);
+    stopBeats();
+  }
+}

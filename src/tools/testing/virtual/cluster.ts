@@ -1,0 +1,210 @@
+import type { ScriptedFaults } from "../../../actors/fault-control.ts";
+import { takingHandles } from "../../../actors/fault-options.ts";
+import type { ChangeOptions } from "../../../actors/membership-options.ts";
+import { Peer } from "../../../actors/peer-handle.ts";
+import { collectMetrics } from "../../../actors/peer-metrics.ts";
+import type { Counters } from "../../../actors/transport/network.ts";
+import { sleep } from "../../../base/clock.ts";
+import type { Outcome } from "../../../base/deferred.ts";
+import { RaftError } from "../../../base/errors.ts";
+import { invalidOption } from "../../../base/invalid-option.ts";
+import { lenientOptions } from "../../../base/option-names.ts";
+import { SIGNAL, tolerant } from "../../../base/option-types.ts";
+import type { PeerRef, WithRefs } from "../../../base/peer-ref.ts";
+import { messageOf } from "../../../base/thrown.ts";
+import { BaseEngine } from "../../../cluster/client/base-engine.ts";
+import type { QueryOptions } from "../../../cluster/client/call-options.ts";
+import { findPeer } from "../../../cluster/client/client.ts";
+import type { Health, HealthOptions } from "../../../cluster/monitoring/health-report.ts";
+import type { Metric } from "../../../cluster/monitoring/metrics.ts";
+import type { PeerId } from "../../../raft/message.ts";
+import { virtualClocks } from "../cluster-clocks.ts";
+import { clusterEnding } from "../cluster-ending.ts";
+import { inspectShort } from "../inspect-short.ts";
+import { LabError } from "../lab-error.ts";
+import { labHelpers } from "../lab-helpers.ts";
+import { describeOutage } from "../outage.ts";
+import type { ClusterClock, SimulatedCluster, SimulatedClusterOptions } from "../simulated-cluster.ts";
+import { Violation } from "../simulator/checks/violation.ts";
+import { ClusterWatch } from "../watch.ts";
+import { ClockRuns } from "./clock-runs.ts";
+import { Looks } from "./looks.ts";
+import { type ClusterSettings, settingsOf } from "./settings.ts";
+import { SimulatedPeers } from "./simulated-peers.ts";
+
+const LEADER = lenientOptions("leader: ", { signal: tolerant(SIGNAL) });
+/** How much longer `advance` may take, so that the commands of the alarms that have just rung are applied. */
+const RINGING_MS = 1_000;
+
+/** Implements `simulateCluster`. */
+export async function startCluster(options: SimulatedClusterOptions): Promise<SimulatedCluster> {
+  const cluster = new VirtualCluster(await settingsOf(options));
+  try {
+    await Promise.all(cluster.peers.map((peer) => peer.start()));
+  } catch (error) {
+    await cluster.stop().catch(() => {});
+    throw error;
+  }
+  return Object.assign(cluster, cluster.helpers());
+}
+
+/** The calls of a simulated cluster, but for the lab's helpers. */
+class VirtualCluster extends BaseEngine {
+  readonly seed: number;
+  readonly cluster: string;
+  readonly peers: readonly Peer[];
+  readonly faults: ScriptedFaults<PeerRef>;
+  readonly clock: ClusterClock;
+  readonly #backend: SimulatedPeers;
+  readonly #watch: ClusterWatch;
+  readonly #ending: ReturnType<typeof clusterEnding>;
+  readonly #looks: Looks;
+
+  constructor(settings: ClusterSettings) {
+    const { seed } = settings;
+    const backend = new SimulatedPeers(settings, {
+      onViolation: (violation) => this.#watch.fail(failureOf(violation)),
+      onThrown: (error) => this.#watch.onThrown(error),
+    });
+    super(backend.client);
+    const { time, awaited } = backend;
+    this.#backend = backend;
+    this.seed = seed;
+    this.cluster = backend.id;
+    this.faults = takingHandles(backend.faults(), backend.client.warn);
+    this.#looks = new Looks(time.clock);
+    this.peers = settings.peers.map((id) => this.#handleOf(id));
+    for (const peer of this.peers) virtualClocks.set(peer, time.clock);
+    backend.client.proposer.explainTimeout = () => {
+      const statuses = settings.peers.map((id) => backend.status(id));
+      return describeOutage(statuses, (from, to) => backend.isBlocked(from, to), seed);
+    };
+    const runs = new ClockRuns(time, seed, () => awaited.check());
+    this.clock = {
+      run: (code) =>
+        runs.run(code).then((result) => {
+          // The code under test may catch every error, as a client that retries does.
+          this.#watch.onAllIgnored();
+          return result;
+        }),
+      now: time.clock.wall,
+      advance: async (ms) => {
+        if (!(typeof ms === "number" && ms >= 0 && Number.isSafeInteger(Math.ceil(time.clock.wall() + ms)))) {
+          throw invalidOption("ms", "a finite number of milliseconds, 0 or more", ms);
+        }
+        const ended = new AbortController();
+        await awaited
+          .hold<void>(({ resolve }) => sleep(time.clock, ms, ended.signal).then(() => runs.afterDueTimers(resolve)))
+          .finally(() => ended.abort());
+        for (let waited = 0; waited < RINGING_MS && backend.client.isRinging; waited++) await sleep(time.clock, 1);
+        this.#watch.check();
+      },
+    };
+    // The world's checker compares the results.
+    this.#watch = new ClusterWatch(settings.restart !== false, false, {
+      clock: time.clock,
+      postscript: `The seed is ${seed}. To repeat the run, set FLOTILLA_SEED=${seed}, or pass it as the option seed.`,
+    });
+    const following = this.#watch.follow(this.events({ maxUnread: Number.POSITIVE_INFINITY }));
+    this.#ending = clusterEnding(this.#watch, this, async () => {
+      backend.checkAtEnd();
+      await backend.client.stop(new RaftError("ERR_STOPPED", "the supervisor was stopped"));
+      await following;
+    });
+  }
+
+  peer(id: PeerRef): Peer {
+    return findPeer(this.peers, id);
+  }
+
+  async leader(options: { readonly signal?: AbortSignal } = {}): Promise<Peer> {
+    const { client, awaited } = this.#backend;
+    LEADER.check(options, client.warn);
+    const wait = ({ resolve, reject }: Outcome<PeerId>) =>
+      client.proposer.waitForLeader(options.signal).then(resolve, reject);
+    return this.peer(await this.#looks.take("leader", () => awaited.hold(wait)));
+  }
+
+  snapshot(options: ChangeOptions = {}): Promise<number> {
+    return this.#backend.snapshotCluster(options);
+  }
+
+  counters(): Promise<Counters> {
+    return this.#looks.take("counters", () => this.#backend.counters());
+  }
+
+  override metrics(): Promise<readonly Metric[]> {
+    const backend = this.#backend;
+    return this.#looks.take("metrics", () => {
+      const statuses = this.peers.map(({ id }) => backend.status(id));
+      return collectMetrics({ ...this.metricSources(), network: backend.counters(), statuses });
+    });
+  }
+
+  async health(options: HealthOptions = {}): Promise<Health> {
+    const backend = this.#backend;
+    const condition = async () => {
+      const peers = this.peers.map(({ id }) => backend.status(id));
+      return { ...this.incidents(), peers, lagging: backend.lag.lagging(), unseen: [] };
+    };
+    const health = await this.#looks.take("health", () => this.checkHealth(options, condition, backend.time.clock));
+    this.#watch.check();
+    return health;
+  }
+
+  stop(): Promise<void> {
+    return this.#ending.stop();
+  }
+
+  override [Symbol.asyncDispose](): Promise<void> {
+    return this.#ending[Symbol.asyncDispose]();
+  }
+
+  /** The lab's helpers, to be assigned to the cluster. */
+  helpers() {
+    const backend = this.#backend;
+    const helpers = labHelpers(
+      {
+        peers: this.peers,
+        faults: this.faults,
+        warn: backend.client.warn,
+        peer: (id) => this.peer(id),
+        counters: async () => backend.counters(),
+        status: (id) => backend.status(id),
+      },
+      this.#watch,
+      backend.connected,
+    );
+    const look =
+      <Arguments extends unknown[], Seen>(read: (...values: Arguments) => Promise<Seen>) =>
+      (...values: Arguments) =>
+        this.#looks.take(`${read.name} ${inspectShort(values)}`, () => read(...values));
+    return {
+      ...helpers,
+      checkOneLeader: look(helpers.checkOneLeader),
+      checkNoLeader: look(helpers.checkNoLeader),
+      checkTerms: look(helpers.checkTerms),
+      committed: look(helpers.committed),
+      appliedBy: look(helpers.appliedBy),
+      rpcCount: look(helpers.rpcCount),
+      totals: look(helpers.totals),
+    };
+  }
+
+  #handleOf(id: PeerId): Peer {
+    const backend = this.#backend;
+    const looks = this.#looks;
+    const query = (query: unknown, options: WithRefs<QueryOptions> = {}) => {
+      const ask = () => backend.query(query, options, id);
+      return options?.consistency === "local" ? looks.take(`${id} ${inspectShort(query)}`, ask) : ask();
+    };
+    return Object.assign(new Peer(id, backend), { query, status: () => looks.take(id, () => backend.status(id)) });
+  }
+}
+
+/** The message of a violation begins with what differs. */
+function failureOf(violation: unknown): LabError {
+  const message =
+    violation instanceof Violation ? `${violation.message}\nCheck: ${violation.check}.` : messageOf(violation);
+  return new LabError(message, { cause: violation });
+}

@@ -1,0 +1,76 @@
+import { describe, expect, test } from "vitest";
+import { emptyPut, readPut } from "../../../../src/cluster/kv/map/encoded-put.ts";
+import { decode, pack } from "../../../../src/machine/codec.ts";
+import { Source } from "../../../../src/machine/source.ts";
+
+function putIn(bytes: Uint8Array, start: number, end: number) {
+  const [source, found] = [new Source(), emptyPut()];
+  source.switchTo(bytes);
+  return readPut(source, start, end, found) ? found : undefined;
+}
+
+const isPut = (bytes: Uint8Array, start: number, end: number) => putIn(bytes, start, end) !== undefined;
+
+function read(command: unknown): { key: unknown; value: unknown } | undefined {
+  const bytes = Buffer.concat([Buffer.of(0x83), pack(command), Buffer.of(0xa0)]);
+  const put = putIn(bytes, 1, bytes.byteLength - 1);
+  if (put === undefined) return undefined;
+  const { key, value, end, wantsVersion } = put;
+  expect(wantsVersion).toBe((command as { op: string }).op === "set");
+  return { key: decode(bytes.subarray(key, value - 6)), value: decode(bytes.subarray(value, end)) };
+}
+
+describe("the bytes of a put", () => {
+  test.each([
+    ["k", "text"],
+    ["e", 5],
+    ["x".repeat(31), null],
+    ["x".repeat(32), -1],
+    ["x".repeat(255), new Uint8Array([1, 2])],
+    ["k", "x".repeat(70_000)],
+  ])("show where key and value are: %s", (key, value) => {
+    expect(read({ op: "put", key, value })).toEqual({ key, value });
+    expect(read({ op: "set", key, value })).toEqual({ key, value });
+    expect(read({ op: "set", key, value, version: undefined })).toEqual({ key, value });
+  });
+
+  test.each<[string, unknown]>([
+    ["another command", { op: "get", key: "k" }],
+    ["another order", { key: "k", op: "put", value: "v" }],
+    ["a condition", { op: "set", key: "k", value: "v", version: 0 }],
+    ["a field more", { op: "put", key: "k", value: "v", more: 1 }],
+    ["a field less", { op: "put", key: "k" }],
+    ["an empty key", { op: "put", key: "", value: "v" }],
+    ["a key that is no text", { op: "put", key: 5, value: "v" }],
+    ["a long key", { op: "put", key: "x".repeat(256), value: "v" }],
+    ["undefined", { op: "put", key: "k", value: undefined }],
+    ["a value made of others", { op: "put", key: "k", value: ["v"] }],
+    ["a date", { op: "put", key: "k", value: new Date(0) }],
+    ["no object", "put"],
+  ])("must be decoded as usual: %s", (_, command) => {
+    expect(read(command)).toBeUndefined();
+  });
+
+  test.each([{ op: "put" }, { op: "set" }, { op: "set", version: undefined }])(
+    "are not recognized with another byte outside of key and value: %o",
+    ({ op, ...rest }) => {
+      const bytes = pack({ op, key: "?", value: "?", ...rest });
+      for (const [at, byte] of bytes.entries()) {
+        const other = Uint8Array.from(bytes).fill(byte ^ 1, at, at + 1);
+        expect(isPut(other, 0, other.length), `byte ${at}`).toBe(byte === "?".charCodeAt(0));
+        expect(isPut(Uint8Array.from(bytes.subarray(0, at)), 0, at), `cut at ${at}`).toBe(false);
+      }
+    },
+  );
+
+  test("are not recognized when the key is not ASCII", () => {
+    expect(read({ op: "put", key: "é", value: 5 })).toBeUndefined();
+  });
+
+  test("are not recognized when they do not end with the value", () => {
+    const bytes = pack({ op: "put", key: "k", value: "value" });
+    for (let end = 0; end < bytes.byteLength; end++) expect(isPut(bytes, 0, end)).toBe(false);
+    expect(isPut(Buffer.concat([bytes, Buffer.of(1)]), 0, bytes.byteLength + 1)).toBe(false);
+    expect(isPut(bytes, 0, bytes.byteLength)).toBe(true);
+  });
+});

@@ -1,0 +1,32 @@
+import { expect, test } from "vitest";
+import { gauge } from "../../../src/cluster/monitoring/metrics.ts";
+import { toPrometheus } from "../../../src/cluster/monitoring/prometheus.ts";
+
+test("labels get only the three escapes of the format", () => {
+  const text = toPrometheus([gauge("lag", 'A "b"\\\n', [{ labels: { consumer: 'a"\\\n\tü' }, value: -Infinity }])]);
+  expect(text).toBe('# HELP lag A "b"\\\\\\n\n# TYPE lag gauge\nlag{consumer="a\\"\\\\\\n\tü"} -Inf\n');
+});
+
+test("a histogram has buckets, a sum and a count", () => {
+  const buckets = [0.5, Infinity].map((le, at) => ({ le, count: at + 1 }));
+  const values = [{ labels: {}, count: 2, sum: 1.5, buckets }];
+  const lines = toPrometheus([{ name: "t", help: "", unit: "seconds", kind: "histogram", values }]).split("\n");
+  expect(lines.slice(2)).toEqual(['t_bucket{le="0.5"} 1', 't_bucket{le="+Inf"} 2', "t_sum 1.5", "t_count 2", ""]);
+});
+
+test("a missing await is named", () => {
+  expect(() => toPrometheus(Promise.resolve([]) as never)).toThrow("await app.allMetrics()");
+});
+
+const GAUGE = [{ name: "up", help: "", kind: "gauge", values: [{ labels: { peer: "p1" }, value: 1 }] }] as never;
+
+test("labels are added to every sample, and escaped", () => {
+  const text = toPrometheus(GAUGE, { labels: { app: 'a"\\\n' } });
+  expect(text).toContain('up{app="a\\"\\\\\\n",peer="p1"} 1\n');
+  expect([GAUGE].map(toPrometheus)).toEqual([toPrometheus(GAUGE)]);
+});
+
+test.each([{ "my-app": "a" }, { __name__: "a" }, { peer: "a" }, { app: 1 }, "app", new Map()])(
+  "the labels %o are refused",
+  (labels) => expect(() => toPrometheus(GAUGE, { labels } as never)).toThrow("labels"),
+);

@@ -1,0 +1,112 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest";
+import { KvClient } from "../../../src/cluster/kv/client.ts";
+import { backup, invertChanges, restore, Supervisor } from "../../../src/index.ts";
+import { openInMemory } from "../../../src/tools/testing/index.ts";
+
+// The ordinary mistakes of a JavaScript caller. Each is refused or gets a warning, in words that name it.
+
+class Item {
+  static indexes = { byCount: ["count"] } as const;
+  count = 0;
+  add() {
+    return ++this.count;
+  }
+}
+
+const slip = (value: unknown) => value as never;
+const warn = vi.fn();
+const logger = { debug() {}, info() {}, warn, error() {} };
+const warnings = () => warn.mock.calls.flat().filter((one) => typeof one === "string" && one.includes("expected"));
+const openItems = () => openInMemory({ Item }, { logger });
+const controller = new AbortController();
+let folder: string;
+let cluster: Supervisor;
+let kv: KvClient;
+let app: Awaited<ReturnType<typeof openItems>>;
+
+beforeAll(async () => {
+  folder = mkdtempSync(join(tmpdir(), "slips-"));
+  cluster = await Supervisor.start({ peers: 1, logger });
+  kv = new KvClient(cluster);
+  app = await openItems();
+  await kv.put("k", 0);
+});
+beforeEach(() => void warn.mockClear());
+afterAll(async () => {
+  await Promise.all([cluster.stop(), app.stop()]);
+  rmSync(folder, { recursive: true });
+});
+
+test("an index from map is no slip", async () => {
+  const keys = ["a", "b", "c"];
+  const methods = [kv.get.bind(kv), kv.delete.bind(kv), app.Item.exists.bind(app.Item), app.Item.events.bind(app.Item)];
+  for (const method of methods) await Promise.all(keys.map(slip(method)));
+  expect(warnings()).toEqual([]);
+});
+
+test.each<[string, () => unknown]>([
+  ["await Supervisor.start", () => Reflect.construct(Supervisor, [{ peers: 1 }])],
+  ["KvClient: cluster: expected", () => new KvClient(slip(Promise.resolve(cluster)))],
+  [
+    "put: timeoutMs: expected a number of milliseconds, 0 or more, got '5'",
+    () => kv.put("k", 1, slip({ timeoutMs: "5" })),
+  ],
+  ["get: consistency: expected", () => kv.get("k", slip({ consistency: "locl" }))],
+  ["propose: timeoutMs: expected", () => cluster.propose(1, { timeoutMs: Number.NaN })],
+  ["query: minIndex: expected", () => cluster.query(1, slip({ minIndex: Promise.resolve(1) }))],
+  ["events: maxUnread: expected", () => cluster.events({ maxUnread: 0 })],
+  ["purge: onProgress: expected", () => cluster.purge(slip({ onProgress: true }))],
+  [
+    "signal: expected an AbortSignal, got [AbortController]",
+    () => backup(folder, folder, slip({ signal: controller })),
+  ],
+  ["restore: signal: expected", () => restore(folder, folder, slip({ signal: controller }))],
+  ["restore: takeOver: expected", () => restore(folder, folder, slip({ takeOver: "false" }))],
+  ["find: reverse: expected", () => app.Item.find("byCount", slip({ reverse: "false" }))],
+  ["list: limit: expected", () => app.Item.list(slip({ limit: "5" }))],
+  ["storeResult: expected", () => app.Item.get("a", slip({ storeResult: "false" })).add()],
+  ["enqueue: options: expected an object, got [Date]", () => app.enqueue(slip("q"), slip(1), slip(new Date()))],
+  ["filter.state: expected", () => app.countTasks(slip({ state: "faild" }))],
+  ["timer: expected { class, id, key }", () => app.cancelTimer(slip("key"))],
+  ["timer: expected { class, id, key }", () => app.retryTimer(slip(undefined))],
+  ["invertChanges: changes: expected an array", () => invertChanges(slip({ changes: [] }))],
+])("refuses with: %s", async (text, call) => {
+  await expect(async () => call()).rejects.toMatchObject({
+    code: "ERR_INVALID_OPTION",
+    message: expect.stringContaining(text),
+  });
+});
+
+test.each<[string, () => unknown]>([
+  ["put: options: expected an object, got 0, so it has no effect: write { version: 0 }", () => kv.put("k", 1, slip(0))],
+  ["delete: options: expected an object, got true", () => kv.delete("other", slip(true))],
+  ["write { version: 1 }", () => kv.delete("k", slip(1))],
+  ["write { after: 0 }", () => app.Item.events("a", slip(0))],
+  ["get: options: expected an object, got 5000", () => kv.get("k", slip(5_000))],
+  ["append: options: expected an object, got [AbortSignal]", () => kv.append("t", "x", slip(controller.signal))],
+  ["backup: options: expected an object, got true", () => cluster.backup(join(folder, "new"), slip(true))],
+  ["leader: signal: expected", () => cluster.leader(slip({ signal: controller }))],
+  ["queues: signal: expected", () => app.queues(slip({ signal: controller }))],
+  ["count: consistency: expected", () => app.Item.count("byCount", slip({ consistency: null }))],
+])("works, and warns with: %s", async (text, call) => {
+  await call();
+  expect(warnings()).toEqual([expect.stringContaining(text)]);
+});
+
+test("a promise in place of a peer is named", async () => {
+  await expect(cluster.faults.isolate(slip(cluster.leader()))).rejects.toThrow("await it");
+});
+
+test("overwrite as text means what it says", async () => {
+  const file = join(folder, "monday");
+  writeFileSync(file, "earlier");
+  for (const overwrite of ["false", "False ", "0", "no", "off"])
+    await expect(cluster.backup(file, slip({ overwrite }))).rejects.toThrow("overwrite: true");
+  expect(readFileSync(file, "utf8")).toBe("earlier");
+  await cluster.backup(file, slip({ overwrite: "true" }));
+  expect(readFileSync(file, "utf8")).not.toBe("earlier");
+  expect(warnings()).toEqual([expect.stringContaining("overwrite: expected true or false, got 'false'")]);
+});

@@ -1,0 +1,124 @@
+import type { RequestListener } from "node:http";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { deferred } from "../../../src/base/deferred.ts";
+import type { Dashboard } from "../../../src/services/dashboard/index.ts";
+import { useReusedThreads } from "../../built/thread.ts";
+import { Browser, CHROMIUM, type Tab } from "../../tools/page/browser.ts";
+import { express, inExpress, inFastify, inNode, serve } from "./servers.ts";
+import { ADA, openClinic, withMethods } from "./visitor.ts";
+
+useReusedThreads();
+
+/** Polls, since a navigation would end a wait within the page. */
+function shows(tab: Tab, text: string): Promise<void> {
+  const read = () => tab.evaluate('document.readyState === "complete" ? document.body.innerText : ""');
+  return expect.poll(read, { timeout: 60_000 }).toContain(text);
+}
+
+describe.skipIf(CHROMIUM === undefined)("in Chromium", () => {
+  let browser: Browser;
+  beforeAll(async () => {
+    browser = await Browser.start();
+  });
+  afterAll(() => browser[Symbol.asyncDispose]());
+
+  test.each<[string, (ops: Dashboard) => Promise<string>]>([
+    ["node:http", async (ops) => `${await inNode(ops)}/ops/`],
+    ["Express", async (ops) => `${await inExpress(ops, express.urlencoded())}/ops/`],
+    ["Fastify", async (ops) => `${await inFastify(ops)}/ops/`],
+    ["listen", async (ops) => (await ops.listen({ canWrite: true })).url],
+  ])("a record is repaired on a phone, through %s", async (_name, mount) => {
+    const { app, ops } = await openClinic();
+    const [id, name] = [" ../\n%", `\n<b>${"Grace".repeat(40)}</b>\n`];
+    await app.Patient.get(id).set({ name });
+    const tab = await browser.open(`${await mount(ops)}objects`, { width: 375 });
+    await tab.click(".chip");
+    await shows(tab, "<b>Grace");
+    await tab.click('[href$="field=name"]');
+    await shows(tab, "New value");
+    await tab.evaluate('document.querySelector("textarea").value += "Hopper"');
+    await tab.click(".primary");
+    await shows(tab, "What will change");
+    await tab.click(".primary");
+    await shows(tab, "Saved the change");
+    expect(await app.Patient.fields(id)).toMatchObject({ name: `${name}Hopper` });
+    expect(await tab.evaluate("document.documentElement.scrollWidth")).toBe(375);
+    expect(tab.problems).toEqual([]);
+  });
+
+  test("the page of a long action leads on when it ends", async () => {
+    const { app } = await openClinic();
+    await app.Patient.get("5").notify();
+    const end = deferred<number>();
+    const { url } = await withMethods(app, { cancelTasks: () => end.promise }).listen({ canWrite: true });
+    const tab = await browser.open(`${url}cancel-tasks?queue=sms`);
+    await tab.click(".primary");
+    await shows(tab, "In progress");
+    end.resolve(1);
+    await shows(tab, "Cancelled 1 task");
+    expect(tab.problems).toEqual([]);
+  });
+
+  test("the overview refreshes itself, and says when it cannot", async () => {
+    const { app, ops } = await openClinic();
+    const server = await ops.listen();
+    const tab = await browser.open(server.url);
+    await app.pauseQueue("sms");
+    await shows(tab, "1 problem needs attention");
+    expect(tab.problems).toEqual([]);
+    await server.close();
+    await tab.until('document.querySelector(".stale")');
+  });
+
+  test.each<[string, number]>([
+    ["the dashboard's 401", 401],
+    ["a 403", 403],
+    ["a sign-in page in its place", 200],
+    ["a redirect to a sign-in page", 302],
+    ["a redirect to another origin", 307],
+  ])("a page that refreshes outlasts an outage, and asks to sign in after %s", async (_name, status) => {
+    const { ops } = await openClinic();
+    const signIn: RequestListener = (_request, response) => response.end("<!doctype html><main>Sign in</main>");
+    const Location = status === 307 ? await serve(signIn) : "/sign-in";
+    let answer: RequestListener = (request, response) => ops.handle(request, response, ADA);
+    const origin = await serve((request, response) =>
+      (request.url === "/sign-in" ? signIn : answer)(request, response),
+    );
+    const tab = await browser.open(`${origin}/ops/progress?run=unknown`);
+    answer = (_request, response) => response.writeHead(502).end("Bad gateway");
+    await tab.until('document.querySelector(".stale")');
+    answer = (request, response) =>
+      status === 401
+        ? ops.handle(request, response, undefined)
+        : signIn(request, response.writeHead(status, { Location }));
+    await shows(tab, "Sign in");
+  });
+
+  test("charts fit a phone with legible text, and the policy blocks nothing of them", async () => {
+    const { app, ops } = await openClinic();
+    const queue = "letters".repeat(9);
+    await app.work(queue, () => {});
+    await app.Patient.get("5").notify(queue);
+    await app.clock.idle();
+    const { url } = await ops.listen();
+    for (const path of ["", "activity", `activity?kind=task&name=${queue}`]) {
+      const tab = await browser.open(url + path, { width: 375 });
+      const boxes = await tab.evaluate<{ left: number; right: number; height: number }[]>(
+        '[...document.querySelectorAll("svg text, .figures td")].map((one) => one.getBoundingClientRect().toJSON())',
+      );
+      expect(boxes.length).toBeGreaterThan(10);
+      expect(boxes.filter(({ left, right, height }) => left < 0 || right > 375 || height < 12)).toEqual([]);
+      expect(await tab.evaluate("document.documentElement.scrollWidth")).toBe(375);
+      expect(tab.problems).toEqual([]);
+    }
+  });
+
+  test("a class's name stays whole beside many indexes on a phone", async () => {
+    const { app } = await openClinic();
+    const classes = app.classes().map((info) => ({ ...info, indexes: Array(4).fill(info.indexes).flat() }));
+    const methods: Partial<typeof app> = { classes: () => classes };
+    const { url } = await withMethods(app, methods).listen();
+    const tab = await browser.open(url, { width: 375 });
+    expect(await tab.evaluate(`document.querySelector('td a[href$="Patient"]').getClientRects().length`)).toBe(1);
+  });
+});

@@ -1,0 +1,12 @@
+import { expect, it } from "vitest";
+import { hostsQuota } from "../../soak/hosts-quota.ts";
+import { hasEtcd } from "./etcd-servers.ts";
+
+it.skipIf(!hasEtcd)(
+  "writes ten states in a real etcd with the least quota that the manual allows, without an alarm",
+  async () => {
+    const figures = await hostsQuota({ megabytes: 40, dist: false });
+    expect(figures["largest dbSize, bytes"]).toBeLessThan(Number(figures["quota, bytes"]));
+  },
+  300_000,
+);

@@ -1,0 +1,20 @@
+import { expect, test } from "vitest";
+import { CannotApply } from "../../../../src/machine/apply.ts";
+import { LAST_COMMAND, LAST_EFFECT } from "../../../../src/services/object/format/later-format.ts";
+import { ABSENT, COMMIT, STORE_FORMAT, UPGRADE_STEP } from "../../../../src/services/object/store/protocol.ts";
+import { IndexStore } from "./index-store.ts";
+
+test("a replay ends where a later format has opened the store", () => {
+  const store = new IndexStore();
+  expect(store.apply([UPGRADE_STEP, STORE_FORMAT])).toBe(true);
+  const upgrade = () => store.apply([UPGRADE_STEP, STORE_FORMAT + 1]);
+  expect(upgrade).toThrow(CannotApply);
+  expect(upgrade).toThrow(`in format ${STORE_FORMAT + 1}, which this process cannot read: upgrade it`);
+});
+
+test("a restore refuses only codes that the store does not know", () => {
+  const store = new IndexStore();
+  expect(() => store.apply([LAST_COMMAND + 1] as never)).toThrow("is not a command");
+  const commit = [COMMIT, "one", "one.1", 0, ABSENT, 0, [[LAST_EFFECT + 1, "Order/1"]]];
+  expect(() => store.apply(commit as never)).toThrow("is not an effect");
+});

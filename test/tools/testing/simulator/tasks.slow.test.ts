@@ -1,0 +1,24 @@
+import { expect, test } from "vitest";
+import type { RunResult } from "../../../../src/tools/testing/simulator/run.ts";
+import { simulate } from "../../../../src/tools/testing/simulator/simulate.ts";
+
+async function play(seeds: readonly [number, number]): Promise<RunResult[]> {
+  const results: RunResult[] = [];
+  const machine = new URL("./fixtures/shop.ts", import.meta.url);
+  await simulate({
+    machine,
+    seeds,
+    forMs: 4_000,
+    threads: 0,
+    shrink: false,
+    onResult: (result) => results.push(result),
+  });
+  return results;
+}
+
+test("tasks keep their rules under faults, the same way each time", async () => {
+  const results = await play([1, 8]);
+  expect(results.flatMap(({ seed, violation }) => (violation === undefined ? [] : { seed, ...violation }))).toEqual([]);
+  expect(results.reduce((sum, { completed }) => sum + completed, 0)).toBeGreaterThan(100);
+  expect(await play([1, 2])).toEqual(results.slice(0, 2));
+});

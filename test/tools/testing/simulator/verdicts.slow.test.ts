@@ -1,0 +1,112 @@
+import { afterEach, describe, expect, it, vi } from "vitest";
+import { drawFailure } from "../../../../src/tools/testing/simulator/draw-failure.ts";
+import { simulate } from "../../../../src/tools/testing/simulator/simulate.ts";
+
+const HERE = { seeds: [1, 3], forMs: 1_500, threads: 0, shrink: false } as const;
+const ON_A_THREAD = { seeds: [1, 1], forMs: 500, threads: 1, solo: false } as const;
+
+const moduleOf = (source: string) => `data:text/javascript,${encodeURIComponent(source)}`;
+
+/** A counter, with more code in `apply`, in `query` and in its workload. */
+const counter = ({ apply = "", query = "", workload = "" }) =>
+  moduleOf(`export default class {
+    version = 1; appliesSince = 1; total = 0; #unit = "items";
+    get unit() { return this.#unit; }
+    label() { return this.#unit; }
+    apply(count) { ${apply}; return ++this.total; }
+    query() { ${query}; return this.total; }
+    snapshot() { return Buffer.from(String(this.total)); }
+    restore(chunks) { this.total = Number(Buffer.concat([...chunks]).toString()); }
+  }
+  export const simulation = { command: (random, count) => count, query: () => 1, ${workload} };`);
+
+const durable = ({ apply = "", workload = "" }) =>
+  moduleOf(`export default class {
+    durable = true; version = 1; appliesSince = 1; unit = "items";
+    apply(count, context, state) { ${apply}; state.put("key", "stored"); }
+    query(key, state) { return state.get(key); }
+  }
+  export const simulation = { command: () => 1, ${workload} };`);
+
+const object = ({ apply = "", workload = "" }) =>
+  moduleOf(`export default class Counter { total = 0; add() { ${apply}; return ++this.total; } }
+  export const simulation = { calls: { add: () => [] }, ${workload} };`);
+
+const KINDS = { counter, durable, object };
+
+afterEach(() => vi.restoreAllMocks());
+
+it.each([
+  ["counter", "[m.total === m.query(), m.unit, m.label()].join()", "true,items,items"],
+  ["durable", "[m.unit, m.query('key')].join()", "items,stored"],
+  ["counter", "{ throw new Error('oversold'); }", "oversold"],
+  ["counter", "[]", "check returned []. It must be synchronous, and return undefined if all is right"],
+] as const)("the check of a %s fails its seed with %s", async (kind, body, message) => {
+  const { failures } = await simulate({ ...HERE, machine: KINDS[kind]({ workload: `check: (m) => ${body}` }) });
+  expect(failures).toMatchObject([{ seed: 1, result: { violation: { message: `p1: ${message}` } } }]);
+});
+
+it.each(["counter", "durable", "object"] as const)("warns if every command of a %s throws", async (kind) => {
+  const { commands, warnings } = await simulate({ ...HERE, machine: KINDS[kind]({ apply: "typo" }) });
+  expect(commands).toMatchObject({ succeeded: 0, errors: [{ count: commands.threw }] });
+  expect(warnings).toEqual([
+    ...(kind === "object" ? [] : [expect.stringMatching(/^the command \d+ threw ReferenceError: typo/)]),
+    "every command threw, most often ReferenceError: typo is not defined",
+  ]);
+});
+
+it("the check of an object fails its seed with a description", async () => {
+  const { failures } = await simulate({ ...HERE, machine: object({ workload: "check: () => 'oversold'" }) });
+  expect(failures).toMatchObject([{ seed: 1, result: { violation: { message: "oversold" } } }]);
+});
+
+it("warns if every query throws, but not if some commands do", async () => {
+  const machine = counter({ apply: "if (count % 2) throw new Error('odd')", query: "throw new Error('no')" });
+  const { commands, warnings } = await simulate({ ...HERE, machine });
+  expect(Math.min(commands.succeeded, commands.threw)).toBeGreaterThan(0);
+  expect(warnings).toEqual(["every query threw, most often Error: no"]);
+});
+
+it.each(["counter", "object"] as const)("warns of a %s's model that rejects with null", async (kind) => {
+  vi.spyOn(process, "emitWarning").mockReturnValue();
+  const machine = KINDS[kind]({ workload: "model: { name: 'lax', init: () => 0, step: () => null }" });
+  expect((await simulate({ ...HERE, machine })).warnings).toEqual([expect.stringContaining("returned null")]);
+});
+
+describe("on a thread", { timeout: 180_000 }, () => {
+  it.each([
+    ["counter", "Promise.reject(new Error('lost'))", /unhandled.*lost/],
+    ["object", "Promise.reject(new Error('lost'))", /unhandled.*lost/],
+    ["durable", "process.exit(3)", /exited with code 3 while applying the entry at index \d+, in apply/],
+    ["counter", "for (;;);", /stuck for 2000 ms while applying/],
+    ["object", "for (;;);", /stuck/],
+  ] as const)("a %s that runs %s fails, with a trace and a page", async (kind, apply, message) => {
+    const options = { machine: KINDS[kind]({ apply }), forMs: 500, stuckMs: apply.startsWith("for") ? 2_000 : 0 };
+    const [failure] = (await simulate({ ...ON_A_THREAD, ...options })).failures;
+    if (failure === undefined) expect.unreachable();
+    expect(failure.result.violation?.message).toMatch(message);
+    // A run that hangs is not shrunk.
+    expect(failure.reduction.quiet).toBe(options.stuckMs === 0);
+    expect(failure.trace.length).toBeGreaterThan(3);
+    expect(await drawFailure(failure, options)).toContain('"step"');
+  });
+
+  it("an endless loop of promises fails a replay", async () => {
+    const machine = counter({ apply: "(async () => { for (;;) await 0; })()" });
+    const { failures } = await simulate({ ...ON_A_THREAD, machine, stuckMs: 1_000, reduction: { keep: [] } });
+    expect(failures[0]?.result.violation?.check).toBe("every call returns");
+  });
+
+  it("slow calls that exceed the limit only together pass", async () => {
+    const workload = "check() { Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 500); }";
+    const options = { ...ON_A_THREAD, machine: counter({ workload }), peers: 7, compareResults: false };
+    expect((await simulate({ ...options, stuckMs: 2_800 })).failures).toEqual([]);
+  });
+
+  it("a module that exits is refused, and the young generation follows the memory limit", async () => {
+    vi.spyOn(process, "constrainedMemory").mockReturnValue(256 * 2 ** 20);
+    const machine = moduleOf(`import { resourceLimits } from "node:worker_threads";
+      process.exit(resourceLimits.maxYoungGenerationSizeMb);`);
+    await expect(simulate({ ...ON_A_THREAD, machine })).rejects.toThrow("exited with code 3 while loading");
+  });
+});
