@@ -1,5 +1,6 @@
 import { mkdir } from "node:fs/promises";
-import { join } from "node:path";
+import { createRequire } from "node:module";
+import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { type EtcdMember, etcdMembers } from "../../src/cli/bench/harness/etcd-members.ts";
 import { cpuSecondsOf } from "../../src/cli/bench/harness/meter.ts";
@@ -33,9 +34,11 @@ export class Server implements AsyncDisposable {
     const [etcd] = (await etcdMembers(directory, 1, ["--quota-backend-bytes", `${ETCD_QUOTA_BYTES}`])) as [EtcdMember];
     return new Server(name, etcd.url, (verify) => {
       if (checkout === undefined) return etcd.start();
-      const module = pathToFileURL(join(checkout, "dist/services/etcd/index.js")).href;
+      // The checkout's package.json says where its version has the entry point.
+      const entryPoint = createRequire(resolve(checkout, "package.json")).resolve("flotilla/etcd");
+      const url = pathToFileURL(entryPoint).href;
       const options = JSON.stringify({ peers: 1, port: Number(new URL(etcd.url).port), directory, verify });
-      return startProcess(process.execPath, ["--input-type=module", "--eval", FLOTILLA, module, options]);
+      return startProcess(process.execPath, ["--input-type=module", "--eval", FLOTILLA, url, options]);
     });
   }
 

@@ -5,12 +5,13 @@ import { cp, mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { fileURLToPath } from "node:url";
 import { brotliCompressSync, constants } from "node:zlib";
 import type * as flotilla from "../../src/index.ts";
 import type * as etcd from "../../src/services/etcd/index.ts";
 import type * as hosts from "../../src/services/hosts/index.ts";
 import type { StoreReport } from "../../src/storage/inspection/store-report.ts";
+import { entryPointOf, findInBuild, importEntryPoint } from "./checkouts.ts";
 import { Lottery, lotteryIn, type Moment } from "./lottery.ts";
 import { writeMill } from "./mill.ts";
 import { writePurses } from "./purses.ts";
@@ -40,8 +41,8 @@ const [given, ...wanted] = process.argv.slice(2);
 if (given === undefined) throw new Error("expected the path of a checkout in which flotilla is built");
 const checkout = resolve(given);
 const version = execFileSync("git", ["rev-parse", "--short=7", "HEAD"], { cwd: checkout, encoding: "utf8" }).trim();
-const load = (module: string) => import(pathToFileURL(join(checkout, "dist", module)).href);
-const { replicate, Supervisor }: typeof flotilla = await load("index.js");
+const load = <Module>(entryPoint: string) => importEntryPoint<Module>(checkout, entryPoint);
+const { replicate, Supervisor } = await load<typeof flotilla>(".");
 
 await make("ledger-snapshot", async (directory) => {
   const ledger = await replicate<typeof Ledger>(LEDGER, { directory, argument: ARGUMENT });
@@ -73,8 +74,8 @@ await make("backup-of-ledger", async (folder) => {
   await rm(directory, { recursive: true });
 });
 
-if (existsSync(join(checkout, "dist/etcd"))) {
-  const { etcdMachine }: typeof etcd = await load("etcd/index.js");
+if (has("./etcd")) {
+  const { etcdMachine } = await load<typeof etcd>("./etcd");
   await make("etcd", async (directory) => {
     const supervisor = await Supervisor.start({ directory, machine: etcdMachine });
     // The first ones alone, and the others in one entry.
@@ -92,9 +93,9 @@ if (existsSync(join(checkout, "dist/etcd"))) {
   });
 }
 
-if (existsSync(join(checkout, "dist/hosts"))) {
-  const { startEtcd }: typeof etcd = await load("etcd/index.js");
-  const { Host }: typeof hosts = await load("hosts/index.js");
+if (has("./hosts")) {
+  const { startEtcd } = await load<typeof etcd>("./etcd");
+  const { Host } = await load<typeof hosts>("./hosts");
   await make("hosts", async (directory) => {
     const server = await startEtcd({ peers: 1, directory });
     const options = { etcd: { hosts: server.hosts, prefix: HOSTS_PREFIX } };
@@ -120,8 +121,8 @@ if (existsSync(join(checkout, "dist/hosts"))) {
   });
 }
 
-if (existsSync(join(checkout, "dist/archive"))) {
-  const built: typeof flotilla = await load("index.js");
+if (has("archive")) {
+  const built = await load<typeof flotilla>(".");
 
   // The second writer continues the log of the first. The third goes back to between the second one's two numbers.
   await make("lottery", async (folder) => {
@@ -160,8 +161,8 @@ if (existsSync(join(checkout, "dist/archive"))) {
   });
 }
 
-if (existsSync(join(checkout, "dist/object/open.js"))) {
-  const built: typeof flotilla = await load("index.js");
+if (has("object/open.js")) {
+  const built = await load<typeof flotilla>(".");
   await make("shop", async (folder) => {
     const parts = partsIn(folder);
     await Promise.all(parts.directories.map((path) => mkdir(path)));
@@ -181,7 +182,7 @@ if (existsSync(join(checkout, "dist/object/open.js"))) {
   await make("shop-killed", (directory) => writeAndKill("shop", { directory }));
 
   await make("shop-on-hosts", async (directory) => {
-    const { startEtcd }: typeof etcd = await load("etcd/index.js");
+    const { startEtcd } = await load<typeof etcd>("./etcd");
     const server = await startEtcd({ peers: 1, directory });
     const at = (prefix: string) => ({ name: "host", etcd: { hosts: server.hosts, prefix } });
     const shop = await built.open(shopOf(built), { ...at(OBJECT_PREFIXES.stopped), ...SHOP_OPTIONS });
@@ -194,8 +195,8 @@ if (existsSync(join(checkout, "dist/object/open.js"))) {
   });
 }
 
-if (existsSync(join(checkout, "dist/object/store/layouts.js"))) {
-  const built: typeof flotilla = await load("index.js");
+if (has("object/store/layouts.js")) {
+  const built = await load<typeof flotilla>(".");
   await make("mill", async (folder) => {
     const parts = partsIn(folder);
     const mill = await writeMill(built, { directory: parts.directory });
@@ -208,7 +209,7 @@ if (existsSync(join(checkout, "dist/object/store/layouts.js"))) {
   await make("mill-killed", (directory) => writeAndKill("mill", { directory }));
 
   await make("mill-on-hosts", async (directory) => {
-    const { startEtcd }: typeof etcd = await load("etcd/index.js");
+    const { startEtcd } = await load<typeof etcd>("./etcd");
     const server = await startEtcd({ peers: 1, directory });
     const at = (prefix: string) => ({ name: "host", etcd: { hosts: server.hosts, prefix } });
     const mill = await writeMill(built, at(OBJECT_PREFIXES.stopped));
@@ -220,8 +221,8 @@ if (existsSync(join(checkout, "dist/object/store/layouts.js"))) {
   });
 }
 
-if (existsSync(join(checkout, "dist/actors/supervision/replacer.js"))) {
-  const built: typeof flotilla = await load("index.js");
+if (has("actors/supervision/replacer.js")) {
+  const built = await load<typeof flotilla>(".");
   await make("purses", async (folder) => {
     await (await writePurses(built, join(folder, "stopped"))).stop();
     await writeAndKill("purses", { directory: join(folder, "killed") });
@@ -246,7 +247,7 @@ if (existsSync(join(checkout, "dist/actors/supervision/replacer.js"))) {
 
 // Later versions leave no stale entries, so these are made only when they are named.
 if (wanted.some((name) => name.startsWith("roster"))) {
-  const built: typeof flotilla = await load("index.js");
+  const built = await load<typeof flotilla>(".");
   await make("roster", async (folder) => {
     const parts = partsIn(folder);
     const roster = await built.open({ Member }, { directory: parts.directory });
@@ -260,7 +261,7 @@ if (wanted.some((name) => name.startsWith("roster"))) {
   await make("roster-killed", (directory) => writeAndKill("roster", { directory }));
 
   await make("roster-on-hosts", async (directory) => {
-    const { startEtcd }: typeof etcd = await load("etcd/index.js");
+    const { startEtcd } = await load<typeof etcd>("./etcd");
     const server = await startEtcd({ peers: 1, directory });
     const at = (prefix: string) => ({ name: "host", etcd: { hosts: server.hosts, prefix } });
     const roster = await built.open({ Member }, at(OBJECT_PREFIXES.stopped));
@@ -275,22 +276,29 @@ if (wanted.some((name) => name.startsWith("roster"))) {
 
 await make("staggered-map", (directory) => writeAndKill("map", { directory }));
 
-if (existsSync(join(checkout, "dist/etcd"))) {
+if (has("./etcd")) {
   await make("staggered-etcd", (directory) => writeAndKill("etcd", { directory }));
 }
 
-if (existsSync(join(checkout, "dist/object/open.js"))) {
+if (has("object/open.js")) {
   await make("staggered-objects", (directory) => writeAndKill("objects", { directory }));
 }
 
 if (version === "efff7d5") {
-  const built: typeof flotilla = await load("index.js");
+  const built = await load<typeof flotilla>(".");
   await make("staggered-upgraded", async (directory) => {
     unpackFile(new URL("data/staggered-objects.a59e1bf.tar.br", import.meta.url), directory);
     const farm = await built.open(farmOf(built, 7), { directory, runTimers: false });
     await Promise.all(farm.supervisor.peers.map((peer) => peer.snapshot()));
     await farm.stop();
   });
+}
+
+/** Whether the version has an entry point, such as `./etcd`, or a module. Says so if not, since its archives are left out. */
+function has(name: string): boolean {
+  const found = name.startsWith(".") ? entryPointOf(checkout, name) : findInBuild(checkout, name);
+  if (found === undefined) console.log(`${version} has no ${name}, so the archives that need it are left out`);
+  return found !== undefined;
 }
 
 async function writeAndStop(options: object): Promise<void> {

@@ -72,7 +72,7 @@ async function makeDirectory(name: string, kind: Kind): Promise<void> {
 async function makeRecords(): Promise<void> {
   const folder = join(temporary, "records");
   const recorder = fileURLToPath(new URL("recorder.ts", import.meta.url));
-  await run(process.execPath, ["--import", "tsx", recorder, built, folder]);
+  await run(process.execPath, ["--import", "tsx", recorder, checkout, folder]);
   pack(folder, join(version, "recorded.tar.br"));
 }
 

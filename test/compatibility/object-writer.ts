@@ -1,8 +1,9 @@
 import { cpSync, lstatSync } from "node:fs";
-import { basename, join } from "node:path";
+import { basename } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { pathToFileURL } from "node:url";
 import type * as flotilla from "../../src/index.ts";
+import type * as etcd from "../../src/services/etcd/index.ts";
+import { findInBuild, importEntryPoint } from "./checkouts.ts";
 import { Lottery } from "./lottery.ts";
 import { writeMill } from "./mill.ts";
 import { writePurses } from "./purses.ts";
@@ -17,7 +18,7 @@ import { ARGUMENT, fillLedger, LEDGER, type Ledger, SPINNER, type Spinner } from
 //   object-writer.ts <checkout> <name of what to write> <options as JSON> [file for a backup]
 
 const [checkout = "", name, json = "", backupFile] = process.argv.slice(2);
-const built: typeof flotilla = await import(pathToFileURL(join(checkout, "dist/index.js")).href);
+const built = await importEntryPoint<typeof flotilla>(checkout, ".");
 const { backup, replicate } = built;
 const options: flotilla.ReplicateOptions<typeof Ledger> = JSON.parse(json);
 
@@ -54,9 +55,8 @@ if (name === "ledger") {
       cpSync(directory, `${directory}-copy`, { recursive: true, filter: (path) => !lstatSync(path).isSocket() });
   }
 } else if (name === "objects" || name === "map" || name === "etcd") {
-  const load = (module: string) => import(pathToFileURL(join(checkout, "dist", module)).href);
-  const format = name === "objects" ? ((await load("object/store/protocol.js")).STORE_FORMAT ?? 2) : 0;
-  const machine = name === "etcd" ? (await load("etcd/index.js")).etcdMachine : undefined;
+  const format = name === "objects" ? await formatOfObjects() : 0;
+  const machine = name === "etcd" ? (await importEntryPoint<typeof etcd>(checkout, "./etcd")).etcdMachine : undefined;
   await STAGGERED_WRITERS[name](built, options.directory ?? "", format, machine);
 } else {
   const { object } = await replicate<typeof Spinner>(SPINNER, JSON.parse(json));
@@ -66,3 +66,10 @@ if (name === "ledger") {
   await delay(1_000);
 }
 process.kill(process.pid, "SIGKILL");
+
+/** No entry point exports the format. The version that has format 2 does not name it. */
+async function formatOfObjects(): Promise<number> {
+  const protocol = findInBuild(checkout, "object/store/protocol.js");
+  if (protocol === undefined) throw new Error(`the build in ${checkout} has no object/store/protocol.js`);
+  return (await import(protocol)).STORE_FORMAT ?? 2;
+}

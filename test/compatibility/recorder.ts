@@ -2,13 +2,14 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type * as flotilla from "../../src/index.ts";
 import type * as testing from "../../src/tools/testing/index.ts";
+import { importEntryPoint } from "./checkouts.ts";
 
-// An app that makes a recording of a cluster and a history of its clients, for `make.ts`. Its arguments are the URL of
-// the folder with a built flotilla, and the folder for the results.
+// An app that makes a recording of a cluster and a history of its clients, for `make.ts`. Its arguments are a checkout
+// in which flotilla is built, and the folder for the results.
 
-const [built = "", folder = ""] = process.argv.slice(2);
-const { Supervisor } = (await import(`${built}/index.js`)) as typeof flotilla;
-const { formatHistory, History } = (await import(`${built}/testing/index.js`)) as typeof testing;
+const [checkout = "", folder = ""] = process.argv.slice(2);
+const { Supervisor } = await importEntryPoint<typeof flotilla>(checkout, ".");
+const { formatHistory, History } = await importEntryPoint<typeof testing>(checkout, "./testing");
 
 const history = new History<testing.KeyValueInput, unknown>();
 const supervisor = await Supervisor.start({ record: join(folder, "records"), snapshotEvery: 40 });
