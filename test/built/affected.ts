@@ -1,5 +1,8 @@
 import { posix } from "node:path";
-import { testsReaching } from "./test-files.ts";
+import { componentOf } from "../../scripts/layers.mjs";
+import { testFiles, testsReaching } from "./test-files.ts";
+
+// Selects the test files for `test:changed`. All paths are relative to `root`, with forward slashes.
 
 /** The rules of scripts/layers.mjs: what each part of `src` may import, and the parts that all may import. */
 interface Layering {
@@ -10,33 +13,57 @@ interface Layering {
 /** The files that decide how every test is built and run. */
 const SETUP = /^(package(-lock)?\.json|tsconfig.*\.json|vitest\.config\.ts|scripts\/.*|test\/built\/[^/]*)$/;
 
-/** The folders of tests that are not named after the folder of `src` that they test. */
-const SUBJECTS: Readonly<Record<string, string>> = { mutants: "testing" };
+/** The folders of tests that are not named after the component that they test. */
+const SUBJECTS: Readonly<Record<string, string>> = { mutants: "tools/testing" };
 
 /**
- * The test files that changes can affect. All paths are relative to `root`, with forward slashes.
+ * The tests that are nearest to some changes.
  *
- * - A file in `src` affects the tests of its folder, of the layers above it, and of the whole package.
- * - A test affects itself.
- * - Another file affects the tests that name it, also through their helpers, and those of its folder in `test`. For a
+ * - A file in `src` selects the tests of its folder, those that import the file, also through their helpers, and `core`.
+ * - A test selects itself.
+ * - Another file selects the tests that name it, also through their helpers, and those of its component in `test`. For a
  *   file outside `test`, such as an example, those are the tests directly in `test`.
  */
-export function affectedTests(root: string, changed: readonly string[], layering: Layering): string[] {
-  const sources = changed.filter((path) => path.startsWith("src/")).map((path) => path.slice("src/".length));
+export function nearTests(root: string, changed: readonly string[], core: readonly string[]): string[] {
+  const sources = sourcesAmong(changed);
   const others = changed.filter((path) => !path.startsWith("src/") && !path.endsWith(".test.ts"));
-  const layered = new Set(Object.keys(layering.layers).map(topOf));
-  const above = new Set(partsAbove(sources, layering).map(topOf));
-
-  const isAffected = (test: string) => {
-    const folder = folderOf(test);
-    const subject = SUBJECTS[folder] ?? folder;
-    if (layered.has(subject) ? above.has(subject) : sources.length > 0) return true;
-    return changed.includes(test) || others.some((path) => SETUP.test(path) || folderOf(path) === folder);
-  };
-  return testsReaching(root, others.map(mentionOf))
-    .filter(({ path, reaches }) => reaches || isAffected(path))
+  const isNear = (test: string) =>
+    changed.includes(test) ||
+    (sources.length > 0 && core.includes(test)) ||
+    sources.some((source) => isTestOf(source, test)) ||
+    others.some((path) => SETUP.test(path) || testedBy(path) === testedBy(test));
+  return testsReaching(root, [...sources.map((source) => mentionOf(`src/${source}`)), ...others.map(mentionOfName)])
+    .filter(({ path, reaches }) => reaches || isNear(path))
     .map(({ path }) => path)
     .sort();
+}
+
+/** The {@link nearTests}, and for a file in `src` also the tests of the layers above it and of the whole package. */
+export function wideTests(root: string, changed: readonly string[], layering: Layering): string[] {
+  const sources = sourcesAmong(changed);
+  const layered = new Set(Object.keys(layering.layers).map(subjectOf));
+  const above = new Set(partsAbove(sources, layering).map(subjectOf));
+  const isAbove = (test: string) => {
+    const subject = SUBJECTS[testedBy(test)] ?? testedBy(test);
+    return layered.has(subject) ? above.has(subject) : sources.length > 0;
+  };
+  return [...new Set([...nearTests(root, changed, []), ...testFiles(root).filter(isAbove)])].sort();
+}
+
+/** The changed files of `src`, as paths below it. */
+function sourcesAmong(changed: readonly string[]): string[] {
+  return changed.filter((path) => path.startsWith("src/")).map((path) => path.slice("src/".length));
+}
+
+/**
+ * Whether a test belongs to the folder of a file of `src`: it is in the folder of that name, below it, or in a parent
+ * folder of the same component, where the tests that span several subfolders are.
+ */
+function isTestOf(source: string, test: string): boolean {
+  if (!source.includes("/")) return testedBy(test) === "";
+  const mirror = `test/${posix.dirname(source)}/`;
+  const folder = `${posix.dirname(test)}/`;
+  return testedBy(test) === componentOf(source) && (folder.startsWith(mirror) || mirror.startsWith(folder));
 }
 
 /** The parts that contain some files of `src`, and all that may import them, directly or not. */
@@ -46,23 +73,30 @@ function partsAbove(files: readonly string[], { layers, common }: Layering): str
   // The iteration includes what is added during it.
   for (const part of reached) {
     for (const [other, imports] of Object.entries(layers)) {
-      if (common.includes(part) || imports.includes(part) || imports.includes(`${topOf(part)}/*`)) reached.add(other);
+      const mayImport = common.includes(part) || imports.includes(part) || imports.includes(`${componentOf(part)}/*`);
+      if (mayImport) reached.add(other);
     }
   }
   return [...reached];
 }
 
-function topOf(part: string): string {
-  return part.replace(/\/.*|\.ts$/, "");
+/** The component whose tests cover a part. */
+function subjectOf(part: string): string {
+  return part === "kv.ts" ? "cluster/kv" : componentOf(part);
 }
 
-/** The folder directly in `test` that contains a file, or "" if there is none. */
-function folderOf(path: string): string {
-  return /^test\/([^/]+)\//.exec(path)?.[1] ?? "";
+/** The component, or other folder of `test`, that contains a file. It is "" for a file directly in `test`, or outside. */
+function testedBy(path: string): string {
+  const below = /^test\/(.*\/.*)/.exec(path)?.[1];
+  return below === undefined ? "" : componentOf(below);
 }
 
-/** Matches a file's name. Tests name a module with the extension of its source or of its compiled form. */
-function mentionOf(path: string): RegExp {
-  const name = posix.basename(path).replace(/\W/g, "\\$&");
-  return new RegExp(`(?<![\\w-])${name.replace(/\.ts$/, ".[jt]s")}`);
+/** Matches the end of a path. Tests name a module with the extension of its source or of its compiled form. */
+function mentionOf(ending: string): RegExp {
+  const escaped = ending.replace(/\W/g, "\\$&");
+  return new RegExp(`(?<![\\w-])${escaped.replace(/\.ts$/, ".[jt]s")}`);
+}
+
+function mentionOfName(path: string): RegExp {
+  return mentionOf(posix.basename(path));
 }

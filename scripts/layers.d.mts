@@ -1,0 +1,1 @@
+export function componentOf(path: string): string;
