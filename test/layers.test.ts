@@ -1,9 +1,10 @@
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
+import { LAYERS } from "../scripts/layers.mjs";
 
 const SCRIPT = fileURLToPath(new URL("../scripts/check-imports.mjs", import.meta.url));
 
@@ -59,4 +60,16 @@ test("the import check rejects a cycle, but not two paths to one file", () => {
   const { status, stderr } = check({ ...sources, "raft/c.ts": 'import type { B } from "./b.ts";' });
   expect(status).toBe(1);
   expect(stderr).toContain("import cycle: raft/b.ts -> raft/c.ts -> raft/b.ts");
+});
+
+test("the map lists the folders of src, and each may import only those above it", () => {
+  const src = new URL("../src/", import.meta.url);
+  const rows = readFileSync(new URL("README.md", src), "utf8").matchAll(/^\| `(\w+)`/gm);
+  const order = Array.from(rows, ([, folder]) => folder);
+  const folders = readdirSync(src, { withFileTypes: true }).filter((entry) => entry.isDirectory());
+  expect(order.toSorted()).toEqual(folders.map(({ name }) => name).sort());
+
+  const rankOf = (part: string) => order.indexOf(part.split("/")[0]);
+  const inFolders = Object.entries(LAYERS).filter(([part]) => rankOf(part) >= 0);
+  expect(inFolders.filter(([part, imports]) => imports.some((other) => rankOf(other) > rankOf(part)))).toEqual([]);
 });

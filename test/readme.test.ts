@@ -17,6 +17,7 @@ const PAGES = [
   "README.md",
   "CHANGELOG.md",
   "bench/README.md",
+  "src/README.md",
   ...(await pagesIn("docs")),
   ...(await pagesIn("examples")),
 ];

@@ -94,6 +94,12 @@ function shownSignatures({ signatures = [] }, nodesOf, checker) {
   return signatures.filter((_, at) => !isRedundant(codes[at], codes.slice(0, at)));
 }
 
+/** The compiler needs a special overload before the usual one, and a reader after it. Its comment begins with "With". */
+function usualFirst(comments) {
+  const isSpecial = (comment) => comment?.summary[0]?.text.startsWith("With ") === true;
+  return [...comments.filter((comment) => !isSpecial(comment)), ...comments.filter(isSpecial)];
+}
+
 /** @returns {Item} */
 function itemOf(reflection, nodesOf, checker) {
   const nodes = nodesOf(reflection);
@@ -118,7 +124,7 @@ function itemOf(reflection, nodesOf, checker) {
     uses: shown.flatMap((node) => typesIn(node, checker)),
     comments: [
       reflection.getSignature?.comment ?? reflection.comment,
-      ...signatures.map(({ comment }) => comment),
+      ...usualFirst(signatures.map(({ comment }) => comment)),
     ].filter((comment) => comment?.hasVisibleComponent()),
     parameters: signatures.flatMap(({ parameters = [] }) => parameters).filter(({ comment }) => comment),
     members: members.map((member) => itemOf(member, nodesOf, checker)).filter(({ code }) => code),

@@ -5,10 +5,25 @@ import type { Applied } from "./apply.ts";
 import { decode, decodeResults, encodeResults, pack } from "./codec.ts";
 import { Source } from "./source.ts";
 
-/**
- * Sessions ensure that a command takes effect once, even if its client sends it several times (dissertation 6.3).
- * The table of sessions is part of the replicated state: it depends only on the log, so it is the same on every peer.
+/*
+ * A client that gets no reply cannot tell whether its command was applied, so it must resend the command, and the
+ * cluster must recognize the duplicate (dissertation 6.3). The obvious place to remember commands is the leader's
+ * memory, but the duplicate usually reaches another leader:
  *
+ * 1. A client sends command 4 of its session to p1, which commits it as entry 20 and dies.
+ * 2. The client resends command 4 to p2, which appends it as entry 22.
+ * 3. Every peer applies entry 20, and caches its result in the session.
+ * 4. At entry 22, every peer finds command 4 in the session, and returns that result without applying the command.
+ *
+ * So the session table is replicated state, and part of every snapshot. To keep it bounded, each command says which
+ * results its client has received, and idle sessions expire. Expiry uses the time in the entries and never a peer's
+ * clock, or one peer would refuse a command that another applies.
+ *
+ * Invariant: the table depends only on the log, and a session's commands are applied in the order of their sequence
+ * numbers, each at most once.
+ */
+
+/**
  * The data of a log entry of kind `sessionCommand`, little-endian:
  *
  *      0 f64 session       the id: the index of the log entry that opened the session; 0 in that entry itself

@@ -2,6 +2,23 @@ import type { Batch } from "./entry.ts";
 import type { Message, PeerId } from "./message.ts";
 import type { SnapshotInfo } from "./snapshot-info.ts";
 
+/*
+ * Figure 2 requires a peer to update its stable storage before it responds to an RPC. A message is a promise, and a
+ * crash must not make the peer forget a promise:
+ *
+ * 1. p1 grants its vote in term 5 to p2, and replies before the vote is on disk.
+ * 2. p1 crashes, restarts without the vote, and grants it to p3.
+ * 3. p2 and p3 both lead term 5.
+ *
+ * The obvious solution is to write inside each handler and then send. That costs a flush for every message, makes a
+ * leader finish its own write before its followers can begin theirs, and ties the algorithm to a disk.
+ *
+ * So the algorithm does no I/O. Its steps only change memory and collect what must follow, and the caller takes all of
+ * that as `Effects`: one atomic write, the messages that may precede the write, and the messages that must wait for it.
+ *
+ * Invariant: no message leaves before the state that it vouches for is durable.
+ */
+
 /** The persistent state of Figure 2 apart from the log. Term and vote are always written together. */
 export interface HardState {
   readonly currentTerm: number;

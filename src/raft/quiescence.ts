@@ -12,6 +12,11 @@ import { isLeader, type LeaderState, notifyLeader, resetElectionTimer, type Stat
  * 3. Once all followers that still answer have acknowledged one, the leader sleeps for `probeMs`.
  * 4. Its next heartbeat is the probe. It needs acknowledgements again, so a leader without a majority steps down.
  *
+ * A leader wakes for any command, read or request of an operator, and for any message but an acknowledgement. A follower
+ * drops a PreVote that wakes it, so that a live leader can renew its stickiness before the PreVote is resent. Clients
+ * wake the followers (cluster/client/sleepers.ts), and the supervisor wakes all peers when a peer starts, ends or is
+ * paused, and when the injected faults change.
+ *
  * Invariant: quiescence only postpones timers, on which Raft's safety does not depend. Stickiness and leases expire at
  * their ordinary times. So a lost or late message costs at most an unnecessary election, or a wait for the next probe.
  */

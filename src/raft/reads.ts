@@ -5,12 +5,28 @@ import { stayAwake } from "./quiescence.ts";
 import { isQuorum } from "./quorum.ts";
 import { currentTerm, isLeader, isVoter, type LeaderState, type State, sendAfterSave, votersOf } from "./state.ts";
 
+/*
+ * A linearizable read must reflect every command that was acknowledged before the read began. The obvious solution is
+ * to answer from the leader's state, but a leader does not notice that it has been deposed:
+ *
+ * 1. The leader p1 is partitioned from p2 and p3.
+ * 2. p2 is elected, and commits and acknowledges x = 2.
+ * 3. A client then asks p1, which still believes that it leads, and gets x = 1.
+ *
+ * Appending each read to the log would be safe, and would cost a flush. Instead the leader notes its commit index as
+ * the read index, and begins a round of heartbeats. If a majority acknowledges that round, no later leader had been
+ * elected when the read arrived. In step 3 no majority answers p1, so the read waits, and is refused when p1 steps
+ * down. A follower asks its leader for a read index, and a lease spares the round while no other peer can be elected.
+ *
+ * Invariant: a read's index is at least the index of every entry that was committed when the read arrived. A new
+ * leader's commit index may lag behind its predecessor's, so it releases no read until it has committed an entry of its
+ * own term (§8).
+ */
+
 // ---- the leader's side (dissertation 6.4, ReadIndex)
 
 /**
- * Queues a linearizable read. It may be served once two conditions hold: a majority has acknowledged a round that began
- * after the read arrived, which proves that this peer was still the leader, and the commit index at that time has been
- * applied.
+ * Queues a linearizable read for the next round.
  * @param from the follower that forwarded the read; undefined for a local read.
  */
 export function addRead(state: LeaderState, id: number, from?: PeerId): void {

@@ -1,10 +1,25 @@
 import { invariant } from "../base/errors.ts";
 import { clearInterval, performance, setInterval } from "../timers.ts";
 
+/*
+ * The supervisor must be able to end a peer's thread at any time: to inject a crash, or because the state machine never
+ * returns. Asking the peer to stop fails in the second case, since a peer in an endless loop reads no message. Calling
+ * `terminate()` at once is unsafe, since ending a thread inside a native call of lmdb can abort or hang the process.
+ *
+ * So a peer holds its gate, a lock in shared memory, during each native call, and the supervisor takes the gate first:
+ *
+ * 1. The peer enters a commit. The gate goes from `free` to `held`.
+ * 2. The supervisor wants to terminate the peer. It marks the gate as `wanted`, and waits.
+ * 3. The commit returns. The peer sets the gate to `killed`, and blocks forever instead of continuing.
+ * 4. The supervisor terminates the thread.
+ *
+ * No user code runs under the gate, so only a native call that hangs, as on a failed disk, makes step 2 time out.
+ *
+ * Invariant: once the gate is `killed`, the peer is outside lmdb, and never enters it again.
+ */
+
 /**
- * The states of a gate, the lock that makes it safe to terminate a peer's thread. Terminating a thread inside a native
- * lmdb call can abort or hang the process. A peer therefore holds its gate during each native call, and the supervisor
- * takes the gate before it terminates the thread.
+ * The states of a gate.
  *
  * A gate is one word of shared memory. Each incarnation of a peer gets a new one, and once taken it is never released.
  */

@@ -2,14 +2,26 @@ import type { PeerId } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { LogHold } from "../../raft/snapshot-tail.ts";
 
-/**
- * The followers that catch up through a snapshot. Their leader keeps the entries after it, or they would need one
- * snapshot after another under steady writes.
+/*
+ * §7 lets a leader discard its log up to its latest snapshot, and send that snapshot to a follower that lags. Under
+ * steady writes, the follower may then never catch up:
  *
- * A catch-up begins when a follower replies while it needs a snapshot, so one that is down or cut off has none. It ends
- * when the follower has caught up, stops or is removed, or needs too much of the log. Silence does not end it, since a
- * follower is silent while it restores. Neither does a stop behind a partition, which the leader does not see.
+ * 1. The leader sends its snapshot of entry 1,000. The transfer and the restore take ten seconds.
+ * 2. Meanwhile the leader takes a snapshot of entry 2,000, and discards the entries before it.
+ * 3. The follower asks for entry 1,001, and needs the next snapshot.
+ *
+ * Keeping the log for every follower is no solution either, since a follower that is down would let the log grow
+ * without bound. So the leader keeps entries, and postpones its snapshots, only during a catch-up.
+ *
+ * A catch-up begins when a follower replies while it needs a snapshot, so a follower that is down or cut off has none.
+ * It ends when the follower has caught up, has died or is removed. Silence does not end it, since a follower is silent
+ * while it restores, and so neither does a death behind a partition.
+ *
+ * Invariant: the entries that are kept for a follower are bounded by `maxBytes`. A follower that needs more loses its
+ * catch-up.
  */
+
+/** The followers that catch up through a snapshot, and how much of the log their leader keeps for them. */
 export class CatchUps {
   readonly #raft: Pick<Raft, "progressOf" | "isCaughtUp" | "log">;
   /** For each follower, the leader's last index when it installed the snapshot, or the current one until then. */
@@ -64,7 +76,7 @@ export class CatchUps {
     }
   }
 
-  /** Extends another reader's hold to the entries that the followers need. Gives up on those that need too many. */
+  /** Extends another reader's hold to the entries that the followers need. Gives up on a follower that needs too many. */
   hold(other: LogHold | undefined): LogHold | undefined {
     const { log } = this.#raft;
     let hold = other;

@@ -1,12 +1,22 @@
 import type { Clock } from "../../base/clock.ts";
 import { MAX_SLEW } from "../../base/slew.ts";
 
-/**
- * The time with which a leader stamps entries. It is the wall clock, unless that is behind the log, as after a clock
- * that was ahead has been corrected. The log's time cannot go back, and if it stood still, no duration that is measured
- * by it would end: no session would expire, and no rate would allow another task. So it keeps running, a little slowly,
- * until the wall clock has caught up. Hosts do the same; see hosts/log-time.ts.
+/*
+ * A state machine's clock is the time in its entries, which the leader assigns. That time must never go back, so it
+ * cannot simply be the wall clock. The obvious repair, the later of the wall clock and the last entry's time, makes
+ * time stand still:
+ *
+ * 1. The wall clock is an hour ahead, and an entry gets the time 13:00.
+ * 2. The clock is corrected to 12:00.
+ * 3. For an hour every entry gets 13:00. No session expires, and no rate allows another task.
+ *
+ * So while the wall clock is behind the log, the log's time keeps running by the monotonic clock, slower by `MAX_SLEW`,
+ * until the wall clock has caught up. Hosts do the same; see services/hosts/log-time.ts.
+ *
+ * Invariant: a stamp is never before the last entry's time, and never before the wall clock.
  */
+
+/** The time with which a leader stamps entries. */
 export class EntryClock {
   readonly #clock: Pick<Clock, "now" | "wall"> & { readonly skippedMs?: number };
   /** The latest stamp with its fraction, and when it was taken, on the monotonic clock. */

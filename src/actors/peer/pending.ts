@@ -3,6 +3,25 @@ import { Fifo } from "../../base/fifo.ts";
 import type { Answer } from "../../cluster/replica/replies.ts";
 import type { Appended } from "../../raft/raft.ts";
 
+/*
+ * A leader appends a command at some index, and owes the client a reply. Two obvious rules are both wrong. "Reply when
+ * that index is applied" may return the result of another leader's command at the same index. "Refuse when leadership
+ * is lost" may refuse a command that takes effect after all:
+ *
+ * 1. p1 leads term 2, appends a command as entry 7, and replicates it to p2.
+ * 2. p1 is deposed, and tells the client that the command has failed.
+ * 3. p2 leads term 3, and commits entry 7. The client retries, and the command is applied twice.
+ *
+ * So a command is identified by its index and its term, and it waits until the applied log decides its fate:
+ *
+ * - An entry with that index and term is applied. The client gets the result.
+ * - Another entry is applied at that index, or any entry of a later term is applied first. All later leaders have that
+ *   entry (§5.4.3), and no entry of an earlier term can follow it. The command is refused as not applied.
+ * - A snapshot from the leader covers the index. A snapshot has no results, so the outcome is unknown.
+ *
+ * Invariant: a command is reported as not applied only if no peer can ever apply its entry.
+ */
+
 /** Commands of one client that were appended together. */
 interface Waiting<Result> {
   readonly client: number;
@@ -17,12 +36,7 @@ interface Waiting<Result> {
   results: Result[];
 }
 
-/**
- * The commands that this peer appended as leader and has not yet replied to. A command is answered when its entry is
- * applied, or once that is certain never to happen: another entry was applied at its index, or an entry of a later term
- * was applied, which all later leaders have (§5.4.3) and which no entry of an earlier term can follow. Losing
- * leadership settles nothing, since the next leader may still commit the entry.
- */
+/** The commands that this peer appended as leader and has not yet replied to. */
 export class PendingCommands<Result> {
   /** Sorted by index, without overlap. */
   readonly #queue = new Fifo<Waiting<Result>>();

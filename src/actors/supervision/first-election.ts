@@ -4,6 +4,27 @@ import { compareLogs, type LogEnd } from "../../raft/log-end.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
 
+/*
+ * Raft trusts stable storage, but a store can lose the end of its log without a trace: a last record that the disk has
+ * damaged looks like a record that was never finished. An ordinary election can then lose an acknowledged command,
+ * although an intact store still has it:
+ *
+ * 1. Entry 9 is committed on p1 and p2, while p3 has only entry 8. The process is killed.
+ * 2. p2's last record is damaged, so p2 opens with entry 8.
+ * 3. p3 campaigns first, wins with p2's vote, and overwrites entry 9 on p1.
+ *
+ * All peers start in one process, so the supervisor can compare their logs first. No peer sends a message until every
+ * store has opened or failed. A peer then campaigns only if its log has reached the minimum, which is the end of the
+ * best log among the voters. That log has every committed entry that any voter has (§5.4.3). Once the first leader has
+ * committed an entry, a majority is past the minimum, which then excludes nobody who could win.
+ *
+ * All peers begin to send at the same moment, and three candidates can split the vote, which costs a whole election
+ * timeout. So two of the peers that have reached the minimum get a head start.
+ *
+ * Invariant: the minimum is the log of a voter that can campaign. A voter's setback withdraws its log, so the rule
+ * never keeps a majority from electing a leader.
+ */
+
 /** After these events, a peer cannot be counted on to campaign soon. */
 const SETBACKS: ReadonlySet<string> = new Set([
   ...["crash", "restart", "down", "paused", "wedged", "given-up"],
@@ -14,17 +35,7 @@ const SETBACKS: ReadonlySet<string> = new Set([
 const HEAD_START_MS = 100;
 const UNREACHABLE: LogEnd = { lastTerm: Number.MAX_SAFE_INTEGER, lastIndex: 0 };
 
-/**
- * Lets the most up-to-date log win the first election after a start.
- *
- * A store may have lost the end of its log without a trace, and would then form a majority with a peer that lags. So no
- * peer sends messages until every store has opened or failed, and a peer campaigns only if its log has reached the
- * minimum: the end of the best log among the voters. That log has every committed entry that any of them has (§5.4.3).
- * Once its leader has committed an entry, a majority is past the minimum, which then excludes nobody who could win.
- *
- * All peers begin to send at the same moment, and three candidates can split the vote, which costs a whole election
- * timeout. So two of those that have reached the minimum get a head start.
- */
+/** Lets the most up-to-date log win the first election after a start. */
 export class FirstElection {
   readonly #ready = deferred();
   /** Resolves once every store has opened or failed. */

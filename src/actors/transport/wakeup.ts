@@ -1,12 +1,20 @@
 import { performance } from "../../timers.ts";
 
-/**
- * Wakes a peer's thread after a message was queued for it.
+/*
+ * An idle peer sleeps in `Atomics.wait`, since waking a thread that way is four times as fast as waking its event loop
+ * to read a port. The obvious protocol, "sleep if the inbox is empty, and notify after each send", loses wake-ups:
  *
- * `wakeups` is shared memory with one counter per peer, on which that peer's thread sleeps. This is four times as fast
- * as waking its event loop to read a port. No wake-up is lost: the sender enqueues and then increments the counter; the
- * peer reads the counter, drains its inbox, and sleeps only if the counter is unchanged.
+ * 1. The peer drains its inbox, and finds it empty.
+ * 2. A sender enqueues a message, and notifies. Nobody is waiting yet.
+ * 3. The peer sleeps, and the message waits for the peer's next timer.
+ *
+ * So each peer has a counter. A sender enqueues, and then increments the counter. The peer reads the counter, then
+ * drains its inbox, and sleeps only if the counter still has that value, which `Atomics.wait` checks atomically.
+ *
+ * Invariant: a message for which `wake` is called is either seen by the drain, or prevents or ends the sleep after it.
  */
+
+/** Wakes a peer's thread after a message was queued for it. @param wakeups one shared counter per peer. */
 export function wake(wakeups: Int32Array, peer: number): void {
   Atomics.add(wakeups, peer, 1);
   Atomics.notify(wakeups, peer);

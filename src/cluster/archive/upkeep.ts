@@ -57,7 +57,7 @@ export class Upkeep {
   readonly #options: UpkeepOptions;
   readonly #shipping: Shipping;
   readonly #baseFailures: FailureLog;
-  /** Those of retention and of the search for missing files. No call depends on either. */
+  /** The failures of retention and of the search for missing files. No call depends on either. */
   readonly checkFailures: FailureLog;
   readonly #retentionMs: number;
   /** The ids of this run's bases, also during their upload. One can be the latest before it is listed. */
@@ -277,7 +277,7 @@ export class Upkeep {
     const pause = async (ms = this.#retentionMs, signal = ended) => {
       await sleep(clock, ms, signal);
       if (this.#shipping.failures.last !== undefined) return;
-      // Here a writer learns that its base is no longer listed, and an idle one that it has been replaced.
+      // Here a writer learns that its base is no longer listed, and an idle writer learns of a takeover.
       sequence.disconnect();
       round().catch(() => {});
     };

@@ -5,11 +5,22 @@ import type { LogHeader, LogSegment, Segment, Setback } from "./format.ts";
 import { catchUpMs, TOLERANCE_MS, timeText } from "./times.ts";
 
 /*
- * The writer's half of the rule for a wrong clock; history.ts has the reader's.
+ * A restore to a point in time must contain exactly the commands that were committed by that time. The obvious solution
+ * is to cut the log by the times in its entries, which is right only while the wall clock is:
  *
- * 1. The times that a clock may have shown twice are listed in `setbacks`, and refused.
+ * 1. At 12:10 the wall clock is set back to 12:00.
+ * 2. The clock shows 12:05 for the second time. "Restore to 12:05" now has two meanings.
+ * 3. The log's time cannot go back (actors/peer/entry-clock.ts), so a command at 12:15 has a later time than that, and
+ *    a restore to 12:15 would omit the command.
+ *
+ * A reader cannot see any of this in the entries. So the writer detects steps by comparing the wall clock with the
+ * monotonic clock, and states in each segment which times the segment vouches for. history.ts has the reader's half.
+ *
+ * Invariant: a restore refuses a time rather than guess its meaning. Two rules ensure that:
+ *
+ * 1. The times that the clock may have shown twice are listed in `setbacks`, and refused.
  * 2. After a step of the clock, the times of entries are not trusted until the log's time agrees with the clock again.
- *    Segments then have `since`, and the times from that to their upload are refused.
+ *    Segments then have `since`, and the times from `since` to the segment's upload are refused.
  */
 
 /** The fields of a segment's header that say which times it vouches for. */
@@ -176,7 +187,8 @@ export class WriterClock {
   #warnOfSetback(from: number, to: number): void {
     const problem = `the clock was set back, so the times from ${timeText(from)} to ${timeText(to)} are ambiguous`;
     const advice =
-      "The latest state can be restored. To restore coming times in that range, start with an empty archive";
+      "The latest state can still be restored, but no time in that range, even after the clock has passed it again. " +
+      "If you need those times, restart the app with a new, empty archive";
     this.#warn(new RaftError("ERR_ARCHIVE_FAILED", `${problem} in ${this.#url}. ${advice}`));
   }
 }

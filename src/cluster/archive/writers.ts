@@ -202,7 +202,7 @@ function contentOf(text: string, cluster: string): Content[] {
   return content && isIntact(content) && content.cluster === cluster ? [content] : [];
 }
 
-/** One of two disks may have been absent for a while. It is unknown which, so the one that deletes less counts. */
+/** The longer of two disks' retentions. Either disk may be out of date, and the longer retention deletes less. */
 function longer(one: Retention, other: Retention): Retention {
   return one && one.url === other?.url ? { ...one, retainMs: Math.max(one.retainMs, other.retainMs) } : undefined;
 }

@@ -115,7 +115,7 @@ export class Channel {
     return this.#inFlightBytes;
   }
 
-  /** Whether the peer seems to hang. One that is merely idle replies at once when a long poll is cancelled. */
+  /** Whether the peer seems to hang. An idle peer replies at once when a long poll is cancelled. */
   get isSilent(): boolean {
     return this.#silentSince !== undefined && this.#clock.now() - this.#silentSince >= SILENCE_MS;
   }

@@ -13,7 +13,7 @@ export interface ClientFaults {
   isBlocked(client: string | undefined, peer: PeerId): boolean;
   /** Draws the delay of the next message in milliseconds; undefined if it is lost. */
   delay(client: string | undefined, peer: PeerId): number | undefined;
-  /** Draws the delay of a second copy of a request; undefined if there is none. Only an idempotent one is copied. */
+  /** Draws the delay of a second copy of a request; undefined if there is none. Only idempotent requests are copied. */
   delayOfCopy(client: string, peer: PeerId, isIdempotent: boolean, warn: Warn): number | undefined;
 }
 
@@ -117,7 +117,7 @@ export class InjectedFaults {
     this.#after(delayMs, () => this.#arrive(arrival));
   }
 
-  /** Delivers a request and those that waited for it, or keeps it until its predecessor is delivered. */
+  /** Delivers a request and its waiting successors, or holds the request until its predecessor is delivered. */
   #arrive(first: Arrival): void {
     const arrivals = [first];
     for (const arrival of arrivals) {

@@ -1,17 +1,39 @@
 import { isSamePath } from "../../base/real-path.ts";
 import { appliedBy, type ChannelReply } from "./protocol.ts";
 
+/*
+ * A program that starts a watch of the key-value map and then writes expects the watch to show that write. The watch
+ * finds its starting point with a linearizable query, and the obvious solution is to start after the index of the
+ * answer. But the program does not wait for that answer, and a write can overtake a query:
+ *
+ * 1. The watch sends its query, and the program sends a put.
+ * 2. The query waits for a round of heartbeats, while the put is committed and applied as entry 8.
+ * 3. The query is answered at entry 8. The watch starts after that entry, and misses the put.
+ *
+ * Holding writes back until the watch has started would delay every writer of the process. Instead the client follows
+ * the commands that are sent while a watch is starting, and keeps for each message a bound: an entry that precedes its
+ * commands. The bound is at first the latest entry that the client knows of, which is why shared peers and hosts report
+ * their progress to idle clients too. Replies then tell where the commands were appended. The watch starts at the
+ * lowest bound, or at the index of the answer if that is lower.
+ *
+ * The client follows messages and not calls, because the result of a resent command has the index of the duplicate, and
+ * not the index of the change.
+ *
+ * Invariant: a watch starts before every command that the process has sent since the watch began. If a command gets no
+ * reply, its bound stays low, and the watch may also show some earlier changes.
+ */
+
 /** A message with commands, which was sent while a watch was starting. */
 interface Sent {
   readonly channel: object;
   readonly firstId: number;
   readonly count: number;
   readonly isWithLeader: () => boolean;
-  /** Whether it was sent to the leader. */
+  /** Whether the message was sent to the leader. */
   readonly wasWithLeader: boolean;
-  /** Invariant: its commands can be applied only after this entry. */
+  /** Invariant: the message's commands can be applied only after this entry. */
   after: number;
-  /** Whether a reply has concerned it. From then on `after` does not rise. */
+  /** Whether a reply has named the message's commands. From then on `after` does not rise. */
   isPlaced: boolean;
 }
 
@@ -25,10 +47,7 @@ export interface ClusterIdentity {
 /** The running clients of real clusters, since a process may have several handles of one. */
 const running = new Set<LaterWrites>();
 
-/**
- * Finds an entry that precedes the commands that this process sends from some moment on, where a watch can start.
- * It follows messages and not calls: the result of a resent command has the index of the duplicate, not of the change.
- */
+/** Finds an entry that precedes all commands that this process sends from some moment on. */
 export class LaterWrites {
   readonly #cluster: (() => ClusterIdentity) | undefined;
   readonly #starts = new Set<{ seen: number; readonly sent: Sent[] }>();
@@ -53,7 +72,10 @@ export class LaterWrites {
     const start = { seen: Math.max(...clients.map((client) => client.#seen)), sent: [] as Sent[] };
     for (const client of clients) client.#starts.add(start);
     return {
-      /** The latest entry up to `index` that precedes them all; undefined while the leader is about to tell more. */
+      /**
+       * The latest entry up to `index` that precedes all those commands. Undefined while the leader has a message whose
+       * reply may raise that bound.
+       */
       before: (index: number) => {
         const isUndecided = start.sent.some((sent) => !sent.isPlaced && sent.after < index && sent.isWithLeader());
         if (isUndecided) return undefined;
@@ -92,7 +114,7 @@ export class LaterWrites {
     running.delete(this);
   }
 
-  /** A leader appends after `lastIndex`. The bounds fall if it lacks uncommitted entries, or etcd was restored. */
+  /** A leader appends after `lastIndex`. The bounds fall if the leader lacks uncommitted entries, or etcd was restored. */
   #onLeader(term: number, lastIndex: number): void {
     if (term < this.#term) return;
     const isFirst = this.#term === 0;
@@ -121,7 +143,8 @@ function isSame(one: ClusterIdentity | undefined, other: ClusterIdentity | undef
 /** Updates `sent.after` with what a reply on its channel tells. */
 function place(sent: Sent, reply: ChannelReply): void {
   if (!("count" in reply)) {
-    // A peer replies to the commands that it has applied before it reports them, or answers a query that reflects them.
+    // A peer replies to a command before any report or answer reflects the command's entry. So a message without a reply
+    // has no command among the entries that this reply reflects.
     if (!sent.isPlaced) sent.after = Math.max(sent.after, appliedBy(reply));
     return;
   }
@@ -133,7 +156,7 @@ function place(sent: Sent, reply: ChannelReply): void {
     sent.after = wasPlaced ? Math.min(sent.after, reply.index - 1) : reply.index - 1;
     return;
   }
-  // One that was placed keeps its place, since it stands in for the later messages that `onSend` has left out.
+  // A placed message keeps its bound, since the bound also covers the later messages that `onSend` has left out.
   if (wasPlaced) return;
   if (reply.kind === "appended") {
     // A deposed leader may append below what is committed, but such entries are never applied.

@@ -30,7 +30,35 @@ import { PendingCalls } from "./pending-calls.ts";
 import { Sleepers } from "./sleepers.ts";
 import type { StallCause } from "./stall-cause.ts";
 
-/** A query fails after this many peers have crashed while it was in flight on them, since it may be the cause. */
+/*
+ * A call must outlive the peer that it was sent to, since that peer may be deposed or die. The obvious solution is to
+ * resend every unanswered call to the next leader, but a missing reply does not mean that nothing happened:
+ *
+ * 1. The client sends "add 5" to the leader p1.
+ * 2. p1 replicates the entry to p2, and dies before it replies.
+ * 3. p2 is elected, and commits the entry.
+ * 4. The client resends "add 5" to p2, and the total grows by 10.
+ *
+ * So whether a call is resent depends on whether a second attempt is harmless. A query changes nothing, and the session
+ * table drops a duplicate of a session's command (machine/sessions.ts). A plain command has no such protection, and in
+ * step 4 it is rejected with the outcome `unknown` instead. All resending is in this file:
+ *
+ *     a call is resent when              plain command   query   a session's query   a session's command
+ *     the peer is not the leader               yes        yes           yes                  yes
+ *     the peer dies, or another leads                     yes           yes                  yes
+ *     a fault drops it or its reply                                     yes                  yes
+ *     it is refused for a transient cause                                                    yes
+ *
+ * A channel is reliable, so a slow peer is no reason to resend: that would only add to the peer's load. A query stays
+ * with a peer whose state machine is running it, since a query that blocks one peer would block the next too. A
+ * session's commands are resent together and in order (go-back-N), since the cluster refuses a command whose
+ * predecessor is missing. The first result settles a call, whichever attempt it answers.
+ *
+ * Invariant: a plain command is sent again only if every earlier attempt is known not to be applied, unless the caller
+ * has marked the command as idempotent. `Call.indeterminate` counts the attempts that may have been applied.
+ */
+
+/** A query fails after this many peers have crashed with the query in flight, since it may be the cause. */
 export const MAX_DEATHS = { plain: 3, inSession: 9 } as const;
 /** The backoff before a session's commands are resent after a refusal, in milliseconds. It doubles with each round. */
 const BACKOFF_MS = [5, 250] as const;
@@ -81,21 +109,7 @@ export interface ProposerEvents {
   readonly stallCause?: (kind: CallOptions["kind"]) => StallCause;
 }
 
-/**
- * Routes each call to the leader, or to the peer that it names, and settles it by its deadline. All resending is here:
- *
- *     a call is resent when              plain command   query   a session's query   a session's command
- *     the peer is not the leader               yes        yes           yes                  yes
- *     the peer dies, or another leads                     yes           yes                  yes
- *     a fault drops it or its reply                                     yes                  yes
- *     it is refused for a transient cause                                                    yes
- *
- * A query stays with a peer whose state machine is running it: if it blocks that peer, it would block the next too.
- * A channel is reliable, so a call is never resent merely because its peer is slow: that would add to the peer's load.
- * A plain command is never applied twice, unless it is marked idempotent. The first result counts, whichever attempt it
- * answers. A session's commands are resent together and in order (go-back-N), since the cluster refuses one whose
- * predecessor is missing.
- */
+/** Routes each call to the leader, or to the peer that the call names, and settles the call by its deadline. */
 export class Proposer implements ChannelOwner, FaultsOwner {
   readonly pending: PendingCalls;
   readonly clock: Clock;
@@ -171,8 +185,8 @@ export class Proposer implements ChannelOwner, FaultsOwner {
   }
 
   /**
-   * Says why the channel to `peer` has closed. Until then the exit counts against its queries, and one that has reached
-   * {@link MAX_DEATHS} is neither resent nor failed.
+   * Says why the channel to `peer` has closed. Until then the exit counts as a crash for the peer's queries, and a
+   * query that has reached {@link MAX_DEATHS} is neither resent nor failed.
    */
   onExit(peer: PeerId, exit: Exit): void {
     const queries = this.#interrupted.get(peer) ?? [];
@@ -246,8 +260,10 @@ export class Proposer implements ChannelOwner, FaultsOwner {
   }
 
   /**
-   * Sends the calls that wait for a suitable peer, and moves idempotent ones to a better peer: theirs may hang.
-   * @param movesCommands false if their route is unchanged. A delayed one is in no channel, and would be sent twice.
+   * Sends the calls that wait for a suitable peer, and moves idempotent calls to a better peer, since their present
+   * peer may hang.
+   * @param movesCommands false if the leader is unchanged. A command that a fault delays is in no channel, and would be
+   * sent twice.
    */
   reroute(movesCommands = true): void {
     for (const call of this.pending.all()) {

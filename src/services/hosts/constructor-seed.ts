@@ -4,14 +4,25 @@ import type { Kinds } from "../../machine/kind-rules.ts";
 import type { BackupHeader } from "../../storage/backup/backup-format.ts";
 
 /*
- * A state machine's module and constructor draw their random numbers as entry 0. In a directory, the first cluster of
- * the lineage seeds that entry. On hosts the seed is "", unless the guard's `past` has an element for entry 0 alone.
- * Moves and backups translate between the two, since a replay must begin with the same state.
+ * A state machine's module and constructor may draw random numbers, which count as those of entry 0. Every replay must
+ * draw the same numbers, or it begins with another state. In a directory, the id of the lineage's first cluster seeds
+ * entry 0, and on hosts the seed is "". So copying only the log from a directory to hosts is not enough:
+ *
+ * 1. In a directory, a constructor draws a salt, and `apply` derives ids from that salt.
+ * 2. The cluster is moved to etcd before its first snapshot.
+ * 3. A host constructs the machine with the seed "", gets another salt, and replays the log with other ids.
+ *
+ * Neither default can change, since stored logs depend on both. Instead a move records the directory's seed in the
+ * guard's `past`, as an element that covers entry 0 alone. A backup of hosts records the hosts' seed in its `former` in
+ * the same way.
+ *
+ * Invariant: the seed of entry 0 stays the same across moves, backups and restores. Backups of earlier versions are the
+ * exception; see `mayBeOnlyOfHosts`.
  */
 
 type Lineage = readonly FormerCluster[];
 
-/** The term of a snapshot of hosts is a revision of etcd, which begins at 1. Two writes precede that one. */
+/** The term of a snapshot of hosts is a revision of etcd, which begins at 1. Two writes precede the first snapshot. */
 const MIN_SNAPSHOT_TERM = 4;
 
 /** The id that seeds the constructor on hosts. */
@@ -27,9 +38,10 @@ export function pastOf(header: BackupHeader): Lineage {
 }
 
 /**
- * Whether a directory has added nothing to a log that hosts may have created. Backups of earlier versions do not record
- * the seed of hosts. Only their log begins with a state at index 0, but their snapshot looks like a directory's. In
- * doubt the seed is that of hosts, as after a move by those versions.
+ * Whether hosts may have written the whole log of a directory's backup. Earlier versions do not record the seed of
+ * hosts, so the log's origin must be inferred. A state at index 0 proves the origin, since only hosts begin a log that
+ * way. A later snapshot of hosts looks like a directory's snapshot, unless its term is too low for etcd. In doubt the
+ * answer is yes, which gives the seed that a move by those versions gave.
  */
 function mayBeOnlyOfHosts({ state, former, lastIndex }: BackupHeader): boolean {
   if (state === null || former?.length !== 1 || former[0]?.lastIndex !== lastIndex) return false;

@@ -112,7 +112,7 @@ export class RetryingClient {
    * Whether to also retry when the user is denied. A host that has been up waits for its permissions to be restored.
    */
   outlastsDenial = false;
-  /** Whether large reads use the bulk connection. Only a start does: a firewall may forget one that was idle since. */
+  /** Whether large reads use the bulk connection. Only a start does, since a firewall may forget an idle connection. */
   readsInBulk = false;
   /** The timeout for the next large request. */
   #largeMs = REQUEST_TIMEOUT_MS;

@@ -25,6 +25,27 @@ import { journalPointer, readPending } from "./recovery.ts";
 import { checkPlaces, ValueFiles } from "./value-files.ts";
 import { type PlaceWrite, placedValue, type ValueLocations } from "./value-locations.ts";
 
+/*
+ * Every save must be on disk before the peer replies, so the latency of a command is mostly that of a flush. The
+ * obvious solution is one LMDB transaction for each save, but LMDB flushes twice: first its pages, and then the meta
+ * page that refers to them.
+ *
+ * So a commit is one record in a journal, and one flush. The record's writes are then pending: reads find them in
+ * memory. When the journal is full, a checkpoint moves all pending writes into the tables in one transaction, and the
+ * journal is reused from its beginning. Old records thus remain in the file, and recovery must not replay them:
+ *
+ * 1. Records 1 to 3 fill the journal.
+ * 2. A checkpoint takes the number 4, and stores that number in the tables with the pending writes.
+ * 3. Record 5 overwrites record 1, and the process is killed.
+ * 4. The next start finds 4 in the tables, and replays record 5. Record 2 does not continue the sequence, and is
+ *    ignored.
+ *
+ * Each start also draws a new id for its journal, so that no record of an earlier start can continue the sequence.
+ *
+ * Invariant: the tables, followed by the records that continue their id and number, hold every commit that has
+ * returned.
+ */
+
 /**
  * A commit whose long values total at least this many bytes is written to a value file. Its long values are then
  * written only once, rather than to the journal and again to the tables.
@@ -42,8 +63,7 @@ const MOVE_BYTES = fitted(16 << 20);
 
 /**
  * Opens the tables of the store in the folder `path`, and recovers any further writes from the journal and the value
- * files. With durability `disk`, the returned records use a journal: an LMDB commit flushes twice, first its pages and
- * then the meta page that refers to them, whereas the journal flushes once.
+ * files. With durability `disk`, the returned records use a journal.
  * @param held tracks the value files.
  * @throws RaftError `ERR_STORAGE_CORRUPT`; `ERR_STORAGE_LOST` if another version of flotilla left a journal that is
  * still needed; LMDB and file system errors.
@@ -130,12 +150,8 @@ interface Files {
 /**
  * Tables behind a write-ahead journal.
  *
- * A commit is one write to the journal. Its writes are then pending: they are also kept in memory until the journal is
- * full. At that point one transaction checkpoints all pending writes into the tables, together with the number of the
- * last journal record.
- *
- * A commit that changes the table `machine` is such a transaction too. Those are rare and large, and the log has made
- * their content durable already.
+ * A commit that changes the table `machine` is a checkpoint too. Such commits are rare and large, and the log has
+ * already made their content durable.
  *
  * Long values are written to a value file and stay there; the table `places` records where they are.
  */

@@ -12,7 +12,7 @@ export interface Scalars {
   bytes: Uint8Array;
   string: string;
   bool: boolean;
-  /** A 64-bit integer, such as a revision. One beyond the safe integers is read as the nearest of them. */
+  /** A 64-bit integer, such as a revision. A value beyond the safe integers is clamped to them. */
   int: number;
   /** The full 64-bit id of a lease, watcher, member or cluster, unsigned. */
   id: bigint;

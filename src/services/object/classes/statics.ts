@@ -112,7 +112,7 @@ function hiddenVersions(Class: object): string[] {
   if (!isHidden || !("migrate" in base.prototype)) return hiddenVersions(base);
   const problem = `version ${own} of ${name || "a class"} is not above version ${base.version} of its base class`;
   return [
-    `${problem}, whose migration may thus be skipped; ` +
+    `${problem}, so the base's migration may be skipped; ` +
       "raise that `version` above the base's, and raise both from then on",
   ];
 }

@@ -100,7 +100,7 @@ export function startLabCluster(sandbox: Sandbox): RaftCluster {
     return new Failure([failure.message, ...lines].join("\n"), { rule });
   };
 
-  /** The monitor has checked the votes of every leader. So one that should not be there has missed a later term. */
+  /** The monitor has checked the votes of every leader. So a surplus leader has missed a later term. */
   async function checkNoLeader() {
     const old = [...helpers.connected].map(peer).find(({ number }) => sandbox.stateOf(number).isLeader)?.number;
     if (old === undefined) return;

@@ -21,7 +21,7 @@ interface Tenure {
   readonly term: number;
   readonly from: number;
   until: number;
-  /** The calls that it made in that term. One that is still open counts as answered at the end of the run. */
+  /** The calls that the peer made in that term. An open call counts as answered at the end of the run. */
   readonly calls: Call[];
 }
 

@@ -65,7 +65,7 @@ export function misfit(value: unknown, shape: Shape, path = ""): string | undefi
   return undefined;
 }
 
-/** The fields that a message sets beyond those of Figure 2. One that is false, null or undefined is not set. */
+/** The fields that a message sets beyond those of Figure 2. A field that is false, null or undefined is not set. */
 export function extraFields(message: object, shape: Shape): string[] {
   const isExtra = (field: string) => !Object.hasOwn(shape, field) && (Reflect.get(message, field) ?? false) !== false;
   return Object.keys(message).filter(isExtra);

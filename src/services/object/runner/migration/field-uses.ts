@@ -8,11 +8,11 @@ const EMPTIED =
 
 /** What the source of `migrate` does with the fields. */
 export interface FieldUses {
-  /** The fields that it may write to: it uses them through `this`, or assigns to one of their properties. */
+  /** The fields that `migrate` may write to: those that it uses through `this`, or whose properties it assigns. */
   readonly touched: readonly string[];
   /** The fields that it searches by identity. Their objects are shared from the first run on, even if they change. */
   readonly searched: readonly string[];
-  /** The searched ones in which it empties a collection on purpose, as it does before it refills that from `old`. */
+  /** The searched fields in which `migrate` empties a collection, as it does before refilling it from `old`. */
   readonly refilled: readonly string[];
 }
 

@@ -3,6 +3,22 @@ import { BEGIN_MS } from "../sim-clock.ts";
 import { AIMS, DAY, numbersIn, SCALES, type TimedCall } from "./aims.ts";
 import { MAX_SPAN_MS } from "./steps.ts";
 
+/*
+ * Many bugs of a state machine show only at one millisecond, the deadline of something that expires. A clock that
+ * advances by random gaps almost never lands there:
+ *
+ * 1. A command acquires a lock for 60,000 ms.
+ * 2. `apply` treats the lock as free from its deadline on, while `query` treats it as held up to and including the
+ *    deadline.
+ * 3. The two disagree only exactly 60,000 ms after the command.
+ *
+ * The simulator does not know a machine's deadlines, so it guesses them from the numbers in recent calls, from common
+ * durations, and from the calendar (aims.ts). Such a guess is an aim. The clock jumps to an aim, and takes several
+ * steps a millisecond before it, at it, and a millisecond after it.
+ *
+ * Invariant: the clock never decreases, stays within the span of a run, and draws only from the run's seed.
+ */
+
 /** The share of runs that begin shortly before a turn of the calendar. */
 const SHARE_AT_TURNS = 0.5;
 /**
@@ -22,8 +38,8 @@ const MAX_STEPS = { before: 6, at: 12, after: 3 } as const;
 const RECENT_CALLS = 16;
 
 /**
- * The clock of a solo run, in whole milliseconds since 1970. It never decreases. It advances by the gaps of the run's
- * plan, and now and then jumps to a time that may matter to the machine, and takes several steps around it.
+ * The clock of a solo run, in whole milliseconds since 1970. It advances by the gaps of the run's plan, and now and then
+ * jumps to an aim.
  */
 export class SoloClock {
   readonly beginsAt: number;
@@ -83,7 +99,10 @@ export class SoloClock {
   }
 }
 
-/** Half of the aims have no steps before them, since one of those may use up what is about to expire. */
+/**
+ * The times of the steps around an aim. Half of the aims get no step just before them, because such a step may consume
+ * what is about to expire, for example by releasing the lock.
+ */
 function drawTimesAround(draw: Draw, aim: number): number[] {
   const { before, at, after } = MAX_STEPS;
   const repeat = (time: number, count: number) => Array.from({ length: count }, () => time);

@@ -28,7 +28,7 @@ export async function cutCoarsely(steps: readonly SoloStep[], attempt: Attempt):
   }
 }
 
-/** The untried kind with the most steps. One that all commands have tells none apart. */
+/** The untried kind with the most steps. A kind that all commands share is skipped. */
 function commonestKind(steps: readonly SoloStep[], tried: ReadonlySet<string>): string | undefined {
   const counts = new Map<string, number>();
   for (const kind of steps.flatMap(kindsOf)) counts.set(kind, (counts.get(kind) ?? 0) + 1);

@@ -148,7 +148,7 @@ function hangs({ result }: Played): boolean {
   return result.violation?.check === "every call returns";
 }
 
-/** The cost of an attempt, in steps. One that hangs takes `stuckMs`, and so is the last. */
+/** The cost of an attempt, in steps. An attempt that hangs takes `stuckMs`, and so is the last. */
 function costOf(played: Played): number {
   if (hangs(played)) return MAX_STEPS;
   return played.result.fatalStep === undefined ? played.result.turns + STEPS_PER_RUN : STEPS_PER_THREAD;
