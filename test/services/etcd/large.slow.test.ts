@@ -52,7 +52,7 @@ describe("a compaction", () => {
     const member = await startMember();
     for (let round = 0; round < 3; round++) await member.propose("Put", encode("PutRequest", { key: "k" }), null);
     vi.spyOn(member.compactor, "compact").mockRejectedValueOnce(new Error("no leader"));
-    const compaction = new AutoCompaction(member.compactor, { ms: 10 });
+    const compaction = new AutoCompaction(member.compactor, { ms: 10 }, Number.POSITIVE_INFINITY);
     onTestFinished(() => compaction.close());
     await expect.poll(async () => (await member.revisions()).compacted, { timeout: 20_000 }).toBe(4);
   });

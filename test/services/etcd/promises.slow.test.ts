@@ -33,7 +33,7 @@ async function start(options: StartOptions = {}) {
     writeFileSync(file, Buffer.concat(lines.map((line) => Buffer.from(JSON.parse(line).result.blob, "base64"))));
     return file;
   };
-  return { url, client, post, call, save, warnings };
+  return { etcd, url, client, post, call, save, warnings };
 }
 
 async function restore(file: string): Promise<string> {
@@ -136,6 +136,25 @@ describe("a watch", () => {
   });
 });
 
+test("a Lock that is given up at a partitioned member releases its place before the partition heals", async () => {
+  const { etcd } = await start({ peers: 3 });
+  const leader = await etcd.leader();
+  const follower = etcd.supervisor.peers.find((peer) => peer.id !== leader.id) ?? leader;
+  const post = (peer: typeof leader, path: string, body: object, signal: AbortSignal | null = null) =>
+    fetch(`${etcd.host(peer)}/v3/${path}`, { method: "POST", body: JSON.stringify(body), signal });
+  const range = { key: btoa("l/"), range_end: btoa("l0"), count_only: true };
+  const places = async () => JSON.parse(await (await post(leader, "kv/range", range)).text()).count;
+  await post(leader, "lock/lock", { name: btoa("l") });
+  const { ID: lease } = JSON.parse(await (await post(leader, "lease/grant", { TTL: 600 })).text());
+  const waiter = new AbortController();
+  const waiting = post(follower, "lock/lock", { name: btoa("l"), lease }, waiter.signal);
+  await expect.poll(places).toBe("2");
+  await etcd.faults.isolate(follower);
+  waiter.abort();
+  await expect(waiting).rejects.toThrow();
+  await expect.poll(places).toBe("1");
+});
+
 test("a revision beyond 2^53 is clamped, and stays positive when it is encoded again", () => {
   const largest = Buffer.concat([Buffer.of(8), Buffer.alloc(8, 0xff), Buffer.of(0x7f)]);
   const request = decode("CompactionRequest", largest);
@@ -176,6 +195,17 @@ describe("localhost", async () => {
     for (const host of hasBoth ? ["127.0.0.1", "[::1]"] : ["127.0.0.1"]) {
       expect((await fetch(`http://${host}:${port}/version`)).status).toBe(200);
     }
+  });
+
+  test.skipIf(!hasBoth)("leaves the other address to a metrics URL that lists it", async () => {
+    const free = await listen("localhost");
+    const { address, port } = free.address() as AddressInfo;
+    await new Promise((resolve) => free.close(resolve));
+    const metricsUrls = ["localhost", address === "::1" ? "127.0.0.1" : "[::1]"].map(
+      (host) => `http://${host}:${port}`,
+    );
+    await start({ metricsUrls });
+    for (const url of metricsUrls) expect((await fetch(`${url}/metrics`)).status).toBe(200);
   });
 
   test.skipIf(!hasBoth)("warns if the other address is in use", async () => {

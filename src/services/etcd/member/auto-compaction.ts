@@ -19,6 +19,8 @@ const SMALL_VERSIONS = 10_000;
 /** A larger one waits until the writes amount to this share of it, or for `MAX_DELAY_MS`, which is etcd's interval. */
 const NEW_SHARE = 0.1;
 const MAX_DELAY_MS = 300_000;
+/** A store that fills this share of its quota does not wait, since history that is not kept must not exhaust the quota. */
+const QUOTA_SHARE = 0.5;
 
 /**
  * Compacts the history periodically, so that it does not grow without bound. A purge reads the whole store, so a large
@@ -26,6 +28,7 @@ const MAX_DELAY_MS = 300_000;
  */
 export class AutoCompaction {
   readonly #compactor: Pick<Compactor, "size" | "compact">;
+  readonly #quotaBytes: number;
   readonly #timer: NodeJS.Timeout;
   /** The revisions that checks have seen within the retention period, each with a time by which it existed. Oldest first. */
   readonly #seen = new Fifo<{ readonly revision: number; readonly at: number }>();
@@ -36,8 +39,9 @@ export class AutoCompaction {
   #last = { at: Number.NEGATIVE_INFINITY, bytes: 0 };
   #isBusy = false;
 
-  constructor(compactor: Pick<Compactor, "size" | "compact">, keep: KeptHistory) {
+  constructor(compactor: Pick<Compactor, "size" | "compact">, keep: KeptHistory, quotaBytes: number) {
     this.#compactor = compactor;
+    this.#quotaBytes = quotaBytes;
     const { ms, revisions = 0 }: { readonly ms?: number; readonly revisions?: number } = keep;
     const oldestKept = (current: number) => (ms === undefined ? current - revisions : this.#before(current, ms));
     const intervalMs = ms === undefined ? CHECK_MS : Math.min(Math.max(1, ms / CHECKS_PER_PERIOD), MAX_CHECK_MS);
@@ -68,7 +72,8 @@ export class AutoCompaction {
   }
 
   #isDue(revision: number, versions: number, bytes: number): boolean {
-    if (versions < SMALL_VERSIONS || performance.now() - this.#last.at >= MAX_DELAY_MS) return true;
+    if (versions < SMALL_VERSIONS || bytes >= QUOTA_SHARE * this.#quotaBytes) return true;
+    if (performance.now() - this.#last.at >= MAX_DELAY_MS) return true;
     return revision - this.#compacted >= NEW_SHARE * versions || bytes - this.#last.bytes >= NEW_SHARE * bytes;
   }
 

@@ -20,9 +20,9 @@ export class ClusterState {
   static readonly #served = new WeakMap<Supervisor, ClusterState>();
   readonly lessor: Lessor;
   readonly compactor: Compactor;
+  readonly claims: Claims;
   readonly alarms = new Alarms();
   readonly tokens = new Tokens();
-  readonly claims = new Claims();
   /** The peer URLs that clients gave for the members that they added. They are only listed, never connected to. */
   readonly peerUrls = new Map<PeerId, readonly string[]>();
   readonly #supervisor: Supervisor;
@@ -42,6 +42,7 @@ export class ClusterState {
     // These sessions belong to no member, so they reach the leader whichever members are down or partitioned.
     this.lessor = new Lessor(supervisor.session(), (signal) => confirmLeader(supervisor, signal));
     this.compactor = new Compactor(supervisor.session());
+    this.claims = new Claims(supervisor.session());
     this.#follow();
   }
 

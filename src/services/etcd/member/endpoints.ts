@@ -180,7 +180,9 @@ export class Endpoints {
     const { address, metricsAddresses, createFront, createMetricsPort } = this.#plan;
     const bound: number[] = [];
     const listen = async (port: Port, at: Address) => {
-      const number = await port.listen(at.hosts, wanted.ports[bound.length] ?? 0);
+      const beside = [address, ...metricsAddresses].filter((other) => other.port === at.port && at.port !== 0);
+      const reserved = beside.filter((other) => other !== at).flatMap(({ hosts }) => hosts);
+      const number = await port.listen(at.hosts, wanted.ports[bound.length] ?? 0, reserved);
       bound.push(number);
       return urlOf(at, number);
     };

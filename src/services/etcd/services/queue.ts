@@ -1,6 +1,6 @@
 import { equalBytes } from "../../../base/bytes.ts";
 import { EtcdError } from "../errors.ts";
-import type { Claims } from "../member/claims.ts";
+import { type Claims, releaseOf } from "../member/claims.ts";
 import type { Fields, Message } from "../proto/messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
 import type { KeyRange } from "../store/key-index.ts";
@@ -57,7 +57,7 @@ export class Queue {
     const key = this.#keys.key + BigInt.asIntN(64, ID).toString(16);
     return claims.during(key, async (claim) => {
       const { place, isNew } = await this.#join(key, ID, value);
-      const owe = () => claim.owe(place.rev, () => this.resign(place));
+      const owe = () => claim.owe(place.rev);
       if (isNew) owe();
       const header = await this.#waitForFront(place, owe);
       if (this.#client.isGone) throw gone();
@@ -111,8 +111,7 @@ export class Queue {
 
   /** Releases a place, if it still exists. */
   async resign({ key, rev }: QueueKey): Promise<Message<"ResponseHeader"> | undefined> {
-    const compare = [{ target: "CREATE", key, create_revision: rev } as const];
-    return (await this.#txn({ compare, success: [{ request_delete_range: { key } }] })).header;
+    return (await this.#txn(releaseOf(key, rev))).header;
   }
 
   /** The oldest place, if there is any. */

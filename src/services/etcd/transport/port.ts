@@ -89,9 +89,10 @@ export class Port {
    * @param hosts the addresses to listen on. "localhost" stands for both loopback addresses, since clients resolve it
    * to either.
    * @param port 0 picks one that is free at the first address.
+   * @param reserved the addresses at which other listeners of this server need the same port.
    * @returns the port.
    */
-  async listen(hosts: readonly string[], port: number): Promise<number> {
+  async listen(hosts: readonly string[], port: number, reserved: readonly string[] = []): Promise<number> {
     for (let attempt = 1; ; attempt++) {
       let number = port;
       const bound: string[] = [];
@@ -100,7 +101,7 @@ export class Port {
         number = found.port;
         bound.push(found.address);
       }
-      const other = otherLoopback(hosts, bound);
+      const other = otherLoopback(hosts, [...bound, ...reserved]);
       if (other === undefined) return number;
       const error = await this.#bind(other, number).then(
         () => undefined,

@@ -50,8 +50,9 @@ export class Batch {
    * @param isHistory whether all revisions share one response, as etcd sends them to a watcher that catches up.
    */
   responsesFor(interest: Interest, next: number, compacted: number, isHistory: boolean): readonly Response[] {
-    const isShared = !isHistory && Math.max(next, compacted + 1) <= (this.changes[0]?.revision ?? 0);
-    const known = isShared ? this.#encoded.get(interest.id) : undefined;
+    const isShared = Math.max(next, compacted + 1) <= (this.changes[0]?.revision ?? 0);
+    const id = `${isHistory} ${interest.id}`;
+    const known = isShared ? this.#encoded.get(id) : undefined;
     if (known !== undefined) return known;
     const changes = this.#byKey.within(interest);
     if (changes.length === 0) return NONE;
@@ -70,7 +71,7 @@ export class Batch {
         events: encode("ChangesResponse", { events: part }),
       }));
     });
-    if (isShared) this.#encoded.set(interest.id, responses);
+    if (isShared) this.#encoded.set(id, responses);
     return responses;
   }
 }

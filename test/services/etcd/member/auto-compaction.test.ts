@@ -2,10 +2,10 @@ import { expect, it, onTestFinished, vi } from "vitest";
 import { AutoCompaction } from "../../../../src/services/etcd/member/auto-compaction.ts";
 
 /** A store that was just compacted. `write` adds to it, and resolves with whether a check then compacts it. */
-async function compacted(versions: number) {
+async function compacted(versions: number, quotaBytes = Number.POSITIVE_INFINITY) {
   const size = { revision: 1_000, versions, bytes: 100 * versions };
   const compactor = { size: vi.fn(async () => ({ ...size })), compact: vi.fn(async () => {}) };
-  const compaction = new AutoCompaction(compactor, { ms: 10 });
+  const compaction = new AutoCompaction(compactor, { ms: 10 }, quotaBytes);
   onTestFinished(() => compaction.close());
   await vi.waitUntil(() => compactor.compact.mock.calls.length === 1);
   return async (revisions: number, bytes: number) => {
@@ -27,3 +27,10 @@ it.each([
     expect(await (await compacted(versions))(revisions, bytes)).toBe(is);
   },
 );
+
+it.each([
+  [30_000_000, false],
+  [15_000_000, true],
+])("a store of 10 MB with a quota of %i bytes is compacted after one write: %s", async (quotaBytes, is) => {
+  expect(await (await compacted(100_000, quotaBytes))(1, 100)).toBe(is);
+});

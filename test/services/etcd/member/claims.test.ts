@@ -3,11 +3,11 @@ import { deferred } from "../../../../src/base/deferred.ts";
 import { Claims } from "../../../../src/services/etcd/member/claims.ts";
 
 /** A call that waits behind another place, until `ended` settles. */
-function wait(claims: Claims, release: () => Promise<unknown>, place = 5) {
+function wait(claims: Claims, place = 5) {
   const ended = deferred<boolean>();
   const over = claims.during("lock/1", async (claim) => {
     const succeeds = await ended.promise;
-    claim.owe(place, release);
+    claim.owe(place);
     if (succeeds) claim.keep(place);
   });
   return (succeeds: boolean) => {
@@ -21,9 +21,9 @@ it.each([
   [[false, true], 0],
   [[true, false], 0],
 ])("of calls that succeed as %j, %i releases their place, and only the last", async (outcomes, releases) => {
-  const claims = new Claims();
   const release = vi.fn(async () => {});
-  const [first, second] = [wait(claims, release), wait(claims, release)];
+  const claims = new Claims({ propose: release as never });
+  const [first, second] = [wait(claims), wait(claims)];
   await first(outcomes[0] as boolean);
   expect(release).not.toHaveBeenCalled();
   await second(outcomes[1] as boolean);
@@ -31,10 +31,10 @@ it.each([
 });
 
 it("a retry joins only after a release that has begun", async () => {
-  const claims = new Claims();
   const released = deferred<void>();
   const release = vi.fn(() => released.promise);
-  const failed = wait(claims, release)(false);
+  const claims = new Claims({ propose: release as never });
+  const failed = wait(claims)(false);
   await vi.waitUntil(() => release.mock.calls.length > 0);
   const join = vi.fn(async () => {});
   const retry = claims.during("lock/1", join);
