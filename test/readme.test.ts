@@ -95,8 +95,8 @@ test("docs/guides/testing.md begins with a suite that runs here, and shows its s
   const [suite, machine] = codeBlocks(await read("docs/guides/testing.md"));
   const asUser = async (path: string) =>
     (await read(`test/tools/testing/${path}`))
-      .replace("../../src/testing/index.ts", "flotilla/testing")
-      .replace("../../../src/index.ts", "flotilla")
+      .replace("../../../src/tools/testing/index.ts", "flotilla/testing")
+      .replace("../../../../src/index.ts", "flotilla")
       .replace("./fixtures/", "./")
       .replace(/^(import .*"vitest";\n)(import .*"flotilla\/testing";\n)/, "$2$1");
   expect(suite).toBe(await asUser("locks.test.ts"));

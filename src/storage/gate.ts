@@ -13,7 +13,8 @@ import { clearInterval, performance, setInterval } from "../timers.ts";
  * 3. The commit returns. The peer sets the gate to `killed`, and blocks forever instead of continuing.
  * 4. The supervisor terminates the thread.
  *
- * No user code runs under the gate, so only a native call that hangs, as on a failed disk, makes step 2 time out.
+ * Once the store is open, no user code runs under the gate, so only a native call that hangs, as on a failed disk,
+ * makes step 2 time out.
  *
  * Invariant: once the gate is `killed`, the peer is outside lmdb, and never enters it again.
  */

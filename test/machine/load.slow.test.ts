@@ -114,7 +114,7 @@ describe("loadMachine, compiled, in a thread", () => {
     await writeFile(
       join(folder, "thread.mjs"),
       `import { parentPort, workerData } from "node:worker_threads";
-       import { loadMachine } from "./dist/replica/load-machine.js";
+       import { loadMachine } from "./dist/cluster/replica/load-machine.js";
        const machine = await loadMachine({ module: workerData, options: { from: 40 } }).catch((error) => error);
        parentPort.postMessage(machine.message ?? machine.apply(2));`,
     );

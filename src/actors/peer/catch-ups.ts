@@ -13,9 +13,9 @@ import type { LogHold } from "../../raft/snapshot-tail.ts";
  * Keeping the log for every follower is no solution either, since a follower that is down would let the log grow
  * without bound. So the leader keeps entries, and postpones its snapshots, only during a catch-up.
  *
- * A catch-up begins when a follower replies while it needs a snapshot, so a follower that is down or cut off has none.
- * It ends when the follower has caught up, has died or is removed. Silence does not end it, since a follower is silent
- * while it restores, and so neither does a death behind a partition.
+ * A catch-up begins when a follower replies while it needs a snapshot, so a follower that is down or cut off begins
+ * none. It ends when the follower has caught up, has died or is removed. Silence does not end it, since a follower is
+ * silent while it restores, and so neither does a death behind a partition.
  *
  * Invariant: the entries that are kept for a follower are bounded by `maxBytes`. A follower that needs more loses its
  * catch-up.

@@ -93,13 +93,14 @@ class Walk {
     }
   }
 
-  /** The public members that this package declares, of all alternatives of a union. */
+  /** The public members that this package declares, of all alternatives of a union. `valueOf` stands for `true`. */
   #membersOf(type: Type | undefined): Member[] {
     if (type === undefined) return [];
     if (type.isUnionType()) return type.getTypes().flatMap((one) => this.#membersOf(one));
     return this.#checker
       .getPropertiesOfType(type)
       .filter(({ name, declarations }) => /^[a-z]/i.test(name) && declarations.some(({ path }) => isOwn(path)))
+      .filter(({ name }) => name !== "valueOf")
       .filter((member) => !member.getJsDocTags(this.#checker).some(({ name }) => name === "internal"));
   }
 }

@@ -13,8 +13,8 @@ import { MAX_SPAN_MS } from "./steps.ts";
  * 3. The two disagree only exactly 60,000 ms after the command.
  *
  * The simulator does not know a machine's deadlines, so it guesses them from the numbers in recent calls, from common
- * durations, and from the calendar (aims.ts). Such a guess is an aim. The clock jumps to an aim, and takes several
- * steps a millisecond before it, at it, and a millisecond after it.
+ * durations, and from the calendar (aims.ts). Such a guess is an aim. The clock jumps to an aim, and takes steps at
+ * that time, and often a millisecond before and after.
  *
  * Invariant: the clock never decreases, stays within the span of a run, and draws only from the run's seed.
  */
