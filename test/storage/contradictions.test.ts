@@ -1,13 +1,14 @@
 import { describe, expect, it } from "vitest";
 import { EMPTY_SAVE } from "../../src/raft/effects.ts";
-import { type Batch, stampPosition } from "../../src/raft/entry.ts";
+import { type Batch, EntryKind, packEntries, stampBatch, stampPosition } from "../../src/raft/entry.ts";
+import { Log } from "../../src/raft/log.ts";
 import { backupOf } from "../../src/storage/backup/write-backup.ts";
 import { MemoryDisk, MemoryStore } from "../../src/storage/index.ts";
 import { inspectRecords } from "../../src/storage/inspection/inspect.ts";
 import type { RecordReader } from "../../src/storage/inspection/lmdb-reader.ts";
 import { batchWrite, metaWrite, readTermRun, termWrite } from "../../src/storage/tables/layout.ts";
 import type { RecordWrite } from "../../src/storage/tables/records.ts";
-import { batchAfter, infoOf, lastBatch, saveBatches } from "./fixtures/batches.ts";
+import { batchAfter, infoOf, lastBatch, numbered, saveBatches } from "./fixtures/batches.ts";
 import { OPTIONS } from "./fixtures/options.ts";
 
 // Each record passes its checksum, but contradicts another. A lost write or a stale page leaves a store like that.
@@ -117,6 +118,35 @@ describe("an inspection", () => {
   const { configuration } = OPTIONS;
 
   it("finds nothing in an intact store", () => expect(problemsOf(filled().disk)).toEqual([]));
+
+  /** The disk after a log has taken these steps. A save includes all changes since the previous one. */
+  function diskAfter(steps: readonly string[]): MemoryDisk {
+    const { disk, reopen } = filled();
+    const store = reopen();
+    const log = new Log(store.state, (from, maxBytes) => store.read(from, maxBytes), 1e6);
+    const state = [Buffer.from("state")];
+    for (const step of steps) {
+      const next = { firstIndex: log.lastIndex + 1, term: 3, time: log.lastTime };
+      if (step === "append") log.append(stampBatch(packEntries(EntryKind.command, state), next));
+      if (step === "truncate" && log.lastIndex >= log.firstIndex) log.truncateFrom(log.lastIndex);
+      if (step === "install") log.resetTo(infoOf(log.lastIndex + 2, 3, state));
+      if (step === "save") {
+        const unsaved = log.takeUnsaved();
+        const chunks = unsaved.resetTo === undefined ? [] : numbered(state);
+        store.save({ ...EMPTY_SAVE, ...unsaved, chunks, snapshot: unsaved.resetTo });
+      }
+    }
+    return disk;
+  }
+
+  it("finds nothing after any five steps of a log, also if a snapshot discards changes that were never saved", () => {
+    const kinds = ["append", "truncate", "install", "save"];
+    let histories: string[][] = [[]];
+    for (let length = 0; length < 5; length++) {
+      histories = histories.flatMap((steps) => kinds.map((kind) => [...steps, kind]));
+    }
+    for (const steps of histories) expect(problemsOf(diskAfter([...steps, "save"])), steps.join(", ")).toEqual([]);
+  });
 
   it.each<[string, (third: Batch) => RecordWrite, string]>([
     [

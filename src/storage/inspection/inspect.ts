@@ -205,8 +205,8 @@ class Inspection {
       const isUsed = key >= firstIndex + shift;
       const batch = this.#check("log", key, () => this.#batch(key, isUsed ? key - shift : undefined), isUsed);
       if (isUsed && batch !== undefined) {
-        // The store does not record the start position of a log that begins with entry 1.
-        if (isFirst && firstIndex === 1) next = { ...next, position: batchPosition(batch) };
+        // The first batch may have any position: a snapshot may have discarded entries that the store never saw.
+        if (isFirst) next = { ...next, position: batchPosition(batch) };
         this.#checkOrder(batch, next);
         if (bounds !== undefined && termAt(bounds, batch.firstIndex) !== batch.term) {
           this.#problem(
