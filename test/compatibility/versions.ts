@@ -7,10 +7,13 @@ import { brotliCompressSync, brotliDecompressSync, constants } from "node:zlib";
 /** The folder with what earlier versions have written. */
 const DATA = fileURLToPath(new URL("data", import.meta.url));
 
-/** The commits of the versions with which flotilla must stay compatible. */
-export const VERSIONS = readdirSync(DATA).filter((name) => /^[0-9a-f]{7}$/.test(name));
+/** The archive with the examples of the last release. */
+export const EXAMPLES = join(DATA, "examples.tar.br");
 
-/** The versions whose folder has this file. All have what `record-release.ts` writes, and some what `make.ts` does. */
+/** The commits of the versions whose data `make.ts` has recorded. */
+const VERSIONS = readdirSync(DATA).filter((name) => /^[0-9a-f]{7}$/.test(name));
+
+/** The versions whose folder has this file. */
 export function versionsWith(file: string): string[] {
   return VERSIONS.filter((version) => existsSync(join(folderOf(version), file)));
 }
@@ -55,6 +58,12 @@ export function unpackFile(archive: string | URL, folder: string): void {
   execFileSync("tar", ["-x", "-C", folder], { input: tar });
 }
 
+/** The text of one file in an archive. */
+export function readPacked(archive: string, file: string): string {
+  const tar = brotliDecompressSync(readFileSync(archive));
+  return execFileSync("tar", ["-xO", `./${file}`], { input: tar, encoding: "utf8" });
+}
+
 /** The promises that users rely on, and what a developer must do who needs to change something. */
 const PROMISES = {
   stored:
@@ -66,13 +75,6 @@ const PROMISES = {
   recorded:
     "its recordings can be read. If the algorithm must behave differently from now on, `replay` may throw a ReplayError: then " +
     "expect that error here",
-  programs:
-    "programs that were written for it run. Keep the behaviour of everything that they call, and add an option or a new name for " +
-    "new behaviour",
-  commands: "its commands and options exist and do the same. Keep the old option beside the new one",
-  types:
-    "programs that were written for its types can be compiled. Keep the old name or option beside the new one, and make new " +
-    "members optional. An intended difference needs an entry in exceptions.ts",
 } as const;
 
 /** Runs a test of a promise. If it fails, the error begins with the broken promise and what to do. */

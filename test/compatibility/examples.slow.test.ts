@@ -1,0 +1,79 @@
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { mkdtemp, readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { makeProject, type Project } from "../package/project.ts";
+import { EXAMPLES, readPacked, unpackFile } from "./versions.ts";
+
+const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+
+/** The README of the recorded examples, whose tables list them by kind. */
+const README = readPacked(EXAMPLES, "examples/README.md");
+
+const SCRIPTS = [...listedUnder("Programs that end by themselves"), ...listedUnder("Tests")];
+const SERVERS = listedUnder("Servers");
+
+/** The examples that no longer run, each with the words of the changelog that name the break. */
+const BROKEN: Readonly<Record<string, string>> = {};
+
+let project: Project;
+beforeAll(async () => {
+  project = await makeProject();
+  unpackFile(EXAMPLES, project.folder);
+});
+afterAll(() => project[Symbol.asyncDispose]());
+
+function listedUnder(heading: string): string[] {
+  const section = README.split("\n## ").find((text) => text.startsWith(heading));
+  if (section === undefined) throw new Error(`the README of the examples has no section "${heading}"`);
+  return section.match(/(?<=^\| `)[^`]+/gm) ?? [];
+}
+
+/** Runs an example in an empty folder, and interrupts a server once it has answered a request. */
+async function run(example: string): Promise<{ code: number | null; output: string }> {
+  const isServer = SERVERS.includes(example);
+  const port = isServer ? ["0"] : [];
+  const child = spawn(process.execPath, ["--import", "tsx", join(project.folder, "examples", example), ...port], {
+    cwd: await mkdtemp(join(project.folder, "run-")),
+    env: { ...process.env, PORT: "0", OPS_PASSWORD: "secret", ARCHIVE: "archive", DATA: "data" },
+  });
+  onTestFinished(() => void child.kill("SIGKILL"));
+  let output = "";
+  child.stderr.on("data", (chunk) => {
+    output += chunk;
+  });
+  const served = new Promise<string>((resolve) =>
+    child.stdout.on("data", (chunk) => {
+      output += chunk;
+      const url = output.match(/http:\/\/127\.0\.0\.1:\d+(?=\D)/)?.[0];
+      if (url !== undefined && isServer) resolve(url);
+    }),
+  );
+  const closed = once(child, "close");
+  const url = await Promise.race([served, closed]);
+  if (typeof url === "string") {
+    await (await fetch(url)).arrayBuffer();
+    child.kill("SIGINT");
+  }
+  const [code] = await closed;
+  return { code, output };
+}
+
+test("the last release's examples compile", async () => {
+  await project.write("tsconfig.json", JSON.stringify({ extends: join(ROOT, "tsconfig.json"), include: ["examples"] }));
+  const tsc = join(ROOT, "node_modules/typescript/bin/tsc");
+  const { stdout, status } = spawnSync(process.execPath, [tsc, "-p", project.folder], { encoding: "utf8" });
+  expect({ stdout, status }).toEqual({ stdout: "", status: 0 });
+});
+
+test.each([...SCRIPTS, ...SERVERS])(
+  "the last release's %s runs, unless the changelog names the break",
+  async (example) => {
+    const { code, output } = await run(example);
+    const named = BROKEN[example];
+    expect(code === 0, output).toBe(named === undefined);
+    if (named !== undefined) expect(await readFile(join(ROOT, "CHANGELOG.md"), "utf8")).toContain(named);
+  },
+);
