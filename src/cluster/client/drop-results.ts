@@ -14,7 +14,7 @@ const GRACE_MS = 1_000;
  *
  * The sessions stay, and no command is applied twice. One that is resent after its result was dropped fails with
  * `ERR_SESSION_CONFLICT` and the outcome `applied`.
- * @throws RaftError as `Session` does; `ERR_MACHINE_THREW` if an earlier version of flotilla runs the replicas.
+ * @throws RaftError as `Session` does.
  */
 export async function dropResults(host: SessionHost, signal: AbortSignal): Promise<void> {
   const { proposer, retryMs } = host;

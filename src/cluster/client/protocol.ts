@@ -81,11 +81,11 @@ export type ChannelReply =
       readonly leader: PeerId | undefined;
       /** Set while the peer is a quiescent follower: its commit index. */
       readonly quiescentAt?: number;
-      /** The last entry that the peer has applied. An owner of an earlier version omits this and `lastIndex`. */
+      /** The last entry that the peer has applied. Missing if an owner reports that the peer is down. */
       readonly applied?: number;
       /** Set if the peer is the leader: the end of its log. */
       readonly lastIndex?: number;
-      /** Set if only these indexes are new. Guests of earlier versions would misread a new kind of reply. */
+      /** Set if only these indexes are new. */
       readonly isRepeat?: true;
       /** Only for a guest: the id of its query that each peer's state machine is running. */
       readonly running?: Readonly<Record<PeerId, number | undefined>> | undefined;

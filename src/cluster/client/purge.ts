@@ -49,7 +49,7 @@ export interface PurgeResult {
  */
 export type PurgeState =
   | { readonly step: "begin" | "compact" }
-  /** `retainMs` is that of the archive, if there is one. An owner of an earlier version leaves it out. */
+  /** `retainMs` is that of the archive, if there is one. */
   | { readonly step: "done"; readonly retainMs?: number; readonly warning?: string | undefined }
   /** Snapshots must cover the log up to `position`: an index, or on etcd a generation. */
   | { readonly step: "snapshot"; readonly position: number }

@@ -47,7 +47,8 @@ export class Host extends BaseEngine implements Engine {
   /**
    * Joins the hosts that share the state machine at `etcd.prefix`, or creates it. Resolves when the replica has applied
    * the log.
-   * @throws RaftError `ERR_INVALID_OPTION`, also if the prefix holds something else; `ERR_MACHINE_MODULE` if the state
+   * @throws RaftError `ERR_INVALID_OPTION`, also if the prefix holds something else, or hosts of an earlier format of
+   * flotilla are up; `ERR_STORAGE_LOST` if it has a later format; `ERR_MACHINE_MODULE` if the state
    * machine cannot be loaded, is older than the log's, or is of another kind; `ERR_MACHINE_THREW` if it cannot load the
    * state; `ERR_TIMEOUT` if no member of etcd responds. Nothing is left running after a failure.
    * @typeParam Class the state machine's class, as for `Supervisor.start`.

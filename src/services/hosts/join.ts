@@ -1,10 +1,20 @@
 import { randomUUID } from "node:crypto";
+import { sleep } from "../../base/clock.ts";
 import { RaftError } from "../../base/errors.ts";
 import { overlap } from "../../machine/kind-rules.ts";
 import { is } from "./etcd.ts";
-import { asText, decodeJson, encodeJson, type Guard, isSameCode, type Manifest } from "./layout.ts";
+import {
+  asText,
+  decodeJson,
+  encodeJson,
+  type Guard,
+  isSameCode,
+  type Layout,
+  type Manifest,
+  PREFIX_FORMAT,
+} from "./layout.ts";
 import { admitKinds } from "./prefix-kinds.ts";
-import { readHosts } from "./presence.ts";
+import { EXPIRY_MS, EXPIRY_POLL_MS, readHosts } from "./presence.ts";
 import { Replaced, readOutline, type StartPoint } from "./stored-log.ts";
 import { claim, needsVersionsOf, replaceGuard, Takeover, type TakeoverOptions } from "./takeover.ts";
 
@@ -15,32 +25,56 @@ interface JoinOptions extends TakeoverOptions {
 
 /**
  * Finds the log, or creates it. A log of other code is taken over; see {@link Takeover}.
- * @throws RaftError `ERR_INVALID_OPTION` if the prefix holds something else; `ERR_STORAGE_LOST` for the format of a
- * newer flotilla; as {@link admitKinds} and {@link Takeover.step} do.
+ *
+ * A guard of an earlier format is raised once its hosts are gone, and a start from its data has been rehearsed. So a
+ * refused start leaves the prefix to the build that wrote it. One of that build's hosts may have lost its key, or be just
+ * starting. The new guard fences off its writes, and it stops since it cannot read that guard.
+ * @returns a start point whose guard has the current format.
+ * @throws RaftError `ERR_INVALID_OPTION` if the prefix holds something else, or hosts of an earlier format stay up;
+ * `ERR_STORAGE_LOST` for a later format; as {@link admitKinds} and {@link Takeover.step} do.
  */
 export async function join(options: JoinOptions): Promise<StartPoint> {
-  const { code } = options;
+  const { code, clock, layout } = options;
   const needsVersions = needsVersionsOf(options.declaration);
   const takeover = new Takeover(options);
+  /** When the keys of the earlier format's hosts have expired, if those were killed. */
+  let expiredAt: number | undefined;
   for (;;) {
     const start = await findOrCreate(options);
     const { guard } = start;
     try {
       const hosts = await readHosts(options);
       const kinds = await admitKinds(options, start, hosts.length > 0);
-      if (!isSameCode(guard.code, code)) await takeover.step(start, hosts, kinds);
+      const isEarlier = guard.format < PREFIX_FORMAT;
+      if (isEarlier && hosts.length > 0) {
+        expiredAt ??= clock.now() + EXPIRY_MS;
+        if (clock.now() >= expiredAt) throw usedByEarlierBuild(layout, guard);
+        await sleep(clock, EXPIRY_POLL_MS);
+      } else if (!isSameCode(guard.code, code)) await takeover.step(start, hosts, kinds);
+      else if (isEarlier || (needsVersions && !guard.needsVersions)) {
+        // Neither change is ever undone.
+        await options.rehearse(start, true);
+        await replaceGuard(options, start, {
+          format: PREFIX_FORMAT,
+          needsVersions: guard.needsVersions ?? needsVersions,
+        });
+      }
       // A host with newer code is waiting for the final snapshot, or has died. Reopen the log for this host.
       else if (guard.isClosing) await replaceGuard(options, start, { isClosing: false });
       else if (kinds !== undefined && !overlap(kinds, guard.kinds ?? [])) await claim(options, start, { kinds });
-      else if (needsVersions && !guard.needsVersions) {
-        // Hosts of earlier releases stop at this guard.
-        await options.rehearse(start, true);
-        await replaceGuard(options, start, { needsVersions });
-      } else return start;
+      else return start;
     } catch (error) {
       if (!(error instanceof Replaced)) throw error;
     }
   }
+}
+
+function usedByEarlierBuild({ prefix }: Layout, { format }: Guard): RaftError {
+  return new RaftError(
+    "ERR_INVALID_OPTION",
+    `etcd.prefix: ${JSON.stringify(asText(prefix))} is in use by an earlier version of flotilla with format ${format}, ` +
+      `and this one has ${PREFIX_FORMAT}; stop its hosts first, or use the same version`,
+  );
 }
 
 async function findOrCreate(options: JoinOptions): Promise<StartPoint> {

@@ -2,7 +2,6 @@ import { getFloat64, getUint32, setFloat64, setUint32 } from "../../base/bytes.t
 import { RaftError } from "../../base/errors.ts";
 import type { FormerCluster } from "../../machine/command-clock.ts";
 import type { Kinds } from "../../machine/kind-rules.ts";
-import { constructorSeedOf } from "./constructor-seed.ts";
 
 /*
  * The keys of a replicated state machine in etcd, all under the prefix chosen by the app:
@@ -21,12 +20,16 @@ import { constructorSeedOf } from "./constructor-seed.ts";
  * "shop/". So a range that is deleted ends at a known generation, and readers skip what is not a batch.
  */
 
-/** The format of the guard, the manifest and the batches. */
-const FORMAT = 1;
-/** The format of a guard with `needsVersions`, which the releases that pass no `context.version` refuse. */
-const VERSIONED_FORMAT = 2;
-/** The format of a guard whose `past` seeds the constructor, which the releases that would ignore that seed refuse. */
-const SEEDED_FORMAT = 3;
+/**
+ * The format of the guard, the manifest and the batches that this build writes. A build refuses a later format than its
+ * own, so raise it when an earlier build would misread a log or a snapshot.
+ *
+ * Invariant: a batch or a snapshot is written only under a guard of its format; see `join`.
+ */
+export const PREFIX_FORMAT = 4;
+/** The formats that this build reads. Formats 2 and 3 marked only guards, with `needsVersions` or a seed in `past`. */
+const JSON_FORMATS: readonly unknown[] = [1, 2, 3, PREFIX_FORMAT];
+const BATCH_FORMATS: readonly unknown[] = [1, PREFIX_FORMAT];
 
 /** The keys from `key` up to but not including `range_end`. */
 type KeyRange = { readonly key: string; readonly range_end: string };
@@ -171,7 +174,8 @@ export function isSameCode(one: Code | null, other: Code): boolean {
 
 /** The value of the guard. */
 export interface Guard {
-  readonly format: typeof FORMAT | typeof VERSIONED_FORMAT | typeof SEEDED_FORMAT;
+  /** See {@link PREFIX_FORMAT}. */
+  readonly format: number;
   /** The id of the replicated state machine, chosen at random when the log was created. */
   readonly cluster: string;
   /** The clusters that it was moved from; see `seedCommands` and constructor-seed.ts. */
@@ -180,7 +184,7 @@ export interface Guard {
   readonly code: Code | null;
   /** The kinds of the state machine that the prefix belongs to. Missing if an earlier version has written its data. */
   readonly kinds?: Kinds | undefined;
-  /** Set for good once a state machine has declared `appliesSince`. */
+  /** Set for good once a state machine has declared `appliesSince`. Backups and moves pass it on. */
   readonly needsVersions?: true | undefined;
   /** The version of the unrecorded commands after the snapshot of a generation, if `code` has taken them over. */
   readonly unrecorded?: { readonly generation: number; readonly version: number } | undefined;
@@ -201,7 +205,7 @@ export interface Guard {
 
 /** The value of the manifest. Describes the snapshot taken at the start of a generation; see `SnapshotInfo`. */
 export interface Manifest {
-  readonly format: typeof FORMAT;
+  readonly format: number;
   readonly generation: number;
   readonly index: number;
   readonly term: number;
@@ -215,16 +219,9 @@ export interface Manifest {
   readonly batches?: number;
 }
 
+/** A new value gets the current format. One that was decoded keeps its own. */
 export function encodeJson(value: Omit<Guard, "format"> | Omit<Manifest, "format">): Uint8Array {
-  const format = "cluster" in value ? formatOf(value) : FORMAT;
-  // A value that was decoded has a format of its own.
-  return Buffer.from(JSON.stringify(Object.assign({ format }, value, { format })));
-}
-
-/** The lowest format that a release must know to use this guard. */
-function formatOf({ past, needsVersions }: Omit<Guard, "format">): Guard["format"] {
-  if (constructorSeedOf(past) !== "") return SEEDED_FORMAT;
-  return needsVersions ? VERSIONED_FORMAT : FORMAT;
+  return Buffer.from(JSON.stringify({ format: PREFIX_FORMAT, ...value }));
 }
 
 /** @throws RaftError `ERR_STORAGE_LOST` if this version of flotilla cannot read the value. */
@@ -236,7 +233,7 @@ export function decodeJson<Value extends Guard | Manifest>(key: string, value: U
   } catch {
     found = null;
   }
-  if ([FORMAT, VERSIONED_FORMAT, SEEDED_FORMAT].some((format) => found?.format === format)) return found as Value;
+  if (JSON_FORMATS.includes(found?.format)) return found as Value;
   throw unreadable(key, `has a value that this version of flotilla cannot read: ${text.slice(0, 100)}`);
 }
 
@@ -252,7 +249,7 @@ const BATCH_HEADER_BYTES = 16;
 /** @param packed entries, which are copied. */
 export function encodeBatch(time: number, packed: readonly Uint8Array[]): Uint8Array {
   const value = Buffer.allocUnsafe(packed.reduce((sum, { length }) => sum + length, BATCH_HEADER_BYTES));
-  setUint32(value, 0, FORMAT);
+  setUint32(value, 0, PREFIX_FORMAT);
   setUint32(value, 4, 0);
   setFloat64(value, 8, time);
   let at = BATCH_HEADER_BYTES;
@@ -266,8 +263,8 @@ export function encodeBatch(time: number, packed: readonly Uint8Array[]): Uint8A
 /** @throws RaftError `ERR_STORAGE_LOST` if this version of flotilla cannot read the value. */
 export function decodeBatch(key: string, value: Uint8Array): { readonly time: number; readonly entries: Uint8Array } {
   const format = value.length < BATCH_HEADER_BYTES ? undefined : getUint32(value, 0);
-  if (format === FORMAT) return { time: getFloat64(value, 8), entries: value.subarray(BATCH_HEADER_BYTES) };
-  throw unreadable(key, "is not a batch that this version of flotilla can read");
+  if (!BATCH_FORMATS.includes(format)) throw unreadable(key, "is not a batch that this version of flotilla can read");
+  return { time: getFloat64(value, 8), entries: value.subarray(BATCH_HEADER_BYTES) };
 }
 
 function unreadable(key: string, problem: string): RaftError {

@@ -2,15 +2,8 @@ import { RaftError } from "../../base/errors.ts";
 import { BackupEncoder } from "../../storage/backup/backup-format.ts";
 import { delay, performance } from "../../timers.ts";
 import { contentOf } from "./backup-content.ts";
-import { readHosts } from "./presence.ts";
+import { EXPIRY_MS, EXPIRY_POLL_MS, readHosts } from "./presence.ts";
 import { type PrefixClient, Replaced, readOutline } from "./stored-log.ts";
-
-/**
- * How long a killed host's key may survive, in milliseconds: its lease, plus the extension from an election in etcd.
- */
-const EXPIRY_MS = 13_000;
-/** How often the hosts' keys are counted meanwhile, in milliseconds. */
-const POLL_MS = 250;
 
 /**
  * Encodes the snapshot in etcd and the log after it as a backup.
@@ -37,7 +30,7 @@ async function waitForNoHosts(place: PrefixClient): Promise<void> {
   let hosts = await countHosts(place);
   for (const until = performance.now() + EXPIRY_MS; hosts > 0; hosts = await countHosts(place)) {
     if (performance.now() >= until) throw notReady(`${hosts} hosts are up. Stop them first`);
-    await delay(POLL_MS);
+    await delay(EXPIRY_POLL_MS);
   }
 }
 

@@ -1,6 +1,6 @@
 import { backoff } from "../../base/backoff.ts";
 import { type Clock, sleep } from "../../base/clock.ts";
-import type { LogSizes, Sizes } from "./log-sizes.ts";
+import type { Sizes } from "./log-sizes.ts";
 
 /** How long other hosts defer to the host whose batch made a snapshot due, in milliseconds. */
 const OTHERS_WAIT_MS = 5_000;
@@ -11,12 +11,10 @@ const RETRY_MS = [1_000, 60_000] as const;
 
 export interface SnapshotScheduleOptions {
   readonly clock: Clock;
-  readonly sizes: Sizes & Pick<LogSizes, "version">;
+  readonly sizes: Sizes;
   /** A snapshot is due when the log is as large as the last one, clamped to these bounds. The upper bound wins. */
   readonly minLogBytes: number;
   readonly maxLogBytes: () => number;
-  /** A snapshot is also due while the last one has an earlier version than this. */
-  readonly minVersion: number;
   /** Tries to write a snapshot. Must not reject. */
   readonly write: () => Promise<void>;
 }
@@ -40,10 +38,10 @@ export class SnapshotSchedule {
 
   /** The log has grown by a batch. @param isMine whether this host wrote it. */
   grown(isMine: boolean): void {
-    const { sizes, minLogBytes, maxLogBytes, minVersion } = this.#options;
+    const { sizes, minLogBytes, maxLogBytes } = this.#options;
     const dueBytes = Math.min(Math.max(minLogBytes, sizes.snapshot), maxLogBytes());
     if (this.#dueAt === Number.NEGATIVE_INFINITY) this.#meanwhile.add(isMine);
-    else if (sizes.log >= dueBytes || sizes.version < minVersion) this.writeAfter(isMine ? 0 : OTHERS_WAIT_MS);
+    else if (sizes.log >= dueBytes) this.writeAfter(isMine ? 0 : OTHERS_WAIT_MS);
   }
 
   /** The state machine has failed to take a snapshot, which delays the next attempt. */

@@ -28,8 +28,6 @@ export interface SnapshotWriterOptions extends PrefixClient {
   readonly onLeaseNotFound: (lease: bigint) => void;
   /** How many batches the replica's state includes. */
   readonly batches: () => number;
-  /** See `Guard.needsVersions`. */
-  readonly needsVersions: () => boolean;
   /** Whether etcd's history may be compacted, since nobody else needs it. */
   readonly compacts: boolean;
   /** Resolves when the other hosts have checked this host's results. Rejects if the snapshot must not be published. */
@@ -118,10 +116,8 @@ export class SnapshotWriter {
 
   /** Freezes the current state, which is the state at the start of `generation`. */
   #freeze(generation: number): Frozen {
-    const { replica, batches, needsVersions } = this.#options;
-    const { commandVersion, ...state } = replica.applied;
-    const recorded = needsVersions() ? commandVersion : undefined;
-    const head = { ...state, commandVersion: recorded, term: generation, configuration: { voters: [] } };
+    const { replica, batches } = this.#options;
+    const head = { ...replica.applied, term: generation, configuration: { voters: [] } };
     const snapshotter = replica.watchSnapshot(head.index, () => new Snapshotter(replica, head, CHUNK_BYTES));
     return { generation, batches: batches(), snapshotter };
   }

@@ -67,17 +67,19 @@ test("a malformed request fails alone", async () => {
     encodeFrame({ kind: "archived", id: 5, timeoutMs: -1 }),
     encodeFrame({ kind: "unknown" } as never),
     frameOf(undefined as never),
-    // Earlier versions send these two indexes.
     frameOf(reads(6, 1, Number.POSITIVE_INFINITY)),
     frameOf(reads(7, 1, 1.5)),
+    frameOf(reads(8, 1)),
   ];
   guest.socket.write(Buffer.concat(frames));
-  await vi.waitUntil(() => outcomes.has(7) || guest.socket.destroyed, 100_000);
+  await vi.waitUntil(() => outcomes.has(8) || guest.socket.destroyed, 100_000);
   expect(Object.fromEntries(outcomes)).toEqual({
     1: "ERR_INVALID_COMMAND",
     4: "ERR_INVALID_COMMAND",
     5: "ERR_INVALID_OPTION",
-    7: "answers",
+    6: "ERR_INVALID_COMMAND",
+    7: "ERR_INVALID_COMMAND",
+    8: "answers",
   });
 });
 

@@ -82,15 +82,17 @@ test("another state machine is refused, but not the same one at another path", a
   expect(machineKind("file:///v1/src/counter.ts")).toBe(machineKind("file:///v2/dist/counter.js"));
 });
 
-test("another protocol is refused", async () => {
+test.each([1, 99])("an owner with protocol %i is refused, and the directory is unchanged", async (protocol) => {
   const directory = await newDirectory();
   mkdirSync(directory);
-  const future = openLivenessSocket(directory, newSocketName(), (socket) => {
-    socket.on("error", () => {}).end(encodeFrame({ kind: "greeting", protocol: 99, machine: "", challenge: "" }));
+  const owner = openLivenessSocket(directory, newSocketName(), (socket) => {
+    socket.on("error", () => {}).end(encodeFrame({ kind: "greeting", protocol, machine: "", challenge: "" }));
   });
-  onTestFinished(() => future?.close());
-  const refusal = { code: "ERR_DIRECTORY_IN_USE", message: expect.stringContaining("protocol 99") };
+  onTestFinished(() => owner?.close());
+  const refusal = { code: "ERR_DIRECTORY_IN_USE", message: expect.stringContaining(`protocol ${protocol},`) };
+  const before = readdirSync(directory);
   await expect(share(directory)).rejects.toMatchObject(refusal);
+  expect(readdirSync(directory)).toEqual(before);
 });
 
 test("a dying owner, whose connections close before its lock ends, is not taken for one without the option", async () => {

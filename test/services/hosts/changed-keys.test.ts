@@ -4,7 +4,14 @@ import { seededRandom } from "../../../src/base/random.ts";
 import { EntryKind, packEntries, stampBatch } from "../../../src/raft/entry.ts";
 import { RetryingClient } from "../../../src/services/hosts/etcd.ts";
 import { join } from "../../../src/services/hosts/join.ts";
-import { decodeJson, encodeBatch, encodeJson, type Guard, Layout } from "../../../src/services/hosts/layout.ts";
+import {
+  decodeJson,
+  encodeBatch,
+  encodeJson,
+  type Guard,
+  Layout,
+  PREFIX_FORMAT,
+} from "../../../src/services/hosts/layout.ts";
 import { copyPrefix } from "../../../src/services/hosts/live-backup.ts";
 import { Mover } from "../../../src/services/hosts/move-in.ts";
 import { backupOf as moveOut } from "../../../src/services/hosts/move-out.ts";
@@ -104,14 +111,14 @@ describe("a host", () => {
   it.each([
     ["no JSON", "hello"],
     ["no object", "null"],
-    ["a later format", JSON.stringify({ ...GUARD, format: 4 })],
+    ["a later format", JSON.stringify({ ...GUARD, format: PREFIX_FORMAT + 1 })],
   ])("does not start on a guard with %s", async (_, value) => {
     put(layout.guard, value);
     expect((await start("h1")).failure).toMatchObject(lost(`cannot read: ${value.slice(0, 5)}`));
   });
 
   it.each<[string, (value: Uint8Array) => Uint8Array]>([
-    ["a later format", (value) => Buffer.from(value).fill(2, 0, 1)],
+    ["a later format", (value) => Buffer.from(value).fill(PREFIX_FORMAT + 1, 0, 1)],
     ["half a header", (value) => value.subarray(0, 8)],
   ])("does not apply a batch with %s", async (_, change) => {
     (await withCommand()).kill();

@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, it, onTestFinished } from "vitest";
+import { afterEach, beforeEach, expect, it } from "vitest";
 import { restore } from "../../../src/actors/backups.ts";
 import { Supervisor } from "../../../src/actors/supervisor.ts";
 import type { Engine } from "../../../src/cluster/client/engine.ts";
@@ -9,7 +9,6 @@ import { type Etcd, startEtcd } from "../../../src/services/etcd/index.ts";
 import { Host, moveFromEtcd, moveToEtcd } from "../../../src/services/hosts/index.ts";
 import { backupFromEtcd } from "../../../src/services/hosts/live-backup.ts";
 import { PATIENT } from "../../actors/fixtures/cluster.ts";
-import { EtcdClient } from "../etcd/client.ts";
 
 const machine = new URL("./fixtures/dice.ts", import.meta.url);
 
@@ -41,29 +40,20 @@ async function play(engine: Engine & { stop(): Promise<void> }, before: unknown[
   }
 }
 
-async function formatOf(prefix: string): Promise<number> {
-  const client = new EtcdClient(server.hosts[0] ?? "");
-  onTestFinished(() => client.close());
-  const [guard = ""] = await client.get(`${prefix}log/guard`);
-  return JSON.parse(guard).format;
-}
-
 it("keeps a directory's random numbers in a move, at the next start, and in a move back", async () => {
   let numbers = await play(await inDirectory("first"));
   await moveToEtcd(join(folder, "first"), at("a/"));
   numbers = await play(await onHost("a/"), numbers);
   numbers = await play(await onHost("a/"), numbers);
-  expect(await formatOf("a/")).toBe(3);
   await moveFromEtcd(at("a/"), join(folder, "back"), { peers: 1 });
   await play(await inDirectory("back"), numbers);
 });
 
-it("keeps the random numbers of hosts in a restored backup, and in its move, with no new format", async () => {
+it("keeps the random numbers of hosts in a restored backup, and in its move", async () => {
   let numbers = await play(await onHost("a/"));
   await backupFromEtcd(at("a/"), join(folder, "backup"), { overwrite: false, signal: new AbortController().signal });
   await restore(join(folder, "backup"), join(folder, "restored"), { peers: 1 });
   numbers = await play(await inDirectory("restored"), numbers);
   await moveToEtcd(join(folder, "restored"), at("b/"));
   await play(await onHost("b/"), numbers);
-  expect([await formatOf("a/"), await formatOf("b/")]).toEqual([1, 1]);
 });

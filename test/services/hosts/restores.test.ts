@@ -3,7 +3,7 @@ import { seededRandom } from "../../../src/base/random.ts";
 import { Replica } from "../../../src/cluster/replica/replica.ts";
 import { RetryingClient } from "../../../src/services/hosts/etcd.ts";
 import { HeadReads } from "../../../src/services/hosts/head-reads.ts";
-import { encodeJson, type Guard, Layout } from "../../../src/services/hosts/layout.ts";
+import { encodeJson, type Guard, Layout, PREFIX_FORMAT } from "../../../src/services/hosts/layout.ts";
 import { LogReader, type LogReaderOptions } from "../../../src/services/hosts/log-reader.ts";
 import { sweep } from "../../../src/services/hosts/reclaim.ts";
 import {
@@ -40,7 +40,7 @@ function put(key: string, value: string | Uint8Array = ""): void {
 }
 
 function guardOf(by: string): Guard {
-  return { format: 1, cluster: "c", code: null, former: [], isClosing: false, by };
+  return { format: PREFIX_FORMAT, cluster: "c", code: null, former: [], isClosing: false, by };
 }
 
 function putGuard(by: string): void {

@@ -6,12 +6,11 @@ import { VirtualTime } from "./virtual-time.ts";
 it("writes a snapshot that became due during the previous attempt, although no further batch comes", async () => {
   const time = new VirtualTime();
   const clock = time.clock();
-  const sizes = { generation: 0, snapshot: 0, version: 0, log: 100 };
+  const sizes = { generation: 0, snapshot: 0, log: 100 };
   const schedule = new SnapshotSchedule({
     clock,
     sizes,
     minLogBytes: 100,
-    minVersion: 0,
     maxLogBytes: () => 1_000,
     async write() {
       const { log } = sizes;

@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, it } from "vitest";
 import { seededRandom } from "../../../src/base/random.ts";
 import type { AnyStateMachine } from "../../../src/machine/state-machine.ts";
 import { RetryingClient } from "../../../src/services/hosts/etcd.ts";
-import { Layout } from "../../../src/services/hosts/layout.ts";
+import { decodeJson, encodeJson, Layout, type Manifest } from "../../../src/services/hosts/layout.ts";
 import { copyPrefix } from "../../../src/services/hosts/live-backup.ts";
 import { Mover } from "../../../src/services/hosts/move-in.ts";
 import type { PrefixClient } from "../../../src/services/hosts/stored-log.ts";
@@ -67,8 +67,8 @@ async function expectRefused(release: Release, text: string): Promise<void> {
   expect(etcd.read(layout.log).kvs).toEqual(before);
 }
 
-const guardFormat = () =>
-  JSON.parse(Buffer.from(etcd.read({ key: layout.guard }).kvs[0]?.value ?? []).toString()).format;
+const needsVersions = () =>
+  JSON.parse(Buffer.from(etcd.read({ key: layout.guard }).kvs[0]?.value ?? []).toString()).needsVersions;
 
 describe.each([false, true])("a wallet on etcd (durable: %s)", (durable) => {
   const release = (version: number, appliesSince?: number): Release => ({ version, appliesSince, durable });
@@ -80,7 +80,7 @@ describe.each([false, true])("a wallet on etcd (durable: %s)", (durable) => {
     expect(balance).toMatchObject({ total: 197, versions: [1, 2] });
     await kill(second);
     expect(await moveInAgain()).toMatchObject({ needsVersions: true, machineKinds: ["own"] });
-    expect(guardFormat()).toBe(2);
+    expect(needsVersions()).toBe(true);
     const third = await pay(await start(release(3, 1)));
     expect([await balanceOf(third), third.warnings]).toMatchObject([{ total: 294, versions: [1, 2, 3] }, []]);
   });
@@ -114,7 +114,7 @@ describe.each([false, true])("a wallet on etcd (durable: %s)", (durable) => {
     await expectRefused(release(1), "a newer version of the state machine has taken over");
     expect(await moveInAgain()).toMatchObject({ needsVersions: undefined });
     expect((await start(release(3))).warnings).toEqual([expect.stringContaining("accepted under version 2")]);
-    expect(guardFormat()).toBe(1);
+    expect(needsVersions()).toBeUndefined();
   });
 
   it("can be rolled back while the new version has accepted no command", async () => {
@@ -124,19 +124,25 @@ describe.each([false, true])("a wallet on etcd (durable: %s)", (durable) => {
     expect(await balanceOf(await start(release(2, 1)))).toMatchObject({ total: 198, versions: [1, 1] });
   });
 
-  it.each(["a kill", "a move"])("knows the version of a host that writes no marks, after %s", async (what) => {
+  it.each(["a kill", "a move"])("knows the version of a stored log without marks, after %s", async (what) => {
     await time.settled((await pay(await start(release(1)))).stop());
+    // The manifests of those releases do not record the version in force.
+    const manifest = decodeJson<Manifest>(
+      layout.manifest,
+      etcd.read({ key: layout.manifest }).kvs[0]?.value ?? Buffer.of(),
+    );
+    etcd.change("Put", { key: layout.manifest, value: encodeJson({ ...manifest, commandVersion: undefined }) });
     await kill(await pay(await start(release(2), false)));
     if (what === "a move") await moveInAgain();
     await kill(await start(release(3, 1)));
     expect(await balanceOf(await pay(await start(release(3, 1))))).toMatchObject({ total: 294, versions: [1, 2, 3] });
   });
 
-  it("keeps earlier releases out once it declares appliesSince, also at the same version", async () => {
+  it("records that it declares appliesSince, also at the same version", async () => {
     await pay(await start(release(1)));
-    expect(guardFormat()).toBe(1);
+    expect(needsVersions()).toBeUndefined();
     await time.settled((await pay(await start(release(1, 1)))).stop());
-    expect(guardFormat()).toBe(2);
+    expect(needsVersions()).toBe(true);
   });
 });
 
@@ -147,7 +153,7 @@ it.each(["failing", "missing"] as const)("a %s migration leaves the old hosts ru
     expect(failure).toMatchObject({ message: expect.stringMatching(/a bug in the migration|migrate method/) });
     await pay(old);
   }
-  expect(guardFormat()).toBe(1);
+  expect(needsVersions()).toBeUndefined();
 });
 
 describe.each([undefined, 2])("a migration on etcd with appliesSince = %s", (appliesSince) => {

@@ -1,15 +1,16 @@
+import { RaftError } from "../../../base/errors.ts";
 import { OBJECT_VERSIONS } from "../../../machine/offers.ts";
 import { Host } from "../../hosts/host.ts";
-import { decodeJson, type Guard, type Manifest } from "../../hosts/layout.ts";
+import { decodeJson, type Guard, type Manifest, PREFIX_FORMAT } from "../../hosts/layout.ts";
 import { at } from "../../hosts/move.ts";
 import type { HostOptions } from "../../hosts/options.ts";
 import { needsUpgrade } from "../format/start-host.ts";
-import { nothingToRead, wouldUpgrade } from "../store/format-errors.ts";
+import { nothingToRead, SEE_MANUAL, wouldUpgrade } from "../store/format-errors.ts";
 import { STORE_FORMAT } from "../store/protocol.ts";
 
 /**
- * Starts a host for `readOnly`. Joining would create the log of an empty prefix, and take one of an earlier format over
- * from its hosts, so the prefix is examined first.
+ * Starts a host for `readOnly`. Joining would create the log of an empty prefix, and raise an earlier format of the
+ * prefix or of its objects, so the prefix is examined first.
  * @throws RaftError `ERR_READ_ONLY`, and as `Host.start` does.
  */
 export async function startReadOnlyHost(options: HostOptions): Promise<Host> {
@@ -21,11 +22,19 @@ export async function startReadOnlyHost(options: HostOptions): Promise<Host> {
     };
     const guard = await read<Guard>(layout.guard);
     if (guard === undefined) throw nothingToRead(place);
+    if (guard.isFilling) return;
     // A prefix that was moved from a directory does not record its code until a host joins.
     const version = (guard.code ?? (await read<Manifest>(layout.manifest)))?.version ?? 0;
-    if (version < OBJECT_VERSIONS + STORE_FORMAT && !guard.isFilling) throw wouldUpgrade(place, version);
+    if (version < OBJECT_VERSIONS + STORE_FORMAT) throw wouldUpgrade(place, version);
+    if (guard.format < PREFIX_FORMAT) throw wouldRaise(place, guard.format);
   });
   return Host.start(options).catch((error: unknown) => {
     throw needsUpgrade(error) ? wouldUpgrade(place) : error;
   });
+}
+
+function wouldRaise(place: string, format: number): RaftError {
+  const problem = `${place} has format ${format}, and readOnly: true does not upgrade that to format ${PREFIX_FORMAT}`;
+  const advice = "use the version of flotilla that wrote it, or stop its hosts and open it once without readOnly";
+  return new RaftError("ERR_READ_ONLY", `${problem}: ${advice}. ${SEE_MANUAL}`);
 }
