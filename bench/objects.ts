@@ -22,7 +22,7 @@ Cases: ${Object.keys(CASES).join(", ")}.
 Contestants:
   direct   this checkout's build, with the class
   url      the same, with the URL of the class's module
-  before   an earlier build, by URL and with copy-on-write classes
+  before   an earlier build, with the URL
   sqlite   one copy, with group commit
   workerd  Durable Objects, one copy`,
   options: {

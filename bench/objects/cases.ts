@@ -52,8 +52,7 @@ function throughput(workload: WorkloadName, size: number, outstanding: number): 
 
 /** Writes to a random one of many objects: a row in SQLite, and a Durable Object in workerd. */
 function manyObjects(outstanding: number): Case {
-  const contestants = CONTESTANTS.filter((name) => name !== "before");
-  return { ...throughput("accounts", ACCOUNTS, outstanding), contestants };
+  return throughput("accounts", ACCOUNTS, outstanding);
 }
 
 /** Writes to a random entry of a small `Map`, and of a large one. */

@@ -76,7 +76,6 @@ async function start({ open, replicate }: Flotilla, source: unknown, { workload,
 /** The first argument of `replicate` or `open`. */
 async function sourceOf({ contestant, compiled, workload }: Setup): Promise<unknown> {
   const { module } = WORKLOADS[workload];
-  const suffix = contestant.name === "before" && module !== "stock" ? "-copy-on-write" : "";
-  const url = pathToFileURL(join(compiled, "classes", `${module}${suffix}.mjs`));
+  const url = pathToFileURL(join(compiled, "classes", `${module}.mjs`));
   return contestant.name === "direct" ? (await import(url.href)).default : url;
 }

@@ -3,16 +3,7 @@
 import { fileURLToPath } from "node:url";
 import { Application, Converter, ReflectionKind } from "typedoc";
 import ts from "typescript";
-import {
-  acceptedText,
-  HIDDEN,
-  INTRODUCED,
-  isOpaque,
-  isRedundant,
-  namesIn,
-  shownTypeParameters,
-  unwantedName,
-} from "./accepted.mjs";
+import { acceptedText, HIDDEN, INTRODUCED, isOpaque, isRedundant, namesIn, unwantedName } from "./accepted.mjs";
 
 /**
  * An export, or a member of one.
@@ -84,11 +75,11 @@ function shownUses({ name: own, code, uses }, introduced) {
 }
 
 /** The signatures of a function, without the overloads that only serve the compiler. */
-function shownSignatures({ signatures = [] }, nodesOf, checker) {
+function shownSignatures({ signatures = [] }, nodesOf) {
   if (signatures.length < 2) return signatures;
   const codes = signatures.map((signature) =>
     nodesOf(signature)
-      .map((node) => codeOf(node, "", checker))
+      .map((node) => codeOf(node, ""))
       .join(),
   );
   return signatures.filter((_, at) => !isRedundant(codes[at], codes.slice(0, at)));
@@ -103,7 +94,7 @@ function usualFirst(comments) {
 /** @returns {Item} */
 function itemOf(reflection, nodesOf, checker) {
   const nodes = nodesOf(reflection);
-  const signatures = shownSignatures(reflection, nodesOf, checker);
+  const signatures = shownSignatures(reflection, nodesOf);
   const isProperty = reflection.kindOf(ReflectionKind.Property | ReflectionKind.Accessor);
   // A type and a constant may share a name, and then they share their declarations.
   const isAlias = reflection.kindOf(ReflectionKind.TypeAlias);
@@ -117,9 +108,7 @@ function itemOf(reflection, nodesOf, checker) {
     name: reflection.name,
     nodes,
     code: shown
-      .map((node) =>
-        isProperty ? (node.type ? textOf(node.type, checker) : inferred) : codeOf(node, inferred, checker),
-      )
+      .map((node) => (isProperty ? (node.type ? textOf(node.type) : inferred) : codeOf(node, inferred)))
       .join("\n"),
     uses: shown.flatMap((node) => typesIn(node, checker)),
     comments: [
@@ -135,27 +124,27 @@ function itemOf(reflection, nodesOf, checker) {
 }
 
 /** The rewritten source of a node, without the indentation of its first line. */
-function textOf(node, checker) {
+function textOf(node) {
   const { text } = node.getSourceFile();
   const [indentation] = /^ */.exec(text.slice(text.lastIndexOf("\n", node.getStart()) + 1));
-  return acceptedText(node, checker).replaceAll("\r\n", "\n").replaceAll(`\n${indentation}`, "\n");
+  return acceptedText(node).replaceAll("\r\n", "\n").replaceAll(`\n${indentation}`, "\n");
 }
 
 /** A declaration without its body. `inferred` is its type or return type, for when the source states none. */
-function codeOf(node, inferred, checker) {
-  const typeParameters = shownTypeParameters(node).map((parameter) => textOf(parameter, checker));
+function codeOf(node, inferred) {
+  const typeParameters = (node.typeParameters ?? []).map((parameter) => textOf(parameter));
   const generics = typeParameters.length > 0 ? `<${typeParameters.join(", ")}>` : "";
   if (ts.isTypeAliasDeclaration(node)) {
-    return isOpaque(node) ? `type ${node.name.text}${generics}` : textOf(node, checker).replace(/^export /, "");
+    return isOpaque(node) ? `type ${node.name.text}${generics}` : textOf(node).replace(/^export /, "");
   }
-  const type = node.type ? textOf(node.type, checker) : inferred;
+  const type = node.type ? textOf(node.type) : inferred;
   if (ts.isVariableDeclaration(node)) return `const ${node.name.text}: ${type};`;
   if (ts.isClassDeclaration(node) || ts.isInterfaceDeclaration(node)) {
     const keyword = ts.isClassDeclaration(node) ? "class" : "interface";
-    const heritage = (node.heritageClauses ?? []).map((clause) => textOf(clause, checker));
+    const heritage = (node.heritageClauses ?? []).map((clause) => textOf(clause));
     return [keyword, node.name.text + generics, ...heritage].join(" ");
   }
-  const parameters = node.parameters.map((parameter) => parameterOf(parameter, checker));
+  const parameters = node.parameters.map((parameter) => parameterOf(parameter));
   const [start, end] = ts.isConstructorDeclaration(node)
     ? [`new ${node.parent.name.text}(`, ");"]
     : [`${keywordOf(node)}${node.name?.getText() ?? ""}${node.questionToken ? "?" : ""}${generics}(`, `): ${type};`];
@@ -170,9 +159,9 @@ function keywordOf(node) {
 }
 
 /** A default value is shown if it is a literal. Others are names that mean nothing outside the source. */
-function parameterOf({ dotDotDotToken, name, questionToken, type, initializer }, checker) {
+function parameterOf({ dotDotDotToken, name, questionToken, type, initializer }) {
   const named = `${dotDotDotToken ? "..." : ""}${ts.isIdentifier(name) ? name.text : "options"}`;
-  const typed = type ? `: ${textOf(type, checker)}` : "";
+  const typed = type ? `: ${textOf(type)}` : "";
   const value = initializer?.getText();
   if (value !== undefined && (!type || /^([\d"]|true$|false$)/.test(value))) return `${named}${typed} = ${value}`;
   return `${named}${questionToken || initializer ? "?" : ""}${typed}`;

@@ -2,6 +2,7 @@ import { invalidOption } from "../base/invalid-option.ts";
 import { type OptionNames, strictOptions, type Warn } from "../base/option-names.ts";
 import { numberIn, oneOf } from "../base/option-types.ts";
 import { isPeerRef, type PeerRef, peerIdOf } from "../base/peer-ref.ts";
+import type { PeerId } from "../raft/message.ts";
 import type { ClockFault, ScriptedFaults } from "./fault-control.ts";
 import type { DiskFault } from "./shared/disk-faults.ts";
 import type { LinkRule } from "./transport/faults.ts";
@@ -16,7 +17,7 @@ const DISK = strictOptions<DiskFault>("disk: ", { delayMs: DELAY, fail: oneOf("f
 const CLOCK = strictOptions<ClockFault>("clock: ", { offsetMs: OFFSET });
 
 /** Lets faults that take ids take handles too. It leaves invalid arguments for them to refuse. */
-export function takingHandles(faults: ScriptedFaults, warn: Warn): ScriptedFaults<PeerRef> {
+export function takingHandles(faults: ScriptedFaults<PeerId>, warn: Warn): ScriptedFaults {
   return {
     ...faults,
     partition: (...groups) => faults.partition(...groups.map(idsOf<never>)),

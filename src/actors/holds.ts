@@ -5,7 +5,7 @@ import { Fifo } from "../base/fifo.ts";
 import { invalidOption } from "../base/invalid-option.ts";
 import { strictOptions, type Warn } from "../base/option-names.ts";
 import { SIGNAL } from "../base/option-types.ts";
-import { type PeerRef, peerIdOf } from "../base/peer-ref.ts";
+import { peerIdOf } from "../base/peer-ref.ts";
 import { aborted } from "../cluster/client/call-errors.ts";
 import type { Message, MessageType, PeerId } from "../raft/message.ts";
 import type { HeldMessage, Hold, HoldMatch } from "./fault-control.ts";
@@ -52,7 +52,7 @@ export class Holds {
   }
 
   /** See `ScriptedFaults.hold`. */
-  async start<Type extends MessageType>(match: HoldMatch<Type, PeerRef> = {}): Promise<Hold<Type>> {
+  async start<Type extends MessageType>(match: HoldMatch<Type> = {}): Promise<Hold<Type>> {
     if (this.#isStopped) throw new RaftError("ERR_STOPPED", "the supervisor was stopped");
     const [hold, filter] = [++this.#count, this.#filterOf(match)];
     this.#active.set(hold, { filter, unread: new Fifo(), readers: new Set() });
@@ -137,7 +137,7 @@ export class Holds {
     return { from, to, ...withoutPayload(decodeFrames(bytes)[0] as Message), deliver, drop };
   }
 
-  #filterOf(match: HoldMatch<MessageType, PeerRef>): HoldFilter {
+  #filterOf(match: HoldMatch): HoldFilter {
     MATCH.check(match);
     const [from, to] = [match.from, match.to].map((peers) => listOf(peers)?.map(peerIdOf));
     const filter = { from, to, type: listOf(match.type) };

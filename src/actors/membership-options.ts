@@ -1,6 +1,6 @@
 import * as v from "valibot";
 import { invalidOption } from "../base/invalid-option.ts";
-import { isPeerRef, peerIdOf } from "../base/peer-ref.ts";
+import { isPeerRef, type PeerRef, peerIdOf } from "../base/peer-ref.ts";
 import { MAX_PEERS } from "../cluster/directory/peer-names.ts";
 import { numberThat, optionsObject, parseStrictly } from "../cluster/options/parse-strictly.ts";
 import { path, peerRef } from "../cluster/options/schema.ts";
@@ -21,9 +21,9 @@ export interface ChangeOptions {
 /** The new peer of `Supervisor.replacePeer`. */
 export interface NewPeerOptions {
   /** Its name, which no peer of this cluster has ever had. Default: the next unused `p<n>`. */
-  readonly id?: PeerId | undefined;
+  readonly id?: PeerRef | undefined;
   /** Where its folder is created: one of the cluster's `directories`, or a new one. */
-  readonly directory?: string | undefined;
+  readonly directory?: string | URL | undefined;
 }
 
 /** The new peer of `Supervisor.addPeer`. */

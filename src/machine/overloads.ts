@@ -69,23 +69,21 @@ export type OutputFor<List, Input, Otherwise> = [Input] extends [never]
 export type InputAt<List, N extends number> = List extends Record<`${N}`, [infer Input, unknown]> ? Input : never;
 export type OutputAt<List, N extends number> = List extends Record<`${N}`, [unknown, infer Output]> ? Output : unknown;
 
-// TypeScript compares a mock with `any` for each type parameter. It need not accept the inputs of earlier overloads.
-type IfAny<T, Then, Else> = 0 extends 1 & T ? Then : Else;
-
 /** `Input` if `T` is a subtype of `Output`. A constraint on `T` would instead refuse `typeof cluster.query<T>`. */
-export type IfNarrows<T, Output, Input> = IfAny<T, never, [T] extends [Output] ? Input : never>;
+export type IfNarrows<T, Output, Input> = [T] extends [Output] ? Input : never;
 
 /**
  * A parameter that accepts the inputs that `Given` matches. TypeScript infers `Given` from the branch that is never
  * taken, and checks the argument against the other, so it still finds misspelt properties.
  */
-export type Matching<List, Given> = [Given] extends [unknown]
-  ? IfAny<Given, never, Covering<Inputs<List>, Writable<Given>>>
-  : Given;
+export type Matching<List, Given> = [Given] extends [unknown] ? Covering<Inputs<List>, Writable<Given>> : Given;
 type Covering<Input, Given> = Input extends unknown ? ([Extract<Given, Input>] extends [never] ? never : Input) : never;
 
-/** The output for a parameter of the type {@link Matching}. */
-export type MatchingOutput<List, Given> = 0 extends 1 & Given ? Given : OutputFor<List, Writable<Given>, unknown>;
+/**
+ * The output for a parameter of the type {@link Matching}. The condition always holds, but lets a program's declarations
+ * name this type instead of expanding the recursive `Writable`.
+ */
+export type MatchingOutput<List, Given> = [Given] extends [unknown] ? OutputFor<List, Writable<Given>, unknown> : never;
 
 /** Undoes the `readonly` that a `const` type parameter adds to literals. */
 type Writable<T> = T extends NoLiteral ? T : T extends readonly unknown[] ? WritableList<T> : WritableRecord<T>;

@@ -20,7 +20,7 @@ import { ARGUMENT, fillLedger, LEDGER, type Ledger, SPINNER, type Spinner } from
 const [checkout = "", name, json = "", backupFile] = process.argv.slice(2);
 const built = await importEntryPoint<typeof flotilla>(checkout, ".");
 const { backup, replicate } = built;
-const options: flotilla.ReplicateOptions<typeof Ledger> = JSON.parse(json);
+const options: flotilla.ReplicateOptions<typeof Ledger> & { readonly directory?: string } = JSON.parse(json);
 
 if (name === "ledger") {
   // A snapshot has the first calls, and the log has the others.

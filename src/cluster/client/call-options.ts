@@ -1,6 +1,5 @@
 import { MILLISECONDS, numberIn, optionType, SIGNAL, tolerant } from "../../base/option-types.ts";
-import type { WithRefs } from "../../base/peer-ref.ts";
-import type { PeerId } from "../../raft/message.ts";
+import type { PeerRef } from "../../base/peer-ref.ts";
 import { CONSISTENCIES, type Consistency } from "./protocol.ts";
 
 /** The options of all calls that wait for an answer. */
@@ -34,7 +33,7 @@ export interface QueryOptions extends WaitOptions {
    */
   readonly consistency?: Consistency;
   /** The peers that may answer. Default: all. */
-  readonly via?: readonly PeerId[];
+  readonly via?: readonly PeerRef[];
   /** The peer answers only after it has applied the entry of this index. Default 0. */
   readonly minIndex?: number;
 }
@@ -54,7 +53,7 @@ export interface Proposed<Result = unknown> {
 }
 
 /** The options of a query, each of which may be undefined. */
-export type QueryInput = WithRefs<{ readonly [Name in keyof QueryOptions]?: QueryOptions[Name] | undefined }>;
+export type QueryInput = { readonly [Name in keyof QueryOptions]?: QueryOptions[Name] | undefined };
 
 // The checks of these options are for callers without TypeScript.
 

@@ -5,7 +5,7 @@ import { RaftError } from "../../base/errors.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { lenientOptions, type OptionNames, strictOptions, type Warn } from "../../base/option-names.ts";
 import { FUNCTION, numberIn, SIGNAL, text, tolerant } from "../../base/option-types.ts";
-import { type PeerRef, peerIdOf, type WithRefs } from "../../base/peer-ref.ts";
+import { type PeerRef, peerIdOf } from "../../base/peer-ref.ts";
 import { encode, encodeRange } from "../../machine/codec.ts";
 import { wholeOf } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";
@@ -201,7 +201,7 @@ export class Client implements SessionHost {
     }
   }
 
-  session(options: WithRefs<SessionOptions>): Session {
+  session(options: SessionOptions): Session {
     SESSION.check(options, this.warn);
     this.#checkRoute(options);
     return new Session(this, options);

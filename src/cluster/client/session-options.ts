@@ -1,5 +1,5 @@
 import type { Warn } from "../../base/option-names.ts";
-import type { PeerId } from "../../raft/message.ts";
+import type { PeerRef } from "../../base/peer-ref.ts";
 import type { Call, CallOptions, Reject, Resolve } from "./call.ts";
 import type { QueryInput } from "./call-options.ts";
 import type { Proposer } from "./proposer.ts";
@@ -10,7 +10,7 @@ export interface SessionOptions {
   /** The client's name, for the rules of `faults.client`. */
   readonly client?: string | undefined;
   /** The peers that its calls may be sent to. Commands wait until the leader is one of them. Default: all. */
-  readonly via?: readonly PeerId[] | undefined;
+  readonly via?: readonly PeerRef[] | undefined;
   /**
    * After this many milliseconds without a command, by the time stamps of the log, the cluster drops the session. The next command
    * opens another. Default 3,600,000, an hour.

@@ -1,6 +1,6 @@
 import { type Batch, sliceBatch, stampPosition } from "../../raft/entry.ts";
 import { openJournaled } from "../journal/journaled.ts";
-import { LmdbStore, type LmdbStoreOptions } from "../lmdb.ts";
+import { LmdbStore, type ResolvedStoreOptions } from "../lmdb.ts";
 import { corrupt } from "../tables/codec.ts";
 import { batchWrite, termWrite } from "../tables/layout.ts";
 import type { BackupPart, OpenBackup } from "./read-backup.ts";
@@ -12,7 +12,10 @@ import type { BackupPart, OpenBackup } from "./read-backup.ts";
  * @param backup a backup whose log begins with entry 1.
  * @returns the rest of the backup, starting at entry 2.
  */
-export async function storeFirstEntry({ header, parts }: OpenBackup, options: LmdbStoreOptions): Promise<OpenBackup> {
+export async function storeFirstEntry(
+  { header, parts }: OpenBackup,
+  options: ResolvedStoreOptions,
+): Promise<OpenBackup> {
   const iterator = parts[Symbol.asyncIterator]();
   const next = await iterator.next();
   const [first, ...others] = !next.done && next.value.kind === "log" ? next.value.batches : [];
@@ -26,7 +29,7 @@ export async function storeFirstEntry({ header, parts }: OpenBackup, options: Lm
   return { header: { ...header, state: null }, parts: rest() };
 }
 
-async function createStore(entry: Batch, options: LmdbStoreOptions): Promise<void> {
+async function createStore(entry: Batch, options: ResolvedStoreOptions): Promise<void> {
   await (await LmdbStore.open(options)).close();
   stampPosition(entry, 0);
   const records = await openJournaled(options);

@@ -55,7 +55,7 @@ export interface ActiveFaults {
   readonly rule: Parameters<Faults["all"]>[0];
   readonly hold: HoldView | undefined;
   /** The disk faults that were set on the page. */
-  readonly disks: readonly Parameters<ScriptedFaults["disk"]>[];
+  readonly disks: readonly Parameters<ScriptedFaults<string>["disk"]>[];
 }
 
 /**

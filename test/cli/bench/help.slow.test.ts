@@ -6,7 +6,6 @@ import { promisify } from "node:util";
 import { expect, test } from "vitest";
 
 const FOLDER = fileURLToPath(new URL("../../../bench", import.meta.url));
-const ALIASES: Record<string, string> = { turns: "compare-builds" };
 
 test.each(readdirSync(FOLDER).filter((file) => /\.(ts|mjs)$/.test(file)))(
   "bench/%s answers --help with its name, and measures nothing",
@@ -14,6 +13,6 @@ test.each(readdirSync(FOLDER).filter((file) => /\.(ts|mjs)$/.test(file)))(
     const { name } = parse(file);
     const { stdout } = await promisify(execFile)(process.execPath, ["--import", "tsx", join(FOLDER, file), "--help"]);
     expect(stdout).toMatch(/^(npx tsx bench|node bench|flotilla bench)/);
-    expect(stdout).toContain(ALIASES[name] ?? name);
+    expect(stdout).toContain(name);
   },
 );

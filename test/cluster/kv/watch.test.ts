@@ -1,6 +1,7 @@
 import { getEventListeners } from "node:events";
 import { describe, expect, it } from "vitest";
 import { RaftError, type RaftErrorCode } from "../../../src/base/errors.ts";
+import { peerIdOf } from "../../../src/base/peer-ref.ts";
 import type { QueryOptions } from "../../../src/cluster/client/call-options.ts";
 import { LaterWrites } from "../../../src/cluster/client/later-writes.ts";
 import { ChangeHistory } from "../../../src/cluster/kv/map/change-history.ts";
@@ -28,7 +29,7 @@ function watcherOf(
     ...NO_LEADER,
     lastSeen,
     async read<Answer>(query: unknown, { via, signal }: QueryOptions = {}) {
-      const found = reply(via?.[0], (query as { after?: number }).after ?? -1);
+      const found = reply(via?.map(peerIdOf)[0], (query as { after?: number }).after ?? -1);
       if (typeof found === "string") throw new RaftError(found, "not now");
       if (found !== undefined) return found as { answer: Answer; index: number };
       return new Promise<never>((_, reject) => {

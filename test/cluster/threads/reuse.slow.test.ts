@@ -142,7 +142,7 @@ it.runIf(process.platform === "linux").each<[string, (folder: string) => Supervi
     const thread = await threadOf(cluster);
     await cluster.stop();
     const files = readdirSync("/proc/self/fd").map((fd) => unlessThrown(() => readlinkSync(`/proc/self/fd/${fd}`)));
-    expect(files.filter((file) => file?.startsWith(options.directories?.[0] ?? folder))).toEqual([]);
+    expect(files.filter((file) => file?.startsWith(String(options.directories?.[0] ?? folder)))).toEqual([]);
     return thread;
   };
   await inTime(async () => expect(await resume()).toBe(await resume()));

@@ -1,26 +1,9 @@
-// The exported types declare paths and ids as strings, while the functions also accept URLs and handles.
+// A path may be a URL, and a peer's id may be its handle.
 import * as flotilla from "flotilla";
-import { type StartOptions, startEtcd } from "flotilla/etcd";
-import { KvClient, type KvClientOptions } from "flotilla/kv";
+import { startEtcd } from "flotilla/etcd";
+import { KvClient } from "flotilla/kv";
 import * as testing from "flotilla/testing";
 import type { Same } from "./machines.ts";
-
-type Start = flotilla.SupervisorOptions | flotilla.OpenOptions | flotilla.ReplicateOptions | StartOptions;
-declare const start: Start;
-declare const test: testing.ClusterOptions | testing.SimulatedClusterOptions;
-declare const added: flotilla.AddPeerOptions;
-declare const routed: flotilla.QueryOptions | flotilla.SessionOptions | KvClientOptions;
-declare const sized: Start | typeof test | flotilla.RestoreOptions | testing.NemesisOptions;
-declare const match: flotilla.HoldMatch;
-
-export const strings: (string | undefined)[] = [start.directory, start.record, test.record, added.id, added.directory];
-export const lists: (readonly string[] | number | undefined)[] = [start.directories, routed.via, sized.peers];
-export const ends: (string | readonly string[] | undefined)[] = [match.from, match.to];
-export const mock: Partial<flotilla.ScriptedFaults & testing.LabHelpers> = {
-  isolate: async (id) => void id.toUpperCase(),
-  disk: async (id) => void id.toUpperCase(),
-  crash: async (id) => void id.toUpperCase(),
-};
 
 declare class Counter {
   constructor(options: { step: number });
@@ -52,9 +35,13 @@ testing.drawNemesis({ seed: 1, peers, forMs: 1 });
 const simulated = await testing.simulateCluster({ machine: Counter, peers });
 await simulated.crash(peer);
 await simulated.faults.hold({ from: peer, to: peers });
-export const narrow: [flotilla.Faults, testing.LabHelpers] = [simulated.faults, simulated];
-declare const faults: flotilla.ScriptedFaults;
-export const wide: typeof supervisor.faults = faults;
+export const declaredOptions: [flotilla.SupervisorOptions, flotilla.QueryOptions, flotilla.AddPeerOptions] = [
+  { directory: url, peers },
+  { via: peers },
+  { id: peer, directory: url },
+];
+const faults: flotilla.Faults = supervisor.faults;
+await faults.isolate(peer);
 
 declare const declared: testing.SimulatedClusterOptions<typeof Counter>;
 const fromDeclared = await testing.simulateCluster(declared);

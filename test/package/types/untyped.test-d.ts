@@ -1,4 +1,4 @@
-// Programs that name no class, or mix typed and untyped code. All of this has compiled against earlier versions too.
+// Programs that name no class, or mix typed and untyped code.
 import {
   type Engine,
   KeyValueMap,

@@ -22,7 +22,7 @@ import { temporaryFolder } from "../fixtures/stores.ts";
 import { type Tables, withTables } from "../fixtures/tables.ts";
 
 let folder: ReturnType<typeof temporaryFolder>;
-let options: LmdbStoreOptions;
+let options: LmdbStoreOptions & { readonly path: string };
 const stores: LmdbStore[] = [];
 
 beforeEach(() => {

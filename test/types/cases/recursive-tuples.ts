@@ -1,4 +1,4 @@
-// Unions of commands and queries with a recursive tuple. 3582db5f compiles these.
+// Unions of commands and queries with a recursive tuple.
 import type { SupervisorOf } from "flotilla";
 import { is } from "../machines.js";
 

@@ -1,4 +1,4 @@
-// Unions of commands and queries with branded, recursive or private members. 3582db5f compiles these.
+// Unions of commands and queries with branded, recursive or private members.
 import type { SupervisorOf } from "flotilla";
 import { is } from "../machines.js";
 

@@ -1,4 +1,4 @@
-// Unions of commands and queries whose members hold more than plain data. 3582db5f compiles these.
+// Unions of commands and queries whose members hold more than plain data.
 import type { SupervisorOf } from "flotilla";
 import { is } from "../machines.js";
 

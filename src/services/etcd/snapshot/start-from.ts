@@ -3,7 +3,7 @@ import { RaftError } from "../../../base/errors.ts";
 import type { Warn } from "../../../base/option-names.ts";
 import { fillDirectory } from "../../../cluster/backup/make-cluster.ts";
 import { findIdentity } from "../../../cluster/directory/identity-file.ts";
-import type { SupervisorInput } from "../../../cluster/options/supervisor-options.ts";
+import type { SupervisorOptions } from "../../../cluster/options/supervisor-options.ts";
 import type { OpenBackup } from "../../../storage/backup/read-backup.ts";
 import { withSource } from "./source.ts";
 
@@ -16,7 +16,7 @@ const ETCD_MACHINE = /\/etcd\/machine\.[jt]s$/;
  * @throws RaftError `ERR_INVALID_OPTION` if the directory has other content; the errors of `withSource`, `restore` and
  * `Supervisor.start`.
  */
-export function startFrom(file: string, options: SupervisorInput, warn: Warn): Promise<Supervisor> {
+export function startFrom(file: string, options: SupervisorOptions, warn: Warn): Promise<Supervisor> {
   if (options.directories !== undefined) {
     const advice = `run \`flotilla restore ${file} <directory>...\` once, and omit the snapshot option`;
     throw new RaftError("ERR_INVALID_OPTION", `snapshot: not available with the option directories; ${advice}`);

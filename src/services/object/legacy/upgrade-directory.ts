@@ -1,7 +1,7 @@
 import { Supervisor } from "../../../actors/supervisor.ts";
 import { removeTree } from "../../../base/busy-files.ts";
 import { errorTagOf } from "../../../base/error-data.ts";
-import type { SupervisorInput } from "../../../cluster/options/supervisor-options.ts";
+import type { SupervisorOptions } from "../../../cluster/options/supervisor-options.ts";
 import type { PeerId } from "../../../raft/message.ts";
 import { majority } from "../../../raft/quorum.ts";
 import { readMarker, writeMarker } from "../format/format-marker.ts";
@@ -29,7 +29,7 @@ import { explainReplay, replayMachine } from "./replay.ts";
 export async function upgradeDirectory(
   directory: string,
   cluster: string,
-  upgrading: Upgrading<SupervisorInput>,
+  upgrading: Upgrading<SupervisorOptions>,
 ): Promise<void> {
   const options = { ...upgrading.options, machine: storeMachine({ isShared: false }, true) };
   let divergent = readMarker(directory, cluster)?.rebuilding ?? [];
@@ -46,7 +46,7 @@ export async function upgradeDirectory(
   }
 }
 
-async function replay({ options, stuckMs, upgrade }: Upgrading<SupervisorInput>): Promise<void> {
+async function replay({ options, stuckMs, upgrade }: Upgrading<SupervisorOptions>): Promise<void> {
   await running({ ...options, stuckMs, machine: replayMachine(upgrade) }, (_, watch) => watch.snapshot()).catch(
     (error: unknown) => Promise.reject(explainReplay(error)),
   );
@@ -92,7 +92,7 @@ type Work<Result> = (supervisor: Supervisor, watch: PeerWatch) => Promise<Result
  * Runs a cluster for one step. Its peers are expected to fail, which is kept out of the app's logger and recordings,
  * and is not repaired. It is not archived either: the archive begins with the converted data.
  */
-async function running<Result>(options: SupervisorInput, work: Work<Result>): Promise<Result> {
+async function running<Result>(options: SupervisorOptions, work: Work<Result>): Promise<Result> {
   const quiet = { logger: undefined, record: undefined, trace: false, scrub: false, repair: false } as const;
   const supervisor = await Supervisor.start({
     ...options,

@@ -2,7 +2,7 @@ import { ownsDirectory, SharedCluster, Supervisor } from "../../../actors/superv
 import { fitted } from "../../../base/memory-limit.ts";
 import { realPathOf } from "../../../base/real-path.ts";
 import { notingTakeover, type OnTakeover } from "../../../cluster/archive/takeover-note.ts";
-import { parseOptions, type SupervisorInput } from "../../../cluster/options/supervisor-options.ts";
+import { parseOptions, type SupervisorOptions } from "../../../cluster/options/supervisor-options.ts";
 import type { StateMachine } from "../../../machine/state-machine.ts";
 import { readCatalog } from "../classes/catalog.ts";
 import type { Upgrade } from "../format/upgrade-options.ts";
@@ -25,7 +25,7 @@ const LOG_CACHE_BYTES = 4 << 20;
  */
 export async function serveInDirectory(
   code: Code,
-  options: SupervisorInput,
+  options: SupervisorOptions,
   settings: ObjectSettings,
   upgrade: Upgrade,
   checkNames?: (names: readonly string[]) => void,
@@ -40,15 +40,15 @@ export async function serveInDirectory(
   const archive = clusterOptions.archive === undefined ? undefined : parsed.archive;
   const tryObjects = async (state: Pick<StateMachine, "apply" | "query">) =>
     (await import("./try-objects.ts")).tryObjects(state, code, { ...parsed, ...settings });
-  const startCluster = async (own: SupervisorInput, onTakeover: OnTakeover) => {
+  const startCluster = async (own: SupervisorOptions, onTakeover: OnTakeover) => {
     if (readOnly !== undefined) return readOnly.checkFormat(parsed).then(() => Supervisor.start(own));
     const upgrading = { options: own, stuckMs, upgrade };
-    const start = (final: SupervisorInput) => Supervisor.startPrepared(final, undefined, { tryObjects, onTakeover });
+    const start = (final: SupervisorOptions) => Supervisor.startPrepared(final, undefined, { tryObjects, onTakeover });
     if (directories !== undefined) return startSpread(directories, upgrading, start);
     return directory === undefined ? start(own) : startUpgraded(directory, upgrading, code.isMany, start);
   };
   const startObjects = async (onTakeover: OnTakeover): Promise<Started> => {
-    const startOwner = (own: SupervisorInput) => startCluster(own, onTakeover);
+    const startOwner = (own: SupervisorOptions) => startCluster(own, onTakeover);
     // Attaching would create the directory.
     if (attach) await readOnly?.findDirectories(parsed);
     let engine: Supervisor | SharedCluster | undefined;

@@ -10,7 +10,7 @@ import { RaftError } from "../../../base/errors.ts";
 import { invalidOption } from "../../../base/invalid-option.ts";
 import { lenientOptions } from "../../../base/option-names.ts";
 import { SIGNAL, tolerant } from "../../../base/option-types.ts";
-import type { PeerRef, WithRefs } from "../../../base/peer-ref.ts";
+import type { PeerRef } from "../../../base/peer-ref.ts";
 import { messageOf } from "../../../base/thrown.ts";
 import { BaseEngine } from "../../../cluster/client/base-engine.ts";
 import type { QueryOptions } from "../../../cluster/client/call-options.ts";
@@ -53,7 +53,7 @@ class VirtualCluster extends BaseEngine {
   readonly seed: number;
   readonly cluster: string;
   readonly peers: readonly Peer[];
-  readonly faults: ScriptedFaults<PeerRef>;
+  readonly faults: ScriptedFaults;
   readonly clock: ClusterClock;
   readonly #backend: SimulatedPeers;
   readonly #watch: ClusterWatch;
@@ -194,7 +194,7 @@ class VirtualCluster extends BaseEngine {
   #handleOf(id: PeerId): Peer {
     const backend = this.#backend;
     const looks = this.#looks;
-    const query = (query: unknown, options: WithRefs<QueryOptions> = {}) => {
+    const query = (query: unknown, options: QueryOptions = {}) => {
       const ask = () => backend.query(query, options, id);
       return options?.consistency === "local" ? looks.take(`${id} ${inspectShort(query)}`, ask) : ask();
     };

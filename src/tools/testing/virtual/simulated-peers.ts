@@ -22,7 +22,6 @@ import { firstRoster } from "../../../actors/transport/roster.ts";
 import type { Packet } from "../../../actors/transport/wire.ts";
 import { errorData } from "../../../base/error-data.ts";
 import { RaftError } from "../../../base/errors.ts";
-import type { WithRefs } from "../../../base/peer-ref.ts";
 import { unlessThrown } from "../../../base/thrown.ts";
 import type { Call } from "../../../cluster/client/call.ts";
 import { aborted } from "../../../cluster/client/call-errors.ts";
@@ -187,7 +186,7 @@ export class SimulatedPeers implements Backend, PeerBackend {
     return this.#faults.rule(from, to)?.blocked === true;
   }
 
-  faults(): ScriptedFaults {
+  faults(): ScriptedFaults<PeerId> {
     const table = this.#faults;
     // Calls settle in their order, as on threads, although events of one moment run in any.
     let settled: Promise<unknown> = Promise.resolve();
@@ -211,7 +210,7 @@ export class SimulatedPeers implements Backend, PeerBackend {
         }
       };
     return {
-      partition: change<Parameters<Faults["partition"]>>(table.partition),
+      partition: change<Parameters<Faults<PeerId>["partition"]>>(table.partition),
       isolate: change(table.isolate),
       connect: change(table.connect),
       heal: async () => void (await Promise.all([change(table.heal)(), this.#holds.releaseAll()])),
@@ -318,7 +317,7 @@ export class SimulatedPeers implements Backend, PeerBackend {
     return this.client.propose(command, options, to);
   }
 
-  query(query: unknown, options: WithRefs<QueryOptions>, to: PeerId): Promise<unknown> {
+  query(query: unknown, options: QueryOptions, to: PeerId): Promise<unknown> {
     return this.client.query(query, options, to);
   }
 

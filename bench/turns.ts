@@ -1,2 +1,0 @@
-// Another name for compare-builds.ts.
-import "./compare-builds.ts";
