@@ -45,9 +45,9 @@ export function detach(thrown: unknown, state: Holder, classes: Classes): { thro
 }
 
 /** An object, and all that can be reached from it without passing through `boundary`. */
-export function objectsOf(root: object, boundary?: object, childrenOf = objectsIn): ReadonlySet<object> {
+export function objectsOf(root: object, boundary?: object): ReadonlySet<object> {
   const reached = new Set([root]);
-  for (const holder of reached) for (const child of childrenOf(holder)) if (child !== boundary) reached.add(child);
+  for (const holder of reached) for (const child of objectsIn(holder)) if (child !== boundary) reached.add(child);
   return reached;
 }
 
@@ -78,7 +78,7 @@ export function* objectsIn(holder: object): Iterable<object> {
 }
 
 /** @returns false if a property cannot be changed. */
-export function replaceIn(holder: object, copies: ReadonlyMap<unknown, unknown>): boolean {
+function replaceIn(holder: object, copies: ReadonlyMap<unknown, unknown>): boolean {
   const copyOf = (value: unknown) => copies.get(value) ?? value;
   if (types.isMap(holder) || types.isSet(holder)) {
     const entries = [...holder.entries()];

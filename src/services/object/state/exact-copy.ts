@@ -18,12 +18,6 @@ export function copyExactly(
   standIn = instance,
 ): readonly unknown[] {
   if (!values.some(isObject)) return values;
-  const copies = copyGraph(values, classes, (part) => (part === instance ? standIn : undefined));
-  return values.map((value) => copies.get(value as object) ?? value);
-}
-
-/** Like {@link copyExactly}. An object with a stand-in is not copied. @returns the copies by their originals. */
-export function copyGraph(values: readonly unknown[], classes: Classes, standInFor: (part: object) => unknown) {
   const encoder = new LinkingEncoder(classes);
   const copies: object[] = [];
   const decoder = new Decoder(classes, (id) => copies[id] as object);
@@ -31,13 +25,14 @@ export function copyGraph(values: readonly unknown[], classes: Classes, standInF
   const bodies: Json[] = [];
   // The loop also visits the objects that it adds.
   for (const original of encoder.ids.keys()) {
-    const body = standInFor(original) || isConstant(original, classes) ? undefined : encoder.bodyOf(original);
+    const body = original === instance || isConstant(original, classes) ? undefined : encoder.bodyOf(original);
     bodies.push(body);
-    copies.push(body !== undefined ? decoder.allocate(body) : (standInFor(original) ?? original));
+    if (body === undefined) copies.push(original === instance ? standIn : original);
+    else copies.push(decoder.allocate(body));
   }
-  if (overlapIn(encoder.views) !== undefined) return new Map<object, object>();
+  if (overlapIn(encoder.views) !== undefined) return values;
   for (const [id, body] of bodies.entries()) if (body !== undefined) decoder.fill(copies[id] as object, body);
-  return new Map(Array.from(encoder.ids, ([original, id]) => [original, copies[id] as object]));
+  return values.map((value) => (isObject(value) ? copies[encoder.link(value)] : value));
 }
 
 /**

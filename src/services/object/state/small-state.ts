@@ -1,7 +1,7 @@
 import { isObject } from "../../../base/is-object.ts";
 import { Misuse, Refusal } from "../values/refusal.ts";
-import { AssignmentWatch } from "./assignments.ts";
 import { detach, objectsOf } from "./detach.ts";
+import { FieldWatch } from "./field-watch.ts";
 import { type Lines, lineOf, WHOLE_KEY } from "./lines.ts";
 import {
   areSameNames,
@@ -177,7 +177,7 @@ export class SmallState implements State {
   }
 
   objects(): ReadonlySet<object> {
-    return AssignmentWatch.suspended(this.instance, () => objectsOf(this.instance));
+    return FieldWatch.suspended(this.instance, () => objectsOf(this.instance));
   }
 
   mayBeShared(): boolean {

@@ -147,17 +147,18 @@ describe.each([
   test("refuses a migration that changes a value through both this and old", async () => {
     const { first, read } = await start({ line: { price: 2 } });
     const members = migrating("(from, old) { old.line.cents = 200; delete this.line.price; }");
-    await expect(read({ line: {} }, { version: 1 }, members)).rejects.toThrow(/nothing was changed.*through both/);
+    const migration = read({ line: {} }, { version: 1 }, members);
+    await expect(migration).rejects.toThrow(/nothing was changed.*both old.line and this.line/);
     expect(await first.read()).toEqual({ line: { price: 2 } });
   });
 
   test.each([
     "this.items.some((item) => item === old.selected)",
-    "this.others.indexOf(old.others[0]) === 0",
-    "this.members.has([...old.members][0])",
+    "old.items.includes(this.selected)",
+    "this.members.has(old.selected)",
   ])("keeps identities for %s", async (test) => {
     const selected = {};
-    const fields = { items: [selected], selected, others: [{}], members: new Set([{}]) };
+    const fields = { items: [selected], selected, members: new Set([selected]) };
     const { read } = await start(fields);
     const members = migrating(`(from, old) { this.isFound = ${test}; }`);
     expect(await read(fields, { version: 1 }, members)).toMatchObject({ isFound: true });
@@ -165,10 +166,13 @@ describe.each([
 
   test("keeps an item shared that one step takes from old, and the next one changes", async () => {
     const { read, expectWarnings } = await start({ lines: [{ price: 2 }] });
-    const members = migrating("(from, old) { this.byName = { x: old.lines[0] }; this.lines[0].price *= 100; }");
-    const { lines, byName } = await read({ lines: [] }, { version: 1 }, members);
-    expect(byName.x).toBe(lines[0]);
-    expectWarnings("reads old.lines, which is unreliable");
+    const members = migrating(
+      "(from, old) { this.byName = { x: old.lines[0] }; this.items = [this.byName.x]; this.items[0].price *= 100; }",
+    );
+    const { items, byName } = await read({ items: [] }, { version: 1 }, members);
+    expect(items).toEqual([{ price: 200 }]);
+    expect(byName.x).toBe(items[0]);
+    expectWarnings();
   });
 
   test("passes old to a migrate that does not name it", async () => {
@@ -177,21 +181,17 @@ describe.each([
     expect(await read({}, { version: 1 }, members)).toEqual({ amount: 10 });
   });
 
-  test("refills a collection that a dropped field holds too, and still shares it after a rename", async () => {
+  test("still shares a collection with a kept field after a rename", async () => {
     const list = [1, 2];
     const { read } = await start({ list, alias: list });
-    function migrate(this: Fields, _from: number, old: Fields) {
-      this.renamed = old.alias;
-      this.list.length = 0;
-      for (const item of old.list) this.list.push(10 * item);
-    }
-    const fields = await read({ list: [] }, { version: 1 }, { migrate });
-    expect(fields.list).toEqual([10, 20]);
+    const members = migrating("(from, old) { this.renamed = old.alias; this.renamed.push(3); }");
+    const fields = await read({ list: [] }, { version: 1 }, members);
+    expect(fields.list).toEqual([1, 2, 3]);
     expect(fields.renamed).toBe(fields.list);
   });
 
   /** Migrates a stock whose first item is also in `best`. @returns the fields as another process loads them. */
-  async function migrated(kept: string[], code: Migration, ...warnings: string[]) {
+  async function migrated(kept: string[], code: Migration) {
     const length = size === "large" ? 300 : 2;
     const stock = new Map(Array.from({ length }, (_, at) => [at, { count: 7, tags: ["a"] }]));
     const { read, expectWarnings } = await start({ stock, best: stock.get(0) });
@@ -202,41 +202,24 @@ describe.each([
     const cached = await read(...next);
     const loaded = await read(...next);
     expect(loaded).toEqual(cached);
-    expectWarnings(...warnings);
+    expectWarnings();
     return loaded;
   }
 
   test("refills a collection from old, and keeps shared references", async () => {
     const { stock, best } = await migrated(["stock", "best"], (self, { stock }) => {
-      self.stock.clear();
+      self.stock = new Map();
       for (const [key, item] of stock) self.stock.set(`#${key}`, item);
     });
     expect(stock.get("#0")).toBe(best);
   });
 
-  test("keeps nested values in old, which can be cloned, emitted and stored", async () => {
-    const { stock, backup } = await migrated(
-      ["stock", "best"],
-      (self, old) => {
-        self.stock.get(1).tags.length = 0;
-        emit([old, structuredClone(old), JSON.stringify(old), "bonus" in old]);
-        self.backup = old;
-      },
-      "reads old.stock, which is unreliable",
-    );
-    expect([stock.get(1).tags, backup.stock.get(1).tags]).toEqual([[], ["a"]]);
-  });
-
-  test("keeps changes that were made through old", async () => {
-    const { stock, best } = await migrated(
-      ["stock", "best"],
-      (_, old) => {
-        for (const item of old.stock.values()) item.count++;
-      },
-      "read and change this.stock instead",
-    );
-    expect(stock.get(1).count).toBe(8);
-    expect(stock.get(0)).toBe(best);
+  test("old can be cloned, emitted and stored", async () => {
+    const { stock, backup } = await migrated(["stock", "best"], (self, old) => {
+      emit([old, structuredClone(old), JSON.stringify(old), "bonus" in old]);
+      self.backup = old;
+    });
+    expect(backup.stock).toBe(stock);
   });
 
   test("renames a collection and changes its items", async () => {
@@ -249,9 +232,9 @@ describe.each([
   });
 
   test("finds the value of a dropped field by its identity", async () => {
-    const { positions } = await migrated(["stock"], (self, old) => {
-      self.positions = [self, old].map(({ stock }) => [...stock.values()].indexOf(old.best));
+    const { position } = await migrated(["stock"], (self, old) => {
+      self.position = [...self.stock.values()].indexOf(old.best);
     });
-    expect(positions).toEqual([0, 0]);
+    expect(position).toBe(0);
   });
 });

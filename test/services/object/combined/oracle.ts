@@ -240,7 +240,10 @@ export class Oracle {
     if (before.version > version) throw CANNOT_LOAD;
     this.#commit(() => {
       const stored = this.#load(id, before);
-      const old = oldOf(stored.instance, Object.keys(before.instance));
+      const old = { legacy: Reflect.get(stored.instance, "legacy") };
+      // `migrate` obtains these fields from `this`, so none of them may be the object that it reads from `old`.
+      const obtained = ["favourite", "added", "bulk"].map((field) => Reflect.get(stored.instance, field));
+      if (isObject(old.legacy) && obtained.includes(old.legacy)) throw CANNOT_LOAD;
       Reflect.deleteProperty(stored.instance, "legacy");
       try {
         stored.instance.migrate(before.version, old);
@@ -297,27 +300,4 @@ export class Oracle {
 /** The first of `start`, `start + every` and so on that is later than `time`, which is not before `start`. */
 function firstAfter(time: number, start: number, every: number): number {
   return start + (Math.floor((time - start) / every) + 1) * every;
-}
-
-/**
- * The argument of `migrate`: a deep copy of the stored fields. What the dropped field holds stays shared, and so does
- * what is held in two places or as a key.
- */
-function oldOf(instance: Cell, fields: readonly string[]): object {
-  const old = Object.fromEntries(fields.map((field) => [field, Reflect.get(instance, field)]));
-  const identified = [Reflect.get(instance, "legacy")];
-  const reached = new Set<object>([old]);
-  for (const holder of reached) {
-    const isKeyed = holder instanceof Map || holder instanceof Set;
-    if (isKeyed) identified.push(...holder.keys());
-    for (const child of isKeyed ? [...holder.entries()].flat() : Object.values(holder)) {
-      if (reached.has(child)) identified.push(child);
-      else if (isObject(child) && child !== instance) reached.add(child);
-    }
-  }
-  const shared = new Map<unknown, unknown>([[instance, instance]]);
-  // Copying them collects their objects.
-  copy(identified, shared);
-  for (const original of shared.keys()) shared.set(original, original);
-  return copy(old, shared);
 }

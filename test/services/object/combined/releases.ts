@@ -177,11 +177,10 @@ export function cellClass(release: number, runtime: Runtime) {
     }
 
     /** Does everything that a migration can, and only then fails. Its delays are shorter than that of any retry. */
-    migrate(from: number, old: { legacy?: unknown; favourite?: Any }): void {
+    migrate(from: number, old: { legacy?: unknown }): void {
       runtime.emit(`migrated ${this.id}`);
       Reflect.set(this, "spare", { from, inner: old.legacy });
       for (const at of ["favourite", "added", "bulk.0"]) edit(this, { do: "bump", at });
-      runtime.emit(`the favourite had ${old.favourite?.count}`);
       runtime.unschedule(this, this.id, "k0");
       if (this.edits % 2 === 0) runtime.schedule(this, this.id, { in: 500, every: 3_000, key: "k1" }, "migrate", []);
       if (!this.canMigrate) throw new Error("this object cannot be migrated");

@@ -3,7 +3,7 @@ import { inspect } from "node:util";
 import { expect, test } from "vitest";
 import { type Any, releases } from "./deploy.ts";
 
-// What `migrate` copies, and what is reported about versions and undeclared fields.
+// What a migration costs, and what is reported about versions and undeclared fields.
 
 let encodings = 0;
 class Counted {}
@@ -45,6 +45,25 @@ test.each(["limit", "items"])(
     expect(counts[1]).toBe(counts[0]);
   },
 );
+
+test("reading a field of old for each of its items encodes each item a fixed number of times", async () => {
+  class Next extends Cart {
+    static version = 2;
+    migrate(_from: number, old: Any) {
+      for (const key of old.bulk.keys()) old.bulk.get(key);
+    }
+  }
+  const perItem = [];
+  for (const count of [1_000, 4_000]) {
+    const { deploy } = releases();
+    await (await deploy(Cart)).fill(count);
+    const cart = await deploy(Next);
+    encodings = 0;
+    await cart.view();
+    perItem.push(encodings / count);
+  }
+  expect(perItem[1]).toBe(perItem[0]);
+});
 
 test("old prints its values", async () => {
   let text = "";
