@@ -18,7 +18,7 @@ export interface Counted {
   /** How many items have an error of another group. */
   readonly otherErrors: number;
   readonly scheduled: readonly ScheduledWork[];
-  /** That of the first step. Undefined if an earlier flotilla owns the directory. */
+  /** That of the first step. Undefined before it. */
   readonly asOf?: number | undefined;
   readonly next?: string | undefined;
 }

@@ -130,7 +130,7 @@ function errorGroups(context: Context, kind: WorkKind, selection: Selection, tal
   // A continued count has forgotten the rare errors of its earlier pages.
   const isExact = next === undefined && !(context.params.has("counted") && otherErrors > 0);
   const groups = errors.map(([error, count]) => {
-    const group = { ...selection, [tally.asOf === undefined ? "error" : "errorGroup"]: error };
+    const group = { ...selection, errorGroup: error };
     const size = badge(`${formatCount(count)}${isExact ? "" : "+"}`, "failed");
     const label = link(context, [kind.page, group], html`<code>${error}</code>`);
     return html`<article><header><div>${size} ${label}</div>${bulkActions(context, kind, group, " these…", selection.state !== "running")}</header></article>`;

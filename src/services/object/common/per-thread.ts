@@ -14,8 +14,8 @@ export interface Scope {
   cancelTask(queue: string, key: string): void;
   deleteObject(target: object): void;
   eraseObject(target: object): void;
-  /** The running code has made a call through an app's handle. Absent in a copy of an earlier version. */
-  onCallOfApp?(): void;
+  /** The running code has made a call through an app's handle. */
+  onCallOfApp(): void;
 }
 
 /** What a method needs of a `ReloadGroup`. */

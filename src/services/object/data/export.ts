@@ -84,7 +84,7 @@ function contentOf(text: string): Pick<EventLine, "event" | "shared" | "isErased
 export async function positionsOf(
   stored: StoredObjects,
 ): Promise<{ last: number; lastEvent: number; gaps: readonly Gap[] }> {
-  const { last, gaps = [] } = await stored.ask<EventPage>(eventsAfter(undefined));
+  const { last, gaps } = await stored.ask<EventPage>(eventsAfter(undefined));
   return { last, lastEvent: positionOf(gaps, last), gaps };
 }
 

@@ -23,7 +23,7 @@ export async function readConsumers(
   const consumers = await ask<Consumer[]>(session, { ask: "consumers" }, options);
   if (consumers.length === 0) return [];
   // This is read second, so that no lag is negative.
-  const { last, gaps = [] } = await ask<EventPage>(session, { ask: "events", after: undefined }, options);
+  const { last, gaps } = await ask<EventPage>(session, { ask: "events", after: undefined }, options);
   return consumers
     .map(({ name, position: handled }) => ({
       name,

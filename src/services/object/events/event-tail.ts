@@ -31,11 +31,11 @@ export class EventTail {
   /** The number of the last event that was read. */
   #last: number;
   #length = 0;
-  #gaps: readonly Gap[] | undefined;
+  #gaps: readonly Gap[];
   #failure: { readonly error: unknown } | undefined;
 
   /** @param last the number of the store's latest event. @param gaps those in its positions. */
-  constructor(session: EventSource, last: number, gaps: readonly Gap[] | undefined) {
+  constructor(session: EventSource, last: number, gaps: readonly Gap[]) {
     this.#gaps = gaps;
     this.#last = Math.max(0, last - MAX_EVENTS);
     this.#follow(session).catch((error: unknown) => {

@@ -9,7 +9,7 @@ export interface EventIdentity {
 }
 
 /** The position and id of an event of a page. One that was stored without an id gets a hash of its content. */
-export function identityAt({ first, events, objects, ids, gaps = [] }: EventPage, at: number): EventIdentity {
+export function identityAt({ first, events, objects, ids, gaps }: EventPage, at: number): EventIdentity {
   const position = positionOf(gaps, first + at);
-  return { position, eventId: ids?.[at] || hashOf(JSON.stringify([position, objects[at], events[at]])) };
+  return { position, eventId: ids[at] || hashOf(JSON.stringify([position, objects[at], events[at]])) };
 }

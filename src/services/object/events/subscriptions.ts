@@ -85,7 +85,7 @@ export function latestPosition(
 ): Promise<number | undefined> {
   const read = async () => {
     const number = await latestNumber(served, signal, outlastsOverload);
-    const { gaps = [] } = await fetchWithRetry(served.session, undefined, signal);
+    const { gaps } = await fetchWithRetry(served.session, undefined, signal);
     return positionOf(gaps, number);
   };
   return unlessAborted(read(), signal);

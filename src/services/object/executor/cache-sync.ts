@@ -168,7 +168,7 @@ export class CacheSync {
       return store.view(needs, { consistency, timeoutMs: timeouts.timeoutMs() }, hold);
     });
     for (let holder = "", until = 0; ; ) {
-      const { turn: lease, index } = view;
+      const { commitLease: lease, index } = view;
       await this.#follow(view);
       if (consistency !== "local") this.#current = Math.max(this.#current, last);
       if (committer.standing !== "queued" || lease === undefined || lease[0] === store.id) return view;

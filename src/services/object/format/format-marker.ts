@@ -18,7 +18,7 @@ const MARKER_FILE = "object@format";
 export interface Marker {
   /** The cluster that the marker refers to. A restored backup has a different id. */
   readonly cluster: string;
-  /** From 2 on: a majority of the peers has snapshots of that format. */
+  /** 1 until a conversion has ended; then the format with which the cluster was last started. */
   readonly format: number;
   /** The peers whose stores are being replaced. */
   readonly rebuilding?: readonly PeerId[];

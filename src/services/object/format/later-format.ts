@@ -12,8 +12,7 @@ import { BULK_STEP, COMMIT, STORE_FORMAT, UPGRADE_STEP } from "../store/protocol
  * The log in a backup or an archive can have a later format than the state before it. The store fails a command that it does
  * not know and continues, so a restored cluster would silently lack that command and each commit that follows from it.
  *
- * A later version announces its format with an UPGRADE_STEP, but need not do so first: a process that takes over from an
- * earlier owner sends it in the background. So new codes count too.
+ * A later version announces its format with an UPGRADE_STEP. New codes count too, in case one precedes that step.
  */
 
 /** The highest codes of this format. A test compares them with those that the store accepts. */

@@ -38,7 +38,6 @@ export class CachedPages {
 
   /** The page with the cache's texts; undefined if one is missing, or if the store would end the page for its size. */
   #fill(className: string, page: FoundPage): FoundPage | undefined {
-    if (page.version === undefined) return undefined;
     const items: [id: string, text: string][] = [];
     let length = 0;
     for (const [id] of page.items) {

@@ -7,12 +7,12 @@ import { serialize } from "../values/copy.ts";
 
 /**
  * An idempotency key as it is stored, a hash of the call's arguments, and for how many milliseconds to keep the result.
- * `literal` is the hash by which earlier versions compare arguments, if it differs. It also depends on
+ * `literal` is the hash that the receipts of earlier formats have, if it differs. It also depends on
  * shared references and on properties that are `undefined`.
  */
 export type Idempotency = readonly [key: string, fingerprint: string, retentionMs: number, literal?: string];
 
-/** Replaces the fingerprint of a call with `storeResult: false`. It equals no hash, so every version refuses a repetition. */
+/** Replaces the fingerprint of a call with `storeResult: false`. It equals no hash, so a repetition is refused. */
 const NO_FINGERPRINT = "-";
 
 /** The key of a receipt. @throws RaftError `ERR_INVALID_OPTION`, `ERR_LIMIT_EXCEEDED` */

@@ -17,7 +17,7 @@ import { type Effect, type Layout, type Layouts, type LayoutsText, ROWS } from "
 const UNKNOWN: Layout = { object: "", version: -1, declared: [] };
 
 /** Those of a class that has objects, but no record. */
-export const UNKNOWN_LAYOUTS: LayoutsText = JSON.stringify(initial([UNKNOWN]));
+const UNKNOWN_LAYOUTS: LayoutsText = JSON.stringify(initial([UNKNOWN]));
 
 /** Beyond this many layouts, only a new version is listed. */
 const MAX_LAYOUTS = 32;

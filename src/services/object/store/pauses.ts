@@ -1,7 +1,7 @@
 import type { StateReader, StateWriter } from "../../../machine/state-machine.ts";
 import { PAUSE_PREFIX } from "./keys.ts";
 
-// The store leases no task of a paused queue, and reports none as due. So a pause also binds the workers of earlier versions.
+// The store leases no task of a paused queue, and reports none as due.
 // Queues are named by their pseudo-objects.
 
 export function isPaused(state: StateReader, object: string): boolean {

@@ -9,7 +9,7 @@ export function openedFormat(state: StateReader): number {
 
 /**
  * Whether failures are stored with their time and stack. That begins with the `UpgradeStep` of format 13, so earlier logs
- * replay to the same bytes, and the failures in an attached process of an earlier version get their time too.
+ * replay to the same bytes.
  */
 export function recordsFailures(state: StateReader): boolean {
   return openedFormat(state) >= WORK_FORMAT;

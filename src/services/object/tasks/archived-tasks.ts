@@ -1,7 +1,7 @@
 import { classIn, queueObject } from "../common/object-names.ts";
 import type { ArchiveGate } from "../executor/archive-gate.ts";
 import { ask, type Reader } from "../executor/store-reads.ts";
-import { type Exchanged, type Needs, STORE_FORMAT, type Task, type View } from "../store/protocol.ts";
+import type { Exchanged, Needs, Task, View } from "../store/protocol.ts";
 
 /** No store has this version, so a view lists no changes since. */
 const NO_VERSION = "-";
@@ -14,7 +14,7 @@ export async function readDue(
   signal: AbortSignal,
 ) {
   const needs = { objects: [], receipts: [], classes: [classIn(queueObject(queue))], ...due };
-  const query = { ask: "view", since: NO_VERSION, format: STORE_FORMAT, ...needs } as const;
+  const query = { ask: "view", since: NO_VERSION, ...needs } as const;
   const { timers } = await ask<View>(session, query, { signal });
   return timers.map(([, key, task]) => [key, task as Task] as const);
 }

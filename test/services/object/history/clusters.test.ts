@@ -3,12 +3,9 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { type HistoryEntry, open, restore, type Supervisor } from "../../../../src/index.ts";
-import { OBJECT_VERSIONS } from "../../../../src/machine/offers.ts";
 import { startEtcd } from "../../../../src/services/etcd/index.ts";
-import { decodeJson, type Manifest } from "../../../../src/services/hosts/layout.ts";
-import { at } from "../../../../src/services/hosts/move.ts";
 import type { HistoryStatus } from "../../../../src/services/object/store/history/format.ts";
-import { HISTORY_STATUS, STORE_FORMAT } from "../../../../src/services/object/store/protocol.ts";
+import { HISTORY_STATUS } from "../../../../src/services/object/store/protocol.ts";
 import { PATIENT, temporaryFolder } from "../../../actors/fixtures/cluster.ts";
 import { published } from "../../../built/compiled.ts";
 import { all, take } from "./entries.ts";
@@ -81,7 +78,7 @@ test("with attach, a follower gets the entries of both writers, also across a ch
   expect(kindsOf(await changesIn(other))).toEqual(["ada erased", "bob created"]);
 });
 
-test("so it does on etcd, whose snapshot soon has the current format", async () => {
+test("so it does on etcd", async () => {
   await using server = await startEtcd({ peers: 1 });
   const etcd = { hosts: server.hosts, prefix: "app/" };
   await using one = await open<Classes>(MODULE, { name: "one", etcd });
@@ -91,12 +88,6 @@ test("so it does on etcd, whose snapshot soon has the current format", async () 
   await one.Account.erase("ada", PATIENT);
   expect(kindsOf(await take(follower, 1))).toEqual(["ada erased"]);
   expect(kindsOf(await changesIn(other))).toEqual(["ada erased"]);
-  // An earlier version refuses a backup only for its snapshot.
-  await at(etcd, new AbortController().signal, async ({ requests, layout: { manifest: key } }) => {
-    const versions = async () =>
-      (await requests.call("Range", { key })).kvs.map(({ value }) => decodeJson<Manifest>(key, value).version);
-    await expect.poll(versions).toEqual([OBJECT_VERSIONS + STORE_FORMAT]);
-  });
 });
 
 test("after a hot reload, the old handle follows and erases, and the stored setting holds", async () => {

@@ -52,7 +52,7 @@ test("a filter and a sum over the fields of an index read no object, and answer 
       store.commit(all.map((fields, at) => write(`${at}`, fields)));
       store.objectReads = 0;
       const total = store.ask<CountStep>({
-        ask: "total",
+        ask: "count",
         ...planRange("Item", "index", { filter }),
         sum,
         before: undefined,
@@ -69,7 +69,7 @@ test("a filter and a sum over the fields of an index read no object, and answer 
 const BY_GROUP = { name: "index", fields: ["group", "amount"], unique: false };
 
 function stepOfSum(store: IndexStore, before?: CountStep, options: RangeOptions = {}): CountStep {
-  return store.ask({ ask: "total", ...planRange("Item", "index", options), sum: "amount", before });
+  return store.ask({ ask: "count", ...planRange("Item", "index", options), sum: "amount", before });
 }
 
 test("a page reads only the objects that pass a filter on the key", () => {
@@ -142,7 +142,7 @@ test.each([
   ["another index", "other", "amount"],
 ])("a sum restarts on a replica that has recorded commits only for %s", (_, index, sum) => {
   const [one, other] = [storeOfTwoSteps(), storeOfTwoSteps()];
-  other.ask({ ask: "total", ...planRange("Item", index, {}), sum, before: undefined });
+  other.ask({ ask: "count", ...planRange("Item", index, {}), sum, before: undefined });
   expect(sumAfterChange(other, stepOfSum(one))).toBe(12);
 });
 

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { PROTOCOL } from "../../../../src/actors/attach/messages.ts";
 import { CannotApply } from "../../../../src/machine/apply.ts";
 import { LAST_COMMAND, LAST_EFFECT } from "../../../../src/services/object/format/later-format.ts";
 import { ABSENT, COMMIT, STORE_FORMAT, UPGRADE_STEP } from "../../../../src/services/object/store/protocol.ts";
@@ -10,6 +11,14 @@ test("a replay ends where a later format has opened the store", () => {
   const upgrade = () => store.apply([UPGRADE_STEP, STORE_FORMAT + 1]);
   expect(upgrade).toThrow(CannotApply);
   expect(upgrade).toThrow(`in format ${STORE_FORMAT + 1}, which this process cannot read: upgrade it`);
+});
+
+// Only the handshake keeps an executor from a store of another format.
+test("a new format comes with a new protocol of attach", () => {
+  const protocolsByFormat: Record<number, number[]> = { 16: [2] };
+  const protocols = Object.values(protocolsByFormat).flat();
+  expect(protocolsByFormat[STORE_FORMAT]).toContain(PROTOCOL);
+  expect(new Set(protocols).size).toBe(protocols.length);
 });
 
 test("a restore refuses only codes that the store does not know", () => {
