@@ -88,7 +88,8 @@ test("a consumer's event is shown, and skipped once", async () => {
 test("a scan that runs out of time says so, and continues where it was", async () => {
   const { app } = await openClinic();
   const step = async (after?: string) => ({ next: after === undefined ? await sleep(450, "more") : undefined });
-  const counts = { waiting: 0, running: 0, failed: 3, errors: [{ error: "down", count: 3 }] };
+  const details = { asOf: 1, retrying: 0, errorGroups: [{ group: "down", count: 3 }], scheduled: [] };
+  const counts = { waiting: 0, running: 0, failed: 3, errors: [{ error: "down", count: 3 }], details };
   const ops = withMethods(app, {
     queues: async () => ["mail", "sms"].map((name) => ({ name, pending: 1, failed: 7, isPaused: false, overdueMs: 0 })),
     scanTasks: async (_filter, options) => ({ items: [], ...(await step(options?.after)) }),

@@ -8,7 +8,7 @@ function readFrom(...replies: (RaftError | object)[]) {
   const read = async () => {
     const reply = replies.shift();
     if (reply instanceof RaftError) throw reply;
-    return { answer: reply, index: 1 };
+    return { answer: { gaps: [], ...reply }, index: 1 };
   };
   return readEvents({ read } as Pick<Session, "read">, new Map(), { after: 1 });
 }
