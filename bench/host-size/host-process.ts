@@ -29,7 +29,7 @@ export type Host = Awaited<ReturnType<typeof openHost>>;
 
 async function openHost({ etcd }: Setup) {
   const starting = startSpan();
-  const app = await open({ Account }, { etcd, cacheBytes: CACHE_BYTES });
+  const app = await open({ Account }, { etcd, objectCacheBytes: CACHE_BYTES });
   const started = { "start ms": starting().seconds * 1_000, "memory MB": process.memoryUsage.rss() / 1e6 };
   const calls = (first: number) =>
     forEachIndex(CALLS, 1, (at) =>

@@ -40,8 +40,8 @@ test("the defaults follow the limit, and explicit options win", () => {
   expect(parseHostOptions({ etcd: { hosts: ["127.0.0.1"], prefix: "a/" } }).maxPendingBytes).toBe(8 * MIB);
   expect(parseObjectOptions({}).cacheBytes).toBe(8 * MIB);
   expect(limitsOf().maxClientBytes).toBe(32 * MIB);
-  const explicit = { cacheBytes: 100 * MIB, maxPendingBytes: 200 * MIB };
-  expect(parseOptions(explicit)).toMatchObject(explicit);
+  const explicit = parseOptions({ logCacheBytes: 100 * MIB, maxPendingBytes: 200 * MIB });
+  expect(explicit).toMatchObject({ cacheBytes: 100 * MIB, maxPendingBytes: 200 * MIB });
   expect(parseObjectOptions({ objectCacheBytes: 100 * MIB }).cacheBytes).toBe(100 * MIB);
 });
 

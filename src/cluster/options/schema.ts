@@ -263,7 +263,6 @@ export const optionsSchema = optionsObject("", {
   trace: v.optional(v.custom<TraceLevel>(isTrace, 'true, "results", "applied" or false'), false),
   record: v.optional(path("record")),
   logCacheBytes: v.optional(wholeBytes),
-  cacheBytes: v.optional(wholeBytes),
   logger: v.optional(v.custom<Logger>(isLogger, "an object with the functions debug, info, warn and error")),
 });
 

@@ -61,7 +61,6 @@ describe("parseOptions", () => {
       maxCommandBytes: 100,
       maxPendingBytes: 100,
       trace: true,
-      cacheBytes: 0,
     };
     expect(parseOptions(given)).toMatchObject(given);
     expect(parseOptions({ restart: false }).restart).toBe(false);
@@ -152,7 +151,7 @@ describe("parseOptions", () => {
     [{ trace: 1 }, 'trace: expected true, "results", "applied" or false, got 1'],
     [{ attach: "yes" }, "attach: expected true or false, got 'yes'"],
     [{ attach: true }, "directory: expected a path, since attach is true, got undefined"],
-    [{ cacheBytes: -1 }, "cacheBytes: expected a whole number of bytes, got -1"],
+    [{ logCacheBytes: -1 }, "logCacheBytes: expected a whole number of bytes, got -1"],
     [
       { machine: { module: "m.js", options: { f: Math.max } } },
       "machine.options: expected something that can be sent to a thread, got { f: [Function: max] }",

@@ -1,26 +1,20 @@
 import { expect, test } from "vitest";
 import { parseOptions } from "../../../src/cluster/options/supervisor-options.ts";
-import { open, replicate } from "../../../src/index.ts";
+import { open, replicate, Supervisor } from "../../../src/index.ts";
 import { parseObjectOptions } from "../../../src/services/object/serving/options.ts";
+import { openInMemory } from "../../../src/tools/testing/memory/open-in-memory.ts";
 
 test.each([
   ["logCacheBytes", parseOptions, 16 << 20],
   ["objectCacheBytes", parseObjectOptions, 64 << 20],
-] as const)("cacheBytes is another name for %s", (name, parse, byDefault) => {
+] as const)("%s sets the size of its cache", (name, parse, byDefault) => {
   expect(parse({}).cacheBytes).toBe(byDefault);
-  for (const options of [{ [name]: 0 }, { cacheBytes: 0 }, { [name]: 0, cacheBytes: 0 }]) {
-    expect(parse(options)).toMatchObject({ cacheBytes: 0 });
-    expect(parse(options)).not.toHaveProperty(name);
-  }
+  expect(parse({ [name]: 0 }).cacheBytes).toBe(0);
   expect(() => parse({ [name]: -1 })).toThrow(`${name}: expected`);
-  expect(() => parse({ [name]: 1, cacheBytes: 2 })).toThrow(
-    `cacheBytes: expected no value, since here it is another name for ${name}, which is 1, got 2`,
-  );
 });
 
 test.each([
   [{ objectCacheBytes: 0, logCacheBytes: 1 << 20 }, true],
-  [{ cacheBytes: 0, logCacheBytes: 1 << 20 }, true],
   [{ logCacheBytes: 0 }, false],
 ])("open with %o evicts objects: %s", async (options, isEvicted) => {
   let loads = 0;
@@ -40,7 +34,15 @@ test.each([
   expect(loads > before).toBe(isEvicted);
 });
 
+test.each<[string, string, (options: never) => Promise<unknown>]>([
+  ["Supervisor.start", "logCacheBytes", (options) => Supervisor.start(options)],
+  ["replicate", "logCacheBytes", (options) => replicate(class {}, options)],
+  ["open", "objectCacheBytes", (options) => open({}, options)],
+  ["openInMemory", "objectCacheBytes", (options) => openInMemory({}, options)],
+])("%s refuses cacheBytes, and names %s", async (_, name, start) => {
+  await expect(start({ cacheBytes: 1 } as never)).rejects.toThrow(`cacheBytes: no such option: did you mean ${name}?`);
+});
+
 test("replicate has only a log cache", async () => {
-  await expect(replicate(class {}, { cacheBytes: 1, logCacheBytes: 2 })).rejects.toThrow("name for logCacheBytes");
   await expect(replicate(class {}, { objectCacheBytes: 1 } as never)).rejects.toThrow("objectCacheBytes: no such");
 });

@@ -12,7 +12,12 @@ const flotilla = await loadPackage(dist);
 const warn = (message: string) =>
   /(^|the latest: )attempt \d+ of the task|written by version/.test(message) || console.warn(message);
 const logger = { debug() {}, info() {}, warn, error: warn };
-const app = await flotilla.open(classesOf(flotilla, release), { directory, attach: true, cacheBytes, logger });
+const app = await flotilla.open(classesOf(flotilla, release), {
+  directory,
+  attach: true,
+  objectCacheBytes: cacheBytes,
+  logger,
+});
 const provider = providerAt(providerUrl);
 // Attempts time out while the provider stalls, and a deploy cuts some off.
 const limits = { concurrency: 20, timeoutMs: 1_000, leaseMs: 3_000, stopMs: 200 };

@@ -32,7 +32,7 @@ export async function serveInDirectory(
 ): Promise<Started> {
   const parsed = parseOptions(options);
   const { directory, directories, stuckMs, attach, maxPendingBytes } = parsed;
-  const logCacheBytes = options.logCacheBytes ?? options.cacheBytes ?? fitted(LOG_CACHE_BYTES);
+  const logCacheBytes = options.logCacheBytes ?? fitted(LOG_CACHE_BYTES);
   const readOnly = settings.readOnly ? await import("./read-only-directory.ts") : undefined;
   const clusterOptions = readOnly?.clusterOptions(options, parsed) ?? options;
   const storeOptions = withObjectStore({ ...clusterOptions, logCacheBytes }, stuckMs, { isShared: attach });

@@ -2,7 +2,6 @@ import * as v from "valibot";
 import { fitted } from "../../../base/memory-limit.ts";
 import { integerIn } from "../../../base/option-types.ts";
 import { numberOf, numberThat, optionsObject, parseStrictly } from "../../../cluster/options/parse-strictly.ts";
-import { cacheBytesOf } from "../../../cluster/options/supervisor-options.ts";
 
 /** The options that `open` and `replicate` add to those of their cluster. */
 export interface CommonObjectOptions {
@@ -34,8 +33,6 @@ export interface ManyObjectOptions extends CommonObjectOptions {
    * those of the latest batch of calls. Default 64 MiB, and less if the process has a memory limit under 2 GiB.
    */
   readonly objectCacheBytes?: number | undefined;
-  /** Another name for `objectCacheBytes`, and not for `logCacheBytes`. If both are given, they must be equal. */
-  readonly cacheBytes?: number | undefined;
 }
 
 /** {@link ManyObjectOptions} with their defaults. */
@@ -52,8 +49,6 @@ export interface ObjectSettings {
 const DAY_MS = 86_400_000;
 const MILLISECONDS = "a whole number of milliseconds, from 1 to that of a century";
 
-const bytes = v.optional(numberThat((count) => count >= 0, "a number of bytes, 0 or more"));
-
 const duration = numberOf(integerIn(1, 36_525 * DAY_MS, MILLISECONDS));
 
 /** The schema of {@link ManyObjectOptions}. */
@@ -63,16 +58,18 @@ export const objectOptionsSchema = optionsObject("", {
   runTimers: v.optional(v.boolean("true or false"), true),
   activity: v.optional(v.boolean("true or false"), true),
   readOnly: v.optional(v.boolean("true or false"), false),
-  objectCacheBytes: bytes,
-  cacheBytes: bytes,
+  objectCacheBytes: v.optional(numberThat((count) => count >= 0, "a number of bytes, 0 or more")),
 });
+
+/** Names that are mistaken for one of {@link ManyObjectOptions}. This one is more similar to `logCacheBytes`. */
+export const MISTAKEN_NAMES = { cacheBytes: "objectCacheBytes" };
 
 /** @throws RaftError `ERR_INVALID_OPTION` */
 export function parseObjectOptions(options: ManyObjectOptions): ObjectSettings {
-  const { objectCacheBytes, cacheBytes, ...others } = parseStrictly(objectOptionsSchema, options);
+  const { objectCacheBytes, ...others } = parseStrictly(objectOptionsSchema, options);
   return {
     ...others,
     ...(others.readOnly && { runTimers: false, eventRetentionMs: undefined }),
-    cacheBytes: cacheBytesOf("objectCacheBytes", objectCacheBytes, cacheBytes) ?? fitted(64 << 20),
+    cacheBytes: objectCacheBytes ?? fitted(64 << 20),
   };
 }

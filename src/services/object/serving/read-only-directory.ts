@@ -12,7 +12,7 @@ import { type StoredVersion, storedVersion } from "../format/stored-format.ts";
 import { nothingToRead, wouldUpgrade } from "../store/format-errors.ts";
 import { STORE_FORMAT } from "../store/protocol.ts";
 
-// What precedes the start of a cluster with `readOnly`. That start neither seals the cluster nor writes a marker.
+// What precedes the start of a cluster with `readOnly`. That start writes no marker.
 
 /** A read-only owner needs its archive only for the commits of attached processes, and for `wait: "all"`. It never takes one over. */
 export function clusterOptions(options: SupervisorOptions, { archive, attach }: ParsedOptions): SupervisorOptions {
@@ -32,7 +32,7 @@ export async function findDirectories({ directory, directories }: ParsedOptions)
 
 /**
  * Refuses data of an earlier format, since the peers would write their states in the current one. Without a current
- * marker, as after a restore, the stores decide. Like the seal, it takes a majority of them.
+ * marker, as after a restore, the stores decide. It takes a majority of them, since the others cannot serve alone.
  * @throws RaftError `ERR_READ_ONLY`; `ERR_STORAGE_CORRUPT` or `ERR_STORAGE_LOST` if the format cannot be determined.
  */
 export async function checkFormat(options: ParsedOptions): Promise<void> {

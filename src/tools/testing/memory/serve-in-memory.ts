@@ -13,6 +13,7 @@ import type { OpenOptions } from "../../../services/object/open.ts";
 import { InstanceRunner } from "../../../services/object/runner/instance-runner.ts";
 import {
   type ManyObjectOptions,
+  MISTAKEN_NAMES,
   objectOptionsSchema,
   parseObjectOptions,
 } from "../../../services/object/serving/options.ts";
@@ -27,13 +28,17 @@ import { clearTimeout, delay, setTimeout, wallNow } from "../../../timers.ts";
 import { withReadings } from "../globals/readings.ts";
 import { InMemoryObjectStore } from "./memory-store.ts";
 
-const OPEN = strictOptions<InMemoryOptions>("", {
-  ...objectOptionsSchema.entries,
-  now: true,
-  from: true,
-  logger: true,
-  maxCommandBytes: true,
-});
+const OPEN = strictOptions<InMemoryOptions>(
+  "",
+  {
+    ...objectOptionsSchema.entries,
+    now: true,
+    from: true,
+    logger: true,
+    maxCommandBytes: true,
+  },
+  { mistaken: MISTAKEN_NAMES },
+);
 
 /** A timer that keeps scheduling itself for the same moment would never let `advance` end. */
 const MAX_ROUNDS_AT_ONE_TIME = 10_000;
@@ -79,8 +84,6 @@ export async function serveInMemory<Classes extends ClassesByName & Openable<Cla
     ended: store.ended,
     // A read rejects once the store has stopped.
     archived: async () => void (await store.read(HEAD)),
-    dropResults: async () => {},
-    purgeStep: async () => ({ step: "done" }) as const,
     stop: () => store.stop(),
   };
   const served = await serve(backend, { runner, descriptions: describe(catalog) }, settings);

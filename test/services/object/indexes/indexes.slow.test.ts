@@ -64,7 +64,7 @@ test("a cursor is safe in a URL, and belongs to its query", async () => {
 });
 
 test("a duplicate fails its call, and keys can be swapped and inherited", async () => {
-  await using app = await openInMemory({ Order }, { cacheBytes: 0 });
+  await using app = await openInMemory({ Order }, { objectCacheBytes: 0 });
   await fill(app.Order, 3);
   await expect(app.Order.get("1").set({ email: "0@", total: 9 })).rejects.toMatchObject({
     code: "ERR_DUPLICATE_KEY",

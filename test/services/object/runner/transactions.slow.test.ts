@@ -31,8 +31,8 @@ const attempt = (code: () => unknown) => {
 describe.each([
   ["cached", 1 << 30],
   ["evicted after each batch", 0],
-])("objects that are %s", (_, cacheBytes) => {
-  const start = () => openInMemory({ Account, Actor }, { cacheBytes });
+])("objects that are %s", (_, objectCacheBytes) => {
+  const start = () => openInMemory({ Account, Actor }, { objectCacheBytes });
 
   test("are created by their first write, and not by a read or a failure", async () => {
     await using app = await start();
@@ -208,7 +208,7 @@ test("a constructor gets the id, and its effects count only when it creates the 
       deleteObject(this);
     }
   }
-  await using app = await openInMemory({ Session }, { cacheBytes: 0 });
+  await using app = await openInMemory({ Session }, { objectCacheBytes: 0 });
   expect(await app.Session.get("a").visit(0)).toBe("a");
   expect(await all(app.Session.timers("a"))).toEqual([]);
   for (const id of ["a", "b", "c", "a"]) await app.Session.get(id).visit(1);
@@ -251,7 +251,7 @@ test("what cannot work is refused with its cause", async () => {
 });
 
 test("a method may make up the ids of new objects", async () => {
-  await using app = await openInMemory({ Actor, Account }, { cacheBytes: 0 });
+  await using app = await openInMemory({ Actor, Account }, { objectCacheBytes: 0 });
   await app.Account.get("stored").add(5);
   await app.Account.get("evicts it").add(1);
   let runs = 0;
@@ -287,7 +287,7 @@ test.each([
   ["fixed", () => "new"],
   ["made-up", (run: number) => `new ${run}`],
 ])("no run sees a stored object as new after it has created one with a %s id", async (_, idIn) => {
-  await using app = await openInMemory({ Actor, Account }, { cacheBytes: 0 });
+  await using app = await openInMemory({ Actor, Account }, { objectCacheBytes: 0 });
   await app.Account.get("stored").add(5);
   await app.Account.get("evicts it").add(1);
   const seen = new Set<number>();

@@ -6,7 +6,7 @@ import { MemoryCluster } from "../memory-cluster.ts";
 
 async function start() {
   const warn = vi.fn();
-  const app = await openInMemory(classes, { now: 0, cacheBytes: 0, logger: { ...console, warn } });
+  const app = await openInMemory(classes, { now: 0, objectCacheBytes: 0, logger: { ...console, warn } });
   return Object.assign(app, { alarm: app.Alarm.get("a"), warn });
 }
 
