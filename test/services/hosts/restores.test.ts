@@ -286,7 +286,6 @@ describe("a writer of a snapshot", () => {
       clock: time.clock(),
       replica: new Replica("h", machine, { enter() {}, leave() {} }),
       batches: () => 0,
-      needsVersions: () => false,
       host: "h",
       lease: () => LEASE,
       renewLease: async () => {},

@@ -93,6 +93,7 @@ export class SimHost {
       kinds,
       ...(code && { code }),
       spareReplica: async () => replicaOf(name, spare(), kinds, calls),
+      precheck: async () => {},
       compacts,
       quotaBytes,
       minLogBytes,
