@@ -3,7 +3,7 @@ export interface Cart {
   total: number;
 }
 
-export const MAX_LINES = 10;
+const MAX_LINES = 10;
 
 export function emptyCart(): Cart {
   return { lines: [], total: 0 };
