@@ -46,7 +46,8 @@ describe("parseOptions", () => {
       logger: undefined,
     };
     expect(parseOptions()).toStrictEqual({ ...defaults, defersVerification: true, maxElectionBackoff: 5 });
-    const unset = Object.fromEntries(Object.keys(defaults).map((name) => [name, undefined]));
+    const names = Object.keys(defaults).map((name) => (name === "cacheBytes" ? "logCacheBytes" : name));
+    const unset = Object.fromEntries(names.map((name) => [name, undefined]));
     expect(parseOptions(unset)).toStrictEqual({ ...defaults, defersVerification: true, maxElectionBackoff: 5 });
   });
 

@@ -269,9 +269,9 @@ describe("an upgrade that is interrupted", () => {
 
 describe("a directory of the present format", () => {
   test.each([
-    ["new", async () => ({ directory: newDirectory() })],
-    ["upgraded", () => writeOld(BOX, [])],
-  ])("that is %s rejects old commands, and the old machine refuses it", async (_, make) => {
+    ["new", async () => ({ directory: newDirectory() }), "is upgraded already"],
+    ["upgraded", () => writeOld(BOX, []), "was written by version"],
+  ])("that is %s rejects old commands, and the old machine refuses it", async (_, make, reason) => {
     const place = await make();
     {
       await using box = await replicate<typeof Box>(BOX, place);
@@ -280,7 +280,7 @@ describe("a directory of the present format", () => {
       }
       await box.object.set("value", 1);
     }
-    await expect(writeOld(BOX, [], [], place)).rejects.toEqual(refusal("was written by version"));
+    await expect(writeOld(BOX, [], [], place)).rejects.toEqual(refusal(reason));
     expect(await stateOf(BOX, place)).toHaveProperty("value", 1);
     rmSync(join(place.directory, "object@format"));
     expect(await stateOf(BOX, place)).toHaveProperty("value", 1);
