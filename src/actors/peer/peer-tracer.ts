@@ -1,6 +1,6 @@
 import type { PeerDebugState } from "../../cluster/monitoring/debug-state.ts";
 import type { AppliedEntry, TraceStep } from "../../cluster/monitoring/trace.ts";
-import type { TraceLevel } from "../../cluster/options/settings.ts";
+import type { Trace } from "../../cluster/options/settings.ts";
 import type { Replies } from "../../cluster/replica/replies.ts";
 import type { TermRun } from "../../raft/log.ts";
 import type { PeerId } from "../../raft/message.ts";
@@ -21,7 +21,7 @@ interface PeerTracerOptions {
   readonly id: PeerId;
   readonly incarnation: number;
   /** What is reported even without a watcher. */
-  readonly trace: TraceLevel;
+  readonly trace: Trace;
   readonly replies: Replies;
   readonly now: () => number;
 }

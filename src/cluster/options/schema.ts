@@ -16,7 +16,7 @@ import type { Logger } from "../monitoring/logger.ts";
 import { refuseIfLoading } from "../threads/loading-modules.ts";
 import type { RestartSettings } from "../threads/restarter.ts";
 import { numberOf, numberThat, optionsObject, where } from "./parse-strictly.ts";
-import type { ScrubSettings, TraceLevel, Verify } from "./settings.ts";
+import type { ScrubSettings, Trace, Verify } from "./settings.ts";
 
 /** The upper limit of `maxCommandBytes`. */
 export const MAX_COMMAND_BYTES = 64 << 20;
@@ -260,7 +260,7 @@ export const optionsSchema = optionsObject("", {
   ),
   repair: v.optional(v.boolean("true or false"), false),
   stuckMs: v.optional(milliseconds(0), 10_000),
-  trace: v.optional(v.custom<TraceLevel>(isTrace, 'true, "results", "applied" or false'), false),
+  trace: v.optional(v.custom<Trace>(isTrace, 'true, "results", "applied" or false'), false),
   record: v.optional(path("record")),
   logCacheBytes: v.optional(wholeBytes),
   logger: v.optional(v.custom<Logger>(isLogger, "an object with the functions debug, info, warn and error")),

@@ -1,7 +1,7 @@
 import { RaftError } from "../../base/errors.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { intendedName } from "../../base/misspelling.ts";
-import type { TraceLevel } from "../../cluster/options/settings.ts";
+import type { Trace } from "../../cluster/options/settings.ts";
 
 /**
  * Validates `compareResults`, the option of a test's cluster that a supervisor does not know.
@@ -16,6 +16,6 @@ export function checkCompareResults(value: unknown, others: object): void {
 }
 
 /** What the peers of a test cluster trace. Results that are compared are part of the `applied` events. */
-export function traceFor(wanted: TraceLevel, compareResults: boolean): TraceLevel {
+export function traceFor(wanted: Trace, compareResults: boolean): Trace {
   return compareResults && wanted === "applied" ? "results" : wanted;
 }
