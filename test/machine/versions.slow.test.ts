@@ -1,8 +1,7 @@
-import { readFileSync, renameSync, rmSync } from "node:fs";
+import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { restore } from "../../src/index.ts";
-import { inspectStore } from "../../src/storage/inspection/inspect-store.ts";
 import { simulateCluster } from "../../src/tools/testing/index.ts";
 import { PATIENT, raftError, startCluster, temporaryFolder } from "../actors/fixtures/cluster.ts";
 import { balanceOf, deploy, kill, pay, type Release, walletOf } from "./fixtures/releases.ts";
@@ -119,7 +118,6 @@ describe("with appliesSince", () => {
     const directory = await killedAfter(old, [100]);
     const failure = await raftError(deploy(directory, { ...old, version: 2, appliesSince: 1, migration: "failing" }));
     expect(failure.message).toMatch(/migrate its state from version 1 to 2: .*a bug in the migration/);
-    expect((await inspectStore(join(directory, "p1"))).format).toBeLessThan(4);
     const back = await deploy(directory, old);
     await pay(back, 100);
     await kill(back);
@@ -227,18 +225,6 @@ describe("with appliesSince", () => {
     expect(balance.total).toBe(99);
     await restore(file, copy);
     expect(await balanceOf(await deploy(copy, next, ONE))).toEqual(balance);
-  });
-
-  test.each([
-    [undefined, 1, 1],
-    [1, 4, 2],
-  ])("with the value %s, the store has format %d and its backup format %d", async (appliesSince, store, backup) => {
-    const [directory, file] = [temporaryFolder(), join(temporaryFolder(), "backup")];
-    const supervisor = await deploy(directory, { version: 1, appliesSince }, ONE);
-    await supervisor.backup(file);
-    await supervisor.stop();
-    expect((await inspectStore(join(directory, "p1"))).format).toBe(store);
-    expect(readFileSync(file).readUInt32LE(8)).toBe(backup);
   });
 
   test.each([3, -1, 1.5, "1"])("the value %j is refused", async (appliesSince) => {

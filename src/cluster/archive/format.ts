@@ -18,11 +18,15 @@ import type { BackupHeader } from "../../storage/backup/backup-format.ts";
  *
  *      0 "flotarch"
  *      8 u32 checksum    CRC-32 of the file's name, and then of the rest of the file
- *     12 u32 format      1, or for a manifest its `manifestFormatOf`
+ *     12 u32 format      1, or for a manifest `MANIFEST_FORMAT`
  *     16     gzip of: u32 length of the header, the header as JSON, the payload
  */
 export const FORMAT = 1;
-export const LATEST_MANIFEST_FORMAT = 3;
+/**
+ * Earlier formats have the same content. The number stops the builds that would misread the log after a base. Segments
+ * keep format 1, since a writer of such a build must read them to learn that it was replaced.
+ */
+export const MANIFEST_FORMAT = 3;
 const MAGIC = Buffer.from("flotarch");
 const [CHECKSUM_AT, FORMAT_AT, CONTENT_AT] = [8, 12, 16];
 
@@ -42,16 +46,6 @@ export interface BaseName {
    * `began`, which was the last when the upload began, and until the time `until` has passed.
    */
   readonly id: string;
-}
-
-/**
- * Format 2 has the content of format 1. It stops the versions before format 12 of objects, which would replay the log after a
- * base of their own format, and skip the commands that they do not know. Segments keep format 1, since a writer of such a
- * version must read them to learn that it was replaced. Format 3 likewise stops those that pass no `context.version`.
- */
-export function manifestFormatOf({ machineKinds, needsVersions }: BackupHeader): number {
-  if (needsVersions) return 3;
-  return machineKinds?.includes("objects") ? 2 : FORMAT;
 }
 
 /** Describes a base: a backup whose log has only committed entries. */

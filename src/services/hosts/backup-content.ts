@@ -39,7 +39,6 @@ export async function contentOf(place: PrefixReader, outline: Outline): Promise<
     former: formerOfHosts(guard.cluster, guard.past, guard.kinds),
     peers: PEERS,
     machineKinds: guard.kinds,
-    needsVersions: guard.needsVersions,
     currentTerm: batches.at(-1)?.term ?? term,
     // Without any entries, the new cluster starts like any other: with its configuration.
     ...(lastIndex === 0 ? { state: null, lastIndex: 1 } : { state, lastIndex }),

@@ -16,7 +16,7 @@ import {
 import { admitKinds } from "./prefix-kinds.ts";
 import { EXPIRY_MS, EXPIRY_POLL_MS, readHosts } from "./presence.ts";
 import { Replaced, readOutline, type StartPoint } from "./stored-log.ts";
-import { claim, needsVersionsOf, replaceGuard, Takeover, type TakeoverOptions } from "./takeover.ts";
+import { claim, replaceGuard, Takeover, type TakeoverOptions } from "./takeover.ts";
 
 interface JoinOptions extends TakeoverOptions {
   /** The id of the replicated state machine, if this host was up before. */
@@ -35,7 +35,6 @@ interface JoinOptions extends TakeoverOptions {
  */
 export async function join(options: JoinOptions): Promise<StartPoint> {
   const { code, clock, layout } = options;
-  const needsVersions = needsVersionsOf(options.declaration);
   const takeover = new Takeover(options);
   /** When the keys of the earlier format's hosts have expired, if those were killed. */
   let expiredAt: number | undefined;
@@ -51,13 +50,9 @@ export async function join(options: JoinOptions): Promise<StartPoint> {
         if (clock.now() >= expiredAt) throw usedByEarlierBuild(layout, guard);
         await sleep(clock, EXPIRY_POLL_MS);
       } else if (!isSameCode(guard.code, code)) await takeover.step(start, hosts, kinds);
-      else if (isEarlier || (needsVersions && !guard.needsVersions)) {
-        // Neither change is ever undone.
+      else if (isEarlier) {
         await options.rehearse(start, true);
-        await replaceGuard(options, start, {
-          format: PREFIX_FORMAT,
-          needsVersions: guard.needsVersions ?? needsVersions,
-        });
+        await replaceGuard(options, start, { format: PREFIX_FORMAT });
       }
       // A host with newer code is waiting for the final snapshot, or has died. Reopen the log for this host.
       else if (guard.isClosing) await replaceGuard(options, start, { isClosing: false });
@@ -110,16 +105,8 @@ export function lost(): RaftError {
   );
 }
 
-async function create({ requests, layout, host, code, kinds, declaration }: JoinOptions): Promise<void> {
-  const guard = {
-    cluster: randomUUID(),
-    code,
-    kinds,
-    needsVersions: needsVersionsOf(declaration),
-    former: [],
-    isClosing: false,
-    by: host,
-  };
+async function create({ requests, layout, host, code, kinds }: JoinOptions): Promise<void> {
+  const guard = { cluster: randomUUID(), code, kinds, former: [], isClosing: false, by: host };
   const { succeeded, responses } = await requests.call("Txn", {
     compare: [{ target: "CREATE", result: "EQUAL", ...layout.everything, create_revision: 0 }],
     success: [{ request_put: { key: layout.guard, value: encodeJson(guard) } }],

@@ -27,7 +27,7 @@ import type { Kinds } from "../../machine/kind-rules.ts";
  * Invariant: a batch or a snapshot is written only under a guard of its format; see `join`.
  */
 export const PREFIX_FORMAT = 4;
-/** The formats that this build reads. Formats 2 and 3 marked only guards, with `needsVersions` or a seed in `past`. */
+/** The formats that this build reads. Formats 2 and 3 marked only guards. */
 const JSON_FORMATS: readonly unknown[] = [1, 2, 3, PREFIX_FORMAT];
 const BATCH_FORMATS: readonly unknown[] = [1, PREFIX_FORMAT];
 
@@ -184,8 +184,6 @@ export interface Guard {
   readonly code: Code | null;
   /** The kinds of the state machine that the prefix belongs to. Missing if an earlier version has written its data. */
   readonly kinds?: Kinds | undefined;
-  /** Set for good once a state machine has declared `appliesSince`. Backups and moves pass it on. */
-  readonly needsVersions?: true | undefined;
   /** The version of the unrecorded commands after the snapshot of a generation, if `code` has taken them over. */
   readonly unrecorded?: { readonly generation: number; readonly version: number } | undefined;
   /** The previous hashes of `code`. A host with one of these is out of date. */

@@ -49,7 +49,6 @@ export class Mover {
       cluster: this.#cluster,
       code: null,
       kinds: header.machineKinds,
-      needsVersions: header.needsVersions,
       former: [],
       isClosing: false,
       by: "move",

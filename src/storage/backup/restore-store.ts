@@ -48,7 +48,6 @@ export async function restoreStore(
   const store = await LmdbStore.open(options);
   try {
     if (header.machineKinds !== undefined) store.saveMachineKinds(header.machineKinds);
-    if (header.needsVersions) store.requireVersions();
     const loader = new BackupLoader(store, header, configuration);
     for await (const part of parts) {
       if (part.kind === "state") loader.addState(part.data);

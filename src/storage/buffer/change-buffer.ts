@@ -1,7 +1,5 @@
 import { invariant } from "../../base/errors.ts";
 import { fitted } from "../../base/memory-limit.ts";
-import { metaWrite } from "../tables/layout.ts";
-import { BUFFER_FORMAT } from "../tables/opening.ts";
 import { areSameWrites, byKey, type FrozenTable, type MachineReads, type RecordWrite } from "../tables/records.ts";
 import { MachineChanges } from "./machine-changes.ts";
 import { type Progress, planRun, planRunRemoval, RUNS, readRuns, type Span, type StoredRun } from "./runs.ts";
@@ -97,7 +95,7 @@ export class ChangeBuffer {
   commit(writes: readonly RecordWrite[], write: (planned: readonly RecordWrite[]) => void): void {
     const changes = writes.filter(({ table }) => table === "machine");
     if (changes.length === 0) {
-      write(this.#runs.length > 0 && writes.some(({ key }) => key === "format") ? [...writes, FORMAT] : writes);
+      write(writes);
       return;
     }
     const prepared = this.#prepared;
@@ -118,7 +116,7 @@ export class ChangeBuffer {
   }
 
   #planWithRun(groups: readonly Group[], deferred: ReadonlySet<Group>): Omit<Plan, "changes"> {
-    const planned = [FORMAT];
+    const planned: RecordWrite[] = [];
     const held = [...deferred].flatMap(({ writes }) => writes);
     const { span, progress } = this.#advance([...deferred].reduce((sum, { cost }) => sum + cost, 0));
     const direct = groups.filter((group) => !deferred.has(group));
@@ -206,9 +204,6 @@ export class ChangeBuffer {
     this.#runs.push({ number, lap, cursor, pieces, cost });
   }
 }
-
-/** Keeps earlier versions, which would overlook the runs, from opening the store. */
-const FORMAT = metaWrite("format", BUFFER_FORMAT);
 
 function costOf(key: string, value: Uint8Array | undefined): number {
   return CHANGE_COST + key.length + (value?.length ?? 0);

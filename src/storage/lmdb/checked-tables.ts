@@ -9,7 +9,7 @@ import type { Change } from "./checked-tree.ts";
 import { FreeList } from "./free-list.ts";
 import { damaged, PageFile, type ReadingMode } from "./page-file.ts";
 import { META_BYTES, type Meta, parseMeta, readBytes } from "./page-format.ts";
-import { COUNT_KEYS } from "./record-count.ts";
+import { COUNT_KEY } from "./record-count.ts";
 
 const LOOKUPS: ReadingMode = { cacheBytes: fitted(8 << 20), isForWriting: false };
 /** Scans and the checks of a commit go through the keys in order, so they need little more than one path of pages. */
@@ -111,8 +111,7 @@ export class CheckedTables {
     const add = (table: TableName, change: Change) => changes.get(table)?.push(change) ?? changes.set(table, [change]);
     for (const write of writes) add(write.table, write);
     for (const { key, place } of places) add("places", { key, value: place && ANY_VALUE });
-    if (changes.has("machine") || changes.has("meta"))
-      for (const key of COUNT_KEYS) add("meta", { key, value: ANY_VALUE });
+    if (changes.has("machine")) add("meta", { key: COUNT_KEY, value: ANY_VALUE });
     const machine = changes.get("machine");
     if (machine !== undefined) {
       if (areSameWrites(this.#checked, machine)) changes.delete("machine");

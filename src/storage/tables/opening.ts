@@ -11,15 +11,7 @@ import type { ReadableRecords, Records } from "./records.ts";
 import { describeLack, describeSnapshot, lacksState, openSnapshots } from "./snapshot-records.ts";
 import type { Bounds } from "./sweeping.ts";
 
-/** The format of a new store, which earlier versions can open too. A store gets a later one when it first needs it. */
-const FIRST_FORMAT = 1;
-/** The on-disk state of a durable state machine may serve as the snapshot. */
-export const STATE_FORMAT = 2;
-/** That state may have buffered changes; see buffer/change-buffer.ts. */
-export const BUFFER_FORMAT = 3;
-/** The state machine declares `appliesSince`. An earlier release would apply its commands without their versions. */
-export const VERSIONED_FORMAT = 4;
-/** The latest version of the layout of all tables. A store with a later version is refused. */
+/** The format of the stores that this build writes. Earlier formats are subsets of it, and a later one is refused. */
 export const FORMAT = 4;
 
 /** The result of opening a store. */
@@ -91,7 +83,7 @@ function create(records: Records, { identity, configuration, born }: StoreOption
   if (records.keysFrom("log", 0, 1).length > 0) throw corrupt("the store has a log, but no identity");
   const batch = bootstrapBatch(configuration);
   records.commit([
-    metaWrite("format", FIRST_FORMAT),
+    metaWrite("format", FORMAT),
     metaWrite("identity", identity),
     metaWrite("configuration", configuration),
     metaWrite("hardState", { currentTerm: 0, votedFor: undefined }),

@@ -2,7 +2,6 @@ import { invariant, RaftError } from "../../base/errors.ts";
 import type { StateMachineKind } from "../../machine/kinds.ts";
 import type { Save, SnapshotChunk } from "../../raft/effects.ts";
 import type { Batch, ConfigurationEntry } from "../../raft/entry.ts";
-import { isStreamed } from "../../raft/snapshot-info.ts";
 import type { AppliedState, GradualTable, MachineChange, PeerStore, Replacement, StoredState } from "../store.ts";
 import { CHECKSUM_BYTES, storageError, superseded } from "./codec.ts";
 import { planConfigurations } from "./configuration-records.ts";
@@ -28,7 +27,7 @@ import {
   sideOf,
   viewOf,
 } from "./machine-records.ts";
-import { type OpenedRecords, STATE_FORMAT, VERSIONED_FORMAT } from "./opening.ts";
+import { FORMAT, type OpenedRecords } from "./opening.ts";
 import type { FrozenTable, KeyedRecord, KeyRange, Records, RecordWrite } from "./records.ts";
 import { chunkAt, describeLack, describeSnapshot, lacksState, planChunk, planSnapshot } from "./snapshot-records.ts";
 import { type Bounds, planSweep, SWEPT_TABLES, type SweptTable, tablesWithUnused } from "./sweeping.ts";
@@ -147,11 +146,10 @@ export class RecordStore implements PeerStore {
     this.#write(() => this.commit([metaWrite("machineKinds", kinds)]));
   }
 
-  /** @internal Makes the releases that pass no `context.version` refuse this store. @throws RaftError as `save` does. */
-  requireVersions(): void {
-    if (this.#format >= VERSIONED_FORMAT) return;
-    this.#write(() => this.commit([metaWrite("format", VERSIONED_FORMAT)]));
-    this.#format = VERSIONED_FORMAT;
+  /** @internal Makes the builds with an earlier format refuse this store. @throws RaftError as `save` does. */
+  raiseFormat(): void {
+    if (this.#format < FORMAT) this.#write(() => this.commit([metaWrite("format", FORMAT)]));
+    this.#format = FORMAT;
   }
 
   close(): Promise<void> {
@@ -278,10 +276,6 @@ export class RecordStore implements PeerStore {
       machine = planChange(writes, machine, change.applied, prepared ?? changeWrites(machine, change, scratch));
     }
     invariant(!lacksState(snapshot, machine?.applied), () => describeLack(snapshot, machine?.applied));
-    if (this.#format < STATE_FORMAT && (change !== undefined || isStreamed(snapshot))) {
-      writes.push(metaWrite("format", STATE_FORMAT));
-      this.#format = STATE_FORMAT;
-    }
     return { writes, bounds: { log, snapshots, machine } };
   }
 

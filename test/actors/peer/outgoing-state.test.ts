@@ -8,7 +8,7 @@ import type { Message } from "../../../src/raft/message.ts";
 import { openBackup } from "../../../src/storage/backup/read-backup.ts";
 import { backupOf } from "../../../src/storage/backup/write-backup.ts";
 import { MemoryDisk } from "../../../src/storage/memory.ts";
-import { metaWrite, readMeta } from "../../../src/storage/tables/layout.ts";
+import { metaWrite } from "../../../src/storage/tables/layout.ts";
 import { CLIENT, onePeer, propose } from "../fixtures/one-peer.ts";
 
 const PEERS = ["a", "b", "c"];
@@ -111,13 +111,12 @@ function setUp(snapshotEvery = 100) {
 }
 
 describe("the saved state as the snapshot", () => {
-  it("lets the log be compacted without a second copy, in format 2", () => {
+  it("lets the log be compacted without a second copy", () => {
     const { leader, disk } = setUp();
     const { snapshot, log } = leader.driver.raft;
     expect(snapshot).toMatchObject({ index: 202, chunks: 0, bytes: 0 });
     expect(log.firstIndex).toBe(203);
     expect(disk.keysFrom("snapshot", 0)).toEqual([]);
-    expect(readMeta(disk, "format")).toBe(2);
     expect(stateOf(onePeer(new Texts(), PEERS, disk))).toEqual(stateOf(leader));
   });
 

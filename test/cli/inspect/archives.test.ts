@@ -6,6 +6,7 @@ import { isArchive } from "../../../src/cli/archives.ts";
 import { flotilla } from "../../../src/cli/commands.ts";
 import { archiveInText, archiveToJson } from "../../../src/cli/inspect/archive.ts";
 import { UsageError } from "../../../src/cli/usage.ts";
+import { MANIFEST_FORMAT } from "../../../src/cluster/archive/format.ts";
 import type { ArchiveReport } from "../../../src/cluster/archive/inspect-archive.ts";
 
 const root = mkdtempSync(join(tmpdir(), "flotilla-archives-test-"));
@@ -61,7 +62,7 @@ test.each([
 test("the report shows the gaps between the ranges", () => {
   const inspected: ArchiveReport = {
     url: "s3://b/p",
-    format: 1,
+    format: MANIFEST_FORMAT,
     cluster: "c",
     segments: 1,
     bytes: 9,

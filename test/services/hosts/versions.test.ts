@@ -67,9 +67,6 @@ async function expectRefused(release: Release, text: string): Promise<void> {
   expect(etcd.read(layout.log).kvs).toEqual(before);
 }
 
-const needsVersions = () =>
-  JSON.parse(Buffer.from(etcd.read({ key: layout.guard }).kvs[0]?.value ?? []).toString()).needsVersions;
-
 describe.each([false, true])("a wallet on etcd (durable: %s)", (durable) => {
   const release = (version: number, appliesSince?: number): Release => ({ version, appliesSince, durable });
 
@@ -79,8 +76,7 @@ describe.each([false, true])("a wallet on etcd (durable: %s)", (durable) => {
     const balance = await balanceOf(second);
     expect(balance).toMatchObject({ total: 197, versions: [1, 2] });
     await kill(second);
-    expect(await moveInAgain()).toMatchObject({ needsVersions: true, machineKinds: ["own"] });
-    expect(needsVersions()).toBe(true);
+    expect(await moveInAgain()).toMatchObject({ machineKinds: ["own"] });
     const third = await pay(await start(release(3, 1)));
     expect([await balanceOf(third), third.warnings]).toMatchObject([{ total: 294, versions: [1, 2, 3] }, []]);
   });
@@ -112,9 +108,8 @@ describe.each([false, true])("a wallet on etcd (durable: %s)", (durable) => {
     await kill(await pay(await start(release(2))));
     await expectRefused(release(3), "Start the app once more with the previous version");
     await expectRefused(release(1), "a newer version of the state machine has taken over");
-    expect(await moveInAgain()).toMatchObject({ needsVersions: undefined });
+    await moveInAgain();
     expect((await start(release(3))).warnings).toEqual([expect.stringContaining("accepted under version 2")]);
-    expect(needsVersions()).toBeUndefined();
   });
 
   it("can be rolled back while the new version has accepted no command", async () => {
@@ -137,13 +132,6 @@ describe.each([false, true])("a wallet on etcd (durable: %s)", (durable) => {
     await kill(await start(release(3, 1)));
     expect(await balanceOf(await pay(await start(release(3, 1))))).toMatchObject({ total: 294, versions: [1, 2, 3] });
   });
-
-  it("records that it declares appliesSince, also at the same version", async () => {
-    await pay(await start(release(1)));
-    expect(needsVersions()).toBeUndefined();
-    await time.settled((await pay(await start(release(1, 1)))).stop());
-    expect(needsVersions()).toBe(true);
-  });
 });
 
 it.each(["failing", "missing"] as const)("a %s migration leaves the old hosts running", async (migration) => {
@@ -153,7 +141,6 @@ it.each(["failing", "missing"] as const)("a %s migration leaves the old hosts ru
     expect(failure).toMatchObject({ message: expect.stringMatching(/a bug in the migration|migrate method/) });
     await pay(old);
   }
-  expect(needsVersions()).toBeUndefined();
 });
 
 describe.each([undefined, 2])("a migration on etcd with appliesSince = %s", (appliesSince) => {

@@ -12,7 +12,7 @@ import { openForReading } from "../../../src/storage/inspection/lmdb-reader.ts";
 import { dataFile, prepareFolder } from "../../../src/storage/lmdb/lmdb-file.ts";
 import { openEnvironment } from "../../../src/storage/lmdb/lmdb-records.ts";
 import { sealMachineRecord } from "../../../src/storage/tables/codec.ts";
-import { metaWrite, readMeta } from "../../../src/storage/tables/layout.ts";
+import { metaWrite } from "../../../src/storage/tables/layout.ts";
 import { viewOf } from "../../../src/storage/tables/machine-records.ts";
 import { OPTIONS } from "../fixtures/options.ts";
 import { temporaryFolder } from "../fixtures/stores.ts";
@@ -116,14 +116,11 @@ describe("the change buffer", () => {
     expect(reader.checkCount()).toBeUndefined();
   });
 
-  it("leaves the format alone until it buffers, and then keeps it from being lowered", async () => {
+  it("holds scattered changes back from the table", async () => {
     const subject = await filled();
-    expect([readMeta(subject.records, "format"), subject.pieces()]).toEqual([2, []]);
+    expect(subject.pieces()).toEqual([]);
     subject.commit(scattered("second"));
     expect(textOf(subject.tables.get("machine", keyOf(0)))).toMatch(/^first/);
-    expect(readMeta(subject.records, "format")).toBe(3);
-    subject.records.commit([metaWrite("format", 2)]);
-    expect(readMeta(subject.records, "format")).toBe(3);
   });
 
   it("drains under small commits, and removes its runs", async () => {
@@ -196,7 +193,7 @@ it("a store with buffered changes survives a crash, passes its inspection, and i
   store.save(EMPTY_SAVE, { applied, records: records(20, "new") });
   await copyFiles(original.path, crashed.path);
   await store.close();
-  expect(await inspectStore(crashed.path)).toMatchObject({ format: 3, problems: [] });
+  expect(await inspectStore(crashed.path)).toMatchObject({ problems: [] });
 
   const reader = await openForReading(crashed.path);
   const bytes = Buffer.concat([...contentOf(viewOf(reader, "a"))]);

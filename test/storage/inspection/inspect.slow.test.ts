@@ -73,7 +73,7 @@ function copied(change: (path: string) => void = () => {}): string {
 }
 
 const FOUND = {
-  format: 1,
+  format: FORMAT,
   identity: OPTIONS.identity,
   incarnation: 1,
   hardState: { currentTerm: 3, votedFor: "b" },
@@ -438,7 +438,7 @@ describe("a store whose state stands for its snapshot", () => {
       const snapshot = { index: 45, term: 3, time: 0, version: 0, configuration, chunks: 0, bytes: 0 };
       store.save({ ...EMPTY_SAVE, snapshot });
       while (store.sweep());
-      expect(await inspectStore(path)).toMatchObject({ format: 2, snapshot, problems: [], records: { unused: 0 } });
+      expect(await inspectStore(path)).toMatchObject({ snapshot, problems: [], records: { unused: 0 } });
       await store.close();
       await withTables(path, ({ machine }) => machine.removeSync(keyBytes("atwo")));
       const reopened = await open(path, { durability, born: true });
