@@ -1,11 +1,10 @@
 import { type Clock, sleep } from "../../base/clock.ts";
-import type { Replica } from "../../cluster/replica/replica.ts";
 import type { FormerCluster } from "../../machine/command-clock.ts";
 import { INITIAL_STATE } from "../../storage/backup/backup-format.ts";
 import type { GenerationStarts } from "./generation-starts.ts";
 import type { HostLease } from "./host-lease.ts";
 import { join } from "./join.ts";
-import { type Guard, type Manifest, PREFIX_FORMAT } from "./layout.ts";
+import type { Guard, Manifest } from "./layout.ts";
 import { loadSnapshot, rehearse } from "./load-state.ts";
 import { type LogReader, restored } from "./log-reader.ts";
 import type { LogSizes } from "./log-sizes.ts";
@@ -24,7 +23,6 @@ export interface StartingHost extends MachineReplica, PrefixClient {
   readonly cluster: string | undefined;
   readonly clock: Clock;
   readonly spareReplica: (cluster: string, past?: readonly FormerCluster[]) => Promise<MachineReplica>;
-  readonly precheck: (spare: Replica) => Promise<void>;
   readonly lease: HostLease;
   readonly presence: Presence;
   readonly reader: LogReader;
@@ -50,11 +48,8 @@ export interface StartingHost extends MachineReplica, PrefixClient {
  */
 export async function joinLog(host: StartingHost): Promise<void> {
   const place = { ...host, declaration: host.versions && host.replica.declaration };
-  const withSpare = async (start: StartPoint, withLog: boolean) => {
-    const spare = await host.spareReplica(start.guard.cluster, start.guard.past);
-    await rehearse(place, start, withLog, spare);
-    if (start.guard.format < PREFIX_FORMAT) await host.precheck(spare.replica);
-  };
+  const withSpare = async (start: StartPoint, withLog: boolean) =>
+    rehearse(place, start, withLog, await host.spareReplica(start.guard.cluster, start.guard.past));
   for (let isMember = false; ; isMember = true) {
     const start = await join({ ...place, rehearse: withSpare });
     if (!isMember) {

@@ -16,7 +16,6 @@ import { logText, logWarning, warningsTo } from "../../cluster/monitoring/logger
 import { checkHome } from "../../home.ts";
 import type { InstanceOf, OptionsOf } from "../../machine/class-types.ts";
 import { type HostOptions, parseHostOptions } from "./options.ts";
-import type { Precheck } from "./precheck.ts";
 import { ReplicaRunner } from "./replica-runner.ts";
 
 /** See `SessionHost.retryMs`. A host injects no faults, so this timer never runs. */
@@ -48,10 +47,10 @@ export class Host extends BaseEngine implements Engine {
   /**
    * Joins the hosts that share the state machine at `etcd.prefix`, or creates it. Resolves when the replica has applied
    * the log.
-   * @throws RaftError `ERR_INVALID_OPTION`, also if the prefix holds something else, or is in use by a version of flotilla
-   * with an earlier format; `ERR_STORAGE_LOST` if it has a later format; `ERR_MACHINE_MODULE` if the state machine cannot
-   * be loaded, is older than the log's, or is of another kind; `ERR_MACHINE_THREW` if it cannot load the state;
-   * `ERR_TIMEOUT` if no member of etcd responds. Nothing is left running after a failure.
+   * @throws RaftError `ERR_INVALID_OPTION`, also if the prefix holds something else, or hosts of an earlier format of
+   * flotilla are up; `ERR_STORAGE_LOST` if it has a later format; `ERR_MACHINE_MODULE` if the state
+   * machine cannot be loaded, is older than the log's, or is of another kind; `ERR_MACHINE_THREW` if it cannot load the
+   * state; `ERR_TIMEOUT` if no member of etcd responds. Nothing is left running after a failure.
    * @typeParam Class the state machine's class, as for `Supervisor.start`.
    */
   static start<Class = unknown>(options: HostOptions<OptionsOf<Class>>): Promise<HostFor<Class>>;
@@ -60,13 +59,9 @@ export class Host extends BaseEngine implements Engine {
   }
 
   /** @internal Like {@link start}. @param isHandled whether the caller recovers from a failed start, which is then not logged. */
-  static async tryStart(
-    options: HostOptions,
-    isHandled: (error: unknown) => boolean,
-    precheck?: Precheck,
-  ): Promise<Host> {
+  static async tryStart(options: HostOptions, isHandled: (error: unknown) => boolean): Promise<Host> {
     checkHome();
-    const host = new Host(parseHostOptions(options), isHandled, precheck);
+    const host = new Host(parseHostOptions(options), isHandled);
     try {
       await host.#runner.up;
       return host;
@@ -76,11 +71,7 @@ export class Host extends BaseEngine implements Engine {
     }
   }
 
-  private constructor(
-    options: ReturnType<typeof parseHostOptions>,
-    isHandled: (error: unknown) => boolean,
-    precheck: Precheck | undefined,
-  ) {
+  private constructor(options: ReturnType<typeof parseHostOptions>, isHandled: (error: unknown) => boolean) {
     const { name, settings, restart, stuckMs, logger } = options;
     const restarts = new Restarts();
     const backend: Backend = {
@@ -106,7 +97,6 @@ export class Host extends BaseEngine implements Engine {
       settings,
       restart,
       stuckMs,
-      precheck,
       channel: (port) => {
         restarts.begin();
         client.proposer.addChannel(name, new AppEnd(port));

@@ -16,8 +16,7 @@ import {
   type ThreadReport,
 } from "../../cluster/threads/supervised-thread.ts";
 import { LeaseKeeper } from "./lease-keeper.ts";
-import { type Precheck, runPrecheck } from "./precheck.ts";
-import type { HostData, HostSettings, ReplicaEvent, ReplicaRequest } from "./settings.ts";
+import type { HostData, HostSettings, PurgeRequest, ReplicaEvent } from "./settings.ts";
 
 /** How long a stopping host may make no progress on its final snapshot before its thread is killed, in milliseconds. */
 const STOP_MS = 60_000;
@@ -37,7 +36,6 @@ export interface ReplicaRunnerOptions {
   readonly settings: HostSettings;
   readonly restart: RestartSettings | false;
   readonly stuckMs: number;
-  readonly precheck: Precheck | undefined;
   /** Called with the app's end of a new thread's client channel. */
   readonly channel: (port: MessagePort) => void;
   readonly emit: (event: EventData) => void;
@@ -59,7 +57,7 @@ export class ReplicaRunner {
   readonly #purgeSteps = new Numbered<(outcome: PurgeAnswer | ErrorData) => void>();
   /** The warnings of all threads so far. A restarted one would repeat them. */
   readonly #warned = new Set<string>();
-  #thread: SupervisedThread<ReplicaEvent, ReplicaRequest> | undefined;
+  #thread: SupervisedThread<ReplicaEvent, PurgeRequest> | undefined;
   /** How far the latest thread has got with its start. */
   #phase: "loading" | "needs-preloads" | "needs-seed" | "up" = "loading";
   /** Why the latest thread's requests to etcd fail. */
@@ -130,7 +128,7 @@ export class ReplicaRunner {
   }
 
   #launch(): void {
-    const { name, settings, channel, stuckMs, precheck } = this.#options;
+    const { name, settings, channel, stuckMs } = this.#options;
     const { port1, port2 } = new MessageChannel();
     const data = {
       settings,
@@ -138,12 +136,11 @@ export class ReplicaRunner {
       stuckMs,
       cluster: this.#cluster,
       seed: this.#seed,
-      precheck: this.#cluster === undefined ? precheck?.queries : undefined,
       calls: this.#calls,
       channel: port2,
     };
     try {
-      this.#thread = new SupervisedThread<ReplicaEvent, ReplicaRequest>({
+      this.#thread = new SupervisedThread<ReplicaEvent, PurgeRequest>({
         module: "services/hosts/replica-thread",
         name,
         stuckMs,
@@ -187,9 +184,6 @@ export class ReplicaRunner {
         this.#phase = "needs-seed";
         this.#seed = event.seed;
         break;
-      case "precheck":
-        this.#onPrecheck(event.answers);
-        break;
       case "snapshot": {
         const { index, bytes, installed } = event;
         emit({ type: "snapshot", peer, index, bytes, installed });
@@ -218,17 +212,6 @@ export class ReplicaRunner {
         break;
       default:
         event satisfies never;
-    }
-  }
-
-  /** After a refusal the thread waits, until the failed start stops it. */
-  #onPrecheck(answers: Uint8Array): void {
-    const { precheck } = this.#options;
-    try {
-      if (precheck !== undefined) runPrecheck(precheck, answers);
-      this.#thread?.send({ kind: "precheck-passed" });
-    } catch (error) {
-      this.#up.reject(error);
     }
   }
 

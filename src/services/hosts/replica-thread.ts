@@ -1,7 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { parentPort, workerData } from "node:worker_threads";
 import { type Clock, NODE_CLOCK } from "../../base/clock.ts";
-import { deferred } from "../../base/deferred.ts";
 import { errorData } from "../../base/error-data.ts";
 import { RaftError } from "../../base/errors.ts";
 import { monotonicNow } from "../../base/monotonic.ts";
@@ -26,8 +25,7 @@ import { Layout } from "./layout.ts";
 import { type MachineReplica, replicaOf } from "./machine-replica.ts";
 import { Members } from "./members.ts";
 import { checkOneCluster } from "./one-cluster.ts";
-import { answerPrecheck } from "./precheck.ts";
-import type { EtcdSettings, HostData, ReplicaEvent, ReplicaRequest } from "./settings.ts";
+import type { EtcdSettings, HostData, PurgeRequest, ReplicaEvent } from "./settings.ts";
 
 // The thread of a host's replica: loads the state machine, connects to etcd, and then serves the app's calls.
 
@@ -43,7 +41,7 @@ const CLOCK: Clock = { ...NODE_CLOCK, now: monotonicNow };
 type Emit = (event: ReplicaEvent) => void;
 
 async function main(data: HostData, app: Parent): Promise<void> {
-  const { settings, name, cluster, stuckMs, precheck, channel } = data;
+  const { settings, name, cluster, stuckMs, channel } = data;
   const emit: Emit = (event) => app.send(event);
   const warn = ({ code, message }: RaftError) => emit({ kind: "warning", code, message });
   const machine = await loadReplica(data, emit, warn);
@@ -51,7 +49,6 @@ async function main(data: HostData, app: Parent): Promise<void> {
   const etcd = new Failover(members, CLOCK, Math.random());
   members.onStall = (error) => emit({ kind: "stall", error: error && errorData(error, error.code) });
   if (cluster === undefined) await connect(members, etcd, settings.etcd, warn);
-  let passed = deferred();
   const host = new HostReplica({
     id: name,
     cluster,
@@ -61,12 +58,6 @@ async function main(data: HostData, app: Parent): Promise<void> {
     layout: new Layout(settings.etcd.prefix),
     clock: CLOCK,
     ...machine,
-    async precheck(spare) {
-      if (precheck === undefined) return;
-      passed = deferred();
-      emit({ kind: "precheck", answers: answerPrecheck(spare, precheck) });
-      await passed.promise;
-    },
     compacts: settings.etcd.compact,
     quotaBytes: settings.etcd.quotaBytes,
     minLogBytes: MIN_LOG_BYTES,
@@ -81,8 +72,7 @@ async function main(data: HostData, app: Parent): Promise<void> {
     onFailed: (error) => fail(app, error),
     onSnapshot: ({ index, bytes, installed }) => emit({ kind: "snapshot", index, bytes, installed }),
   });
-  app.listen(async (request: ReplicaRequest | { readonly kind: "stop" }) => {
-    if (request.kind === "precheck-passed") return passed.resolve();
+  app.listen(async (request: PurgeRequest | { readonly kind: "stop" }) => {
     if (request.kind === "purge") {
       const outcome = await host.purgeStep(request.state).catch((error) => errorData(error, "ERR_STORAGE_FAILED"));
       return emit({ kind: "purge", id: request.id, outcome });

@@ -46,8 +46,6 @@ export interface HostData {
   readonly stuckMs: number;
   /** The id that seeds the state machine's module and constructor; see constructor-seed.ts. */
   readonly seed: string;
-  /** The queries of a `Precheck`. Undefined without one, and after the first start. */
-  readonly precheck: readonly unknown[] | undefined;
   /** The memory of `MachineCalls`. */
   readonly calls: SharedArrayBuffer;
   /** The app's preload flags that were omitted for this thread. */
@@ -56,10 +54,12 @@ export interface HostData {
   readonly channel: MessagePort;
 }
 
-/** A message from the app's thread to the replica's. */
-export type ReplicaRequest =
-  /** Asks for a step of a purge. */
-  { readonly kind: "purge"; readonly id: number; readonly state: PurgeState } | { readonly kind: "precheck-passed" };
+/** Asks the replica's thread to take a step of a purge. */
+export interface PurgeRequest {
+  readonly kind: "purge";
+  readonly id: number;
+  readonly state: PurgeState;
+}
 
 /** A message from the replica's thread to the app's. */
 export type ReplicaEvent =
@@ -68,8 +68,6 @@ export type ReplicaEvent =
   | { readonly kind: "needs-preloads" }
   /** The prefix has another seed than the state machine was loaded with. The thread exits next. */
   | { readonly kind: "needs-seed"; readonly seed: string }
-  /** The answers for the `Precheck`. The start waits for `precheck-passed`. */
-  | { readonly kind: "precheck"; readonly answers: Uint8Array }
   | { readonly kind: "snapshot"; readonly index: number; readonly bytes: number; readonly installed: boolean }
   | { readonly kind: "snapshot-failed"; readonly error: ErrorData }
   /** The replica has obtained or renewed this lease. */
@@ -80,7 +78,7 @@ export type ReplicaEvent =
   | { readonly kind: "stall"; readonly error: ErrorData | undefined }
   /** A warning for the operator. Each is reported once. */
   | { readonly kind: "warning"; readonly code?: RaftErrorCode; readonly message: string }
-  /** Answers the request `purge` with this id. */
+  /** Answers the {@link PurgeRequest} with this id. */
   | { readonly kind: "purge"; readonly id: number; readonly outcome: PurgeAnswer | ErrorData }
   /** `progress` means that a snapshot chunk was written. */
   | ThreadReport;

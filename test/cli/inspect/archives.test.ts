@@ -6,7 +6,6 @@ import { isArchive } from "../../../src/cli/archives.ts";
 import { flotilla } from "../../../src/cli/commands.ts";
 import { archiveInText, archiveToJson } from "../../../src/cli/inspect/archive.ts";
 import { UsageError } from "../../../src/cli/usage.ts";
-import { MANIFEST_FORMAT } from "../../../src/cluster/archive/format.ts";
 import type { ArchiveReport } from "../../../src/cluster/archive/inspect-archive.ts";
 
 const root = mkdtempSync(join(tmpdir(), "flotilla-archives-test-"));
@@ -62,7 +61,7 @@ test.each([
 test("the report shows the gaps between the ranges", () => {
   const inspected: ArchiveReport = {
     url: "s3://b/p",
-    format: MANIFEST_FORMAT,
+    format: 1,
     cluster: "c",
     segments: 1,
     bytes: 9,

@@ -1,11 +1,9 @@
 import { expect, test } from "vitest";
-import { open, replicate } from "../../../src/index.ts";
+import { open } from "../../../src/index.ts";
 import { startEtcd } from "../../../src/services/etcd/index.ts";
 import { decodeJson, encodeJson, type Guard, PREFIX_FORMAT } from "../../../src/services/hosts/layout.ts";
 import { at } from "../../../src/services/hosts/move.ts";
 import type { EtcdOptions } from "../../../src/services/hosts/options.ts";
-import { unpackAside } from "../../compatibility/open-states.ts";
-import { OBJECT_PREFIXES } from "../../compatibility/states.ts";
 
 const { signal } = new AbortController();
 
@@ -32,13 +30,7 @@ const swapFormat = (etcd: EtcdOptions, format: number) =>
     return guard.format;
   });
 
-async function expectReplicateRefused(etcd: EtcdOptions): Promise<void> {
-  const before = await valuesAt(etcd);
-  await expect(replicate(Counter, { etcd })).rejects.toThrow("the data is that of open()");
-  expect(await valuesAt(etcd)).toEqual(before);
-}
-
-test("only a start of objects that may write, and passes its checks, raises the format of a prefix", async () => {
+test("only a start of objects that may write raises the format of a prefix", async () => {
   await using server = await startEtcd({ peers: 1 });
   const etcd = { hosts: server.hosts, prefix: "counters/" };
   const add = async () => {
@@ -53,13 +45,6 @@ test("only a start of objects that may write, and passes its checks, raises the 
     message: expect.stringContaining("has format 1, and readOnly: true does not upgrade"),
   });
   expect(await valuesAt(etcd)).toEqual(before);
-  await expectReplicateRefused(etcd);
   expect(await add()).toBe(2);
   expect(await swapFormat(etcd, PREFIX_FORMAT)).toBe(PREFIX_FORMAT);
-});
-
-test("a refused start leaves objects of an earlier format unchanged, with or without a log", async () => {
-  await using server = await startEtcd({ peers: 1, directory: unpackAside("roster-on-hosts.efff7d5.tar.br") });
-  const prefixes = [OBJECT_PREFIXES.stopped, OBJECT_PREFIXES.killed];
-  await Promise.all(prefixes.map((prefix) => expectReplicateRefused({ hosts: server.hosts, prefix })));
 });

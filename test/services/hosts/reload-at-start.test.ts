@@ -21,7 +21,6 @@ it("a first start reloads if a snapshot has replaced the log that it was reading
     ...parseHostOptions({ etcd: { hosts: ["127.0.0.1"], prefix: "unused/" }, restart: false }),
     channel: (port) => port.close(),
     emit: ({ type }) => events.push(type),
-    precheck: undefined,
     stallCause: () => {},
     warn: expect.unreachable,
   });

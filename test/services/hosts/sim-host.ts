@@ -93,7 +93,6 @@ export class SimHost {
       kinds,
       ...(code && { code }),
       spareReplica: async () => replicaOf(name, spare(), kinds, calls),
-      precheck: async () => {},
       compacts,
       quotaBytes,
       minLogBytes,

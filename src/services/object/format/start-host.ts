@@ -1,12 +1,11 @@
 import { errorTagOf } from "../../../base/error-data.ts";
 import { Host } from "../../hosts/host.ts";
 import type { HostOptions } from "../../hosts/options.ts";
-import type { Precheck } from "../../hosts/precheck.ts";
 import { type Command, HEAD, type Head, IMPORTED, RELEASE } from "../store/protocol.ts";
 
 /** Starts a host of the object store. @throws RaftError as `Host.start` does; see also {@link needsUpgrade}. */
-export async function startStoreHost(options: HostOptions, precheck: Precheck): Promise<Host> {
-  const host = await Host.tryStart(options, needsUpgrade, precheck);
+export async function startStoreHost(options: HostOptions): Promise<Host> {
+  const host = await Host.tryStart(options, needsUpgrade);
   try {
     const { version } = await host.query<Head>(HEAD, { consistency: "local" });
     // The first command of format 2 tells the store that no calls of format 1 follow.

@@ -7,7 +7,6 @@ import { Host } from "../../hosts/host.ts";
 import { type Code, decodeJson, type Guard, type Manifest } from "../../hosts/layout.ts";
 import { at } from "../../hosts/move.ts";
 import type { EtcdOptions, HostOptions } from "../../hosts/options.ts";
-import type { Precheck } from "../../hosts/precheck.ts";
 import { needsUpgrade, startStoreHost } from "../format/start-host.ts";
 import type { Upgrading } from "../format/upgrade-options.ts";
 import { storeMachine } from "../store/engine-options.ts";
@@ -46,11 +45,7 @@ interface Status {
  * @param refusal the error of the first start, for which `needsUpgrade` is true.
  * @throws RaftError as `Host.start` does; `ERR_MACHINE_MODULE` or `ERR_MACHINE_STUCK` if calls cannot be replayed.
  */
-export async function upgradePrefix(
-  upgrading: Upgrading<HostOptions>,
-  precheck: Precheck,
-  refusal: unknown,
-): Promise<Host> {
+export async function upgradePrefix(upgrading: Upgrading<HostOptions>, refusal: unknown): Promise<Host> {
   const { options } = upgrading;
   if (options.logger) logText(options.logger, "info", `upgrading the objects in etcd to format ${STORE_FORMAT}`);
   for (let attempt = 1, imports = false, error = refusal; ; attempt++) {
@@ -61,10 +56,10 @@ export async function upgradePrefix(
     const format = tag === "needs-replay" ? 1 : tag === "needs-import" ? undefined : earlierFormatOf(status.code);
     if (attempt === MAX_ATTEMPTS) throw format === undefined ? error : noSnapshot(error);
     imports ||= format === 1 || status.hasOldSnapshot;
-    if (format !== undefined) await replay(upgrading, precheck, status, format);
+    if (format !== undefined) await replay(upgrading, status, format);
     if (attempt > 1) await delay(Math.random() * MAX_PAUSE_MS);
     try {
-      return await startStoreHost({ ...options, machine: storeMachine({ isShared: true }, imports) }, precheck);
+      return await startStoreHost({ ...options, machine: storeMachine({ isShared: true }, imports) });
     } catch (thrown) {
       if (!needsUpgrade(thrown)) throw thrown;
       error = thrown;
@@ -75,7 +70,6 @@ export async function upgradePrefix(
 /** Returns without an error if another host has made progress in the meantime. */
 async function replay(
   { options, stuckMs, upgrade }: Upgrading<HostOptions>,
-  precheck: Precheck,
   { code, progress, hasOldSnapshot }: Status,
   format: number,
 ): Promise<void> {
@@ -91,9 +85,7 @@ async function replay(
     if (status.hosts === 0) break;
   }
   try {
-    // The machine of format 1 does not answer the queries of the store.
-    const checks = legacy === undefined ? precheck : undefined;
-    const host = await Host.tryStart({ ...options, ...old, logger: undefined, trace: false }, () => false, checks);
+    const host = await Host.start({ ...options, ...old, logger: undefined, trace: false });
     await host.stop();
   } catch (error) {
     if (errorTagOf(error) === "is-upgraded" || (await statusOf(options.etcd)).progress !== progress) return;

@@ -1,13 +1,9 @@
 import type { Host } from "../../hosts/host.ts";
 import { type HostOptions, parseHostOptions } from "../../hosts/options.ts";
-import type { Precheck } from "../../hosts/precheck.ts";
-import { FIRST_OBJECT } from "../format/data-kind.ts";
 import { needsUpgrade, startStoreHost } from "../format/start-host.ts";
 import type { Upgrade } from "../format/upgrade-options.ts";
 import { type Code, loadClasses } from "../runner/load-classes.ts";
 import { withObjectStore } from "../store/engine-options.ts";
-import { HEAD, type Head } from "../store/protocol.ts";
-import { checkStored } from "./check-stored.ts";
 import type { ObjectSettings } from "./options.ts";
 import { backendOf, type Served, serve } from "./serve.ts";
 
@@ -25,15 +21,11 @@ export async function serveOnHosts(
   try {
     checkNames?.([...loaded.descriptions.keys()]);
     const storeOptions = withObjectStore(options, stuckMs, { isShared: true });
-    const precheck: Precheck = {
-      queries: [FIRST_OBJECT, HEAD],
-      check: ([first, head]) => checkStored(loaded, first as string[], head as Head),
-    };
     const start = settings.readOnly ? (await import("./read-only-host.ts")).startReadOnlyHost : startStoreHost;
-    const engine = await start(storeOptions, precheck).catch(async (error: unknown) => {
+    const engine = await start(storeOptions).catch(async (error: unknown) => {
       if (settings.readOnly || !needsUpgrade(error)) throw error;
       const { upgradePrefix } = await import("../legacy/upgrade-prefix.ts");
-      return upgradePrefix({ options: storeOptions, stuckMs, upgrade }, precheck, error);
+      return upgradePrefix({ options: storeOptions, stuckMs, upgrade }, error);
     });
     const storage = { storage: "etcd", hasArchive: false, compactsEtcd: parsed.settings.etcd.compact } as const;
     return { served: await serve({ ...backendOf(engine), storage }, loaded, { ...parsed, ...settings }), engine };
