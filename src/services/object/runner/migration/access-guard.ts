@@ -24,6 +24,7 @@ import { readsOfOld } from "./reads-of-old.ts";
  */
 
 const LOCKED = "it stores `old` after freezing or sealing it: store a copy, as in `Object.freeze({ ...old })`";
+const OWN_CLASSES = "Copy instances of your own classes yourself, since structuredClone makes them plain objects";
 
 /** What `migrate` starts from. */
 interface Start {
@@ -162,20 +163,22 @@ function textOf(value: object, { instance, classes }: Start): string | undefined
 
 function bothSides(ofOld: string, ofThis: string): string {
   const former = `begin with \`const before = structuredClone(this.${ofThis})\` if you need its former value`;
-  return `it uses both old.${ofOld} and this.${ofThis}, which are one object: use only this.${ofThis}, and ${former}`;
+  return `it uses both old.${ofOld} and this.${ofThis}, which are one object: use only this.${ofThis}, and ${former}. ${OWN_CLASSES}`;
 }
 
 function changedKept(field: string): string {
   const advice = `write this.${field} instead to keep the change, or work on \`structuredClone(old.${field})\``;
-  return `it changes old.${field}, which this.${field} holds too: ${advice}`;
+  return `it changes old.${field}, which this.${field} holds too: ${advice}. ${OWN_CLASSES}`;
 }
 
 function changedAssigned(field: string, holder: string): string {
   const advice = `read only this.${holder} after the assignment, or write \`this.${holder} = structuredClone(old.${field})\``;
-  return `it changes old.${field}, which this.${holder} holds too, and reads it from \`old\` again: ${advice}`;
+  return `it changes old.${field}, which this.${holder} holds too, and reads it from \`old\` again: ${advice}. ${OWN_CLASSES}`;
 }
 
 function staleRead(field: string): string {
-  const advice = `write this.${field} instead, or put the former value in a variable before the change`;
+  const advice =
+    `if an earlier step has changed it, read this.${field}; ` +
+    `if this step has, put old.${field} in a variable at the start of this step`;
   return `it reads old.${field} after this.${field} has changed, in an object that skips a version: ${advice}`;
 }
