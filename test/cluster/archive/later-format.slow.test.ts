@@ -57,10 +57,9 @@ test.each([
   expect(await copy.Counter.get("1", PATIENT).add()).toBe(2);
 });
 
-/** As in a backup of hosts, no kind of state machine is recorded, and only the log tells of the upgrade. */
+/** A backup in which only the log tells of the upgrade. */
 async function upgraded(file: string): Promise<OpenBackup> {
   const { header, parts } = await openBackup(createReadStream(file));
-  const { machineKinds: _kinds, ...rest } = header;
   const lastIndex = header.lastIndex + 1;
   const entries = packEntries(EntryKind.command, [pack([UPGRADE_STEP, LATER])]);
   const batch = stampBatch(entries, { firstIndex: lastIndex, term: header.currentTerm, time: Date.now() });
@@ -68,7 +67,7 @@ async function upgraded(file: string): Promise<OpenBackup> {
     yield* parts;
     yield { kind: "log", batches: [batch] } as const;
   }
-  return { header: { ...rest, lastIndex }, parts: extended() };
+  return { header: { ...header, lastIndex }, parts: extended() };
 }
 
 test("a later format in the log or the state is named by a restore, a reader and a start", async () => {

@@ -32,7 +32,7 @@ function next(version: number, body: string) {
 }
 
 const BOTH = "uses both old.price and this.price, which are one object: use only this.price";
-const stale = (field: string) => `reads old.${field} after this.${field} has changed.*write this.${field} instead`;
+const stale = (field: string) => `reads old.${field} after this.${field} has changed.*earlier step.*read this.${field}`;
 
 describe.each([
   ["small", 2],
