@@ -1,5 +1,5 @@
 import { invalidOption } from "../base/invalid-option.ts";
-import { type OptionNames, strictOptions, type Warn } from "../base/option-names.ts";
+import { type OptionNames, strictOptions } from "../base/option-names.ts";
 import { numberIn, oneOf } from "../base/option-types.ts";
 import { isPeerRef, type PeerRef, peerIdOf } from "../base/peer-ref.ts";
 import type { PeerId } from "../raft/message.ts";
@@ -17,17 +17,17 @@ const DISK = strictOptions<DiskFault>("disk: ", { delayMs: DELAY, fail: oneOf("f
 const CLOCK = strictOptions<ClockFault>("clock: ", { offsetMs: OFFSET });
 
 /** Lets faults that take ids take handles too. It leaves invalid arguments for them to refuse. */
-export function takingHandles(faults: ScriptedFaults<PeerId>, warn: Warn): ScriptedFaults {
+export function takingHandles(faults: ScriptedFaults<PeerId>): ScriptedFaults {
   return {
     ...faults,
     partition: (...groups) => faults.partition(...groups.map(idsOf<never>)),
-    isolate: takingOnePeer("isolate", faults.isolate, warn),
-    connect: takingOnePeer("connect", faults.connect, warn),
+    isolate: takingOnePeer("isolate", faults.isolate),
+    connect: takingOnePeer("connect", faults.connect),
     heal(...extra: unknown[]) {
       const peer = extra.flat().find(isPeerRef);
-      if (peer)
-        warn(invalidOption("heal", "no argument, since it heals all peers (connect takes one)", peerIdOf(peer)));
-      return faults.heal();
+      if (!peer) return faults.heal();
+      const expected = "no argument, since it heals all peers (connect takes one)";
+      return Promise.reject(invalidOption("heal", expected, peerIdOf(peer)));
     },
     link: (from, to, rule) => faults.link(peerIdOf(from), peerIdOf(to), rule),
     client: (name, reach) => faults.client(name, idsOf<LinkRule>(reach)),
@@ -35,12 +35,11 @@ export function takingHandles(faults: ScriptedFaults<PeerId>, warn: Warn): Scrip
   };
 }
 
-/** Lets a function take a handle for its id, and warn of a second peer. `map` and `forEach` pass a collection last. */
-export function takingOnePeer<Result>(name: string, act: (id: string) => Result, warn: Warn) {
-  return (peer: PeerRef, ...extra: PeerRef[]): Result => {
-    if (isPeerRef(extra.at(-1)))
-      warn(invalidOption(name, "one peer for each call (the others are ignored)", [peer, ...extra].map(peerIdOf)));
-    return act(peerIdOf(peer));
+/** Lets a function take a handle for its id, and refuse a second peer. `map` and `forEach` pass a collection last. */
+export function takingOnePeer<Result>(name: string, act: (id: string) => Promise<Result>) {
+  return (peer: PeerRef, ...extra: PeerRef[]): Promise<Result> => {
+    if (!isPeerRef(extra.at(-1))) return act(peerIdOf(peer));
+    return Promise.reject(invalidOption(name, "one peer for each call", [peer, ...extra].map(peerIdOf)));
   };
 }
 

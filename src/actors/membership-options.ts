@@ -4,6 +4,7 @@ import { isPeerRef, type PeerRef, peerIdOf } from "../base/peer-ref.ts";
 import { MAX_PEERS } from "../cluster/directory/peer-names.ts";
 import { numberThat, optionsObject, parseStrictly } from "../cluster/options/parse-strictly.ts";
 import { path, peerRef } from "../cluster/options/schema.ts";
+import { refuseUnsetDirectory } from "../cluster/options/unset-directory.ts";
 import type { PeerId } from "../raft/message.ts";
 
 /** The cancellation and the timeout of a membership change, a leadership transfer or `Supervisor.snapshot`. */
@@ -44,6 +45,8 @@ const newPeer = {
   directory: v.optional(path("directory")),
 };
 
+const PLACE = "a path (for the default place, leave the option out)";
+
 // Each of these throws RaftError `ERR_INVALID_OPTION`.
 
 export function parseChangeOptions(options: unknown): ChangeOptions {
@@ -51,10 +54,12 @@ export function parseChangeOptions(options: unknown): ChangeOptions {
 }
 
 export function parseNewPeer(options: unknown) {
+  refuseUnsetDirectory(options, PLACE);
   return parse(newPeer, options);
 }
 
 export function parseAddedPeer(options: unknown) {
+  refuseUnsetDirectory(options, PLACE);
   return parse({ ...newPeer, learner: v.optional(v.boolean("true or false")) }, options);
 }
 

@@ -3,8 +3,6 @@ export interface OptionType {
   /** Completes "expected ..." in a message. */
   readonly expected: string;
   readonly accepts: (value: unknown) => boolean;
-  /** Selects the other values that only get a warning, since released programs may rely on them. Default: none. */
-  readonly tolerates?: (value: unknown) => boolean;
   /** Whether `undefined` is checked like any other value. By default it means that the option is absent. */
   readonly isRequired?: boolean;
 }
@@ -15,11 +13,6 @@ export function optionType(expected: string, accepts: OptionType["accepts"]): Op
 
 export function required(type: OptionType): OptionType {
   return { ...type, isRequired: true };
-}
-
-/** A type whose wrong values only get a warning: all of them, or those that `tolerates` selects. */
-export function tolerant(type: OptionType, tolerates: OptionType["accepts"] = () => true): OptionType {
-  return { ...type, tolerates };
 }
 
 /** A number in an inclusive range. */
@@ -51,16 +44,7 @@ export function isStrings(value: unknown): boolean {
 
 export const BOOLEAN = optionType("true or false", (value) => typeof value === "boolean");
 export const FUNCTION = optionType("a function", (value) => typeof value === "function");
+export const NUMBER = numberIn("a number", Number.NEGATIVE_INFINITY);
 export const MILLISECONDS = numberIn("a number of milliseconds, 0 or more", 0);
-/** A falsy value means no signal. There is no `instanceof`, which would refuse a signal of another realm. */
-export const SIGNAL = optionType(
-  "an AbortSignal",
-  (value) => !value || FUNCTION.accepts(Object(value).addEventListener),
-);
-/** A boolean for which other values only get a warning. Read it with {@link isOn}. */
-export const FLAG = tolerant(BOOLEAN);
-
-/** Whether a {@link FLAG} is set. Text such as "false", as from an environment variable, means what it says. */
-export function isOn(flag: unknown): boolean {
-  return typeof flag === "string" ? !/^(false|no?|off|0|)$/i.test(flag.trim()) : Boolean(flag);
-}
+/** There is no `instanceof`, which would refuse a signal of another realm. */
+export const SIGNAL = optionType("an AbortSignal", (value) => FUNCTION.accepts(Object(value).addEventListener));

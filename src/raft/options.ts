@@ -1,8 +1,7 @@
 import { RaftError } from "../base/errors.ts";
-import { isObject } from "../base/is-object.ts";
 import { objectWith } from "../base/object-type.ts";
-import { lenientOptions } from "../base/option-names.ts";
-import { FUNCTION, isOn, optionType, required, text, tolerant } from "../base/option-types.ts";
+import { strictOptions } from "../base/option-names.ts";
+import { BOOLEAN, FUNCTION, MILLISECONDS, NUMBER, optionType, required, text } from "../base/option-types.ts";
 import type { Random } from "../base/random.ts";
 import type { Batch } from "./entry.ts";
 import type { PeerId } from "./message.ts";
@@ -142,10 +141,9 @@ export interface ResolvedRaftOptions extends RaftOptions {
  * @throws RaftError `ERR_INVALID_OPTION` if an option is missing or invalid, or a lease could outlast the followers' refusal to vote.
  */
 export function resolveOptions(options: RaftOptions, incarnation: number | undefined): ResolvedRaftOptions {
-  // A warning would be a side effect, so an unknown name that is no misspelling passes silently.
   RAFT_OPTIONS.check(options);
   const { heartbeatMs, electionMs, leaseMs = 0 } = options;
-  if (leaseMs > Number(electionMs[0])) {
+  if (leaseMs > electionMs[0]) {
     const problem = `expected at most electionMs[0], which is ${electionMs[0]}, got ${leaseMs}`;
     throw new RaftError("ERR_INVALID_OPTION", `Raft: leaseMs: ${problem}. A longer lease allows stale reads`);
   }
@@ -154,54 +152,46 @@ export function resolveOptions(options: RaftOptions, incarnation: number | undef
     ...DEFAULT_LIMITS,
     ...snapshotTails(DEFAULT_SNAPSHOT_EVERY),
     commitNewsMs: piggybackMs(heartbeatMs),
-    ...Object.fromEntries(given.filter(([, value]) => value !== undefined && value !== null).map(parseOption)),
+    ...Object.fromEntries(given.filter(([, value]) => value !== undefined)),
   } as ResolvedRaftOptions;
 }
 
-/** Text such as "10" or "false", as from an environment variable, means what it says. */
-function parseOption([name, value]: [string, unknown]): [string, unknown] {
-  if (name === "electionMs") return [name, Array.from(value as unknown[], Number)];
-  if (name === "coldStart") return [name, isOn(value)];
-  return [name, [NUMBER, NUMBER_OR_OFF, POSITIVE, INTERVAL].includes(Reflect.get(TYPES, name)) ? Number(value) : value];
-}
-
-const NUMBER = optionType("a number", (value) => !Number.isNaN(Number(value)));
-/** NaN, as from an unset variable, leaves a feature off. */
-const NUMBER_OR_OFF = tolerant(NUMBER, Number.isNaN);
-const POSITIVE = optionType("a number above 0", (value) => Number(value) > 0);
-const INTERVAL = required(optionType("milliseconds", (value) => Number(value) >= 0));
-const RANGE = optionType("[min, max] in milliseconds", (it) => isObject(it) && +Object(it)[0] <= +Object(it)[1]);
+const POSITIVE = optionType("a number above 0", (value) => typeof value === "number" && value > 0);
+const RANGE = optionType(
+  "[min, max] in milliseconds",
+  (range) => Array.isArray(range) && range.length === 2 && range.every(NUMBER.accepts) && range[0] <= range[1],
+);
 
 const TYPES = {
   id: required(text("the name of this peer")),
-  heartbeatMs: INTERVAL,
+  heartbeatMs: required(MILLISECONDS),
   electionMs: required(RANGE),
   maxElectionBackoff: NUMBER,
   maxMessageBytes: NUMBER,
   maxInflightMessages: POSITIVE,
   maxInflightBytes: POSITIVE,
   commitNewsMs: NUMBER,
-  majorityFirstMs: NUMBER_OR_OFF,
-  maxDeferredBytes: NUMBER_OR_OFF,
+  majorityFirstMs: NUMBER,
+  maxDeferredBytes: NUMBER,
   snapshotTail: NUMBER,
   snapshotTailMax: NUMBER,
   snapshotTailBytes: NUMBER,
   streamedTailMs: NUMBER,
   cacheBytes: NUMBER,
-  leaseMs: NUMBER_OR_OFF,
-  probeMs: NUMBER_OR_OFF,
-  coldStart: true,
+  leaseMs: NUMBER,
+  probeMs: NUMBER,
+  coldStart: BOOLEAN,
   incarnation: NUMBER,
-  noopData: true,
+  noopData: text("a string"),
   noopTime: NUMBER,
   random: required({ ...FUNCTION, expected: "a function, such as seededRandom(1)" }),
-  onEvicted: tolerant(FUNCTION, (value) => value === null),
+  onEvicted: FUNCTION,
 };
 
 /** The names and types of {@link RaftOptions}. */
-export const RAFT_OPTIONS = lenientOptions<RaftOptions>("Raft: ", TYPES);
+export const RAFT_OPTIONS = strictOptions<RaftOptions>("Raft: ", TYPES);
 /** The types of the constructor's other arguments. */
-export const RAFT_ARGUMENTS = lenientOptions("Raft: ", {
+export const RAFT_ARGUMENTS = strictOptions("Raft: ", {
   stored: objectWith("a store's state, such as store.state", "hardState", "terms"),
   now: required(optionType("a time in milliseconds", Number.isFinite)),
 });

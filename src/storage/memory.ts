@@ -1,7 +1,6 @@
 import { objectWith } from "../base/object-type.ts";
-import { lenientOptions } from "../base/option-names.ts";
-import { isOn, numberIn, tolerant } from "../base/option-types.ts";
-import { processWarning } from "../base/process-warning.ts";
+import { strictOptions } from "../base/option-names.ts";
+import { numberIn } from "../base/option-types.ts";
 import { SortedKeys } from "../base/sorted-keys.ts";
 import { PackedTable } from "./packed-table.ts";
 import type { StoreOptions } from "./store.ts";
@@ -19,10 +18,10 @@ import type {
   Table,
 } from "./tables/records.ts";
 
-const OPEN = lenientOptions<MemoryStoreOptions>("MemoryStore.open: ", {
+const OPEN = strictOptions<MemoryStoreOptions>("MemoryStore.open: ", {
   ...STORE_OPTIONS,
   disk: objectWith("a MemoryDisk", "commit"),
-  replaceBytes: tolerant(numberIn("a number of bytes", 0)),
+  replaceBytes: numberIn("a number of bytes", 0),
 });
 
 /** The options of {@link MemoryStore.open}. */
@@ -40,9 +39,9 @@ export class MemoryStore extends RecordStore {
    * @throws RaftError as `LmdbStore.open` does.
    */
   static open(options: MemoryStoreOptions): MemoryStore {
-    OPEN.check(options, processWarning);
+    OPEN.check(options);
     try {
-      const opened = openRecords(options.disk, { ...options, born: isOn(options.born) });
+      const opened = openRecords(options.disk, options);
       return new MemoryStore(options.disk, opened, options.replaceBytes);
     } catch (error) {
       throw storageError("the store in memory cannot be opened", error);

@@ -1,9 +1,9 @@
 import { objectWith } from "../base/object-type.ts";
-import { FLAG, optionType, required, tolerant } from "../base/option-types.ts";
+import { BOOLEAN, optionType, required } from "../base/option-types.ts";
 
 /** The types of `StoreOptions`. */
 export const STORE_OPTIONS = {
-  identity: tolerant(objectWith("{ cluster, peer, store }", "cluster", "peer", "store"), Boolean),
+  identity: objectWith("{ cluster, peer, store }", "cluster", "peer", "store"),
   configuration: required(optionType('{ voters: ["a", ...] }', (value) => Array.isArray(Object(value).voters))),
-  born: FLAG,
+  born: BOOLEAN,
 };

@@ -1,5 +1,6 @@
-import { lenientOptions } from "../../base/option-names.ts";
-import { processWarning } from "../../base/process-warning.ts";
+import { objectWith } from "../../base/object-type.ts";
+import { strictOptions } from "../../base/option-names.ts";
+import { FUNCTION, text } from "../../base/option-types.ts";
 import type { TraceStep } from "../../cluster/monitoring/trace.ts";
 import type { Effects } from "../../raft/effects.ts";
 import { configurationIn, parseBatch } from "../../raft/entry.ts";
@@ -14,11 +15,11 @@ import { Digests, type RecordedCall, type RecordedState, type RecordSink } from 
 import { plainStored, RecordingEnvironment } from "./recording-environment.ts";
 import { TracedRaft } from "./traced-raft.ts";
 
-const TARGETS = lenientOptions<RecordTargets>("RecordedRaft: ", {
-  sink: true,
-  tell: true,
+const TARGETS = strictOptions<RecordTargets>("RecordedRaft: ", {
+  sink: objectWith("a RecordSink", "start"),
+  tell: FUNCTION,
   digests: true,
-  cluster: true,
+  cluster: text("the id of a cluster"),
 });
 
 /** Where a {@link RecordedRaft} writes its record. */
@@ -52,8 +53,8 @@ export class RecordedRaft extends TracedRaft {
     clock: { now(): number },
     targets: RecordTargets,
   ) {
-    RAFT_OPTIONS.check(options, processWarning);
-    TARGETS.check(targets, processWarning);
+    RAFT_OPTIONS.check(options);
+    TARGETS.check(targets);
     const { sink, tell, cluster, digests = new Digests() } = targets;
     const environment = new RecordingEnvironment(options, reader, digests);
     // The algorithm starts at the time of the first reading.

@@ -3,7 +3,6 @@ import { pipeline } from "node:stream/promises";
 import type { WritableStream } from "node:stream/web";
 import { RaftError } from "../../base/errors.ts";
 import { localPath } from "../../base/local-path.ts";
-import { isOn } from "../../base/option-types.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { BackupOrigin } from "../../storage/backup/write-backup.ts";
 import { HungDisk } from "../../storage/inspection/hung-disk.ts";
@@ -85,9 +84,7 @@ export async function makeBackup(
   options: BackupOptions,
   { machine, stored, hung }: Known = {},
 ): Promise<BackupResult> {
-  const { signal } = options;
-  const overwrite = isOn(options.overwrite);
-  const salvage = isOn(options.salvage);
+  const { signal, overwrite = false, salvage = false } = options;
   try {
     const output = isStream(target) ? new StreamOutput(target) : new FileOutput(localPath("target", target), overwrite);
     const locks: DirectoryLock[] = [];

@@ -1,4 +1,4 @@
-import { MILLISECONDS, numberIn, optionType, SIGNAL, tolerant } from "../../base/option-types.ts";
+import { MILLISECONDS, numberIn, optionType, SIGNAL } from "../../base/option-types.ts";
 import type { PeerRef } from "../../base/peer-ref.ts";
 import { CONSISTENCIES, type Consistency } from "./protocol.ts";
 
@@ -44,6 +44,14 @@ export interface WatchOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** The options of `leader`. */
+export interface LeaderOptions {
+  /** Ends the wait when it is aborted. */
+  readonly signal?: AbortSignal | undefined;
+  /** How long to wait, in milliseconds. Default: no limit. */
+  readonly timeoutMs?: number | undefined;
+}
+
 /** The result of a command that was committed and applied. */
 export interface Proposed<Result = unknown> {
   readonly index: number;
@@ -57,7 +65,7 @@ export type QueryInput = { readonly [Name in keyof QueryOptions]?: QueryOptions[
 
 // The checks of these options are for callers without TypeScript.
 
-/** The names of the options of a session's commands. */
+/** The names of the options that limit a wait. */
 export const WAIT_NAMES = { timeoutMs: MILLISECONDS, signal: SIGNAL };
 /** The names of the options of a session's queries. */
 export const QUERY_NAMES = {
@@ -68,5 +76,3 @@ export const QUERY_NAMES = {
   via: optionType("an array of one peer or more", (via) => Array.isArray(via) && via.length > 0),
   minIndex: numberIn("an index, 0 or more", 0),
 };
-/** The limits of a call on objects. Some such calls never listen to their signal, and so succeed with a wrong one. */
-export const OBJECT_WAIT_NAMES = { ...WAIT_NAMES, signal: tolerant(SIGNAL) };

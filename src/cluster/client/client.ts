@@ -2,9 +2,8 @@ import { randomInt } from "node:crypto";
 import type { Clock } from "../../base/clock.ts";
 import { deferred } from "../../base/deferred.ts";
 import { RaftError } from "../../base/errors.ts";
-import { invalidOption } from "../../base/invalid-option.ts";
-import { lenientOptions, type OptionNames, strictOptions, type Warn } from "../../base/option-names.ts";
-import { FUNCTION, numberIn, SIGNAL, text, tolerant } from "../../base/option-types.ts";
+import { type OptionNames, strictOptions, type Warn } from "../../base/option-names.ts";
+import { FUNCTION, numberIn, SIGNAL, text } from "../../base/option-types.ts";
 import { type PeerRef, peerIdOf } from "../../base/peer-ref.ts";
 import { encode, encodeRange } from "../../machine/codec.ts";
 import { wholeOf } from "../../raft/entry.ts";
@@ -18,6 +17,7 @@ import { Alarm, type AlarmOptions } from "./alarm.ts";
 import { Call, type CallOptions, DEFAULT_OPTIONS, type Reject, type Resolve } from "./call.ts";
 import { withCallersStack } from "./call-errors.ts";
 import {
+  type LeaderOptions,
   type Proposed,
   type ProposeOptions,
   QUERY_NAMES,
@@ -72,17 +72,18 @@ export interface ClientOptions {
 }
 
 const CLIENT = text("a name");
-const PROPOSE = lenientOptions<ProposeOptions>("propose: ", {
+const PROPOSE = strictOptions<ProposeOptions>("propose: ", {
   ...WAIT_NAMES,
-  client: tolerant(CLIENT),
-  onAppended: tolerant(FUNCTION, (value) => value === null),
+  client: CLIENT,
+  onAppended: FUNCTION,
 });
-const QUERY = lenientOptions<QueryOptions>("query: ", { ...QUERY_NAMES, client: CLIENT });
-const SESSION = lenientOptions<SessionOptions>("session: ", {
+const QUERY = strictOptions<QueryOptions>("query: ", { ...QUERY_NAMES, client: CLIENT });
+const SESSION = strictOptions<SessionOptions>("session: ", {
   client: CLIENT,
   via: QUERY_NAMES.via,
   expireMs: numberIn("a number of milliseconds, 1 or more", 1),
 });
+const LEADER = strictOptions<LeaderOptions>("leader: ", WAIT_NAMES);
 const WATCH = strictOptions<WatchOptions>("watch: ", { signal: SIGNAL });
 const ALARM = strictOptions<AlarmOptions>("alarm: ", { signal: SIGNAL, hasMore: FUNCTION });
 
@@ -168,7 +169,7 @@ export class Client implements SessionHost {
   /** @param to the only peer that the command may be sent to. Undefined: the leader. */
   propose(command: unknown, input?: ProposeOptions, to?: PeerId): Promise<Proposed> {
     return new Promise<Proposed>((resolve, reject) => {
-      if (input !== undefined) PROPOSE.check(input, this.warn);
+      if (input !== undefined) PROPOSE.check(input);
       const data = encodeRange(command, "command", this.maxCommandBytes);
       const options = input === undefined && to === undefined ? DEFAULT_OPTIONS : commandOptions(input ?? {}, to);
       this.proposer.submit(new Call(data, options, this.proposer.clock.now(), resolve, reject));
@@ -178,7 +179,7 @@ export class Client implements SessionHost {
   /** @param to the only peer that the query may be sent to. Undefined: any. */
   query<Answer>(query: unknown, input?: QueryInput, to?: PeerId): Promise<Answer> {
     return new Promise<Answer>((resolve, reject) => {
-      if (input !== undefined) QUERY.check(input, this.warn);
+      if (input !== undefined) QUERY.check(input);
       const isDefault = input === undefined && to === undefined;
       const options = isDefault ? QUERY_OPTIONS : this.queryOptions(QUERY_OPTIONS, input ?? {}, to);
       this.submitQuery(query, options, resolve, reject);
@@ -201,8 +202,13 @@ export class Client implements SessionHost {
     }
   }
 
+  async leader(options: LeaderOptions): Promise<PeerId> {
+    LEADER.check(options);
+    return this.proposer.waitForLeader(options.signal, options.timeoutMs);
+  }
+
   session(options: SessionOptions): Session {
-    SESSION.check(options, this.warn);
+    SESSION.check(options);
     this.#checkRoute(options);
     return new Session(this, options);
   }
@@ -215,7 +221,7 @@ export class Client implements SessionHost {
     const watch = this.#watchOf(query, options, ALARM);
     const data = wholeOf(new Uint8Array(encode(command, "command", this.maxCommandBytes)));
     const { signal, hasMore = () => false } = options;
-    const sending: CallOptions = { ...DEFAULT_OPTIONS, isIdempotent: true, signal: signal || undefined };
+    const sending: CallOptions = { ...DEFAULT_OPTIONS, isIdempotent: true, signal };
     const { clock } = this.proposer;
     const host = {
       clock,
@@ -253,7 +259,7 @@ export class Client implements SessionHost {
   }
 
   events(options: EventsOptions): ClusterEvents {
-    return this.feed.read(options, this.isStopped, this.warn);
+    return this.feed.read(options, this.isStopped);
   }
 
   metricSources(): AppMetricSources {
@@ -284,8 +290,6 @@ export class Client implements SessionHost {
 
   #watchOf(query: unknown, options: WatchOptions, names: OptionNames): Watch {
     names.check(options);
-    // A signal has no enumerable names, so it would pass for empty options.
-    if (options instanceof AbortSignal) throw invalidOption("", "an object, such as { signal }", options);
     return new Watch(this.watches, encode(query, "query", this.maxCommandBytes), options.signal);
   }
 

@@ -49,8 +49,15 @@ export class Leaders<Route extends Pick<Channel, "peer">> {
     return this.#find();
   }
 
-  /** Resolves with the leader, as soon as one is known. @throws RaftError `ERR_ABORTED`, or the error given to `end`. */
-  async wait(signal: AbortSignal | undefined): Promise<PeerId> {
+  /**
+   * Resolves with the leader, as soon as one is known.
+   * @param limit starts a timer that fails the wait, and returns the function that cancels it. Default: no limit.
+   * @throws RaftError `ERR_ABORTED`, the error of the timer, or the one given to `end`.
+   */
+  async wait(
+    signal: AbortSignal | undefined,
+    limit?: (fail: (error: RaftError) => void) => () => void,
+  ): Promise<PeerId> {
     if (this.#ended !== undefined) throw this.#ended;
     if (signal?.aborted) throw aborted(signal);
     if (this.#current !== undefined) return this.#current.peer;
@@ -58,9 +65,11 @@ export class Leaders<Route extends Pick<Channel, "peer">> {
     const onAbort = () => waiter.reject(aborted(signal as AbortSignal));
     whenAborted(signal, onAbort);
     this.#waiters.add(waiter);
+    const cancel = limit?.(waiter.reject);
     try {
       return await waiter.promise;
     } finally {
+      cancel?.();
       this.#waiters.delete(waiter);
       forgetAbort(signal, onAbort);
     }

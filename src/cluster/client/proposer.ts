@@ -15,6 +15,7 @@ import {
   aborted,
   callError,
   explained,
+  late,
   peerEnded,
   suspected,
   timedOut,
@@ -163,8 +164,13 @@ export class Proposer implements ChannelOwner, FaultsOwner {
   }
 
   /** Resolves with the leader, as soon as one is known. */
-  waitForLeader(signal: AbortSignal | undefined): Promise<PeerId> {
-    return this.#leaders.wait(signal);
+  waitForLeader(signal: AbortSignal | undefined, timeoutMs = Number.POSITIVE_INFINITY): Promise<PeerId> {
+    if (timeoutMs === Number.POSITIVE_INFINITY) return this.#leaders.wait(signal);
+    const timeout = () => {
+      const error = late("ERR_TIMEOUT", "no leader was found", timeoutMs, this.stallCause("propose"));
+      return this.explainTimeout === undefined ? error : explained(error, this.explainTimeout());
+    };
+    return this.#leaders.wait(signal, (fail) => this.clock.after(timeoutMs, () => fail(timeout())));
   }
 
   /** Why calls of this kind get no answer at present. */

@@ -1,4 +1,3 @@
-import type { Warn } from "../../base/option-names.ts";
 import type { PeerRef } from "../../base/peer-ref.ts";
 import type { Call, CallOptions, Reject, Resolve } from "./call.ts";
 import type { QueryInput } from "./call-options.ts";
@@ -28,8 +27,6 @@ export interface SessionHost {
   readonly restarts: Restarts | undefined;
   /** Draws the random number that distinguishes a session from any other with the same id. */
   readonly drawOwner: () => number;
-  /** Receives the warnings about unknown options. */
-  readonly warn: Warn;
   /** Waits between two attempts of a caller that polls. */
   pause(ms: number, signal: AbortSignal): Promise<void>;
   /** Overrides defaults with a caller's options. @throws RaftError `ERR_INVALID_OPTION`, `ERR_UNKNOWN_PEER` */

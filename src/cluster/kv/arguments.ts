@@ -1,22 +1,22 @@
 import { inspect } from "node:util";
 import { RaftError } from "../../base/errors.ts";
-import { lenientOptions, type Warn } from "../../base/option-names.ts";
+import { strictOptions } from "../../base/option-names.ts";
 import { type KeyValueWrite, MAX_KEY_BYTES, type VersionCheck } from "./map/key-value-types.ts";
 
 // Validates the arguments of a client's methods before anything is sent, since JavaScript callers have no type checks.
 
 const KEYED = { op: true, key: true };
-/** The fields of each command of a transaction. The map ignores all others. */
+/** The fields of each command of a transaction. */
 const WRITE_FIELDS = {
-  get: lenientOptions("txn: get.", KEYED),
-  delete: lenientOptions("txn: delete.", KEYED),
-  put: lenientOptions("txn: put.", { ...KEYED, value: true }),
-  append: lenientOptions("txn: append.", { ...KEYED, value: true }),
-  set: lenientOptions("txn: set.", { ...KEYED, value: true, version: true }),
-  cas: lenientOptions("txn: cas.", { ...KEYED, value: true, expected: true }),
+  get: strictOptions("txn: get.", KEYED),
+  delete: strictOptions("txn: delete.", KEYED),
+  put: strictOptions("txn: put.", { ...KEYED, value: true }),
+  append: strictOptions("txn: append.", { ...KEYED, value: true }),
+  set: strictOptions("txn: set.", { ...KEYED, value: true, version: true }),
+  cas: strictOptions("txn: cas.", { ...KEYED, value: true, expected: true }),
 };
-/** An entry that was read may serve as a check, so its `value` gets no warning. */
-const CHECK_FIELDS = lenientOptions("txn: checks.", { key: true, version: true, value: true });
+/** An entry that was read may serve as a check, so it may have a `value`. */
+const CHECK_FIELDS = strictOptions("txn: checks.", { key: true, version: true, value: true });
 
 /** @throws RaftError `ERR_INVALID_COMMAND`, as all these functions do. */
 export function checkKey(key: unknown): string {
@@ -45,25 +45,25 @@ export function checkVersion(version: unknown): void {
   throw invalid("version", "a whole number, 0 for an absent key", version);
 }
 
-/** Checks the commands of a transaction. @throws RaftError also `ERR_INVALID_OPTION`, for a misspelt field. */
-export function checkWrites(commands: unknown, warn: Warn): void {
+/** Checks the commands of a transaction. @throws RaftError also `ERR_INVALID_OPTION`, for an unknown field. */
+export function checkWrites(commands: unknown): void {
   if (!Array.isArray(commands)) throw invalid("commands", "an array", commands);
   for (const command of commands) {
     const write = fieldsOf<KeyValueWrite>(command, "commands");
     checkWrite(write);
     refuseIgnoredConditions(write);
-    WRITE_FIELDS[write.op].check(write, warn);
+    WRITE_FIELDS[write.op].check(write);
   }
 }
 
 /** Checks the conditions of a transaction. @throws RaftError as {@link checkWrites} does. */
-export function checkChecks(checks: unknown, warn: Warn): void {
+export function checkChecks(checks: unknown): void {
   if (!Array.isArray(checks)) throw invalid("checks", "an array", checks);
   for (const check of checks) {
     const { key, version } = fieldsOf<VersionCheck>(check, "checks");
     checkKey(key);
     checkVersion(version);
-    CHECK_FIELDS.check(check, warn);
+    CHECK_FIELDS.check(check);
   }
 }
 

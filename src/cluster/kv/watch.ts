@@ -2,7 +2,7 @@ import { inspect } from "node:util";
 import { forgetAbort, whenAborted } from "../../base/abort.ts";
 import { RaftError, type RaftErrorCode } from "../../base/errors.ts";
 import { interruptible } from "../../base/interruptible.ts";
-import { lenientOptions } from "../../base/option-names.ts";
+import { strictOptions } from "../../base/option-names.ts";
 import { integerIn, optionType, SIGNAL, text } from "../../base/option-types.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { delay } from "../../timers.ts";
@@ -15,7 +15,7 @@ import type { StoppedWatches } from "./stopped-watches.ts";
 
 const INDEX = integerIn(0, Number.MAX_SAFE_INTEGER, "an index, 0 or more");
 /** The options of a watch. */
-export const WATCH = lenientOptions<KvWatchOptions>(
+export const WATCH = strictOptions<KvWatchOptions>(
   "watch: ",
   {
     key: true,
@@ -23,7 +23,7 @@ export const WATCH = lenientOptions<KvWatchOptions>(
     after: optionType(INDEX.expected, (after) => typeof after === "string" || INDEX.accepts(after)),
     signal: SIGNAL,
   },
-  { bareNumber: "after" },
+  { bare: "after" },
 );
 
 /** How long to wait for a peer's answer before choosing again whom to ask. */

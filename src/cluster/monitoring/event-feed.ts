@@ -1,6 +1,6 @@
 import { forgetAbort, whenAborted } from "../../base/abort.ts";
 import { AsyncQueue } from "../../base/async-queue.ts";
-import { lenientOptions, type Warn } from "../../base/option-names.ts";
+import { strictOptions } from "../../base/option-names.ts";
 import { BOOLEAN, numberIn, SIGNAL } from "../../base/option-types.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { ClusterEvent } from "./cluster-event.ts";
@@ -9,7 +9,7 @@ import { EventMeter } from "./meter.ts";
 
 /** The default of `maxUnread`. Without `trace`, a cluster takes hours to produce that many events. */
 const DEFAULT_MAX_UNREAD = 10_000;
-const EVENTS = lenientOptions<EventsOptions>("events: ", {
+const EVENTS = strictOptions<EventsOptions>("events: ", {
   signal: SIGNAL,
   maxUnread: numberIn("a number, 1 or more", 1),
   trace: BOOLEAN,
@@ -71,8 +71,8 @@ export class EventFeed {
    * @param isOver whether the cluster has stopped, in which case the iterator ends immediately.
    * @throws RaftError `ERR_INVALID_OPTION`
    */
-  read(options: EventsOptions, isOver: boolean, warn: Warn): ClusterEvents {
-    EVENTS.check(options, warn);
+  read(options: EventsOptions, isOver: boolean): ClusterEvents {
+    EVENTS.check(options);
     const { signal, maxUnread = DEFAULT_MAX_UNREAD, trace = false } = options;
     const onAbort = () => queue.end();
     const onEnd = () => {

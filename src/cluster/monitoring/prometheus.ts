@@ -1,7 +1,6 @@
 import { invalidOption } from "../../base/invalid-option.ts";
 import { isObject } from "../../base/is-object.ts";
-import { lenientOptions } from "../../base/option-names.ts";
-import { processWarning } from "../../base/process-warning.ts";
+import { strictOptions } from "../../base/option-names.ts";
 import type { Metric, MetricLabels } from "./metrics.ts";
 
 /** The options of `toPrometheus`. */
@@ -13,7 +12,7 @@ export interface PrometheusOptions {
   readonly labels?: MetricLabels | undefined;
 }
 
-const OPTIONS = lenientOptions<PrometheusOptions>("toPrometheus: ", { labels: true });
+const OPTIONS = strictOptions<PrometheusOptions>("toPrometheus: ", { labels: true });
 /** Prometheus reserves the names that begin with two underscores. */
 const LABEL_NAME = /^(?!__)[a-zA-Z_]\w*$/;
 
@@ -22,18 +21,14 @@ const LABEL_NAME = /^(?!__)[a-zA-Z_]\w*$/;
  * @param metrics the result of `allMetrics` or `metrics`.
  * @throws RaftError `ERR_INVALID_OPTION` unless it is given an array, or for an invalid label.
  */
-export function toPrometheus(metrics: readonly Metric[], options: PrometheusOptions | undefined): string;
-/** Formats metrics in the text format of Prometheus, without further labels. */
-export function toPrometheus(metrics: readonly Metric[]): string;
-export function toPrometheus(metrics: readonly Metric[], options?: unknown): string {
+export function toPrometheus(metrics: readonly Metric[], options: PrometheusOptions = {}): string {
   if (!Array.isArray(metrics)) throw invalidOption("metrics", "an array, such as `await app.allMetrics()`", metrics);
-  // As a callback of `map`, it gets an index.
-  const labels = isObject(options) ? labelsOf(options) : {};
+  const labels = labelsOf(options);
   return metrics.flatMap((metric) => [...linesOf(metric, labels)].map((line) => `${line}\n`)).join("");
 }
 
 function labelsOf(options: PrometheusOptions): MetricLabels {
-  OPTIONS.check(options, processWarning);
+  OPTIONS.check(options);
   const { labels = {} } = options;
   if (!isObject(labels) || Symbol.iterator in labels) {
     throw invalidOption("labels", 'a plain object, such as { cluster: "orders" }', labels);

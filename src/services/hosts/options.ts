@@ -100,6 +100,9 @@ const etcdSchema = optionsObject(
   "hosts and prefix in an object",
 );
 
+/** An app that runs either in a directory or on etcd may pass these as undefined. */
+const NO_DIRECTORY = v.optional(v.undefined("no value, since a host keeps all its data in etcd"));
+
 const schema = optionsObject(
   "",
   {
@@ -112,6 +115,8 @@ const schema = optionsObject(
     name: v.optional(text("a name"), () => hostname()),
     trace: v.optional(v.custom<"applied" | false>(isTrace, '"applied" or false'), false),
     etcd: etcdSchema,
+    directory: NO_DIRECTORY,
+    directories: NO_DIRECTORY,
   },
   "an object with the option etcd",
 );
@@ -129,7 +134,7 @@ export function parseHostOptions(options: unknown) {
     const message = "directory: pass either directory or etcd, since a host keeps all its data in etcd";
     throw new RaftError("ERR_INVALID_OPTION", message);
   }
-  const { machine, trace, etcd, ...rest } = parseStrictly(schema, options);
+  const { machine, trace, etcd, directory: _one, directories: _many, ...rest } = parseStrictly(schema, options);
   return {
     ...rest,
     maxPendingBytes: pendingBytesOf(rest),

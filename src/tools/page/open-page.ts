@@ -41,7 +41,7 @@ export async function openPage(supervisor: Supervisor, options: PageOptions = {}
     const expected = "a Supervisor, such as app.supervisor or, with attach, app.cluster.supervisor in the owner";
     throw invalidOption("openPage: supervisor", expected, supervisor?.constructor.name);
   }
-  checkPageOptions(options, supervisor.warn);
+  checkPageOptions(options);
   const document = withPolicy(await pageHtml());
   const controls = new Controls(supervisor, { ...options });
   const feed = new LiveFeed(supervisor, controls);

@@ -1,7 +1,5 @@
-import * as v from "valibot";
-import { lenientOptions, type Warn } from "../../base/option-names.ts";
-import { integerIn } from "../../base/option-types.ts";
-import { numberOf, numberThat, parseStrictly } from "../../cluster/options/parse-strictly.ts";
+import { strictOptions } from "../../base/option-names.ts";
+import { BOOLEAN, FUNCTION, integerIn, numberIn } from "../../base/option-types.ts";
 
 /** The options of `openPage`. */
 export interface PageOptions {
@@ -24,17 +22,14 @@ export interface PageOptions {
 
 const MAX_DELAY_MS = 60_000;
 
-const schema = v.object({
-  port: v.optional(numberOf(integerIn(0, 65_535))),
-  delayMs: v.optional(numberThat((ms) => ms >= 0 && ms <= MAX_DELAY_MS, `milliseconds from 0 to ${MAX_DELAY_MS}`)),
-  destroyDisks: v.optional(v.boolean("true or false")),
-  sendCommand: v.optional(v.function("a function")),
+const NAMES = strictOptions<PageOptions>("openPage: ", {
+  port: integerIn(0, 65_535),
+  delayMs: numberIn(`milliseconds from 0 to ${MAX_DELAY_MS}`, 0, MAX_DELAY_MS),
+  destroyDisks: BOOLEAN,
+  sendCommand: FUNCTION,
 });
 
-const NAMES = lenientOptions<PageOptions>("openPage: ", schema.entries);
-
 /** @throws RaftError `ERR_INVALID_OPTION` */
-export function checkPageOptions(options: PageOptions, warn: Warn): void {
-  NAMES.check(options, warn);
-  parseStrictly(schema, options);
+export function checkPageOptions(options: PageOptions): void {
+  NAMES.check(options);
 }

@@ -1,14 +1,13 @@
 import { RaftError } from "../../base/errors.ts";
-import { lenientOptions } from "../../base/option-names.ts";
+import { strictOptions } from "../../base/option-names.ts";
 import { FUNCTION, oneOf, required } from "../../base/option-types.ts";
-import { processWarning } from "../../base/process-warning.ts";
 import { performance } from "../../timers.ts";
 import { checkArgument } from "./arguments.ts";
 import { currentHost } from "./globals/host.ts";
 import { preserve } from "./history-version.ts";
 import { inspectShort } from "./inspect-short.ts";
 
-const COMPLETE = lenientOptions("complete: ", { outcome: required(oneOf("ok", "failed", "unknown")), output: true });
+const COMPLETE = strictOptions("complete: ", { outcome: required(oneOf("ok", "failed", "unknown")), output: true });
 
 /** The name of a client. A client makes one call at a time. */
 export type ClientId = string | number;
@@ -100,7 +99,7 @@ export class History<Input, Output> implements Iterable<Operation<Input, Output>
    * @throws RaftError `ERR_INVALID_HISTORY` if the call was already completed, or belongs to another history.
    */
   complete(invocation: Invocation, completion: Completion<Output>): void {
-    COMPLETE.check(completion, processWarning);
+    COMPLETE.check(completion);
     const at = this.#open.get(invocation);
     const operation = at === undefined ? undefined : this.#operations[at];
     if (at === undefined || operation === undefined) throw invalid("cannot complete a call that is not in flight");

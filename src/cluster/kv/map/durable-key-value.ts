@@ -1,4 +1,3 @@
-import { processWarning } from "../../../base/process-warning.ts";
 import { ownModule } from "../../../home.ts";
 import { noteBuiltIn } from "../../../machine/kinds.ts";
 import type { ApplyContext, DurableStateMachine, StateReader, StateWriter } from "../../../machine/state-machine.ts";
@@ -32,7 +31,7 @@ export default class DurableKeyValueMap
 
   constructor(options: KeyValueMapOptions = {}) {
     noteBuiltIn("durable-map");
-    MAP_OPTIONS.check(options, processWarning);
+    MAP_OPTIONS.check(options);
     this.#history = new ChangeHistory(0, options.maxChanges, options.maxHistoryBytes);
   }
 

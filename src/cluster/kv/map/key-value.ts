@@ -1,5 +1,4 @@
-import { lenientOptions } from "../../../base/option-names.ts";
-import { processWarning } from "../../../base/process-warning.ts";
+import { strictOptions } from "../../../base/option-names.ts";
 import { noteBuiltIn } from "../../../machine/kinds.ts";
 import { RowFinder } from "../../../machine/rows.ts";
 import { Source } from "../../../machine/source.ts";
@@ -17,7 +16,7 @@ import type {
 import { MemoryCells } from "./memory-cells.ts";
 
 /** The names of {@link KeyValueMapOptions}. */
-export const MAP_OPTIONS = lenientOptions<KeyValueMapOptions>("KeyValueMap: ", {
+export const MAP_OPTIONS = strictOptions<KeyValueMapOptions>("KeyValueMap: ", {
   maxChanges: true,
   maxHistoryBytes: true,
 });
@@ -49,7 +48,7 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
 
   constructor(options: KeyValueMapOptions = {}) {
     noteBuiltIn("map");
-    MAP_OPTIONS.check(options, processWarning);
+    MAP_OPTIONS.check(options);
     this.#history = new ChangeHistory(0, options.maxChanges, options.maxHistoryBytes);
   }
 

@@ -2,7 +2,7 @@ import { invalidOption } from "../../../base/invalid-option.ts";
 import { strictOptions } from "../../../base/option-names.ts";
 import { oneOf, optionType, text } from "../../../base/option-types.ts";
 import { parseTime } from "../../../base/parse-time.ts";
-import { OBJECT_WAIT_NAMES, type WaitOptions } from "../../../cluster/client/call-options.ts";
+import { WAIT_NAMES, type WaitOptions } from "../../../cluster/client/call-options.ts";
 import { merged } from "../store/activity/figures.ts";
 import { type ActivityKind, type Figures, HOUR_MS, KEPT_MS, MINUTE_MS, stepAt } from "../store/activity/format.ts";
 import type { Activity } from "./activity.ts";
@@ -48,7 +48,7 @@ const KINDS: readonly ActivityKind[] = ["call", "timer", "task", "consumer"];
 export const ACTIVITY = strictOptions<ActivityOptions>(
   "activity: ",
   {
-    ...OBJECT_WAIT_NAMES,
+    ...WAIT_NAMES,
     from: true,
     to: true,
     stepMs: optionType("a multiple of 60,000, such as 3_600_000 for an hour", isStep),

@@ -1,5 +1,5 @@
 import { strictOptions } from "../../../base/option-names.ts";
-import { OBJECT_WAIT_NAMES } from "../../../cluster/client/call-options.ts";
+import { WAIT_NAMES } from "../../../cluster/client/call-options.ts";
 import type { StateRecord } from "../../../machine/offers.ts";
 import { gated } from "../executor/archive-gate.ts";
 import { ask } from "../executor/store-reads.ts";
@@ -14,7 +14,7 @@ import { NO_CLASSES } from "../values/classes.ts";
 import { serialize } from "../values/copy.ts";
 import type { Limits } from "./work-scans.ts";
 
-const SCOPE = strictOptions<Limits>("purgeScope: ", OBJECT_WAIT_NAMES);
+const SCOPE = strictOptions<Limits>("purgeScope: ", WAIT_NAMES);
 const IN_MEMORY = { storage: "memory", hasArchive: false, compactsEtcd: false } as const;
 /** How many pages of receipts are examined. */
 const MAX_PAGES = 2;
@@ -22,7 +22,7 @@ const PLAIN_RESULTS = [undefined, null, true, false].map((value) => serialize(va
 
 /** Implements `ObjectHandle.purgeScope`. */
 export async function readPurgeScope(served: HandleTarget, limits: Limits): Promise<PurgeScope> {
-  SCOPE.check(limits, served.warnOnce);
+  SCOPE.check(limits);
   const newest = await served.forwarder?.repeatable(limits, async ({ backend }) => backend.storage);
   const until = await gated(served.session, limits, () => lastResultExpiry(served, limits));
   const resultsUntil = until === undefined ? undefined : new Date(until);

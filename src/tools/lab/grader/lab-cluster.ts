@@ -55,7 +55,6 @@ export function startLabCluster(sandbox: Sandbox): RaftCluster {
       peers,
       peer,
       isStrict: true,
-      warn: () => {},
       faults: { isolate: link(true), connect: link(false) },
       counters: async () => ({
         rpcs: network.rpcs,

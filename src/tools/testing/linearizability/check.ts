@@ -1,6 +1,6 @@
 import { availableParallelism } from "node:os";
 import { RaftError } from "../../../base/errors.ts";
-import { lenientOptions } from "../../../base/option-names.ts";
+import { strictOptions } from "../../../base/option-names.ts";
 import { FUNCTION, integerIn, numberIn, optionType, SIGNAL } from "../../../base/option-types.ts";
 import { processWarning } from "../../../base/process-warning.ts";
 import { nextIteration } from "../../../timers.ts";
@@ -18,7 +18,7 @@ import type { Task } from "./worker.ts";
 const MODEL = optionType("a model with the functions init and step, such as keyValueModel", (model) =>
   [Object(model).init, Object(model).step].every(FUNCTION.accepts),
 );
-const CHECK = lenientOptions<CheckOptions>("checkLinearizable: ", {
+const CHECK = strictOptions<CheckOptions>("checkLinearizable: ", {
   timeoutMs: numberIn("a number of 0 or more", 0),
   maxSteps: numberIn("a number of 0 or more", 0),
   threads: integerIn(0, Number.MAX_SAFE_INTEGER, "a whole number of 0 or more"),
@@ -115,7 +115,7 @@ export async function checkLinearizable<State, Input, Output>(
   model: Model<State, Input, Output>,
   options: CheckOptions = {},
 ): Promise<CheckResult<Input, Output>> {
-  CHECK.check(options, processWarning);
+  CHECK.check(options);
   checkArgument("checkLinearizable: history", history, HISTORY);
   checkArgument("checkLinearizable: model", model, MODEL);
   const operations = [...history];

@@ -3,10 +3,9 @@ import { types } from "node:util";
 import * as v from "valibot";
 import { invalidOption } from "../../../base/invalid-option.ts";
 import { isUrl } from "../../../base/local-path.ts";
-import { lenientOptions } from "../../../base/option-names.ts";
-import { BOOLEAN, FLAG, FUNCTION, integerIn, isOn, numberIn, SIGNAL, tolerant } from "../../../base/option-types.ts";
+import { strictOptions } from "../../../base/option-names.ts";
+import { BOOLEAN, FUNCTION, integerIn, numberIn, SIGNAL } from "../../../base/option-types.ts";
 import { periodOf } from "../../../base/parse-time.ts";
-import { processWarning } from "../../../base/process-warning.ts";
 import { parseStrictly } from "../../../cluster/options/parse-strictly.ts";
 import { machineModule } from "../../../cluster/options/schema.ts";
 import type { MachineSpec } from "../../../machine/load.ts";
@@ -24,35 +23,31 @@ const MAX_SEED = 2 ** 32 - 1;
 const MAX_MS = 86_400_000;
 const MAX_DATE = Date.UTC(9_999, 0);
 
-const SIMULATE = lenientOptions<SimulateOptions>(
-  "simulate: ",
-  {
-    seeds: { ...LIST, expected: "[first, last]" },
-    machine: true,
-    forMs: numberIn(`a number of milliseconds from 1 to ${MAX_MS}`, 1, MAX_MS),
-    peers: integerIn(1, 7),
-    conformance: FLAG,
-    compareResults: BOOLEAN,
-    traceLines: integerIn(1, 1_000_000),
-    quiesce: FLAG,
-    threads: integerIn(0, 1_024),
-    stuckMs: integerIn(0, MAX_MS),
-    maxFailures: integerIn(1, MAX_SEED),
-    shrink: FLAG,
-    solo: BOOLEAN,
-    soloDate: true,
-    reduction: true,
-    signal: SIGNAL,
-    onResult: tolerant(FUNCTION, (value) => value === null),
-    onSoloProgress: FUNCTION,
-  },
-  { ignored: ["seed"] },
-);
-const MACHINE = lenientOptions<MachineSpec>("simulate: machine.", { module: true, options: true });
+const SIMULATE = strictOptions<SimulateOptions>("simulate: ", {
+  seeds: { ...LIST, expected: "[first, last]" },
+  machine: true,
+  forMs: numberIn(`a number of milliseconds from 1 to ${MAX_MS}`, 1, MAX_MS),
+  peers: integerIn(1, 7),
+  conformance: BOOLEAN,
+  compareResults: BOOLEAN,
+  traceLines: integerIn(1, 1_000_000),
+  quiesce: BOOLEAN,
+  threads: integerIn(0, 1_024),
+  stuckMs: integerIn(0, MAX_MS),
+  maxFailures: integerIn(1, MAX_SEED),
+  shrink: BOOLEAN,
+  solo: BOOLEAN,
+  soloDate: true,
+  reduction: true,
+  signal: SIGNAL,
+  onResult: FUNCTION,
+  onSoloProgress: FUNCTION,
+});
+const MACHINE = strictOptions<MachineSpec>("simulate: machine.", { module: true, options: true });
 const MODULE = v.object({ machine: machineModule });
-const REDUCTION = lenientOptions<Reduction>("simulate: reduction.", {
-  keep: true,
-  quiet: true,
+const REDUCTION = strictOptions<Reduction>("simulate: reduction.", {
+  keep: LIST,
+  quiet: BOOLEAN,
   untilMs: true,
   solo: integerIn(1, 10_000),
   times: true,
@@ -195,7 +190,7 @@ export async function simulate(options: SimulateOptions = {}): Promise<Simulatio
         steps: earlierSteps,
         solo: length = reduction?.solo,
       } = search.failed.get(seed) ?? {};
-      const shrink = isOn(options.shrink ?? true) && seed === again[0];
+      const shrink = (options.shrink ?? true) && seed === again[0];
       const how = { shrink, reduction, traceLines, earlierResult, earlierSteps };
       let failure: SimulationFailure;
       if (length === undefined) {
@@ -241,10 +236,10 @@ function reportOf(search: SeedSearch, failures: readonly SimulationFailure[]): S
 
 /** Checks the options, and fills in the defaults. @throws RaftError `ERR_INVALID_OPTION` */
 export function checkOptions(options: SimulateOptions) {
-  SIMULATE.check(options, processWarning);
-  REDUCTION.check(options.reduction, processWarning);
-  const conformance = isOn(options.conformance);
-  const quiesce = options.quiesce === undefined && !conformance ? ("drawn" as const) : isOn(options.quiesce);
+  SIMULATE.check(options);
+  if (options.reduction !== undefined) REDUCTION.check(options.reduction);
+  const conformance = options.conformance ?? false;
+  const quiesce = options.quiesce ?? (conformance ? false : ("drawn" as const));
   const {
     seeds = [1, 100],
     forMs = 60_000,
@@ -283,7 +278,7 @@ function dateOf(date: SimulateOptions["soloDate"]): number | undefined {
 function specOf(machine: SimulateOptions["machine"]): MachineSpec {
   if (machine === undefined) return { module: undefined };
   if (typeof machine !== "object" || machine === null || isUrl(machine)) return { module: hrefOf(machine) };
-  MACHINE.check(machine, processWarning);
+  MACHINE.check(machine);
   return { module: hrefOf(machine.module), options: machine.options };
 }
 

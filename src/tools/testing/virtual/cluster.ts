@@ -8,12 +8,10 @@ import { sleep } from "../../../base/clock.ts";
 import type { Outcome } from "../../../base/deferred.ts";
 import { RaftError } from "../../../base/errors.ts";
 import { invalidOption } from "../../../base/invalid-option.ts";
-import { lenientOptions } from "../../../base/option-names.ts";
-import { SIGNAL, tolerant } from "../../../base/option-types.ts";
 import type { PeerRef } from "../../../base/peer-ref.ts";
 import { messageOf } from "../../../base/thrown.ts";
 import { BaseEngine } from "../../../cluster/client/base-engine.ts";
-import type { QueryOptions } from "../../../cluster/client/call-options.ts";
+import type { LeaderOptions, QueryOptions } from "../../../cluster/client/call-options.ts";
 import { findPeer } from "../../../cluster/client/client.ts";
 import type { Health, HealthOptions } from "../../../cluster/monitoring/health-report.ts";
 import type { Metric } from "../../../cluster/monitoring/metrics.ts";
@@ -32,7 +30,6 @@ import { Looks } from "./looks.ts";
 import { type ClusterSettings, settingsOf } from "./settings.ts";
 import { SimulatedPeers } from "./simulated-peers.ts";
 
-const LEADER = lenientOptions("leader: ", { signal: tolerant(SIGNAL) });
 /** How much longer `advance` may take, so that the commands of the alarms that have just rung are applied. */
 const RINGING_MS = 1_000;
 
@@ -71,7 +68,7 @@ class VirtualCluster extends BaseEngine {
     this.#backend = backend;
     this.seed = seed;
     this.cluster = backend.id;
-    this.faults = takingHandles(backend.faults(), backend.client.warn);
+    this.faults = takingHandles(backend.faults());
     this.#looks = new Looks(time.clock);
     this.peers = settings.peers.map((id) => this.#handleOf(id));
     for (const peer of this.peers) virtualClocks.set(peer, time.clock);
@@ -117,11 +114,9 @@ class VirtualCluster extends BaseEngine {
     return findPeer(this.peers, id);
   }
 
-  async leader(options: { readonly signal?: AbortSignal } = {}): Promise<Peer> {
+  async leader(options: LeaderOptions = {}): Promise<Peer> {
     const { client, awaited } = this.#backend;
-    LEADER.check(options, client.warn);
-    const wait = ({ resolve, reject }: Outcome<PeerId>) =>
-      client.proposer.waitForLeader(options.signal).then(resolve, reject);
+    const wait = ({ resolve, reject }: Outcome<PeerId>) => client.leader(options).then(resolve, reject);
     return this.peer(await this.#looks.take("leader", () => awaited.hold(wait)));
   }
 
@@ -167,7 +162,6 @@ class VirtualCluster extends BaseEngine {
       {
         peers: this.peers,
         faults: this.faults,
-        warn: backend.client.warn,
         peer: (id) => this.peer(id),
         counters: async () => backend.counters(),
         status: (id) => backend.status(id),

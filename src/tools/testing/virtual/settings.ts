@@ -2,6 +2,7 @@ import { invalidOption } from "../../../base/invalid-option.ts";
 import { isObject } from "../../../base/is-object.ts";
 import { KeyValueMap } from "../../../cluster/kv/map/key-value.ts";
 import { type ParsedOptions, parseOptions } from "../../../cluster/options/supervisor-options.ts";
+import { refuseUnsetDirectory } from "../../../cluster/options/unset-directory.ts";
 import { factoryOf, importDefaultClass } from "../../../machine/load.ts";
 import type { AnyStateMachine, StateMachineClass } from "../../../machine/state-machine.ts";
 import { DEFAULT_LIMITS } from "../../../raft/options.ts";
@@ -35,6 +36,7 @@ export interface ClusterSettings extends ParsedOptions {
 /** Validates the options, and loads the machine. @throws RaftError `ERR_INVALID_OPTION`, `ERR_MACHINE_MODULE` */
 export async function settingsOf(given: SimulatedClusterOptions): Promise<ClusterSettings> {
   if (!isObject(given) || Array.isArray(given)) throw invalidOption("", "an object with options", given);
+  refuseUnsetDirectory(given, "the option to be left out, since a simulated cluster has no files");
   for (const [name, harmless] of Object.entries(NEED_THREADS)) {
     const value: unknown = Reflect.get(given, name);
     if (value === undefined || value === harmless) continue;
