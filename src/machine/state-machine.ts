@@ -35,15 +35,16 @@ export interface ApplyContext {
  */
 export interface StateMachine<Command = unknown, Result = unknown, Query = unknown, Answer = unknown> {
   /**
-   * The version of the machine, a whole number. Default 0. Raise it when `apply` or the format of snapshots changes. The
-   * log records it for each command, and a peer refuses snapshots of a higher version.
+   * The version of the machine, a whole number. Default 0. The log records it for each command, and a peer refuses
+   * snapshots of a higher version. Raise it when the format of snapshots changes, or when `apply` must tell old commands from
+   * new ones. After a kill, a start is refused if the machine's file or options have changed and its version has not.
    */
   readonly version?: number;
   /**
    * The oldest version whose commands this code still applies as they were meant, by looking at `context.version`. A start
    * that would replay older commands, or newer ones than `version`, is refused with `ERR_MACHINE_MODULE`. So is a value
-   * that is not a whole number from 0 to `version`. Default: all commands are replayed, with a warning if they have
-   * another version.
+   * that is not a whole number from 0 to `version`. Default: `version`. A subclass of a built-in map that inherits
+   * its `version` applies all commands that the map applies.
    */
   readonly appliesSince?: number;
   /**
@@ -177,11 +178,11 @@ export interface DurableStateMachine<Command = unknown, Result = unknown, Query 
   /** Marks the machine as durable. */
   readonly durable: true;
   /**
-   * The version of the machine, a whole number. Default 0. Raise it when `apply` or the format of the state changes. The
-   * log records it for each command. A state of a higher version is refused; for a lower one see `migrate`.
+   * The version of the machine, a whole number. Default 0. Raise it when the format of the state changes, or as for
+   * {@link StateMachine.version}. A state of a higher version is refused; for a lower one see `migrate`.
    */
   readonly version?: number;
-  /** See {@link StateMachine.appliesSince}. It also decides when `migrate` runs. */
+  /** See {@link StateMachine.appliesSince}. */
   readonly appliesSince?: number;
   /**
    * Applies a command and returns its result. It must be synchronous. If it throws, the error is the command's result,
@@ -194,12 +195,10 @@ export interface DurableStateMachine<Command = unknown, Result = unknown, Query 
    * Migrates the state from version `from` to the higher version `to`. It must be synchronous and deterministic. All its
    * writes stay in memory until it returns. If it throws, the start fails, and the previous version can be started again.
    *
-   * With `appliesSince`, it runs at the log entry where the version changes, with that entry's time and random numbers.
+   * It runs at the log entry where the version changes, with that entry's time and random numbers.
    * Earlier commands see the old state, and queries wait for the new one. A peer that replays several deploys calls it for
-   * each, so `to` may be lower than `version`. Without this method, a state from `appliesSince` on is used as it is.
-   *
-   * Without `appliesSince`, it runs before any other method, and `Date` shows the start of the year 2000. The peers then
-   * agree only if `Supervisor.snapshot` was called before the stop. Without this method, an older state is refused.
+   * each, so `to` may be lower than `version`. Without this method, a state from `appliesSince` on is used as it is,
+   * and an older one is refused.
    */
   migrate?(from: number, state: StateWriter, to: number): void;
   /**

@@ -219,7 +219,7 @@ export class DurableState {
   }
 
   /**
-   * Migrates the state to the state machine's version, and calls the state machine's `opened`.
+   * Calls the state machine's `opened`. The state of a built-in machine, whose log has no versions, is migrated first.
    * @param onProgress called for each record that they read.
    * @param migratesInLog whether the migration is left to the entry at which the version changes.
    * @param onCall called before each of the two methods.

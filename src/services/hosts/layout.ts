@@ -164,7 +164,7 @@ export interface Code {
   readonly version: number;
   /** A hash of the class of a replicated object; "" for other state machines. */
   readonly hash: string;
-  /** Set if its `migrate` runs at a version mark, and not at the start. The two reach different states. */
+  /** Set if it has a `migrate` that runs at a version mark. Code without one reaches another state there. */
   readonly migratesInLog?: true | undefined;
 }
 

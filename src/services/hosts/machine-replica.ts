@@ -36,11 +36,10 @@ export function replicaOf(
   const held = isDurable(machine) ? new DurableState(machine, store.machine) : machine;
   const replica = new Replica(name, held, calls, warn, versions);
   replica.start({ applied: undefined, snapshot: undefined }, () => []);
-  const { canMigrate, isVersioned } = replica.declaration;
   const code: Code = {
     version: replica.version,
     hash: (machine as { readonly [CODE]?: string })[CODE] ?? "",
-    migratesInLog: (canMigrate && isVersioned) || undefined,
+    migratesInLog: (replica.tracksVersions && replica.declaration.canMigrate) || undefined,
   };
   const writeBack = () => {
     const change = replica.change();
