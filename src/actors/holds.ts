@@ -9,6 +9,7 @@ import { peerIdOf } from "../base/peer-ref.ts";
 import { aborted } from "../cluster/client/call-errors.ts";
 import type { Message, MessageType, PeerId } from "../raft/message.ts";
 import type { HeldMessage, Hold, HoldMatch } from "./fault-control.ts";
+import type { FaultCall } from "./transport/faults.ts";
 import {
   type HeldPacket,
   HOLD_LIMIT,
@@ -68,6 +69,11 @@ export class Holds {
         for (let message = await read(); message !== undefined; message = await read()) yield message;
       },
     };
+  }
+
+  /** The holds that have not ended. */
+  get inForce(): FaultCall[] {
+    return Array.from(this.#active.values(), ({ filter }) => ["hold", filter]);
   }
 
   /** Receives what the network reports. */

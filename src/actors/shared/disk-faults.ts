@@ -1,4 +1,6 @@
 import { tagged } from "../../base/error-data.ts";
+import type { PeerId } from "../../raft/message.ts";
+import type { FaultCall } from "../transport/faults.ts";
 import { POSITIONS } from "../transport/roster.ts";
 
 /** The fault of a peer's disk. An omitted fault does not occur. */
@@ -21,6 +23,11 @@ export function diskError(fail: "full" | "error"): Error {
   return tagged(Object.assign(new Error(`${code}: ${text}, write (injected by faults.disk)`), { code }), "injected");
 }
 
+/** The fault of a peer's disk as a call. Empty if the disk has none. */
+export function diskInForce(id: PeerId, fault: DiskFault): FaultCall[] {
+  return fault.delayMs || fault.fail ? [["disk", id, fault]] : [];
+}
+
 /** The faults of the peers' disks, in shared memory, so that they outlast a peer's thread. */
 export class DiskFaults {
   readonly buffer: SharedArrayBuffer;
@@ -35,6 +42,11 @@ export class DiskFaults {
   /** Replaces a fault. A write that has begun keeps its delay. */
   set(position: number, { delayMs = 0, fail }: DiskFault): void {
     Atomics.store(this.#words, position, Math.round(delayMs * 1_000) * 4 + FAILURES.indexOf(fail));
+  }
+
+  get(position: number): DiskFault {
+    const word = Atomics.load(this.#words, position);
+    return { delayMs: (word >> 2) / 1_000 || undefined, fail: FAILURES[word & 3] };
   }
 
   /** Ends all faults, and the delays of the writes that have begun. */

@@ -36,6 +36,9 @@ const RULE = strictOptions<LinkRule>("rule.", {
 export const DRAWN_RULES = new WeakSet<LinkRule>();
 const BLOCKED: LinkRule = { blocked: true };
 
+/** A fault that is in force, as the call of `faults` that has injected it. */
+export type FaultCall = readonly [method: string, ...args: unknown[]];
+
 /** The faults between a client and the peers: either the only peers it can reach, or a rule for all of them. */
 type Reach = { readonly peers: ReadonlySet<PeerId> } | { readonly rule: LinkRule };
 
@@ -82,6 +85,17 @@ export class FaultTable {
   /** The rule that `all` has set. Empty if there is none. */
   get ruleOfAllLinks(): LinkRule {
     return this.#all ?? {};
+  }
+
+  /** The rules and the profile that are in force. The partition and the isolations are left out. */
+  get inForce(): FaultCall[] {
+    const calls: FaultCall[] = [];
+    for (const [name, reach] of this.#clients)
+      calls.push(["client", name, "rule" in reach ? reach.rule : [...reach.peers]]);
+    if (this.#all !== undefined) calls.push(["all", this.#all]);
+    if (Object.values(this.#profile ?? {}).some(Boolean)) calls.push(["labrpc", this.#profile]);
+    for (const [from, links] of this.#links) for (const [to, rule] of links) calls.push(["link", from, to, rule]);
+    return calls;
   }
 
   /** How the lab's network is emulated. Undefined if it is not. */

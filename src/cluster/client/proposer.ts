@@ -464,9 +464,13 @@ export class Proposer implements ChannelOwner, FaultsOwner {
   #onTimer(now: number): number {
     const calls = this.pending.all();
     const due = new Set<object>();
+    let explanation: string | undefined;
     for (const call of calls) {
       const { pipeline, kind } = call.options;
-      if (call.deadline <= now) this.abandon(call, timedOut(call, this.stallCause(kind)), this.explainTimeout?.());
+      if (call.deadline <= now) {
+        explanation ??= this.explainTimeout?.();
+        this.abandon(call, timedOut(call, this.stallCause(kind)), explanation);
+      }
       if (call.state !== "sent" || call.resendAt === undefined || call.resendAt > now) continue;
       if (call.refusal !== undefined && pipeline !== undefined && !due.has(pipeline)) pipeline.refusals++;
       due.add(pipeline ?? call);

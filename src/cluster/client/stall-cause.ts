@@ -1,4 +1,4 @@
-import { RaftError } from "../../base/errors.ts";
+import { RaftError, type RaftErrorCode } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { ClusterEvent } from "../monitoring/cluster-event.ts";
 import { type ReplayProgress, replayCause } from "../monitoring/replay-tracker.ts";
@@ -17,32 +17,40 @@ export function replayStall(
   return isUnaffected ? undefined : replayCause(replays);
 }
 
-/** The peers whose disks are full or absent, or whose stores are damaged, by their events. */
-export class DiskFailures {
+/** The states of a disk that pass without a restart by hand. */
+const DISK_STATES: Partial<Record<RaftErrorCode, string>> = {
+  ERR_STORAGE_FULL: "full",
+  ERR_DIRECTORY_ABSENT: "absent",
+};
+
+/** The peers whose disks are full or absent, or that are no longer restarted, by their events. */
+export class PeerFailures {
   readonly #errors = new Map<PeerId, RaftError>();
 
   note(event: ClusterEvent): void {
     if (event.type === "up" || event.type === "down") this.#errors.delete(event.peer);
     else if (event.type === "membership" && event.change === "removed") this.#errors.delete(event.peer);
-    else if (event.type === "directory-absent") this.#errors.set(event.peer, event.error);
+    else if (event.type === "directory-absent" || event.type === "given-up") this.#errors.set(event.peer, event.error);
+    else if (event.type === "wedged" && event.error !== undefined) this.#errors.set(event.peer, event.error);
     else if ((event.type === "disk-full" || event.type === "crash") && event.error?.code === "ERR_STORAGE_FULL") {
-      this.#errors.set(event.peer, event.error);
-    } else if (event.type === "given-up" && event.error.code === "ERR_STORAGE_CORRUPT") {
       this.#errors.set(event.peer, event.error);
     }
   }
 
-  /** The voters' disks, if they may be why calls wait: there is no leader, or no majority has a usable one. */
+  /** The voters' failures, if they may be why calls wait: there is no leader, or no majority is free of them. */
   stallCause(voters: readonly PeerId[], hasLeader: boolean): StallCause {
     const failed = [...this.#errors].filter(([peer]) => voters.includes(peer));
-    const cause = failed[0]?.[1];
+    // A disk comes first, since sessions and purges go by its code.
+    const cause = (failed.find(([, { code }]) => code in DISK_STATES) ?? failed[0])?.[1];
     if (cause === undefined || (hasLeader && 2 * failed.length < voters.length)) return undefined;
     if (cause.code === "ERR_STORAGE_CORRUPT") return cause;
-    const names = failed
-      .flatMap(([peer, { code }]) => (code === cause.code ? [peer] : []))
-      .sort()
-      .join(", ");
-    const state = cause.code === "ERR_STORAGE_FULL" ? "full" : "absent";
-    return new RaftError(cause.code, `the disk of ${names} is ${state}: ${cause.message}`, { cause });
+    const peers = failed.flatMap(([peer, { code }]) => (code === cause.code ? [peer] : [])).sort();
+    const names = peers.join(", ");
+    const state = DISK_STATES[cause.code];
+    const what =
+      state === undefined
+        ? `${names} ${peers.length === 1 ? "has" : "have"} failed`
+        : `the disk of ${names} is ${state}`;
+    return new RaftError(cause.code, `${what}: ${cause.message}`, { cause });
   }
 }

@@ -47,6 +47,8 @@ export class ReplayTracker {
   /** How many consecutive samples have found a long replay. */
   #longSamples = 0;
   #hasWarned = false;
+  /** The errors of the peers whose last thread was stuck in the state machine. */
+  readonly #stuck = new Map<PeerId, string>();
 
   constructor(options: ReplayTrackerOptions) {
     this.#options = options;
@@ -57,8 +59,11 @@ export class ReplayTracker {
     if (!this.#peers.has(id)) this.#peers.set(id, { start: lastApplied, end: lastIndex, samples: 0 });
   }
 
-  onExit(id: PeerId): void {
+  /** @param error why the thread has ended, if it has crashed. */
+  onExit(id: PeerId, error?: Pick<RaftError, "code" | "message">): void {
     this.#peers.delete(id);
+    if (error?.code === "ERR_MACHINE_STUCK") this.#stuck.set(id, error.message);
+    else this.#stuck.delete(id);
   }
 
   /** Call once a second. */
@@ -70,7 +75,7 @@ export class ReplayTracker {
     if (cause === undefined && this.#longSamples === 0) return;
     notify({ kind: "replays", replays });
     if (cause === undefined) log("info", new RaftError("ERR_TIMEOUT", "no peer is replaying the log any more"));
-    else if (!this.#hasWarned) log("warn", new RaftError(cause.code, `${cause.message}. ${REPLAY_ADVICE}`));
+    else if (!this.#hasWarned) log("warn", new RaftError(cause.code, `${cause.message}. ${this.#adviceFor(replays)}`));
     else if (this.#longSamples % LOG_EVERY_SAMPLES === 0) log("info", cause);
     this.#hasWarned = true;
     this.#longSamples = cause === undefined ? 0 : this.#longSamples + 1;
@@ -80,6 +85,12 @@ export class ReplayTracker {
   current(): ReplayProgress[] {
     const long = [...this.#peers].filter(([, { samples }]) => samples >= LONG_SAMPLES);
     return long.flatMap(([id, replay]) => this.#progressOf(id, replay) ?? []);
+  }
+
+  /** Snapshots do not shorten a replay that waits for one command. */
+  #adviceFor(replays: readonly ReplayProgress[]): string {
+    const [stuck] = replays.flatMap(({ id }) => this.#stuck.get(id) ?? []);
+    return stuck === undefined ? REPLAY_ADVICE : `It was restarted after this error: ${stuck}`;
   }
 
   #progressOf(id: PeerId, { start, end }: Replay): ReplayProgress | undefined {

@@ -4,6 +4,7 @@ import { Holds } from "../../../actors/holds.ts";
 import { type ChangeOptions, parseChangeOptions } from "../../../actors/membership-options.ts";
 import { statusReport } from "../../../actors/peer/status-report.ts";
 import type { PeerAction, PeerBackend } from "../../../actors/peer-handle.ts";
+import { diskInForce } from "../../../actors/shared/disk-faults.ts";
 import { createStatusTable, type PeerStatus, StatusTable } from "../../../actors/shared/status-table.ts";
 import {
   SNAPSHOTTING,
@@ -15,6 +16,7 @@ import { Operation, stallMsOf } from "../../../actors/supervision/operation.ts";
 import { changeReach, WAKING_EVENTS } from "../../../actors/supervision/peer-events.ts";
 import { PeerStops } from "../../../actors/supervision/peer-stops.ts";
 import { ClientNetwork } from "../../../actors/transport/client-network.ts";
+import type { FaultCall } from "../../../actors/transport/faults.ts";
 import { FaultTable } from "../../../actors/transport/faults.ts";
 import { warnUnlessProfile } from "../../../actors/transport/labrpc.ts";
 import { type Counters, Network } from "../../../actors/transport/network.ts";
@@ -27,7 +29,7 @@ import type { Call } from "../../../cluster/client/call.ts";
 import { aborted } from "../../../cluster/client/call-errors.ts";
 import type { Proposed, ProposeOptions, QueryOptions } from "../../../cluster/client/call-options.ts";
 import { type Backend, Client, findPeer } from "../../../cluster/client/client.ts";
-import { DiskFailures, type StallCause } from "../../../cluster/client/stall-cause.ts";
+import { PeerFailures, type StallCause } from "../../../cluster/client/stall-cause.ts";
 import { type EventData, eventOf } from "../../../cluster/monitoring/cluster-event.ts";
 import { LagTracker } from "../../../cluster/monitoring/lag-tracker.ts";
 import type { AppliedEntry, TraceStep } from "../../../cluster/monitoring/trace.ts";
@@ -88,7 +90,7 @@ export class SimulatedPeers implements Backend, PeerBackend {
   readonly #leadership: Leadership;
   readonly #stops: PeerStops;
   readonly #holds: Holds;
-  readonly #diskFailures = new DiskFailures();
+  readonly #peerFailures = new PeerFailures();
   #isHalted = false;
 
   constructor(settings: ClusterSettings, { onViolation, onThrown }: FailureListener) {
@@ -184,6 +186,12 @@ export class SimulatedPeers implements Backend, PeerBackend {
   /** Whether a fault blocks the link from one peer to another. */
   isBlocked(from: PeerId, to: PeerId): boolean {
     return this.#faults.rule(from, to)?.blocked === true;
+  }
+
+  /** See `OwnPeers.faultsInForce`. */
+  faultsInForce(): FaultCall[] {
+    const ofDisks = this.#world.peers.flatMap(({ id, diskFault }) => diskInForce(id, diskFault));
+    return [...this.#holds.inForce, ...ofDisks, ...this.#faults.inForce];
   }
 
   faults(): ScriptedFaults<PeerId> {
@@ -345,7 +353,7 @@ export class SimulatedPeers implements Backend, PeerBackend {
   }
 
   stallCause(): StallCause {
-    return this.#diskFailures.stallCause(this.#settings.peers, this.client.proposer.leader !== undefined);
+    return this.#peerFailures.stallCause(this.#settings.peers, this.client.proposer.leader !== undefined);
   }
 
   onCall(call: Call): void {
@@ -401,7 +409,7 @@ export class SimulatedPeers implements Backend, PeerBackend {
       if (this.#isHalted) return;
       const published = eventOf(event);
       this.client.publish(published);
-      this.#diskFailures.note(published);
+      this.#peerFailures.note(published);
     });
     if (WAKING_EVENTS.has(event.type)) this.#endQuiescence();
   }
