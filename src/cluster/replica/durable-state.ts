@@ -5,7 +5,7 @@ import { SortedKeys } from "../../base/sorted-keys.ts";
 import { mergeChanges } from "../../base/sorted-records.ts";
 import { warnOnce } from "../../base/warn-once.ts";
 import { decodeWithin, pack, packTransient } from "../../machine/codec.ts";
-import { type Entry, migrationEntry, resetReadings, runAt } from "../../machine/command-clock.ts";
+import { type Entry, migrationEntry, resetReadings, runAsCommand } from "../../machine/command-clock.ts";
 import {
   checkDeclarations,
   checkRange,
@@ -263,7 +263,7 @@ export class DurableState {
     this.#read(() => this.#overlay.settle());
     this.#withReader(onRead, (reader) => {
       const migrate = (state: StateWriter) => this.#machine.migrate?.(from, { ...state, ...reader }, to);
-      const result = runAt(at ?? migrationEntry(to), () => this.#overlay.change(migrate, isSettled));
+      const result = runAsCommand(at ?? migrationEntry(to), () => this.#overlay.change(migrate, isSettled));
       refusePromise(result, "migrate");
     });
   }

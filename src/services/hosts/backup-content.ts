@@ -1,6 +1,6 @@
 import { RaftError } from "../../base/errors.ts";
 import { OBJECT_VERSIONS } from "../../machine/offers.ts";
-import { markIn } from "../../machine/versions.ts";
+import { markIn, markInForce } from "../../machine/versions.ts";
 import type { Batch } from "../../raft/entry.ts";
 import { type BackupEncoder, type BackupHeader, INITIAL_STATE } from "../../storage/backup/backup-format.ts";
 import { wallNow } from "../../timers.ts";
@@ -30,7 +30,8 @@ export async function contentOf(place: PrefixReader, outline: Outline): Promise<
   const manifest = outline.manifest && decodeJson<Manifest>(layout.manifest, outline.manifest.value);
   const { index, term, time, version, bytes } = manifest ?? INITIAL_STATE;
   const batches = stampLog((await readLog(place, outline, manifest)).batches, { index, term, time }, layout);
-  const state = { index, term, time, version, commandVersion: commandVersionOf(guard, manifest, batches), bytes };
+  const mark = markInForce({ ...manifest, commandVersion: commandVersionOf(guard, manifest, batches) });
+  const state = { index, term, time, version, ...mark, bytes };
   const lastIndex = batches.at(-1)?.lastIndex ?? index;
   const header: BackupHeader = {
     flotilla: VERSION,

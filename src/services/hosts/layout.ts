@@ -211,6 +211,8 @@ export interface Manifest {
   readonly version: number;
   /** See log-versions.ts for when it is missing. */
   readonly commandVersion?: number | undefined;
+  readonly commandCode?: string | undefined;
+  readonly commandSecret?: string | undefined;
   readonly chunks: number;
   readonly bytes: number;
   /** How many batches were ever written before the generation. Missing in the snapshots of earlier versions. */

@@ -5,7 +5,7 @@ import { flushOutput } from "../../../cluster/threads/output.ts";
 import type { Parent } from "../../../cluster/threads/parent.ts";
 import { serveRuns } from "../../../cluster/threads/serve-runs.ts";
 import type { ThreadReport } from "../../../cluster/threads/supervised-thread.ts";
-import { beginCommand, endCommand } from "../../../machine/command-clock.ts";
+import { beginCall, endCommand } from "../../../machine/command-clock.ts";
 import { mayLoadOnRetry } from "../../../machine/load.ts";
 import { methodReadings, replaceClocks } from "../../../machine/replace-clocks.ts";
 import { performance, wallNow as systemTime } from "../../../timers.ts";
@@ -45,7 +45,7 @@ async function main(data: RunnerData, app: Parent): Promise<void> {
   const wallNow = () => systemTime() + (data.wallOffset[0] as number);
   const enter = <Result>(position: number, code: () => Result, isSpeculative: boolean): Result => {
     calls.enter(isSpeculative ? "query" : "apply", position);
-    beginCommand({ index: 0, time: wallNow() });
+    beginCall({ index: 0, time: wallNow() });
     try {
       return code();
     } finally {

@@ -5,6 +5,7 @@ import { arrived, type Delivery, type Packet, packetOf } from "../../../actors/t
 import type { RaftError } from "../../../base/errors.ts";
 import { hashSeed, seededRandom } from "../../../base/random.ts";
 import type { ChannelReply, ChannelRequest } from "../../../cluster/client/protocol.ts";
+import { secretOfSeed } from "../../../machine/secret.ts";
 import type { Role } from "../../../raft/state.ts";
 import type { PeerStore } from "../../../storage/store.ts";
 import type { Checker } from "./checks/checker.ts";
@@ -119,6 +120,7 @@ export class Process implements Subject {
       store,
       machine: plan.ownBytes ? withSnapshotPrefix(machine, share) : machine,
       previousVersion: machine.appliesSince,
+      secret: secretOfSeed(plan.seed),
       clock,
       links: { send: (bundles) => this.#send(bundles.map(packetOf)) },
       // A thread frees this memory. Here it is overwritten, to expose code that still reads from it.

@@ -1,7 +1,9 @@
 import { threadId } from "node:worker_threads";
 import { everyTick } from "../../../base/ticks.ts";
 import { loadFactory } from "../../../cluster/replica/load-machine.ts";
+import { setCommandSecret } from "../../../machine/command-clock.ts";
 import { type MachineSpec, mayLoadOnRetry } from "../../../machine/load.ts";
+import { secretOfSeed } from "../../../machine/secret.ts";
 import { delay, nextIteration } from "../../../timers.ts";
 import type { Moment } from "../../page/frame.ts";
 import { emptyResult } from "./call-counts.ts";
@@ -88,6 +90,8 @@ export async function loadSimulated(machine: MachineSpec, leftOut?: readonly str
 export async function execute(setup: Setup, simulated: Simulated, run: Run): Promise<RunOutput> {
   const { seed, reduction, record, conformance = setup.conformance } = run;
   const { compareResults } = setup;
+  // Solo runs and the replays of the checks read no version marks.
+  setCommandSecret(secretOfSeed(seed));
   const localTime = new LocalTimeWatch();
   if (reduction?.solo !== undefined) {
     if ("object" in simulated || !simulated.workload) return { result: emptyResult(seed), hasNoSolo: true };

@@ -33,7 +33,8 @@ import { PeerFailures, type StallCause } from "../../../cluster/client/stall-cau
 import { type EventData, eventOf } from "../../../cluster/monitoring/cluster-event.ts";
 import { LagTracker } from "../../../cluster/monitoring/lag-tracker.ts";
 import type { AppliedEntry, TraceStep } from "../../../cluster/monitoring/trace.ts";
-import { seedCommands, setCommandSeed } from "../../../machine/command-clock.ts";
+import { seedCommands, setCommandSecret, setCommandSeed } from "../../../machine/command-clock.ts";
+import { secretOfSeed } from "../../../machine/secret.ts";
 import type { PeerId } from "../../../raft/message.ts";
 import { COMMAND_READINGS, withReadings } from "../globals/readings.ts";
 import { Draw } from "../simulator/draw.ts";
@@ -66,6 +67,7 @@ interface FailureListener {
 export class SimulatedPeers implements Backend, PeerBackend {
   /** The cluster's id, which follows from the seed. */
   readonly id: string;
+  readonly #secret: string;
   readonly client: Client;
   readonly time: VirtualTime;
   readonly awaited: AwaitedCalls;
@@ -98,6 +100,7 @@ export class SimulatedPeers implements Backend, PeerBackend {
     this.#settings = settings;
     this.#onViolation = (violation) => this.#halt(onViolation(violation));
     this.#draw = new Draw(seed, "cluster");
+    this.#secret = secretOfSeed(seed);
     this.id = "xxxxxxxx-xxxx-4xxx-8xxx-xxxxxxxxxxxx".replace(/x/g, () => this.#draw.integer(0, 15).toString(16));
     const supervision = {
       ids,
@@ -462,10 +465,12 @@ export class SimulatedPeers implements Backend, PeerBackend {
   #asMachine<Result>(run: () => Result): Result {
     if (!this.#settings.isCustom) return run();
     seedCommands(this.id);
+    setCommandSecret(this.#secret);
     try {
       return withReadings(COMMAND_READINGS, run);
     } finally {
       setCommandSeed(0);
+      setCommandSecret(undefined);
     }
   }
 

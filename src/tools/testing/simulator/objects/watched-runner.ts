@@ -1,5 +1,5 @@
 import { isObject } from "../../../../base/is-object.ts";
-import { beginCommand, endCommand } from "../../../../machine/command-clock.ts";
+import { beginCall, endCommand } from "../../../../machine/command-clock.ts";
 import type { Catalog } from "../../../../services/object/classes/catalog.ts";
 import { SINGLETON } from "../../../../services/object/common/object-names.ts";
 import type { QueuedCall } from "../../../../services/object/executor/call-queue.ts";
@@ -67,7 +67,7 @@ export class WatchedRunner extends InspectedRunner {
       if (draw.chance(options.slow)) spentMs += SLOW_MS;
       // The index selects the random numbers.
       const index = draw.integer(0, 2 ** 20) * 2 ** 32 + draw.integer(0, 2 ** 32 - 1);
-      beginCommand({ index, time: wallNow() });
+      beginCall({ index, time: wallNow() });
       try {
         const result = code();
         hook.onReturn?.();
