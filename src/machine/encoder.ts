@@ -42,6 +42,15 @@ const { utf8Write } = Buffer.prototype as unknown as {
 
 const isOwn = Object.prototype.hasOwnProperty;
 
+/** A value that is encoded already. The encoder copies its bytes. */
+export class Encoded {
+  readonly bytes: Uint8Array;
+
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes;
+  }
+}
+
 /** Encodes one value after another into shared buffers. */
 export class Encoder {
   #slab = unfilledBytes(SLAB_BYTES);
@@ -124,7 +133,15 @@ export class Encoder {
     const prototype: unknown = Object.getPrototypeOf(value);
     if (prototype === Object.prototype) return this.#map(value as Record<string, unknown>, depth);
     if (prototype === Uint8Array.prototype || prototype === Buffer.prototype) return this.#bytes(value as Uint8Array);
-    return false;
+    if (prototype !== Encoded.prototype) return false;
+    this.#copy((value as Encoded).bytes);
+    return true;
+  }
+
+  #copy(bytes: Uint8Array): void {
+    this.#reserve(bytes.length);
+    this.#target.set(bytes, this.#at);
+    this.#at += bytes.length;
   }
 
   #map(value: Record<string, unknown>, depth: number): boolean {

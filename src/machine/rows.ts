@@ -1,4 +1,5 @@
 import { getUint32, setUint32 } from "../base/bytes.ts";
+import { asFrozen } from "./frozen-view.ts";
 
 /** The approximate size of a chunk: large enough to keep chunks few, and small enough to build within a millisecond. */
 const CHUNK_BYTES = 64 << 10;
@@ -12,8 +13,13 @@ const LENGTH_BYTES = 4;
 /**
  * Packs rows into chunks of about 64 KiB, each row prefixed with its length (u32, little-endian). Rows are pulled
  * lazily, and each is copied before the next is requested.
+ * @param rows for a state machine's snapshot, those of a frozen view.
  */
-export function* joinRows(rows: Iterable<Uint8Array>): Generator<Uint8Array> {
+export function joinRows(rows: Iterable<Uint8Array>): Generator<Uint8Array> {
+  return asFrozen(chunksOf(rows));
+}
+
+function* chunksOf(rows: Iterable<Uint8Array>): Generator<Uint8Array> {
   let chunk = new Uint8Array(0);
   let filled = 0;
   let capacity = FIRST_BYTES;

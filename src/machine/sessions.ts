@@ -2,7 +2,7 @@ import type { Outcome, RaftErrorCode } from "../base/errors.ts";
 import { Fifo } from "../base/fifo.ts";
 import type { ByteRange } from "../raft/entry.ts";
 import type { Applied } from "./apply.ts";
-import { decode, decodeResults, encodeResults, pack } from "./codec.ts";
+import { decode, decodeResults, encodeResults, pack, valueOfResult } from "./codec.ts";
 import { Source } from "./source.ts";
 
 /*
@@ -309,7 +309,7 @@ export class Sessions {
 
 /** False for a result that only tells whether its command has succeeded. */
 function mayHoldData(kept: unknown): boolean {
-  return [kept].flat().some((part) => part != null && typeof part !== "boolean");
+  return [valueOfResult(kept)].flat().some((part) => part != null && typeof part !== "boolean");
 }
 
 /** Drops the results of the commands before `sequence`. */

@@ -31,7 +31,8 @@ export interface ApplyContext {
  * Other sources, such as `process.hrtime` and `crypto.randomBytes`, differ between peers and must not be used.
  * In the other methods, `performance.now` also counts from 1970, and never decreases.
  *
- * The class is the default export of its module. Each peer calls `new Class(options)` once.
+ * The class is the default export of its module. Each peer calls `new Class(options)` when it starts, and again for a
+ * snapshot from its leader; see {@link StateMachine.restore}. Each instance gets its own copy of the options.
  */
 export interface StateMachine<Command = unknown, Result = unknown, Query = unknown, Answer = unknown> {
   /**
@@ -48,13 +49,17 @@ export interface StateMachine<Command = unknown, Result = unknown, Query = unkno
    */
   readonly appliesSince?: number;
   /**
+   * Declares that later commands cannot change what the generator of `snapshot` yields. The peer then applies commands
+   * while it reads the chunks, and does not hold them all in memory. A subclass inherits it. Default false.
+   */
+  readonly frozenView?: boolean;
+  /**
    * Applies a command and returns its result. It must be synchronous: a promise is reported as an error.
    *
    * An error that it throws is the command's result too, on every peer. The caller finds its `code` and its other plain
    * fields in `cause`. Changes made before the throw stay, so check everything before the first change.
    *
-   * The peer encodes the result later, when it may have applied further commands. So return a copy of any part of the
-   * state that they could change. A result may hold the same values as a command.
+   * A result may hold the same values as a command. The peer encodes it at once, so it may be a part of the state.
    */
   apply(command: Command, context: ApplyContext): Result;
   /**
@@ -83,15 +88,17 @@ export interface StateMachine<Command = unknown, Result = unknown, Query = unkno
   /**
    * Returns the whole state as bytes, or as an iterable of chunks. It must be synchronous.
    *
-   * The peer copies bytes, and an array of them, at once, so they may be the live state. Of a generator it reads the first
-   * chunk at once, and the others while it applies further commands. So a generator must read from a frozen view of the
-   * state. It may reuse one buffer for its chunks.
+   * The peer copies bytes, and an array of them, at once, so they may be the live state. It reads a generator into memory
+   * in steps, and applies no command meanwhile, unless the machine declares {@link StateMachine.frozenView}. A generator
+   * may reuse one buffer for its chunks.
    */
   snapshot(): Uint8Array | Iterable<Uint8Array>;
   /**
-   * Replaces the whole state with that of a snapshot. The bytes are those of `snapshot`, but may be split into
-   * different chunks. Build the new state first and assign it at the end, so that a throw changes nothing. The machine
-   * may keep the chunks.
+   * Loads the state of a snapshot into a new instance. Only a machine with `beginRestore` keeps its instance, and so must
+   * replace its whole state here.
+   *
+   * The bytes are those of `snapshot`, but may be split into different chunks, though never within a UTF-8 character.
+   * The machine may keep the chunks.
    *
    * It must have finished when it returns: a pending promise is an error.
    * @param chunks can be read once. A second pass throws.
@@ -113,7 +120,7 @@ export interface StateMachine<Command = unknown, Result = unknown, Query = unkno
  * throw for that snapshot too.
  */
 export interface Restoration {
-  /** Adds the next chunk of the snapshot, which the machine may keep. A pending promise is an error. */
+  /** Adds the next chunk, which is split as for `restore` and may be kept. A pending promise is an error. */
   add(chunk: Uint8Array): void;
   /**
    * Replaces the machine's state with the new one. The peer calls this after the last chunk. A throw must change

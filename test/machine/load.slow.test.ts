@@ -38,13 +38,13 @@ async function expectFailure(href: string, message: string | RegExp, options?: u
 
 describe("loadMachine", () => {
   test("without a module makes the built-in map, a new one each time", async () => {
-    const first = await loadMachine({ module: undefined });
+    const { machine: first } = await loadMachine({ module: undefined });
     expect(first).toBeInstanceOf(KeyValueMap);
-    expect(await loadMachine({ module: undefined })).not.toBe(first);
+    expect((await loadMachine({ module: undefined })).machine).not.toBe(first);
   });
 
   test("makes an instance of the default export with its options", async () => {
-    const machine = (await loadMachine({ module: COUNTER.href, options: { from: 40 } })) as StateMachine;
+    const machine = (await loadMachine({ module: COUNTER.href, options: { from: 40 } })).machine as StateMachine;
     expect(machine.apply(2, CONTEXT)).toBe(42);
   });
 
@@ -87,7 +87,7 @@ describe("loadMachine", () => {
       `Object.defineProperty(exports, "__esModule", { value: true });
        exports.default = class { apply() { return "cjs"; } query() {} snapshot() {} restore() {} };`,
     );
-    expect(((await loadMachine({ module: href })) as StateMachine).apply(1, CONTEXT)).toBe("cjs");
+    expect(((await loadMachine({ module: href })).machine as StateMachine).apply(1, CONTEXT)).toBe("cjs");
   });
 });
 
@@ -115,7 +115,7 @@ describe("loadMachine, compiled, in a thread", () => {
       join(folder, "thread.mjs"),
       `import { parentPort, workerData } from "node:worker_threads";
        import { loadMachine } from "./dist/cluster/replica/load-machine.js";
-       const machine = await loadMachine({ module: workerData, options: { from: 40 } }).catch((error) => error);
+       const machine = await loadMachine({ module: workerData, options: { from: 40 } }).then(({ machine }) => machine, (error) => error);
        parentPort.postMessage(machine.message ?? machine.apply(2));`,
     );
     await writeFile(

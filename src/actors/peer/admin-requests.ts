@@ -1,5 +1,3 @@
-import { isCanonical } from "../../cluster/replica/load-machine.ts";
-import type { AnyStateMachine } from "../../machine/state-machine.ts";
 import type { DigestReport, DigestRequest } from "../shared/digests.ts";
 import type { AdminAnswer, AdminRequest, PeerEvent } from "../shared/protocol.ts";
 import type { Driver } from "./driver.ts";
@@ -40,7 +38,7 @@ export function handleAdminRequest(driver: Driver, request: AdminRequest, term: 
 export function handleDigestRequest(
   request: DigestRequest,
   driver: Driver,
-  machine: AnyStateMachine,
+  isCanonical: boolean,
   send: (event: PeerEvent) => void,
 ): void {
   if (request.step === "cancel") driver.hasher.cancel();
@@ -48,7 +46,7 @@ export function handleDigestRequest(
   else {
     const { token, isForced } = request;
     const report = (report: DigestReport) => send({ kind: "digest", token, report });
-    if (isForced || isCanonical(machine)) driver.hasher.expect(token, report);
+    if (isForced || isCanonical) driver.hasher.expect(token, report);
     else report({ step: "skipped", reason: NOT_CANONICAL });
   }
 }

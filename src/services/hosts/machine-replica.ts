@@ -22,19 +22,23 @@ export interface MachineReplica {
   readonly writeBack: () => void;
 }
 
-/** Even a durable state machine keeps its state in memory here, since etcd provides the durability. */
+/**
+ * Even a durable state machine keeps its state in memory here, since etcd provides the durability.
+ * @param createMachine see {@link Replica}.
+ */
 export function replicaOf(
   name: string,
   machine: AnyStateMachine,
   kinds: Kinds,
   calls: Pick<MachineCalls, "enter" | "leave">,
   warn?: Warn,
+  createMachine?: () => AnyStateMachine,
 ): MachineReplica {
   const identity = { cluster: "", peer: name, store: "" };
   const store = MemoryStore.open({ disk: new MemoryDisk(), identity, configuration: { voters: [name] }, born: false });
   const versions = kinds.includes("own") ? new LogVersions(declarationOf(machine)) : undefined;
   const held = isDurable(machine) ? new DurableState(machine, store.machine) : machine;
-  const replica = new Replica(name, held, calls, warn, versions);
+  const replica = new Replica(name, held, calls, warn, versions, createMachine);
   replica.start({ applied: undefined, snapshot: undefined }, () => []);
   const code: Code = {
     version: replica.version,

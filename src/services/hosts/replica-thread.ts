@@ -104,7 +104,7 @@ async function loadReplica(
     calls.leave();
     return loaded;
   };
-  const machine = await load().catch((error: unknown) => {
+  const { machine, createMachine } = await load().catch((error: unknown) => {
     if (mayLoadOnRetry(error, leftOut)) emit({ kind: "needs-preloads" });
     throw error;
   });
@@ -118,10 +118,10 @@ async function loadReplica(
   };
   const kinds = loadedKinds(settings.machine.module);
   return {
-    ...replicaOf(name, machine, kinds, calls, warn),
+    ...replicaOf(name, machine, kinds, calls, warn, createMachine),
     async spareReplica(id, former) {
       checkSeed(former);
-      const spare = await load();
+      const { machine: spare } = await load();
       introduce(spare, id, former);
       return replicaOf(name, spare, kinds, calls);
     },

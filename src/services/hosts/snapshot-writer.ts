@@ -119,6 +119,8 @@ export class SnapshotWriter {
     const { replica, batches } = this.#options;
     const head = { ...replica.applied, term: generation, configuration: { voters: [] } };
     const snapshotter = replica.watchSnapshot(head.index, () => new Snapshotter(replica, head, CHUNK_BYTES));
+    // The reader applies each batch as it arrives, so a generator over the live state must be read before the next.
+    replica.readAhead();
     return { generation, batches: batches(), snapshotter };
   }
 

@@ -1,5 +1,6 @@
 import { inspect, types } from "node:util";
-import { isPlain, MAX_DEPTH } from "../../../machine/codec.ts";
+import { isPlain } from "../../../base/plain-data.ts";
+import { MAX_DEPTH } from "../../../machine/codec.ts";
 import { isWellFormed } from "../../../machine/well-formed.ts";
 
 // The values that fields, arguments and results may hold, and the single traversal over them.

@@ -45,6 +45,8 @@ export interface ProcessOptions extends Pick<DriverOptions, "onWarning" | "befor
   readonly coldStart: boolean;
   readonly store: PeerStore;
   readonly machine: WatchedMachine;
+  /** Creates the instance for a snapshot from the leader. Default: the machine is treated like a built-in one. */
+  readonly createMachine?: () => WatchedMachine;
   readonly clock: SimClock;
   readonly image: DiskImage;
   readonly checker: Checker;
@@ -77,6 +79,8 @@ export class Process implements Subject {
   readonly image: DiskImage;
   readonly driver: Driver;
   readonly #options: ProcessOptions;
+  /** The current instance. */
+  machine: WatchedMachine;
   #inbox: InboxItem[] = [];
   /** When the oldest delivery in the inbox arrived, by the peer's clock. */
   #inboxSince = Number.POSITIVE_INFINITY;
@@ -98,13 +102,15 @@ export class Process implements Subject {
   constructor(options: ProcessOptions, arm: ArmedCrash | undefined) {
     this.#options = options;
     this.#armed = arm;
-    const { id, plan, coldStart, store, machine, clock, image, createRaft, reports } = options;
+    const { id, plan, coldStart, store, machine, createMachine, clock, image, createRaft, reports } = options;
     const { incarnation } = store.state;
     this.id = id;
     this.image = image;
     this.incarnation = incarnation;
     const timing = timingOf(plan);
     const share = new Draw(plan.seed, "own bytes", id).random();
+    const withOwnBytes = (inner: WatchedMachine) => (plan.ownBytes ? withSnapshotPrefix(inner, share) : inner);
+    this.machine = machine;
     this.driver = new Driver({
       raft: {
         ...plan.limits,
@@ -118,7 +124,8 @@ export class Process implements Subject {
         random: seededRandom(hashSeed(plan.seed, id, incarnation)),
       },
       store,
-      machine: plan.ownBytes ? withSnapshotPrefix(machine, share) : machine,
+      machine: withOwnBytes(machine),
+      createMachine: createMachine && (() => withOwnBytes(this.#replaceMachine(createMachine()))),
       previousVersion: machine.appliesSince,
       secret: secretOfSeed(plan.seed),
       clock,
@@ -164,8 +171,11 @@ export class Process implements Subject {
     });
   }
 
-  get machine(): WatchedMachine {
-    return this.#options.machine;
+  /** The store has already told the old instance at which entry the snapshot ends. */
+  #replaceMachine(next: WatchedMachine): WatchedMachine {
+    next.beginsAt(this.machine.lastIndex);
+    this.machine = next;
+    return next;
   }
 
   get raft(): Driver["raft"] {

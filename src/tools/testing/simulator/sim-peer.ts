@@ -173,7 +173,8 @@ export class SimPeer {
       at("after opening");
       const wall = () => this.clock.wallAt(queue.now + this.#elapsed);
       const inner = createMachine();
-      const machine = checker.watch(inner, `${this.id} (incarnation ${store.state.incarnation})`, wall);
+      const who = `${this.id} (incarnation ${store.state.incarnation})`;
+      const machine = checker.watch(inner, who, wall);
       const simulated = new SimStore(store, {
         at,
         touch: () => {
@@ -187,7 +188,7 @@ export class SimPeer {
         endWrite: () => this.#endWrite(),
         restoring: (index) => {
           this.#elapsed += this.restoreMs;
-          machine.beginsAt(index);
+          (process?.machine ?? machine).beginsAt(index);
         },
       });
       process = new Process(
@@ -197,6 +198,7 @@ export class SimPeer {
           coldStart,
           store: simulated,
           machine,
+          createMachine: () => checker.watch(createMachine(), who, wall),
           clock: this.clock,
           image: this.image,
           checker,

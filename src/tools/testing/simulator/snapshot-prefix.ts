@@ -1,4 +1,5 @@
 import { types } from "node:util";
+import { asFrozen, isFrozenView } from "../../../machine/frozen-view.ts";
 import { isDurable } from "../../../machine/load.ts";
 import {
   acceptsEncoded,
@@ -49,10 +50,10 @@ class PrefixedMachine implements StateMachine {
     return this.#inner.query(query);
   }
 
-  /** Freezes the state now. The chunks are read later. */
   snapshot(): Iterable<Uint8Array> {
     const view = this.#inner.snapshot();
-    return withPrefix(this.#count, types.isUint8Array(view) ? [view] : view);
+    const chunks = withPrefix(this.#count, types.isUint8Array(view) ? [view] : view);
+    return isFrozenView(view) ? asFrozen(chunks) : chunks;
   }
 
   restore(chunks: Iterable<Uint8Array>): void {

@@ -89,7 +89,7 @@ export function findCause<Seen>(suspect: Suspect, experiment: Experiment<Seen>):
   }
   const advice = isDurable
     ? "A durable machine's snapshot is its stored state: it must rebuild its fields from that in opened()."
-    : "Either snapshot() omits part of the state or changes after it was taken, or restore() does not replace all of it.";
+    : "Either snapshot() omits part of the state or changes despite frozenView, or restore() does not rebuild all of it.";
   return `The cause is the snapshot: ${who} was restored from that of entry ${began}, and replays without one agree. ${advice}`;
 }
 

@@ -13,11 +13,11 @@ const SPLITS = [2, 32, 2_048];
 const CONFIRMATIONS = 8;
 
 const BOUNDARIES =
-  "A peer passes the same bytes, but splits them anywhere, even within a character. Join the chunks first, as with " +
+  "A peer passes the same bytes, but splits them anywhere between two characters. Join the chunks first, as with " +
   "Buffer.concat([...chunks]), or carry the incomplete end of each over to the next.";
 const MERGE =
-  "A follower that lags restores its leader's snapshot over its own state. Build the new state in new collections, and " +
-  "assign every field.";
+  "With beginRestore, a follower that lags restores its leader's snapshot over its own state. Build the new state in new " +
+  "collections, and assign every field.";
 const DISAGREEMENT = "A peer uses restore() when it starts, and beginRestore() for a snapshot from its leader.";
 const EARLY =
   "The machine applies commands and answers queries until finish(), which may never be called. Assign the new state there.";
@@ -45,8 +45,8 @@ interface Comparison {
 }
 
 /**
- * Checks that a snapshot restores the same state by either method, however its bytes are split, and whatever state it
- * replaces. A machine that cannot restore it at all, or whose snapshots differ each time, passes.
+ * Checks that a snapshot restores the same state by either method, however its bytes are split, and, if the machine has
+ * `beginRestore`, whatever state it replaces. A machine that cannot restore it at all, or whose snapshots differ each time, passes.
  * @throws Violation
  */
 export function checkRestores(trial: RestoreTrial): void {
@@ -57,7 +57,8 @@ function* comparisonsOf({ written, index, createMachine, createLagging }: Restor
   const bytes = Buffer.concat(written);
   const draw = new Draw("chunks", checksumOf(bytes));
   const splits = [[bytes], ...SPLITS.map((count) => split(bytes, count, draw))];
-  const methods: Method[] = restoresGradually(createMachine()) ? ["restore", "beginRestore"] : ["restore"];
+  const isGradual = restoresGradually(createMachine());
+  const methods: Method[] = isGradual ? ["restore", "beginRestore"] : ["restore"];
   const snapshot = `the snapshot of entry ${index}`;
   for (const method of methods) {
     // A peer falls back to `restore` if a restoration throws before `finish`.
@@ -73,6 +74,7 @@ function* comparisonsOf({ written, index, createMachine, createLagging }: Restor
       const headline = `${method}() depends on the boundaries of its chunks:\n  with ${snapshot} in ${pieces} instead of ${whole.length}`;
       yield { usual, other: () => restore(createMachine(), method, chunks), headline, advice: BOUNDARIES };
     }
+    if (!isGradual) continue;
     yield {
       usual,
       other: () => restore(createLagging(), method, whole),

@@ -1,5 +1,6 @@
 import { messageOf } from "../../../../base/thrown.ts";
 import { DurableState } from "../../../../cluster/replica/durable-state.ts";
+import { restoresGradually } from "../../../../machine/offers.ts";
 import { Sessions } from "../../../../machine/sessions.ts";
 import type { AnyStateMachine, StateMachine } from "../../../../machine/state-machine.ts";
 import { MemoryDisk, MemoryStore } from "../../../../storage/memory.ts";
@@ -39,6 +40,12 @@ export class Instances {
     this.fullReplay = this.#start("the full replay");
     this.replica = this.#start("the replica");
     this.#retired = this.#start("the replica");
+  }
+
+  /** Whether a peer would restore its leader's snapshot over an earlier state, and not into a new instance. */
+  get restoresInPlace(): boolean {
+    const { machine } = this.replica;
+    return machine instanceof DurableState || restoresGradually(machine);
   }
 
   /** Compares the states before an entry. @throws Violation */

@@ -1,7 +1,7 @@
 import { crc32 } from "../../../../base/crc32.ts";
 import { unlessThrown } from "../../../../base/thrown.ts";
 import { type Applied, answerQuery, applyCommand } from "../../../../machine/apply.ts";
-import { decode, encode, encodeResults } from "../../../../machine/codec.ts";
+import { decode, encode } from "../../../../machine/codec.ts";
 import type { AnyStateMachine } from "../../../../machine/state-machine.ts";
 import { countCall, emptyResult, noCalls } from "../call-counts.ts";
 import { decodeOutcome, outcomeFrom } from "../checks/outcome.ts";
@@ -56,8 +56,6 @@ export class SoloRun {
   readonly #hash = new TraceHash();
   /** The first violation. It may be thrown within `apply`, where it counts as the command's result. */
   #reported: unknown;
-  /** The last command, if it has a result. That is not sent yet. */
-  #unsent: { index: number; applied: Applied } | undefined;
 
   constructor(createMachine: () => AnyStateMachine, workload: Workload, plan: SoloPlan) {
     const { seed, length, forMs, keep, date, compareResults, invariant } = plan;
@@ -108,7 +106,8 @@ export class SoloRun {
     const lastCommand = this.#planned.findLast(({ kind }) => kind === "command");
     for (const planned of this.#planned) {
       if (this.#budget.isSpent) break;
-      const step = this.#begin(planned);
+      const isAfresh = planned.kind === "restore over an earlier state" && !instances.restoresInPlace;
+      const step = this.#begin(isAfresh ? { ...planned, kind: "restore" } : planned);
       if (step.kind === "command" || step.kind === "query") this.#call(step, step.kind, instances);
       else this.#restore(step, instances);
       if (this.#reported !== undefined) throw this.#reported;
@@ -161,12 +160,8 @@ export class SoloRun {
     this.#record(step, kind, encoded, applied);
     if (kind === "query") return;
 
-    const hasResult = "output" in step;
-    if (hasResult) this.#earlier.push(this.#budget.metered({ command: drawn, result: step.output }));
+    if ("output" in step) this.#earlier.push(this.#budget.metered({ command: drawn, result: step.output }));
     applyCommand(replica.machine, decode(encoded), { ...context });
-    // A peer encodes a result only after it has applied the rest of its batch.
-    if (this.#unsent !== undefined) this.#states.sends(this.#unsent.index, encodeResults([this.#unsent.applied]));
-    this.#unsent = hasResult ? { index, applied } : undefined;
   }
 
   /** Draws an input from a seed of its own, so that it adapts to `earlier` if other steps are left out. */

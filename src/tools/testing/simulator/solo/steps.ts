@@ -14,6 +14,7 @@ export const MAX_SPAN_MS = 4 * 86_400_000;
 export interface SoloStep {
   /**
    * One instance takes all steps, and another only the commands. A restore replaces the first from its own snapshot.
+   * Only a machine that is durable or has `beginRestore` is restored over an earlier state.
    */
   readonly kind: "command" | "query" | "restore" | "restore over an earlier state";
   /** The log index of a command. Other steps have one too, and so indexes ascend with gaps. */
