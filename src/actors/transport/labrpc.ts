@@ -1,5 +1,6 @@
 import { invalidOption } from "../../base/invalid-option.ts";
-import { strictOptions, type Warn } from "../../base/option-names.ts";
+import { isObject } from "../../base/is-object.ts";
+import { strictOptions } from "../../base/option-names.ts";
 import { BOOLEAN } from "../../base/option-types.ts";
 import type { Random } from "../../base/random.ts";
 
@@ -52,19 +53,12 @@ export function labrpcFailureMs(random: Random, profile: LabrpcProfile): number 
   return below(profile.longDelays ? 7000 : 100, random);
 }
 
-/** Warns of a boolean or a number in place of a profile. It counts as `{}`, which loses and delays no message. */
-export function warnUnlessProfile(profile: unknown, warn: Warn): void {
-  if (typeof profile !== "boolean" && typeof profile !== "number") return;
-  warn(invalidOption("labrpc", `${EXPECTED} (anything else emulates a reliable network)`, profile));
-}
-
 /**
  * Copies a profile.
- * @throws RaftError `ERR_INVALID_OPTION` for null, a string, a misspelt option or a value that is not a boolean.
+ * @throws RaftError `ERR_INVALID_OPTION` for anything but an object, an unknown option or a value that is not a boolean.
  */
 export function checkLabrpcProfile(profile: LabrpcProfile): LabrpcProfile {
-  if (profile === null || (typeof profile === "string" && profile !== ""))
-    throw invalidOption("labrpc", EXPECTED, profile);
-  PROFILE.check({ ...profile });
+  if (!isObject(profile)) throw invalidOption("labrpc", EXPECTED, profile);
+  PROFILE.check(profile);
   return { ...profile };
 }

@@ -38,7 +38,7 @@ export type LimitOptions = { readonly [Name in keyof Limits]?: Limits[Name] | un
 /** Fills in the defaults. @throws RaftError `ERR_INVALID_OPTION` when a limit is not a number or is too small. */
 export function limitsOf(options: LimitOptions = {}): Limits {
   const limit = (name: keyof Limits, fallback: number, least = 0): number => {
-    const value = options[name] ?? fallback;
+    const { [name]: value = fallback } = options;
     if (typeof value === "number" && value >= least) return value;
     const shown = typeof value === "string" ? JSON.stringify(value) : String(value);
     throw new RaftError("ERR_INVALID_OPTION", `limits.${name} is ${shown}: expected a number of at least ${least}`);

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import {
   backup,
   enqueue,
@@ -74,14 +74,11 @@ class Single {
   run() {}
 }
 
-/** The functions that refuse every unknown name, and those that warn. */
-type Calls = Record<"strict" | "lenient", Record<string, (options: never) => unknown>>;
+type Calls = Record<string, (options: never) => unknown>;
 
 const folder = mkdtempSync(join(tmpdir(), "flotilla-options-"));
 const running: { stop(): Promise<void> }[] = [];
-const logged: string[] = [];
-const logger = { debug() {}, info() {}, warn: (line: string) => void logged.push(line), error() {} };
-const emitted = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+const logger = { debug() {}, info() {}, warn() {}, error() {} };
 let calls: Calls;
 let hosts: readonly string[];
 
@@ -103,155 +100,152 @@ beforeAll(async () => {
   const target = join(folder, "target");
   const hold = await cluster.faults.hold({ type: "TimeoutNow" });
   calls = {
-    strict: {
-      "Supervisor.start(options)": (options) => Supervisor.start(options),
-      "Supervisor.transferLeadership(options)": (options) => cluster.transferLeadership(undefined, options),
-      "Supervisor.addPeer(peer)": (options) => cluster.addPeer(options),
-      "Supervisor.addPeer(options)": (options) => cluster.addPeer({}, options),
-      "Supervisor.promotePeer(options)": (options) => cluster.promotePeer("p1", options),
-      "Supervisor.removePeer(options)": (options) => cluster.removePeer("p1", options),
-      "Supervisor.replacePeer(peer)": (options) => cluster.replacePeer("p1", options),
-      "Supervisor.replacePeer(options)": (options) => cluster.replacePeer("p1", {}, options),
-      "Supervisor.resize(options)": (options) => cluster.resize(1, options),
-      "Supervisor.snapshot(options)": (options) => cluster.snapshot(options),
-      "TestClusterOf.snapshot(options)": (options) => simulated.snapshot(options),
-      "TestClusterOf.health(options)": (options) => simulated.health(options),
-      "Supervisor.health(options)": (options) => cluster.health(options),
-      "SharedCluster.health(options)": (options) => shared.health(options),
-      "Supervisor.archived(options)": (options) => cluster.archived(options),
-      "SharedEngine.archived(options)": (options) => shared.archived(options),
-      "ObjectHandle.archived(options)": (options) => app.archived(options),
-      "Supervisor.purge(options)": (options) => cluster.purge(options),
-      "ObjectHandle.purge(options)": (options) => app.purge(options),
-      "ObjectHandle.purgeScope(options)": (options) => app.purgeScope(options),
-      "Faults.link(rule)": (options) => cluster.faults.link("p1", "p2", options),
-      "Faults.all(rule)": (options) => cluster.faults.all(options),
-      "Faults.client(reach)": (options) => cluster.faults.client("a", options),
-      "Faults.labrpc(profile)": (options) => cluster.faults.labrpc(options),
-      "ScriptedFaults.hold(match)": (options) => cluster.faults.hold(options),
-      "ScriptedFaults.disk(fault)": (options) => cluster.faults.disk("p1", options),
-      "ScriptedFaults.clock(fault)": (options) => cluster.faults.clock(options),
-      "Hold.next(options)": (options) => hold.next(options),
-      "open(options)": (options) => open({ Account }, options),
-      "replicate(options)": (options) => replicate(Single, options),
-      "openInMemory(all)": (options) => testing.openInMemory({ Account }, options),
-      "ClassObjects.get(options)": (options) => app.Account.get("a", options),
-      "ClassObjects.list(options)": (options) => app.Account.list(options),
-      "ClassObjects.find(options)": (options) => app.Account.find("byName", options),
-      "ClassObjects.findAll(options)": (options) => app.Account.findAll("byName", options).next(),
-      "ClassObjects.count(options)": (options) => app.Account.count("byName", options),
-      "ClassObjects.sum(options)": (options) => app.Account.sum("byName", "balance", options),
-      "ClassObjects.groups(options)": (options) => app.Account.groups("byName", options),
-      "find(options)": (options) => app.Account.get("a").find(options),
-      "ClassObjects.waitForIndex(options)": (options) => app.Account.waitForIndex("byName", options),
-      "ClassObjects.migrateAll(options)": (options) => app.Account.migrateAll(options),
-      "ClassObjects.erase(options)": (options) => app.Account.erase("a", options),
-      "ClassObjects.history(options)": (options) => app.Account.history("a", options),
-      "ClassObjects.changes(options)": (options) => app.Account.changes(options),
-      "ClassObjects.dropHistory(options)": (options) => app.Account.dropHistory(options),
-      "ClassObjects.pendingMigration(options)": (options) => app.Account.pendingMigration("a", options),
-      "ClassObjects.lastPosition(options)": (options) => app.Account.lastPosition(options),
-      "ObjectHandle.activity(options)": (options) => app.activity(options),
-      "ObjectHandle.recentCalls(options)": (options) => app.recentCalls("Account.add", options),
-      "ObjectHandle.enqueue(options)": (options) => app.enqueue("mail", 1, options),
-      "ObjectHandle.work(options)": (options) => app.work("mail", () => {}, options),
-      "ObjectHandle.listTasks(filter)": (options) => app.listTasks(options).next(),
-      "ObjectHandle.scanTasks(filter)": (options) => app.scanTasks(options),
-      "ObjectHandle.scanTasks(options)": (options) => app.scanTasks({ state: "failed" }, options),
-      "ObjectHandle.countTasks(filter)": (options) => app.countTasks(options),
-      "ObjectHandle.countTasks(options)": (options) => app.countTasks({ state: "failed" }, options),
-      "ObjectHandle.retryTasks(filter)": (options) => app.retryTasks(options),
-      "ObjectHandle.retryTasks(options)": (options) => app.retryTasks({ state: "failed" }, options),
-      "ObjectHandle.cancelTasks(filter)": (options) => app.cancelTasks(options),
-      "ObjectHandle.cancelTasks(options)": (options) => app.cancelTasks({ state: "failed" }, options),
-      "ObjectHandle.listTimers(filter)": (options) => app.listTimers(options).next(),
-      "ObjectHandle.scanTimers(filter)": (options) => app.scanTimers(options),
-      "ObjectHandle.scanTimers(options)": (options) => app.scanTimers({ state: "failed" }, options),
-      "ObjectHandle.countTimers(filter)": (options) => app.countTimers(options),
-      "ObjectHandle.countTimers(options)": (options) => app.countTimers({ state: "failed" }, options),
-      "ObjectHandle.retryTimers(filter)": (options) => app.retryTimers(options),
-      "ObjectHandle.retryTimers(options)": (options) => app.retryTimers({ state: "failed" }, options),
-      "ObjectHandle.cancelTimers(filter)": (options) => app.cancelTimers(options),
-      "ObjectHandle.cancelTimers(options)": (options) => app.cancelTimers({ state: "failed" }, options),
-      "ObjectHandle.queues(options)": (options) => app.queues(options),
-      "ObjectHandle.health(options)": (options) => app.health(options),
-      "ObjectHandle.consumers(options)": (options) => app.consumers(options),
-      "ObjectHandle.pauseQueue(options)": (options) => app.pauseQueue("mail", options),
-      "ObjectHandle.resumeQueue(options)": (options) => app.resumeQueue("mail", options),
-      "ClassObjects.fields(options)": (options) => app.Account.fields("a", options),
-      "ClassObjects.patch(options)": (options) => app.Account.patch("a", [], options),
-      "dashboard(options)": (options) => dashboard(app, options),
-      "Dashboard.listen(options)": (options) => dashboard(app).listen(options),
-      "enqueue(options)": (options) => app.Account.get("a").enqueue(options),
-      "schedule(when)": (options) => app.Account.get("a").schedule(Object.assign({ in: 1 }, options)),
-      "startEtcd(options)": (options) => startEtcd(options),
-      "Host.start(options)": (options) => Host.start(options),
-      "Host.health(options)": (options) => host.health(options),
-      "moveFromEtcd(etcd)": (options) => moveFromEtcd(options, target),
-      "moveToEtcd(etcd)": (options) => moveToEtcd(cluster.directory, options),
-      "spawnCluster(options)": (options) => testing.spawnCluster(options),
-      "simulateCluster(options)": (options) => testing.simulateCluster(options),
-      "BaseEngine.watch(options)": (options) => host.watch(1, options),
-      "BaseEngine.alarm(options)": (options) => shared.alarm(1, 1, options),
-      "TestClusterOf.watch(options)": (options) => simulated.watch(1, options),
-      "TestClusterOf.alarm(options)": (options) => simulated.alarm(1, 1, options),
-    },
-    lenient: {
-      "toPrometheus(options)": (options) => toPrometheus([], options),
-      "BaseEngine.propose(options)": (options) => host.propose(1, options),
-      "BaseEngine.query(options)": (options) => shared.query(1, options),
-      "BaseEngine.session(options)": (options) => cluster.session(options),
-      "BaseEngine.events(options)": (options) => host.events(options),
-      "Supervisor.propose(options)": (options) => cluster.propose(1, options),
-      "Supervisor.leader(options)": (options) => cluster.leader(options),
-      "Supervisor.backup(options)": (options) => cluster.backup(target, options),
-      "Peer.propose(options)": (options) => peer.propose(1, options),
-      "Peer.query(options)": (options) => peer.query(1, options),
-      "Session.propose(options)": (options) => session.propose(1, options),
-      "Session.query(options)": (options) => session.query(1, options),
-      "Session.read(options)": (options) => session.read(1, options),
-      "backup(options)": (options) => backup(cluster.directory, target, options),
-      "restore(options)": (options) => restore(target, target, options),
-      "KeyValueMap(options)": (options) => new KeyValueMap(options),
-      "ClassObjects.exists(options)": (options) => app.Account.exists("a", options),
-      "ClassObjects.delete(options)": (options) => app.Account.delete("a", options),
-      "ClassObjects.events(options)": (options) => app.Account.events("a", options),
-      "AllObjects.events(options)": (options) => app.events(options),
-      "ObjectHandle.consume(options)": (options) => app.consume("a", () => {}, options),
-      "ReplicatedObject.with(options)": (options) => one.with(options),
-      "ReplicatedObject.events(options)": (options) => one.events(options).next(),
-      "Raft(options)": (options) => new Raft(options, UNUSED, UNUSED, 0),
-      "LmdbStore.open(options)": (options) => LmdbStore.open(options),
-      "MemoryStore.open(options)": (options) => MemoryStore.open(options),
-      "KvClient(options)": (options) => new KvClient(cluster, options),
-      "KvClient.get(options)": (options) => kv.get("a", options),
-      "KvClient.put(options)": (options) => kv.put("a", 1, options),
-      "KvClient.append(options)": (options) => kv.append("a", "b", options),
-      "KvClient.delete(options)": (options) => kv.delete("a", options),
-      "KvClient.cas(options)": (options) => kv.cas("a", 1, 2, options),
-      "KvClient.txn(options)": (options) => kv.txn([], options),
-      "KvClient.scan(range)": (options) => kv.scan(options).next(),
-      "KvClient.scan(options)": (options) => kv.scan({}, options).next(),
-      "KvClient.watch(options)": (options) => kv.watch(options),
-      "serveEtcd(options)": (options) => serveEtcd(etcd.supervisor, options),
-      "moveFromEtcd(options)": (options) => moveFromEtcd(UNUSED, target, options),
-      "moveToEtcd(options)": (options) => moveToEtcd(cluster.directory, UNUSED, options),
-      "openPage(options)": (options) => openPage(cluster, options),
-      "RecordedRaft(options)": (options) => new testing.RecordedRaft(options, UNUSED, UNUSED, UNUSED, UNUSED),
-      "RecordedRaft(targets)": (options) => new testing.RecordedRaft(RAFT, UNUSED, UNUSED, UNUSED, options),
-      "TestClusterOf.propose(options)": (options) => simulated.propose(1, options),
-      "TestClusterOf.query(options)": (options) => simulated.query(1, options),
-      "TestClusterOf.session(options)": (options) => simulated.session(options),
-      "TestClusterOf.one(options)": (options) => simulated.one(1, 1, options),
-      "TestClusterOf.events(options)": (options) => simulated.events(options),
-      "TestClusterOf.leader(options)": (options) => simulated.leader(options),
-      "LabHelpers.one(options)": (options) => cluster.one(1, 1, options),
-      "checkLinearizable(options)": (options) => testing.checkLinearizable([], UNUSED, options),
-      "drawNemesis(options)": (options) => testing.drawNemesis(options),
-      "runNemesis(options)": (options) => testing.runNemesis(cluster, [], options),
-      "drawFailure(options)": (options) => testing.drawFailure(UNUSED, options),
-      "simulate(options)": (options) => testing.simulate(options),
-    },
+    "Supervisor.start(options)": (options) => Supervisor.start(options),
+    "Supervisor.transferLeadership(options)": (options) => cluster.transferLeadership(undefined, options),
+    "Supervisor.addPeer(peer)": (options) => cluster.addPeer(options),
+    "Supervisor.addPeer(options)": (options) => cluster.addPeer({}, options),
+    "Supervisor.promotePeer(options)": (options) => cluster.promotePeer("p1", options),
+    "Supervisor.removePeer(options)": (options) => cluster.removePeer("p1", options),
+    "Supervisor.replacePeer(peer)": (options) => cluster.replacePeer("p1", options),
+    "Supervisor.replacePeer(options)": (options) => cluster.replacePeer("p1", {}, options),
+    "Supervisor.resize(options)": (options) => cluster.resize(1, options),
+    "Supervisor.snapshot(options)": (options) => cluster.snapshot(options),
+    "TestClusterOf.snapshot(options)": (options) => simulated.snapshot(options),
+    "TestClusterOf.health(options)": (options) => simulated.health(options),
+    "Supervisor.health(options)": (options) => cluster.health(options),
+    "SharedCluster.health(options)": (options) => shared.health(options),
+    "Supervisor.archived(options)": (options) => cluster.archived(options),
+    "SharedEngine.archived(options)": (options) => shared.archived(options),
+    "ObjectHandle.archived(options)": (options) => app.archived(options),
+    "Supervisor.purge(options)": (options) => cluster.purge(options),
+    "ObjectHandle.purge(options)": (options) => app.purge(options),
+    "ObjectHandle.purgeScope(options)": (options) => app.purgeScope(options),
+    "Faults.link(rule)": (options) => cluster.faults.link("p1", "p2", options),
+    "Faults.all(rule)": (options) => cluster.faults.all(options),
+    "Faults.client(reach)": (options) => cluster.faults.client("a", options),
+    "Faults.labrpc(profile)": (options) => cluster.faults.labrpc(options),
+    "ScriptedFaults.hold(match)": (options) => cluster.faults.hold(options),
+    "ScriptedFaults.disk(fault)": (options) => cluster.faults.disk("p1", options),
+    "ScriptedFaults.clock(fault)": (options) => cluster.faults.clock(options),
+    "Hold.next(options)": (options) => hold.next(options),
+    "open(options)": (options) => open({ Account }, options),
+    "replicate(options)": (options) => replicate(Single, options),
+    "openInMemory(all)": (options) => testing.openInMemory({ Account }, options),
+    "ClassObjects.get(options)": (options) => app.Account.get("a", options),
+    "ClassObjects.list(options)": (options) => app.Account.list(options),
+    "ClassObjects.find(options)": (options) => app.Account.find("byName", options),
+    "ClassObjects.findAll(options)": (options) => app.Account.findAll("byName", options).next(),
+    "ClassObjects.count(options)": (options) => app.Account.count("byName", options),
+    "ClassObjects.sum(options)": (options) => app.Account.sum("byName", "balance", options),
+    "ClassObjects.groups(options)": (options) => app.Account.groups("byName", options),
+    "find(options)": (options) => app.Account.get("a").find(options),
+    "ClassObjects.waitForIndex(options)": (options) => app.Account.waitForIndex("byName", options),
+    "ClassObjects.migrateAll(options)": (options) => app.Account.migrateAll(options),
+    "ClassObjects.erase(options)": (options) => app.Account.erase("a", options),
+    "ClassObjects.history(options)": (options) => app.Account.history("a", options),
+    "ClassObjects.changes(options)": (options) => app.Account.changes(options),
+    "ClassObjects.dropHistory(options)": (options) => app.Account.dropHistory(options),
+    "ClassObjects.pendingMigration(options)": (options) => app.Account.pendingMigration("a", options),
+    "ClassObjects.lastPosition(options)": (options) => app.Account.lastPosition(options),
+    "ObjectHandle.activity(options)": (options) => app.activity(options),
+    "ObjectHandle.recentCalls(options)": (options) => app.recentCalls("Account.add", options),
+    "ObjectHandle.enqueue(options)": (options) => app.enqueue("mail", 1, options),
+    "ObjectHandle.work(options)": (options) => app.work("mail", () => {}, options),
+    "ObjectHandle.listTasks(filter)": (options) => app.listTasks(options).next(),
+    "ObjectHandle.scanTasks(filter)": (options) => app.scanTasks(options),
+    "ObjectHandle.scanTasks(options)": (options) => app.scanTasks({ state: "failed" }, options),
+    "ObjectHandle.countTasks(filter)": (options) => app.countTasks(options),
+    "ObjectHandle.countTasks(options)": (options) => app.countTasks({ state: "failed" }, options),
+    "ObjectHandle.retryTasks(filter)": (options) => app.retryTasks(options),
+    "ObjectHandle.retryTasks(options)": (options) => app.retryTasks({ state: "failed" }, options),
+    "ObjectHandle.cancelTasks(filter)": (options) => app.cancelTasks(options),
+    "ObjectHandle.cancelTasks(options)": (options) => app.cancelTasks({ state: "failed" }, options),
+    "ObjectHandle.listTimers(filter)": (options) => app.listTimers(options).next(),
+    "ObjectHandle.scanTimers(filter)": (options) => app.scanTimers(options),
+    "ObjectHandle.scanTimers(options)": (options) => app.scanTimers({ state: "failed" }, options),
+    "ObjectHandle.countTimers(filter)": (options) => app.countTimers(options),
+    "ObjectHandle.countTimers(options)": (options) => app.countTimers({ state: "failed" }, options),
+    "ObjectHandle.retryTimers(filter)": (options) => app.retryTimers(options),
+    "ObjectHandle.retryTimers(options)": (options) => app.retryTimers({ state: "failed" }, options),
+    "ObjectHandle.cancelTimers(filter)": (options) => app.cancelTimers(options),
+    "ObjectHandle.cancelTimers(options)": (options) => app.cancelTimers({ state: "failed" }, options),
+    "ObjectHandle.queues(options)": (options) => app.queues(options),
+    "ObjectHandle.health(options)": (options) => app.health(options),
+    "ObjectHandle.consumers(options)": (options) => app.consumers(options),
+    "ObjectHandle.pauseQueue(options)": (options) => app.pauseQueue("mail", options),
+    "ObjectHandle.resumeQueue(options)": (options) => app.resumeQueue("mail", options),
+    "ClassObjects.fields(options)": (options) => app.Account.fields("a", options),
+    "ClassObjects.patch(options)": (options) => app.Account.patch("a", [], options),
+    "dashboard(options)": (options) => dashboard(app, options),
+    "Dashboard.listen(options)": (options) => dashboard(app).listen(options),
+    "enqueue(options)": (options) => app.Account.get("a").enqueue(options),
+    "schedule(when)": (options) => app.Account.get("a").schedule(Object.assign({ in: 1 }, options)),
+    "startEtcd(options)": (options) => startEtcd(options),
+    "Host.start(options)": (options) => Host.start(options),
+    "Host.health(options)": (options) => host.health(options),
+    "moveFromEtcd(etcd)": (options) => moveFromEtcd(options, target),
+    "moveToEtcd(etcd)": (options) => moveToEtcd(cluster.directory, options),
+    "spawnCluster(options)": (options) => testing.spawnCluster(options),
+    "simulateCluster(options)": (options) => testing.simulateCluster(options),
+    "BaseEngine.watch(options)": (options) => host.watch(1, options),
+    "BaseEngine.alarm(options)": (options) => shared.alarm(1, 1, options),
+    "TestClusterOf.watch(options)": (options) => simulated.watch(1, options),
+    "TestClusterOf.alarm(options)": (options) => simulated.alarm(1, 1, options),
+    "toPrometheus(options)": (options) => toPrometheus([], options),
+    "BaseEngine.propose(options)": (options) => host.propose(1, options),
+    "BaseEngine.query(options)": (options) => shared.query(1, options),
+    "BaseEngine.session(options)": (options) => cluster.session(options),
+    "BaseEngine.events(options)": (options) => host.events(options),
+    "Supervisor.propose(options)": (options) => cluster.propose(1, options),
+    "Supervisor.leader(options)": (options) => cluster.leader(options),
+    "Supervisor.backup(options)": (options) => cluster.backup(target, options),
+    "Peer.propose(options)": (options) => peer.propose(1, options),
+    "Peer.query(options)": (options) => peer.query(1, options),
+    "Session.propose(options)": (options) => session.propose(1, options),
+    "Session.query(options)": (options) => session.query(1, options),
+    "Session.read(options)": (options) => session.read(1, options),
+    "backup(options)": (options) => backup(cluster.directory, target, options),
+    "restore(options)": (options) => restore(target, target, options),
+    "KeyValueMap(options)": (options) => new KeyValueMap(options),
+    "ClassObjects.exists(options)": (options) => app.Account.exists("a", options),
+    "ClassObjects.delete(options)": (options) => app.Account.delete("a", options),
+    "ClassObjects.events(options)": (options) => app.Account.events("a", options),
+    "AllObjects.events(options)": (options) => app.events(options),
+    "ObjectHandle.consume(options)": (options) => app.consume("a", () => {}, options),
+    "ReplicatedObject.with(options)": (options) => one.with(options),
+    "ReplicatedObject.events(options)": (options) => one.events(options).next(),
+    "Raft(options)": (options) => new Raft(options, UNUSED, UNUSED, 0),
+    "LmdbStore.open(options)": (options) => LmdbStore.open(options),
+    "MemoryStore.open(options)": (options) => MemoryStore.open(options),
+    "KvClient(options)": (options) => new KvClient(cluster, options),
+    "KvClient.get(options)": (options) => kv.get("a", options),
+    "KvClient.put(options)": (options) => kv.put("a", 1, options),
+    "KvClient.append(options)": (options) => kv.append("a", "b", options),
+    "KvClient.delete(options)": (options) => kv.delete("a", options),
+    "KvClient.cas(options)": (options) => kv.cas("a", 1, 2, options),
+    "KvClient.txn(options)": (options) => kv.txn([], options),
+    "KvClient.scan(range)": (options) => kv.scan(options).next(),
+    "KvClient.scan(options)": (options) => kv.scan({}, options).next(),
+    "KvClient.watch(options)": (options) => kv.watch(options),
+    "Etcd.leader(options)": (options) => etcd.leader(options),
+    "serveEtcd(options)": (options) => serveEtcd(etcd.supervisor, options),
+    "moveFromEtcd(options)": (options) => moveFromEtcd(UNUSED, target, options),
+    "moveToEtcd(options)": (options) => moveToEtcd(cluster.directory, UNUSED, options),
+    "openPage(options)": (options) => openPage(cluster, options),
+    "RecordedRaft(options)": (options) => new testing.RecordedRaft(options, UNUSED, UNUSED, UNUSED, UNUSED),
+    "RecordedRaft(targets)": (options) => new testing.RecordedRaft(RAFT, UNUSED, UNUSED, UNUSED, options),
+    "TestClusterOf.propose(options)": (options) => simulated.propose(1, options),
+    "TestClusterOf.query(options)": (options) => simulated.query(1, options),
+    "TestClusterOf.session(options)": (options) => simulated.session(options),
+    "TestClusterOf.one(options)": (options) => simulated.one(1, 1, options),
+    "TestClusterOf.events(options)": (options) => simulated.events(options),
+    "TestClusterOf.leader(options)": (options) => simulated.leader(options),
+    "LabHelpers.one(options)": (options) => cluster.one(1, 1, options),
+    "checkLinearizable(options)": (options) => testing.checkLinearizable([], UNUSED, options),
+    "drawNemesis(options)": (options) => testing.drawNemesis(options),
+    "runNemesis(options)": (options) => testing.runNemesis(cluster, [], options),
+    "drawFailure(options)": (options) => testing.drawFailure(UNUSED, options),
+    "simulate(options)": (options) => testing.simulate(options),
   };
   // `Faults.link` needs two peers.
   await cluster.addPeer({ learner: true });
@@ -259,13 +253,12 @@ beforeAll(async () => {
 
 afterAll(async () => {
   for (const one of running) await one.stop();
-  emitted.mockRestore();
   rmSync(folder, { recursive: true, force: true });
 });
 
 /** Calls the function with these options at their path. @returns the message with which it refuses them. */
 async function refusalOf({ parameter, path }: DeclaredOptions, options: object): Promise<string> {
-  const call = calls.strict[parameter] ?? calls.lenient[parameter];
+  const call = calls[parameter];
   const nested = path.reduceRight((inner, name) => ({ [name]: inner }), options);
   const error = await (async () => call?.(withHosts(parameter, nested) as never))().then(
     () => undefined,
@@ -281,14 +274,10 @@ function withHosts(parameter: string, options: { readonly etcd?: object }): obje
   return options.etcd === undefined ? options : { ...options, etcd: { ...options.etcd, hosts } };
 }
 
-function isStrict({ parameter, path }: DeclaredOptions): boolean {
-  return parameter in calls.strict && path[0] !== "limits" && path[0] !== "keepHistory";
-}
-
 const cases = declared.map((one) => [[one.parameter, ...one.path].join("."), one] as const);
 
 test("every public function with options is called here", () => {
-  const called = Object.keys({ ...calls.strict, ...calls.lenient });
+  const called = Object.keys(calls);
   expect(called.sort()).toEqual([...new Set(declared.map(({ parameter }) => parameter))].sort());
 });
 
@@ -299,40 +288,6 @@ test.each(cases)("%s refuses a misspelling of each option, and suggests it", asy
   }
 });
 
-// Below, a misspelling follows the name under test, so that the call never has an effect.
-
-test.each(cases)("%s refuses another unknown name, or warns once", async (title, one) => {
-  const unknown = `unknown${cases.findIndex(([other]) => other === title)}`;
-  const options = { [unknown]: 1, [one.names[0]?.toUpperCase() ?? ""]: 1 };
-  const messages = [await refusalOf(one, options), await refusalOf(one, options)];
-  const isAbout = (message: unknown) => String(message).includes(`${unknown}: no such option`);
-  // A refusal within a method fails the call, and that failure is logged.
-  const lines = logged.filter((line) => !/a call of \S+ has failed/.test(line));
-  const warnings = [...lines, ...emitted.mock.calls.map(([message]) => message)].filter(isAbout);
-  expect(messages.map(isAbout)).toEqual([isStrict(one), isStrict(one)]);
-  expect(warnings).toHaveLength(isStrict(one) || title === "Raft(options)" ? 0 : 1);
-});
-
-/** Names that are mistakes in these functions, although an unrelated function has such an option. */
-const MISTAKES = [
-  /\.(propose|query|session)\(options\): clients$/,
-  /^drawNemesis\(options\): client$/,
-  /Objects?\.events\(options\): from$/,
-  /Raft\(options\): in$/,
-  /^LmdbStore\.open\(options\): rate$/,
-  /^KvClient\.scan\(range\): limits$/,
-  /^serveEtcd\(options\): (limit|hosts)$/,
-];
-
-test("an option of a related function is not taken for a misspelling", async () => {
-  const everyName = new Set(declared.flatMap(({ names }) => names));
-  const refused = new Set<string>();
-  for (const [title, one] of cases.filter(([, one]) => !isStrict(one))) {
-    const last = one.names[0]?.toUpperCase() ?? "";
-    for (const name of [...everyName].filter((name) => !one.names.includes(name))) {
-      const message = await refusalOf(one, { [name]: 1, [last]: 1 });
-      if (message.includes(`${name}: no such option`)) refused.add(`${title}: ${name}`);
-    }
-  }
-  expect([...refused].filter((one) => !MISTAKES.some((mistake) => mistake.test(one)))).toEqual([]);
+test.each(cases)("%s refuses another name, even if its value is undefined", async (_title, one) => {
+  for (const zebra of [1, undefined]) expect(await refusalOf(one, { zebra })).toContain("zebra: no such option");
 });

@@ -38,12 +38,8 @@ test.each(["from", "since"])("events refuses %s", async (name) => {
   expect(() => app.Account.events("a", { [name]: 0 })).toThrow(message);
 });
 
-test("a call with a shared object of options takes effect, and the logger is warned once", async () => {
-  const warnings: string[] = [];
-  const logger = { debug() {}, info() {}, warn: (line: string) => void warnings.push(line), error() {} };
-  await using app = await openInMemory({ Account }, { logger });
+test("an option of a related method is refused", async () => {
+  await using app = await openInMemory({ Account });
   const shared = { timeoutMs: 60_000, idempotencyKey: "k" };
-  await app.Account.get("a", shared).charge();
-  expect([await app.Account.exists("a", shared), await app.Account.exists("b", shared)]).toEqual([true, false]);
-  expect(warnings).toEqual([expect.stringContaining("exists: idempotencyKey: no such option, so it has no effect")]);
+  await expect(app.Account.exists("a", shared)).rejects.toThrow("exists: idempotencyKey: no such option");
 });

@@ -1,12 +1,13 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { KvClient } from "../../../src/cluster/kv/client.ts";
-import { backup, invertChanges, restore, Supervisor } from "../../../src/index.ts";
+import { backup, invertChanges, open, replicate, restore, Supervisor } from "../../../src/index.ts";
+import { startEtcd } from "../../../src/services/etcd/index.ts";
 import { openInMemory } from "../../../src/tools/testing/index.ts";
 
-// The ordinary mistakes of a JavaScript caller. Each is refused or gets a warning, in words that name it.
+// The ordinary mistakes of a JavaScript caller. Each is refused in words that name it.
 
 class Item {
   static indexes = { byCount: ["count"] } as const;
@@ -17,10 +18,7 @@ class Item {
 }
 
 const slip = (value: unknown) => value as never;
-const warn = vi.fn();
-const logger = { debug() {}, info() {}, warn, error() {} };
-const warnings = () => warn.mock.calls.flat().filter((one) => typeof one === "string" && one.includes("expected"));
-const openItems = () => openInMemory({ Item }, { logger });
+const openItems = () => openInMemory({ Item });
 const controller = new AbortController();
 let folder: string;
 let cluster: Supervisor;
@@ -29,22 +27,24 @@ let app: Awaited<ReturnType<typeof openItems>>;
 
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), "slips-"));
-  cluster = await Supervisor.start({ peers: 1, logger });
+  cluster = await Supervisor.start({ peers: 1 });
   kv = new KvClient(cluster);
   app = await openItems();
   await kv.put("k", 0);
 });
-beforeEach(() => void warn.mockClear());
 afterAll(async () => {
   await Promise.all([cluster.stop(), app.stop()]);
   rmSync(folder, { recursive: true });
 });
 
-test("an index from map is no slip", async () => {
-  const keys = ["a", "b", "c"];
-  const methods = [kv.get.bind(kv), kv.delete.bind(kv), app.Item.exists.bind(app.Item), app.Item.events.bind(app.Item)];
-  for (const method of methods) await Promise.all(keys.map(slip(method)));
-  expect(warnings()).toEqual([]);
+test("the index that map passes is refused like any other number", async () => {
+  const methods = [kv.get.bind(kv), kv.delete.bind(kv), app.Item.exists.bind(app.Item)];
+  for (const method of methods) await expect(["k"].map(slip(method))[0]).rejects.toThrow("expected an object, got 0");
+  expect(await kv.get("k")).toMatchObject({ value: 0 });
+});
+
+test("an option that is undefined has its default", async () => {
+  expect(await kv.get("k", slip({ timeoutMs: undefined, signal: undefined }))).toMatchObject({ value: 0 });
 });
 
 test.each<[string, () => unknown]>([
@@ -73,6 +73,29 @@ test.each<[string, () => unknown]>([
   ["timer: expected { class, id, key }", () => app.cancelTimer(slip("key"))],
   ["timer: expected { class, id, key }", () => app.retryTimer(slip(undefined))],
   ["invertChanges: changes: expected an array", () => invertChanges(slip({ changes: [] }))],
+  ["put: options: expected an object, got 0: write { version: 0 }", () => kv.put("k", 1, slip(0))],
+  ["delete: options: expected an object, got true", () => kv.delete("other", slip(true))],
+  ["write { version: 1 }", () => kv.delete("k", slip(1))],
+  ["write { after: 0 }", () => app.Item.events("a", slip(0))],
+  ["get: options: expected an object, got 5000", () => kv.get("k", slip(5_000))],
+  [
+    "append: options: expected an object, got [AbortSignal]: write { signal }",
+    () => kv.append("t", "x", slip(controller.signal)),
+  ],
+  ["backup: options: expected an object, got true", () => cluster.backup(join(folder, "new"), slip(true))],
+  ["leader: signal: expected", () => cluster.leader(slip({ signal: controller }))],
+  ["queues: signal: expected", () => app.queues(slip({ signal: controller }))],
+  ["count: consistency: expected", () => app.Item.count("byCount", slip({ consistency: null }))],
+  ["put: ttlMs: no such option", () => kv.put("k", 1, slip({ ttlMs: 100 }))],
+  ['write { prefix: "cart/" }', () => kv.scan(slip("cart/")).next()],
+  ["propose: signal: expected an AbortSignal, got null", () => cluster.propose(1, slip({ signal: null }))],
+  ["leader: timeoutMs: expected", () => cluster.leader(slip({ timeoutMs: "5" }))],
+  ["machine: no such option", () => open({ Item }, slip({ machine: "./machine.js" }))],
+  ["machine: no such option", () => replicate(class {}, slip({ machine: "./machine.js" }))],
+  ["maxCommandBytes: no such option", () => startEtcd(slip({ maxCommandBytes: 1 << 20 }))],
+  ["limits.maxTxnOps is null", () => startEtcd(slip({ limits: { maxTxnOps: null } }))],
+  ["port: expected", () => startEtcd(slip({ port: "0" }))],
+  ["tls: expected", () => startEtcd(slip({ tls: false }))],
 ])("refuses with: %s", async (text, call) => {
   await expect(async () => call()).rejects.toMatchObject({
     code: "ERR_INVALID_OPTION",
@@ -80,33 +103,14 @@ test.each<[string, () => unknown]>([
   });
 });
 
-test.each<[string, () => unknown]>([
-  ["put: options: expected an object, got 0, so it has no effect: write { version: 0 }", () => kv.put("k", 1, slip(0))],
-  ["delete: options: expected an object, got true", () => kv.delete("other", slip(true))],
-  ["write { version: 1 }", () => kv.delete("k", slip(1))],
-  ["write { after: 0 }", () => app.Item.events("a", slip(0))],
-  ["get: options: expected an object, got 5000", () => kv.get("k", slip(5_000))],
-  ["append: options: expected an object, got [AbortSignal]", () => kv.append("t", "x", slip(controller.signal))],
-  ["backup: options: expected an object, got true", () => cluster.backup(join(folder, "new"), slip(true))],
-  ["leader: signal: expected", () => cluster.leader(slip({ signal: controller }))],
-  ["queues: signal: expected", () => app.queues(slip({ signal: controller }))],
-  ["count: consistency: expected", () => app.Item.count("byCount", slip({ consistency: null }))],
-])("works, and warns with: %s", async (text, call) => {
-  await call();
-  expect(warnings()).toEqual([expect.stringContaining(text)]);
-});
-
 test("a promise in place of a peer is named", async () => {
   await expect(cluster.faults.isolate(slip(cluster.leader()))).rejects.toThrow("await it");
 });
 
-test("overwrite as text means what it says", async () => {
+test("overwrite as text is refused, and the file stays", async () => {
   const file = join(folder, "monday");
   writeFileSync(file, "earlier");
-  for (const overwrite of ["false", "False ", "0", "no", "off"])
-    await expect(cluster.backup(file, slip({ overwrite }))).rejects.toThrow("overwrite: true");
+  for (const overwrite of ["false", "true"])
+    await expect(cluster.backup(file, slip({ overwrite }))).rejects.toThrow("overwrite: expected true or false");
   expect(readFileSync(file, "utf8")).toBe("earlier");
-  await cluster.backup(file, slip({ overwrite: "true" }));
-  expect(readFileSync(file, "utf8")).not.toBe("earlier");
-  expect(warnings()).toEqual([expect.stringContaining("overwrite: expected true or false, got 'false'")]);
 });

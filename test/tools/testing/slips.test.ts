@@ -1,7 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { KvClient } from "../../../src/kv.ts";
 import { Raft } from "../../../src/raft/index.ts";
-import { resolveOptions } from "../../../src/raft/options.ts";
 import { LmdbStore, MemoryDisk, MemoryStore, noGate } from "../../../src/storage/index.ts";
 import * as testing from "../../../src/tools/testing/index.ts";
 
@@ -57,18 +56,13 @@ test.each<[string, () => unknown]>([
   ["explainRejection: expected", () => call(testing.explainRejection, { accepted: true })],
   ["Raft: maxInflightMessages: expected", () => raft({ maxInflightMessages: 0 })],
   ["Raft: cacheBytes: expected", () => raft({ cacheBytes: "1 MB" })],
-  ["Raft: leaseMs: expected", () => raft({ leaseMs: "100", electionMs: ["50", "100"] })],
+  ["Raft: leaseMs: expected", () => raft({ leaseMs: 100 })],
   ["Raft: now: expected", () => raft({}, Number.NaN)],
   ["Raft: stored: expected", () => new Raft(RAFT, memory() as never, memory(), 0)],
   ["MemoryStore.open: disk: expected", () => memory({ disk: MemoryDisk })],
   ["MemoryStore.open: configuration: expected", () => memory({ configuration: ["a"] })],
   ["LmdbStore.open: durability: expected", () => lmdb({ durability: "dik" })],
   ["LmdbStore.open: gate: expected", () => lmdb({ gate: undefined })],
-])("refused: %s", async (message, slip) => {
-  await expect(async () => slip()).rejects.toThrow(message);
-});
-
-test.each<[string, () => unknown]>([
   ["disconnect: expected one peer", () => call(cluster.disconnect, "p1", "p2")],
   ["crash: expected one peer", () => call(cluster.crash, ...cluster.peers)],
   ["isolate: expected one peer", () => call(cluster.faults.isolate, "p1", "p2")],
@@ -77,9 +71,12 @@ test.each<[string, () => unknown]>([
   ["runNemesis: atMs: expected", () => inject({ kind: "heal" }, Number.NaN)],
   ["drawHistory: model: expected", () => call(testing.drawHistory, [], "kv")],
   ["MemoryStore.open: born: expected", () => memory({ born: "false" })],
-])("warned of: %s", async (message, slip) => {
-  await slip();
-  expect(warnings).toEqual([expect.stringContaining(message)]);
+  ["Raft: heartbeatMs: expected", () => raft({ heartbeatMs: "10" })],
+  ["Raft: coldStart: expected", () => raft({ coldStart: "false" })],
+  ["Raft: zebra: no such option", () => raft({ zebra: 1 })],
+  ["simulate: seed: no such option: did you mean seeds?", () => call(testing.simulate, { seed: 1 })],
+])("refused: %s", async (message, slip) => {
+  await expect(async () => slip()).rejects.toThrow(message);
 });
 
 test("the arguments that map and forEach add are no slip", async () => {
@@ -88,11 +85,9 @@ test("the arguments that map and forEach add are no slip", async () => {
   expect([cluster.connected.size, warnings]).toEqual([0, []]);
 });
 
-test("Raft's options as text mean what they say", () => {
-  const text = { heartbeatMs: "10", electionMs: ["50", "100"], probeMs: "900", coldStart: "false" };
-  expect(call(resolveOptions, { ...RAFT, ...text }, 1)).toEqual(
-    resolveOptions({ ...RAFT, probeMs: 900, coldStart: false }, 1),
-  );
+test("a second peer rejects the call, and neither peer is cut off", async () => {
+  await expect(call(cluster.disconnect, "p1", "p2")).rejects.toMatchObject({ code: "ERR_INVALID_OPTION" });
+  expect(cluster.connected.size).toBe(3);
 });
 
 test("a handle stands for its id", async () => {

@@ -131,23 +131,19 @@ test("Two clusters that record into one folder are checked separately, with a wa
   expect(warnings()).toEqual([expect.stringContaining("give each cluster its own folder")]);
 });
 
+test.each(["in virtual time", "on threads"])("labrpc refuses anything but a profile, %s", async (kind) => {
+  await using cluster = await (kind === "on threads" ? spawnCluster({ peers: 1 }) : simulateCluster({ peers: 1 }));
+  await cluster.faults.labrpc({});
+  await cluster.faults.labrpc(undefined);
+  for (const profile of [true, 1, "", null])
+    await expect(cluster.faults.labrpc(profile as never)).rejects.toThrow("labrpc: expected a profile");
+});
+
+test.each([undefined, null, Number.NaN, -1, "5s"])("drawNemesis refuses forMs: %s", (forMs) => {
+  expect(() => drawNemesis({ seed: 1, peers: ["a"], forMs: forMs as never })).toThrow("drawNemesis: forMs: expected");
+});
+
 describe("A call that would test nothing gets a warning", () => {
-  test.each(["in virtual time", "on threads"])("labrpc(true), %s", async (kind) => {
-    const warnings = spyOnWarnings();
-    await using cluster = await (kind === "on threads" ? spawnCluster({ peers: 1 }) : simulateCluster({ peers: 1 }));
-    await cluster.faults.labrpc({});
-    await cluster.faults.labrpc(undefined);
-    await cluster.faults.labrpc(true as never);
-    expect(warnings()).toEqual([expect.stringMatching(/labrpc: expected a profile .* got true/)]);
-    await expect(cluster.faults.labrpc(null as never)).rejects.toMatchObject({ code: "ERR_INVALID_OPTION" });
-  });
-
-  test.each([undefined, null, Number.NaN, -1, "5s"])("drawNemesis with forMs: %s", (forMs) => {
-    const warnings = spyOnWarnings();
-    expect(drawNemesis({ seed: 1, peers: ["a"], forMs: forMs as never })).toEqual([]);
-    expect(warnings()).toEqual([expect.stringContaining("drawNemesis: forMs: expected")]);
-  });
-
   test("checkConformance without records", () => {
     const warnings = spyOnWarnings();
     expect(checkConformance([])).toEqual({ accepted: true, lives: 0, steps: 0 });

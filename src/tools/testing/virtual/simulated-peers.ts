@@ -18,7 +18,6 @@ import { PeerStops } from "../../../actors/supervision/peer-stops.ts";
 import { ClientNetwork } from "../../../actors/transport/client-network.ts";
 import type { FaultCall } from "../../../actors/transport/faults.ts";
 import { FaultTable } from "../../../actors/transport/faults.ts";
-import { warnUnlessProfile } from "../../../actors/transport/labrpc.ts";
 import { type Counters, Network } from "../../../actors/transport/network.ts";
 import { firstRoster } from "../../../actors/transport/roster.ts";
 import type { Packet } from "../../../actors/transport/wire.ts";
@@ -232,10 +231,7 @@ export class SimulatedPeers implements Backend, PeerBackend {
         this.client.injectFaults(this.#clientNetwork);
         await reroute();
       },
-      labrpc: change((profile) => {
-        warnUnlessProfile(profile, this.client.warn);
-        table.labrpc(profile);
-      }),
+      labrpc: change((profile) => table.labrpc(profile)),
       hold: (match) => this.#holds.start(match),
       disk: async (id, fault) => {
         this.#checkRunning();

@@ -179,7 +179,7 @@ test.each(["failedTasks", "failedTimers", "metrics", "allMetrics", "stop"] as co
   },
 );
 
-test("options that a method does not take, or a string in their place, get one warning", async () => {
+test("options that a method does not take get one warning", async () => {
   const { warnings, logger } = recorder();
   await using app = await openInMemory({ Patched }, { logger });
   const options = { idempotencyKey: "k" };
@@ -188,14 +188,12 @@ test("options that a method does not take, or a string in their place, get one w
     await Reflect.apply(app.retryTask, app, ["mail", "a", options]);
     await Reflect.apply(app.Patched.dropIndex, app.Patched, ["old", options]);
     Reflect.apply(app.Patched.timers, app.Patched, ["a", options]);
-    await Reflect.apply(app.Patched.delete, app.Patched, ["a", "k"]);
   }
-  expect(warnings).toEqual([
-    ...["cancelTask", "retryTask", "dropIndex", "timers"].map((name) =>
+  expect(warnings).toEqual(
+    ["cancelTask", "retryTask", "dropIndex", "timers"].map((name) =>
       expect.stringContaining(`${name}() takes no options`),
     ),
-    expect.stringContaining('expected an object, got "k", so it has no effect'),
-  ]);
+  );
 });
 
 test("stop may be the listener of a signal", async () => {
