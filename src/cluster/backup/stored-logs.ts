@@ -21,6 +21,8 @@ export interface StoredLog {
   readonly lastTerm: number;
   readonly firstIndex: number;
   readonly lastIndex: number;
+  /** The last entry that its snapshot or on-disk state includes. 0 if it has neither. */
+  readonly stateIndex: number;
   /** The terms of its entries, and of the one before `firstIndex`. */
   readonly terms: readonly TermRun[];
   /** The latest configuration in the store, committed or not. */
@@ -84,10 +86,26 @@ export async function readStoredLog(
   }
   const { currentTerm } = hardState;
   const { firstIndex, lastIndex, terms } = log;
-  return { id, path, incarnation, currentTerm, firstIndex, lastIndex, terms, lastTerm, configuration, doubt };
+  const stateIndex = Math.max(report.snapshot?.index ?? 0, report.applied?.index ?? 0);
+  return {
+    id,
+    path,
+    incarnation,
+    currentTerm,
+    firstIndex,
+    lastIndex,
+    stateIndex,
+    terms,
+    lastTerm,
+    configuration,
+    doubt,
+  };
 }
 
-/** The most up-to-date of these logs (§5.4.1). Undefined if there are none. */
+/**
+ * The most up-to-date of these logs (§5.4.1). Among equal ones, it is the one with the least to replay, since the code that
+ * opens a copy may have changed. Undefined if there are none.
+ */
 export function mostUpToDate(logs: readonly StoredLog[]): StoredLog | undefined {
-  return [...logs].sort((one, other) => compareLogs(other, one))[0];
+  return [...logs].sort((one, other) => compareLogs(other, one) || other.stateIndex - one.stateIndex)[0];
 }

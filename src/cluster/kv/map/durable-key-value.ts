@@ -1,5 +1,6 @@
 import { ownModule } from "../../../home.ts";
 import { noteBuiltIn } from "../../../machine/kinds.ts";
+import { BUILT_IN_VERSION } from "../../../machine/offers.ts";
 import type { ApplyContext, DurableStateMachine, StateReader, StateWriter } from "../../../machine/state-machine.ts";
 import type { Cell, Cells, WritableCells } from "./cells.ts";
 import { ChangeHistory } from "./change-history.ts";
@@ -31,6 +32,7 @@ export default class DurableKeyValueMap
 
   constructor(options: KeyValueMapOptions = {}) {
     noteBuiltIn("durable-map");
+    Object.defineProperty(this, BUILT_IN_VERSION, { value: this.version });
     MAP_OPTIONS.check(options);
     this.#history = new ChangeHistory(0, options.maxChanges, options.maxHistoryBytes);
   }

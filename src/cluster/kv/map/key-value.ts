@@ -1,5 +1,6 @@
 import { strictOptions } from "../../../base/option-names.ts";
 import { noteBuiltIn } from "../../../machine/kinds.ts";
+import { BUILT_IN_VERSION } from "../../../machine/offers.ts";
 import { RowFinder } from "../../../machine/rows.ts";
 import { Source } from "../../../machine/source.ts";
 import type { ApplyContext, Restoration, StateMachine } from "../../../machine/state-machine.ts";
@@ -48,6 +49,7 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
 
   constructor(options: KeyValueMapOptions = {}) {
     noteBuiltIn("map");
+    Object.defineProperty(this, BUILT_IN_VERSION, { value: this.version });
     MAP_OPTIONS.check(options);
     this.#history = new ChangeHistory(0, options.maxChanges, options.maxHistoryBytes);
   }
