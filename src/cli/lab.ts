@@ -44,7 +44,8 @@ Options:
 Tests:
 ${scenarios.map(({ name, title }) => `  ${name.padEnd(59)} ${title}`).join("\n")}
 
-Exit codes: 0 no test failed, 1 one failed, 2 wrong usage or a solution that cannot be loaded, 130 interrupted.
+Exit codes: 0 no test failed, 1 one failed or none has a verdict, 2 wrong usage or a solution that cannot be loaded,
+130 interrupted.
 `;
 
 /** A test and its runs. */

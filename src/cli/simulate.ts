@@ -38,7 +38,7 @@ For a failing seed it prints the command that replays it. These options leave ou
   --quiet             runs without noise on the links
   --until <time>      ends the faults earlier than --for
 
-Exit codes: 0 all properties hold, 1 one does not, 2 wrong usage, 130 interrupted.
+Exit codes: 0 all properties hold, 1 one does not or every call threw, 2 wrong usage, 130 interrupted.
 `;
 
 const UNITS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 } as const;

@@ -51,7 +51,8 @@ export async function grade(files: Files, names: readonly string[], options: Gra
     const figures = graded.map((one) => asJson(files, one));
     await writeJson(figures, options);
     if (!options.json) stdout.write(`${summaryOf(files, graded, options).join("\n")}\n`);
-    return all.some(({ run }) => "error" in run) ? 1 : 0;
+    const hasVerdict = all.some(({ run }) => run.verdict !== "none");
+    return all.some(({ run }) => "error" in run) || !hasVerdict ? 1 : 0;
   });
 }
 

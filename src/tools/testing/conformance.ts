@@ -14,16 +14,18 @@ import type { IncarnationRecord } from "./reference/trace.ts";
  *
  * @param records the records of all incarnations of all peers, in any order. Some may be omitted; the messages that
  * others received from them are then trusted. The cluster must have stopped: otherwise one record may contain messages
- * that are still missing from another, which was read earlier. The records of several clusters are checked separately.
- * The process gets a warning if there are no records, or if they are of several clusters.
+ * that are still missing from another, which was read earlier. The records of several clusters are checked separately,
+ * with a warning.
+ * @throws RaftError `ERR_INVALID_OPTION` if there are no records.
  */
 export function checkConformance(records: readonly IncarnationRecord[]): Conformance {
   checkArgument("checkConformance: records", records, LIST);
   const clusters = new Set(records.map(({ start }) => start.cluster));
   const named = [...clusters].filter((cluster) => cluster !== undefined);
   if (records.length === 0)
-    warn("got no records, so nothing was checked; read the folder that the option record names");
-  if (named.length > 1) warn(`got records of the clusters ${named.join(", ")}; give each cluster its own folder`);
+    throw invalid("got no records, so there is nothing to check; read the folder that the option record names");
+  if (named.length > 1)
+    processWarning(invalid(`got records of the clusters ${named.join(", ")}; give each cluster its own folder`));
   let steps = 0;
   for (const cluster of clusters) {
     const verdict = checkCluster(records.filter(({ start }) => start.cluster === cluster));
@@ -33,6 +35,6 @@ export function checkConformance(records: readonly IncarnationRecord[]): Conform
   return { accepted: true, lives: records.length, steps };
 }
 
-function warn(problem: string): void {
-  processWarning(new RaftError("ERR_INVALID_OPTION", `checkConformance: ${problem}`));
+function invalid(problem: string): RaftError {
+  return new RaftError("ERR_INVALID_OPTION", `checkConformance: ${problem}`);
 }

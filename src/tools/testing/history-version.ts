@@ -16,7 +16,7 @@ interface Version {
 
 /** An object that is recorded twice without a change has one version, so `===` also holds between its copies. */
 const latest = new WeakMap<object, Version>();
-const originalsOfCopies = new WeakMap<object, object>();
+const copies = new WeakSet<object>();
 
 /** Holds an operation's versions. Operations share their accessors, since closures would take a kilobyte for each. */
 const VERSIONS = { input: Symbol("input"), output: Symbol("output") };
@@ -96,27 +96,17 @@ function restore(version: Version, seen: Set<Version>): object {
   const parts = new Map([...children].map(([part, child]) => [part, restore(child, seen)]));
   if (version.parts && [...parts].every(([part, now]) => version.parts?.get(part) === now)) return version.copy;
   version.parts = parts;
-  originalsOfCopies.set(version.copy, original);
+  copies.add(version.copy);
   const fillIn = (target: object) => fill(target, shallow, (part) => version.parts?.get(part) ?? part);
   forwardMethods(fillIn(version.copy), original, () => fillIn(original));
   return version.copy;
-}
-
-/** A recorded value in which each copy of a class's instance is replaced by its original. */
-export function withOriginals<Value>(value: Value, seen = new Map<object, object>()): Value {
-  if (!isObject(value) || !originalsOfCopies.has(value)) return value;
-  if (classesOf(value).length > 0) return originalsOfCopies.get(value) as Value;
-  if (seen.has(value)) return seen.get(value) as Value;
-  const copy = emptyLike(value);
-  seen.set(value, copy);
-  return fill(copy, value, (part) => withOriginals(part, seen)) as Value;
 }
 
 /** Whether a recorded value has a copy in the place of a class's instance. */
 export function hasCopiedInstance(value: unknown): boolean {
   const parts = new Set([value]);
   for (const part of parts) {
-    if (!isObject(part) || !originalsOfCopies.has(part)) continue;
+    if (!isObject(part) || !copies.has(part)) continue;
     if (classesOf(part).length > 0) return true;
     for (const child of partsOf(part)) parts.add(child);
   }

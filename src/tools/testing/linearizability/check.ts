@@ -1,4 +1,5 @@
 import { availableParallelism } from "node:os";
+import { fromErrorData } from "../../../base/error-data.ts";
 import { RaftError } from "../../../base/errors.ts";
 import { strictOptions } from "../../../base/option-names.ts";
 import { FUNCTION, integerIn, numberIn, optionType, SIGNAL } from "../../../base/option-types.ts";
@@ -6,14 +7,15 @@ import { processWarning } from "../../../base/process-warning.ts";
 import { nextIteration } from "../../../timers.ts";
 import { checkArgument, HISTORY } from "../arguments.ts";
 import type { Operation } from "../history.ts";
-import { hasCopiedInstance, withOriginals } from "../history-version.ts";
+import { hasCopiedInstance } from "../history-version.ts";
 import { inspectShort } from "../inspect-short.ts";
-import { forSearch, warnOfMistakenStates } from "./custom-model.ts";
+import { forSearch } from "./custom-model.ts";
 import { checkSupported } from "./missing-operation.ts";
 import type { Model } from "./model.ts";
 import { isBuiltIn } from "./models.ts";
 import { checkPartition, type Exhausted, type Limits, now, type PartitionResult } from "./partition.ts";
-import type { Task } from "./worker.ts";
+import { isPlainData } from "./value-key.ts";
+import type { Task, TaskResult } from "./worker.ts";
 
 const MODEL = optionType("a model with the functions init and step, such as keyValueModel", (model) =>
   [Object(model).init, Object(model).step].every(FUNCTION.accepts),
@@ -37,7 +39,7 @@ export interface CheckOptions {
   /**
    * How many threads to start for the check. With 0, the calling thread does all the work. Default: the calling thread
    * works alone for a second, which decides most histories; then one thread per core decides the rest. A custom model
-   * always runs in the calling thread, and yields to the event loop every 10 ms.
+   * always runs in the calling thread, and yields to the event loop every 10 ms. So does a history that is not plain data.
    */
   readonly threads?: number;
   /** Aborts the check. The promise then rejects with the signal's reason. */
@@ -108,7 +110,8 @@ const SLICE_MS = 10;
  * easier to decide.
  *
  * @throws RaftError `ERR_INVALID_HISTORY` for a malformed operation, or one that a built-in model lacks, whatever its
- * outcome; `ERR_INVALID_OPTION` for an invalid option; and whatever the model throws.
+ * outcome, and for a history in which no operation has succeeded; `ERR_INVALID_OPTION` for an invalid option, or if
+ * `step` returns what is no state (see {@link Model}); and whatever the model throws.
  */
 export async function checkLinearizable<State, Input, Output>(
   history: Iterable<Operation<Input, Output>>,
@@ -119,26 +122,19 @@ export async function checkLinearizable<State, Input, Output>(
   checkArgument("checkLinearizable: history", history, HISTORY);
   checkArgument("checkLinearizable: model", model, MODEL);
   const operations = [...history];
-  try {
-    const result = await decide(operations, model, options);
-    if (
-      result.verdict === "illegal" &&
-      operations.some(({ input, output }) => [input, output].some(hasCopiedInstance))
-    ) {
-      const message = "checkLinearizable: instances changed after they were recorded, so the model saw copies";
-      const advice = "If it relies on their identity, as with === or a WeakMap, record ids or plain data instead";
-      processWarning(new RaftError("ERR_INVALID_HISTORY", `${message}. ${advice}.`));
-    }
-    return result;
-  } catch (error) {
-    // Reading a private field of a copy throws a TypeError. One with another cause is thrown again.
-    if (!(error instanceof TypeError)) throw error;
-    const live = operations.map((op) => ({ ...op, input: withOriginals(op.input), output: withOriginals(op.output) }));
-    const result = await decide(live, model, options);
-    const message = "checkLinearizable: the model saw changed instances as they are now, as it failed on their copies";
-    processWarning(new RaftError("ERR_INVALID_HISTORY", `${message} (${error.message}). Record plain data instead.`));
-    return result;
+  const hasCopies = () => operations.some(({ input, output }) => [input, output].some(hasCopiedInstance));
+  const copied = "checkLinearizable: instances changed after they were recorded, so the model saw copies";
+  const result = await decide(operations, model, options).catch((cause: unknown) => {
+    // Reading a private field of a copy throws a TypeError. The originals would show another history.
+    if (!(cause instanceof TypeError) || !hasCopies()) throw cause;
+    const message = `${copied}, and it has thrown: ${cause.message}. Record plain data instead.`;
+    throw new RaftError("ERR_INVALID_HISTORY", message, { cause });
+  });
+  if (result.verdict === "illegal" && hasCopies()) {
+    const advice = "If it relies on their identity, as with === or a WeakMap, record ids or plain data instead";
+    processWarning(new RaftError("ERR_INVALID_HISTORY", `${copied}. ${advice}.`));
   }
+  return result;
 }
 
 async function decide<State, I, O>(history: Operation<I, O>[], model: Model<State, I, O>, options: CheckOptions) {
@@ -149,17 +145,26 @@ async function decide<State, I, O>(history: Operation<I, O>[], model: Model<Stat
     maxSteps: options.maxSteps ?? Number.POSITIVE_INFINITY,
   };
   const partitions = split(history, model);
+  checkAnySucceeded(history);
   const threads = threadsFor(model, options.threads);
   const aloneMs = threads === 0 ? Number.POSITIVE_INFINITY : options.threads === undefined ? ALONE_MS : 0;
   const untypedModel = model as Model<unknown, I, O>;
-  const returned = new Set<unknown>();
-  const searched = isBuiltIn(model as Model<never, never, never>) ? untypedModel : forSearch(untypedModel, returned);
-  const results = await checkHere(partitions, searched, limits, { signal, until: now() + aloneMs }).finally(() =>
-    warnOfMistakenStates(untypedModel, returned),
-  );
-  const rest = partitions.slice(results.length);
-  if (rest.length > 0) results.push(...(await checkInPool(rest, model.name, limits, threads, signal)));
-  return conclude(partitions, results);
+  const searched = isBuiltIn(model as Model<never, never, never>) ? untypedModel : forSearch(untypedModel);
+  const first = await checkHere(partitions, searched, limits, { signal, until: now() + aloneMs });
+  const rest = partitions.slice(first.length);
+  const inPool = rest.length > 0 ? await checkInPool(rest, model.name, limits, threads, signal) : [];
+  const others = inPool ?? (await checkHere(rest, searched, limits, { signal, until: Number.POSITIVE_INFINITY }));
+  return conclude(partitions, [...first, ...others]);
+}
+
+/** Without a result to explain, every model allows a history. */
+function checkAnySucceeded(history: readonly Operation<unknown, unknown>[]): void {
+  if (history.some(({ outcome }) => outcome === "ok")) return;
+  const problem =
+    history.length === 0
+      ? "the history has no operations, so there is nothing to check"
+      : `no operation has the outcome ok, among ${history.length}, so there is nothing to check. Look at the calls' errors`;
+  throw new RaftError("ERR_INVALID_HISTORY", problem);
 }
 
 function threadsFor(model: object, wanted: number | undefined): number {
@@ -232,31 +237,53 @@ async function checkHere<Input, Output>(
   return results;
 }
 
-/** Decides partitions in a pool of threads. @returns their results, in the same order. */
+/**
+ * Decides partitions in a pool of threads.
+ * @returns their results, in the same order; undefined if the threads would not get equal values. A clone of an instance
+ * has neither its class nor its private fields, and a proxy has no clone.
+ */
 async function checkInPool(
   partitions: readonly Partition<unknown, unknown>[],
   name: string,
   limits: Limits,
   threads: number,
   signal: AbortSignal | undefined,
-): Promise<readonly PartitionResult[]> {
+): Promise<readonly PartitionResult[] | undefined> {
+  const sent = partitions.map(({ operations }) => operations.map(forThread));
+  if (!sent.every((operations) => operations.every(({ input, output }) => isPlainData([input, output]))))
+    return undefined;
   // Most checks need no threads, so the pool's module is loaded only here.
   const { startPool } = await import("../../../cluster/threads/pool.ts");
   const needed = Math.min(threads, partitions.length);
-  const pool = startPool<Task, PartitionResult[]>("tools/testing/linearizability/worker", needed);
+  const pool = startPool<Task, TaskResult>("tools/testing/linearizability/worker", needed);
   try {
     const size = Math.ceil(partitions.length / (needed * TASKS_PER_THREAD));
     const tasks = Array.from({ length: Math.ceil(partitions.length / size) }, (_, at) =>
-      partitions.slice(at * size, (at + 1) * size).map(({ operations }) => operations),
+      sent.slice(at * size, (at + 1) * size),
     );
     const results = await Promise.all(tasks.map((task) => pool.run({ name, partitions: task, limits }, signal)));
-    return results.flat();
+    return results.flatMap((result) => {
+      if ("error" in result) throw fromErrorData(result.error);
+      return result;
+    });
   } catch (error) {
     signal?.throwIfAborted();
+    if (Object(error).name === "DataCloneError") return undefined;
     throw error;
   } finally {
     await pool.destroy();
   }
+}
+
+/** What the search reads of an operation. */
+function forThread({
+  input,
+  output,
+  call,
+  return: end,
+  outcome,
+}: Operation<unknown, unknown>): Operation<unknown, unknown> {
+  return { client: 0, input, output: outcome === "ok" ? output : undefined, call, return: end, outcome };
 }
 
 function conclude<Input, Output>(

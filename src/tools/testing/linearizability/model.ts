@@ -12,7 +12,8 @@ export interface ModelOperation<Input, Output> {
 
 /**
  * The sequential specification of an object, against which `checkLinearizable` checks a history. States are immutable,
- * and never `undefined`; `null` and `false` are states like any other.
+ * and never `undefined`. `null` is a state only if `init` returns it, and `false` only if `init` returns a boolean:
+ * otherwise `step` is refused when it returns one. Wrap such states, as in `{ value }`.
  *
  * A model may be derived from a built-in one, as in `{ ...keyValueModel, step }`. If it replaces `init` or `step`, the
  * `narrow` and `stateKey` that it inherits are not used.

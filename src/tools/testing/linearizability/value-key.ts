@@ -1,5 +1,6 @@
 import { types } from "node:util";
 import { RaftError } from "../../../base/errors.ts";
+import { unlessThrown } from "../../../base/thrown.ts";
 
 /**
  * A string that is equal for two values exactly if they have the same structure and content. Values may be plain data,
@@ -22,6 +23,11 @@ export function valueKey(value: unknown, advice = "record it as plain data, such
     default:
       throw new RaftError("ERR_INVALID_HISTORY", `expected plain data, got a ${typeof value}; ${advice}`);
   }
+}
+
+/** Whether {@link valueKey} accepts a value. */
+export function isPlainData(value: unknown): boolean {
+  return unlessThrown(() => valueKey(value)) !== undefined;
 }
 
 function objectKey(value: object, advice: string): string {

@@ -1,3 +1,5 @@
+import { type ErrorData, errorData } from "../../../base/error-data.ts";
+import { RaftError } from "../../../base/errors.ts";
 import type { Operation } from "../history.ts";
 import { modelNamed } from "./models.ts";
 import { checkPartition, type Limits, type PartitionResult } from "./partition.ts";
@@ -10,13 +12,21 @@ export interface Task {
   readonly limits: Limits;
 }
 
-/** Decides partitions in a thread of the pool. @returns their results, in the same order. */
-export default function work({ name, partitions, limits }: Task): PartitionResult[] {
+/** The partitions' results, in the same order. A RaftError is returned as data, since a clone would lose its code. */
+export type TaskResult = PartitionResult[] | { readonly error: ErrorData };
+
+/** Decides partitions in a thread of the pool. */
+export default function work({ name, partitions, limits }: Task): TaskResult {
   const model = modelNamed(name);
-  return partitions.map((operations) => {
-    const checking = checkPartition(operations, model, limits);
-    let step = checking.next();
-    while (step.done !== true) step = checking.next();
-    return step.value;
-  });
+  try {
+    return partitions.map((operations) => {
+      const checking = checkPartition(operations, model, limits);
+      let step = checking.next();
+      while (step.done !== true) step = checking.next();
+      return step.value;
+    });
+  } catch (error) {
+    if (!(error instanceof RaftError)) throw error;
+    return { error: errorData(error, error.code) };
+  }
 }

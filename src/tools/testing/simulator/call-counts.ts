@@ -38,8 +38,8 @@ export function addCounts(sum: CallCounts, { succeeded, threw, errors }: CallCou
   }
 }
 
-/** A warning with the commonest error if every call threw, and otherwise none. */
-export function warningsOfErrors(kind: "command" | "query", { succeeded, errors }: CallCounts): string[] {
+/** Names the commonest error if every call threw. Undefined otherwise. */
+export function describeAllThrown(kind: "command" | "query", { succeeded, errors }: CallCounts): string | undefined {
   const [commonest] = errors.toSorted((one, other) => other.count - one.count);
-  return commonest && succeeded === 0 ? [`every ${kind} threw, most often ${commonest.error}`] : [];
+  return commonest && succeeded === 0 ? `every ${kind} threw, most often ${commonest.error}` : undefined;
 }

@@ -19,7 +19,10 @@ export async function loadWorkload({ module: href }: MachineSpec): Promise<Workl
     const examples = "{ command: (random, count) => ... }, or { calls: { ... } } for an object";
     throw refuse(`: expected an export such as ${examples}, got ${inspect(simulation)}`);
   }
-  const problem = findProblem({ ...simulation }, isObjectWorkload(simulation) ? ["check"] : ["query", "check"]);
+  const isOfObject = isObjectWorkload(simulation);
+  const problem =
+    findProblem({ ...simulation }, isOfObject ? ["check"] : ["query", "check"]) ??
+    findInvariantProblem(simulation, isOfObject);
   if (problem !== undefined) throw refuse(problem);
   return simulation;
 }
@@ -51,6 +54,18 @@ function findProblem(members: Record<string, unknown>, functions: readonly strin
     }
   }
   return undefined;
+}
+
+/** Describes a member that may be meant as the invariant, and would never be called. */
+function findInvariantProblem(workload: object, isOfObject: boolean): string | undefined {
+  const invariant: unknown = Reflect.get(workload, "invariant");
+  if (!isOfObject && typeof invariant === "function" && invariant.length <= 1) return undefined;
+  const isMisspelt = (key: string) => key !== "invariant" && intendedName(key, ["invariant"]);
+  const name = invariant === undefined || invariant === null ? Object.keys(workload).find(isMisspelt) : "invariant";
+  const advice = isOfObject
+    ? "the workload of an object has check instead"
+    : "an invariant is a function named invariant, whose only parameter is the machine";
+  return name && `.${name} would never be called: ${advice}`;
 }
 
 function findModelProblem(model: unknown): string | undefined {

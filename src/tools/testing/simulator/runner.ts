@@ -1,5 +1,6 @@
 import { isMainThread } from "node:worker_threads";
 import { appFlags } from "../../../base/app-flags.ts";
+import { fromErrorData } from "../../../base/error-data.ts";
 import { RaftError } from "../../../base/errors.ts";
 import { messageOf } from "../../../base/thrown.ts";
 import { describeCall } from "../../../cluster/threads/machine-calls.ts";
@@ -7,14 +8,14 @@ import type { Pool } from "../../../cluster/threads/pool.ts";
 import { emptyResult } from "./call-counts.ts";
 import { Field, Pulse } from "./pulse.ts";
 import type { Simulated } from "./run.ts";
-import type { Run, RunOutput, Setup, Task } from "./worker.ts";
+import type { Run, RunOutput, Setup, Task, TaskResult } from "./worker.ts";
 
 /** Each thread's young generation; Node's default is 48. Nearly all objects of a simulation are short-lived. */
 const YOUNG_GENERATION_MB = 192;
 /** The minimum time allowed for loading the module, which all threads compile at once. */
 const MIN_LOAD_MS = 30_000;
 
-type Threads = Pool<Task, RunOutput | undefined>;
+type Threads = Pool<Task, TaskResult>;
 
 /** Executes the runs of one simulation on a pool, or in this thread if `threads` is 0. */
 export function createRunner(setup: Setup, threads: number, signal?: AbortSignal) {
@@ -36,7 +37,9 @@ export function createRunner(setup: Setup, threads: number, signal?: AbortSignal
     const flags = at === 0 ? common : flagsWithPreloads(preloads);
     const pool = pools[at] ?? startPool("tools/testing/simulator/worker", threads, YOUNG_GENERATION_MB, flags);
     pools[at] = pool;
-    return (await runWatched(pool, { setup, run, leftOut: at === 0 ? preloads : [] }, signal)) ?? runInPool(run, 1);
+    const output = await runWatched(pool, { setup, run, leftOut: at === 0 ? preloads : [] }, signal);
+    if (output !== undefined && "unloadable" in output) throw fromErrorData(output.unloadable);
+    return output ?? runInPool(run, 1);
   }
   async function destroy(): Promise<void> {
     isDestroyed = true;
@@ -65,8 +68,6 @@ async function runWatched(pool: Threads, task: Omit<Task, "pulse">, signal: Abor
   } catch (error) {
     signal?.throwIfAborted();
     const { name, code } = Object(error);
-    // An error loses its class and its code when it crosses threads.
-    if (name === "RaftError") throw new RaftError("ERR_MACHINE_MODULE", messageOf(error), { cause: error });
     const isStuck = name === "AbortError";
     const exitCode = /^worker exited with code: (.+)/.exec(messageOf(error))?.[1];
     if (!isStuck && exitCode === undefined && code !== "ERR_WORKER_OUT_OF_MEMORY") throw error;

@@ -1,6 +1,7 @@
 import { availableParallelism } from "node:os";
 import { types } from "node:util";
 import * as v from "valibot";
+import { RaftError } from "../../../base/errors.ts";
 import { invalidOption } from "../../../base/invalid-option.ts";
 import { isUrl } from "../../../base/local-path.ts";
 import { strictOptions } from "../../../base/option-names.ts";
@@ -10,7 +11,7 @@ import { parseStrictly } from "../../../cluster/options/parse-strictly.ts";
 import { machineModule } from "../../../cluster/options/schema.ts";
 import type { MachineSpec } from "../../../machine/load.ts";
 import { checkArgument, LIST } from "../arguments.ts";
-import { addCounts, type CallCounts, noCalls, warningsOfErrors } from "./call-counts.ts";
+import { addCounts, type CallCounts, describeAllThrown, noCalls } from "./call-counts.ts";
 import type { SimulationFailure } from "./investigate.ts";
 import type { RunResult } from "./run.ts";
 import { createRunner } from "./runner.ts";
@@ -160,7 +161,7 @@ const NO_SOLO = "false, since solo runs need a machine whose workload has `comma
  * simultaneous events. Every failure can therefore be reproduced.
  *
  * @throws RaftError `ERR_INVALID_OPTION` for an invalid option; `ERR_MACHINE_MODULE` if the machine's module cannot be
- * used.
+ * used, or if no seed has failed while every command, or every query, threw.
  */
 export async function simulate(options: SimulateOptions = {}): Promise<SimulationReport> {
   const { seeds, task, threads, maxFailures } = checkOptions(options);
@@ -206,7 +207,18 @@ export async function simulate(options: SimulateOptions = {}): Promise<Simulatio
   } finally {
     await runner.destroy();
   }
-  return reportOf(search, failures);
+  const report = reportOf(search, failures);
+  // A reduced run may consist of the one call that used to fail.
+  if (failures.length === 0 && reduction === undefined) refuseUnchecked(report);
+  return report;
+}
+
+/** Replicas that only throw agree, whatever their code does. @throws RaftError `ERR_MACHINE_MODULE` */
+function refuseUnchecked({ commands, queries, warnings }: SimulationReport): void {
+  const thrown = describeAllThrown("command", commands) ?? describeAllThrown("query", queries);
+  if (thrown === undefined) return;
+  const message = `the simulation has no verdict, since ${thrown}. Correct the machine, or the calls of its workload`;
+  throw new RaftError("ERR_MACHINE_MODULE", [message, ...warnings].join("\n"));
 }
 
 function reportOf(search: SeedSearch, failures: readonly SimulationFailure[]): SimulationReport {
@@ -226,7 +238,6 @@ function reportOf(search: SeedSearch, failures: readonly SimulationFailure[]): S
   const all = [...solo, ...finished].flatMap((result) => result.warnings ?? []);
   const causes = all.map((warning) => warning.slice(warning.indexOf("\n") + 1));
   const warnings = all.filter((_, at) => causes.indexOf(causes[at] as string) === at);
-  warnings.push(...warningsOfErrors("command", commands), ...warningsOfErrors("query", queries));
   if (search.hasUncalledCheck && failures.length === 0) warnings.push(CHECK_NOT_CALLED);
   const seeds = new Set(results.map(({ seed }) => seed)).size;
   const soloCalls = solo.reduce((sum, { completed }) => sum + completed, 0);

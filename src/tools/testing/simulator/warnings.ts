@@ -1,6 +1,4 @@
 import { isDurable } from "../../../machine/load.ts";
-import { warningAbout } from "../linearizability/custom-model.ts";
-import { warningsAboutInvariant } from "./checks/workload-check.ts";
 import type { SimulatedObject } from "./objects/load.ts";
 import type { SimulatedMachine } from "./scenario.ts";
 
@@ -8,10 +6,7 @@ type Simulated = SimulatedMachine | { readonly object: SimulatedObject };
 
 /** The warnings of a cluster's run or a solo run, once it has ended. @param found those of its checks. */
 export function warningsOfRun(simulated: Simulated, found: readonly string[]): string[] {
-  const model = ("object" in simulated ? simulated.object : simulated).workload?.model;
-  const warnings = untestedMigrations(simulated).concat((model && warningAbout(model)) ?? [], found);
-  if ("workload" in simulated && simulated.workload) warnings.push(...warningsAboutInvariant(simulated.workload));
-  return warnings;
+  return [...untestedMigrations(simulated), ...found];
 }
 
 /** Warns of each `migrate` in the simulated code. A run has one release from start to end, so it calls none of them. */

@@ -1,4 +1,5 @@
 import { threadId } from "node:worker_threads";
+import { type ErrorData, errorData } from "../../../base/error-data.ts";
 import { everyTick } from "../../../base/ticks.ts";
 import { loadFactory } from "../../../cluster/replica/load-machine.ts";
 import { setCommandSecret } from "../../../machine/command-clock.ts";
@@ -76,6 +77,9 @@ export interface Task {
   readonly leftOut: readonly string[];
 }
 
+/** What a thread returns. The error of a module that does not load is data, since a clone would lose its class and code. */
+export type TaskResult = RunOutput | { readonly unloadable: ErrorData } | undefined;
+
 /** Loads the state machine and its workload in this thread. */
 export async function loadSimulated(machine: MachineSpec, leftOut?: readonly string[]): Promise<Simulated> {
   markLocalFormats();
@@ -125,14 +129,14 @@ let loaded: Simulated | undefined;
  * Executes a run in a thread of the pool. An error that nothing handles fails the run, as it would end a real peer.
  * @returns undefined if the module cannot be loaded here, but might be in a thread that runs the app's preloads.
  */
-export default async function work({ setup, run, pulse, leftOut }: Task): Promise<RunOutput | undefined> {
+export default async function work({ setup, run, pulse, leftOut }: Task): Promise<TaskResult> {
   Pulse.current = new Pulse(pulse);
   Pulse.current.state[Field.thread] = threadId;
-  loaded ??= await loadSimulated(setup.machine, leftOut).catch((error: unknown) => {
-    if (mayLoadOnRetry(error, leftOut)) return undefined;
-    throw error;
-  });
-  if (loaded === undefined) return undefined;
+  try {
+    loaded ??= await loadSimulated(setup.machine, leftOut);
+  } catch (error) {
+    return mayLoadOnRetry(error, leftOut) ? undefined : { unloadable: errorData(error, "ERR_MACHINE_MODULE") };
+  }
   Pulse.current.enter("none", 0);
   let unhandled: Violation | undefined;
   const onError = (error: unknown) => (unhandled ??= unhandledError(error));

@@ -11,14 +11,14 @@ import { explainGet, UNANSWERED } from "./wrong-get.ts";
 const MAX_STEPS = 100_000;
 
 /**
- * Finds the first get that no order of the operations explains. As in the lab, an undecided history passes.
- * @returns what happened, and the position of the event in which the get returned.
+ * Finds the first get that no order of the operations explains.
+ * @returns what happened, and the position of the event in which the get returned. Undefined if there is no such get.
  */
 export async function checkHistory(
   history: readonly Operation[],
   events: readonly LabEvent[],
   restorations: readonly Restoration[],
-): Promise<{ failure: Failure; position: number } | undefined> {
+): Promise<{ failure: Failure; position: number } | "undecided" | undefined> {
   const operations = history.map((operation) => {
     const { number, began, ended, output } = operation;
     const isKnown = ended !== undefined && (operation.op !== "get" || output !== undefined);
@@ -32,7 +32,10 @@ export async function checkHistory(
       outcome,
     };
   });
+  // Such a run has failed already, since every test waits for its operations.
+  if (!operations.some(({ outcome }) => outcome === "ok")) return undefined;
   const result = await checkLinearizable(operations, keyValueModel, { threads: 0, maxSteps: MAX_STEPS });
+  if (result.verdict === "undecided") return "undecided";
   const get = result.verdict === "illegal" ? history[Number(result.violations[0]?.culprit.client)] : undefined;
   if (get?.ended === undefined) return undefined;
   const { position } = get.ended;

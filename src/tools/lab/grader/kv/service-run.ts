@@ -100,9 +100,10 @@ export class ServiceRun {
     if (failure?.isEndless || failure?.file === "raft") return failure;
     const { events } = this.#sandbox;
     const { history } = this.clerks;
-    const wrong =
-      (await checkHistory(history, events, this.servers.restorations)) ??
-      (failure === undefined ? checkCommits(history) : undefined);
+    const checked = await checkHistory(history, events, this.servers.restorations);
+    if (checked === "undecided") this.#sandbox.spoiltBy = "the history is too hard to decide";
+    const wrongGet = checked === "undecided" ? undefined : checked;
+    const wrong = wrongGet ?? (failure === undefined ? checkCommits(history) : undefined);
     if (wrong === undefined) return failure;
     events.length = wrong.position + 1;
     return wrong.failure;

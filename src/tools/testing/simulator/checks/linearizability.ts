@@ -14,10 +14,14 @@ export async function checkHistory<State, Input, Output>(
   model: Model<State, Input, Output>,
   onIllegal?: (violations: readonly Illegal<Input, Output>[]) => void,
 ): Promise<void> {
+  // Faults may leave one seed without a result. Whether anything was checked is decided for the whole simulation.
+  if (!operations.some(({ outcome }) => outcome === "ok")) return;
   const result = await checkLinearizable(operations, model, { threads: 0, maxSteps: MAX_STEPS }).catch(
     (error: unknown) => {
       // The model throws on a result that this kind of operation never has, which must belong to another call.
-      if (!(error instanceof RaftError) || error.code !== "ERR_INVALID_HISTORY") throw error;
+      // Or it has returned what is no state.
+      if (!(error instanceof RaftError) || !["ERR_INVALID_HISTORY", "ERR_INVALID_OPTION"].includes(error.code))
+        throw error;
       throw new Violation("linearizability", error.message);
     },
   );

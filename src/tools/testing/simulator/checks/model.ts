@@ -3,7 +3,7 @@ import { headlineOf } from "../../../../base/thrown.ts";
 import { decode } from "../../../../machine/codec.ts";
 import type { Entry } from "../../../../machine/command-clock.ts";
 import { inspectShort } from "../../inspect-short.ts";
-import { isMistakable, warnOfMistakenStates } from "../../linearizability/custom-model.ts";
+import { mistakeIn } from "../../linearizability/custom-model.ts";
 import type { Model } from "../../linearizability/model.ts";
 import { Pulse } from "../pulse.ts";
 import { atTime } from "../workload-clock.ts";
@@ -24,7 +24,6 @@ export function checkModel(
   asked: readonly AskedQuery[],
   replay: Replay,
 ): void {
-  const returned = new Set<unknown>();
   const states = new Map<string | undefined, unknown>();
   const step = (kind: "command" | "query", { index, time }: Entry, encoded: Uint8Array, outcome: Outcome) => {
     Pulse.current.progress();
@@ -48,7 +47,8 @@ export function checkModel(
     } catch (error) {
       throw violation(`on which the model throws ${inspect(error)}`);
     }
-    if (isMistakable(after)) returned.add(after);
+    const mistake = mistakeIn(model, after);
+    if (mistake !== undefined) throw violation(`and ${mistake}`);
     if (after === undefined) throw violation(`which the model does not allow in its state ${inspectShort(before)}`);
   };
   const commands = log.map((logged) => ({ index: logged.context.index, ...logged }));
@@ -61,5 +61,4 @@ export function checkModel(
       if (!usesClockOrRandom) step("query", { index, time: at.time }, query, outcome);
     } else step("command", one.context, one.command, one.outcome);
   }
-  warnOfMistakenStates(model, returned);
 }

@@ -1,4 +1,3 @@
-import { intendedName } from "../../../../base/misspelling.ts";
 import { isInstance, messageOf } from "../../../../base/thrown.ts";
 import { inspectShort } from "../../inspect-short.ts";
 import { Pulse } from "../pulse.ts";
@@ -16,27 +15,17 @@ export function checkReplica(workload: Workload, id: string, machine: Watched): 
 }
 
 /**
- * Like {@link checkReplica}, for the invariant. A function of that name with more parameters is the workload's own.
+ * Like {@link checkReplica}, for the invariant.
  * @param onQuery called with each query of the invariant, before the machine gets it.
  */
 export function checkInvariant(workload: Workload | undefined, machine: Inspected, onQuery?: OnQuery): void {
-  if (typeof workload?.invariant !== "function" || workload.invariant.length > 1) return;
+  if (typeof workload?.invariant !== "function") return;
   const holds = () => {
     const verdict = workload.invariant?.(viewOf(machine, onQuery));
     if (verdict === false) return "the invariant is false";
     return verdict === true || verdict === null || verdict === "" ? undefined : verdict;
   };
   machine.inspect(() => judge("invariant", `${machine.who}, after entry ${machine.lastIndex}`, holds));
-}
-
-/** The members that may be meant as the invariant, and are never called. A workload may have members of its own. */
-export function warningsAboutInvariant(workload: Workload): string[] {
-  const { invariant } = workload;
-  if (typeof invariant === "function" && invariant.length <= 1) return [];
-  const isMisspelled = (key: string) => key !== "invariant" && intendedName(key, ["invariant"]);
-  const name = invariant === undefined || invariant === null ? Object.keys(workload).find(isMisspelled) : "invariant";
-  const advice = "an invariant is a function named invariant, whose only parameter is the machine";
-  return name === undefined ? [] : [`simulation.${name} is never called: ${advice}`];
 }
 
 function judge(name: "check" | "invariant", subject: string, check: () => unknown): void {
