@@ -1,3 +1,4 @@
+import { errorTagOf } from "../../base/error-data.ts";
 import type { ClusterEvent } from "../../cluster/monitoring/cluster-event.ts";
 
 /** The line that the demo prints for an event; undefined if it prints none. */
@@ -8,7 +9,10 @@ export function describe(event: ClusterEvent): string | undefined {
     case "leader":
       return `${event.peer} leads in term ${event.term}`;
     case "crash":
-      return event.requested ? `${event.peer} is dead` : problemIn(event);
+      if (event.requested) return `${event.peer} is dead`;
+      return problemIn(event) ?? `${event.peer} is dead, since its disk fails`;
+    case "given-up":
+      return problemIn(event) ?? `${event.peer} is no longer restarted, since its disk fails`;
     case "membership":
       return `${event.peer} was ${event.change}`;
     case "transfer":
@@ -20,8 +24,9 @@ export function describe(event: ClusterEvent): string | undefined {
   }
 }
 
-/** Describes an event that none of the script's faults explains; undefined for all other events. */
+/** Describes an event that no injected fault explains; undefined for all other events. */
 export function problemIn(event: ClusterEvent): string | undefined {
+  if ("error" in event && errorTagOf(event.error) === "injected") return undefined;
   switch (event.type) {
     case "crash":
       if (event.requested) return undefined;

@@ -22,8 +22,8 @@ export interface RunOptions {
   readonly clients: number;
   readonly view: View;
   /**
-   * If set, the cluster's page is served, and the faults start only once it is opened. After the faults the clients
-   * keep running until this promise resolves, so that the user can inject more. Default: no page.
+   * If set, the cluster's page is served, and the faults start only once it is opened. They end at the user's first
+   * action there. After the faults the clients keep running until this promise resolves, so that the user can inject more. Default: no page.
    */
   readonly viewing?: (() => Promise<void>) | undefined;
   /** With `viewing`: slow motion, without the clients and the script. The user sends single commands. Default false. */
@@ -42,7 +42,7 @@ export interface DemoResult {
   readonly figures: Figures;
   /** How long the clients sent commands, in seconds. */
   readonly seconds: number;
-  /** Events that none of the script's faults explains. */
+  /** Events that no injected fault explains. */
   readonly problems: readonly string[];
 }
 
@@ -129,13 +129,24 @@ export async function run(options: RunOptions): Promise<DemoResult> {
       step = title;
       say(`--- ${title}`);
     };
-    const act = async () => {
-      if (page !== undefined) view.announce(`The cluster is at ${page.url}`);
-      if (page !== undefined && !isSlow) {
-        onStep({ title: "the faults begin when you open the page" });
-        await Promise.race([page.opened, aborted(faultsEnd, ended)]);
+    const playUntil = (end: AbortSignal) => play({ supervisor, random, signal: end, say }, seconds * 1000, onStep);
+    const playOn = async ({ opened }: Page, touched: AbortSignal) => {
+      const end = AbortSignal.any([faultsEnd, touched]);
+      onStep({ title: "the faults begin when you open the page, and end when you inject one" });
+      await Promise.race([opened, aborted(end, ended)]);
+      try {
+        await playUntil(end);
+      } catch (error) {
+        if (!touched.aborted) throw error;
+        await supervisor.faults.heal();
+        say("the script has stopped, and the network is healed");
       }
-      if (!isSlow) await play({ supervisor, random, signal: faultsEnd, say }, seconds * 1000, onStep);
+    };
+    const act = async () => {
+      const shown = page;
+      if (shown === undefined) return playUntil(faultsEnd);
+      view.announce(`The cluster is at ${shown.url}`);
+      if (!isSlow) await shown.runScript((touched) => playOn(shown, touched));
       if (viewing === undefined || faultsEnd.aborted) return;
       onStep({ title: "now break it yourself, on the page; Ctrl-C stops and checks everything" });
       await Promise.race([viewing(), aborted(signal, ended)]);

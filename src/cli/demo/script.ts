@@ -135,8 +135,8 @@ export async function play(stage: Stage, ms: number, onStep: (step: Step) => voi
     stage.signal.throwIfAborted();
     onStep(step);
     await step.run(stage, (ms * step.weight) / total).catch((error: unknown) => {
-      // On the page, the user may have stopped or removed the step's victim.
-      if (!(error instanceof RaftError && ["ERR_UNKNOWN_PEER", "ERR_PEER_DOWN"].includes(error.code))) throw error;
+      // The step's victim may have died by itself, which its event reports.
+      if (!(error instanceof RaftError && error.code === "ERR_PEER_DOWN")) throw error;
       return heal(stage);
     });
   }

@@ -17,6 +17,10 @@ export class Controls {
   readonly #options: PageOptions;
   readonly #inProgress = new Set<Promise<unknown>>();
   readonly #disks = new Map<PeerId, ActiveFaults["disks"][number][1]>();
+  /** Aborted by the first request. */
+  readonly #untouched = new AbortController();
+  /** Resolves when the script has ended. Undefined unless one is running. */
+  #script: Promise<void> | undefined;
   #hold: ManualHold | undefined;
   #holdCount = 0;
   #isDestroying = false;
@@ -37,15 +41,29 @@ export class Controls {
    * @throws RaftError as the supervisor's methods do, and `ERR_INVALID_OPTION` for what the options do not allow.
    */
   async inflict(fault: ManualFault): Promise<string> {
+    this.#untouched.abort();
+    // The script undoes its faults as it ends, which must not undo this one.
+    if (this.#script !== undefined) await this.#script;
     if (this.#isLocked) throw new RaftError("ERR_STOPPED", "the run is over, and the page only shows its end");
     const done = fault.kind === "hold" ? this.#actOnHold(fault) : this.#inflict(fault).then(() => codeOf(fault));
     this.#inProgress.add(done);
     return done.finally(() => this.#inProgress.delete(done));
   }
 
+  /** See `Page.runScript`. */
+  runScript(script: (touched: AbortSignal) => Promise<void>): Promise<void> {
+    const running = script(this.#untouched.signal);
+    const onEnd = () => {
+      this.#script = undefined;
+    };
+    this.#script = running.then(onEnd, onEnd);
+    return running;
+  }
+
   /** @throws RaftError `ERR_STOPPED` */
   async activeFaults(): Promise<ActiveFaults> {
-    return { rule: await this.#supervisor.ruleOfAllLinks(), hold: this.#hold?.view, disks: [...this.#disks] };
+    const rule = await this.#supervisor.ruleOfAllLinks();
+    return { rule, hold: this.#hold?.view, disks: [...this.#disks], isScripted: this.#script !== undefined };
   }
 
   /** Refuses all further requests, and releases the hold. Never rejects. */

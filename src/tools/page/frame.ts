@@ -56,6 +56,8 @@ export interface ActiveFaults {
   readonly hold: HoldView | undefined;
   /** The disk faults that were set on the page. */
   readonly disks: readonly Parameters<ScriptedFaults<string>["disk"]>[];
+  /** Whether a script is injecting faults; see `Page.runScript`. */
+  readonly isScripted: boolean;
 }
 
 /**

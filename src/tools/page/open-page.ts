@@ -26,6 +26,11 @@ export interface Page extends AsyncDisposable {
   close(): Promise<void>;
   /** @internal The peers whose disks were destroyed on the page. */
   readonly destroyed: ReadonlySet<string>;
+  /**
+   * @internal Runs a script of faults, and says so on the page. The user's first action aborts `touched`, and takes
+   * effect once the script has ended.
+   */
+  runScript(script: (touched: AbortSignal) => Promise<void>): Promise<void>;
   /** @internal Makes the page read-only, and ends its hold and disk faults. Resolves once its requests have settled. */
   lock(): Promise<void>;
 }
@@ -71,6 +76,7 @@ export async function openPage(supervisor: Supervisor, options: PageOptions = {}
     url,
     opened: feed.watched,
     destroyed: controls.destroyed,
+    runScript: (script) => controls.runScript(script),
     lock: () => controls.lock(),
     close,
     [Symbol.asyncDispose]: close,

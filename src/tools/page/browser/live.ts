@@ -94,6 +94,7 @@ export function showLive(): void {
       show();
     }
     write(byId("status"), reason);
+    byId("script").hidden = true;
   }
 
   const read = <Type>(event: Event) => JSON.parse((event as MessageEvent<string>).data) as Type;
@@ -114,6 +115,7 @@ export function showLive(): void {
     panel.showRule(faults.rule, delayMs);
     panel.disks = new Map(faults.disks);
     holds.show(faults.hold);
+    byId("script").hidden = !faults.isScripted;
     ring.held = faults.hold?.match;
   });
   stream.addEventListener("frame", (event) => {
