@@ -3,6 +3,7 @@ import { readFile, stat, writeFile } from "node:fs/promises";
 import { addAbortSignal, type Readable } from "node:stream";
 import { inspect } from "node:util";
 import { RaftError } from "../base/errors.ts";
+import { PRIVATE_FILE } from "../base/private-modes.ts";
 import { unlessThrown } from "../base/thrown.ts";
 import type { KeyValueOperation } from "../tools/testing/history-file/operation.ts";
 import { MAX_TEXT_BYTES, tooLong } from "../tools/testing/history-file/text.ts";
@@ -81,7 +82,7 @@ async function checkFile(args: string[]): Promise<number> {
     const result = await checkLinearizable(operations, beginningWith(keyValueModel, initial), { ...limit, signal });
     stdout.write(`${result.verdict}\n${values.json ? `${toJsonText(result, 2)}\n` : inText(result)}`);
     if (values.html !== undefined && result.verdict === "illegal") {
-      await writeFile(values.html, drawHistory(result.violations, keyValueModel));
+      await writeFile(values.html, drawHistory(result.violations, keyValueModel), { mode: PRIVATE_FILE });
     }
     if (!isTimed && result.verdict === "illegal") {
       stderr.write("flotilla check: the file has no timestamps: the values shown in ns are line numbers\n");

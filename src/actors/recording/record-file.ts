@@ -3,6 +3,7 @@ import { dirname, join } from "node:path";
 import { Packr } from "msgpackr/pack";
 import { Unpackr } from "msgpackr/unpack";
 import { RaftError } from "../../base/errors.ts";
+import { PRIVATE_FILE, PRIVATE_FOLDER } from "../../base/private-modes.ts";
 import type { RaftRecord, RecordedStep, RecordSink, RecordStart } from "./record.ts";
 
 /** The maximum size of a record. The last frame of a truncated record says that the rest is missing. */
@@ -45,8 +46,8 @@ export class RecordFile implements RecordSink {
     this.#path = path;
     this.#maxBytes = maxBytes;
     this.#descriptor = this.#orFailed(() => {
-      mkdirSync(dirname(path), { recursive: true });
-      return openSync(path, "wx");
+      mkdirSync(dirname(path), { recursive: true, mode: PRIVATE_FOLDER });
+      return openSync(path, "wx", PRIVATE_FILE);
     });
   }
 

@@ -7,6 +7,7 @@ import { removeTree } from "../../base/busy-files.ts";
 import { RaftError } from "../../base/errors.ts";
 import { unlessThrown } from "../../base/thrown.ts";
 import { makeDirectorySynced } from "../../storage/files/durable-files.ts";
+import { folderMode } from "../../storage/files/owner.ts";
 import { type DirectoryLock, lockDirectory } from "../../storage/lock/directory-lock.ts";
 import { identityAdvice } from "./advice.ts";
 import { refuseOtherBoot } from "./boot-marker.ts";
@@ -52,7 +53,7 @@ export function openOnlyDirectory(options: DirectoryOptions): Promise<LockedClus
         for (const step of DISCARD_STEPS) directory.discard(step, identity);
       };
       await directory.prepareUnder(lock, identity, found);
-      for (const peer of peers) makeDirectorySynced(join(path, peer));
+      for (const folder of peers.map((peer) => join(path, peer))) makeDirectorySynced(folder, folderMode(folder));
       const storedAs = (identity: Identity) => ({ identity, present: { [identity.cluster]: path } });
       return {
         found: storedAs(identity),

@@ -4,7 +4,7 @@ import { removeTree, removeTreeSync } from "../../base/busy-files.ts";
 import { RaftError } from "../../base/errors.ts";
 import { unlessThrown } from "../../base/thrown.ts";
 import { renameSynced, syncNames } from "../../storage/files/durable-files.ts";
-import { inheritOwner } from "../../storage/files/owner.ts";
+import { folderMode, inheritOwner } from "../../storage/files/owner.ts";
 import { bytesOf } from "../../storage/files/size.ts";
 import { syncFolder } from "../../storage/files/sync.ts";
 import type { Identity } from "./identity.ts";
@@ -50,7 +50,7 @@ export function makeFolder(directory: string, id: string, confirm: () => void): 
   if (existsSync(path)) return false;
   confirm();
   try {
-    mkdirSync(path);
+    mkdirSync(path, folderMode(path));
     confirm();
   } catch (error) {
     unlessThrown(() => rmdirSync(path));

@@ -1,7 +1,7 @@
 import { constants, existsSync } from "node:fs";
 import { copyFile, mkdir, open } from "node:fs/promises";
 import { bookmarkFile } from "../files/bookmark.ts";
-import { inheritOwner } from "../files/owner.ts";
+import { folderMode, inheritOwner } from "../files/owner.ts";
 import { canFlush, syncFile, syncNewFolder } from "../files/sync.ts";
 import { noGate } from "../gate.ts";
 import { journalFile } from "../journal/journal-file.ts";
@@ -41,7 +41,7 @@ export async function copyStore(
   to: string,
   { identity, hardState, incarnation }: Pick<Meta, "identity" | "hardState" | "incarnation">,
 ): Promise<void> {
-  await mkdir(to);
+  await mkdir(to, folderMode(to));
   inheritOwner(to);
   await copyFiles(from, to);
   for (const file of filesOf(to)) inheritOwner(file(to));

@@ -1,12 +1,18 @@
 import fs, { existsSync, lstatSync, mkdirSync, statSync } from "node:fs";
 import { dirname } from "node:path";
+import { modeInside } from "../../base/private-modes.ts";
 import { ANY_FILE } from "../../base/special-files.ts";
 
 /** Creates a folder if it is missing, but not its parent, which may be on a disk that has gone. */
 export function ensureFolder(path: string): void {
   if (existsSync(path)) return;
-  mkdirSync(path);
+  mkdirSync(path, folderMode(path));
   inheritOwner(path);
+}
+
+/** The mode of a new folder in a cluster's directory; see {@link modeInside}. */
+export function folderMode(path: string): number {
+  return modeInside(statSync(dirname(path)).mode);
 }
 
 /**

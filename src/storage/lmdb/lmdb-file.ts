@@ -1,6 +1,7 @@
 import { accessSync, closeSync, constants, mkdirSync, openSync, readSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { type Libc, platform, readLibc } from "../../base/platform.ts";
+import { PRIVATE_FOLDER } from "../../base/private-modes.ts";
 import { checkFreeSpace, writeZeros } from "../files/free-space.ts";
 import { inheritOwner } from "../files/owner.ts";
 import { corrupt } from "../tables/codec.ts";
@@ -91,7 +92,7 @@ function exists(file: string): boolean {
  * access is denied or the disk is full.
  */
 export function prepareFolder(path: string, { mustExist = false } = {}): void {
-  if (!mustExist && mkdirSync(path, { recursive: true }) !== undefined) inheritOwner(path);
+  if (!mustExist && mkdirSync(path, { recursive: true, mode: PRIVATE_FOLDER }) !== undefined) inheritOwner(path);
   accessSync(path, constants.R_OK | constants.W_OK | constants.X_OK);
   checkFreeSpace(path);
   if (exists(lockFile(path))) accessSync(lockFile(path), constants.R_OK | constants.W_OK);
