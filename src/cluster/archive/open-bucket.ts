@@ -1,3 +1,4 @@
+import { lazyImport } from "../../storage/files/lazy-import.ts";
 import type { Bucket } from "./bucket.ts";
 import { FolderBucket } from "./folder-bucket.ts";
 
@@ -8,6 +9,6 @@ import { FolderBucket } from "./folder-bucket.ts";
  */
 export async function openBucket(url: string): Promise<Bucket> {
   if (!url.startsWith("s3://")) return new FolderBucket(url);
-  const { S3Bucket } = await import("./s3-bucket.ts");
+  const { S3Bucket } = await lazyImport(() => import("./s3-bucket.ts"));
   return new S3Bucket(url);
 }

@@ -1,8 +1,8 @@
 import { randomUUID } from "node:crypto";
-import { createReadStream, existsSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { rmdir } from "node:fs/promises";
 import { join } from "node:path";
-import { addAbortSignal, Readable } from "node:stream";
+import { addAbortSignal } from "node:stream";
 import { isDeepStrictEqual } from "node:util";
 import { RaftError } from "../../base/errors.ts";
 import { unlessThrown } from "../../base/thrown.ts";
@@ -14,6 +14,7 @@ import { copyStore } from "../../storage/backup/copy-store.ts";
 import { type OpenBackup, openBackup } from "../../storage/backup/read-backup.ts";
 import { hardStateAfter, restoreStore } from "../../storage/backup/restore-store.ts";
 import { makeDirectorySynced } from "../../storage/files/durable-files.ts";
+import { checkDescriptors } from "../../storage/files/lazy-import.ts";
 import { adviseIfDenied } from "../../storage/files/permanent-errors.ts";
 import { type DirectoryLock, lockAsOwner } from "../../storage/lock/directory-lock.ts";
 import { storageError } from "../../storage/tables/codec.ts";
@@ -24,6 +25,7 @@ import { findIdentity, writeIdentity } from "../directory/identity-file.ts";
 import { numberedPeers } from "../directory/peer-names.ts";
 import { type Directories, pathsOf } from "../directory/stored-cluster.ts";
 import { beginRestore, discardRestore, endRestore, findRestoreMarker } from "../directory/unfinished-restore.ts";
+import { type BackupSource, bytesOf, streamOf } from "./backup-source.ts";
 import { refusingLaterFormats } from "./object-backups.ts";
 
 /** The cluster that `restore` has created. */
@@ -78,7 +80,7 @@ export function membersAfter(old: Members, directories: Directories, peers: read
  * @param peers the names of the new cluster's peers. Default: those in the backup.
  */
 export async function makeCluster(
-  source: string | AsyncIterable<Uint8Array>,
+  source: BackupSource,
   directories: Directories,
   peers: readonly PeerId[] | undefined,
   signal: AbortSignal | undefined,
@@ -89,7 +91,7 @@ export async function makeCluster(
     const stream = streamOf(source);
     if (signal !== undefined) addAbortSignal(signal, stream);
     try {
-      return await restoreInto(directories, await openBackup(stream), peers, signal, purpose);
+      return await restoreInto(directories, await openBackup(bytesOf(stream)), peers, signal, purpose);
     } finally {
       stream.destroy();
     }
@@ -107,6 +109,8 @@ export async function restoreInto(
   signal: AbortSignal | undefined,
   purpose: Purpose = "restore",
 ): Promise<RestoreResult> {
+  // The first restore of a thread loads lmdb, and the check of objects.
+  checkDescriptors();
   const result = await lockAndFill(directories, await refusingLaterFormats(backup), peers, signal, purpose);
   // After the locks are released, so that a kill at any earlier step leaves a restore that can be repeated.
   for (const path of pathsOf(directories)) endRestore(path);
@@ -149,12 +153,6 @@ async function lockAndFill(
 interface Target {
   readonly path: string;
   readonly lock: DirectoryLock;
-}
-
-function streamOf(source: string | AsyncIterable<Uint8Array>): Readable {
-  if (typeof source === "string") return createReadStream(source, { highWaterMark: 1 << 20 });
-  // A wrapper around a stream would wait for that stream's next bytes before it could end.
-  return source instanceof Readable ? source : Readable.from(source);
 }
 
 /** Creates and locks a directory, and fills it. If that fails, a directory that was created is removed. */

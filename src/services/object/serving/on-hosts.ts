@@ -1,3 +1,4 @@
+import { lazyImport } from "../../../storage/files/lazy-import.ts";
 import type { Host } from "../../hosts/host.ts";
 import { type HostOptions, parseHostOptions } from "../../hosts/options.ts";
 import { needsUpgrade, startStoreHost } from "../format/start-host.ts";
@@ -21,10 +22,12 @@ export async function serveOnHosts(
   try {
     checkNames?.([...loaded.descriptions.keys()]);
     const storeOptions = withObjectStore(options, stuckMs, { isShared: true });
-    const start = settings.readOnly ? (await import("./read-only-host.ts")).startReadOnlyHost : startStoreHost;
+    const start = settings.readOnly
+      ? (await lazyImport(() => import("./read-only-host.ts"))).startReadOnlyHost
+      : startStoreHost;
     const engine = await start(storeOptions).catch(async (error: unknown) => {
       if (settings.readOnly || !needsUpgrade(error)) throw error;
-      const { upgradePrefix } = await import("../legacy/upgrade-prefix.ts");
+      const { upgradePrefix } = await lazyImport(() => import("../legacy/upgrade-prefix.ts"));
       return upgradePrefix({ options: storeOptions, stuckMs, upgrade }, error);
     });
     const storage = { storage: "etcd", hasArchive: false, compactsEtcd: parsed.settings.etcd.compact } as const;

@@ -1,0 +1,20 @@
+import { RaftError } from "../../base/errors.ts";
+import { descriptorShortage } from "./shortage.ts";
+
+/**
+ * Runs an `import()` in a thread that outlives its failure. Node.js 20 remembers a module that it could not read, so an
+ * attempt without free file descriptors would make every later one fail too.
+ * @throws RaftError `ERR_STORAGE_FAILED` instead of such an attempt; what `load` throws.
+ */
+export async function lazyImport<Module>(load: () => Promise<Module>): Promise<Module> {
+  checkDescriptors();
+  return load();
+}
+
+/** The check of {@link lazyImport}, for work that imports modules further down. */
+export function checkDescriptors(): void {
+  const cause = descriptorShortage();
+  if (cause === undefined) return;
+  const message = `this process has too few free file descriptors (${cause.message}). Try again later, or raise its limit`;
+  throw new RaftError("ERR_STORAGE_FAILED", message, { cause });
+}
