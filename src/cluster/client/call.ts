@@ -84,9 +84,10 @@ export class Call {
    * - `held`: its session has not released it;
    * - `unrouted`: no suitable peer is known;
    * - `sent`: an attempt was made, which may have been lost or refused;
+   * - `answered`: its outcome has arrived, and waits for the archive;
    * - `done`: the proposer has dropped it.
    */
-  state: "held" | "unrouted" | "sent" | "done" = "held";
+  state: "held" | "unrouted" | "sent" | "answered" | "done" = "held";
   /** Its key among the pending calls. */
   place = 0;
   /** A session's command: its key among the held commands, and after its release its sequence number. */

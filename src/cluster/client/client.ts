@@ -14,6 +14,8 @@ import { type ClusterEvents, EventFeed, type EventsOptions } from "../monitoring
 import { type Logger, logEnd, logEvent, warningsTo } from "../monitoring/logger.ts";
 import type { AppMetricSources } from "../monitoring/metrics.ts";
 import { Alarm, type AlarmOptions } from "./alarm.ts";
+import { ArchiveHold } from "./archive-hold.ts";
+import type { ArchiveRequest } from "./archived.ts";
 import { Call, type CallOptions, DEFAULT_OPTIONS, type Reject, type Resolve } from "./call.ts";
 import { withCallersStack } from "./call-errors.ts";
 import {
@@ -156,6 +158,11 @@ export class Client implements SessionHost {
     this.proposer.faults ??= new InjectedFaults(this.proposer, network, this.warn);
   }
 
+  /** Holds all later outcomes until they are archived; see {@link ArchiveHold}. */
+  holdUntil(archived: (request: ArchiveRequest) => Promise<void>): void {
+    this.proposer.archiveHold = new ArchiveHold(archived, this.proposer.clock);
+  }
+
   /** The wall clock has been set, so the time of an alarm may have come. */
   onClockSet(): void {
     for (const alarm of this.#alarms) alarm.onClockSet();
@@ -193,6 +200,7 @@ export class Client implements SessionHost {
   async probe(timeoutMs: number): Promise<void> {
     const { proposer, retryMs } = this;
     const options = { ...QUERY_OPTIONS, timeoutMs, retryMs };
+    const deadline = proposer.clock.now() + timeoutMs;
     try {
       await new Promise((resolve, reject) =>
         proposer.submit(new Call(wholeOf(new Uint8Array()), options, proposer.clock.now(), resolve, reject, 0)),
@@ -200,6 +208,7 @@ export class Client implements SessionHost {
     } catch (error) {
       if ((error as RaftError).code !== "ERR_INVALID_COMMAND") throw error;
     }
+    await proposer.archiveHold?.probe(Math.max(0, Math.floor(deadline - proposer.clock.now())));
   }
 
   async leader(options: LeaderOptions): Promise<PeerId> {

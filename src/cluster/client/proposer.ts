@@ -9,6 +9,7 @@ import { wholeOf } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { PeerDebugState } from "../monitoring/debug-state.ts";
 import type { AppliedEntry, TraceStep } from "../monitoring/trace.ts";
+import type { ArchiveHold } from "./archive-hold.ts";
 import type { Call, CallOptions } from "./call.ts";
 import {
   abandoned,
@@ -121,6 +122,13 @@ export class Proposer implements ChannelOwner, FaultsOwner {
   aheadMs = 0;
   /** Once a fault is set, all requests and replies pass through it. */
   faults: InjectedFaults | undefined = undefined;
+  /** Set with `archive.wait: "all"`: all outcomes that reflect a state pass through it. */
+  archiveHold: ArchiveHold | undefined = undefined;
+  /**
+   * While this is set, commands wait as for a leader, and fail with its code at their deadlines. Change it only while there is no
+   * channel.
+   */
+  commandObstacle: RaftError | undefined = undefined;
   /** Set by test clusters: describes the cluster in the error of a call that has timed out. */
   explainTimeout: (() => string) | undefined = undefined;
   readonly #channels = new Map<PeerId, Channel>();
@@ -404,6 +412,7 @@ export class Proposer implements ChannelOwner, FaultsOwner {
   /** The channel to the peer that suits a call best at present, if there is one. */
   channelFor(call: Call): Channel | undefined {
     const { route, kind } = call.options;
+    if (kind === "propose" && this.commandObstacle !== undefined) return undefined;
     if (route.to !== undefined) return this.#channels.get(route.to);
     const { current } = this.#leaders;
     if (current !== undefined && this.#reaches(call, current.peer)) return current.channel;
@@ -466,10 +475,10 @@ export class Proposer implements ChannelOwner, FaultsOwner {
     const due = new Set<object>();
     let explanation: string | undefined;
     for (const call of calls) {
-      const { pipeline, kind } = call.options;
+      const { pipeline } = call.options;
       if (call.deadline <= now) {
         explanation ??= this.explainTimeout?.();
-        this.abandon(call, timedOut(call, this.stallCause(kind)), explanation);
+        this.abandon(call, this.#timedOut(call), explanation);
       }
       if (call.state !== "sent" || call.resendAt === undefined || call.resendAt > now) continue;
       if (call.refusal !== undefined && pipeline !== undefined && !due.has(pipeline)) pipeline.refusals++;
@@ -483,6 +492,15 @@ export class Proposer implements ChannelOwner, FaultsOwner {
     return next;
   }
 
+  /** The client's own commands, such as the registration of a session, only time out: they are repeated while a caller waits. */
+  #timedOut(call: Call): RaftError {
+    const { kind, timeoutMs } = call.options;
+    if (call.state === "answered") return late("ERR_TIMEOUT", "not archived", timeoutMs, this.archiveHold?.failure);
+    const obstacle = call.isCommand && call.weight > 0 ? this.commandObstacle : undefined;
+    if (obstacle !== undefined) return late(obstacle.code, "not delivered", timeoutMs, obstacle);
+    return timedOut(call, this.stallCause(kind));
+  }
+
   /** Abandons a call, because its deadline has passed or its signal was aborted. */
   abandon(call: Call, cause: RaftError, explanation?: string): void {
     if (!call.options.pipeline?.onAbandoned(call)) this.#remove(call, 0);
@@ -491,8 +509,24 @@ export class Proposer implements ChannelOwner, FaultsOwner {
   }
 
   /** Settles a call with its first result. */
-  complete(call: Call, { result, threw }: Applied, index: number, term: number): void {
-    if (call.state === "done") return;
+  complete(call: Call, applied: Applied, index: number, term: number): void {
+    if (call.state === "done" || call.state === "answered") return;
+    if (this.archiveHold === undefined) this.#deliver(call, applied, index, term);
+    else this.#deliverOnceArchived(this.archiveHold, call, applied, index, term);
+  }
+
+  #deliverOnceArchived(hold: ArchiveHold, call: Call, applied: Applied, index: number, term: number): void {
+    const { aheadMs } = this;
+    call.channel?.withdraw(call);
+    call.state = "answered";
+    hold.add(call, (error) => {
+      this.aheadMs = aheadMs;
+      if (error === undefined) this.#deliver(call, applied, index, term);
+      else this.fail(call, abandoned(call, error));
+    });
+  }
+
+  #deliver(call: Call, { result, threw }: Applied, index: number, term: number): void {
     const { resolve, reject, options } = call;
     if (options.pipeline !== undefined) options.pipeline.refusals = 0;
     if (resolve !== undefined) this.pending.detach(call, threw === undefined ? "ok" : "threw");
@@ -510,6 +544,7 @@ export class Proposer implements ChannelOwner, FaultsOwner {
 
   #remove(call: Call, index: number): void {
     if (call.state === "done") return;
+    if (call.state === "answered") this.archiveHold?.remove(call);
     call.channel?.withdraw(call);
     call.data = NO_DATA;
     this.pending.remove(call);
