@@ -59,7 +59,7 @@ async function withSupervisor<Result>(
   directory: string,
   use: (supervisor: Supervisor) => Promise<Result>,
 ): Promise<Result> {
-  const supervisor = await start.start({ ...OPTIONS, directory });
+  const supervisor = await start.start({ ...OPTIONS, directory, repair: false });
   try {
     return await use(supervisor);
   } finally {

@@ -57,6 +57,7 @@ export async function compareReplicas(
       peers: found.stores.map(({ peer }) => peer),
       machine: moduleOf(machine),
       scrub: { compare: true },
+      repair: false,
       snapshotEvery: 0,
     }).catch((error: RaftError) => Promise.reject(withMachineFlag(error, copy, found, stores)));
     interrupt.signal.addEventListener("abort", () => supervisor.stop().catch(() => {}));

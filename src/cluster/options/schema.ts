@@ -258,7 +258,7 @@ export const optionsSchema = optionsObject("", {
         typeof input === "boolean" ? scrubSwitch : scrubPolicy,
     ),
   ),
-  repair: v.optional(v.boolean("true or false"), false),
+  repair: v.optional(v.boolean("true or false")),
   stuckMs: v.optional(milliseconds(0), 10_000),
   trace: v.optional(v.custom<Trace>(isTrace, 'true, "results", "applied" or false'), false),
   record: v.optional(path("record")),

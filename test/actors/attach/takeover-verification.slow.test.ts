@@ -75,7 +75,7 @@ test("a damaged store serves nothing wrong before it is verified", async () => {
   await fill({ directory });
   damageMiddle(join(directory, "p1"));
   prolongVerification();
-  const { next, log, supervisor } = await takeOver({ directory });
+  const { next, log, supervisor } = await takeOver({ directory, repair: false });
   await supervisor.transferLeadership("p1", PATIENT);
   expect((await supervisor.peer("p1").status()).role).toBe("leader");
   expect(await Promise.all(KEYS.map((key) => get(next, key)))).toEqual(KEYS.map(textOf));

@@ -114,7 +114,7 @@ it("starts with a majority of the voters, whatever has become of the learners, a
   await Promise.all([first.addPeer({ learner: true }), first.addPeer({ learner: true })]);
   await first.stop();
   for (const id of ["p1", "p4", "p5"]) rmSync(join(directory, id), { recursive: true });
-  const supervisor = await startCluster({ directory });
+  const supervisor = await startCluster({ directory, repair: false });
   expect(supervisor.configuration).toMatchObject({ voters: ["p1", "p2", "p3"], learners: ["p4", "p5"] });
   await supervisor.propose({ op: "put", key: "k", value: 1 });
   await supervisor.stop();

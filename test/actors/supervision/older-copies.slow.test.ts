@@ -44,7 +44,7 @@ describe.each(["directory", "directories"])("with %s", (layout) => {
 
   test("a store that goes back in time while the cluster runs is given up, and the others serve", async () => {
     const { options, folders } = place();
-    const cluster = await startCluster(options);
+    const cluster = await startCluster({ ...options, repair: false });
     const p3 = cluster.peer("p3");
     await allUp(cluster);
     await cluster.transferLeadership("p1");

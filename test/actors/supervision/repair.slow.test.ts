@@ -59,7 +59,7 @@ test("nothing is acknowledged into two folders that are deleted at once", async 
 
 test("a store that was damaged while the app was down is replaced on its disk, and kept", async () => {
   const directories = emptyDirectories();
-  const first = await startCluster({ directories });
+  const first = await startCluster({ directories, repair: false });
   await allUp(first);
   await put(first, "kept");
   await first.stop();
@@ -96,7 +96,7 @@ test.each([false, true])(
   "an interrupted repair is finished after a start; the peer was removed: %s",
   async (isRemoved) => {
     const directory = temporaryFolder();
-    const first = await startCluster({ directory });
+    const first = await startCluster({ directory, repair: false });
     await allUp(first);
     await first.addPeer({ id: "spare", learner: true });
     await first.addPeer({ id: "p3-r1", learner: true });
@@ -133,7 +133,7 @@ test.each([
 
 test("an interrupted repair is finished even if the damaged store opens again", async () => {
   const directory = temporaryFolder();
-  const first = await startCluster({ directory });
+  const first = await startCluster({ directory, repair: false });
   await allUp(first);
   await first.addPeer({ id: "p3-r1", learner: true });
   await first.stop();

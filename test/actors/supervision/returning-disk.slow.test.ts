@@ -6,7 +6,7 @@ import { emptyDirectories, get, put, unmount } from "../fixtures/directories.ts"
 
 test("a store that was damaged while its disk was absent is verified before it is opened", async () => {
   const directories = emptyDirectories();
-  const supervisor = await startCluster({ directories });
+  const supervisor = await startCluster({ directories, repair: false });
   const recorder = new Recorder(supervisor);
   await allUp(supervisor);
   await put(supervisor, "kept");

@@ -41,7 +41,7 @@ async function states({ peers }: Supervisor): Promise<Record<string, string>> {
 
 /** Starts a cluster whose peers have the needle in their tables, not just in their journals. */
 async function withNeedle(options: Parameters<typeof startCluster>[0] = {}): Promise<Supervisor> {
-  const supervisor = await startCluster({ durability: "process", ...options });
+  const supervisor = await startCluster({ durability: "process", ...options, repair: false });
   await supervisor.propose({ op: "put", key: "k", value: NEEDLE });
   const { index } = await supervisor.propose({ op: "put", key: "other", value: 1 });
   for (const peer of supervisor.peers) await applied(peer, index);
@@ -127,7 +127,7 @@ describe("a state machine that diverges", () => {
     const directory = temporaryFolder();
     const errors: string[] = [];
     const logger = { debug() {}, info() {}, warn() {}, error: (line: string) => void errors.push(line) };
-    const supervisor = await startCluster({ ...COMPARED, directory, logger });
+    const supervisor = await startCluster({ ...COMPARED, directory, logger, repair: false });
     const leader = await allFollow(supervisor);
     const recorder = new Recorder(supervisor);
     await leader.query("extra", LOCAL);
@@ -137,14 +137,14 @@ describe("a state machine that diverges", () => {
     await supervisor.propose("more");
     await supervisor.stop();
 
-    const again = await startCluster({ machine: DIVERGING, directory });
+    const again = await startCluster({ machine: DIVERGING, directory, repair: false });
     expect(await raftError(again.peer(leader.id).start())).toMatchObject({ code: "ERR_DIVERGED" });
     expect((await states(again))[leader.id]).toBe("given-up");
   });
 
   it("on one peer is sound again once that peer is replaced", async () => {
     const directory = temporaryFolder();
-    const supervisor = await startCluster({ ...COMPARED, directory });
+    const supervisor = await startCluster({ ...COMPARED, directory, repair: false });
     await allFollow(supervisor);
     await supervisor.propose("one");
     await supervisor.peer("p2").query("extra", LOCAL);

@@ -143,7 +143,7 @@ const CASES: [what: string, damage: Damage, starts: boolean, refused: string[], 
 
 /** Starts the cluster, and stops it once each peer is up or has failed. @returns the failed peers; undefined if it does not start. */
 async function refusedByStart(options: SupervisorOptions): Promise<string[] | undefined> {
-  const cluster = await Supervisor.start(options).catch((error) => {
+  const cluster = await Supervisor.start({ ...options, repair: false }).catch((error) => {
     expect(error.code).toMatch(/^ERR_STORAGE_(LOST|CORRUPT)$/);
   });
   if (cluster === undefined) return undefined;

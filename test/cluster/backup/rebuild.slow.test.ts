@@ -67,7 +67,7 @@ describe("a peer that has lost its store", () => {
     // The first rebuilt store is intact, but the second rebuild gave the peer's store a new id.
     rmSync(join(directory, "p1"), { recursive: true });
     renameSync(again?.aside ?? "", join(directory, "p1"));
-    const supervisor = await startCluster({ directory });
+    const supervisor = await startCluster({ directory, repair: false });
     expect((await raftError(supervisor.peer("p1").start())).code).toBe("ERR_STORAGE_LOST");
   });
 

@@ -114,7 +114,7 @@ test("a start that fails names every absent directory, and advises nothing that 
 
 test("tells a directory that disappears from a store that is lost", async () => {
   const directories = emptyDirectories();
-  const cluster = await startCluster({ directories });
+  const cluster = await startCluster({ directories, repair: false });
   await allUp(cluster);
   const events = new Recorder(cluster);
   const mount = unmount(directories[0]);

@@ -52,7 +52,7 @@ describe("a directory", () => {
     await first.stop();
     rmSync(join(directory, "p2"), { recursive: true });
 
-    const second = await startCluster({ directory });
+    const second = await startCluster({ directory, repair: false });
     const recorder = new Recorder(second);
     expect(await second.query({ op: "get", key: "k" })).toBe(1);
     await applied(second.peer("p1"), index);

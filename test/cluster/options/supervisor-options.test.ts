@@ -42,7 +42,7 @@ describe("parseOptions", () => {
       cacheBytes: 16 << 20,
       record: undefined,
       scrub: false,
-      repair: false,
+      repair: true,
       logger: undefined,
     };
     expect(parseOptions()).toStrictEqual({ ...defaults, defersVerification: true, maxElectionBackoff: 5 });

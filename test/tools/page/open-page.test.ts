@@ -206,7 +206,7 @@ test("changes the members, and transfers the leadership", async () => {
 });
 
 test("destroys a disk, but never one that the majority needs", async () => {
-  const { page, supervisor } = await startPage();
+  const { page, supervisor } = await startPage({ repair: false });
   await Promise.all(supervisor.peers.map((peer) => peer.start()));
   await supervisor.propose({ op: "put", key: "k", value: 1 });
   const destroy = (peer: string) => send(page, { kind: "destroy", peer });
@@ -222,7 +222,7 @@ test("destroys a disk, but never one that the majority needs", async () => {
 test("destroys the disks of a cluster with a directory only with the option destroyDisks", async () => {
   const directory = await mkdtemp(join(tmpdir(), "flotilla-page-test-"));
   onTestFinished(() => rm(directory, { recursive: true }));
-  const supervisor = await Supervisor.start({ peers: 3, directory });
+  const supervisor = await Supervisor.start({ peers: 3, directory, repair: false });
   onTestFinished(() => supervisor.stop());
   await Promise.all(supervisor.peers.map((peer) => peer.start()));
   const fault = { kind: "destroy", peer: "p1" };

@@ -4,6 +4,7 @@ import { realPathOf } from "../../../base/real-path.ts";
 import { notingTakeover, type OnTakeover } from "../../../cluster/archive/takeover-note.ts";
 import { parseOptions, type SupervisorOptions } from "../../../cluster/options/supervisor-options.ts";
 import type { StateMachine } from "../../../machine/state-machine.ts";
+import { lazyImport } from "../../../storage/files/lazy-import.ts";
 import { readCatalog } from "../classes/catalog.ts";
 import type { Upgrade } from "../format/upgrade-options.ts";
 import { type Code, loadClasses } from "../runner/load-classes.ts";
@@ -33,13 +34,13 @@ export async function serveInDirectory(
   const parsed = parseOptions(options);
   const { directory, directories, stuckMs, attach, maxPendingBytes } = parsed;
   const logCacheBytes = options.logCacheBytes ?? fitted(LOG_CACHE_BYTES);
-  const readOnly = settings.readOnly ? await import("./read-only-directory.ts") : undefined;
-  const clusterOptions = readOnly?.clusterOptions(options, parsed) ?? options;
+  const readOnly = settings.readOnly ? await lazyImport(() => import("./read-only-directory.ts")) : undefined;
+  const clusterOptions = readOnly?.clusterOptions(options) ?? options;
   const storeOptions = withObjectStore({ ...clusterOptions, logCacheBytes }, stuckMs, { isShared: attach });
   // A read-only process that ignores the archive does not wait for it.
-  const archive = clusterOptions.archive === undefined ? undefined : parsed.archive;
+  const archive = readOnly === undefined ? parsed.archive : parseOptions(clusterOptions).archive;
   const tryObjects = async (state: Pick<StateMachine, "apply" | "query">) =>
-    (await import("./try-objects.ts")).tryObjects(state, code, { ...parsed, ...settings });
+    (await lazyImport(() => import("./try-objects.ts"))).tryObjects(state, code, { ...parsed, ...settings });
   const startCluster = async (own: SupervisorOptions, onTakeover: OnTakeover) => {
     if (readOnly !== undefined) return readOnly.checkFormat(parsed).then(() => Supervisor.start(own));
     const upgrading = { options: own, stuckMs, upgrade };

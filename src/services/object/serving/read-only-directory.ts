@@ -4,7 +4,12 @@ import { surveyAll } from "../../../actors/attach/survey.ts";
 import { RaftError } from "../../../base/errors.ts";
 import { lockAgainstOtherMachine } from "../../../cluster/backup/make-backup.ts";
 import { readIdentity } from "../../../cluster/directory/identity-file.ts";
-import { forReading, type ParsedOptions, type SupervisorOptions } from "../../../cluster/options/supervisor-options.ts";
+import {
+  forReading,
+  type ParsedOptions,
+  parseOptions,
+  type SupervisorOptions,
+} from "../../../cluster/options/supervisor-options.ts";
 import { OBJECT_VERSIONS } from "../../../machine/offers.ts";
 import { majority } from "../../../raft/quorum.ts";
 import { readMarker } from "../format/format-marker.ts";
@@ -15,7 +20,8 @@ import { STORE_FORMAT } from "../store/protocol.ts";
 // What precedes the start of a cluster with `readOnly`. That start writes no marker.
 
 /** A read-only owner needs its archive only for the commits of attached processes, and for `wait: "all"`. It never takes one over. */
-export function clusterOptions(options: SupervisorOptions, { archive, attach }: ParsedOptions): SupervisorOptions {
+export function clusterOptions(options: SupervisorOptions): SupervisorOptions {
+  const { archive, attach } = parseOptions(forReading(options));
   return forReading({
     ...options,
     archive: archive !== undefined && (attach || archive.wait === "all") ? { ...archive, restore: false } : undefined,

@@ -52,7 +52,7 @@ export async function settingsOf(given: SimulatedClusterOptions): Promise<Cluste
   const isClass = isObject(spec) && "module" in spec && typeof spec.module === "function";
   // The schema knows only modules, so it checks a class's options beside a placeholder.
   const checked = isClass ? { ...spec, module: "data:," } : spec;
-  const parsed = parseOptions({ ...options, machine: checked, seed, restart, quiesce, trace });
+  const parsed = parseOptions({ ...options, repair: false, machine: checked, seed, restart, quiesce, trace });
   if (parsed.trace === false) throw invalidOption("trace", 'true or "applied"', false);
   const { module, options: argument } = parsed.machine;
   const settings = {
