@@ -3,6 +3,7 @@ import { SortedKeys } from "../base/sorted-keys.ts";
 import { mergeChanges, type PagedTable, readRange } from "../base/sorted-records.ts";
 import { BLIND_DELETE, type BuiltInWriter, DEFER, INSERT, PUT_TEXT } from "./built-in-writer.ts";
 import { decodeWithin, encode } from "./codec.ts";
+import { checkRange } from "./contract/ranges.ts";
 import type { StateRange, StateReader, StateWriter } from "./state-machine.ts";
 import { isWellFormed } from "./well-formed.ts";
 
@@ -24,8 +25,6 @@ const MAX_PAGE = 512;
 /** The store's table beneath an overlay: encoded values under string keys, ordered by the keys' UTF-16 units. */
 export interface StateTable extends PagedTable {
   get(key: string): Uint8Array | undefined;
-  /** Called with each range that the state machine passes. */
-  onRange?(range: StateRange): void;
   /** Called with the error for a value that cannot be decoded, before the reader gets it. */
   onUndecodable?(key: string, error: unknown): void;
 }
@@ -118,7 +117,7 @@ export class Overlay {
   readonly reader: StateReader = {
     get: (key) => this.#get(key),
     entries: (range) => {
-      if (range !== undefined) this.#table.onRange?.(range);
+      if (range !== undefined) checkRange(range);
       return this.#entries(range);
     },
   };

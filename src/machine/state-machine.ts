@@ -27,8 +27,9 @@ export interface ApplyContext {
  * instance, or on an iteration order that depends on anything but the commands.
  *
  * In `apply`, `Date` and `performance.now` are frozen at `context.time`, and `Math.random`, `crypto.randomUUID` and
- * `crypto.getRandomValues` are seeded from the log entry, so they are deterministic, and not cryptographically secure.
- * Other sources, such as `process.hrtime` and `crypto.randomBytes`, differ between peers and must not be used.
+ * `crypto.getRandomValues` return the same values on every peer. The latter two are unpredictable to whoever cannot read
+ * the cluster's data. `crypto.randomBytes`, `randomInt` and `randomFill` throw. Other sources, such as `process.hrtime`,
+ * differ between peers and must not be used.
  * In the other methods, `performance.now` also counts from 1970, and never decreases.
  *
  * The class is the default export of its module. Each peer calls `new Class(options)` when it starts, and again for a
@@ -139,7 +140,8 @@ export interface StateReader {
   /**
    * Iterates over keys and values in order. If a command writes while it iterates, it sees the writes to the keys that
    * it has not reached yet.
-   * @param range the keys to read. Default: all. Unknown properties are ignored, with a warning.
+   * @param range the keys to read. Default: all.
+   * @throws TypeError if the range is no object, or has an unknown property or a value of a wrong type.
    */
   entries(range?: StateRange): Iterable<readonly [key: string, value: unknown]>;
 }

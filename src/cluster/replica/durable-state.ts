@@ -6,12 +6,7 @@ import { mergeChanges } from "../../base/sorted-records.ts";
 import { warnOnce } from "../../base/warn-once.ts";
 import { decodeWithin, pack, packTransient } from "../../machine/codec.ts";
 import { type Entry, migrationEntry, resetReadings, runAsCommand } from "../../machine/command-clock.ts";
-import {
-  checkDeclarations,
-  checkRange,
-  contractWarning,
-  storedVersionOf,
-} from "../../machine/contract/declarations.ts";
+import { checkDeclarations, contractWarning, storedVersionOf } from "../../machine/contract/declarations.ts";
 import { isThenable, refusePromise } from "../../machine/contract/promises.ts";
 import { KindCheck } from "../../machine/contract/snapshots.ts";
 import { MARK, recordsUnder, SESSION, STATE, stateRecords } from "../../machine/durable-content.ts";
@@ -64,7 +59,6 @@ export class DurableState {
       {
         get: (key) => this.#read(() => table.get(STATE + key)),
         page: (range) => this.#read(() => pageOfState(table, range)),
-        onRange: (range) => checkRange(range, this.#warn),
         onUndecodable: (key, error) => {
           // Every value that was encoded can be decoded, unless the state machine has used up the stack.
           if (isStackOverflow((error as Error).cause ?? error)) return;

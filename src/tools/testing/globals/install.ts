@@ -14,9 +14,10 @@ let areImportsBound = false;
  * that were exchanged in the meantime, as by fake timers.
  */
 export function installGlobals(): void {
+  // Only once: `replaceReadings` wraps these functions too, so each would wrap the other's proxy again and again.
+  if (!areImportsBound) replaceRandomBytes();
   replaceReadings();
   replaceProcessClocks();
-  replaceRandomBytes();
   if (!areImportsBound) {
     areImportsBound = true;
     withoutFakeTimers(() => {

@@ -1,0 +1,25 @@
+import { strictOptions } from "../../base/option-names.ts";
+import { BOOLEAN, text } from "../../base/option-types.ts";
+import { messageOf } from "../../base/thrown.ts";
+import { isOldCommandRunning } from "../command-clock.ts";
+import type { StateRange } from "../state-machine.ts";
+
+const KEY = text("a string");
+const RANGE = strictOptions<StateRange>(
+  "entries: range.",
+  { prefix: KEY, from: KEY, to: KEY, reverse: BOOLEAN },
+  { bare: "prefix" },
+);
+
+/**
+ * Checks the argument of `entries`, except in a command of an earlier build, which must keep its result.
+ * @throws TypeError. It is a mistake of the state machine, so it must not pass for one of the caller's options.
+ */
+export function checkRange(range: unknown): void {
+  if (isOldCommandRunning()) return;
+  try {
+    RANGE.check(range);
+  } catch (error) {
+    throw new TypeError(messageOf(error));
+  }
+}
