@@ -1,6 +1,6 @@
 import { createReadStream } from "node:fs";
 import { forEachEntry } from "../../raft/entry.ts";
-import type { BackupHeader } from "../../storage/backup/backup-format.ts";
+import { type BackupHeader, headerToShow } from "../../storage/backup/backup-format.ts";
 import { openBackup } from "../../storage/backup/read-backup.ts";
 import { type Entry, readEntry } from "./entries.ts";
 
@@ -30,7 +30,7 @@ export async function readWholeBackup(
   const stream = file === "-" ? process.stdin : createReadStream(file);
   try {
     const backup = await openBackup(stream);
-    header = backup.header;
+    header = headerToShow(backup.header);
     for await (const part of backup.parts) {
       if (part.kind !== "log" || range === undefined) continue;
       for (const batch of part.batches) {

@@ -3,7 +3,7 @@ import { invariant } from "../../base/errors.ts";
 import { parseBatches, sliceBatch } from "../../raft/entry.ts";
 import type { BackupPart, OpenBackup } from "../../storage/backup/read-backup.ts";
 import { type ArchiveFiles, DamagedFile, readAhead } from "./files.ts";
-import { MANIFEST_FORMAT, type Manifest, type PieceHeader, padded, pieceFile, pieceIn } from "./format.ts";
+import { type Manifest, manifestFormatOf, type PieceHeader, padded, pieceFile, pieceIn } from "./format.ts";
 
 /** The size of a piece before compression. Each is one request, and is held in memory. */
 const PIECE_BYTES = 2 << 20;
@@ -46,8 +46,9 @@ export class BaseUpload {
     await this.#flush();
     await Promise.all(this.#inFlight);
     const manifest = { ...facts, pieces: this.#pieces, bytes: this.#bytes };
-    await this.#files.create(pieceFile(this.id, 0), manifest, [], MANIFEST_FORMAT);
-    return { ...manifest, format: MANIFEST_FORMAT };
+    const format = manifestFormatOf(facts.header);
+    await this.#files.create(pieceFile(this.id, 0), manifest, [], format);
+    return { ...manifest, format };
   }
 
   /** Deletes the pieces of a base that nothing names. Retention deletes those that are left. It never rejects. */
@@ -102,7 +103,7 @@ export async function uploadBackup(
 
 /** @throws DamagedFile */
 export async function readManifest(files: ArchiveFiles, id: string): Promise<Manifest> {
-  const { header, format } = await files.read<Omit<Manifest, "format">>(pieceFile(id, 0), MANIFEST_FORMAT);
+  const { header, format } = await files.read<Omit<Manifest, "format">>(pieceFile(id, 0));
   return { ...header, format };
 }
 

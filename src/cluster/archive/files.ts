@@ -78,16 +78,13 @@ export class ArchiveFiles {
   }
 
   /** @throws DamagedFile; RaftError as `decodeFile` does. */
-  async read<Header>(
-    name: string,
-    latestFormat?: number,
-  ): Promise<{ header: Header; payload: Buffer; checksum: number; format: number }> {
+  async read<Header>(name: string): Promise<{ header: Header; payload: Buffer; checksum: number; format: number }> {
     const where = `${this.url}/${name}`;
     const bytes = await this.get(name);
     if (bytes === undefined) throw new DamagedFile(where, "is missing");
     const checksum = checksumOf(name, bytes);
     if (checksum === undefined) throw new DamagedFile(where, "fails its checksum");
-    const [header, payload, format] = await decodeFile<Header>(where, bytes, latestFormat);
+    const [header, payload, format] = await decodeFile<Header>(where, bytes);
     return { header, payload, checksum, format };
   }
 

@@ -3,6 +3,7 @@ import { gunzip, gzip } from "node:zlib";
 import { equalBytes } from "../../base/bytes.ts";
 import { crc32 } from "../../base/crc32.ts";
 import { RaftError } from "../../base/errors.ts";
+import { needsLatestFormat } from "../../machine/kind-rules.ts";
 import type { Batch } from "../../raft/entry.ts";
 import type { BackupHeader } from "../../storage/backup/backup-format.ts";
 
@@ -18,15 +19,17 @@ import type { BackupHeader } from "../../storage/backup/backup-format.ts";
  *
  *      0 "flotarch"
  *      8 u32 checksum    CRC-32 of the file's name, and then of the rest of the file
- *     12 u32 format      1, or for a manifest `MANIFEST_FORMAT`
+ *     12 u32 format      1, but see `manifestFormatOf` and `LATEST_FORMAT`
  *     16     gzip of: u32 length of the header, the header as JSON, the payload
  */
 export const FORMAT = 1;
 /**
- * Earlier formats have the same content. The number stops the builds that would misread the log after a base. Segments
- * keep format 1, since a writer of such a build must read them to learn that it was replaced.
+ * All formats have the same layout. The number stops the builds that would misread the log after a file: a manifest, or
+ * an empty segment that precedes the first such entries after an older base. Other segments keep format 1, since a writer
+ * of such a build must read the last one to learn that it was replaced.
  */
-export const MANIFEST_FORMAT = 3;
+export const LATEST_FORMAT = 4;
+const PREVIOUS_FORMAT = 3;
 const MAGIC = Buffer.from("flotarch");
 const [CHECKSUM_AT, FORMAT_AT, CONTENT_AT] = [8, 12, 16];
 
@@ -60,6 +63,11 @@ export interface Manifest {
   readonly bytes: number;
   /** The `position` of the segment that it comes after. */
   readonly position: number;
+}
+
+/** The format with which the manifest of this backup is written. */
+export function manifestFormatOf({ machineKinds }: BackupHeader): number {
+  return needsLatestFormat(machineKinds) ? LATEST_FORMAT : PREVIOUS_FORMAT;
 }
 
 /** The header of a piece. A state keeps the sizes of its blocks, since each becomes a chunk of the restored snapshot. */
@@ -193,17 +201,15 @@ export function checksumOf(name: string, bytes: Uint8Array): number | undefined 
 /**
  * Decodes a file whose checksum holds.
  * @param where names it in an error.
- * @param latest the latest format of such a file.
  * @throws LaterFormat
  */
 export async function decodeFile<Header>(
   where: string,
   bytes: Uint8Array,
-  latest = FORMAT,
 ): Promise<[Header, payload: Buffer, format: number]> {
   const format = bufferOf(bytes).readUInt32LE(FORMAT_AT);
-  if (format < FORMAT || format > latest) {
-    const message = `${where} has format ${format}, but this version of flotilla reads such files up to format ${latest}: upgrade it`;
+  if (format < FORMAT || format > LATEST_FORMAT) {
+    const message = `${where} has format ${format}, but this version of flotilla reads archives up to format ${LATEST_FORMAT}: upgrade it`;
     throw new LaterFormat("ERR_STORAGE_LOST", message);
   }
   const content = await promisify(gunzip)(bytes.subarray(CONTENT_AT), { chunkSize: 1 << 18 });

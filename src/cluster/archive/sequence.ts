@@ -6,9 +6,11 @@ import {
   type BaseName,
   baseFile,
   checksumOf,
+  LATEST_FORMAT,
   type LogHeader,
   type LogSegment,
   type Manifest,
+  manifestFormatOf,
   type Segment,
   segmentFile,
 } from "./format.ts";
@@ -66,6 +68,8 @@ export class Sequence {
   #state: State = { kind: "disconnected" };
   /** From this time of the monotonic clock on, only a listing shows that no segment follows the head. */
   #listsFrom = 0;
+  /** See {@link #raiseFormat}. */
+  #hasRaisedFormat = false;
 
   constructor(options: SequenceOptions) {
     this.#options = options;
@@ -144,6 +148,7 @@ export class Sequence {
 
   /**
    * Appends committed entries, unless the number is taken. Call `check` before, and again afterwards if it is not connected.
+   * It may append a segment without them instead, so repeat it until `head` has reached them.
    * @param committed the last entry that was committed when they were read.
    * @throws Mismatch if they do not follow those of `head`.
    */
@@ -161,9 +166,23 @@ export class Sequence {
     if (previousTerm !== head.lastTerm) {
       throw diverged(this.#files.url, `has another entry ${head.lastIndex} than this directory`);
     }
+    if (this.#needsRaisedFormat) return this.#raiseFormat(head);
     const position = batches.reduce((sum, { bytes }) => sum + bytes.byteLength, head.position);
     const end = { start: head.start, lastIndex: last.lastIndex, lastTerm: last.term, position };
     await this.#write({ ...end, ...notes }, { batches, committed });
+  }
+
+  /** Whether an earlier build can read the latest base, but would misread this one's entries. */
+  get #needsRaisedFormat(): boolean {
+    const manifest = this.base?.manifest;
+    if (manifest === undefined || this.#hasRaisedFormat) return false;
+    return manifest.format < LATEST_FORMAT && manifestFormatOf(manifest.header) === LATEST_FORMAT;
+  }
+
+  /** Appends an empty segment at which the restore of such a build stops. It vouches for no further time. */
+  async #raiseFormat({ start, lastIndex, lastTerm, position, through = 0 }: LogSegment): Promise<void> {
+    const end = { start, lastIndex, lastTerm, position, through };
+    this.#hasRaisedFormat = await this.#write(end, undefined, LATEST_FORMAT);
   }
 
   /** Begins a history with a base that has been uploaded, unless the number is taken. */
@@ -185,8 +204,10 @@ export class Sequence {
 
   /** @returns whether it has created the next segment. */
   async #write(
-    facts: Omit<LogHeader, "kind" | "cluster" | "writer" | "previous" | keyof SegmentTimes>,
+    facts: Omit<LogHeader, "kind" | "cluster" | "writer" | "previous" | keyof SegmentTimes> &
+      Pick<LogHeader, "through">,
     entries?: TimedEntries,
+    format?: number,
   ): Promise<boolean> {
     const { writers, writerClock } = this.#options;
     const { head } = this;
@@ -197,7 +218,7 @@ export class Sequence {
     const names = { cluster: writers.cluster, writer: writers.id };
     const header: LogHeader = { kind: "log", ...names, previous: head?.checksum ?? 0, ...times, ...facts };
     const payload = entries?.batches.map(({ bytes }) => bytes);
-    const { isCreated, checksum } = await this.#files.create(segmentFile(number), header, payload);
+    const { isCreated, checksum } = await this.#files.create(segmentFile(number), header, payload, format);
     if (!isCreated) {
       // That need not be another writer: the store creates the segment, its answer is lost, and the request is repeated.
       // Or the last request of a killed run arrives after this run has read the catalog.

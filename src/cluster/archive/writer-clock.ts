@@ -138,7 +138,7 @@ export class WriterClock {
 
   /**
    * The times of the segment after `head`.
-   * @param entries undefined if it begins a history.
+   * @param entries undefined if it has none, as when it begins a history.
    * @returns also a function to call once that segment has been created.
    */
   stamp(head: LogSegment | undefined, entries?: TimedEntries): { times: SegmentTimes; created: () => void } {

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { RaftError } from "../../base/errors.ts";
+import { withoutSecret } from "../../machine/secret.ts";
 import { type Batch, batchPosition, type ConfigurationEntry, configurationIn, forEachEntry } from "../../raft/entry.ts";
 import { decodeRecord, unsealBatch, unsealChunk, unsealMachineRecord } from "../tables/codec.ts";
 import {
@@ -80,9 +81,9 @@ class Inspection {
       configuration: first,
     });
     const snapshot = this.#meta("snapshot");
-    if (snapshot) this.#set({ snapshot: snapshot.info, configuration: snapshot.info.configuration });
+    if (snapshot) this.#set({ snapshot: withoutSecret(snapshot.info), configuration: snapshot.info.configuration });
     const machine = this.#meta("machine");
-    if (machine) this.#set({ applied: machine.applied });
+    if (machine) this.#set({ applied: withoutSecret(machine.applied) });
     yield 0;
     const pointer = this.#meta("log");
     this.#log(snapshot);

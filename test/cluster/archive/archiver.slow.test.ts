@@ -143,11 +143,11 @@ test("an archive of a later format is neither read nor continued", async () => {
   run.process.isAlive = false;
   const name = `log/${world.store.names("log").at(-1)}`;
   const file = Buffer.from(world.store.files.get(name) as Uint8Array);
-  file.writeUInt32LE(2, 12);
+  file.writeUInt32LE(5, 12);
   file.writeUInt32LE(crc32(file.subarray(12), crc32(name)), 8);
   world.store.files.set(name, file);
   const before = new Map(world.store.files);
-  const error = { code: "ERR_STORAGE_LOST", message: expect.stringMatching(/has format 2.*upgrade it/) };
+  const error = { code: "ERR_STORAGE_LOST", message: expect.stringMatching(/has format 5.*upgrade it/) };
   expect(await world.restore()).toMatchObject(error);
   await expect(world.inspect()).rejects.toMatchObject(error);
   await expect(world.finish("a takeover", world.takeOver(LATEST))).rejects.toMatchObject(error);
