@@ -72,10 +72,7 @@ class VirtualCluster extends BaseEngine {
     this.#looks = new Looks(time.clock);
     this.peers = settings.peers.map((id) => this.#handleOf(id));
     for (const peer of this.peers) virtualClocks.set(peer, time.clock);
-    backend.client.proposer.explainTimeout = () => {
-      const statuses = settings.peers.map((id) => backend.status(id));
-      return describeOutage(statuses, (from, to) => backend.isBlocked(from, to), seed);
-    };
+    backend.client.proposer.explainTimeout = () => `${this.#describeOutage()} The seed is ${seed}.`;
     const runs = new ClockRuns(time, seed, () => awaited.check());
     this.clock = {
       run: (code) =>
@@ -155,6 +152,12 @@ class VirtualCluster extends BaseEngine {
     return this.#ending[Symbol.asyncDispose]();
   }
 
+  #describeOutage(): string {
+    const backend = this.#backend;
+    const peers = this.peers.map(({ id }) => backend.status(id));
+    return describeOutage({ peers, faults: backend.faultsInForce() }, (from, to) => backend.isBlocked(from, to));
+  }
+
   /** The lab's helpers, to be assigned to the cluster. */
   helpers() {
     const backend = this.#backend;
@@ -168,6 +171,7 @@ class VirtualCluster extends BaseEngine {
       },
       this.#watch,
       backend.connected,
+      () => this.#describeOutage(),
     );
     const look =
       <Arguments extends unknown[], Seen>(read: (...values: Arguments) => Promise<Seen>) =>
