@@ -34,7 +34,7 @@ Options:
   --json         prints the whole result as one JSON document after the first line
   --help         this text
 
-Exit codes: 0 ok, 1 illegal, 2 undecided, 3 wrong usage or an invalid file, 130 interrupted.
+Exit codes: 0 ok, 1 illegal, 2 undecided, 3 wrong usage, an invalid file or no call that is ok, 130 interrupted.
 `;
 
 const EXIT_CODES = { ok: 0, illegal: 1, undecided: 2 } as const;
@@ -76,9 +76,6 @@ async function checkFile(args: string[]): Promise<number> {
 
   return interruptible("flotilla check: ended early\n", async (signal) => {
     const { operations, isTimed } = readHistory(await readInput(file, signal));
-    if (operations.length === 0) stderr.write("flotilla check: the history has no operations\n");
-    else if (!operations.some(({ outcome }) => outcome === "ok"))
-      stderr.write("flotilla check: no operation has succeeded, so the verdict says little\n");
     const result = await checkLinearizable(operations, beginningWith(keyValueModel, initial), { ...limit, signal });
     stdout.write(`${result.verdict}\n${values.json ? `${toJsonText(result, 2)}\n` : inText(result)}`);
     if (values.html !== undefined && result.verdict === "illegal") {

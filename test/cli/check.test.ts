@@ -42,9 +42,14 @@ async function run(...args: string[]): Promise<{ code: number; out: string; err:
 
 test("prints ok in the first line, and exits with code 0", async () => {
   expect(await run(file(OK))).toEqual({ code: 0, out: "ok\noperations: 1, keys: 1\n", err: "" });
-  const err = "flotilla check: the history has no operations\n";
-  expect(await run(file(""))).toEqual({ code: 0, out: "ok\noperations: 0, keys: 0\n", err });
 });
+
+test.each(["", '{"client":1,"op":"get","key":"k","call":1}'])(
+  "has no verdict on %j, which has no result",
+  async (text) => {
+    expect(await run(file(text))).toEqual({ code: 3, out: "", err: expect.stringContaining("nothing to check") });
+  },
+);
 
 test("prints illegal and the reason, draws a picture, and exits with code 1", async () => {
   const html = join(folder(), "picture.html");

@@ -1,7 +1,9 @@
+import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { deferred } from "../../../src/base/deferred.ts";
 import { withLogs } from "../../../src/cli/demo/logs.ts";
 import { type RunOptions, run } from "../../../src/cli/demo/run.ts";
 import { STEPS } from "../../../src/cli/demo/script.ts";
@@ -70,6 +72,29 @@ describe("a run of the demo", { timeout: LONG_MS }, () => {
       expect([problems, await withLogs(directory, PEERS, (logs) => judge({ ...evidence, logs }))]).toEqual([[], []]);
     },
   );
+
+  test("ends its script at the user's first action, and does not fail for the disk faults of the page", async () => {
+    const enough = new AbortController();
+    const [announced, isViewed] = [deferred<string>(), deferred()];
+    const view = listener(
+      (text) => text.startsWith("The cluster is at") && announced.resolve(text.split(" ")[4] ?? ""),
+    );
+    const viewing = async () => {
+      isViewed.resolve();
+      await once(enough.signal, "abort");
+    };
+    const running = run({ ...options(view), seconds: 3_600, viewing, enough: enough.signal });
+    const url = await announced.promise;
+    const live = await fetch(`${url}live`);
+    await expect.poll(() => view.said).toContain("--- calm");
+    for (const [peer, fail] of Object.entries({ p1: "full", p2: "error" })) {
+      await fetch(`${url}faults`, { method: "POST", body: JSON.stringify({ kind: "disk", peer, disk: { fail } }) });
+      await expect.poll(() => view.said, { timeout: LONG_MS }).toContain(`${peer} is dead, since its disk fails`);
+    }
+    await Promise.all([isViewed.promise, live.body?.cancel()]);
+    enough.abort();
+    expect((await running).problems).toEqual([]);
+  });
 
   test("leaves nothing running when it is ended early, so that the directory can be used at once", async () => {
     const interrupt = new AbortController();

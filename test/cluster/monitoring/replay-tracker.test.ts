@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { replayStall } from "../../../src/cluster/client/stall-cause.ts";
 import { type ReplayProgress, ReplayTracker } from "../../../src/cluster/monitoring/replay-tracker.ts";
 
@@ -55,4 +55,13 @@ test("the replay of a follower explains the timeout of a query, but not that of 
   expect(replayStall(replays, "propose", "p1")).toBeUndefined();
   expect(replayStall(replays, "propose", "p2")?.message).toContain("p2 is at entry 5 of 9");
   expect(replayStall(replays, "local", "p1")?.message).toContain("p2 is at entry 5 of 9");
+});
+
+test("the warning about a peer that was stuck names that, and advises no snapshots", () => {
+  const log = vi.fn();
+  const tracker = new ReplayTracker({ applying: () => 2, log, notify() {} });
+  tracker.onExit("p1", { code: "ERR_MACHINE_STUCK", message: "p1 was stuck in apply" });
+  tracker.onReport("p1", { lastApplied: 0, lastIndex: 3 });
+  for (const _ of [1, 2, 3]) tracker.sample();
+  expect(log.mock.calls[0]?.[1].message).toMatch(/of 3\. It was restarted after this error: p1 was stuck in apply$/);
 });

@@ -176,7 +176,7 @@ test("the checker advises a stateKey only where one helps", async () => {
   expect((await checkLinearizable(history, { ...model, stateKey: JSON.stringify })).verdict).toBe("ok");
 });
 
-test("a model that reads a changed instance's private field from outside gets the original, with a warning", async () => {
+test("a model that reads a changed instance's private field from outside is refused", async () => {
   class Money {
     readonly #cents = 5;
     note = "";
@@ -184,13 +184,13 @@ test("a model that reads a changed instance's private field from outside gets th
       return this.#cents === other.#cents;
     }
   }
-  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-  onTestFinished(() => warn.mockRestore());
   const history = new History<{ money: Money }, unknown>();
   recorded({ money: new Money() }, history).input.money.note = "paid";
   const step = (state: number, { money }: { money: Money }) => (new Money().equals(money) ? state : undefined);
-  expect((await checkLinearizable(history, { name: "five", init: () => 0, step })).verdict).toBe("ok");
-  expect(String(warn.mock.calls)).toContain("failed on their copies");
+  await expect(checkLinearizable(history, { name: "five", init: () => 0, step })).rejects.toMatchObject({
+    code: "ERR_INVALID_HISTORY",
+    message: expect.stringContaining("Record plain data"),
+  });
 });
 
 test("an illegal verdict has a warning exactly if the model saw the copy of an instance", async () => {

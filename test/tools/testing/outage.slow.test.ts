@@ -42,6 +42,25 @@ describe.each([spawnCluster, simulateCluster] as (typeof spawnCluster)[])("on %o
     await cluster.peer("p3").resume();
   });
 
+  it("it names the other faults in force, until they end", async () => {
+    await using cluster = await start({ seed: 77 });
+    await cluster.faults.client("shop", []);
+    await cluster.faults.all({ drop: 1 });
+    await cluster.faults.link("p1", "p2", { delayMs: [5, 9] });
+    await cluster.faults.disk("p3", { delayMs: 5 });
+    await cluster.faults.hold({ type: "PreVote" });
+    const messageOfCall = async () =>
+      (await bodyOfTheTest(() => cluster.propose(PUT, { ...SOON, client: "shop" }))).message;
+    expect(await messageOfCall()).toContain(
+      ". Faults in force: hold({ type: [ 'PreVote' ] }), disk('p3', { delayMs: 5 }), client('shop', []), " +
+        "all({ drop: 1 }), link('p1', 'p2', { delayMs: [ 5, 9 ] }). The seed is 77.",
+    );
+    await cluster.faults.heal();
+    await cluster.faults.disk("p3", {});
+    await cluster.faults.client("shop", { drop: 1 });
+    expect(await messageOfCall()).toContain(". Faults in force: client('shop', { drop: 1 }). The seed");
+  });
+
   it("so does a command whose outcome is unknown", async () => {
     await using cluster = await start({ electionMs: [1_000, 1_500] });
     await cluster.one(PUT, 3, { retry: true });
@@ -63,6 +82,12 @@ describe.each([spawnCluster, simulateCluster] as (typeof spawnCluster)[])("on %o
   it("a machine's http: URL is blamed on the test's environment", async () => {
     await expect(start({ machine: new URL("http://localhost:3000/machine.ts") })).rejects.toThrow("jsdom");
   });
+});
+
+it("checkOneLeader names the peers that are down", async () => {
+  await using cluster = await simulateCluster();
+  await Promise.all([cluster.peer("p1").crash(), cluster.peer("p2").crash()]);
+  await expect(cluster.checkOneLeader()).rejects.toThrow("among p1, p2, p3. Down: p1, p2.");
 });
 
 it("the error of another cluster has neither", async () => {

@@ -143,12 +143,9 @@ test.each([undefined, null, Number.NaN, -1, "5s"])("drawNemesis refuses forMs: %
   expect(() => drawNemesis({ seed: 1, peers: ["a"], forMs: forMs as never })).toThrow("drawNemesis: forMs: expected");
 });
 
-describe("A call that would test nothing gets a warning", () => {
-  test("checkConformance without records", () => {
-    const warnings = spyOnWarnings();
-    expect(checkConformance([])).toEqual({ accepted: true, lives: 0, steps: 0 });
-    expect(warnings()).toEqual([expect.stringContaining("no records")]);
-  });
+test("Without records there is no verdict", () => {
+  expect(() => checkConformance([])).toThrow("checkConformance: got no records");
+  expect(() => readRecords(temporaryFolder())).toThrow("readRecords: there are no records in");
 });
 
 test("A schedule without an end is refused", () => {

@@ -1,4 +1,4 @@
-import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { describe, expect, it } from "vitest";
 import type { Operation } from "../../../../src/tools/testing/history.ts";
 import { checkLinearizable } from "../../../../src/tools/testing/linearizability/check.ts";
 import { counterModel } from "../../../../src/tools/testing/linearizability/counter.ts";
@@ -62,18 +62,34 @@ describe.each(["ok", "failed", "unknown"] as const)("an operation of outcome %s"
   });
 });
 
-it.each([
-  { initial: 0, states: [null], warnings: 1 },
-  { initial: 0, states: [1, false], warnings: 1 },
-  { initial: 0, states: [1], warnings: 0 },
-  { initial: null, states: [false], warnings: 0 },
-  { initial: false, states: [null], warnings: 0 },
-  { initial: 0, states: [null, undefined], warnings: 0 },
-])("warns $warnings times of a model that goes from $initial to $states", async ({ initial, states, warnings }) => {
-  const emitWarning = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-  onTestFinished(() => emitWarning.mockRestore());
-  const model: AnyModel = { name: "mine", init: () => initial, step: (_, input) => input };
-  const history = sequence(...states.map((state): [unknown, unknown] => [state, 0]));
-  for (const _ of [1, 2]) expect(await verdict(history, model)).toBe(states.at(-1) === undefined ? "illegal" : "ok");
-  expect(emitWarning).toHaveBeenCalledTimes(warnings);
+describe("a model whose step returns its input", () => {
+  const verdictOf = (initial: unknown, next: unknown) =>
+    verdict(sequence([{ next }, 0]), { name: "mine", init: () => initial, step: (_, input) => Object(input).next });
+
+  it.each([
+    [0, null],
+    [0, false],
+    [null, false],
+    [false, null],
+    [0, [false, 0]],
+    [0, Promise.resolve(1)],
+  ])("is refused if it goes from %o to %o", async (initial, next) => {
+    const refusal = { code: "ERR_INVALID_OPTION", message: expect.stringContaining("the model 'mine' returned") };
+    await expect(verdictOf(initial, next)).rejects.toMatchObject(refusal);
+  });
+
+  it.each([
+    [null, null],
+    [true, false],
+    [[], [false, true]],
+    [{ value: 0 }, { value: null }],
+  ])("may go from %o to %o", async (initial, next) => {
+    expect(await verdictOf(initial, next)).toBe("ok");
+  });
+});
+
+it.each([[[]], [["failed", "unknown"]]] as const)("a history with the outcomes %j has no verdict", async (outcomes) => {
+  const history = outcomes.map((outcome, client) => ({ client, input: { op: "get" }, call: 0, return: 1, outcome }));
+  const refusal = { code: "ERR_INVALID_HISTORY", message: expect.stringContaining("nothing to check") };
+  await expect(verdict(history, counter)).rejects.toMatchObject(refusal);
 });

@@ -69,6 +69,7 @@ test.each([
   const verdicts = { ok: 0, illegal: 0, undecided: 0 };
   for (let seed = 0; seed < 10_000; seed++) {
     const history = randomHistory(seed, kinds);
+    if (!history.some(({ outcome }) => outcome === "ok")) continue;
     const result = await checkLinearizable(history, keyValueModel);
     const expected = isLinearizable(history) ? "ok" : "illegal";
     if (result.verdict !== expected)

@@ -109,10 +109,10 @@ it("applies the model", async () => {
 });
 
 it.each(["invariants: () => 'no'", "invariant: 'no'", "invariant: (one, other) => 'no'"])(
-  "only warns of %s",
+  "refuses %s",
   async (members) => {
-    const { failures, warnings } = await simulate({ ...HERE, machine: holds({ members }), solo: true });
-    expect([failures, warnings]).toEqual([[], [expect.stringMatching(/^simulation\.invariants? is never called/)]]);
+    const simulating = simulate({ ...HERE, machine: holds({ members }), solo: true });
+    await expect(simulating).rejects.toThrow(/simulation\.invariants? would never be called/);
   },
 );
 

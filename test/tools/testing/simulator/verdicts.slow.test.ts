@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, it, vi } from "vitest";
+import { RaftError } from "../../../../src/base/errors.ts";
 import { drawFailure } from "../../../../src/tools/testing/simulator/draw-failure.ts";
 import { simulate } from "../../../../src/tools/testing/simulator/simulate.ts";
 
@@ -46,13 +47,16 @@ it.each([
   expect(failures).toMatchObject([{ seed: 1, result: { violation: { message: `p1: ${message}` } } }]);
 });
 
-it.each(["counter", "durable", "object"] as const)("warns if every command of a %s throws", async (kind) => {
-  const { commands, warnings } = await simulate({ ...HERE, machine: KINDS[kind]({ apply: "typo" }) });
-  expect(commands).toMatchObject({ succeeded: 0, errors: [{ count: commands.threw }] });
-  expect(warnings).toEqual([
-    ...(kind === "object" ? [] : [expect.stringMatching(/^the command \d+ threw ReferenceError: typo/)]),
-    "every command threw, most often ReferenceError: typo is not defined",
-  ]);
+it.each(["counter", "durable", "object"] as const)("rejects if every command of a %s throws", async (kind) => {
+  await expect(simulate({ ...HERE, machine: KINDS[kind]({ apply: "typo" }) })).rejects.toMatchObject({
+    code: "ERR_MACHINE_MODULE",
+    message: expect.stringContaining("every command threw, most often ReferenceError: typo is not defined"),
+  });
+});
+
+it("refuses the invariant of an object, which nothing calls", async () => {
+  const machine = object({ workload: "invariant: () => 'oversold'" });
+  await expect(simulate({ ...HERE, machine })).rejects.toThrow("simulation.invariant would never be called");
 });
 
 it("the check of an object fails its seed with a description", async () => {
@@ -60,17 +64,18 @@ it("the check of an object fails its seed with a description", async () => {
   expect(failures).toMatchObject([{ seed: 1, result: { violation: { message: "oversold" } } }]);
 });
 
-it("warns if every query throws, but not if some commands do", async () => {
-  const machine = counter({ apply: "if (count % 2) throw new Error('odd')", query: "throw new Error('no')" });
-  const { commands, warnings } = await simulate({ ...HERE, machine });
-  expect(Math.min(commands.succeeded, commands.threw)).toBeGreaterThan(0);
-  expect(warnings).toEqual(["every query threw, most often Error: no"]);
+it("rejects if every query throws, but not if some commands do", async () => {
+  const apply = "if (count % 2) throw new Error('odd')";
+  const { commands, failures } = await simulate({ ...HERE, machine: counter({ apply }) });
+  expect([Math.min(commands.succeeded, commands.threw) > 0, failures]).toEqual([true, []]);
+  const machine = counter({ apply, query: "throw new Error('no')" });
+  await expect(simulate({ ...HERE, machine })).rejects.toThrow("every query threw, most often Error: no");
 });
 
-it.each(["counter", "object"] as const)("warns of a %s's model that rejects with null", async (kind) => {
-  vi.spyOn(process, "emitWarning").mockReturnValue();
+it.each(["counter", "object"] as const)("a %s's model that rejects with null fails its seed", async (kind) => {
   const machine = KINDS[kind]({ workload: "model: { name: 'lax', init: () => 0, step: () => null }" });
-  expect((await simulate({ ...HERE, machine })).warnings).toEqual([expect.stringContaining("returned null")]);
+  const { failures } = await simulate({ ...HERE, machine });
+  expect(failures[0]?.result.violation?.message).toContain("the model 'lax' returned null");
 });
 
 describe("on a thread", { timeout: 180_000 }, () => {
@@ -89,6 +94,12 @@ describe("on a thread", { timeout: 180_000 }, () => {
     expect(failure.reduction.quiet).toBe(options.stuckMs === 0);
     expect(failure.trace.length).toBeGreaterThan(3);
     expect(await drawFailure(failure, options)).toContain('"step"');
+  });
+
+  it("a module that does not load keeps the class and the code of its error", async () => {
+    const error = await simulate({ ...ON_A_THREAD, machine: moduleOf("throw new Error('broken')") }).catch(Object);
+    expect(error).toBeInstanceOf(RaftError);
+    expect(error).toMatchObject({ code: "ERR_MACHINE_MODULE", message: expect.stringContaining("broken") });
   });
 
   it("an endless loop of promises fails a replay", async () => {

@@ -1,0 +1,25 @@
+import { expect, test } from "vitest";
+import { RaftError } from "../../../src/base/errors.ts";
+import { PeerFailures } from "../../../src/cluster/client/stall-cause.ts";
+
+const VOTERS = ["p1", "p2", "p3"];
+const error = new RaftError("ERR_GIVEN_UP", "apply hangs");
+
+test("peers that were given up are the cause of a stall, unless a leader has a majority without them", () => {
+  const failures = new PeerFailures();
+  failures.note({ type: "given-up", peer: "p2", error });
+  expect(failures.stallCause(VOTERS, true)).toBeUndefined();
+  expect(failures.stallCause(VOTERS, false)?.message).toBe("p2 has failed: apply hangs");
+  failures.note({ type: "given-up", peer: "p1", error });
+  const cause = { code: "ERR_GIVEN_UP", message: "p1, p2 have failed: apply hangs", cause: error };
+  expect(failures.stallCause(VOTERS, true)).toMatchObject(cause);
+  for (const peer of VOTERS) failures.note({ type: "up", peer, incarnation: 2 });
+  expect(failures.stallCause(VOTERS, false)).toBeUndefined();
+});
+
+test("a full disk is named before a peer that was given up", () => {
+  const failures = new PeerFailures();
+  failures.note({ type: "given-up", peer: "p1", error });
+  failures.note({ type: "disk-full", peer: "p2", error: new RaftError("ERR_STORAGE_FULL", "no space") });
+  expect(failures.stallCause(VOTERS, true)?.message).toBe("the disk of p2 is full: no space");
+});
