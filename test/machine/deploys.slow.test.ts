@@ -47,7 +47,9 @@ class History {
 
   async round(): Promise<void> {
     const snapshotEvery = this.#pick([0, 3]);
-    const supervisor = await this.#deploy((release) => deploy(this.#directory, release, { snapshotEvery }));
+    // Releases of one version differ only in `appliesSince`, so their commands keep their meaning.
+    const options = { snapshotEvery, checkReplay: false };
+    const supervisor = await this.#deploy((release) => deploy(this.#directory, release, options));
     if (this.#durable || snapshotEvery > 0) this.#noteState();
     await this.#payAndCheck(supervisor, () => balanceOf(supervisor));
     if (this.#does("adds a peer", 0.3)) await this.#replacePeer(supervisor);

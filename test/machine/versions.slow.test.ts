@@ -1,7 +1,9 @@
 import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { KeyValueMap } from "../../src/cluster/kv/map/key-value.ts";
 import { restore } from "../../src/index.ts";
+import { declarationOf } from "../../src/machine/versions.ts";
 import { simulateCluster } from "../../src/tools/testing/index.ts";
 import { PATIENT, raftError, startCluster, temporaryFolder } from "../actors/fixtures/cluster.ts";
 import { balanceOf, deploy, kill, pay, type Release, walletOf } from "./fixtures/releases.ts";
@@ -18,19 +20,41 @@ async function killedAfter(release: Release, payments: number[], options = {}): 
 }
 
 describe("without appliesSince", () => {
-  test("a start warns once that it replays another version, and not after snapshot()", async () => {
+  test("a higher version is refused after a kill, and starts once the previous release has stopped", async () => {
     const directory = await killedAfter({ version: 1 }, [100]);
+    expect((await raftError(deploy(directory, { version: 2 }))).message).toMatch(/commands of version 1 .* stop\(\)/);
+    await (await deploy(directory, { version: 1 })).stop();
     const second = await deploy(directory, { version: 2 });
-    expect(await balanceOf(second)).toMatchObject({ total: 98, versions: [1] });
-    expect(second.warnings).toEqual([expect.stringMatching(/under version 1 .* replayed by version 2/)]);
-    await second.snapshot(PATIENT);
-    await second.stop();
-    expect((await deploy(directory, { version: 3 })).warnings).toEqual([]);
+    expect([await balanceOf(second), second.warnings]).toMatchObject([{ total: 99, versions: [1] }, []]);
+  });
+
+  test("a subclass of the map replays the map's commands, unless it has a version of its own", () => {
+    class Inheriting extends KeyValueMap {}
+    class Versioned extends KeyValueMap {
+      override readonly version = 10;
+    }
+    const oldest = [new Inheriting(), new Versioned()].map((machine) => declarationOf(machine).appliesSince);
+    expect(oldest).toEqual([0, 10]);
+  });
+
+  test.each(["2", 1.5, -1, "1.0.0"])("a durable state with the version %j is stored and opens", async (version) => {
+    const release = { durable: true, version, migration: "missing", ignoresContext: true } as Release;
+    const directory = temporaryFolder();
+    const first = await deploy(directory, release, ONE);
+    await pay(first, 100);
+    await first.snapshot(PATIENT);
+    await first.stop();
+    expect((await balanceOf(await deploy(directory, release, ONE))).versions).toHaveLength(1);
+  });
+
+  test("a migrate that could never run is refused", async () => {
+    const release = { durable: true, version: "1.0.0" } as unknown as Release;
+    expect((await raftError(deploy(temporaryFolder(), release, ONE))).message).toMatch(/migrate would never run/);
   });
 });
 
-describe.each([undefined, 2])("a migration with appliesSince = %s", (appliesSince) => {
-  const next = { durable: true, version: 2, appliesSince };
+describe("a migration", () => {
+  const next = { durable: true, version: 2 };
 
   /** A directory in which version 1 has accepted a payment, and has taken a snapshot. */
   async function snapshotted(): Promise<string> {
@@ -94,7 +118,7 @@ describe("with appliesSince", () => {
     await (await deploy(directory, old, ONE)).stop();
     const used = await deploy(directory, next, ONE);
     await pay(used, 100);
-    await used.stop();
+    await kill(used);
     const { message } = await raftError(deploy(directory, old, ONE));
     expect(message).toMatch(/commands of version 2 .* this is version 1\. Run version 2/);
   });
@@ -103,7 +127,7 @@ describe("with appliesSince", () => {
     const directory = await killedAfter({ version: 1 }, [100], ONE);
     const second = await deploy(directory, { version: 2, appliesSince: 1 }, ONE);
     await pay(second, 100);
-    await second.stop();
+    await kill(second);
     const { message } = await raftError(deploy(directory, { version: 3, appliesSince: 3 }, ONE));
     expect(message).toMatch(/set appliesSince = 1/);
   });

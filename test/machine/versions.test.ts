@@ -16,9 +16,9 @@ test("a command keeps its meaning through a kill, a refused release and a migrat
   await pay(first, 100, 100);
   await kill(first);
 
-  const refusal = await raftError(deploy(directory, { durable: true, version: 2, appliesSince: 2 }));
+  const refusal = await raftError(deploy(directory, { durable: true, version: 2 }));
   expect(refusal.code).toBe("ERR_MACHINE_MODULE");
-  expect(refusal.message).toMatch(/commands of version 1 .* appliesSince = 2.*supervisor\.snapshot\(\)/);
+  expect(refusal.message).toMatch(/commands of version 1 .* appliesSince = 2.*stop\(\)/);
 
   const deployedAt = Date.now();
   const second = await deploy(directory, { durable: true, version: 2, appliesSince: 1 });

@@ -35,10 +35,11 @@ test("a module's own error gets no advice on snapshots, whatever its words", asy
   expect((await raftError(share(directory, { peers: 1, machine }))).message).toMatch(/is not written yet$/);
 });
 
-test("without appliesSince, a durable state counts before it is written back", async () => {
+test("without appliesSince, another version attaches only once the owner has nothing to replay", async () => {
   const { directory, owner, refusalOf } = await serving({ durable: true, version: 2 });
+  expect(await refusalOf({ durable: true, version: 1 })).toMatch(/version 2/);
+  await owner.supervisor?.snapshot(PATIENT);
   expect(await refusalOf({ durable: true, version: 3, migration: "missing" })).toMatch(/add a migrate method/);
-  expect(await refusalOf({ durable: true, version: 1 })).toMatch(/written by version 2/);
   const next = await start(directory, { durable: true, version: 3 });
   await owner.stop();
   expect(await next.query(null, PATIENT)).toMatchObject({ total: 98 });

@@ -55,8 +55,7 @@ it.each([undefined, 1])("all hosts migrate with the same time and seed (appliesS
   const balance = await first.query<Balance>(null, PATIENT);
   expect(balance).toMatchObject({ total: 99, migrations: [{ from: 1, to: 2 }] });
   expect(await second.query(null, PATIENT)).toEqual(balance);
-  if (appliesSince !== undefined)
-    expect(Math.abs(Date.now() - (balance.migrations[0]?.time ?? 0))).toBeLessThan(3_600_000);
+  expect(Math.abs(Date.now() - (balance.migrations[0]?.time ?? 0))).toBeLessThan(3_600_000);
 });
 
 it.each(["fatal", "endless"] as const)(

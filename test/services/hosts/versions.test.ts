@@ -104,12 +104,13 @@ describe.each([false, true])("a wallet on etcd (durable: %s)", (durable) => {
     await expectRefused(release(2, 2), "has commands of version 1");
   });
 
-  it("without appliesSince needs the old hosts' snapshot, and only warns after a move", async () => {
+  it("without appliesSince applies only the commands of its own version", async () => {
     await kill(await pay(await start(release(2))));
-    await expectRefused(release(3), "Start the app once more with the previous version");
-    await expectRefused(release(1), "a newer version of the state machine has taken over");
+    await expectRefused(release(3), "set appliesSince = 2");
+    await expectRefused(release(1), "Run version 2 or a later one");
     await moveInAgain();
-    expect((await start(release(3))).warnings).toEqual([expect.stringContaining("accepted under version 2")]);
+    await expectRefused(release(3), "set appliesSince = 2");
+    expect(await balanceOf(await start(release(3, 2)))).toMatchObject({ total: 98 });
   });
 
   it("can be rolled back while the new version has accepted no command", async () => {

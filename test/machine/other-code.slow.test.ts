@@ -1,0 +1,175 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import type { Supervisor } from "../../src/actors/supervisor.ts";
+import { restore, type SupervisorOptions } from "../../src/index.ts";
+import { newDirectory, share } from "../actors/attach/shared.ts";
+import { allUp, PATIENT, raftError, startCluster, temporaryFolder } from "../actors/fixtures/cluster.ts";
+import { kill } from "./fixtures/releases.ts";
+
+const ONE = { peers: 1 } as const;
+
+const inMemory = (fee: number) => `export default class {
+  total = 0;
+  apply(cents) { this.total += cents - ${fee}; }
+  query() { return this.total; }
+  snapshot() { return Buffer.from(String(this.total)); }
+  restore(chunks) { this.total = Number(Buffer.concat([...chunks]).toString()); }
+}`;
+
+const durable = (fee: number) => `export default class {
+  durable = true;
+  apply(cents, _context, state) { state.put("total", (state.get("total") ?? 0) + cents - ${fee}); }
+  query(_query, state) { return state.get("total") ?? 0; }
+}`;
+
+/** An app whose state machine is one file, which can be edited. */
+function appOf(source: string) {
+  const [module, directory] = [join(temporaryFolder(), "wallet.mjs"), temporaryFolder()];
+  const edit = (text: string) => writeFileSync(module, text);
+  edit(source);
+  const defaults = { directory, machine: module, restart: false, durability: "process" } as const;
+  const start = (options: SupervisorOptions = {}) => startCluster({ ...defaults, ...options });
+  return { module, edit, start };
+}
+
+async function paid(starting: Promise<Supervisor>): Promise<Supervisor> {
+  const supervisor = await starting;
+  await allUp(supervisor);
+  await supervisor.session().propose(100, PATIENT);
+  return supervisor;
+}
+
+const totalOf = (supervisor: Pick<Supervisor, "query">) => supervisor.query(null, PATIENT);
+const totalsOf = (supervisor: Supervisor) =>
+  Promise.all(supervisor.peers.map((peer) => peer.query(null, { ...PATIENT, consistency: "linearizable" })));
+
+test.each([inMemory, durable])("an edit after a kill is refused until the previous code has stopped (%o)", async (of) => {
+  const { edit, start } = appOf(of(0));
+  await kill(await paid(start()));
+  edit(of(10));
+  expect(await raftError(start())).toMatchObject({
+    code: "ERR_MACHINE_MODULE",
+    message: expect.stringMatching(/the file of the state machine has changed.*checkReplay: false.*stop\(\)/),
+  });
+  edit(of(0));
+  await (await start()).stop();
+  edit(of(10));
+  expect(await totalsOf(await paid(start()))).toEqual([190, 190, 190]);
+});
+
+test("changed options are named, and a higher version may replay the commands", async () => {
+  const { module, edit, start } = appOf(inMemory(0));
+  await kill(await paid(start(ONE)));
+  const changed = { ...ONE, machine: { module, options: { colour: "red" } } };
+  expect((await raftError(start(changed))).message).toMatch(/the options of the state machine have changed/);
+  edit(inMemory(0).replace("total = 0;", "total = 0; version = 1; appliesSince = 0;"));
+  expect(await totalOf(await start(changed))).toBe(100);
+});
+
+test.each(["stop", "kill"])("one start with checkReplay: false accepts that code for good, after a %s", async (end) => {
+  const { edit, start } = appOf(inMemory(0));
+  const options = { ...ONE, snapshotEvery: 0 };
+  await kill(await paid(start(options)));
+  edit(`${inMemory(0)} // edited`);
+  const accepting = await paid(start({ ...options, checkReplay: false }));
+  await (end === "kill" ? kill(accepting) : accepting.stop());
+  const next = await start(options);
+  expect(await totalOf(next)).toBe(200);
+  await kill(next);
+  edit(inMemory(10));
+  expect((await raftError(start(options))).code).toBe("ERR_MACHINE_MODULE");
+});
+
+test.each(["has", "lacks"])("a minority that %s the old commands is left out and replaced", async (what) => {
+  const { edit, start } = appOf(inMemory(0));
+  const first = await start();
+  await totalsOf(first);
+  const [behind, ...others] = first.peers;
+  if (what === "lacks") await behind?.stop();
+  await first.session().propose(100, PATIENT);
+  for (const peer of what === "lacks" ? others : first.peers) {
+    await peer.query(null, { ...PATIENT, consistency: "linearizable" });
+  }
+  for (const peer of others) await peer.snapshot();
+  await kill(first);
+  edit(inMemory(10));
+  const second = await start({ repair: true });
+  await expect.poll(() => second.peers.map(({ id }) => id), { timeout: 60_000 }).not.toContain("p1");
+  expect(await totalsOf(second)).toEqual([100, 100, 100]);
+});
+
+test("a peer that restarts after an edit stays down until the edit is undone", async () => {
+  const { edit, start } = appOf(inMemory(0));
+  const supervisor = await paid(start({ repair: true }));
+  const peer = supervisor.peer("p3");
+  edit(inMemory(10));
+  await peer.stop();
+  // Only a damaged or diverged peer is replaced.
+  expect(await raftError(peer.start())).toMatchObject({
+    code: "ERR_MACHINE_MODULE",
+    message: expect.stringContaining("p3 stays down"),
+  });
+  await supervisor.session().propose(100, PATIENT);
+  edit(inMemory(0));
+  await peer.start();
+  expect(await totalsOf(supervisor)).toEqual([200, 200, 200]);
+});
+
+test("a new peer and a backup replay no command of other code that a start does not", async () => {
+  const { edit, start } = appOf(durable(0));
+  const options = { ...ONE, snapshotEvery: 0 };
+  const first = await paid(start(options));
+  await first.snapshot(PATIENT);
+  await first.stop();
+  // Each stop writes the state back. The last code is that of the snapshot again.
+  for (const fee of [10, 0]) {
+    edit(durable(fee));
+    await (await paid(start(options))).stop();
+  }
+  const last = await start(options);
+  const [file, copy] = [join(temporaryFolder(), "backup"), join(temporaryFolder(), "copy")];
+  await last.backup(file);
+  const added = await last.addPeer({}, PATIENT);
+  await added.stop();
+  await added.start();
+  expect(await totalsOf(last)).toEqual([290, 290]);
+  await restore(file, copy);
+  expect(await totalOf(await start({ ...options, directory: copy }))).toBe(290);
+});
+
+test("a backup is taken from a peer that has nothing to replay", async () => {
+  const { edit, start } = appOf(inMemory(0));
+  const first = await paid(start());
+  await totalsOf(first);
+  await first.peer("p2").snapshot();
+  const [file, copy] = [join(temporaryFolder(), "backup"), join(temporaryFolder(), "copy")];
+  await first.backup(file);
+  await restore(file, copy);
+  edit(inMemory(10));
+  expect(await totalOf(await start({ directory: copy }))).toBe(100);
+});
+
+test("other code does not take an archive over", async () => {
+  const { edit, start } = appOf(inMemory(0));
+  const options = { ...ONE, archive: { url: temporaryFolder(), restore: true } };
+  const writer = await paid(start(options));
+  await writer.archived(PATIENT);
+  edit(inMemory(10));
+  const restoring = () => start({ ...options, directory: temporaryFolder() });
+  expect((await raftError(restoring())).message).toMatch(/the file of the state machine has changed/);
+  await writer.session().propose(100, PATIENT);
+  await writer.stop();
+  expect(await totalOf(await restoring())).toBe(200);
+});
+
+test("other code may attach, and takes over after a stop", async () => {
+  const { module, edit } = appOf(inMemory(0));
+  const directory = await newDirectory();
+  const owner = await share(directory, { ...ONE, machine: module });
+  await owner.propose(100, PATIENT);
+  edit(inMemory(10));
+  const next = await share(directory, { ...ONE, machine: module });
+  await owner.stop();
+  expect(await next.query(null, PATIENT)).toBe(100);
+});
