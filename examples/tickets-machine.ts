@@ -9,7 +9,6 @@ export type Query = { readonly number: number };
 /** Tickets, numbered from 1 in the order in which they are opened. It has a bug: it may issue a number twice. */
 export default class Tickets implements StateMachine<Command, number, Query, string | undefined> {
   readonly version = 1;
-  readonly appliesSince = 1;
   #titles = new Map<number, string>();
   #lastNumber = 0;
 

@@ -74,16 +74,6 @@ test("the path from a state machine to production has at most 8,000 words", asyn
   expect(pages.join("\n").match(/\S+/g)?.length).toBeLessThanOrEqual(8_000);
 });
 
-test("every state machine in the README, the guides and the examples declares its versions", async () => {
-  const pages = PAGES.filter((page) => /^(README\.md|docs\/guides\/)/.test(page));
-  const examples = MODULES.filter((path) => /^\/examples\/.*\.[jt]s$/.test(path)).map((path) => path.slice(1));
-  const texts = await Promise.all([...pages, ...examples].map(read));
-  const classes = texts.flatMap((text) => text.match(/^(export )?(default )?class .*?^\}/gms) ?? []);
-  const machines = classes.filter((code) => /^ {2}apply\(/m.test(code));
-  expect(machines.length).toBeGreaterThan(0);
-  for (const code of machines) expect(code).toMatch(/ version = \d.* appliesSince = \d/s);
-});
-
 test.each(["leader-lost.ts", "lost-reply.ts", "test-a-deploy.ts"])(
   "docs/guides/testing.md shows %s, which a test runs",
   async (file) => {

@@ -44,19 +44,22 @@ const totalOf = (supervisor: Pick<Supervisor, "query">) => supervisor.query(null
 const totalsOf = (supervisor: Supervisor) =>
   Promise.all(supervisor.peers.map((peer) => peer.query(null, { ...PATIENT, consistency: "linearizable" })));
 
-test.each([inMemory, durable])("an edit after a kill is refused until the previous code has stopped (%o)", async (of) => {
-  const { edit, start } = appOf(of(0));
-  await kill(await paid(start()));
-  edit(of(10));
-  expect(await raftError(start())).toMatchObject({
-    code: "ERR_MACHINE_MODULE",
-    message: expect.stringMatching(/the file of the state machine has changed.*checkReplay: false.*stop\(\)/),
-  });
-  edit(of(0));
-  await (await start()).stop();
-  edit(of(10));
-  expect(await totalsOf(await paid(start()))).toEqual([190, 190, 190]);
-});
+test.each([inMemory, durable])(
+  "an edit after a kill is refused until the previous code has stopped (%o)",
+  async (of) => {
+    const { edit, start } = appOf(of(0));
+    await kill(await paid(start()));
+    edit(of(10));
+    expect(await raftError(start())).toMatchObject({
+      code: "ERR_MACHINE_MODULE",
+      message: expect.stringMatching(/the file of the state machine has changed.*checkReplay: false.*stop\(\)/),
+    });
+    edit(of(0));
+    await (await start()).stop();
+    edit(of(10));
+    expect(await totalsOf(await paid(start()))).toEqual([190, 190, 190]);
+  },
+);
 
 test("changed options are named, and a higher version may replay the commands", async () => {
   const { module, edit, start } = appOf(inMemory(0));
