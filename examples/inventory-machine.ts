@@ -15,6 +15,8 @@ export default class Inventory implements StateMachine<Command, number, Query, n
   /** Raise it when you change `apply` or the format of snapshots. */
   readonly version = 1;
   readonly appliesSince = 1;
+  /** Later commands cannot change what `snapshot` has returned, so they need not wait for it. */
+  readonly frozenView = true;
   #stocks = new Map<string, Stock>();
 
   apply({ op, item, count }: Command, { time }: ApplyContext): number {
@@ -39,7 +41,6 @@ export default class Inventory implements StateMachine<Command, number, Query, n
   }
 
   restore(chunks: Iterable<Uint8Array>): void {
-    // The old state stays in place if a chunk cannot be read.
     const stocks = new Map<string, Stock>();
     for (const line of linesOf(chunks)) {
       const stock = JSON.parse(line) as Stock;
@@ -55,7 +56,7 @@ function* encode(stocks: readonly Stock[]): Generator<Uint8Array> {
   for (const stock of stocks) yield encoder.encode(`${JSON.stringify(stock)}\n`);
 }
 
-/** Joins the chunks and splits them into lines. A chunk may end anywhere, even inside a character. */
+/** Joins the chunks and splits them into lines. A chunk may end within a line. */
 function* linesOf(chunks: Iterable<Uint8Array>): Generator<string> {
   const decoder = new TextDecoder();
   let rest = "";

@@ -6,6 +6,7 @@ import {
   callUntilWarned,
   compareReplicas,
   count,
+  countAtOnce,
   countUntilWarned,
   deployOver,
   failToReceive,
@@ -123,7 +124,7 @@ export const MISTAKES: Record<string, readonly Case[]> = {
       },
     },
   ],
-  "`apply` is not deterministic, or returns a part of the state that changes later": [
+  "`apply` is not deterministic": [
     {
       machine: "a result from node:crypto",
       script: compareReplicas,
@@ -139,7 +140,9 @@ export const MISTAKES: Record<string, readonly Case[]> = {
       isSimulated: true,
     },
     { machine: "a state from node:crypto", script: compareReplicas, outcome: { second: "serves" }, isSimulated: true },
-    needsSimulation("a result that is the state"),
+  ],
+  "`apply` returns a part of the state that changes later": [
+    { machine: "a result that is the state", script: countAtOnce, outcome: [{ a: 1 }, { a: 2 }, { a: 3 }] },
   ],
   "`query` changes the state, or fills a cache that goes stale": [needsSimulation("a query that counts")],
   "`applyEncoded` disagrees with `apply`, keeps the bytes that it was passed, or changes the state and returns `undefined`":
@@ -153,7 +156,11 @@ export const MISTAKES: Record<string, readonly Case[]> = {
     { machine: "a buffer that changes after the snapshot", script: snapshotAndRestart, outcome: RESTORED },
     { machine: "one buffer for all chunks", script: snapshotAndRestart, outcome: RESTORED },
   ],
-  "`snapshot` is a generator that reads the live state after its first chunk, or omits a field": [
+  "`snapshot` is a generator over the live state": [
+    { machine: "a generator over the live state", script: snapshotAndRestart, outcome: RESTORED },
+  ],
+  "`snapshot` reads the live state despite `frozenView`, or omits a field": [
+    needsSimulation("a frozenView that is not frozen"),
     needsSimulation("a snapshot without the counts"),
   ],
   "`snapshot` returns a promise, an async iterable, a string or anything else but bytes": [
@@ -165,12 +172,17 @@ export const MISTAKES: Record<string, readonly Case[]> = {
     cannotLoad("a restore that awaits", "a counter", "must be synchronous"),
     cannotLoad("a restore that reads twice", "a counter", "can be read only once"),
   ],
-  "`restore` adds to the old state, or depends on the boundaries of chunks": [needsSimulation("a restore that adds")],
+  "`restore` adds to the state, or decodes each chunk as text": [
+    { machine: "a restore that adds", script: sendSnapshot, outcome: { count: 2, failures: [] } },
+    { machine: "a restore that decodes each chunk", script: snapshotAndRestart, outcome: RESTORED },
+  ],
+  "`restore` expects a whole value in each chunk": [needsSimulation("a restore that parses each chunk")],
   "`beginRestore` throws, or is `async`": [
     { machine: "a beginRestore that throws", script: sendSnapshot, outcome: { count: 2, fallback: 1, failures: [] } },
     { machine: "an async beginRestore", script: sendSnapshot, outcome: { count: 2, fallback: 1, failures: [] } },
   ],
-  "`beginRestore` disagrees with `restore`, or changes the state before `finish`": [
+  "`beginRestore` disagrees with `restore`, adds to the old state, or changes the state before `finish`": [
+    needsSimulation("a beginRestore that adds"),
     {
       machine: "a beginRestore that clears the state",
       script: sendSnapshot,

@@ -22,6 +22,12 @@ export async function count(app: App, machine: Variant) {
   return { count, warnings: app.warnings, failures: failuresOf(app) };
 }
 
+/** Makes three commands without waiting in between. @returns their results. */
+export async function countAtOnce(app: App, machine: Variant) {
+  await app.deploy(machine);
+  return Promise.all([..."aaa"].map((name) => app.propose(name)));
+}
+
 /** Counts, and waits for a warning, which an answer may overtake. */
 export async function countUntilWarned(app: App, machine: Variant) {
   const counted = await count(app, machine);

@@ -13,6 +13,7 @@ function machineOf(mib: number): StateMachine<string> {
     apply: () => 0,
     query: () => 0,
     restore: () => {},
+    frozenView: true,
     *snapshot() {
       for (let piece = 0; piece < mib; piece++) yield new Uint8Array(MIB).fill(piece);
     },

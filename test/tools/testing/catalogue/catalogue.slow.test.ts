@@ -13,10 +13,9 @@ const module = new URL("./machines.ts", import.meta.url);
 const NONDETERMINISM = "The cause is nondeterminism";
 const SNAPSHOT = "The cause is the snapshot";
 const QUERY = "The cause is an earlier query";
-const ALIAS = "The cause is a result that is part of the state";
 const ENCODED = "The cause is applyEncoded";
 // A run finds these at its end, unless a follower has installed a snapshot before.
-const MERGE = /does not replace (the whole state|all of it)/;
+const MERGE = /does not (replace the whole state|rebuild all of it)/;
 const DISAGREEMENT = /beginRestore\(\) disagrees with restore\(\)|The cause is the snapshot/;
 const EARLY = /changes the state before finish\(\)|The cause is the snapshot/;
 
@@ -33,9 +32,9 @@ const CATALOGUE: Record<keyof typeof BUGS, readonly [cause: string | RegExp, onT
   "a cache that is never cleared": [QUERY, "misses"],
   "a cache that is never cleared, in a query that reads the clock": [QUERY, "misses"],
   "a query that deletes what has expired": [QUERY, "misses"],
-  "a snapshot that is a generator over the live state": [SNAPSHOT, "misses"],
-  "a snapshot that yields live bytes after a header": [SNAPSHOT],
-  "a restore that adds to the state": [MERGE],
+  "a frozenView that is a generator over the live state": [SNAPSHOT, "misses"],
+  "a frozenView that yields live bytes after a header": [SNAPSHOT],
+  "a beginRestore that adds to the state": [MERGE],
   "a beginRestore that drops a field": [DISAGREEMENT],
   "a beginRestore that clears the state at once": [EARLY],
   "an applyEncoded that applies a command and returns undefined": [ENCODED],
@@ -43,7 +42,6 @@ const CATALOGUE: Record<keyof typeof BUGS, readonly [cause: string | RegExp, onT
   "an applyEncoded that keeps the log's bytes": [ENCODED],
   "a prepareQuery that changes an answer": ["The cause is prepareQuery"],
   "a query that writes": [QUERY, "finds"],
-  "a result that is part of the state": [ALIAS, "misses"],
   "durable: a stored value from node:crypto": [NONDETERMINISM, "misses"],
   "durable: a result from a field": [SNAPSHOT, "finds"],
   "durable: an opened that does not rebuild a field": [SNAPSHOT],
@@ -144,6 +142,7 @@ describe("spawnCluster", { timeout: 60_000 }, () => {
 
   // The other styles differ only in their snapshots and queries, which it does not compare.
   it.each<keyof typeof STYLES>([
+    "a result that is part of the state",
     "results whose keys are in another order after a restore",
     "the clock, Math.random and errors in apply",
   ])("passes %s", async (variant) => {

@@ -112,6 +112,28 @@ class Bytes implements StateMachine<string, unknown, string, unknown> {
   }
 }
 
+class LiveGenerator extends Tally {
+  override *snapshot() {
+    yield Buffer.from(`[${this.total},`);
+    yield Buffer.from(`${JSON.stringify([...this.counts])}]`);
+  }
+}
+
+class LiveBytes extends Bytes {
+  override *snapshot() {
+    yield this.bytes.subarray(0, 1);
+    yield this.bytes.subarray(1);
+  }
+}
+
+class Additive extends Tally {
+  override restore(chunks: Iterable<Uint8Array>) {
+    const [total, counts] = this.read(Buffer.concat([...chunks]));
+    this.total = total;
+    for (const [name, count] of counts) this.counts.set(name, (this.counts.get(name) ?? 0) + count);
+  }
+}
+
 let commandsOfAllInstances = 0;
 
 export const BUGS = {
@@ -190,24 +212,14 @@ export const BUGS = {
       return super.query(name);
     }
   },
-  "a snapshot that is a generator over the live state": class extends Tally {
-    override *snapshot() {
-      yield Buffer.from(`[${this.total},`);
-      yield Buffer.from(`${JSON.stringify([...this.counts])}]`);
-    }
+  "a frozenView that is a generator over the live state": class extends LiveGenerator {
+    readonly frozenView = true;
   },
-  "a snapshot that yields live bytes after a header": class extends Bytes {
-    override *snapshot() {
-      yield this.bytes.subarray(0, 1);
-      yield this.bytes.subarray(1);
-    }
+  "a frozenView that yields live bytes after a header": class extends LiveBytes {
+    readonly frozenView = true;
   },
-  "a restore that adds to the state": class extends Tally {
-    override restore(chunks: Iterable<Uint8Array>) {
-      const [total, counts] = this.read(Buffer.concat([...chunks]));
-      this.total = total;
-      for (const [name, count] of counts) this.counts.set(name, (this.counts.get(name) ?? 0) + count);
-    }
+  "a beginRestore that adds to the state": class extends Additive {
+    beginRestore = Gradual.prototype.beginRestore;
   },
   "a beginRestore that drops a field": class extends Gradual {
     override beginRestore(): Restoration {
@@ -266,13 +278,6 @@ export const BUGS = {
       return super.query(name);
     }
   },
-  "a result that is part of the state": class extends Tally {
-    readonly latest = { total: 0 };
-    override apply(name: string) {
-      super.apply(name);
-      return Object.assign(this.latest, { total: this.total });
-    }
-  },
   "durable: a stored value from node:crypto": class extends DurableTally {
     override apply(name: string, context: ApplyContext, state: StateWriter) {
       state.put("salt", { value: randomInt(2 ** 40) });
@@ -306,6 +311,16 @@ export const BUGS = {
 export const STYLES = {
   "a Map in another order after a restore": Reordered,
   "a binary format of its own": Binary,
+  "a result that is part of the state": class extends Tally {
+    readonly latest = { total: 0 };
+    override apply(name: string) {
+      super.apply(name);
+      return Object.assign(this.latest, { total: this.total });
+    }
+  },
+  "a generator over the live state": LiveGenerator,
+  "a generator that yields live bytes after a header": LiveBytes,
+  "a restore that adds to the state": Additive,
   "a generator of one chunk": class extends Tally {
     override *snapshot() {
       yield Buffer.from(JSON.stringify([this.total, [...this.counts]]));
@@ -382,6 +397,7 @@ export const STYLES = {
     }
   },
   "a generator over a copy, which records the time": class extends Tally {
+    readonly frozenView = true;
     override *write(saved: Saved) {
       yield Buffer.from(JSON.stringify([...saved, Date.now(), Math.random()]));
     }

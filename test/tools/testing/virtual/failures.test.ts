@@ -89,7 +89,20 @@ describe("the boundaries of chunks", () => {
         this.lines = Array.from(chunks, (chunk) => JSON.parse(textOf(chunk)));
       }
     },
-    class SplitsCharacters extends Lines {
+    class ParsesEachAdded extends Lines {
+      beginRestore() {
+        const lines: string[] = [];
+        const finish = () => this.read(lines.map((line) => `${line.trim()}\n`).join(""));
+        return { add: (chunk: Uint8Array) => void lines.push(textOf(chunk)), finish };
+      }
+    },
+  ])("matter to %o", async (machine) => {
+    await expect(run(machine)).rejects.toThrow("depends on the boundaries of its chunks");
+  });
+
+  test.each([
+    Lines,
+    class DecodesEach extends Lines {
       override restore(chunks: Chunks) {
         this.read(Array.from(chunks, (chunk) => textOf(chunk)).join(""));
       }
@@ -100,12 +113,6 @@ describe("the boundaries of chunks", () => {
         return { add: (chunk: Uint8Array) => void parts.push(textOf(chunk)), finish: () => this.read(parts.join("")) };
       }
     },
-  ])("matter to %o", async (machine) => {
-    await expect(run(machine)).rejects.toThrow("depends on the boundaries of its chunks");
-  });
-
-  test.each([
-    Lines,
     class Unfinished extends Lines {
       override restore() {
         throw new Error("not implemented");
