@@ -16,6 +16,15 @@ test("a key is gone at its deadline, and the alarm removes it", async () => {
   assert.equal(await cluster.query("nextDeadline"), Number.POSITIVE_INFINITY);
 });
 
+test("a key that a command has found expired stays absent when the clock is set back", async () => {
+  await using cluster = await simulateCluster({ machine: ExpiringMap });
+  await cluster.propose({ op: "put", key: "code", value: "1234", ttlMs: 10_000 });
+  await cluster.clock.advance(60_000);
+  assert.equal((await cluster.propose({ op: "delete", key: "code" })).result, false);
+  await cluster.faults.clock({ offsetMs: -300_000 });
+  assert.equal(await cluster.query({ get: "code" }), undefined);
+});
+
 test("a counter starts again after its window", async () => {
   await using cluster = await simulateCluster({ machine: ExpiringMap });
   const hit = async () => (await cluster.propose({ op: "increment", key: "hits", ttlMs: 1_000 })).result;

@@ -18,11 +18,14 @@ type Entry = { readonly value: unknown; readonly deadline: number };
  * To free the memory, call this at each start: `await supervisor.alarm("nextDeadline", { op: "expire" })`.
  */
 export default class ExpiringMap implements StateMachine<Command, Result, Query, unknown> {
-  readonly version = 1;
+  readonly version = 2;
   readonly appliesSince = 1;
   #entries = new Map<string, Entry>();
+  /** The time of the latest command, which never decreases. */
+  #time = 0;
 
   apply(command: Command, { index, time }: ApplyContext): Result {
+    this.#time = time;
     if (command.op === "expire") return this.#expire(time);
     const { key } = command;
     if (typeof key !== "string") throw new Error(`key: expected a string, got ${key}`);
@@ -54,9 +57,12 @@ export default class ExpiringMap implements StateMachine<Command, Result, Query,
     }
   }
 
-  /** A query changes nothing, so it may read the clock. */
+  /**
+   * A query may read the clock, but `Date` goes back with the system clock. `performance.now()` counts from 1970 here,
+   * and does not. The log's time covers a peer that has started since.
+   */
   query(query: Query): unknown {
-    if (query !== "nextDeadline") return this.#find(query.get, Date.now())?.value;
+    if (query !== "nextDeadline") return this.#find(query.get, Math.max(this.#time, performance.now()))?.value;
     // The alarm asks after each command. With many thousands of keys, keep the deadlines in a heap.
     let next = Number.POSITIVE_INFINITY;
     for (const { deadline } of this.#entries.values()) next = Math.min(next, deadline);
@@ -64,11 +70,13 @@ export default class ExpiringMap implements StateMachine<Command, Result, Query,
   }
 
   snapshot(): Uint8Array {
-    return serialize(this.#entries);
+    return serialize([this.#entries, this.#time]);
   }
 
   restore(chunks: Iterable<Uint8Array>): void {
-    this.#entries = deserialize(Buffer.concat([...chunks]));
+    const state = deserialize(Buffer.concat([...chunks]));
+    // A snapshot of version 1 has only the entries.
+    [this.#entries, this.#time] = state instanceof Map ? [state, 0] : state;
   }
 
   #find(key: string, now: number): Entry | undefined {

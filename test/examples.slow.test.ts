@@ -62,7 +62,7 @@ describe("the example", () => {
     ["tasks.ts", /^paid with receipt for 4000\n$/],
     ["first-app/app.ts", /^5\n$/],
     ["crash-and-partition.ts", / pass 1\n.* fail 0\n/],
-    ["expiring-map.test.ts", / pass 3\n.* fail 0\n/],
+    ["expiring-map.test.ts", / pass 4\n.* fail 0\n/],
     ["test-a-deploy.ts", / pass 1\n.* fail 0\n/],
     ["figure-8.ts", /^\(a\) .*\n\(b\) .*\n\(c\) .*3 of 5 peers.*committed: false\n\(d\) .*k = old\n$/],
     ["lost-reply.ts", /^unknown\n1\n$/],
