@@ -186,6 +186,7 @@ export class Encoder {
   #text(text: string): boolean {
     if (text.length <= MAX_SHORT_UNITS && this.#shortText(text)) return true;
     const counted = text.length > MAX_UNCOUNTED_UNITS;
+    if (counted && text.length > this.#maxBytes) return false;
     this.#reserve((counted ? Buffer.byteLength(text) : text.length * MAX_BYTES_PER_UNIT) + MAX_HEAD_BYTES);
     const begin = this.#at + headBytes(text.length);
     const length = utf8Write.call(this.#target, text, begin);

@@ -191,6 +191,14 @@ describe("encode and decode", () => {
     expect(problemOf({ text: "x".repeat(5000) }, 1000).message).toMatch(/^command: 5\d\d\d bytes or more, .* 1000$/);
   });
 
+  test("a refusal reads no more of a value than fits into the limit", () => {
+    let reads = 0;
+    const cell = Object.defineProperty({}, "count", { enumerable: true, get: () => ++reads });
+    const grid = new Array(1_000).fill(new Array(1_000).fill(cell));
+    expect(problemOf(grid, 1_000).message).toMatch(/bytes or more, expected at most 1000$/);
+    expect(reads).toBeLessThan(20_000);
+  });
+
   test("the early size check never estimates more bytes than a value takes", () => {
     fc.assert(
       fc.property(values, (value) => {
