@@ -380,6 +380,8 @@ export class Proposer implements ChannelOwner, FaultsOwner {
 
   /** Rejects after the caller has attached a handler. Node's tracking of unhandled rejections costs more than the rest. */
   #refuseLater(call: Call, error: RaftError): void {
+    // A loop without `await` may be refused thousands of times before the first microtask.
+    call.data = NO_DATA;
     this.pending.meter.settled(call.isCommand ? "propose" : "query", "not-applied", call.startedAt);
     this.clock.microtask(() => call.reject?.(error));
   }

@@ -483,6 +483,14 @@ describe("a proposer", () => {
     expect(late).toBe(4);
   });
 
+  it("frees the bytes of a refused call before it is rejected", () => {
+    const { proposer } = setUp({ maxPendingBytes: 5 });
+    const ignore = () => {};
+    const calls = [1, 2].map(() => new Call(wholeOf(pack("text")), LONG, performance.now(), ignore, ignore));
+    for (const call of calls) proposer.submit(call);
+    expect(calls.map(({ data }) => data.bytes.length)).toEqual([5, 0]);
+  });
+
   it("still counts calls that timed out as pending until the peer has answered them", async () => {
     const { proposer, start, submit } = setUp({ maxPendingBytes: 5 });
     const p1 = start("p1");
