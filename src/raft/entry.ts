@@ -9,6 +9,7 @@ import { unfilledBytes } from "../base/unfilled-bytes.ts";
  *     header  0 u32 checksum      of the bytes after it; written and checked by stores; each change of the batch sets it to 0
  *             4 u32 byteLength    of the whole batch
  *             8 u8  format        1
+ *             9 u8  edition       of the rules by which built-in state machines apply its commands: 1, or 0 up to 0.2.0
  *            12 u32 count         of entries, at least 1
  *            16 f64 firstIndex
  *            24 f64 term
@@ -61,6 +62,7 @@ export interface ConfigurationEntry {
 export const BATCH_HEADER_BYTES = 48;
 export const ENTRY_HEADER_BYTES = 8;
 const FORMAT = 1;
+const EDITION = 1;
 
 /** The half-open range [`start`, `end`) of a byte array. */
 export interface ByteRange {
@@ -93,6 +95,7 @@ export function packRanges(kind: EntryKind, data: readonly ByteRange[]): Uint8Ar
   bytes.fill(0, 0, BATCH_HEADER_BYTES);
   setUint32(bytes, 4, byteLength);
   bytes[8] = FORMAT;
+  if (kind === EntryKind.command || kind === EntryKind.sessionCommand) bytes[9] = EDITION;
   let offset = BATCH_HEADER_BYTES;
   /** The pending copy: its first range, the end of its last range, and its destination. */
   let first: ByteRange | undefined;
@@ -159,6 +162,11 @@ export function stampPosition(batch: Batch, position: number): void {
   if (batchPosition(batch) === position) return;
   setUint32(batch.bytes, 0, 0);
   setFloat64(batch.bytes, 40, position);
+}
+
+/** Whether the commands of a batch, if it has any, were packed by 0.2.0 or earlier. */
+export function hasFirstEdition(batch: Batch): boolean {
+  return batch.bytes[9] === 0;
 }
 
 /** The position in the batch's header. */

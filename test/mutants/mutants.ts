@@ -324,8 +324,8 @@ const SNAPSHOTS: readonly Mutant[] = [
     "this.#cells = cells; this.#index = index; this.#history = this.#history.emptyAfter(index);",
   ]),
   mutant("cluster/kv/map/key-value.ts", "a snapshot contains later writes", [
-    "return chunks(this.#cells.all(), this.#cells.size, this.#index);",
-    "const cells = this.#cells; return { [Symbol.iterator]: () => chunks(cells.all(), cells.size, this.#index)[Symbol.iterator]() };",
+    "return chunks(this.#cells.all(), { count, index: this.#index, deletedVersion });",
+    "const cells = this.#cells; return { [Symbol.iterator]: () => chunks(cells.all(), { count: cells.size, index: this.#index, deletedVersion })[Symbol.iterator]() };",
   ]),
   mutant("cluster/kv/map/memory-cells.ts", "a removed key reappears if its value was stored as bytes", [
     "this.#place(found, REMOVED, 0);",
@@ -353,9 +353,8 @@ const SNAPSHOTS: readonly Mutant[] = [
     "setUint32(batch.bytes, 0, 0); setFloat64(batch.bytes, 40, position);",
   ]),
   mutant("cluster/kv/map/key-value.ts", "a put as bytes reports that a new key existed already", [
-    ": put.version > 1;",
-    ": put.version > 0;",
-    "{ ok: true, version: put.version } : put.version > 1;",
+    "this.#cells.size === size;",
+    "this.#cells.size >= size;",
   ]),
   mutant("raft/snapshot.ts", "a snapshot is acknowledged before its last chunk is on disk", [
     "if (installed || state.hardStateChanged) sendAfterSave(",

@@ -6,9 +6,11 @@ import { type OptionNames, strictOptions, type Warn } from "../../base/option-na
 import { FUNCTION, numberIn, SIGNAL, text } from "../../base/option-types.ts";
 import { type PeerRef, peerIdOf } from "../../base/peer-ref.ts";
 import { encode, encodeRange } from "../../machine/codec.ts";
+import { kindOfModule } from "../../machine/kinds.ts";
 import { wholeOf } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { delay } from "../../timers.ts";
+import { checkCommand, checkQuery } from "../kv/map/arguments.ts";
 import type { ClusterEvent } from "../monitoring/cluster-event.ts";
 import { type ClusterEvents, EventFeed, type EventsOptions } from "../monitoring/event-feed.ts";
 import { type Logger, logEnd, logEvent, warningsTo } from "../monitoring/logger.ts";
@@ -67,6 +69,8 @@ export interface ClientOptions {
   readonly maxPendingBytes: number;
   readonly retryMs: number;
   readonly logger?: Logger | undefined;
+  /** The cluster's state machine. The calls of a built-in map are checked before they are sent. Default: no checks. */
+  readonly machine?: { readonly module?: string | undefined };
   /** Default: real time. */
   readonly clock?: Clock;
   /** Default: from the system's secure generator. */
@@ -110,6 +114,7 @@ export class Client implements SessionHost {
   readonly watches: WatchRounds;
   readonly #alarms = new Set<Alarm>();
   readonly #backend: Backend;
+  readonly #isForMap: boolean;
   readonly #logger: Logger | undefined;
   readonly #closed = deferred<RaftError | undefined>();
   #stopped: Promise<void> | undefined;
@@ -130,6 +135,8 @@ export class Client implements SessionHost {
     this.watches = new WatchRounds(this.proposer, options.retryMs, options.maxPendingBytes);
     this.proposer.onDisconnect = () => this.watches.onDisconnect();
     this.#backend = backend;
+    const kind = options.machine && kindOfModule(options.machine.module);
+    this.#isForMap = kind === "map" || kind === "durable-map";
     this.#logger = options.logger;
   }
 
@@ -178,6 +185,7 @@ export class Client implements SessionHost {
     return new Promise<Proposed>((resolve, reject) => {
       if (input !== undefined) PROPOSE.check(input);
       const data = encodeRange(command, "command", this.maxCommandBytes);
+      this.checkCommand(command);
       const options = input === undefined && to === undefined ? DEFAULT_OPTIONS : commandOptions(input ?? {}, to);
       this.proposer.submit(new Call(data, options, this.proposer.clock.now(), resolve, reject));
     }).catch(withCallersStack);
@@ -229,6 +237,7 @@ export class Client implements SessionHost {
   async alarm(query: unknown, command: unknown, options: AlarmOptions): Promise<void> {
     const watch = this.#watchOf(query, options, ALARM);
     const data = wholeOf(new Uint8Array(encode(command, "command", this.maxCommandBytes)));
+    this.checkCommand(command);
     const { signal, hasMore = () => false } = options;
     const sending: CallOptions = { ...DEFAULT_OPTIONS, isIdempotent: true, signal };
     const { clock } = this.proposer;
@@ -247,6 +256,10 @@ export class Client implements SessionHost {
     void alarm.run().then(() => this.#alarms.delete(alarm));
   }
 
+  checkCommand(command: unknown): void {
+    if (this.#isForMap) checkCommand(command);
+  }
+
   queryOptions(defaults: CallOptions, input: QueryInput, to?: PeerId): CallOptions {
     this.#checkRoute(input);
     const { signal, timeoutMs = defaults.timeoutMs, consistency: kind = defaults.kind, minIndex = 0 } = input;
@@ -257,6 +270,7 @@ export class Client implements SessionHost {
   }
 
   submitQuery(query: unknown, options: CallOptions, resolve: Resolve, reject: Reject): Call {
+    if (this.#isForMap) checkQuery(query);
     const data = encodeRange(query, "query", this.maxCommandBytes);
     const call = new Call(data, options, this.proposer.clock.now(), resolve, reject);
     this.proposer.submit(call);
@@ -299,6 +313,7 @@ export class Client implements SessionHost {
 
   #watchOf(query: unknown, options: WatchOptions, names: OptionNames): Watch {
     names.check(options);
+    if (this.#isForMap) checkQuery(query);
     return new Watch(this.watches, encode(query, "query", this.maxCommandBytes), options.signal);
   }
 

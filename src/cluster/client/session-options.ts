@@ -29,6 +29,11 @@ export interface SessionHost {
   readonly drawOwner: () => number;
   /** Waits between two attempts of a caller that polls. */
   pause(ms: number, signal: AbortSignal): Promise<void>;
+  /**
+   * Refuses a command that a built-in map would refuse or misread. Call it after the encoding, which bounds its size.
+   * @throws RaftError `ERR_INVALID_COMMAND`, `ERR_INVALID_OPTION`
+   */
+  checkCommand(command: unknown): void;
   /** Overrides defaults with a caller's options. @throws RaftError `ERR_INVALID_OPTION`, `ERR_UNKNOWN_PEER` */
   queryOptions(defaults: CallOptions, input: QueryInput): CallOptions;
   /** @throws RaftError `ERR_INVALID_COMMAND` if the query cannot be encoded. */

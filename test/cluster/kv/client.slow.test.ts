@@ -69,7 +69,7 @@ describe("a key-value client", () => {
     for await (const { key } of kv.scan({ prefix: "k" })) found.push(key);
     expect(found).toEqual(keys);
     found.length = 0;
-    for await (const { key } of kv.scan({ from: "k248", to: "z", limit: 1 })) found.push(key);
+    for await (const { key } of kv.scan({ from: "k248", to: "z", pageSize: 1 })) found.push(key);
     expect(found).toEqual(["k248", "k249"]);
   });
 

@@ -120,6 +120,27 @@ describe("commands applied without decoding", () => {
   });
 });
 
+test("the map applies each batch by the rules of its edition, also if a subclass passes on no context", () => {
+  class Bare extends KeyValueMap {
+    override apply(command: Parameters<KeyValueMap["apply"]>[0]) {
+      return super.apply(command);
+    }
+  }
+  const set = pack({ op: "set", key: "k", value: 1 });
+  const commands = [set, pack({ op: "delete", key: "k" }), set];
+  for (const map of [new KeyValueMap(), new Bare()]) {
+    const replica = new Replica("p1", map, { enter: () => {}, leave: () => {} });
+    const apply = (packed: Uint8Array, firstIndex: number) => {
+      const batch = stampBatch(packed, { firstIndex, term: 1, time: 0 });
+      return replica.apply(new EntryReader(batch, firstIndex), batch.lastIndex).at(-1)?.result;
+    };
+    // As 0.2.0 has packed it.
+    const former = packEntries(EntryKind.command, commands).fill(0, 9, 12);
+    expect(apply(former, 1)).toEqual({ ok: true, version: 1 });
+    expect(apply(packEntries(EntryKind.command, commands), 4)).toEqual({ ok: true, version: 4 });
+  }
+});
+
 test("a query that cannot be decoded is refused, and does not stop the replica", () => {
   const replica = new Replica("p1", new KeyValueMap(), { enter: () => {}, leave: () => {} });
   expect(replica.answer(Uint8Array.of(0xc1), false)).toMatchObject({

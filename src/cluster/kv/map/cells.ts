@@ -21,6 +21,8 @@ export interface Cells {
 
 /** The entries of a key-value map, for a command that may change them. */
 export interface WritableCells {
+  /** The highest version that a deleted key has had. A new entry begins above it, so a key's version never repeats. */
+  deletedVersion: number;
   get(key: string): Cell | undefined;
   /** Replaces the entry at a key. Undefined removes it. */
   set(key: string, cell: Cell | undefined): void;

@@ -18,6 +18,8 @@ export const durableKeyValueMap: URL = ownModule("cluster/kv/map/durable-key-val
 const ENTRY = "e";
 /** The key of the number of entries in the durable state. */
 const SIZE = "n";
+/** The key of {@link WritableCells.deletedVersion}. Commands of the first edition do not write it. */
+const DELETED_VERSION = "deleted-version";
 
 /**
  * The key-value map with its entries in the peer's store: for maps that are larger than the memory, or that must be
@@ -43,7 +45,7 @@ export default class DurableKeyValueMap
   }
 
   apply(command: KeyValueCommand, { index }: Pick<ApplyContext, "index">, state: StateWriter): KeyValueResult {
-    return execute(new StoredWritableCells(state), command, index, this.#history);
+    return execute(new StoredWritableCells(state, index), command, index, this.#history);
   }
 
   query(query: KeyValueQuery, state: StateReader): KeyValueAnswer {
@@ -78,12 +80,28 @@ class StoredCells implements Cells {
 /** The entries of the map in a durable state, for a command that may change them. */
 class StoredWritableCells extends StoredCells implements WritableCells {
   readonly #writer: StateWriter;
+  readonly #index: number;
   /** The last key that was found. Most commands read a key and then write it, so this saves a second lookup. */
   #found: string | undefined;
 
-  constructor(state: StateWriter) {
+  /** @param index the index of the command's log entry. */
+  constructor(state: StateWriter, index: number) {
     super(state);
     this.#writer = state;
+    this.#index = index;
+  }
+
+  /** The first read fixes it. It precedes the first entry, unless commands of the first edition have made entries. */
+  get deletedVersion(): number {
+    const stored = this.#writer.get(DELETED_VERSION) as number | undefined;
+    if (stored !== undefined) return stored;
+    const first = this.#writer.get(SIZE) === undefined ? 0 : this.#index;
+    this.deletedVersion = first;
+    return first;
+  }
+
+  set deletedVersion(version: number) {
+    this.#writer.put(DELETED_VERSION, version);
   }
 
   override get(key: string): Cell | undefined {

@@ -2,12 +2,14 @@ import { createHash } from "node:crypto";
 import { inspect } from "node:util";
 import { isEqual } from "../../../base/is-equal.ts";
 import { decodeWithin, packTransient } from "../../../machine/codec.ts";
+import { isFirstEdition } from "../../../machine/edition.ts";
 import { replicaLocal } from "../../../machine/replica-local.ts";
 import { joinRows, type RowPlace } from "../../../machine/rows.ts";
 import type { Cell, Cells, WritableCells } from "./cells.ts";
 import { type ChangeHistory, sizeOf } from "./change-history.ts";
 import { packRow } from "./key-value-row.ts";
 import {
+  type CompareAndSwapResult,
   type KeyValueAnswer,
   type KeyValueCommand,
   type KeyValueEntry,
@@ -18,17 +20,22 @@ import {
   type KeyValueTransaction,
   type KeyValueWrite,
   MAX_KEY_BYTES,
+  MAX_PAGE,
   MAX_STRING_LENGTH,
   type TransactionResult,
 } from "./key-value-types.ts";
+import { ReturnedValues } from "./returned-values.ts";
 
 /*
  * The commands and queries of the key-value map, for maps in memory and durable ones. Invalid commands and queries
  * throw.
+ *
+ * Commands of the first edition begin each new entry at version 1, and their transactions return any amount. The
+ * versions that they have deleted are not recorded. Each map covers those with a log index in `deletedVersion`, since a
+ * version exceeds the index only if transactions have written its key several times each.
  */
 
 const DEFAULT_PAGE = 100;
-const MAX_PAGE = 1_000;
 /** A page ends when its entries take more than about this many bytes. */
 const LISTING_BYTES = 1 << 20;
 
@@ -63,6 +70,14 @@ class TrackedCells implements WritableCells {
     this.#history = history;
   }
 
+  get deletedVersion(): number {
+    return this.#cells.deletedVersion;
+  }
+
+  set deletedVersion(version: number) {
+    this.#cells.deletedVersion = version;
+  }
+
   get(key: string): Cell | undefined {
     return this.#cells.get(key);
   }
@@ -77,9 +92,18 @@ class TrackedCells implements WritableCells {
 class StagedCells implements WritableCells {
   readonly #cells: WritableCells;
   readonly #written = new Map<string, Cell | undefined>();
+  #deletedVersion: number | undefined;
 
   constructor(cells: WritableCells) {
     this.#cells = cells;
+  }
+
+  get deletedVersion(): number {
+    return this.#deletedVersion ?? this.#cells.deletedVersion;
+  }
+
+  set deletedVersion(version: number) {
+    this.#deletedVersion = version;
   }
 
   get(key: string): Cell | undefined {
@@ -92,6 +116,7 @@ class StagedCells implements WritableCells {
 
   /** Applies the buffered changes. */
   release(): void {
+    if (this.#deletedVersion !== undefined) this.#cells.deletedVersion = this.#deletedVersion;
     for (const [key, cell] of this.#written) {
       // A key that the transaction has both created and deleted has not changed.
       if (cell !== undefined || this.#cells.get(key) !== undefined) this.#cells.set(key, cell);
@@ -118,6 +143,7 @@ export function answer(cells: Cells, query: KeyValueQuery, history: ChangeHistor
       if (told !== undefined && !(Number.isInteger(told) && told >= 0)) {
         throw new Error(`changes: told: expected a number of changes, got ${inspect(told)}`);
       }
+      checkText("changes", "key", key);
       checkText("changes", "prefix", prefix);
       const fits = key === undefined ? (other: string) => other.startsWith(prefix) : (other: string) => other === key;
       return replicaLocal(told === undefined ? history.since(after, fits, MAX_PAGE) : history.part(after, told, fits));
@@ -150,8 +176,7 @@ function write(cells: WritableCells, command: KeyValueWrite): KeyValueResult<Key
       if (command.version !== undefined && checkVersion("set", command.version) !== version) {
         return { ok: false, version };
       }
-      put(cells, key, value, before);
-      return { ok: true, version: version + 1 };
+      return { ok: true, version: put(cells, key, value, before) };
     }
     case "get":
       return before?.value;
@@ -161,7 +186,7 @@ function write(cells: WritableCells, command: KeyValueWrite): KeyValueResult<Key
       return text.length;
     }
     case "delete":
-      if (before !== undefined) cells.set(key, undefined);
+      if (before !== undefined) remove(cells, key, before.version);
       return before !== undefined;
     case "cas":
       if (!("expected" in command)) throw new Error("cas: expected: not given; give undefined for an absent key");
@@ -182,12 +207,21 @@ function transact(cells: WritableCells, { checks = [], commands }: KeyValueTrans
     const { version } = cells.get(checkKey({ op: "txn", key }).key) ?? { version: 0 };
     if (checkVersion("txn", expected) !== version) return { ok: false, results: [], conflict: { key, version } };
   }
-  return { ok: true, results: commands.map((command) => write(cells, command)), conflict: undefined };
+  const returned = isFirstEdition() ? undefined : new ReturnedValues();
+  const results = commands.map((command: KeyValueWrite) => {
+    const result = write(cells, command);
+    if (command.op === "get") returned?.add(result);
+    else if (command.op === "cas") returned?.add((result as CompareAndSwapResult).value);
+    return result;
+  });
+  return { ok: true, results, conflict: undefined };
 }
 
-function scan(cells: Cells, { prefix = "", from = "", to, limit = DEFAULT_PAGE }: KeyValueRange): KeyValuePage {
-  if (!Number.isInteger(limit) || limit < 1 || limit > MAX_PAGE) {
-    throw new Error(`scan: limit: expected an integer from 1 to ${MAX_PAGE}, got ${inspect(limit)}`);
+function scan(cells: Cells, range: KeyValueRange): KeyValuePage {
+  const { prefix = "", from = "", to, pageSize = DEFAULT_PAGE } = range;
+  if ("limit" in range) throw new Error(`scan: limit: no such field, got ${inspect(range.limit)}; write pageSize`);
+  if (!Number.isInteger(pageSize) || pageSize < 1 || pageSize > MAX_PAGE) {
+    throw new Error(`scan: pageSize: expected an integer from 1 to ${MAX_PAGE}, got ${inspect(pageSize)}`);
   }
   for (const [name, value] of Object.entries({ prefix, from, to })) checkText("scan", name, value);
   const entries: KeyValueEntry[] = [];
@@ -195,7 +229,7 @@ function scan(cells: Cells, { prefix = "", from = "", to, limit = DEFAULT_PAGE }
   for (const cell of beginningWith(cells, from > prefix ? from : prefix, prefix)) {
     const { key } = cell;
     if (to !== undefined && key >= to) break;
-    if (entries.length >= limit || bytes > LISTING_BYTES) return { entries, next: key };
+    if (entries.length >= pageSize || bytes > LISTING_BYTES) return { entries, next: key };
     const entry = entryOf(cell);
     entries.push(entry);
     bytes += key.length + sizeOf(entry.value);
@@ -221,28 +255,49 @@ function* beginningWith(cells: Cells, from: string, prefix: string): Generator<C
   }
 }
 
-/** Puts a value. @param before the entry that it replaces. */
-function put(cells: WritableCells, key: string, value: unknown, before: Cell | undefined): void {
-  cells.set(key, { key, value, version: (before?.version ?? 0) + 1 });
+/** Puts a value, and returns its version. @param before the entry that it replaces. */
+function put(cells: WritableCells, key: string, value: unknown, before: Cell | undefined): number {
+  const version = 1 + (before?.version ?? versionBeforeCreation(cells));
+  cells.set(key, { key, value, version });
+  return version;
+}
+
+/** The version that the first one of a new entry follows. */
+export function versionBeforeCreation(cells: WritableCells): number {
+  return isFirstEdition() ? 0 : cells.deletedVersion;
+}
+
+function remove(cells: WritableCells, key: string, version: number): void {
+  if (!isFirstEdition() && version > cells.deletedVersion) cells.deletedVersion = version;
+  cells.set(key, undefined);
 }
 
 /** A hash of all entries. Each entry is re-encoded, so that the hash does not depend on how the map was built. */
 function digest(cells: Cells): string {
   const hash = createHash("sha256");
-  const all = rows(cells.from(""), cells.size, 0, (cell) => packRow(entryOf(cell)));
+  const all = rows([cells.size, 0, FORMER_FORMAT], cells.from(""), (cell) => packRow(entryOf(cell)));
   for (const chunk of joinRows(all)) hash.update(chunk);
   return hash.digest("hex");
 }
 
-/** The format of the map's snapshots. Earlier formats had other rows. */
-export const SNAPSHOT_FORMAT = 3;
+/** The format of the map's snapshots. */
+const SNAPSHOT_FORMAT = 4;
+/** The format whose header lacks `deletedVersion`. Those before it had other rows. */
+const FORMER_FORMAT = 3;
 
-/**
- * The chunks of a snapshot. The first row is the header: the number of entries, the index of the last command, and the
- * format. One row per entry follows.
- */
-export function chunks(cells: Iterable<Cell>, count: number, index: number): Iterable<Uint8Array> {
-  return joinRows(rows(cells, count, index, keptRow));
+/** What a snapshot has besides its entries. */
+interface Head {
+  /** The number of entries. */
+  readonly count: number;
+  /** The index of the last command. */
+  readonly index: number;
+  /** See {@link WritableCells.deletedVersion}. */
+  readonly deletedVersion: number;
+}
+
+/** The chunks of a snapshot. The first row is the header, and one row per entry follows. */
+export function chunks(cells: Iterable<Cell>, { count, index, deletedVersion }: Head): Iterable<Uint8Array> {
+  return joinRows(rows([count, index, SNAPSHOT_FORMAT, deletedVersion], cells, keptRow));
 }
 
 function keptRow(cell: Cell): Uint8Array {
@@ -250,25 +305,24 @@ function keptRow(cell: Cell): Uint8Array {
 }
 
 function* rows(
+  head: readonly number[],
   cells: Iterable<Cell>,
-  count: number,
-  index: number,
   rowOf: (cell: Cell) => Uint8Array,
 ): Generator<Uint8Array> {
-  yield packTransient([count, index, SNAPSHOT_FORMAT]);
+  yield packTransient(head);
   for (const cell of cells) yield rowOf(cell);
 }
 
-/** Reads the header of a snapshot. @throws Error if the snapshot has a different format. */
-export function readHead({ bytes, start, end }: RowPlace): { readonly count: number; readonly index: number } {
+/** Reads the header of a snapshot. @throws Error if the snapshot has an unknown format. */
+export function readHead({ bytes, start, end }: RowPlace): Head {
   const head = decodeWithin(bytes, start, end);
-  const [count, index, format] = Array.isArray(head) ? (head as number[]) : [];
-  if (count === undefined || index === undefined || format !== SNAPSHOT_FORMAT) {
-    throw new Error(
-      `a snapshot of the map of format ${inspect(format)}, expected ${SNAPSHOT_FORMAT}: its header is ${inspect(head)}`,
-    );
+  const [count, index, format, recorded] = Array.isArray(head) ? (head as number[]) : [];
+  const deletedVersion = format === SNAPSHOT_FORMAT ? recorded : format === FORMER_FORMAT ? index : undefined;
+  if (count === undefined || index === undefined || deletedVersion === undefined) {
+    const expected = `expected ${FORMER_FORMAT} or ${SNAPSHOT_FORMAT}`;
+    throw new Error(`a snapshot of the map of format ${inspect(format)}, ${expected}: its header is ${inspect(head)}`);
   }
-  return { count, index };
+  return { count, index, deletedVersion };
 }
 
 /** Checks the key of a command or query. */

@@ -4,8 +4,8 @@
  */
 export type KeyValueWrite =
   | { readonly op: "put"; readonly key: string; readonly value: unknown }
-  /** Puts a value if the key has this version, 0 for an absent key. Without a version it always puts. */
-  | { readonly op: "set"; readonly key: string; readonly value: unknown; readonly version?: number | undefined }
+  /** Puts a value if the key has this version, 0 for an absent key. Without the field it always puts. */
+  | { readonly op: "set"; readonly key: string; readonly value: unknown; readonly version?: number }
   /** Reads a value through the log, as a command. A query is cheaper. */
   | { readonly op: "get"; readonly key: string }
   /** Appends to the string at the key. An absent key is set to `value`; a non-string value is an error. */
@@ -17,7 +17,12 @@ export type KeyValueWrite =
    */
   | { readonly op: "cas"; readonly key: string; readonly expected: unknown; readonly value: unknown };
 
-/** Commands that are applied atomically. Each command sees the changes of those before it. */
+/**
+ * Commands that are applied atomically. Each command sees the changes of those before it.
+ *
+ * It fails, and changes nothing, if its results hold several values that together exceed 16 MiB. A value counts as its
+ * text in UTF-8 and its bytes, plus 64 bytes for each array or object in it, and 8 for each other item.
+ */
 export interface KeyValueTransaction {
   readonly op: "txn";
   /** The commands are applied only if each of these keys has the given version. Default: no conditions. */
@@ -116,14 +121,17 @@ export interface KeyValueRange {
   /** Only keys before this one. Default: all. */
   readonly to?: string | undefined;
   /** The maximum number of entries per page, from 1 to 1,000. Default 100. A page also ends after about 1 MiB. */
-  readonly limit?: number | undefined;
+  readonly pageSize?: number | undefined;
 }
 
 /** A key with its value and version. */
 export interface KeyValueEntry {
   readonly key: string;
   readonly value: unknown;
-  /** The number of writes to the key since it was created, starting at 1. A deleted key starts again at 1. */
+  /**
+   * Rises by 1 with each write, and never repeats for a key: a new entry begins above every version that a deleted key
+   * has had. So it begins at 1 in a new map from which nothing was deleted.
+   */
   readonly version: number;
 }
 
@@ -185,6 +193,9 @@ export type KeyValueAnswer<Query extends KeyValueQuery = KeyValueQuery> = KeyVal
 
 /** The longest key, in bytes of UTF-8. */
 export const MAX_KEY_BYTES = 1_024;
+
+/** The most entries in a page of a scan. */
+export const MAX_PAGE = 1_000;
 
 /** The maximum length of a string that `append` produces, in UTF-16 units. */
 export const MAX_STRING_LENGTH = 16 << 20;

@@ -1,4 +1,5 @@
 import { strictOptions } from "../../../base/option-names.ts";
+import { isFirstEdition } from "../../../machine/edition.ts";
 import { noteBuiltIn } from "../../../machine/kinds.ts";
 import { BUILT_IN_VERSION } from "../../../machine/offers.ts";
 import { RowFinder } from "../../../machine/rows.ts";
@@ -6,7 +7,7 @@ import { Source } from "../../../machine/source.ts";
 import type { ApplyContext, Restoration, StateMachine } from "../../../machine/state-machine.ts";
 import { ChangeHistory } from "./change-history.ts";
 import { emptyPut, readPut } from "./encoded-put.ts";
-import { answer, chunks, execute, needsOrder, readHead, SNAPSHOT_FORMAT } from "./key-value-rules.ts";
+import { answer, chunks, execute, needsOrder, readHead } from "./key-value-rules.ts";
 import type {
   KeyValueAnswer,
   KeyValueCommand,
@@ -38,7 +39,8 @@ export interface KeyValueMapOptions {
  * throw, and change nothing.
  */
 export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult, KeyValueQuery, KeyValueAnswer> {
-  readonly version: number = SNAPSHOT_FORMAT;
+  // Subclasses inherit it, so it does not follow the format of snapshots, which their header records.
+  readonly version: number = 3;
   /** Reused for every encoded put, to avoid allocations. */
   readonly #put = emptyPut();
   readonly #source = new Source();
@@ -55,7 +57,7 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
   }
 
   apply(command: KeyValueCommand, { index }: Pick<ApplyContext, "index"> = { index: this.#index + 1 }): KeyValueResult {
-    this.#index = index;
+    this.#advanceTo(index);
     return execute(this.#cells, command, index, this.#history);
   }
 
@@ -71,10 +73,17 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
   ): KeyValueResult<KeyValueWrite & { op: "put" | "set" }> | undefined {
     const source = this.#source;
     const put = this.#put;
+    const { size } = this.#cells;
     source.switchTo(bytes);
     if (!readPut(source, start, end, put) || !this.#cells.put(source, put, index, this.#history)) return undefined;
+    this.#advanceTo(index);
+    return put.wantsVersion ? { ok: true, version: put.version } : this.#cells.size === size;
+  }
+
+  #advanceTo(index: number): void {
     this.#index = index;
-    return put.wantsVersion ? { ok: true, version: put.version } : put.version > 1;
+    // A snapshot of format 3 gives the same number, so a peer that replays agrees with one that restores.
+    if (isFirstEdition()) this.#cells.deletedVersion = index;
   }
 
   query(query: KeyValueQuery): KeyValueAnswer {
@@ -88,7 +97,8 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
 
   /** Takes 10 ms for a million keys. The chunks are encoded lazily. */
   snapshot(): Iterable<Uint8Array> {
-    return chunks(this.#cells.all(), this.#cells.size, this.#index);
+    const { size: count, deletedVersion } = this.#cells;
+    return chunks(this.#cells.all(), { count, index: this.#index, deletedVersion });
   }
 
   restore(source: Iterable<Uint8Array>): void {
@@ -106,8 +116,10 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
       add: (chunk) => {
         for (const place of finder.add(chunk)) {
           if (cells === undefined) {
-            ({ count, index } = readHead(place));
+            const head = readHead(place);
+            ({ count, index } = head);
             cells = new MemoryCells(count);
+            cells.deletedVersion = head.deletedVersion;
           } else if (cells.size < count) cells.restore(place);
           else throw new Error(`a snapshot with more entries than the ${count} that its header declares`);
         }

@@ -3,6 +3,15 @@ import { RaftError } from "../../../base/errors.ts";
 import { isObject } from "../../../base/is-object.ts";
 import type { KeyValueWrite } from "../../../cluster/kv/map/key-value-types.ts";
 import { inspectShort } from "../inspect-short.ts";
+import {
+  ABSENT,
+  afterDelete,
+  afterWrite,
+  type KeyState,
+  versionsKey,
+  withoutVersion,
+  withVersion,
+} from "./key-state.ts";
 import { MissingOperation } from "./missing-operation.ts";
 import { type Model, type ModelOperation, type NarrowModel, type OrUnknown, UNKNOWN } from "./model.ts";
 import { valueKey } from "./value-key.ts";
@@ -22,24 +31,15 @@ export type KeyValueOutput = unknown;
 
 type Operation = ModelOperation<KeyValueInput, KeyValueOutput>;
 
-/** The state of one key. */
-interface Cell {
-  /** Null if the key is absent. */
-  readonly value: unknown;
-  /** How often the key was written since it was created; 0 if it is absent. */
-  readonly version: number;
-}
-
-const ABSENT: Cell = { version: 0, value: null };
-
 /**
  * The model of flotilla's built-in key-value map. Each key is a partition. Null means an absent key, as in JSON, so no
  * value is null.
  *
  * As in the map, an `append` to an absent key creates it, and an `append` to anything but a string fails. A `set` whose
- * version differs from the key's changes nothing. A deleted key restarts at version 1.
+ * version differs from the key's changes nothing. Each write raises the version by 1. A new entry may begin at any
+ * version above those that its key has had.
  */
-export const keyValueModel: Model<Cell, KeyValueInput, KeyValueOutput> = {
+export const keyValueModel: Model<KeyState, KeyValueInput, KeyValueOutput> = {
   name: "key-value",
   init: () => ABSENT,
   step: (cell, input, output) => stepCell(cell, input, output, Number.POSITIVE_INFINITY),
@@ -57,8 +57,9 @@ export function beginningWith<State, Input, Output>(model: Model<State, Input, O
   return { ...model, init, narrow: (operations) => ({ ...(model.narrow?.(operations) ?? model), init }) };
 }
 
-function cellKey({ value, version }: Cell): string {
-  return `${version} ${value instanceof Unseen ? `unseen ${value.isText}` : valueKey(value)}`;
+function cellKey(cell: KeyState): string {
+  const { value } = cell;
+  return `${versionsKey(cell)} ${value instanceof Unseen ? `unseen ${value.isText}` : valueKey(value)}`;
 }
 
 /** Whether the value of a key equals a value in the history. An {@link Unseen} value never does. */
@@ -86,7 +87,7 @@ function seenSet(output: unknown): { readonly ok: boolean; readonly version: num
   throw unexpected("set", "{ ok: true, version: 1 }", output);
 }
 
-function seenEntry(output: unknown): Cell {
+function seenEntry(output: unknown): KeyState {
   if (output === null || output === undefined) return ABSENT;
   if (isObject(output) && "value" in output && "version" in output && isVersion(output.version)) {
     return { value: output.value ?? null, version: output.version };
@@ -112,33 +113,33 @@ function written(value: unknown): unknown {
  * The state of a key after an operation; undefined if the operation cannot have had this output.
  * @param cap the highest version that is distinguished: it also stands for all higher ones.
  */
-function stepCell(cell: Cell, input: KeyValueInput, output: OrUnknown<KeyValueOutput>, cap: number): Cell | undefined {
-  const { value, version } = cell;
-  const put = (next: unknown): Cell => ({ version: Math.min(version + 1, cap), value: next });
+function stepCell(
+  cell: KeyState,
+  input: KeyValueInput,
+  output: OrUnknown<KeyValueOutput>,
+  cap: number,
+): KeyState | undefined {
+  const { value } = cell;
+  const put = (next: unknown) => afterWrite(cell, next, cap);
   switch (input.op) {
     case "get":
       return output === UNKNOWN || isSame(value, output) ? cell : undefined;
     case "entry": {
       if (output === UNKNOWN) return cell;
       const seen = seenEntry(output);
-      return version === seen.version && isSame(value, seen.value) ? cell : undefined;
+      return isSame(value, seen.value) ? withVersion(cell, seen.version) : undefined;
     }
     case "put":
       return put(written(input.value));
-    case "set": {
-      const fits = input.version === undefined || input.version === version;
-      const next = fits ? put(written(input.value)) : cell;
-      if (output === UNKNOWN) return next;
-      const seen = seenSet(output);
-      return seen.ok === fits && (seen.version ?? next.version) === next.version ? next : undefined;
-    }
+    case "set":
+      return stepSet(cell, input, output, cap);
     case "append":
       if (value === null) return put(input.value);
       if (typeof value === "string") return put(value + input.value);
       if (value instanceof Unseen && value.isText) return put(value);
       return output === UNKNOWN ? cell : undefined;
     case "delete":
-      return ABSENT;
+      return afterDelete(cell, cap);
     case "cas": {
       const swaps = isSame(value, input.expected);
       const next = swaps ? put(written(input.value)) : cell;
@@ -150,6 +151,21 @@ function stepCell(cell: Cell, input: KeyValueInput, output: OrUnknown<KeyValueOu
     default:
       throw new MissingOperation("key-value", input);
   }
+}
+
+/** {@link stepCell} for a `set`. One of unknown outcome writes if it can, since the search also tries to omit it. */
+function stepSet(
+  cell: KeyState,
+  { value, version }: KeyValueInput & { op: "set" },
+  output: OrUnknown<KeyValueOutput>,
+  cap: number,
+): KeyState | undefined {
+  const fitting = version === undefined ? cell : withVersion(cell, version);
+  const applied = fitting && afterWrite(fitting, written(value), cap);
+  if (output === UNKNOWN) return applied ?? cell;
+  const seen = seenSet(output);
+  const next = seen.ok ? applied : version === undefined ? undefined : withoutVersion(cell, version, cap);
+  return next === undefined || seen.version === undefined ? next : withVersion(next, seen.version);
 }
 
 /**
@@ -171,7 +187,7 @@ class Unseen {
  * one state. Of the many orders in which appends of unknown outcome may have run, the search then tries only those that
  * can explain what was read.
  *
- * A version only grows until the key is deleted. So all versions above the highest that the history reads or expects
+ * A version only grows, also across a deletion. So all versions above the highest that the history reads or expects
  * are equivalent. If the history mentions no version, all versions are.
  */
 function narrowKeyValue(operations: readonly Operation[]): NarrowModel<KeyValueInput, KeyValueOutput> {
@@ -188,14 +204,14 @@ function narrowKeyValue(operations: readonly Operation[]): NarrowModel<KeyValueI
   return {
     ...keyValueModel,
     step(state, input, output) {
-      const next = stepCell(state as Cell, input, output, cap);
+      const next = stepCell(state as KeyState, input, output, cap);
       if (next === undefined) return undefined;
       const value = fold(next.value);
       // A write that may never have taken effect, and whose value no operation needs, is not worth trying.
       if (output === UNKNOWN && value instanceof Unseen && !needsUnseen) return undefined;
-      return value === next.value ? next : { value, version: next.version };
+      return value === next.value ? next : { ...next, value };
     },
-    stateKey: (state) => cellKey(state as Cell),
+    stateKey: (state) => cellKey(state as KeyState),
     effectKey(input) {
       const { op } = input;
       if (op === "get" || op === "entry") return undefined;

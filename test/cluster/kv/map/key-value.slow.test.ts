@@ -1,8 +1,14 @@
 import fc from "fast-check";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { KeyValueMap, type KeyValueMapOptions } from "../../../../src/cluster/kv/map/key-value.ts";
-import type { KeyValueCommand, KeyValuePage, KeyValueWrite } from "../../../../src/cluster/kv/map/key-value-types.ts";
+import type {
+  KeyValueCommand,
+  KeyValuePage,
+  KeyValueWrite,
+  SetResult,
+} from "../../../../src/cluster/kv/map/key-value-types.ts";
 import { decode, pack } from "../../../../src/machine/codec.ts";
+import { setFirstEdition } from "../../../../src/machine/edition.ts";
 import { joinRows } from "../../../../src/machine/rows.ts";
 import { durableMap, type MapUnderTest } from "../../../machine/fixtures/durable-map.ts";
 import { peersMap } from "../../../machine/fixtures/peers-map.ts";
@@ -18,7 +24,8 @@ const writes: fc.Arbitrary<KeyValueWrite> = fc.oneof(
     op: fc.constant("set" as const),
     key: keys,
     value: values,
-    version: fc.option(fc.nat(3), { nil: undefined }),
+    // Logs may hold a version that is undefined.
+    version: fc.option(fc.nat(3), { nil: undefined }) as fc.Arbitrary<number>,
   }),
   fc.record({ op: fc.constant("put" as const), key: keys, value: values }),
   fc.record({ op: fc.constant("get" as const), key: keys }),
@@ -45,6 +52,7 @@ const commands: fc.Arbitrary<KeyValueCommand> = fc.oneof(
 class Twin {
   pairs: [string, unknown][] = [];
   versions: Record<string, number> = Object.create(null);
+  deleted = 0;
 
   find(key: string): unknown {
     return this.pairs.find(([other]) => other === key)?.[1];
@@ -52,7 +60,7 @@ class Twin {
 
   set(key: string, value: unknown): void {
     this.pairs = [...this.pairs.filter(([other]) => other !== key), [key, value]];
-    this.versions[key] = (this.versions[key] ?? 0) + 1;
+    this.versions[key] = (this.versions[key] ?? this.deleted) + 1;
   }
 
   apply(command: KeyValueCommand): unknown {
@@ -62,10 +70,11 @@ class Twin {
         const { key } = conflict;
         return { ok: false, results: [], conflict: { key, version: this.versions[key] ?? 0 } };
       }
-      const [pairs, versions] = [this.pairs, { ...this.versions }];
+      const [pairs, versions, deleted] = [this.pairs, { ...this.versions }, this.deleted];
       const results = command.commands.map((one) => this.apply(one));
       if (!results.includes("threw")) return { ok: true, results, conflict: undefined };
       this.pairs = pairs;
+      this.deleted = deleted;
       this.versions = Object.assign(Object.create(null), versions);
       return "threw";
     }
@@ -74,11 +83,12 @@ class Twin {
       const version = this.versions[command.key] ?? 0;
       if (command.version !== undefined && command.version !== version) return { ok: false, version };
       this.set(command.key, command.value);
-      return { ok: true, version: version + 1 };
+      return { ok: true, version: this.versions[command.key] };
     }
     if (command.op === "get") return before;
     if (command.op === "delete") {
       this.pairs = this.pairs.filter(([key]) => key !== command.key);
+      this.deleted = Math.max(this.deleted, this.versions[command.key] ?? 0);
       delete this.versions[command.key];
       return before !== undefined;
     }
@@ -300,13 +310,50 @@ describe.each(KINDS)("%s", (_, make) => {
     expect(restored.query({ op: "entry", key: "k" })).toEqual({ key: "k", value: 2, version: 2 });
   });
 
+  test("a restored map begins a deleted key above its last version", () => {
+    const put = { op: "put", key: "k", value: 1 } as const;
+    const restored = make();
+    restored.restore(filled(put, put, { op: "delete", key: "k" }).snapshot());
+    expect(restored.apply(put)).toBe(false);
+    expect(restored.query({ op: "entry", key: "k" })).toMatchObject({ version: 3 });
+  });
+
+  test("a transaction that returns more than 16 MiB changes nothing, unless that is one value", () => {
+    const map = filled(
+      { op: "put", key: "text", value: "x".repeat(1_000_000) },
+      { op: "put", key: "objects", value: Array.from({ length: 100_000 }, () => ({})) },
+      { op: "put", key: "huge", value: new Uint8Array(17 << 20) },
+    );
+    const txn = (count: number, read: KeyValueWrite) =>
+      map.apply({ op: "txn", commands: [{ op: "append", key: "log", value: "x" }, ...Array(count).fill(read)] });
+    expect(txn(16, { op: "get", key: "text" })).toMatchObject({ ok: true });
+    expect(txn(1, { op: "get", key: "huge" })).toMatchObject({ ok: true });
+    expect(() => txn(400, { op: "get", key: "text" })).toThrow("the first 17 values");
+    expect(() => txn(400, { op: "cas", key: "text", expected: 1, value: 2 })).toThrow("the first 17 values");
+    expect(() => txn(400, { op: "get", key: "objects" })).toThrow("the first 3 values");
+    expect(map.query({ op: "get", key: "log" })).toBe("xx");
+  });
+
+  test("commands of the first edition keep their meaning, and later ones repeat none of their versions", () => {
+    const set = { op: "set", key: "k", value: "x".repeat(1_000_000) } as const;
+    const map = make();
+    onTestFinished(() => setFirstEdition(false));
+    setFirstEdition(true);
+    for (const command of [set, set, { op: "delete", key: "k" } as const]) map.apply(command);
+    expect(map.apply(set)).toEqual({ ok: true, version: 1 });
+    expect(map.apply({ op: "txn", commands: Array(20).fill({ op: "get", key: "k" }) })).toMatchObject({ ok: true });
+    map.apply({ op: "delete", key: "k" });
+    setFirstEdition(false);
+    expect((map.apply(set) as SetResult).version).toBeGreaterThan(2);
+  });
+
   test("the pages of a scan return every key once, also after keys were deleted", () => {
     fc.assert(
       fc.property(fc.uniqueArray(fc.string({ minLength: 1, maxLength: 3 })), fc.nat(4), (all, extra) => {
         const map = filled(...all.map((key) => ({ op: "put", key, value: key }) as const));
         const found: string[] = [];
         for (let from: string | undefined = ""; from !== undefined; ) {
-          const page = map.query({ op: "scan", from, limit: 1 + extra }) as KeyValuePage;
+          const page = map.query({ op: "scan", from, pageSize: 1 + extra }) as KeyValuePage;
           found.push(...page.entries.map(({ key }) => key));
           from = page.next;
         }
@@ -317,14 +364,15 @@ describe.each(KINDS)("%s", (_, make) => {
     );
   });
 
-  test("a scan stays within its prefix and bounds, and refuses a limit of 0", () => {
+  test("a scan stays within its prefix and bounds, and refuses a limit and empty pages", () => {
     const map = filled(...["a", "b/1", "b/2", "b/3", "c"].map((key) => ({ op: "put", key, value: 1 }) as const));
     const keysOf = (range: object) =>
       (map.query({ op: "scan", ...range }) as KeyValuePage).entries.map(({ key }) => key);
     expect(keysOf({ prefix: "b/" })).toEqual(["b/1", "b/2", "b/3"]);
     expect(keysOf({ prefix: "b/", from: "b/2" })).toEqual(["b/2", "b/3"]);
     expect(keysOf({ from: "b/3", to: "c" })).toEqual(["b/3"]);
-    expect(() => map.query({ op: "scan", limit: 0 })).toThrow("scan: limit: expected an integer from 1 to 1000, got 0");
+    expect(() => keysOf({ pageSize: 0 })).toThrow("scan: pageSize: expected an integer from 1 to 1000, got 0");
+    expect(() => keysOf({ limit: 3 })).toThrow("write pageSize");
   });
 
   test("a page ends early if its values are large", () => {
@@ -373,7 +421,7 @@ describe.each(KINDS)("%s", (_, make) => {
     expect(map.query({ op: "changes", after: 0 })).toMatchObject({ changes: [] });
     map.apply({ op: "txn", commands: [come, go, come] }, { index: 6 });
     map.apply({ op: "txn", commands: [come, go] }, { index: 7 });
-    expect(map.query({ op: "changes", after: 0 })).toMatchObject({ changes: [{ version: 1 }, { version: 0 }] });
+    expect(map.query({ op: "changes", after: 0 })).toMatchObject({ changes: [{ version: 3 }, { version: 0 }] });
   });
 
   test("keeps a limited number of changes, and reports the first index from which it has all of them", () => {
@@ -413,6 +461,18 @@ describe.each(KINDS)("%s", (_, make) => {
     expect(restored.query({ op: "changes", after: 8 })).toEqual({ changes: [], firstIndex: 10, upTo: undefined });
     expect(restored.query({ op: "changes", after: 9 })).toEqual({ changes: [], firstIndex: 10, upTo: undefined });
   });
+});
+
+test("a snapshot of format 3 gives the state that a replay of its commands gives", () => {
+  const [replayed, restored] = [peersMap(), peersMap()];
+  onTestFinished(() => setFirstEdition(false));
+  setFirstEdition(true);
+  replayed.apply({ op: "put", key: "gone", value: 1 }, { index: 3 });
+  replayed.apply({ op: "delete", key: "gone" }, { index: 4 });
+  replayed.apply({ op: "put", key: "k", value: "v" }, { index: 7 });
+  setFirstEdition(false);
+  restored.restore(joinRows([pack([1, 7, 3]), pack(["k", 1, "v"])]));
+  expect(Buffer.concat([...restored.snapshot()])).toEqual(Buffer.concat([...replayed.snapshot()]));
 });
 
 test("a snapshot of an earlier format is refused, and changes nothing", () => {

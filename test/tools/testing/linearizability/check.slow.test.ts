@@ -121,21 +121,21 @@ describe("checkLinearizable finds", () => {
   });
 
   test("a missing write that nobody read, from the versions of later writes", async () => {
-    const made = call(put("a"), 0, 1);
+    const made = call(set("a"), 0, 1, { ok: true, version: 1 });
     const seen = call(set("c", 2), 6, 7, { ok: true, version: 3 });
     expect(await planted(made, call(append("b"), 2, 3), seen)).toBe("ok");
     expect(await planted(made, seen)).toBe("illegal");
     expect(await planted(made, call(put("b"), 2, 3), call(set("c", 1), 6, 7, { ok: true }))).toBe("illegal");
   });
 
-  test("a deleted key that continues its versions", async () => {
+  test("a deleted key that repeats a version", async () => {
     const deleted = [call(put("a"), 0, 1), call(remove, 2, 3), call(set("b", 0), 4, 5, { ok: true })];
-    expect(await planted(...deleted, call(entry, 6, 7, { value: "b", version: 1 }))).toBe("ok");
-    expect(await planted(...deleted, call(entry, 6, 7, { value: "b", version: 3 }))).toBe("illegal");
+    expect(await planted(...deleted, call(entry, 6, 7, { value: "b", version: 1 }))).toBe("illegal");
+    expect(await planted(...deleted, call(entry, 6, 7, { value: "b", version: 3 }))).toBe("ok");
   });
 
   test("a put at a version, of unknown outcome, that took effect at another version or twice", async () => {
-    const made = call(put("a"), 0, 1);
+    const made = call(set("a"), 0, 1, { ok: true, version: 1 });
     // The lab of 2025 calls such an outcome ErrMaybe.
     const maybe = call(set("b", 1), 2, 3, undefined, "unknown");
     expect(await planted(made, maybe, call(entry, 4, 5, { value: "a", version: 1 }))).toBe("ok");
