@@ -31,6 +31,7 @@ async function volumes() {
   const cluster = await startCluster({ directory: join(root, "original") });
   await put(cluster, "kept");
   await cluster.backup(join(root, "backup"));
+  chownSync(join(root, "backup"), APP.uid, APP.gid);
   await cluster.stop();
   const [a, b, c] = ["a", "b", "c"].map((name) => format(join(root, name))) as [string, string, string];
   return { root, file: join(root, "backup"), a, b, c };

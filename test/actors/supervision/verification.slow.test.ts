@@ -44,7 +44,7 @@ describe("a cluster that starts on a used directory", () => {
   it("starts without a peer whose store is broken, and says what is wrong", async () => {
     const { directory, index } = await usedDirectory();
     cutOff(directory, "p2");
-    const supervisor = await startCluster({ directory });
+    const supervisor = await startCluster({ directory, repair: false });
     const recorder = new Recorder(supervisor);
     expect(await supervisor.query({ op: "get", key: "k" }, { timeoutMs: 60_000 })).toBe(1);
     await applied(supervisor.peer("p1"), index);
@@ -65,7 +65,7 @@ describe("a cluster that starts on a used directory", () => {
     writeIdentity(directory, identity);
     // No peer needs this record, so only a verification finds it.
     await withTables(join(directory, "p2"), ({ snapshot }) => snapshot.putSync(0, Buffer.from("bad")));
-    await givenUp(await startCluster({ directory }), "p2");
+    await givenUp(await startCluster({ directory, repair: false }), "p2");
   });
 
   it("can start a peer by hand after its store was repaired", async () => {
@@ -73,7 +73,7 @@ describe("a cluster that starts on a used directory", () => {
     const copy = join(temporaryFolder(), "p3");
     cpSync(join(directory, "p3"), copy, { recursive: true });
     cutOff(directory, "p3");
-    const supervisor = await startCluster({ directory });
+    const supervisor = await startCluster({ directory, repair: false });
     await givenUp(supervisor, "p3");
     cpSync(copy, join(directory, "p3"), { recursive: true });
     await supervisor.peer("p3").start();

@@ -62,7 +62,8 @@ test("objects are restored to a time, with their timers, tasks, events and recei
 
 test.each([false, true])("a replicated object moves to an empty directory, with attach: %s", async (attach) => {
   const { directory, url } = newPlace();
-  const options = { peers: 1, attach, logger: problemLog().logger, archive: { url, restore: true, ...ON_REQUEST } };
+  const archive = { url, restore: true, wait: "none", ...ON_REQUEST } as const;
+  const options = { peers: 1, attach, logger: problemLog().logger, archive };
   const old = await started(replicate(Order, { ...options, directory }));
   await old.object.add("tea");
   await old.archived(PATIENT);

@@ -149,13 +149,13 @@ test("stop() abandons a thread that hangs in the archive's folder", async () => 
   expect(await cluster.closed()).toBeUndefined();
 });
 
-test("only objects can wait", async () => {
+test("only objects have work that can wait", async () => {
   const { directory, url } = newPlace();
   const options = { directory, archive: { url, wait: "work" } } as const;
   const starts = [Supervisor.start(options), Supervisor.start({ ...options, attach: true }), startEtcd(options)];
   const refusal = {
     code: "ERR_INVALID_OPTION",
-    message: expect.stringMatching(/^archive\.wait: .*archived\(\).*'work'/),
+    message: expect.stringMatching(/^archive\.wait: .*"all" or "none".*'work'/),
   };
   expect(await Promise.all(starts.map(raftError))).toMatchObject([refusal, refusal, refusal]);
 });

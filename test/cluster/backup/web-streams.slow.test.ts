@@ -1,3 +1,5 @@
+import { open } from "node:fs/promises";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it } from "vitest";
 import { restore } from "../../../src/index.ts";
@@ -21,6 +23,24 @@ it.each(["its writable side", "the pair"])(
   },
 );
 
+it("the web stream of a file can be restored, and what is no stream of bytes is refused", async () => {
+  const [cluster, file, directory] = [await filledCluster(), join(temporaryFolder(), "backup"), temporaryFolder()];
+  await cluster.backup(file);
+  const handle = await open(file);
+  const refusal = { code: "ERR_INVALID_OPTION" };
+  await expect(cluster.backup(handle as never)).rejects.toMatchObject(refusal);
+  for (const source of [
+    handle,
+    new Blob([]),
+    new Response(""),
+    new Blob(["a"]).stream().pipeThrough(new TextDecoderStream()),
+  ]) {
+    await expect(restore(source as never, directory)).rejects.toMatchObject(refusal);
+  }
+  expect(await restore(handle.readableWebStream(), directory)).toMatchObject({ peers: ["p1"] });
+  await handle.close();
+});
+
 it.each(["start", "write", "close"])("a web stream that fails in %s rejects the backup", async (method) => {
   const target = new WritableStream({ [method]: () => Promise.reject(new Error("the client has left")) });
   await expect((await filledCluster()).backup(target)).rejects.toThrow("the client has left");
@@ -39,7 +59,7 @@ it.each([new Error("the client has left"), undefined])(
   async (reason) => {
     let writes = 0;
     const target = new WritableStream({ write: () => (++writes === 1 ? sleep(100) : Promise.reject(reason)) });
-    await expect((await filledCluster()).backup(target)).rejects.toThrow(String(reason?.message));
+    await expect((await filledCluster()).backup(target)).rejects.toThrow(reason?.message ?? "the stream was cancelled");
   },
 );
 

@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
-import { parseOptions } from "../../../src/cluster/options/supervisor-options.ts";
+import { forReading, parseOptions } from "../../../src/cluster/options/supervisor-options.ts";
 import { parseHostOptions } from "../../../src/services/hosts/options.ts";
 
 const DEFAULTS = { everyMs: 1_000, retainMs: 604_800_000, restore: false, maxLogBytes: 256 << 20 };
@@ -16,6 +16,13 @@ test.each([
 ])("%s is a location, alone or as the url", (location, url) => {
   expect(parsed(location)).toEqual({ url, ...DEFAULTS });
   expect(parsed({ url: location, everyMs: undefined })).toEqual({ url, ...DEFAULTS });
+});
+
+test("restore implies that all waits, unless wait is given or the process is read-only", () => {
+  for (const restore of [true, "required"]) expect(parsed({ url: "a", restore })?.wait).toBe("all");
+  expect(parsed({ url: "a", restore: true, wait: "none" })?.wait).toBe("none");
+  const reading = forReading({ directory: "data", archive: { url: "a", restore: true } });
+  expect(parseOptions(reading).archive?.wait).toBeUndefined();
 });
 
 test("the settings are valid options, which an attached process passes on", () => {
