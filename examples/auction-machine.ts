@@ -24,7 +24,6 @@ type Answer = Lot | Mail | number | undefined;
 /** Lots that close at a deadline, and an outbox with a mail to each winner. */
 export default class Auction implements StateMachine<Command, void, Query, Answer> {
   readonly version = 1;
-  readonly appliesSince = 1;
   #lots = new Map<string, Lot>();
   #outbox: Mail[] = [];
   #lastMail = 0;

@@ -5,7 +5,6 @@ export type Command = { readonly add: number };
 /** A total. Every peer has its own copy and applies the same commands in the same order, so all copies are equal. */
 export default class Counter implements StateMachine<Command, number, "total", number> {
   readonly version = 1;
-  readonly appliesSince = 1;
   #total = 0;
 
   /** Applies a committed command. `propose` resolves with what this returns, or rejects with what it throws. */

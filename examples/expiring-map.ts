@@ -19,7 +19,6 @@ type Entry = { readonly value: unknown; readonly deadline: number };
  */
 export default class ExpiringMap implements StateMachine<Command, Result, Query, unknown> {
   readonly version = 2;
-  readonly appliesSince = 1;
   #entries = new Map<string, Entry>();
   /** The time of the latest command, which never decreases. */
   #time = 0;

@@ -14,7 +14,6 @@ interface Stock {
 export default class Inventory implements StateMachine<Command, number, Query, number> {
   /** Raise it when you change `apply` or the format of snapshots. */
   readonly version = 1;
-  readonly appliesSince = 1;
   /** Later commands cannot change what `snapshot` has returned, so they need not wait for it. */
   readonly frozenView = true;
   #stocks = new Map<string, Stock>();

@@ -6,7 +6,6 @@ export type Command = { readonly from: string; readonly to: string; readonly amo
 export default class Ledger implements DurableStateMachine<Command, number, string, unknown> {
   readonly durable = true;
   readonly version = 1;
-  readonly appliesSince = 1;
 
   /** Moves money. When it throws, everything that it wrote is undone, so it may check between two writes. */
   apply({ from, to, amount }: Command, _context: ApplyContext, state: StateWriter): number {

@@ -314,7 +314,7 @@ const CLOCKS_AND_RANDOM_NUMBERS: Record<string, readonly Case[]> = {
     {
       machine: "a reading in migrate, without appliesSince",
       script: readInMigrate,
-      outcome: { clocks: ["the year 2000"], isRepeated: true },
+      outcome: { clocks: ["the present"], isRepeated: true },
     },
   ],
 };

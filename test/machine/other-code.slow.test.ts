@@ -41,8 +41,14 @@ async function paid(starting: Promise<Supervisor>): Promise<Supervisor> {
 }
 
 const totalOf = (supervisor: Pick<Supervisor, "query">) => supervisor.query(null, PATIENT);
-const totalsOf = (supervisor: Supervisor) =>
-  Promise.all(supervisor.peers.map((peer) => peer.query(null, { ...PATIENT, consistency: "linearizable" })));
+
+/** What each peer has, once it has applied all that was acknowledged. */
+async function totalsOf(supervisor: Supervisor, peers = supervisor.peers): Promise<unknown[]> {
+  await totalOf(supervisor);
+  const statuses = await Promise.all(peers.map((peer) => peer.status()));
+  const minIndex = Math.max(...statuses.map(({ commitIndex }) => commitIndex));
+  return Promise.all(peers.map((peer) => peer.query(null, { ...PATIENT, consistency: "local", minIndex })));
+}
 
 test.each([inMemory, durable])(
   "an edit after a kill is refused until the previous code has stopped (%o)",
@@ -91,9 +97,7 @@ test.each(["has", "lacks"])("a minority that %s the old commands is left out and
   const [behind, ...others] = first.peers;
   if (what === "lacks") await behind?.stop();
   await first.session().propose(100, PATIENT);
-  for (const peer of what === "lacks" ? others : first.peers) {
-    await peer.query(null, { ...PATIENT, consistency: "linearizable" });
-  }
+  await totalsOf(first, what === "lacks" ? others : first.peers);
   for (const peer of others) await peer.snapshot();
   await kill(first);
   edit(inMemory(10));

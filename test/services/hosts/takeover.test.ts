@@ -32,6 +32,7 @@ function sum(version: number, limit = Number.POSITIVE_INFINITY): SimHostOptions 
     let total = 0;
     return {
       version,
+      appliesSince: 1,
       apply: (amount: unknown) => (total += amount as number),
       query: () => total,
       snapshot: () => Buffer.from(String(total)),
