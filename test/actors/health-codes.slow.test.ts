@@ -146,12 +146,6 @@ const ROWS: Record<Exclude<ProblemCode, ObjectCode>, Record<string, () => Promis
       return { seenBy, options: { timeoutMs: 200 }, cause: () => restart(turnOn), remove: turnOff };
     },
   },
-  "replay-differs": {
-    async "a start of the previous code"() {
-      const { seenBy, restart, turnOn, turnOff } = await switched("double", 10);
-      return { seenBy, cause: () => restart(turnOn), remove: () => restart(turnOff) };
-    },
-  },
   "snapshot-failed": {
     async "a snapshot that succeeds"() {
       const { seenBy, snapshot, turnOn, turnOff } = await switched("no-snapshot", 1);

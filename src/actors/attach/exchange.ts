@@ -29,8 +29,6 @@ export function refuse(
  * positive ids and pass unchanged, and the guests' calls get negative ones.
  */
 export class Exchange {
-  /** Whether anyone has proposed through it. */
-  hasProposals = false;
   readonly #channels = new Map<number, SharedChannel>();
   readonly #guests = new Set<Guest>();
   readonly #appliedBy: (peer: PeerId) => number;
@@ -57,6 +55,7 @@ export class Exchange {
       listen: (onReply, onClose) =>
         port.listen((reply) => {
           if ("firstId" in reply && reply.firstId < 0) return shared.route(reply);
+          if (reply.kind === "failed") this.#broadcast({ kind: "reply", channel, reply });
           if (reply.kind === "leader" && !this.#isSealed) {
             if (!reply.isRepeat) shared.view = reply;
             for (const guest of this.#guests) {
@@ -66,10 +65,7 @@ export class Exchange {
           }
           onReply(reply);
         }, onClose),
-      send: (request) => {
-        this.hasProposals ||= request.kind === "propose";
-        port.send(request);
-      },
+      send: (request) => port.send(request),
       drain: () => port.drain(),
       poll: port.poll,
       close: () => {
@@ -93,7 +89,6 @@ export class Exchange {
 
   /** Forwards a request, unless its channel has closed: the guest is about to learn that. */
   send(guest: Guest, channel: number, request: ChannelRequest): void {
-    this.hasProposals ||= request.kind === "propose";
     if (this.#isSealed && request.kind === "propose")
       refuse(guest, channel, request, "ERR_NOT_LEADER", "the owner is stopping");
     else this.#channels.get(channel)?.send(guest, request);

@@ -2,7 +2,6 @@ import { MessageChannel, type MessagePort, type Worker } from "node:worker_threa
 import { withTimeout } from "../../base/with-timeout.ts";
 import { Control } from "../../cluster/threads/control.ts";
 import { spawnThread } from "../../cluster/threads/thread.ts";
-import type { SnapshotDemand } from "../shared/protocol.ts";
 import type { RelayApi, RelayData } from "./relay-thread.ts";
 
 /** How long `close` waits for each of its steps, which a hung disk can block. */
@@ -53,9 +52,9 @@ export class Relay {
     this.ended = new Promise((resolve) => this.#worker.once("exit", resolve));
   }
 
-  /** See `Listener.prepareStop`. Resolves with undefined if the thread has died. */
-  prepareStop(): Promise<SnapshotDemand | undefined> {
-    return this.#control.call("prepareStop").catch(() => undefined);
+  /** See `Listener.prepareStop`. Resolves with false if the thread has died. */
+  prepareStop(): Promise<boolean> {
+    return this.#control.call("prepareStop").catch(() => false);
   }
 
   /** Removes the sockets, closes all connections, and ends the thread. */

@@ -8,9 +8,13 @@ import type { Effects } from "../../raft/effects.ts";
 import { BATCH_HEADER_BYTES, ENTRY_HEADER_BYTES } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
+import type { Intake } from "../shared/intake.ts";
 import { PendingCommands } from "./pending.ts";
 
 type Proposal = ChannelRequest & { kind: "propose" };
+
+/** An attached process sends such a command again, to the next owner. */
+const STOPPING: ErrorData = { code: "ERR_NOT_LEADER", message: "the cluster is stopping", outcome: "not-applied" };
 
 /** How a peer admits requests. */
 export interface RequestPolicy {
@@ -21,6 +25,8 @@ export interface RequestPolicy {
   readonly trustsLease?: () => boolean;
   /** The limit in bytes on pending commands, and on pending queries. Further ones are refused. Default: no limit. */
   readonly maxPendingBytes?: number;
+  /** Refuses commands once the cluster has begun to stop. Default: they are admitted to the end. */
+  readonly intake?: Pick<Intake, "admit" | "isClosed">;
 }
 
 interface ClientRequestsOptions {
@@ -79,6 +85,10 @@ export class ClientRequests {
     if (this.#held.length > 0 || this.#isHandingOver) {
       this.#held.push([client, request]);
       this.#heldBytes += bytes;
+      return;
+    }
+    if (this.#raft.role === "leader" && this.#options.policy.intake?.admit(packed) === false) {
+      this.#options.replies.add(client, { kind: "refused", firstId, count, error: STOPPING });
       return;
     }
     const appended = this.#raft.propose(packed, this.#options.stamp());

@@ -20,7 +20,7 @@ export interface SnapshottedCluster {
 }
 
 /**
- * Implements `Supervisor.snapshot`.
+ * Implements `Supervisor.snapshot`, and the snapshot of a stop.
  *
  * A command whose caller has given up may still have been on its way to the leader, so the procedure is repeated if a log
  * has grown meanwhile. It is repeated only once, since the log of a busy cluster always has.

@@ -286,8 +286,9 @@ export class Membership {
     name: string,
     limits: Limits,
     procedure: (operation: Operation) => Promise<Result>,
+    stallMs = this.#stallMs,
   ): Promise<Result> {
-    const operation = this.#begin(name, limits, this.#stallMs);
+    const operation = this.#begin(name, limits, stallMs);
     return procedure(operation).finally(() => this.#finish(operation));
   }
 

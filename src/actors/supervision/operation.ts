@@ -12,6 +12,9 @@ const MAX_PAUSE_MS = 20;
  */
 const MAX_COUNTED_MS = 1_000;
 
+/** The end of the message of an operation that has timed out. */
+export const MAY_BE_REPEATED = ". The call may be repeated";
+
 /** What ends an {@link Operation} early. */
 export interface Limits {
   /** Ends it with `ERR_ABORTED`. */
@@ -122,7 +125,7 @@ export class Operation {
   #late(how: string): RaftError {
     const awaited = this.#awaited;
     const what = typeof awaited === "string" ? awaited : `${awaited.behind} to catch up`;
-    const message = `${this.name} ${how}: it was waiting for ${what}. The call may be repeated`;
+    const message = `${this.name} ${how}: it was waiting for ${what}${MAY_BE_REPEATED}`;
     const error = new RaftError("ERR_TIMEOUT", message, { outcome: "unknown" });
     return typeof awaited === "string" ? error : tagged(error, "peer-behind");
   }

@@ -155,11 +155,11 @@ export class PeerRoster {
   progressOf(id: PeerId): number {
     const slot = this.#slots.find((candidate) => candidate.id === id);
     if (slot === undefined) return 0;
-    const { current, count } = new MachineCalls(this.#data.shared.calls, slot.position);
+    const { current, count, snapshotSteps } = new MachineCalls(this.#data.shared.calls, slot.position);
     // A peer that is cut off may answer local queries forever.
     const calls = current.call === "none" || current.call === "query" ? 0 : count;
     const { lastIndex, lastApplied } = this.statusTable.status(id);
-    return this.#chunksOf(id) + calls + lastIndex + lastApplied;
+    return this.#chunksOf(id) + calls + snapshotSteps + lastIndex + lastApplied;
   }
 
   /** Creates the life cycle of a peer, without starting it. */

@@ -49,8 +49,6 @@ export class PeerThread extends SupervisedThread<PeerEvent, PeerControl> {
   electionTimeoutMs: number | undefined;
   /** 0 until the store is open. */
   incarnation = 0;
-  /** See the message `closed`. */
-  hasClosedStore = false;
   readonly #options: PeerThreadOptions;
   /** The unanswered requests, by number. Each is called with its answer, or without one if the thread exits. */
   readonly #requests = new Map<number, (event?: { readonly answer: unknown }) => void>();

@@ -73,6 +73,8 @@ export class Channel {
   readonly closed: Promise<void>;
   /** That of the latest reply `answers`. */
   aheadMs = 0;
+  /** That of the reply `failed`. */
+  failure: RaftError | undefined;
   /** The part of `inFlightBytes` that commands take. */
   commandBytes = 0;
   readonly #port: Port;
@@ -230,6 +232,9 @@ export class Channel {
         break;
       case "appended":
         this.#onAppended(reply);
+        break;
+      case "failed":
+        this.failure = fromErrorData(reply.error);
         break;
       default:
         this.#owner.onReport(this, reply);

@@ -360,7 +360,7 @@ export class Proposer implements ChannelOwner, FaultsOwner {
     this.#sleepers.onReport(channel, undefined);
     const leader = this.#leaders.onClosed(channel);
     if (this.#ended !== undefined) return;
-    const cause = peerEnded(channel.peer, this.stallCause("propose"));
+    const cause = peerEnded(channel.peer, channel.failure ?? this.stallCause("propose"));
     const queries: Call[] = [];
     for (const call of this.pending.all()) {
       if (call.channel !== channel) continue;

@@ -90,6 +90,8 @@ export type ChannelReply =
       /** Only for a guest: the id of its query that each peer's state machine is running. */
       readonly running?: Readonly<Record<PeerId, number | undefined>> | undefined;
     }
+  /** The last reply of a peer whose state machine must not go on. The event of its exit may come after the channel closes. */
+  | { readonly kind: "failed"; readonly error: ErrorData }
   | { readonly kind: "debug-state"; readonly debugState: PeerDebugState }
   | { readonly kind: "applied"; readonly incarnation: number; readonly entries: readonly AppliedEntry[] }
   | { readonly kind: "trace"; readonly incarnation: number; readonly steps: readonly TraceStep[] };

@@ -1,18 +1,13 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { removeFile } from "../../base/busy-files.ts";
 import { unlessThrown } from "../../base/thrown.ts";
 import { writeBesideStore } from "./beside-store.ts";
 import { checkedText, isIntact } from "./checked-json.ts";
 
 const EVIDENCE_FILE = "evidence";
 /** Raise it whenever a field or the computation of a digest changes. Evidence of another format is ignored. */
-const FORMAT = 2;
-
-/** Digests of the bytes of a state machine's snapshot. */
-export interface StateDigests {
-  readonly inOrder: number;
-  readonly anyOrder: number;
-}
+const FORMAT = 3;
 
 /** The outside inputs that a state machine can read without knowing it. */
 export type Environment = Readonly<Record<"timeZone" | "locale" | "node", string>>;
@@ -30,9 +25,8 @@ export interface Evidence {
   /** The term and the timestamp of that entry, which identify the log. */
   readonly term: number;
   readonly time: number;
-  /** The digest of the commands' results. */
+  /** The digest of the results of that version's commands. */
   readonly results: number;
-  readonly state?: StateDigests | undefined;
   readonly environment: Environment;
 }
 
@@ -45,4 +39,9 @@ export function readEvidence(folder: string, store: string): Evidence | undefine
 /** Replaces the evidence in a peer's folder. An error leaves the old one. */
 export function writeEvidence(folder: string, store: string, evidence: Evidence): void {
   writeBesideStore(folder, EVIDENCE_FILE, checkedText({ format: FORMAT, store, evidence }));
+}
+
+/** Removes the evidence from a peer's folder. An error leaves it. */
+export function removeEvidence(folder: string): void {
+  unlessThrown(() => removeFile(join(folder, EVIDENCE_FILE)));
 }

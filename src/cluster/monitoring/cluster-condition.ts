@@ -34,8 +34,6 @@ export interface ClusterCondition extends Incidents {
   readonly lagging?: readonly PeerId[];
   /** The long replays. An attached process knows them too. */
   readonly replays?: readonly ReplayProgress[];
-  /** The first warning, since the start, of a peer whose replay has differed from what it had computed before. */
-  readonly replayDifference?: string | undefined;
   readonly voters?: readonly { readonly id: PeerId; readonly directory: string }[];
   /** The option of that name. A peer that was added later may be in another directory. */
   readonly directories?: readonly string[] | undefined;

@@ -67,14 +67,10 @@ function* peerProblems({ peers, failures, failedRepairs, findings }: ClusterCond
   }
 }
 
-function* replayProblems({ replays = [], replayDifference }: ClusterCondition): Generator<HealthProblem> {
+function* replayProblems({ replays = [] }: ClusterCondition): Generator<HealthProblem> {
   for (const { id, lastApplied, end } of replays) {
     const message = `The peer ${id} is replaying its log, and is at entry ${lastApplied} of ${end}`;
     yield warning("peer-replaying", message, REPLAY_ADVICE);
-  }
-  if (replayDifference !== undefined) {
-    const advice = withCause("This warning lasts until the next start.", replayDifference);
-    yield warning("replay-differs", "A replay of the log has given other results than the earlier run", advice);
   }
 }
 

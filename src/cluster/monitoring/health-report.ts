@@ -18,7 +18,6 @@ export type ProblemCode =
   | "peer-lagging"
   | "peer-damaged"
   | "peer-replaying"
-  | "replay-differs"
   | "snapshot-failed"
   | "repair-failed"
   | "replacement-unfinished"

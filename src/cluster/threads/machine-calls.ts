@@ -44,8 +44,8 @@ export interface CurrentCall {
 }
 
 /**
- * A peer's block holds the call, the index, the call count, the number of parts, the method and the id of the query. It
- * fills a cache line to avoid false sharing.
+ * A peer's block holds the call, the index, the call count, the number of parts, the method, the id of the query and
+ * the number of steps of snapshots. It fills a cache line to avoid false sharing.
  */
 const BLOCK_FLOATS = 8;
 
@@ -72,6 +72,7 @@ export class MachineCalls {
     this.#floats[1] = index;
     this.#floats[3] = parts;
     this.#floats[2] = this.count + 1;
+    if (call === "snapshot") this.#floats[6] = this.snapshotSteps + 1;
     this.#floats[0] = numberOf(call);
   }
 
@@ -102,6 +103,11 @@ export class MachineCalls {
   /** See {@link enter}. */
   get parts(): number {
     return this.#floats[3] ?? 1;
+  }
+
+  /** The number of calls of the kind `snapshot` so far. With a slow disk, a poll would hardly ever see one running. */
+  get snapshotSteps(): number {
+    return this.#floats[6] ?? 0;
   }
 
   /** The number of calls and progress reports so far. While it is unchanged, the peer has made no progress. */

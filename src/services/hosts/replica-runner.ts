@@ -6,6 +6,7 @@ import { RaftError, type RaftErrorCode } from "../../base/errors.ts";
 import { Numbered } from "../../base/numbered.ts";
 import { blockedBy, type PurgeAnswer, type PurgeState } from "../../cluster/client/purge.ts";
 import type { EventData } from "../../cluster/monitoring/cluster-event.ts";
+import { stopWarning } from "../../cluster/replica/stop-warning.ts";
 import { createMachineCalls, MachineCalls } from "../../cluster/threads/machine-calls.ts";
 import { Preloads } from "../../cluster/threads/preloads.ts";
 import { Restarter, type RestartSettings } from "../../cluster/threads/restarter.ts";
@@ -232,6 +233,8 @@ export class ReplicaRunner {
     this.#purgeSteps.clear();
     if (this.#isStopping) {
       if (isRunaway(known)) this.#emitCrash(known);
+      if (call.call === "snapshot")
+        this.#options.warn(stopWarning(known?.message ?? "its thread has ended"), known?.code);
       emit({ type: "down", peer });
       return;
     }

@@ -1,94 +1,100 @@
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { backup, restore, type SupervisorOptions } from "../../../src/index.ts";
+import { Supervisor, type SupervisorOptions } from "../../../src/index.ts";
 import { spawnCluster } from "../../../src/tools/testing/cluster.ts";
-import { startPatient, temporaryFolder } from "../fixtures/cluster.ts";
+import { allUp, PATIENT, raftError, startCluster, temporaryFolder } from "../fixtures/cluster.ts";
 
-const COUNTER = `export default class {
-  version = 1; appliesSince = 1; total = 0;
-  constructor(options) { this.options = options; }
-  apply(amount) { this.total += amount * this.options.factor; return this.options.hidesTotal ? null : this.total; }
-  query() { return this.total; }
-  snapshot() { if (this.options.exits) process.exit(1); return Buffer.from(String(this.total)); }
-  restore(chunks) { this.total = Number(Buffer.concat([...chunks]).toString()); }
-}`;
-const PATIENT = { timeoutMs: 60_000 };
+const CAUSE = /gives other results than the earlier run.*start once with checkReplay: false/;
 
-function counter(factor: number, others: { exits?: boolean; hidesTotal?: boolean } = {}) {
-  return { module: `data:text/javascript,${encodeURIComponent(COUNTER)}`, options: { factor, ...others } };
+/** A cluster that has counted to 3, and has those commands to replay. `double` changes the rules, but not the hash. */
+async function counted(peers: number) {
+  const [directory, switches] = [temporaryFolder(), temporaryFolder()];
+  const machine = { module: new URL("../fixtures/switched.ts", import.meta.url), options: switches };
+  const options = { directory, machine, peers };
+  const first = await startCluster({ ...options, snapshotEvery: 0 });
+  await allUp(first);
+  for (let count = 0; count < 3; count++) await first.propose(null);
+  for (const peer of first.peers) await peer.query(null);
+  await first.stop();
+  const double = join(switches, "double");
+  return { options, double: () => writeFileSync(double, ""), undo: () => rmSync(double) };
 }
 
-/** Starts a cluster, proposes some commands, and stops it when every peer has applied them. */
-async function run(options: SupervisorOptions, commands = 0) {
-  const warnings: string[] = [];
-  const warn = (...line: unknown[]) => void warnings.push(JSON.stringify(line));
-  const logger = { debug() {}, info() {}, warn, error: warn };
-  const supervisor = await startPatient({ snapshotEvery: 30, logger, ...options });
-  const session = supervisor.session();
-  for (let count = 0; count < commands; count++) await session.propose(1, PATIENT);
-  await supervisor.query("total", PATIENT);
-  const distinctIndexes = async () => {
-    const statuses = await Promise.all(supervisor.peers.map((peer) => peer.status()));
-    return new Set(statuses.map(({ lastApplied }) => lastApplied)).size;
-  };
-  await expect.poll(distinctIndexes, { timeout: 60_000 }).toBe(1);
-  const local = { ...PATIENT, consistency: "local" } as const;
-  const totals = await Promise.all(supervisor.peers.map((peer) => peer.query("total", local)));
-  const problems = (await supervisor.health()).problems.filter(({ code }) => code === "replay-differs");
-  await supervisor.stop();
-  return { totals, problems: problems.length, warnings: warnings.filter((line) => /replay|crash/.test(line)) };
+async function countOf(options: SupervisorOptions) {
+  await using cluster = await Supervisor.start(options);
+  return await cluster.query(null, PATIENT);
 }
 
-test("with staggered snapshots, each start of edited code warns, and both pieces of advice work", async () => {
-  const directory = temporaryFolder();
-  const original = { totals: [45, 45, 45], problems: 0, warnings: [] };
-  expect(await run({ directory, machine: counter(1) }, 45)).toEqual(original);
-  for (let start = 0; start < 2; start++) {
-    // A snapshot is due at once, and would keep the wrong totals.
-    const edited = await run({ directory, machine: counter(2), snapshotEvery: 1 });
-    expect(edited).toMatchObject({ problems: 1, warnings: [expect.stringContaining("the replay of entries")] });
-    expect(new Set(edited.totals).size).toBeGreaterThan(1);
-  }
-  const [file, restored] = [join(temporaryFolder(), "backup"), temporaryFolder()];
-  await backup(directory, file);
-  expect(await run({ directory, machine: counter(1) })).toEqual(original);
+test("peers whose replay differs stop and are not replaced, and the previous code still has the state", async () => {
+  const { options, double, undo } = await counted(3);
+  double();
+  // A snapshot is due at once, and would keep the wrong count.
+  const changed = await startCluster({ ...options, snapshotEvery: 1, repair: true });
+  const failed = async () => (await Promise.all(changed.peers.map((peer) => peer.status()))).map(({ state }) => state);
+  await expect.poll(async () => (await failed()).filter((state) => state === "given-up").length).toBeGreaterThan(1);
+  expect((await raftError(changed.query(null, { timeoutMs: 50 }))).message).toMatch(CAUSE);
+  expect((await raftError(changed.propose(null, { timeoutMs: 50 }))).message).toMatch(CAUSE);
+  expect(changed.peers.map(({ id }) => id)).toEqual(["p1", "p2", "p3"]);
+  await changed.stop();
 
-  await restore(file, restored);
-  const accepted = await run({ directory: restored, machine: counter(2) });
-  expect([new Set(accepted.totals).size, accepted.problems, accepted.warnings]).toEqual([1, 0, []]);
+  undo();
+  await (await startCluster(options)).stop();
+  double();
+  expect(await countOf(options)).toBe(3);
 });
 
-test('other bytes alone are one warning and no problem, and "results" ignores them', async () => {
-  const directory = temporaryFolder();
-  const [original, edited] = [counter(1, { hidesTotal: true }), counter(2, { hidesTotal: true })];
-  await run({ directory, machine: original }, 5);
-  // A snapshot is due at once, and would keep the wrong totals.
-  const warned = await run({ directory, machine: edited, snapshotEvery: 1 });
-  expect(warned).toMatchObject({ problems: 0, warnings: [expect.stringContaining("snapshot has changed")] });
-  expect(await run({ directory, machine: original })).toEqual({ totals: [5, 5, 5], problems: 0, warnings: [] });
-  expect(await run({ directory, machine: edited, checkReplay: "results" })).toMatchObject({ warnings: [] });
+test.each([false, true])("a command that the failing peer holds gets the cause (attach: %s)", async (attach) => {
+  const { options, double } = await counted(1);
+  double();
+  // The replay waits for the first commit, and so for the election.
+  await using changed = await Supervisor.start({ ...options, attach });
+  expect((await raftError(changed.propose(null, { timeoutMs: 2_000 }))).message).toMatch(CAUSE);
 });
 
-test("the option turns the check off, and damaged evidence proves nothing", async () => {
-  const options = { directory: temporaryFolder(), peers: 1 };
-  const quiet = { totals: [4], problems: 0, warnings: [] };
-  await run({ ...options, machine: counter(1) }, 2);
-  expect(await run({ ...options, machine: counter(2), checkReplay: false })).toEqual(quiet);
+test("one start with checkReplay: false accepts the new results, even without a snapshot", async () => {
+  const { options, double } = await counted(1);
+  double();
+  expect(await countOf({ ...options, snapshotEvery: 0, checkReplay: false })).toBe(6);
+  expect(await countOf(options)).toBe(6);
+});
+
+test("damaged evidence proves nothing", async () => {
+  const { options, double } = await counted(1);
   const file = join(options.directory, "p1", "evidence");
   writeFileSync(file, readFileSync(file, "utf8").replace('"results": ', '"results": 0, "other": '));
-  expect(await run({ ...options, machine: counter(2) })).toEqual(quiet);
+  double();
+  expect(await countOf(options)).toBe(6);
 });
 
-test("a snapshot that ends its thread at the stop is not reported, and the results are recorded", async () => {
-  const directory = temporaryFolder();
-  expect((await run({ directory, peers: 1, machine: counter(1, { exits: true }) }, 2)).warnings).toEqual([]);
-  expect(existsSync(join(directory, "p1", "evidence"))).toBe(true);
+test("results count alike whether or not a client waits for them", async () => {
+  const source = `class Account { constructor(id) { this.id = id; this.tags = new Map([[1, 2]]); } }
+    export default class {
+      all = [];
+      apply(kind) {
+        if (kind === "throws") throw new TypeError(new Error().stack);
+        this.all.push(new Account(crypto.randomUUID()));
+        return kind === "function" ? { run() {} } : { all: this.all, at: new Date(), draw: Math.random() };
+      }
+      query() { return this.all.length; }
+      snapshot() { return Buffer.from(JSON.stringify(this.all)); }
+      restore(chunks) { this.all = JSON.parse(Buffer.concat([...chunks]).toString()); }
+    }`;
+  const machine = `data:text/javascript,${encodeURIComponent(source)}`;
+  const options = { directory: temporaryFolder(), machine, peers: 1, snapshotEvery: 0 };
+  const first = await startCluster(options);
+  const session = first.session();
+  const kinds = ["plain", "throws", "function"];
+  await Promise.allSettled(kinds.flatMap((kind) => [first.propose(kind), session.propose(kind, PATIENT)]));
+  await first.stop();
+  expect(existsSync(join(options.directory, "p1", "evidence"))).toBe(true);
+  expect(await countOf(options)).toBe(4);
 });
 
 test.each([true, false])("a test cluster follows compareResults: %s", async (compareResults) => {
   const directory = temporaryFolder();
-  const cluster = await spawnCluster({ directories: [directory], machine: counter(1), compareResults });
+  const machine = { module: new URL("../fixtures/switched.ts", import.meta.url), options: directory };
+  const cluster = await spawnCluster({ directories: [directory], machine, compareResults });
   await cluster.propose(1, PATIENT);
   await cluster.stop();
   expect(existsSync(join(directory, "p1", "evidence"))).toBe(compareResults);

@@ -11,7 +11,8 @@ async function expectCovered({ peers }: Pick<TestCluster, "peers">, index: numbe
 test("right after a start, it covers the commands of the last run, so that changed code replays none", async () => {
   const directory = temporaryFolder();
   const module = new URL("../fixtures/weighing.ts", import.meta.url);
-  const start = (weight: number) => startCluster({ directory, peers: 2, machine: { module, options: { weight } } });
+  const start = (weight: number) =>
+    startCluster({ directory, peers: 2, snapshotEvery: 0, machine: { module, options: { weight } } });
   const first = await start(1);
   await first.addPeer({ learner: true });
   await first.propose(7, PATIENT);

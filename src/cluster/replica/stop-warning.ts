@@ -1,0 +1,7 @@
+/** The warning of a cluster or a host whose stop has not stored the snapshot that was due. */
+export function stopWarning(why: string): string {
+  return (
+    `stop() goes on without its snapshot: ${why}. No command is lost, but the next start must be able to apply those ` +
+    "in the log"
+  );
+}
