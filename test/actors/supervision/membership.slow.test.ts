@@ -71,9 +71,13 @@ it("adds, promotes and removes a peer, and reports each step", async () => {
   expect(after.byType.AppendEntries).toBeGreaterThanOrEqual(before.byType.AppendEntries);
   expect(Object.keys(after.byPeer)).toEqual(["p1", "p2", "p3"]);
 
-  for (const call of [peer.status(), peer.start(), peer.query({ op: "size" }), peer.propose({}), peer.snapshot()].map(
-    raftError,
-  )) {
+  for (const call of [
+    peer.status(),
+    peer.start(),
+    peer.query({ op: "size" }),
+    peer.propose({ op: "get", key: "k" }),
+    peer.snapshot(),
+  ].map(raftError)) {
     expect(await call).toMatchObject({ code: "ERR_UNKNOWN_PEER", message: expect.stringContaining("removed") });
   }
   await events.wait("membership", undefined, 3);

@@ -98,7 +98,7 @@ test("a writer that is taken over under load stops, and loses nothing that was a
   const successor = await startCluster({ directory: newDirectory(), peers: 1, archive: { url, restore: true } });
   await Promise.all([failure, ended]);
   expect([archived, `${archived}x`]).toContain(await textOf(successor));
-  expect(await raftError(old.propose(1))).toMatchObject({ code: "ERR_STOPPED", cause: MISMATCH });
+  expect(await raftError(old.propose({ op: "get", key: "k" }))).toMatchObject({ code: "ERR_STOPPED", cause: MISMATCH });
   expect(await raftError(old.archived())).toMatchObject(MISMATCH);
   expect(problems.join()).toContain("the cluster has ended");
   await old.stop();

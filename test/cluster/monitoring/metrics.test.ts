@@ -86,7 +86,7 @@ describe("metrics()", () => {
     const [follower] = othersOf(supervisor, leader);
     await supervisor.propose(PUT, PATIENT);
     await supervisor.query({ op: "get", key: "k" }, PATIENT);
-    await raftError(supervisor.propose({ op: "no such operation" }, PATIENT));
+    await raftError(supervisor.propose({ op: "append", key: PUT.key, value: "to a number" }, PATIENT));
     if (follower !== undefined) await raftError(follower.propose(PUT, PATIENT));
     const after = await supervisor.metrics();
     const grown = (name: string, outcome: string) =>

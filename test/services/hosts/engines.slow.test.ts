@@ -100,9 +100,15 @@ describe.each(Object.entries(ENGINES))("a state machine of %s", (_name, start) =
       outcome: "applied",
     });
     expect(await raftError(cluster.query({ op: "none" }))).toMatchObject({ code: "ERR_MACHINE_THREW" });
+    const conditional = { op: "put", key: "n", value: 2, version: 0 };
+    expect(await raftError(cluster.propose(conditional))).toMatchObject({ code: "ERR_INVALID_COMMAND" });
     expect(await raftError(cluster.propose("x".repeat(2 << 20)))).toMatchObject({ code: "ERR_INVALID_COMMAND" });
-    expect(await raftError(cluster.propose(1, { timeoutMs: -1 }))).toMatchObject({ code: "ERR_INVALID_OPTION" });
-    expect(await raftError(cluster.propose(1, { signal: AbortSignal.abort() }))).toMatchObject({ code: "ERR_ABORTED" });
+    expect(await raftError(cluster.propose({ op: "get", key: "k" }, { timeoutMs: -1 }))).toMatchObject({
+      code: "ERR_INVALID_OPTION",
+    });
+    expect(await raftError(cluster.propose({ op: "get", key: "k" }, { signal: AbortSignal.abort() }))).toMatchObject({
+      code: "ERR_ABORTED",
+    });
     expect(await raftError(cluster.query(1, { via: ["nobody"] }))).toMatchObject({ code: "ERR_UNKNOWN_PEER" });
   });
 
@@ -128,7 +134,7 @@ describe.each(Object.entries(ENGINES))("a state machine of %s", (_name, start) =
     expect(counted?.values).toContainEqual({ labels: { outcome: "ok" }, value: 1 });
     expect(metrics.map(({ name }) => name)).toContain("flotilla_propose_duration_seconds");
     const stopped = cluster.stop();
-    expect(await raftError(cluster.propose(1))).toMatchObject({ code: "ERR_STOPPED" });
+    expect(await raftError(cluster.propose({ op: "get", key: "k" }))).toMatchObject({ code: "ERR_STOPPED" });
     await stopped;
     const told = [];
     for await (const { type } of events) told.push(type);

@@ -72,7 +72,13 @@ it("a timeout blames etcd when no reason is known", async () => {
 it("the calls of a host that has failed permanently name the reason", async () => {
   await using host = await start();
   const session = host.session();
-  const calls = () => [host.propose(1), host.query(1), session.propose(1), session.query(1)].map(raftError);
+  const calls = () =>
+    [
+      host.propose({ op: "get", key: "k" }),
+      host.query(1),
+      session.propose({ op: "get", key: "k" }),
+      session.query(1),
+    ].map(raftError);
   const waiting = calls();
   const error = new RaftError("ERR_MACHINE_MODULE", "its results differ");
   thread.tell({ kind: "failed", error: errorData(error, error.code) });
