@@ -2,6 +2,7 @@ import { randomInt } from "node:crypto";
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import * as v from "valibot";
+import { checkCloneable } from "../../base/cloneable.ts";
 import { isUrl, localPath } from "../../base/local-path.ts";
 import { overlap } from "../../base/nested-paths.ts";
 import { integerIn } from "../../base/option-types.ts";
@@ -109,13 +110,22 @@ const machineAlone = v.pipe(
   v.transform((module) => ({ module, options: undefined })),
 );
 
-export const cloneable = v.pipe(v.unknown(), where(isCloneable, "something that can be sent to a thread"));
+/** A value for a constructor in another thread. @param name the option's path. */
+export function cloneable(name: string) {
+  return v.pipe(
+    v.unknown(),
+    v.transform((value) => {
+      checkCloneable(name, value);
+      return value;
+    }),
+  );
+}
 
 const machineWithOptions = optionsObject(
   "machine.",
   {
     module: machineModule,
-    options: v.optional(cloneable),
+    options: v.optional(cloneable("machine.options")),
   },
   EXPECTED_MODULE,
 );
@@ -277,13 +287,4 @@ function isTrace(value: unknown): boolean {
 
 function isVerify(value: unknown): boolean {
   return value === "full" || value === "ends" || value === false;
-}
-
-function isCloneable(value: unknown): boolean {
-  try {
-    structuredClone(value);
-    return true;
-  } catch {
-    return false;
-  }
 }

@@ -44,7 +44,7 @@ const upgrade = optionsObject(
   "upgrade.",
   {
     module: v.optional(machineModule),
-    argument: v.optional(cloneable),
+    argument: v.optional(cloneable("upgrade.argument")),
     ignoreCodeHash: v.optional(v.boolean("true or false"), false),
     skipEntries: v.optional(
       v.array(

@@ -1,6 +1,7 @@
 import { availableParallelism } from "node:os";
 import { types } from "node:util";
 import * as v from "valibot";
+import { checkCloneable } from "../../../base/cloneable.ts";
 import { RaftError } from "../../../base/errors.ts";
 import { invalidOption } from "../../../base/invalid-option.ts";
 import { isUrl } from "../../../base/local-path.ts";
@@ -290,6 +291,7 @@ function specOf(machine: SimulateOptions["machine"]): MachineSpec {
   if (machine === undefined) return { module: undefined };
   if (typeof machine !== "object" || machine === null || isUrl(machine)) return { module: hrefOf(machine) };
   MACHINE.check(machine);
+  checkCloneable("machine.options", machine.options);
   return { module: hrefOf(machine.module), options: machine.options };
 }
 

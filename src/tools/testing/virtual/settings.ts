@@ -64,7 +64,7 @@ export async function settingsOf(given: SimulatedClusterOptions): Promise<Cluste
   if (module === undefined) return { ...settings, createMachine: () => new KeyValueMap() };
   const Machine = isClass ? (spec.module as StateMachineClass) : await importDefaultClass(module, [], withVirtualDate);
   const name = isClass ? `the class ${Machine.name || "without a name"}` : module;
-  return { ...settings, createMachine: await factoryOf(Machine, name, argument, [], structuredClone) };
+  return { ...settings, createMachine: await factoryOf(Machine, name, argument, []) };
 }
 
 function refuseInstance(machine: unknown): void {
