@@ -9,7 +9,8 @@ import type { Manner } from "./fixtures/replaying.ts";
 
 const COMMANDS = 100;
 const module = new URL("./fixtures/replaying.ts", import.meta.url);
-const optionsOf = (manner: Manner) => ({ machine: { module, options: manner }, snapshotEvery: 0 });
+/** Every manner gives a command the same meaning. */
+const optionsOf = (manner: Manner) => ({ machine: { module, options: manner }, snapshotEvery: 0, checkReplay: false });
 
 let root: string;
 let file: string;

@@ -52,7 +52,7 @@ it("the README's first app runs under --watch through edits of both its files", 
   expect(await nextRun()).toEqual(["total: 19"]);
 });
 
-it("the README's apps share a folder, and following the comment on versions never recomputes the total", async () => {
+it("the README's apps share a folder, and an edit of the counter keeps the total", async () => {
   const cwd = join(project.folder, "readme");
   await cp(new URL("../../examples/first-app", import.meta.url), cwd, { recursive: true });
   await cp(new URL("../../examples/quickstart.ts", import.meta.url), join(cwd, "cart.ts"));
@@ -62,9 +62,7 @@ it("the README's apps share a folder, and following the comment on versions neve
   expect(await outputOf("cart.ts")).toBe("lines in ada's cart: 1\n");
 
   await edit(join(cwd, "counter.ts"), "+= amount", "+= 2 * amount");
-  await edit(join(cwd, "counter.ts"), "version = 1; // raise both", "version = 2; // raise both");
-  await edit(join(cwd, "counter.ts"), "appliesSince = 1", "appliesSince = 2");
-  await expect(outputOf("app.ts")).rejects.toThrow("only from development, you can simply delete it");
+  expect(await outputOf("app.ts")).toBe("15\n");
 });
 
 it("the README's test passes with the README's command", async () => {

@@ -59,14 +59,15 @@ export function launchersOf(version: string): Launcher[] {
 const APPS = {
   "a machine of its own": {
     module: `export default class {
-      version = 1; appliesSince = 1; runs = 0;
+      runs = 0;
       apply() { this.runs++; }
       query() { return { runs: this.runs, module: "unedited" }; }
       snapshot() { return Buffer.from(String(this.runs)); }
       restore(chunks) { this.runs = Number(Buffer.concat([...chunks]).toString()); }
     }`,
     start: `
-      const handle = await flotilla.Supervisor.start({ ...options, machine: url });
+      // A watcher kills the app, and the edits keep the meaning of its commands.
+      const handle = await flotilla.Supervisor.start({ ...options, machine: url, checkReplay: false });
       const cluster = handle;
       const add = () => handle.session().propose(1).then(() => handle.query("runs"));`,
   },
