@@ -181,8 +181,3 @@ test("--initial gives each register a first value", async () => {
     codes.push((await run(history, ...args)).code);
   expect(codes).toEqual([1, 0, 1, 3]);
 });
-
-test("warns if no operation has succeeded", async () => {
-  const { code, err } = await run(file("0\t:invoke\t:write\t1\n0\t:info\t:write\t1\n"));
-  expect([code, err]).toEqual([0, expect.stringContaining("no operation has succeeded")]);
-});

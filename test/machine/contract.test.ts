@@ -323,6 +323,10 @@ describe("the members of a class", () => {
     expect(replicaOf(new Machine()).warnings).toEqual([]);
   });
 
+  it.each(["static version = 2", "verison = 2"])("refuse %s beside migrate, which would never run", (member) => {
+    expect(() => warningsOf(Durable, `${member}; migrate() {}`)).toThrow("migrate would never run, since");
+  });
+
   it.each([
     ["static durable = true", "has no method snapshot, restore; static durable has no effect"],
     ["isDurable = true", "isDurable has no effect; did you mean durable?"],

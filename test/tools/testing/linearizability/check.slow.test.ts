@@ -211,6 +211,25 @@ describe("checkLinearizable", () => {
     });
   });
 
+  test("gives the same result in threads for values that a clone would change or lose", async () => {
+    class Money {
+      readonly #cents: number;
+      constructor(cents: number) {
+        this.#cents = cents;
+      }
+      get cents() {
+        return this.#cents;
+      }
+    }
+    const check = (...history: Call[]) => checkLinearizable(history, keyValueModel, { threads: 1 });
+    const refusal = { name: "RaftError", code: "ERR_INVALID_HISTORY" };
+    await expect(check(call(put(new Money(1)), 0, 1), call(get, 2, 3, new Money(2)))).rejects.toMatchObject(refusal);
+    await expect(check(call(put(null), 0, 1))).rejects.toMatchObject(refusal);
+    for (const ignored of [() => {}, new Proxy({}, {})]) {
+      expect(await check(call(put(1), 0, 1, ignored), call(get, 2, 3, 2))).toMatchObject({ verdict: "illegal" });
+    }
+  });
+
   test("adds only one listener to a signal for many keys and threads", async () => {
     const warnings: Error[] = [];
     const onWarning = (warning: Error) => warnings.push(warning);
