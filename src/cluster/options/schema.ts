@@ -260,7 +260,7 @@ export const optionsSchema = optionsObject("", {
     numberOf(integerIn(0, Number.MAX_SAFE_INTEGER, "a whole number of entries, or 0 for never")),
     DEFAULT_SNAPSHOT_EVERY,
   ),
-  checkReplay: v.optional(v.union([v.boolean(), v.literal("results")], 'true, false or "results"')),
+  checkReplay: v.optional(v.boolean("true or false")),
   verify: v.optional(v.custom<Verify>(isVerify, '"full", "ends" or false'), "full"),
   scrub: v.optional(
     v.lazy(

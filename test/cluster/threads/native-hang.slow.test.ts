@@ -99,17 +99,17 @@ async function startWithSnapshot(body: string) {
   return { supervisor, lines };
 }
 
-it("stops if the snapshot for the evidence hangs in native code", async () => {
+it("stops if the snapshot of the stop hangs in native code", async () => {
   const script = `while [ -d "${temporary().path}" ]; do sleep 0.1; done`;
   const { supervisor, lines } = await startWithSnapshot(`execFileSync("sh", ["-c", ${JSON.stringify(script)}]);`);
   await supervisor.stop();
   expect(lines).toContainEqual(expect.stringMatching(/hangs in native code.*snapshot/));
 });
 
-it("reports no crash if the snapshot for the evidence loops", async () => {
+it("stops and says why if the snapshot of the stop loops", async () => {
   const { supervisor, lines } = await startWithSnapshot("for (;;);");
   await supervisor.stop();
-  expect(lines).toEqual([]);
+  expect(lines).toContainEqual(expect.stringMatching(/without its snapshot.*in snapshot\(\)/));
 });
 
 it("reports a host whose query hangs in native code, and stops it", async () => {
