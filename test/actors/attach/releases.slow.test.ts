@@ -80,9 +80,10 @@ test("an admitted release takes over when only the supervisor of the owner is st
   await owner.propose(100, PATIENT);
   // Either process may win this takeover.
   await owner.supervisor?.stop();
-  await next.propose(100, PATIENT);
+  await next.query(null, PATIENT);
   await owner.stop();
-  expect((await next.query<Balance>(null, PATIENT)).versions).toHaveLength(2);
+  await next.propose(100, PATIENT);
+  expect((await next.query<Balance>(null, PATIENT)).versions).toEqual([1, 2]);
 });
 
 test.each(["stop", "pause", "crash"] as const)("an admitted release takes over after a peer's %s()", async (end) => {
@@ -91,7 +92,7 @@ test.each(["stop", "pause", "crash"] as const)("an admitted release takes over a
   const owner = await share(directory, { peers: 3, machine, restart: false });
   const { next } = await attachWarned(directory, { version: 2, appliesSince: 2 }, 3);
   await owner.supervisor?.peer("p3")[end]();
-  await next.session().propose(100, PATIENT);
+  await owner.session().propose(100, PATIENT);
   await owner.stop();
   expect((await next.query<Balance>(null, PATIENT)).versions).toEqual([1]);
 });
