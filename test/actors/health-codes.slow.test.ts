@@ -75,7 +75,8 @@ async function disputed(remove: (supervisor: Supervisor) => Promise<unknown>): P
 async function switched(name: string, commands: number) {
   const [directory, folder] = [temporaryFolder(), temporaryFolder()];
   const machine = { module: new URL("./fixtures/switched.ts", import.meta.url), options: folder };
-  let supervisor = await startCluster({ directory, machine });
+  const options = { directory, machine, snapshotEvery: 0 };
+  let supervisor = await startCluster(options);
   await Promise.all(Array.from({ length: commands }, () => supervisor.propose(null)));
   return {
     seenBy: [{ health: (options?: HealthOptions) => supervisor.health(options) }],
@@ -85,7 +86,7 @@ async function switched(name: string, commands: number) {
     async restart(meanwhile: () => void) {
       await supervisor.stop();
       meanwhile();
-      supervisor = await startCluster({ directory, machine });
+      supervisor = await startCluster(options);
     },
   };
 }

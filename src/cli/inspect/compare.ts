@@ -59,6 +59,8 @@ export async function compareReplicas(
       scrub: { compare: true },
       repair: false,
       snapshotEvery: 0,
+      // A peer that stops for its replay could not be compared.
+      checkReplay: false,
     }).catch((error: RaftError) => Promise.reject(withMachineFlag(error, copy, found, stores)));
     interrupt.signal.addEventListener("abort", () => supervisor.stop().catch(() => {}));
     try {

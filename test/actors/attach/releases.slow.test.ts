@@ -107,10 +107,20 @@ test("a cluster that was never used is taken over without a snapshot of the old 
 });
 
 test("a release that can replay the owner's commands causes neither a warning nor a snapshot", async () => {
-  const { directory, owner } = await serving({ version: 1, appliesSince: 1 });
-  const { next, warnings } = await attachWarned(directory, { version: 2, appliesSince: 1 });
-  await owner.stop();
-  await next.query(null, PATIENT);
-  expect(await next.supervisor?.peer("p1").status()).toMatchObject({ snapshotIndex: 0 });
-  expect(warnings).toEqual([]);
+  expect(await takeOverWithoutAutomaticSnapshots(1)).toEqual({ total: 99, hasSnapshot: false, isWarned: false });
 });
+
+test("a release that cannot replay them gets its snapshot even with snapshotEvery: 0", async () => {
+  expect(await takeOverWithoutAutomaticSnapshots(2)).toEqual({ total: 99, hasSnapshot: true, isWarned: true });
+});
+
+async function takeOverWithoutAutomaticSnapshots(appliesSince: number) {
+  const directory = await newDirectory();
+  const owner = await share(directory, { peers: 1, machine: walletOf({ version: 1 }), snapshotEvery: 0 });
+  const { next, warnings } = await attachWarned(directory, { version: 2, appliesSince });
+  await owner.propose(100, PATIENT);
+  await owner.stop();
+  const { total } = await next.query<Balance>(null, PATIENT);
+  const status = await next.supervisor?.peer("p1").status();
+  return { total, hasSnapshot: status?.snapshotIndex !== 0, isWarned: warnings.length > 0 };
+}
