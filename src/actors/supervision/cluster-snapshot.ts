@@ -80,7 +80,9 @@ async function snapshotMembers(operation: Operation, cluster: SnapshottedCluster
   const attempt = () => {
     const peers = unfinished();
     const lagging = peers.filter(({ state, lastApplied }) => state === "down" || lastApplied < index);
-    for (const peer of peers) if (!lagging.includes(peer) && !asked.has(peer.id)) void ask(peer.id);
+    // Peers whose replay differs never reach the entry. If they are a majority, no other peer may make that replay permanent.
+    const ready = 2 * lagging.length < cluster.members().length ? peers.filter((peer) => !lagging.includes(peer)) : [];
+    for (const { id } of ready) if (!asked.has(id)) void ask(id);
     if (lagging.length > 0) return `${namesOf(lagging)} to apply entry ${index}`;
     return peers.length > 0 ? `the snapshot of ${namesOf(peers)}` : undefined;
   };
