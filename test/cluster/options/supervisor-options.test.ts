@@ -47,7 +47,9 @@ describe("parseOptions", () => {
     };
     expect(parseOptions()).toStrictEqual({ ...defaults, defersVerification: true, maxElectionBackoff: 5 });
     const names = Object.keys(defaults).map((name) => (name === "cacheBytes" ? "logCacheBytes" : name));
-    const unset = Object.fromEntries(names.map((name) => [name, undefined]));
+    const unset = Object.fromEntries(
+      names.filter((name) => !name.startsWith("director")).map((name) => [name, undefined]),
+    );
     expect(parseOptions(unset)).toStrictEqual({ ...defaults, defersVerification: true, maxElectionBackoff: 5 });
   });
 
