@@ -223,9 +223,9 @@ export const MISTAKES: Record<string, readonly Case[]> = {
       },
     },
   ],
-  "`entries` gets a string, or a range with an unknown property": [
-    warns("a string as range", "reads all keys"),
-    warns("a misspelt range", "did you mean prefix?"),
+  "`entries` gets a string, or a range with an unknown property or a wrong type": [
+    { machine: "a string as range", script: call, outcome: { query: error("ERR_MACHINE_THREW", '{ prefix: "z" }') } },
+    { machine: "a misspelt range", script: call, outcome: { query: error("ERR_MACHINE_THREW", "mean prefix?") } },
   ],
 };
 

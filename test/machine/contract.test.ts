@@ -228,15 +228,15 @@ describe("a durable machine", () => {
   });
 
   it.each([
-    [{ prefx: "b" }, ["ignores the property prefx of its range; did you mean prefix?"]],
-    [{ limit: 1 }, ["ignores the property limit"]],
-    ["b", ["was given a string as its range"]],
-    [{ prefix: "a", limit: undefined }, []],
-  ])("is warned once of the range %o, whose meaning stays", (range, expected) => {
-    const { apply, replica, warnings } = replicaOf({ ...DURABLE, query: (given, state) => [...state.entries(given)] });
-    apply("a");
-    for (const _ of [1, 2]) expect(replica.answer(pack(range), false).result).toEqual([["a", 1]]);
-    expect(warnings).toEqual(expected.map((text) => expect.stringContaining(text)));
+    [{ prefx: "b" }, "range.prefx: no such option: did you mean prefix?"],
+    [{ limit: 1 }, "range.limit: no such option"],
+    [{ from: 1 }, "range.from: expected a string, got 1"],
+    [{ reverse: "no" }, "range.reverse: expected true or false"],
+    [["a", "b"], "range: expected an object"],
+    ["b", 'write { prefix: "b" }'],
+  ])("is refused the range %o", (range, expected) => {
+    const { replica } = replicaOf({ ...DURABLE, query: (given, state) => [...state.entries(given)] });
+    expect(replica.answer(pack(range), false).threw.message).toContain(expected);
   });
 });
 

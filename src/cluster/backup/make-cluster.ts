@@ -9,7 +9,7 @@ import { unlessThrown } from "../../base/thrown.ts";
 import type { FormerCluster } from "../../machine/command-clock.ts";
 import { restoredClusterId } from "../../machine/restores.ts";
 import type { PeerId } from "../../raft/message.ts";
-import type { BackupHeader } from "../../storage/backup/backup-format.ts";
+import { type BackupHeader, headerToShow } from "../../storage/backup/backup-format.ts";
 import { copyStore } from "../../storage/backup/copy-store.ts";
 import { type OpenBackup, openBackup } from "../../storage/backup/read-backup.ts";
 import { hardStateAfter, restoreStore } from "../../storage/backup/restore-store.ts";
@@ -36,7 +36,7 @@ export interface RestoreResult {
   readonly peers: readonly PeerId[];
   /** The index of the last log entry. */
   readonly lastIndex: number;
-  /** The header of the backup. */
+  /** The header of the backup, without its secret. */
   readonly backup: BackupHeader;
   /**
    * True if an interrupted restore of this backup had already created the cluster, and was only finished. If the cluster
@@ -215,7 +215,7 @@ async function fill(
   ) {
     const { lastIndex } = resumed.former?.at(-1) ?? backup.header;
     const found = hasPeers(resumed, peers) ? peers : initialOf(resumed);
-    return { cluster: resumed.cluster, peers: found, lastIndex, backup: backup.header, isResumed: true };
+    return { cluster: resumed.cluster, peers: found, lastIndex, backup: headerToShow(backup.header), isResumed: true };
   }
   if (source === undefined) refuseRepetition(paths, backup.header);
   const { cluster } = blank;
@@ -245,7 +245,7 @@ async function fill(
     discardRestore(ours);
     throw error;
   }
-  return { cluster, peers, lastIndex: backup.header.lastIndex, backup: backup.header };
+  return { cluster, peers, lastIndex: backup.header.lastIndex, backup: headerToShow(backup.header) };
 }
 
 /**

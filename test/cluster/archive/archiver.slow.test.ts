@@ -31,6 +31,13 @@ async function begin(settings: Partial<WorldSettings> = {}) {
   return { world, run, directory: run.cluster.directory };
 }
 
+function setFormat(world: World, name: string, format: number): void {
+  const file = Buffer.from(world.store.files.get(name) as Uint8Array);
+  file.writeUInt32LE(format, 12);
+  file.writeUInt32LE(crc32(file.subarray(12), crc32(name)), 8);
+  world.store.files.set(name, file);
+}
+
 describe("a file that is missing or has a flipped bit", () => {
   /** An archive with several bases and both kinds of takeover, and some of its times. */
   async function history() {
@@ -138,14 +145,29 @@ describe("a file that is missing or has a flipped bit", () => {
   });
 });
 
+test("a release that reads an older base is stopped before the new entries, and no time is lost", async () => {
+  const { world, run, directory } = await begin({ kind: "own" });
+  const before = directory.tip;
+  run.process.isAlive = false;
+  for (const name of world.store.names("data").filter((piece) => piece.endsWith(".0")))
+    setFormat(world, `data/${name}`, 3);
+  const earlier = world.store.names("log").length;
+  await world.pass(1_000);
+  const between = world.now;
+  await world.pass(1_000);
+  const tip = await archive(world, await world.started(directory));
+  const added = world.store.names("log").slice(earlier);
+  const formats = added.map((name) => Buffer.from(world.store.files.get(`log/${name}`) as Uint8Array).readUInt32LE(12));
+  // The last segment has format 1, so that a writer of that release can learn that it was replaced.
+  expect(formats.join()).toMatch(/^4(,1)+$/);
+  expect(idOf(await world.restore(between))).toBe(before.id);
+  expect(idOf(await world.restore())).toBe(tip.id);
+});
+
 test("an archive of a later format is neither read nor continued", async () => {
   const { world, run, directory } = await begin();
   run.process.isAlive = false;
-  const name = `log/${world.store.names("log").at(-1)}`;
-  const file = Buffer.from(world.store.files.get(name) as Uint8Array);
-  file.writeUInt32LE(5, 12);
-  file.writeUInt32LE(crc32(file.subarray(12), crc32(name)), 8);
-  world.store.files.set(name, file);
+  setFormat(world, `log/${world.store.names("log").at(-1)}`, 5);
   const before = new Map(world.store.files);
   const error = { code: "ERR_STORAGE_LOST", message: expect.stringMatching(/has format 5.*upgrade it/) };
   expect(await world.restore()).toMatchObject(error);

@@ -11,6 +11,7 @@ import type {
   StateReader,
   StateWriter,
 } from "../../../../src/machine/state-machine.ts";
+import { entropy } from "../../../machine/fixtures/entropy.ts";
 
 // One small machine, which counts names, in many variants. Each subclass has one bug, or one unusual but correct style.
 
@@ -144,7 +145,7 @@ export const BUGS = {
   },
   "an error message from node:crypto": class extends Tally {
     override apply(): never {
-      throw new Error(`request ${randomInt(2 ** 40)} failed`);
+      throw new Error(`request ${entropy(2 ** 40)} failed`);
     }
   },
   "a counter in a module variable": class extends Tally {
@@ -154,7 +155,7 @@ export const BUGS = {
   },
   "a random value that only the state has": class extends Binary {
     override apply(name: string) {
-      this.counts.set("?", randomInt(2 ** 30));
+      this.counts.set("?", entropy(2 ** 30));
       return super.apply(name);
     }
   },
@@ -280,7 +281,7 @@ export const BUGS = {
   },
   "durable: a stored value from node:crypto": class extends DurableTally {
     override apply(name: string, context: ApplyContext, state: StateWriter) {
-      state.put("salt", { value: randomInt(2 ** 40) });
+      state.put("salt", { value: entropy(2 ** 40) });
       return super.apply(name, context, state);
     }
   },

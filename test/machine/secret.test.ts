@@ -1,0 +1,81 @@
+import { afterEach, describe, expect, test } from "vitest";
+import { raisingStore } from "../../src/actors/peer/raising-store.ts";
+import { hashOfCode } from "../../src/machine/code-hash.ts";
+import { commandBytes, runAsCommand, runAt, seedCommands, setCommandSecret } from "../../src/machine/command-clock.ts";
+import { EMPTY_SAVE } from "../../src/raft/effects.ts";
+import { EntryKind, packEntries, stampBatch } from "../../src/raft/entry.ts";
+import type { PeerStore } from "../../src/storage/store.ts";
+
+describe("the bytes of a command", () => {
+  const SECRET = "ab".repeat(32);
+  afterEach(() => seedCommands(""));
+
+  function draw({ cluster = "c", secret = SECRET, index = 7, time = 1_000, run = runAsCommand }) {
+    seedCommands(cluster);
+    setCommandSecret(secret);
+    return run({ index, time }, () =>
+      [8, 12].map((length) => Buffer.from(commandBytes(length) ?? []).toString("hex")).join(""),
+    );
+  }
+
+  test("never change, since logged commands have drawn them", () => {
+    expect(draw({})).toBe("53af2a07d80b924ff50828a8e3379e79567f1d58");
+  });
+
+  test("depend on the secret, the cluster and the entry", () => {
+    const all = [{}, { secret: "cd".repeat(32) }, { cluster: "d" }, { index: 8 }, { time: 1_001 }].map(draw);
+    expect(new Set(all).size).toBe(all.length);
+  });
+
+  test("are not drawn by other calls, nor by a migration outside the log", () => {
+    expect([draw({ run: runAt }), draw({ index: -2 })]).toEqual(["", ""]);
+  });
+});
+
+describe("the hash of the code", () => {
+  const partsOf = (source: string, options: unknown) => hashOfCode(source, options).split("-");
+
+  test("has one part for the source and one for the options", () => {
+    const [source, options] = partsOf("a\n", { fee: 1, limit: 2 });
+    expect(partsOf("a\r\n", { limit: 2, fee: 1, unset: undefined })).toEqual([source, options]);
+    expect(partsOf("b\n", { fee: 1, limit: 2 })).toEqual([expect.not.stringMatching(`${source}`), options]);
+    expect(partsOf("a\n", { fee: 2, limit: 2 })).toEqual([source, expect.not.stringMatching(`${options}`)]);
+  });
+
+  test("tells options apart by type and content", () => {
+    const cyclic: unknown[] = [];
+    cyclic.push(cyclic);
+    const scalars = [undefined, null, 1, "1", 1n, new Date(1), new Date(2), /a/, /b/, Buffer.of(1), Buffer.of(2)];
+    const all = [...scalars, [1], new Set([1]), [[1, 2]], new Map([[1, 2]]), { 1: 2 }, cyclic];
+    expect(new Set(all.map((options) => hashOfCode("", options))).size).toBe(all.length);
+  });
+});
+
+describe("the format of a store whose peer is not up", () => {
+  const at = { firstIndex: 2, term: 1, time: 0 };
+  const noop = (data: string) => stampBatch(packEntries(EntryKind.noop, [Buffer.from(data)]), at);
+  const [oldMark, newMark] = [noop("flotilla/version 1 1"), noop("flotilla/version 2 1 code secret")];
+  const command = stampBatch(packEntries(EntryKind.command, [Buffer.of(1)]), at);
+
+  function watched() {
+    const calls: string[] = [];
+    const inner = { save: () => calls.push("save") } as unknown as PeerStore;
+    return { calls, store: raisingStore(inner, [], () => calls.push("raise")) };
+  }
+
+  test("is raised before the first new command, and not for a mark or an old command", () => {
+    const { calls, store } = watched();
+    for (const batches of [[command, newMark], [oldMark, command], [newMark], [command], [command]]) {
+      store.save({ ...EMPTY_SAVE, batches });
+    }
+    expect(calls).toEqual(["save", "save", "save", "raise", "save", "save"]);
+  });
+
+  test("is raised before a state that includes a new mark", () => {
+    const { calls, store } = watched();
+    for (const commandCode of [undefined, "code"]) {
+      store.save(EMPTY_SAVE, { applied: { index: 2, time: 0, version: 2, commandCode }, records: [] });
+    }
+    expect(calls).toEqual(["save", "raise", "save"]);
+  });
+});
