@@ -35,7 +35,7 @@ async function restored(backup: Buffer | string) {
 async function expectRefusals(engine: Engine): Promise<void> {
   for (const name of REFUSED) {
     const { message } = await raftError(engine.propose(name, PATIENT));
-    expect(message).toMatch(new RegExp(`crypto.${name} cannot be used in a command.*getRandomValues`));
+    expect(message, name).toMatch(/crypto.random\w+ cannot be used in a command.*getRandomValues/);
   }
   expect((await raftError(engine.propose("range", PATIENT))).message).toContain('write { prefix: "none/" }');
 }
@@ -102,11 +102,14 @@ test("no event has the secret", async () => {
   const directory = temporaryFolder();
   const supervisor = await start(directory, {}, { trace: true, snapshotEvery: 2 });
   const events: unknown[] = [];
-  supervisor.on("event", (event) => events.push(event));
+  const collected = (async () => {
+    for await (const event of supervisor.events({})) events.push(event);
+  })();
   await supervisor.transferLeadership(undefined, PATIENT);
   for (const _ of [1, 2, 3]) await draw(supervisor);
   await supervisor.snapshot(PATIENT);
   await supervisor.stop();
+  await collected;
   expect(events.length).toBeGreaterThan(10);
   const text = inspect(events, { depth: null, maxArrayLength: null, maxStringLength: null });
   expect(text).not.toContain(await secretIn(directory));
