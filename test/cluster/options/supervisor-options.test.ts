@@ -157,7 +157,7 @@ describe("parseOptions", () => {
     [{ logCacheBytes: -1 }, "logCacheBytes: expected a whole number of bytes, got -1"],
     [
       { machine: { module: "m.js", options: { f: Math.max } } },
-      "machine.options: expected something that can be sent to a thread, got { f: [Function: max] }",
+      "machine.options.f: expected a value that keeps its class when it is copied to a thread, got a function; pass plain data, and create the rest in the constructor",
     ],
   ])("refuses %o, and says why", (options, message) => {
     expect(refusalOf(options)).toBe(message);
