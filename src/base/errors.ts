@@ -65,7 +65,10 @@ export type RaftErrorCode =
   | "ERR_STOPPED"
   /** A store is corrupt: a checksum does not match, or its records are inconsistent. */
   | "ERR_STORAGE_CORRUPT"
-  /** Scrubbing found that a replica's state differs from the others'. The message says whether a majority agrees. */
+  /**
+   * Scrubbing found that a replica's state differs from the others'. The message says whether a majority agrees. Or a start
+   * has left out a peer that would replay commands of other code.
+   */
   | "ERR_DIVERGED"
   /** A store has disappeared, or belongs to another peer or cluster. */
   | "ERR_STORAGE_LOST"

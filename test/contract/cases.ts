@@ -44,6 +44,7 @@ const saying = (text: string) => expect.stringContaining(text);
 const error = (code: string, text: string) => ({ code, message: saying(text) });
 
 const THROWN = { code: "ERR_MACHINE_THREW", cause: { code: "E_STOCK", message: "out of stock" } };
+const OTHER_CODE = error("ERR_MACHINE_MODULE", "the options of the state machine have changed");
 const HARMLESS = { count: 2, warnings: [], failures: [] };
 const RESTORED = { ...HARMLESS, snapshot: { type: "snapshot" } };
 
@@ -97,7 +98,23 @@ export const MISTAKES: Record<string, readonly Case[]> = {
   "the class switches between durable and in memory": [
     cannotLoad("a durable counter", "a counter", "cannot switch"),
     cannotLoad("a counter", "a durable counter", "cannot switch"),
-    { machine: "a durable counter", script: deployOver("a counter", "log"), outcome: { failed: undefined, count: 2 } },
+    {
+      machine: "a durable counter",
+      script: deployOver("a counter", "log"),
+      outcome: { failed: OTHER_CODE, count: 2 },
+      except: {
+        attached: {
+          page: "reference/state-machines.md",
+          sentence: "**A process that attaches** may have other code.",
+          outcome: { failed: { code: "ERR_STOPPED", cause: OTHER_CODE }, count: 2 },
+        },
+        hosts: {
+          page: "reference/state-machines.md",
+          sentence: "**Hosts on etcd** record the hash, but do not check it.",
+          outcome: { failed: undefined, count: 2 },
+        },
+      },
+    },
   ],
   "`version` is not a whole number": [warns("version 1.5", "expected a whole number")],
   "`version` changes while the machine runs": [
