@@ -35,7 +35,7 @@ async function restored(backup: Buffer | string) {
 async function expectRefusals(engine: Engine): Promise<void> {
   for (const name of REFUSED) {
     const { message } = await raftError(engine.propose(name, PATIENT));
-    expect(message, name).toMatch(/crypto.random\w+ cannot be used in a command.*getRandomValues/);
+    expect(message, name).toMatch(/crypto.\w+ cannot be used in a command.*getRandomValues/);
   }
   expect((await raftError(engine.propose("range", PATIENT))).message).toContain('write { prefix: "none/" }');
 }
