@@ -76,7 +76,7 @@ test("a user's state machine gets a base at each start, and its random numbers a
   const machine = new URL("../../actors/fixtures/draws.ts", import.meta.url);
   const drawn: unknown[] = [];
   for (const bases of [1, 2]) {
-    await using cluster = await startCluster({ directory, peers: 1, machine, archive: url });
+    await using cluster = await startCluster({ directory, peers: 1, machine, archive: url, snapshotEvery: 0 });
     await cluster.archived(PATIENT);
     expect((await inspectArchive(url)).bases).toHaveLength(bases);
     drawn.push((await cluster.propose("draw")).result);

@@ -56,6 +56,17 @@ const add = (host: SimHost, amount: number) => time.settled(host.propose(amount)
 const has = (key: string) => etcd.read({ key }).count > 0;
 const V1 = { version: 1, appliesSince: 1 };
 
+it("the last host writes its snapshot only if its version has accepted a command", async () => {
+  const killed = await start(sum(V1));
+  await add(killed, 5);
+  killed.kill();
+  await time.pass(15_000);
+  await time.settled((await start(sum({ version: 2, appliesSince: 1 }))).stop());
+  expect(has(layout.manifest)).toBe(false);
+  await time.settled((await start(sum(V1))).stop());
+  expect(await add(await start(sum({ version: 2 })), 1)).toEqual({ result: 6 });
+});
+
 describe("a snapshot() that throws", () => {
   it.each(["at once", "in a later chunk"])("%s is reported, and retried with a backoff", async (when) => {
     let isBroken = true;
@@ -81,6 +92,7 @@ describe("a snapshot() that throws", () => {
     await expect(host.replica.purgeStep(state)).rejects.toMatchObject(THREW);
     await time.settled(host.stop(), 2_000);
     expect(host.snapshotFailures).toHaveLength(2);
+    expect(host.warnings).toEqual([expect.stringMatching(/goes on without its snapshot: .*no snapshot/)]);
     expect(await add(await start(sum(V1)), 1)).toEqual({ result: 6 });
   });
 
