@@ -31,17 +31,21 @@ describe.each([true, false])("with solo: %s", (solo) => {
         const fields = { code: "NO", details: { left: [1] }, map: new Map(), unequal: this.unequal };
         throw Object.assign(new Error("no"), fields);
       }
-      apply() { this.refuse(); }
-      query() { this.refuse(); }`;
+      apply(count) { if (count % 2) this.refuse(); }
+      query(count) { if (count % 2) this.refuse(); }`;
+    const queries = "query: (random) => Math.floor(random() * 2)";
 
     it("gets the plain fields of errors, which are not compared", async () => {
       const step = `(state, input, error) =>
-        error instanceof Error && error.code === "NO" && error.details.left[0] === 1 && !("map" in error) ? 0 : undefined`;
-      expect((await run(solo, refusing, model(step))).failure).toBeUndefined();
+        input % 2 === 0 || error instanceof Error && error.code === "NO" && error.details.left[0] === 1 && !("map" in error) ? 0 : undefined`;
+      expect((await run(solo, refusing, `${queries}, ${model(step)}`)).failure).toBeUndefined();
     });
 
     it("that rejects an error shows its fields", async () => {
-      expect((await run(solo, refusing, model("() => undefined"))).failure).toMatch(/threw Error: no \{\s+code: 'NO'/);
+      expect(
+        (await run(solo, refusing, model("(state, input, output) => (output instanceof Error ? undefined : 0)")))
+          .failure,
+      ).toMatch(/threw Error: no \{\s+code: 'NO'/);
     });
 
     const clock = "apply(command, { time }) { return time; } query() { return Date.now(); }";
