@@ -26,7 +26,7 @@ function appendMeanwhile(supervisor: Supervisor): () => Promise<void> {
 }
 
 test("a leader whose folder is deleted is replaced while calls continue, and so is its replacement", async () => {
-  const supervisor = await startCluster({ repair: true });
+  const supervisor = await startCluster();
   const recorder = new Recorder(supervisor);
   const { id } = await allFollow(supervisor);
   const finish = appendMeanwhile(supervisor);
