@@ -89,17 +89,14 @@ test("a mistake in a plain command or query is refused before anything is logged
 });
 
 test("a subclass gets its commands as they were proposed, and repeats no version", async () => {
-  const seen: unknown[] = [];
   class Audited extends KeyValueMap {
     override apply(command: KeyValueCommand) {
-      seen.push(command);
-      return super.apply(command);
+      return { command, result: super.apply(command) } as never;
     }
   }
   await using cluster = await simulateCluster({ machine: Audited, peers: 1 });
   const commands = [WRITES[1], WRITES[4], WRITES[1]].map((write) => ({ ...write, user: "ada" }));
-  for (const command of commands) await cluster.propose(command);
-  expect(seen.slice(0, 3)).toEqual(commands);
+  for (const command of commands) expect((await cluster.propose(command)).result).toHaveProperty("command", command);
   expect(await new KvClient(cluster).get("k")).toMatchObject({ version: 2 });
 });
 

@@ -3,6 +3,7 @@ import { seededRandom } from "../../../src/base/random.ts";
 import { KeyValueMap } from "../../../src/cluster/kv/map/key-value.ts";
 import { Replica } from "../../../src/cluster/replica/replica.ts";
 import { decodeResults, encodeResults, pack } from "../../../src/machine/codec.ts";
+import { Encoded } from "../../../src/machine/encoder.ts";
 import { joinRows } from "../../../src/machine/rows.ts";
 import { MAX_RESULTS, packOpenSession, packSessionCommand } from "../../../src/machine/sessions.ts";
 import { EntryKind, EntryReader, packEntries, stampBatch } from "../../../src/raft/entry.ts";
@@ -139,6 +140,18 @@ test("the map applies each batch by the rules of its edition, also if a subclass
     expect(apply(former, 1)).toEqual({ ok: true, version: 1 });
     expect(apply(packEntries(EntryKind.command, commands), 4)).toEqual({ ok: true, version: 4 });
   }
+});
+
+test("the large values that the map returns are kept outside the heap", () => {
+  const replica = new Replica("p1", new KeyValueMap(), { enter: () => {}, leave: () => {} });
+  const value = "x".repeat(2_000);
+  const get = { op: "get", key: "k" };
+  const reads = [get, { op: "cas", key: "k", expected: 1, value: 2 }, { op: "txn", commands: [get] }];
+  const packed = packEntries(EntryKind.command, [{ op: "put", key: "k", value }, ...reads].map(pack));
+  const batch = stampBatch(packed, { firstIndex: 1, term: 1, time: 0 });
+  const [, ...results] = replica.apply(new EntryReader(batch, 1), batch.lastIndex);
+  expect(results.map(({ result }) => result instanceof Encoded)).toEqual([true, true, true]);
+  expect(decodeResults(encodeResults(results))[0]?.result).toBe(value);
 });
 
 test("a query that cannot be decoded is refused, and does not stop the replica", () => {

@@ -24,6 +24,12 @@ export class ReturnedValues {
   }
 }
 
+/** Whether a command's result may hold values of the map, and so be far larger than the command. */
+export function returnsValues(command: unknown): boolean {
+  const op = (command as { op?: unknown } | null | undefined)?.op;
+  return op === "get" || op === "cas" || op === "txn";
+}
+
 function bytesOf(value: unknown): number {
   if (typeof value === "string") return ITEM_BYTES + Buffer.byteLength(value);
   if (typeof value !== "object" || value === null) return ITEM_BYTES;
