@@ -1,6 +1,3 @@
-import { lastCommandIn } from "../../machine/versions.ts";
-import { parseBatch } from "../../raft/entry.ts";
-
 const HAS_COMMANDS = 1;
 const IS_CLOSED = 2;
 
@@ -22,10 +19,14 @@ export class Intake {
     return (Atomics.load(this.#word, 0) & IS_CLOSED) !== 0;
   }
 
-  /** Call it before a leader appends a client's batch. @returns whether it may. */
-  admit(packed: Uint8Array): boolean {
+  /**
+   * Call it before a leader appends a client's batch.
+   * @param hasCommand whether the batch has a command for the state machine. It is asked only until one has.
+   * @returns whether the leader may append it.
+   */
+  admit(hasCommand: () => boolean): boolean {
     let state = Atomics.load(this.#word, 0);
-    if (state === 0 && hasCommand(packed)) state = Atomics.compareExchange(this.#word, 0, 0, HAS_COMMANDS);
+    if (state === 0 && hasCommand()) state = Atomics.compareExchange(this.#word, 0, 0, HAS_COMMANDS);
     return (state & IS_CLOSED) === 0;
   }
 
@@ -33,10 +34,4 @@ export class Intake {
   close(): boolean {
     return (Atomics.or(this.#word, 0, IS_CLOSED) & HAS_COMMANDS) !== 0;
   }
-}
-
-/** A client's batch has no indexes yet, so it is numbered from 1. */
-function hasCommand(packed: Uint8Array): boolean {
-  const batch = parseBatch(packed);
-  return lastCommandIn({ ...batch, firstIndex: 1, lastIndex: batch.lastIndex - batch.firstIndex + 1 }) > 0;
 }

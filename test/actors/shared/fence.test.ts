@@ -39,6 +39,7 @@ test("a peer behind a closed fence opens no store, saves nothing, and answers no
     writeBackLock: words(),
     archive: new SharedArrayBuffer(24),
     diskFaults: words(),
+    intake: words(),
     wallOffset: new SharedArrayBuffer(8),
   };
   const [rpc, channel] = [new MessageChannel(), new MessageChannel()];
