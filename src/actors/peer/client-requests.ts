@@ -4,9 +4,9 @@ import { Queries, type QueryBatch } from "../../cluster/replica/queries.ts";
 import type { Replies } from "../../cluster/replica/replies.ts";
 import type { Applied } from "../../machine/apply.ts";
 import { encodeResults } from "../../machine/codec.ts";
-import { lastCommandIn } from "../../machine/versions.ts";
+import { hasCommand } from "../../machine/versions.ts";
 import type { Effects } from "../../raft/effects.ts";
-import { BATCH_HEADER_BYTES, ENTRY_HEADER_BYTES, parseBatch } from "../../raft/entry.ts";
+import { BATCH_HEADER_BYTES, ENTRY_HEADER_BYTES } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Intake } from "../shared/intake.ts";
@@ -156,10 +156,4 @@ export class ClientRequests {
     const error: ErrorData = { code: "ERR_NOT_LEADER", message, outcome: "not-applied", leader };
     this.#options.replies.add(client, { kind: "refused", firstId, count, error });
   }
-}
-
-/** A client's batch has no indexes yet, so it is numbered from 1. */
-function hasCommand(packed: Uint8Array): boolean {
-  const batch = parseBatch(packed);
-  return lastCommandIn({ ...batch, firstIndex: 1, lastIndex: batch.lastIndex - batch.firstIndex + 1 }) > 0;
 }

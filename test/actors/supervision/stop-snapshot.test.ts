@@ -3,6 +3,7 @@ import { Intake } from "../../../src/actors/shared/intake.ts";
 import { type StopFacts, stopStallMs, takesStopSnapshot } from "../../../src/actors/supervision/stop-snapshot.ts";
 import { pack } from "../../../src/machine/codec.ts";
 import { packOpenSession } from "../../../src/machine/sessions.ts";
+import { hasCommand } from "../../../src/machine/versions.ts";
 import { EntryKind, packEntries } from "../../../src/raft/entry.ts";
 
 const USUAL = { snapshotEvery: 10, isTemporary: false, isDemanded: false, hasOwnCommands: true, wasEmpty: false };
@@ -29,14 +30,16 @@ describe("the intake", () => {
 
   test("knows of a command that it has admitted, and refuses all later ones", () => {
     const intake = new Intake();
-    expect([intake.admit(command), intake.isClosed]).toEqual([true, false]);
+    expect([intake.admit(() => hasCommand(command)), intake.isClosed]).toEqual([true, false]);
     expect(new Intake(intake.buffer).close()).toBe(true);
-    expect([intake.admit(command), intake.isClosed]).toEqual([false, true]);
+    expect([intake.admit(() => hasCommand(command)), intake.isClosed]).toEqual([false, true]);
   });
 
   test("counts neither the opening of a session nor a refused command", () => {
     const intake = new Intake();
-    expect(intake.admit(packEntries(EntryKind.sessionCommand, [packOpenSession(7, 60_000)]))).toBe(true);
-    expect([intake.close(), intake.admit(command), intake.close()]).toEqual([false, false, false]);
+    expect(intake.admit(() => hasCommand(packEntries(EntryKind.sessionCommand, [packOpenSession(7, 60_000)])))).toBe(
+      true,
+    );
+    expect([intake.close(), intake.admit(() => hasCommand(command)), intake.close()]).toEqual([false, false, false]);
   });
 });
