@@ -218,8 +218,8 @@ function transact(cells: WritableCells, { checks = [], commands }: KeyValueTrans
 }
 
 function scan(cells: Cells, range: KeyValueRange): KeyValuePage {
-  const { prefix = "", from = "", to, pageSize = DEFAULT_PAGE } = range;
-  if ("limit" in range) throw new Error(`scan: limit: no such field, got ${inspect(range.limit)}; write pageSize`);
+  const { prefix = "", from = "", to } = range;
+  const pageSize = pageSizeOf(range);
   if (!Number.isInteger(pageSize) || pageSize < 1 || pageSize > MAX_PAGE) {
     throw new Error(`scan: pageSize: expected an integer from 1 to ${MAX_PAGE}, got ${inspect(pageSize)}`);
   }
@@ -235,6 +235,13 @@ function scan(cells: Cells, range: KeyValueRange): KeyValuePage {
     bytes += key.length + sizeOf(entry.value);
   }
   return { entries, next: undefined };
+}
+
+/** A subclass may scan within a command. In one of the first edition, `limit` is the size of the page. */
+function pageSizeOf(range: KeyValueRange & { readonly limit?: number | undefined }): number {
+  const { pageSize = DEFAULT_PAGE, limit = pageSize } = range;
+  if (isFirstEdition() || !("limit" in range)) return limit;
+  throw new Error(`scan: limit: no such field, got ${inspect(range.limit)}; write pageSize`);
 }
 
 function entryAt(cells: Cells, key: string): KeyValueEntry | undefined {

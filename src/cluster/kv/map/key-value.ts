@@ -52,7 +52,8 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
   constructor(options: KeyValueMapOptions = {}) {
     noteBuiltIn("map");
     Object.defineProperty(this, BUILT_IN_VERSION, { value: this.version });
-    MAP_OPTIONS.check(options);
+    // A machine may create maps in its commands, and those of the first edition have passed other options too.
+    if (!isFirstEdition()) MAP_OPTIONS.check(options);
     this.#history = new ChangeHistory(0, options.maxChanges, options.maxHistoryBytes);
   }
 

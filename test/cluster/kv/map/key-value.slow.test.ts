@@ -375,6 +375,15 @@ describe.each(KINDS)("%s", (_, make) => {
     expect(() => keysOf({ limit: 3 })).toThrow("write pageSize");
   });
 
+  test("a scan within a command of the first edition keeps its limit", () => {
+    const map = filled(...["a", "b", "c"].map((key) => ({ op: "put", key, value: 1 }) as const));
+    onTestFinished(() => setFirstEdition(false));
+    setFirstEdition(true);
+    for (const range of [{ limit: 2 }, { pageSize: 2 }]) {
+      expect(map.query({ op: "scan", ...range })).toMatchObject({ next: "c" });
+    }
+  });
+
   test("a page ends early if its values are large", () => {
     const map = filled(
       ...Array.from({ length: 5 }, (_, at) => ({ op: "put", key: `k${at}`, value: "v".repeat(600_000) }) as const),
@@ -473,6 +482,14 @@ test("a snapshot of format 3 gives the state that a replay of its commands gives
   setFirstEdition(false);
   restored.restore(joinRows([pack([1, 7, 3]), pack(["k", 1, "v"])]));
   expect(Buffer.concat([...restored.snapshot()])).toEqual(Buffer.concat([...replayed.snapshot()]));
+});
+
+test("a command of the first edition may create a map with an unknown option", () => {
+  const options = { maxChanges: 10, tenant: "a" };
+  expect(() => new KeyValueMap(options)).toThrow("tenant: no such option");
+  onTestFinished(() => setFirstEdition(false));
+  setFirstEdition(true);
+  expect(new KeyValueMap(options).query({ op: "size" })).toBe(0);
 });
 
 test("a snapshot of an earlier format is refused, and changes nothing", () => {
