@@ -87,7 +87,7 @@ export class Host extends BaseEngine implements Engine {
       },
       close: () => this.#runner.stop().then(() => client.feed.end()),
     };
-    const client = new Client({ ...options, peers: [name], retryMs: RETRY_MS }, backend);
+    const client = new Client({ ...options, machine: settings.machine, peers: [name], retryMs: RETRY_MS }, backend);
     super(client);
     this.#client = client;
     this.peers = [{ id: name }];

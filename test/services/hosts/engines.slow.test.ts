@@ -102,6 +102,9 @@ describe.each(Object.entries(ENGINES))("a state machine of %s", (_name, start) =
     expect(await raftError(cluster.query({ op: "none" }))).toMatchObject({ code: "ERR_MACHINE_THREW" });
     const conditional = { op: "put", key: "n", value: 2, version: 0 };
     expect(await raftError(cluster.propose(conditional))).toMatchObject({ code: "ERR_INVALID_COMMAND" });
+    const misspelt = { op: "set", key: "n", value: 2, verison: 0 };
+    expect(await raftError(cluster.propose(misspelt))).toMatchObject({ code: "ERR_INVALID_OPTION" });
+    expect(await raftError(cluster.query({ op: "keys", prefx: "n" }))).toMatchObject({ code: "ERR_INVALID_OPTION" });
     expect(await raftError(cluster.propose("x".repeat(2 << 20)))).toMatchObject({ code: "ERR_INVALID_COMMAND" });
     expect(await raftError(cluster.propose({ op: "get", key: "k" }, { timeoutMs: -1 }))).toMatchObject({
       code: "ERR_INVALID_OPTION",
