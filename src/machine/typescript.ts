@@ -77,6 +77,12 @@ export function mayNeedTsx(href: string, thrown: unknown): boolean {
 
 /** Whether the URL of a missing module, such as `cart.js` or `cart`, stands for a TypeScript file. */
 function hasSource(href: string): boolean {
+  return typeScriptFileOf(href) !== undefined;
+}
+
+/** The URL of the TypeScript file that tsx loads for a missing module, if there is one. */
+export function typeScriptFileOf(href: string): string | undefined {
+  if (!href.startsWith("file:")) return undefined;
   const source = href.replace(/(?:\.([cm]?)js)?$/, ".$1ts");
-  return href.startsWith("file:") && [source, `${source}x`].some((candidate) => existsSync(new URL(candidate)));
+  return [source, `${source}x`].find((candidate) => existsSync(new URL(candidate)));
 }

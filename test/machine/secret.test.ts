@@ -1,10 +1,14 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { afterEach, describe, expect, test } from "vitest";
 import { raisingStore } from "../../src/actors/peer/raising-store.ts";
-import { hashOfCode } from "../../src/machine/code-hash.ts";
+import { hashOfCode, sourceOfModule } from "../../src/machine/code-hash.ts";
 import { commandBytes, runAsCommand, runAt, seedCommands, setCommandSecret } from "../../src/machine/command-clock.ts";
 import { EMPTY_SAVE } from "../../src/raft/effects.ts";
 import { EntryKind, packEntries, stampBatch } from "../../src/raft/entry.ts";
 import type { PeerStore } from "../../src/storage/store.ts";
+import { temporaryFolder } from "../actors/fixtures/cluster.ts";
 
 describe("the bytes of a command", () => {
   const SECRET = "ab".repeat(32);
@@ -40,6 +44,17 @@ describe("the hash of the code", () => {
     expect(partsOf("a\r\n", { limit: 2, fee: 1, unset: undefined })).toEqual([source, options]);
     expect(partsOf("b\n", { fee: 1, limit: 2 })).toEqual([expect.not.stringMatching(`${source}`), options]);
     expect(partsOf("a\n", { fee: 2, limit: 2 })).toEqual([source, expect.not.stringMatching(`${options}`)]);
+  });
+
+  test.each([
+    ["cart.js", ["cart.ts"], "cart.ts"],
+    ["cart.mjs", ["cart.mts"], "cart.mts"],
+    ["cart", ["cart.tsx"], "cart.tsx"],
+    ["cart.js", ["cart.js", "cart.ts"], "cart.js"],
+  ])("of %s beside %j covers %s", (name, files, loaded) => {
+    const folder = temporaryFolder();
+    for (const file of files) writeFileSync(join(folder, file), file);
+    expect(sourceOfModule(pathToFileURL(join(folder, name)).href)).toBe(loaded);
   });
 
   test("tells options apart by type and content", () => {
