@@ -28,6 +28,18 @@ describe("without appliesSince", () => {
     expect([await balanceOf(second), second.warnings]).toMatchObject([{ total: 99, versions: [1] }, []]);
   });
 
+  test("the refusal leads out through a release that applies the commands, but has accepted none", async () => {
+    const directory = await killedAfter({ version: 1 }, [100], ONE);
+    const between = { version: 2, appliesSince: 1 };
+    await (await deploy(directory, between, ONE)).stop();
+    const { message } = await raftError(deploy(directory, { version: 2 }, ONE));
+    expect(message).toContain("another that applies version 1, call snapshot(), and end it with stop()");
+    const again = await deploy(directory, between, ONE);
+    await again.snapshot(PATIENT);
+    await again.stop();
+    expect((await balanceOf(await deploy(directory, { version: 2 }, ONE))).versions).toEqual([1]);
+  });
+
   test("a subclass of the map replays the map's commands, unless it has a version of its own", () => {
     class Inheriting extends KeyValueMap {}
     class Versioned extends KeyValueMap {
