@@ -1,7 +1,9 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { open } from "../../src/index.ts";
+import { forReading } from "../../src/cluster/options/supervisor-options.ts";
+import { open, Supervisor } from "../../src/index.ts";
+import { storeMachine } from "../../src/services/object/store/engine-options.ts";
 import { unpackAside } from "./open-states.ts";
 import { Purse } from "./purses.ts";
 import { STAGES } from "./replacement.ts";
@@ -19,10 +21,11 @@ describe.each(versionsOf("replacement"))("a replacement that was killed in versi
     const directory = unpack(stage);
     expect(recordsIn(directory)).toEqual([RECORD]);
     {
-      // A read-only start leaves the replacement as it is.
-      await using app = await open({ Purse }, { directory, readOnly: true });
-      await expect.poll(() => app.supervisor.configuration).toEqual(configuration);
-      const { problems } = await app.supervisor.health({ timeoutMs: 60_000 });
+      // A read-only start leaves the replacement as it is. That of `open` would refuse the earlier format of the objects.
+      const machine = storeMachine({ isShared: false });
+      await using supervisor = await Supervisor.start(forReading({ directory, machine }));
+      await expect.poll(() => supervisor.configuration).toEqual(configuration);
+      const { problems } = await supervisor.health({ timeoutMs: 60_000 });
       expect(problems.map(({ code }) => code)).toContain("replacement-unfinished");
     }
     await using app = await open({ Purse }, { directory });

@@ -35,8 +35,9 @@ export class DueFloors {
     this.#version = version;
     if (floors.size === 0) return;
     for (const effect of effects) {
-      const due = effect[0] === TIMER || effect[0] === RENEW ? effect[3]?.due : effect[0] === RETRY ? now : undefined;
+      const due = effect[0] === TIMER || effect[0] === RENEW ? effect[3]?.due : undefined;
       if (due != null) lowerFloor(floors, effect[1], due);
+      if (effect[0] === RETRY || effect[0] === RENEW) lowerFloor(floors, effect[1], now);
       if (effect[0] === BULK_STEP) for (const object of objectsIn(effect[2], "timer")) lowerFloor(floors, object, now);
     }
   }

@@ -1,5 +1,5 @@
 /*
- * The keys of the object store, format 16. The name of an object contains no NUL.
+ * The keys of the object store, format 17. The name of an object contains no NUL.
  *
  *     format                     1 after a snapshot of that format was imported; 2 from the first command of a later one on
  *     v/                         the version
@@ -22,6 +22,9 @@
  *     w/<queue>\0<group>\0<n>    the tasks that wait for the head of their group, in order: <queue>\0<key>
  *     cancelled/<queue>\0<key>   a task that is cancelled, but still blocks its group: 0. Format 15 has none
  *     c/<object>\0<key>          a task that is to call this object back
+ *     origin/<object>\0<queue>\0<key>
+ *                                a task that this object has enqueued, unless it is cancelled: 0. Format 16 has none
+ *     origins                    while that index is being built: the key of the next task; see task-origins.ts
  *     q/<queue>                  the `QueueSizes` of a queue that has tasks or is paused
  *     p/<queue>                  a queue that is paused: true. Format 12 has none
  *     l/<queue>                  the `StoredRate` of a queue that has one. Format 9 has none
@@ -62,6 +65,7 @@ export const CONSUMERS = "consumers";
 export const TIMER_PREFIX = "t/";
 export const TIMERS = "timers";
 export const HELD_INDEX = "held";
+export const ORIGIN_INDEX = "origins";
 export const FAILED_PREFIX = "f/";
 export const FAILED_TASK_PREFIX = "g/";
 export const GROUP_PREFIX = "h/";
@@ -161,6 +165,11 @@ export function problemPrefix(index: number): string {
 
 export function callbackKey(object: string, key: string): string {
   return `c/${object}\0${key}`;
+}
+
+/** The key prefix of the tasks that an object has enqueued. */
+export function originPrefix(object: string): string {
+  return `origin/${object}\0`;
 }
 
 export function cancelledKey(queue: string, key: string): string {

@@ -11,6 +11,14 @@ export function renewed(before: Timer | undefined, wanted: Timer): Timer | undef
   return { ...kept, ...wanted, at: before.at, due: before.due };
 }
 
+/**
+ * Whether `before` has the schedule of `wanted`, and a run that has failed permanently. A failed timer without `failures` has
+ * run, and only lacks its next time.
+ */
+export function hasFailedRun(before: Timer | undefined, wanted: Timer): boolean {
+  return before?.due === null && Boolean(before.failures) && hasSameSchedule(before, wanted);
+}
+
 function hasSameSchedule(one: Timer, other: Timer): boolean {
   if (one.cron === undefined || other.cron === undefined)
     return one.cron === other.cron && one.everyMs === other.everyMs;

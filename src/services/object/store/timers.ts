@@ -18,7 +18,7 @@ import {
 } from "./keys.ts";
 import type { KeyedTimer, Task, TaskAction, Timer, TimerPage } from "./protocol.ts";
 import { splitKey } from "./records.ts";
-import { renewed } from "./renewal.ts";
+import { hasFailedRun, renewed } from "./renewal.ts";
 import { recordsSince } from "./version.ts";
 import { keepsCondition } from "./work-filter.ts";
 
@@ -170,6 +170,11 @@ export class Timers {
     const kept = renewed(slot.stored?.[1], timer);
     if (slot.stored === undefined || kept === undefined) this.replace(slot, timer);
     else this.#state.put(slot.storeKey, storedOf(slot.stored[0], kept, sinceOf(slot.stored)));
+  }
+
+  /** Makes a timer due again if it has the schedule of `wanted`, and its run has failed permanently. */
+  retryFailedRun(object: string, key: string, wanted: Timer, now: number): void {
+    if (hasFailedRun(readSlot(this.#state, object, key).stored?.[1], wanted)) this.resolveFailed(object, key, now);
   }
 
   /** If a timer has failed permanently: makes it due again or, with null, cancels it. */

@@ -28,6 +28,8 @@ export interface ModelTask {
   failingSince: number;
   lease: string | undefined;
   isCancelled: boolean;
+  /** Whether a handler has succeeded with a result that could not be stored. `onFailure` then never runs. */
+  hasSucceeded: boolean;
   /** The callback that was scheduled when the task ended. */
   called: Callback | undefined;
 }
@@ -116,7 +118,7 @@ export class TaskModel {
       return `the task ${key} is leased before it has joined its group`;
     });
     const fresh = { failures: 0, failingSince: 0, lease: task.lease, isCancelled: false, called: undefined };
-    this.#append({ object, key, task, targets, due: task.due, ...fresh });
+    this.#append({ object, key, task, targets, due: task.due, hasSucceeded: false, ...fresh });
   }
 
   #cancel(object: string, key: string): boolean {
@@ -144,7 +146,10 @@ export class TaskModel {
     else if (state === "running") own.due = now + leaseMs;
     else if (state === "released") Object.assign(own, { lease: undefined, due: now });
     else if (state === "succeeded") this.#end(own, own.task.onSuccess);
-    else this.#fail(own, state === "failed for good", now);
+    else {
+      own.hasSucceeded ||= state === "unstorable";
+      this.#fail(own, state === "failed for good" || state === "unstorable", now);
+    }
     return !own.isCancelled;
   }
 
@@ -167,7 +172,7 @@ export class TaskModel {
     own.lease = undefined;
     own.due = isPermanent ? null : nextAttempt(retry, failures, now);
     this.#touched.add(own);
-    if (own.due === null && onFailure !== undefined) this.#end(own, onFailure);
+    if (own.due === null && onFailure !== undefined && !own.hasSucceeded) this.#end(own, onFailure);
   }
 
   #end(own: ModelTask, callback?: Callback): void {
