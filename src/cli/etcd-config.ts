@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { parse } from "yaml";
 import { FLAGS } from "./etcd-flag-table.ts";
-import { goInteger } from "./go-syntax.ts";
+import { goBoolean, goInteger } from "./go-syntax.ts";
 import { UsageError } from "./usage.ts";
 
 /** The sections of the file, and the prefixes of their flags. */
@@ -23,6 +23,9 @@ const RENAMED = new Map([
   ["peer-allowed-cn", "peer-cert-allowed-cn"],
   ["peer-allowed-hostname", "peer-cert-allowed-hostname"],
 ]);
+
+/** The sections that decide which clients are admitted. */
+const CLIENT_SECTIONS = ["client-transport-security", "clienttlsinfo"];
 
 /** The flags of the first section. etcd ignores them outside it. */
 const CLIENT_SECURITY = ["cert-file", "key-file", "client-cert-auth", "trusted-ca-file"];
@@ -59,10 +62,33 @@ function settingsOf(root: unknown): [name: string, value: unknown][] {
   return entriesOf("the file", root).flatMap(([name, value]): [string, unknown][] => {
     // Ignoring it would start a server without the protection that the file asks for.
     if (CLIENT_SECURITY.includes(name)) throw new Error(`move "${name}" into the section client-transport-security`);
+    if (name === "discovery-config" && entriesOf(name, value).length > 0) {
+      throw new Error("remove the section discovery-config: this process is a cluster of its own, and joins no other");
+    }
     const prefix = SECTIONS.get(name);
-    if (prefix === undefined) return [[name, value]];
-    return entriesOf(name, value).map(([inner, innerValue]) => [prefix + inner, innerValue]);
+    if (prefix === undefined) {
+      const misplaced = CLIENT_SECURITY.find((key) => Object.hasOwn(Object(value), key));
+      if (misplaced === undefined) return [[name, value]];
+      throw new Error(
+        `"${name}" has "${misplaced}", but is neither client-transport-security nor peer-transport-security`,
+      );
+    }
+    return entriesOf(name, value).map(([inner, innerValue]) => {
+      if (CLIENT_SECTIONS.includes(name) && isUnknown(prefix + inner, innerValue)) {
+        const known = [...CLIENT_SECURITY, "allowed-cn", "allowed-hostname"].join(", ");
+        throw new Error(
+          `"${inner}" in ${name} would be ignored: remove it, or use client-transport-security with ${known}`,
+        );
+      }
+      return [prefix + inner, innerValue];
+    });
   });
+}
+
+/** Whether a key asks for something, and has no flag. */
+function isUnknown(key: string, value: unknown): boolean {
+  const text = textOf(key, value);
+  return !FLAGS.has(RENAMED.get(key) ?? key) && text !== "" && goBoolean(text) !== false;
 }
 
 /** etcd matches keys in any letter case. */

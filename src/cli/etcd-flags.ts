@@ -1,5 +1,5 @@
 import { readConfigFile } from "./etcd-config.ts";
-import { COMMAND_LINE_ONLY, FLAGS, type Flag, type HONOURED } from "./etcd-flag-table.ts";
+import { COMMAND_LINE_ONLY, FLAGS, type Flag, type HONOURED, type OtherFlags } from "./etcd-flag-table.ts";
 import { goBoolean } from "./go-syntax.ts";
 import { parseOptions, UsageError } from "./usage.ts";
 
@@ -27,12 +27,14 @@ const VARIABLES = new Map(
 );
 /** Variables that belong to etcd's images and binary, and are not flags. */
 const OTHER_VARIABLES = ["ETCD_VERSION", "ETCD_UNSUPPORTED_ARCH"];
+/** Variables that are meant as flotilla's own flags. Old clients of etcd have URLs in ETCD_PEERS. */
+const OWN_VARIABLE = /^ETCD_(?:DIRECTORIES=|PEERS=\d+$)/;
 
 /**
  * Parses the command line as etcd does. A missing flag is taken from the environment: `--data-dir` from
  * `ETCD_DATA_DIR`. With `--config-file` the file replaces both, except for flotilla's own flags.
  * @param warn called for each unknown variable or key, and for each ignored flag that has a warning.
- * @throws UsageError for an unknown or refused flag, or an unusable file.
+ * @throws UsageError for an unknown or refused flag, an unusable file, or a flag that is not harmless to replace.
  */
 export function parseFlags(args: readonly string[], environment: NodeJS.ProcessEnv, warn: Warn): EtcdFlags {
   const given = fromCommandLine(args);
@@ -42,28 +44,62 @@ export function parseFlags(args: readonly string[], environment: NodeJS.ProcessE
   const file = given.find(({ name }) => name === "config-file")?.text || environment["ETCD_CONFIG_FILE"];
   if (!file) return valuesOf([...fromEnvironment(environment, warn), ...given], warn);
   const path = expanded("config-file", file);
-  return { ...valuesOf([...fromFile(path, warn), ...own], warn), "config-file": path };
+  const filed = fromFile(path, warn);
+  const values = { ...valuesOf([...filed, ...own], warn), "config-file": path };
+  // Service units and images set ETCD_DATA_DIR as a default for the file.
+  const isDefault = ({ name }: Setting) => name === "data-dir" && values["data-dir"] !== undefined;
+  checkReplaced([...fromEnvironment(environment, () => {}).filter((one) => !isDefault(one)), ...given], values, warn);
+  return values;
 }
 
-/** Applies the table to the settings. Of several settings of one flag, the last one counts. */
+/**
+ * Checks the settings that the configuration file replaces. Whoever has given one expects it to apply.
+ * @throws UsageError if one is refused anyway, or promises something that `values` do not.
+ */
+function checkReplaced(settings: readonly Setting[], values: EtcdFlags, warn: Warn): void {
+  const wanted = valuesOf(settings, () => {});
+  for (const { name, source } of latestOf(settings).values()) {
+    const value = wanted[name as keyof EtcdFlags];
+    if (value === undefined || value === values[name as keyof EtcdFlags]) continue;
+    const problem = `${source} is "${value}", which is ignored beside --config-file`;
+    if (FLAGS.get(name)?.harmless?.test(String(value))) warn(problem);
+    else throw new UsageError(`${problem}: move it into ${values["config-file"]}, or leave it out`);
+  }
+}
+
+/** Of several settings of one flag, the last one counts. */
+function latestOf(settings: readonly Setting[]): Map<string, Setting> {
+  return new Map(settings.map((setting) => [setting.name, setting]));
+}
+
+/** Applies the table to the settings. */
 function valuesOf(settings: readonly Setting[], warn: Warn): EtcdFlags {
-  const latest = new Map(settings.map((setting) => [setting.name, setting]));
+  const latest = latestOf(settings);
   const values: Record<string, string | boolean> = {};
   for (const [name, flag] of FLAGS) {
     const setting = latest.get(name);
     const text = setting?.text ?? flag.default;
     if (flag.help === undefined) {
-      if (setting !== undefined) checkUnsupported(flag, setting, warn);
+      if (setting !== undefined) checkUnsupported(flag, setting, (other) => latest.get(other)?.text, warn);
     } else if (flag.value === undefined) values[name] = parseBoolean(setting?.source ?? name, text ?? "false");
     else if (text !== undefined && (text !== "" || flag.default || !isSetting(name))) values[name] = text;
   }
   return values as EtcdFlags;
 }
 
-function checkUnsupported({ when, refusal, warning }: Flag, { text, source }: Setting, warn: Warn): void {
-  if (!(when?.test(text.trim()) ?? (text !== "" && goBoolean(text) !== false))) return;
+function checkUnsupported(
+  { when = isOn, refusal, warning }: Flag,
+  { text, source }: Setting,
+  other: OtherFlags,
+  warn: Warn,
+): void {
+  if (!(when instanceof RegExp ? when.test(text.trim()) : when(text.trim(), other))) return;
   if (refusal !== undefined) throw new UsageError(`${source} is "${text}", which is not supported: ${refusal}`);
   if (warning !== undefined) warn(`${source} is not supported, and is ignored: ${warning}`);
+}
+
+function isOn(text: string): boolean {
+  return text !== "" && goBoolean(text) !== false;
 }
 
 function parseBoolean(source: string, text: string): boolean {
@@ -98,6 +134,7 @@ function fromEnvironment(environment: NodeJS.ProcessEnv, warn: Warn): Setting[] 
     if (!text || !source.startsWith("ETCD_") || OTHER_VARIABLES.includes(source)) return [];
     const name = VARIABLES.get(source);
     if (name !== undefined) return { name, text: expanded(name, text), source };
+    if (OWN_VARIABLE.test(`${source}=${text}`)) throw notEtcds(source);
     warn(`${source} is not a variable of etcd, and is ignored`);
     return [];
   });
@@ -108,9 +145,14 @@ function fromFile(file: string, warn: Warn): Setting[] {
   return [...readConfigFile(file)].flatMap(([name, text]) => {
     const source = `${file}: "${name}"`;
     if (isSetting(name)) return { name, text: expanded(name, text), source };
-    if (goBoolean(text) !== false) warn(`${source} is not supported, and is ignored`);
+    if (FLAGS.get(name)?.value !== undefined) throw notEtcds(source);
+    if (isOn(text)) warn(`${source} is not supported, and is ignored`);
     return [];
   });
+}
+
+function notEtcds(source: string): UsageError {
+  return new UsageError(`${source} is not a setting of etcd: give it as a flag on the command line`);
 }
 
 /** A value as it would be read after `--name=`, where `~` is the home directory. */

@@ -33,7 +33,7 @@ ${described("help")}
 
 Flags can also be set in the environment: --data-dir as ETCD_DATA_DIR.
 
-These flags of etcd are refused, unless they are off:
+These flags of etcd are refused, if they ask for what is described:
 ${described("refusal")}
 
 These flags of etcd are accepted, and have no effect here:

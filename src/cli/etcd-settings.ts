@@ -96,13 +96,13 @@ function tokenLimits({ "auth-token": token, "auth-token-ttl": idle = "0" }: Etcd
     return { tokenLifetimeMs: 0 };
   }
   if (type === "jwt") {
-    const ns = goDuration(option("ttl") ?? "");
-    const tokenLifetimeMs = ns === undefined ? JWT_LIFETIME_MS : Math.max(0, ns / NS_PER_MS);
+    const ttl = option("ttl");
+    const tokenLifetimeMs = ttl ? Math.max(0, parseDuration("auth-token", ttl) / NS_PER_MS) : JWT_LIFETIME_MS;
     warn(`--auth-token: tokens expire after ${tokenLifetimeMs / 1_000} s, but are not JWTs, and end with the process`);
     return { tokenLifetimeMs, tokenIdleMs: POSITIVE_INFINITY };
   }
-  if (type !== "simple") warn(`--auth-token: expected simple or jwt, got "${type}", which is ignored`);
+  if (type !== "simple") throw new UsageError(`--auth-token: expected simple or jwt, got "${type}"`);
   const seconds = goInteger(idle) ?? -1;
-  if (seconds < 0) warn(`--auth-token-ttl: expected a number of seconds, got "${idle}", which is ignored`);
+  if (seconds < 0) throw new UsageError(`--auth-token-ttl: expected a number of seconds, got "${idle}"`);
   return seconds > 0 ? { tokenIdleMs: seconds * 1_000 } : {};
 }

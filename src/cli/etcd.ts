@@ -37,6 +37,7 @@ async function serve(values: EtcdFlags): Promise<number> {
   const settings = settingsOf(values, report);
   const tls = tlsOf(values, isTls, report);
   const place = placeOf(values);
+  checkClusterState(values["initial-cluster-state"], place.directories ?? [place.directory]);
   const interrupt = listenForInterrupt();
   const server = await startEtcd({
     ...place,
@@ -82,6 +83,18 @@ function placeOf(values: EtcdFlags) {
     throw new RaftError("ERR_INVALID_OPTION", message);
   }
   return { directory, peers: stored ?? namesOf(name, peers) };
+}
+
+/** As in etcd, the state matters only without data. "existing" then asks to join the members of other processes. */
+function checkClusterState(state: string, directories: readonly string[]): void {
+  if (!/^(?:new|existing|)$/i.test(state)) {
+    throw new UsageError(`--initial-cluster-state: expected new or existing, got "${state}"`);
+  }
+  if (state.toLowerCase() !== "existing" || directories.some((one) => storedPeers(one, undefined))) return;
+  throw new UsageError(
+    `--initial-cluster-state is "${state}", but no cluster was found in ${directories.join(", ")}, and this process joins no ` +
+      "other: check the directory, or leave the flag out to begin an empty cluster",
+  );
 }
 
 /** The names of the members of a new cluster. @throws UsageError if a peer may not have one of them. */

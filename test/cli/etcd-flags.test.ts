@@ -56,7 +56,6 @@ test.each<[string, string, object]>([
   [INTERVAL, "-5s", { watchProgressNotifyMs: undefined }],
   [`experimental-${INTERVAL}`, "1ms", { watchProgressNotifyMs: 100, ...warned("raised") }],
   ["auth-token-ttl", "5", { tokenIdleMs: 5_000 }],
-  ["auth-token-ttl", "soon", warned("expected a number of seconds")],
   ["auth-token", "jwt,pub-key=a,priv-key=b,ttl=10s", { tokenLifetimeMs: 10_000, ...warned("not JWTs") }],
   ["auth-token", "jwt,pub-key=a", { tokenLifetimeMs: 0, ...warned("no token is valid") }],
   ["enable-grpc-gateway", "false", { "enable-grpc-gateway": false }],
@@ -64,7 +63,12 @@ test.each<[string, string, object]>([
   ["proxy", "off", {}],
   ["peer-cert-allowed-hostname", "peer", {}],
   ["enable-pprof", "false", {}],
-  ["auto-tls", "true", warned("give --cert-file and --key-file")],
+  ["enable-v2", "true", warned("only the v3 API")],
+  ["auto-tls", "false", {}],
+  ["initial-cluster", "a=http://127.0.0.1:2380,a=http://127.0.0.2:2380", {}],
+  ["force-new-cluster", "true", {}],
+  ["bcrypt-cost", "10", {}],
+  ["feature-gates", "InitialCorruptCheck=true,LeaseCheckpoint=false", {}],
 ])("%s=%s means the same as a flag, a variable and a key", (name, text, expected) => {
   for (const source of sourcesOf(name, text)) expect(source()).toMatchObject({ warnings: [], ...expected });
 });
@@ -76,6 +80,17 @@ test.each([
   [RETENTION, "-1", /expected a duration such as 10s, got "-1"/],
   [RETENTION, ".h", /expected a duration/],
   ["max-txn-ops", "-1", /expected a number from 0/],
+  ["initial-cluster", "a=http://127.0.0.1:1,a=http://127.0.0.1:2,b=http://127.0.0.1:3", /may name only this member/],
+  ["discovery", "http://127.0.0.1:1/token", /joins no other/],
+  ["discovery-srv", "etcd.example", /joins no other/],
+  ["discovery-endpoints", "http://127.0.0.1:1", /joins no other/],
+  ["auto-tls", "true", /give --cert-file and --key-file/],
+  ["bcrypt-cost", "11", /a cost of 10/],
+  ["experimental-enable-lease-checkpoint", "true", /no checkpoints of leases/],
+  ["feature-gates", "InitialCorruptCheck=true,LeaseCheckpoint=true", /no checkpoints of leases/],
+  ["auth-token", "jtw,ttl=1s", /expected simple or jwt, got "jtw"/],
+  ["auth-token", "jwt,priv-key=a,ttl=10", /expected a duration such as 10s, got "10"/],
+  ["auth-token-ttl", "soon", /expected a number of seconds, got "soon"/],
 ])("%s=%s is refused as a flag, a variable and a key", (name, text, message) => {
   for (const source of sourcesOf(name, text)) expect(source).toThrow(message);
 });
@@ -95,6 +110,24 @@ test("the command line has Go's syntax, and its last value counts", () => {
   expect(values).toMatchObject({ "unsafe-no-fsync": false, "quota-backend-bytes": "-1", ...warned("--vv") });
   expect(values).not.toHaveProperty("cert-file");
   expect(() => read(["--data-dir", "--repair"])).toThrow("--data-dir");
+});
+
+test.each([
+  ["--initial-cluster=a=http://127.0.0.1:2380", "--name=a", "--name=b"],
+  ["--name=b", "--initial-cluster=default=http://localhost:2380", "--initial-cluster=default=http://127.0.0.1:1"],
+  ["--force-new-cluster", "--peers=1", "--peers=3"],
+  ["--force-new-cluster", "--directories=a", "--directories=a,b,c"],
+  ["--auto-tls", "--cert-file=server.pem", "--cert-file="],
+])("%s is accepted with %s, and refused with %s", (flag, harmless, other) => {
+  expect(read([flag, harmless]).warnings).toEqual([]);
+  expect(() => read([flag, other])).toThrow("which is not supported");
+});
+
+test.each([
+  ["peers", "3"],
+  ["directories", "a,b,c"],
+])("%s=%s is refused as a variable and a key, where it would be ignored", (name, text) => {
+  for (const source of sourcesOf(name, text).slice(1)) expect(source).toThrow("give it as a flag on the command line");
 });
 
 test("an empty type of token turns tokens off", () => {

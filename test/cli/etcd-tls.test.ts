@@ -111,12 +111,10 @@ describe.skipIf(!hasOpenssl)("the TLS flags of flotilla etcd", () => {
   });
   afterAll(() => rmSync(directory, { recursive: true }));
 
-  it.each<[string, () => TlsFlags, string, number?]>([
+  it.each<[string, () => TlsFlags, string]>([
     ["no CA", () => ({}), "nobody ann bob cy stranger"],
     ["a CA", trusted, "ann bob cy"],
     ["an intermediate CA", () => ({ "trusted-ca-file": path("mid.pem") }), "cy"],
-    ["client-cert-auth alone", () => ({ "client-cert-auth": true }), "", 1],
-    ["a CRL alone", () => ({ "client-crl-file": write(crl("80")) }), "nobody ann bob cy stranger", 1],
     ["an empty list", () => ({ ...trusted(), "client-crl-file": write(crl()) }), "ann bob cy"],
     ["a revoked client", () => ({ ...trusted(), "client-crl-file": write(crl("09", "80")) }), "bob cy"],
     ["a revoked intermediate", () => ({ ...trusted(), "client-crl-file": write(crl("02")) }), "ann bob"],
@@ -134,10 +132,10 @@ describe.skipIf(!hasOpenssl)("the TLS flags of flotilla etcd", () => {
     ],
     ["an address", () => ({ ...trusted(), "client-cert-allowed-hostname": "127.0.0.6,ann,.example.org" }), "bob"],
     ["common names", () => ({ ...trusted(), "client-cert-allowed-cn": "cy,Ann,stranger" }), "cy"],
-  ])("admits the right clients with %s", async (_, flags, expected, warnings = 0) => {
+  ])("admits the right clients with %s", async (_, flags, expected) => {
     const server = await serve(flags());
     expect(await server.admitted()).toBe(expected);
-    expect(server.warnings).toHaveLength(warnings);
+    expect(server.warnings).toEqual([]);
   });
 
   it.each([
@@ -227,6 +225,17 @@ describe.skipIf(!hasOpenssl)("the TLS flags of flotilla etcd", () => {
       const start = () => tlsOf({ ...keyPair(), ...trusted(), [flag]: file }, true, () => {});
       expect(start).toThrow(`--${flag} ${file} cannot be used`);
     }
+  });
+
+  it.each<TlsFlags>([
+    { "client-cert-auth": true },
+    { "client-crl-file": "revoked.crl" },
+    { "client-cert-allowed-cn": "ann" },
+    { "client-cert-allowed-hostname": "ann" },
+  ])("refuses %j where no certificate would be checked against a CA", (flags) => {
+    const [name] = Object.keys(flags);
+    expect(() => tlsOf({ ...keyPair(), ...flags }, true, () => {})).toThrow(`--${name} needs --trusted-ca-file`);
+    expect(() => tlsOf(flags, false, () => {})).toThrow(`--${name} has no effect on a URL that begins with http`);
   });
 
   it.each<[TlsFlags, string]>([

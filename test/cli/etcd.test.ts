@@ -34,7 +34,9 @@ function end(child: ChildProcess): Promise<unknown> {
 test("flotilla etcd serves what was put before its last shutdown", async () => {
   const args = ["--listen-client-urls", "http://127.0.0.1:0", "--data-dir", temporaryFolder(), "--name=m0"];
   for (const values of [[], ["1"]]) {
-    const child = start([...args, "--initial-cluster", "m0=http://127.0.0.1:2380", "--max-txn-ops", "1"]);
+    const child = start([...args, "--initial-cluster", "m0=http://127.0.0.1:2380", "--max-txn-ops", "1"], {
+      ETCD_INITIAL_CLUSTER_STATE: values.length === 0 ? "new" : "existing",
+    });
     const host = /http:\/\/127\.0\.0\.1:\d+/.exec(await firstLine(child))?.[0] ?? "";
     const client = new EtcdClient(host);
     expect(await client.get("a")).toEqual(values);
@@ -91,6 +93,8 @@ test("flotilla etcd takes the flags that kubeadm passes, and serves its probes",
 test.each([
   [["--auto-ssl"], /Unknown option '--auto-ssl'/],
   [["--proxy=readonly"], /--proxy is "readonly", which is not supported/],
+  [["--initial-cluster-state=existing", "--data-dir=missing"], /no cluster was found in missing/],
+  [["--trusted-ca-file=ca.pem"], /--trusted-ca-file has no effect on a URL that begins with http/],
   [["--verify=some"], /expected full, ends or false, got "some"/],
   [["--listen-metrics-urls=2381"], /--listen-metrics-urls: expected a URL/],
   [["--config-file=missing.yml"], /--config-file: cannot use "missing.yml"/],

@@ -94,7 +94,13 @@ const CERTIFICATES: readonly Row[] = [
     observe: admitted,
     expected: ["alice", "bob"],
   },
-  { name: "--client-cert-auth without a CA", flags: `${TLS} --client-cert-auth`, observe: admitted, expected: [] },
+  {
+    name: "--client-cert-auth without a CA",
+    flags: `${TLS} --client-cert-auth`,
+    observe: admitted,
+    expected: [],
+    flotilla: NO_START,
+  },
   {
     name: "ETCD_CLIENT_CERT_ALLOWED_HOSTNAME",
     flags: `${TRUSTING} --client-cert-auth`,
@@ -201,12 +207,21 @@ const SOURCES: readonly Row[] = [
     expected: { put: "ok", isNamed: true },
   },
   {
-    name: "a file overrides flags and variables",
+    name: "limits beside a file",
     flags: "--max-txn-ops=2",
     variables: { ETCD_QUOTA_BACKEND_BYTES: "1" },
     file: ["max-txn-ops: 1", "no-such-setting: 1"],
     observe: async (server) => [await put(server), await transactions(server)],
     expected: ["ok", ["ok", "ok", TOO_MANY]],
+    flotilla: NO_START,
+  },
+  {
+    name: "a file overrides harmless flags and variables",
+    flags: "--name=other",
+    variables: { ETCD_SNAPSHOT_COUNT: "5" },
+    file: ["max-txn-ops: 1", "no-such-setting: 1"],
+    observe: transactions,
+    expected: ["ok", "ok", TOO_MANY],
   },
   {
     name: "a flag and its variable",
