@@ -32,7 +32,6 @@ export function originCheck(options: OriginOptions): (request: Pick<Exchange, "m
   const isKnown = hostWhitelist.length > 0 ? listedHosts(hostWhitelist) : ownHosts(advertise);
   // With TLS, the certificate does not match a rebound name.
   const checksHost = !isTls && (hostWhitelist.length > 0 || hosts.every(isLoopback));
-  const checksOrigin = cors !== undefined || hosts.some(isLoopback);
   const origins = new Set(cors?.map(originOf));
   return ({ method, headers: requestHeaders }) => {
     const authority = String(requestHeaders["host"] ?? "").toLowerCase();
@@ -42,7 +41,7 @@ export function originCheck(options: OriginOptions): (request: Pick<Exchange, "m
     const listed = ["*", origin].find((one) => one !== undefined && origins.has(one));
     const headers = listed === undefined ? {} : corsHeaders(listed);
     if (method === "OPTIONS") return { headers, answer: { status: 200, headers: {}, text: "" } };
-    if (!checksOrigin || origin === undefined || listed !== undefined) return { headers };
+    if (origin === undefined || listed !== undefined) return { headers };
     // A proxy may serve a page and the gateway under one name.
     const isOwn = origin.replace(/^https?:\/\//, "") === authority && (isTls || isKnown(host));
     return isOwn ? { headers } : { headers, answer: wrongOrigin(origin) };

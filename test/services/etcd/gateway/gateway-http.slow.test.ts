@@ -178,8 +178,10 @@ it.each<[Partial<OriginOptions>, host: string, origin: string | undefined, statu
   [{ cors: ["https://Page.example:443/"] }, "localhost", "https://page.example", undefined],
   [{ isTls: true }, "etcd.example", undefined, undefined],
   [{ isTls: true }, "etcd.example", "https://page.example", 403],
-  [{ hosts: ["0.0.0.0"] }, "etcd.example", "https://page.example", undefined],
-  [{ hosts: ["0.0.0.0"], cors: [] }, "etcd.example", "https://page.example", 403],
+  [{ hosts: ["0.0.0.0"] }, "etcd.example", undefined, undefined],
+  [{ hosts: ["0.0.0.0"] }, "etcd.example", "https://page.example", 403],
+  [{ hosts: ["0.0.0.0"] }, "page.example", "http://page.example", 403],
+  [{ hosts: ["0.0.0.0"], cors: ["https://page.example"] }, "etcd.example", "https://page.example", undefined],
   [{ hosts: ["127.0.0.1", "192.0.2.1"] }, "etcd.example", undefined, undefined],
   [{ hosts: ["127.0.0.1", "192.0.2.1"] }, "page.example", "http://page.example", 403],
 ])("with %j, Host %s and Origin %s, the refusal is %s", (options, host, origin, status) => {
