@@ -88,7 +88,7 @@ export type RaftErrorCode =
   | "ERR_BUNDLED"
   /** Only a warning: the etcd server has refused a TLS connection. The message says why. */
   | "ERR_TLS_REFUSED"
-  /** A warning about a snapshot in etcd's format: etcd would restore it without auth, or it lacks leases. */
+  /** A warning about a snapshot in etcd's format: etcd cannot verify a password in it, or it lacks leases. */
   | "ERR_ETCD_SNAPSHOT"
   /** A history of calls is invalid; the message says where. */
   | "ERR_INVALID_HISTORY";

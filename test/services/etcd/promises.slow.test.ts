@@ -1,4 +1,5 @@
 import { execFile } from "node:child_process";
+import { scryptSync } from "node:crypto";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer, Socket } from "node:net";
@@ -74,18 +75,33 @@ describe("a snapshot", () => {
     expect(await restore(snapshot)).toMatch(/authentication is off.*lacks the lease/s);
   });
 
-  test("keeps authentication on, and warns that etcd would not", async () => {
-    const { call, save, warnings } = await start();
-    await call("auth/user/add", { name: "root", password: "secret" });
+  test("is refused while root has a scrypt hash, and keeps authentication on once that is replaced", async () => {
+    const { etcd, post, call, save, warnings } = await start();
+    const salt = Buffer.alloc(16, 1);
+    const hashedPassword = Buffer.concat([salt, scryptSync("secret", salt, 32)]).toString("hex");
+    for (const name of ["root", "ann"]) {
+      await etcd.supervisor.propose(["UserAdd", encode("AuthUserAddRequest", { name, hashedPassword }), null]);
+    }
     await call("auth/user/grant", { user: "root", role: "root" });
+    expect(await restore(await save())).toContain("authentication is off");
     await call("auth/enable");
     const login = { name: "root", password: "secret" };
-    const snapshot = await save({ authorization: (await call("auth/authenticate", login)).token });
-    expect(warnings.join()).toContain("etcd would restore this snapshot with authentication off");
-    expect(await restore(snapshot)).toContain("authentication is on");
+    const asRoot = async () => ({ authorization: (await call("auth/authenticate", login)).token });
+    expect(await (await post("maintenance/snapshot", {}, await asRoot())).text()).toContain("etcdctl user passwd root");
+    await call("auth/user/changepw", login, await asRoot());
+    warnings.length = 0;
+    const snapshot = await save(await asRoot());
+    expect(warnings.join()).toContain("etcdctl user passwd ann");
     const restored = await start({ snapshot });
     expect(await restored.call("kv/range", { key: "YQ==" })).toHaveProperty("error");
-    expect(await restored.call("auth/authenticate", login)).toHaveProperty("token");
+    for (const name of ["root", "ann"]) {
+      expect(await restored.call("auth/authenticate", { ...login, name })).toHaveProperty("token");
+    }
+  });
+
+  test("of an earlier version has authentication on by its mark", async () => {
+    const auth = [[Buffer.from(AUTH_WAS_ENABLED), Buffer.of(1)] as const];
+    expect(await restore(await boltFile({ auth, key: [], meta: [] }))).toContain("authentication is on");
   });
 
   test("of a real etcd has authentication off, although it has kept flotilla's mark", async () => {

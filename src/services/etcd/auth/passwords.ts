@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { refusal } from "../errors.ts";
-import { checkCost } from "./bcrypt.ts";
+import { checkCost, checkLength } from "./bcrypt.ts";
 import { FairQueue } from "./fair-queue.ts";
 import type { HashJob } from "./hashing-task.ts";
 import { HashingThread } from "./hashing-thread.ts";
@@ -31,12 +31,13 @@ export class Passwords {
   #isBusy = false;
   #isClosed = false;
 
-  /** Returns the hash to store for a password. */
+  /** Returns the hash to store for a password. @throws EtcdError if it is too long. */
   async hash(password: string, signal: AbortSignal): Promise<string> {
+    checkLength(password);
     return (await this.#enqueue(NEW_PASSWORDS, { password }, signal)) as string;
   }
 
-  /** Whether a user's password matches what is stored: a result of {@link hash}, or a bcrypt hash. */
+  /** Whether a user's password matches what is stored: a bcrypt hash, or a scrypt hash of an earlier version. */
   async verify(user: string, password: string, stored: string, signal: AbortSignal): Promise<boolean> {
     checkCost(stored);
     return (await this.#enqueue(user, { password, stored }, signal)) === true;

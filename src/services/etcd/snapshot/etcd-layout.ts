@@ -22,8 +22,9 @@ export const SCHEDULED_COMPACTION = "scheduledCompactRev";
 export const FINISHED_COMPACTION = "finishedCompactRev";
 
 /**
- * flotilla's own key in the bucket `auth`, which etcd ignores: auth was enabled, although `authEnabled` is 0. etcd keeps
- * the key, and may be run without auth since. So it counts only while the bucket `members` is empty, as flotilla writes it.
+ * A key that earlier versions of flotilla have put into the bucket `auth`: auth was enabled, although `authEnabled` is 0.
+ * etcd ignores and keeps the key, and may be run without auth since. So it counts only while the bucket `members` is empty,
+ * as flotilla writes it.
  */
 export const AUTH_WAS_ENABLED = "flotillaAuthWasEnabled";
 

@@ -4,7 +4,7 @@ import { compareBytes } from "../../../base/bytes.ts";
 import { RaftError } from "../../../base/errors.ts";
 import { authorize } from "../auth/authorize.ts";
 import type { Tokens } from "../auth/tokens.ts";
-import { errorOf } from "../errors.ts";
+import { EtcdError, errorOf } from "../errors.ts";
 import type { Member } from "../member/member.ts";
 import type { Message } from "../proto/messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
@@ -13,7 +13,7 @@ import { ROOT } from "../store/access.ts";
 import type { Method } from "../transport/call.ts";
 import type { Entry } from "./bolt-format.ts";
 import { BoltWriter } from "./bolt-writer.ts";
-import { AUTH_WAS_ENABLED, FINISHED_COMPACTION, revisionKey, SCHEDULED_COMPACTION } from "./etcd-layout.ts";
+import { FINISHED_COMPACTION, revisionKey, SCHEDULED_COMPACTION } from "./etcd-layout.ts";
 import { withTemporaryFile } from "./temporary-file.ts";
 
 /* Snapshots in etcd's own storage format, from which `etcdutl snapshot restore` can create an etcd cluster. */
@@ -27,9 +27,6 @@ const BLOB_BYTES = 64 << 10;
 const MAX_SNAPSHOTS = 2;
 /** The prefix of a bcrypt hash, the only kind that etcd can verify. */
 const BCRYPT = /^\$2[a-z]?\$/;
-const OPEN_IN_ETCD =
-  "etcd would restore this snapshot with authentication off, since it cannot verify a password that was set in " +
-  "flotilla. There, run `etcdctl user passwd root` and `etcdctl auth enable`. flotilla restores it with authentication on";
 
 /** The Snapshot method: sends the database, followed by its SHA-256. */
 export function snapshotMethod(member: Member, tokens: Tokens): Method {
@@ -72,6 +69,7 @@ export function snapshotMethod(member: Member, tokens: Tokens): Method {
 /** Writes a member's entire state. @returns the size. */
 async function write(member: Member, database: BoltWriter, signal: AbortSignal): Promise<number> {
   const { current: revision, compacted, touch, release, ...state } = await member.holdState(signal);
+  checkPasswords(member, state);
 
   async function* versions(): AsyncGenerator<Entry> {
     let last = 0;
@@ -92,19 +90,13 @@ async function write(member: Member, database: BoltWriter, signal: AbortSignal):
     }
   }
 
-  // If etcd cannot verify root's password, root would be locked out after a restore.
-  const { password = "" } = state.users.find(({ name }) => name === ROOT) ?? {};
-  const isOnlyForFlotilla = state.isAuthEnabled && password !== "" && !BCRYPT.test(password);
-  if (isOnlyForFlotilla) member.warn(new RaftError("ERR_ETCD_SNAPSHOT", OPEN_IN_ETCD));
   const leases = state.leases.map((lease): Entry => [number(lease.ID), encode("StoredLease", lease)]);
   const roles = state.roles.map((role): Entry => [Buffer.from(role.name), encode("StoredRole", role)]);
   const users = state.users.map((user): Entry => [Buffer.from(user.name), encode("StoredUser", user)]);
-  const marks: Entry[] = isOnlyForFlotilla ? [[Buffer.from(AUTH_WAS_ENABLED), Buffer.of(1)]] : [];
   await database.bucket("alarm", []);
   await database.bucket("auth", [
-    [Buffer.from("authEnabled"), Buffer.of(state.isAuthEnabled && !isOnlyForFlotilla ? 1 : 0)],
+    [Buffer.from("authEnabled"), Buffer.of(state.isAuthEnabled ? 1 : 0)],
     [Buffer.from("authRevision"), number(1n)],
-    ...marks,
   ]);
   await database.bucket("authRoles", byKey(roles));
   await database.bucket("authUsers", byKey(users));
@@ -122,6 +114,22 @@ async function write(member: Member, database: BoltWriter, signal: AbortSignal):
     ),
   ]);
   return database.end();
+}
+
+/**
+ * etcd cannot verify the scrypt hashes of earlier versions. Root can set the others' passwords again there.
+ * @throws EtcdError if root would be locked out.
+ */
+function checkPasswords(member: Member, state: Pick<Message<"UnversionedResponse">, "users" | "isAuthEnabled">): void {
+  const names = state.users.filter(({ password }) => password !== "" && !BCRYPT.test(password)).map(({ name }) => name);
+  const problem = (name: string) =>
+    `etcd cannot verify the password of ${name}, which an earlier version of flotilla has hashed. ` +
+    `Set it again with \`etcdctl user passwd ${name}\`, which may be the same password, and repeat the snapshot`;
+  if (state.isAuthEnabled && names.includes(ROOT)) throw new EtcdError("FAILED_PRECONDITION", problem(ROOT));
+  const [first] = names;
+  if (first === undefined) return;
+  const others = names.length > 1 ? `. ${names.length} users have such a password` : "";
+  member.warn(new RaftError("ERR_ETCD_SNAPSHOT", problem(first) + others));
 }
 
 function byKey(entries: Entry[]): Entry[] {

@@ -27,7 +27,7 @@ const MAX_CACHED = 200_000;
 
 /** The record of a user. */
 export interface User {
-  /** A scrypt or bcrypt hash; see `auth/hashing-task.ts`. "": no password matches. */
+  /** A bcrypt hash, or an earlier version's scrypt hash; see `auth/hashing-task.ts`. "": no password matches. */
   readonly password: string;
   /** Sorted. */
   readonly roles: readonly string[];

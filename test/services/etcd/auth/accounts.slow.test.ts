@@ -123,6 +123,17 @@ describe("hashing", () => {
     expect(Array.from({ length: 5 }, () => queue.take())).toEqual(["a2", "b1", "a5", "a4", undefined]);
   });
 
+  it("makes bcrypt hashes, and refuses a password that one would not cover", async () => {
+    const passwords = new Passwords();
+    onTestFinished(() => passwords.close());
+    const { signal } = new Client();
+    const longest = "é".repeat(36);
+    const stored = await passwords.hash(longest, signal);
+    expect(stored).toMatch(/^\$2b\$10\$/);
+    expect(await passwords.verify("ann", longest, stored, signal)).toBe(true);
+    await expect(passwords.hash(`${longest}a`, signal)).rejects.toThrow("the password has 73 bytes");
+  });
+
   it("bounds its queue, drops abandoned jobs, and ends at close", async () => {
     const passwords = new Passwords();
     onTestFinished(() => passwords.close());

@@ -70,5 +70,10 @@ test.skipIf(!hasPrograms)(
     const next = await client.put("next").value("1");
     expect((await restored.put("next").value("1")).header.revision).toBe(next.header.revision);
     lease.release();
+    // etcd verifies a password that was set here.
+    await etcdctl(clients, "user", "add", "root:other");
+    await etcdctl(clients, "user", "grant-role", "root", "root");
+    await etcdctl(clients, "auth", "enable");
+    expect(await etcdctl(clients, "--user", "ann:secret", "user", "get", "ann")).toContain("reader");
   },
 );
