@@ -1,3 +1,4 @@
+import { randomUUID } from "node:crypto";
 import { formerOf } from "../../cluster/backup/make-cluster.ts";
 import type { FormerCluster } from "../../machine/command-clock.ts";
 import type { Kinds } from "../../machine/kind-rules.ts";
@@ -6,15 +7,15 @@ import type { BackupHeader } from "../../storage/backup/backup-format.ts";
 /*
  * A state machine's module and constructor may draw random numbers, which count as those of entry 0. Every replay must
  * draw the same numbers, or it begins with another state. In a directory, the id of the lineage's first cluster seeds
- * entry 0, and on hosts the seed is "". So copying only the log from a directory to hosts is not enough:
+ * entry 0. On hosts the seed is "" unless the guard records one, so copying only a directory's log is not enough:
  *
  * 1. In a directory, a constructor draws a salt, and `apply` derives ids from that salt.
  * 2. The cluster is moved to etcd before its first snapshot.
  * 3. A host constructs the machine with the seed "", gets another salt, and replays the log with other ids.
  *
  * Neither default can change, since stored logs depend on both. Instead a move records the directory's seed in the
- * guard's `past`, as an element that covers entry 0 alone. A backup of hosts records the hosts' seed in its `former` in
- * the same way.
+ * guard's `past`, as an element that covers entry 0 alone, and a new prefix records a random one. A backup of hosts
+ * records the hosts' seed in its `former` in the same way.
  *
  * Invariant: the seed of entry 0 stays the same across moves, backups and restores. Backups of earlier versions are the
  * exception; see `mayBeOnlyOfHosts`.
@@ -28,6 +29,11 @@ const MIN_SNAPSHOT_TERM = 4;
 /** The id that seeds the constructor on hosts. */
 export function constructorSeedOf(past: Lineage = []): string {
   return past.find(isOfConstructor)?.cluster ?? "";
+}
+
+/** The `past` of a new prefix, which gives it a seed of its own. The seed must not look like the id of a restored cluster. */
+export function newPast(): Lineage {
+  return [{ cluster: randomUUID(), lastIndex: 0 }];
 }
 
 /** The lineage of a directory's backup as a guard's `past`. */
@@ -54,7 +60,9 @@ export function formerOfHosts(
   past: Lineage | undefined,
   kinds: Kinds | undefined,
 ): Lineage | undefined {
-  if (constructorSeedOf(past) !== "") return past?.filter((element) => !isOfConstructor(element));
+  const clusters = past?.filter((element) => !isOfConstructor(element));
+  // A directory takes that seed by default.
+  if (constructorSeedOf(past) === clusters?.[0]?.cluster) return clusters;
   if (!mayDraw(kinds) || past?.some(isOfConstructor)) return past;
   // Migrations at a start have negative indexes, and keep the seed of the first cluster; see `migrationEntry`.
   const migrations = { cluster: past?.[0]?.cluster ?? cluster, lastIndex: -1 };

@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import { sleep } from "../../base/clock.ts";
 import { RaftError } from "../../base/errors.ts";
 import { overlap } from "../../machine/kind-rules.ts";
+import { newPast } from "./constructor-seed.ts";
 import { is } from "./etcd.ts";
 import {
   asText,
@@ -106,7 +107,7 @@ export function lost(): RaftError {
 }
 
 async function create({ requests, layout, host, code, kinds }: JoinOptions): Promise<void> {
-  const guard = { cluster: randomUUID(), code, kinds, former: [], isClosing: false, by: host };
+  const guard = { cluster: randomUUID(), past: newPast(), code, kinds, former: [], isClosing: false, by: host };
   const { succeeded, responses } = await requests.call("Txn", {
     compare: [{ target: "CREATE", result: "EQUAL", ...layout.everything, create_revision: 0 }],
     success: [{ request_put: { key: layout.guard, value: encodeJson(guard) } }],

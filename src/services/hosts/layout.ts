@@ -178,7 +178,7 @@ export interface Guard {
   readonly format: number;
   /** The id of the replicated state machine, chosen at random when the log was created. */
   readonly cluster: string;
-  /** The clusters that it was moved from; see `seedCommands` and constructor-seed.ts. */
+  /** The clusters that it was moved from, and the seed of its constructor; see `seedCommands` and constructor-seed.ts. */
   readonly past?: readonly FormerCluster[];
   /** Null after a move from a directory, until the first host sets it. */
   readonly code: Code | null;

@@ -57,3 +57,10 @@ it("keeps the random numbers of hosts in a restored backup, and in its move", as
   await moveToEtcd(join(folder, "restored"), at("b/"));
   await play(await onHost("b/"), numbers);
 });
+
+it("gives each new prefix random numbers of its own, and keeps them at the next start", async () => {
+  const numbers = await play(await onHost("a/"));
+  const others = await play(await onHost("b/"));
+  expect(numbers.filter((number) => others.includes(number))).toEqual([]);
+  await play(await onHost("a/"), numbers);
+});

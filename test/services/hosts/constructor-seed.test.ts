@@ -1,6 +1,6 @@
 import { afterEach, expect, it } from "vitest";
 import { commandWord, type FormerCluster, runAt, seedCommands } from "../../../src/machine/command-clock.ts";
-import { constructorSeedOf, formerOfHosts, pastOf } from "../../../src/services/hosts/constructor-seed.ts";
+import { constructorSeedOf, formerOfHosts, newPast, pastOf } from "../../../src/services/hosts/constructor-seed.ts";
 import { type BackupHeader, INITIAL_STATE } from "../../../src/storage/backup/backup-format.ts";
 
 const MOVED = [{ cluster: "directory", lastIndex: 5 }];
@@ -23,7 +23,9 @@ function draw(index: number, cluster: string, former?: readonly FormerCluster[])
 }
 
 it.each([
-  ["that hosts have created", undefined],
+  ["that hosts of an earlier version have created", undefined],
+  ["that hosts have created", newPast()],
+  ["that was restored from a backup of hosts, and moved", [...newPast(), ...MOVED]],
   ["that an earlier version has moved", MOVED],
   ["that this version has moved", pastOf(HEADER)],
 ])("a backup of a prefix %s keeps the seeds of the constructor, migrations and commands", (_, past) => {
@@ -49,6 +51,12 @@ it.each([
 ])("a move of a restored snapshot %s", (_, term, lastIndex, seed) => {
   const state = { ...INITIAL_STATE, index: 5, term };
   expect(constructorSeedOf(pastOf({ ...HEADER, state, former: [HOSTS], lastIndex }))).toBe(seed);
+});
+
+it("a new prefix keeps its seed if its backup is restored and moved before it has run", () => {
+  const past = newPast();
+  const former = [...(formerOfHosts("hosts", past, ["own"]) ?? []), HOSTS];
+  expect(constructorSeedOf(pastOf({ ...HEADER, state: INITIAL_STATE, former }))).toBe(constructorSeedOf(past));
 });
 
 it("leaves the lineage of a built-in state machine as it is", () => {
