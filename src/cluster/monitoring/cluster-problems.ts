@@ -24,8 +24,12 @@ export function* clusterProblems(cluster: ClusterCondition, overdueMs: number): 
   yield* replayProblems(cluster);
   for (const [id, cause] of cluster.failedSnapshots) {
     const message = `The latest snapshot of the ${cluster.isHost ? "host" : "peer"} ${id} has failed`;
-    const advice = "Fix the state machine's snapshot(). Until one succeeds, the log grows, and so does each replay.";
-    yield warning("snapshot-failed", message, withCause(advice, cause));
+    // The cause is a text, since it may come from another process.
+    const isRefused = cluster.isHost && cause.includes("--max-request-bytes");
+    const why = isRefused ? ", since etcd's --max-request-bytes is too low" : "";
+    const fix = isRefused ? "Raise it on every member of etcd" : "Fix the state machine's snapshot()";
+    const advice = `${fix}. Until one succeeds, the log grows, and so does each replay.`;
+    yield warning("snapshot-failed", message + why, withCause(advice, cause));
   }
   yield* replacementProblems(cluster);
   yield* placementProblems(cluster);

@@ -6,7 +6,7 @@ import type { Sizes } from "./log-sizes.ts";
 const OTHERS_WAIT_MS = 5_000;
 /** The pause after an attempt, for its manifest to arrive or the lock holder to make progress, in milliseconds. */
 const COOLDOWN_MS = 200;
-/** The backoff after the state machine has failed to take a snapshot. */
+/** The backoff after a snapshot has failed. */
 const RETRY_MS = [1_000, 60_000] as const;
 
 export interface SnapshotScheduleOptions {
@@ -44,7 +44,7 @@ export class SnapshotSchedule {
     else if (sizes.log >= dueBytes) this.writeAfter(isMine ? 0 : OTHERS_WAIT_MS);
   }
 
-  /** The state machine has failed to take a snapshot, which delays the next attempt. */
+  /** A snapshot has failed, which delays the next attempt. */
   backOff(): void {
     this.#retryAt = this.#options.clock.now() + backoff(RETRY_MS, this.#failures);
     this.#failures++;

@@ -1,12 +1,13 @@
 import { equalBytes } from "../../base/bytes.ts";
 import { type Clock, sleep } from "../../base/clock.ts";
 import { deferred, type Outcome } from "../../base/deferred.ts";
-import { invariant } from "../../base/errors.ts";
+import { invariant, RaftError } from "../../base/errors.ts";
+import { isTooLarge } from "../../cluster/client/call-errors.ts";
 import type { Replica } from "../../cluster/replica/replica.ts";
 import { Snapshotter } from "../../cluster/replica/snapshotter.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 import type { Fields } from "../etcd/proto/messages.ts";
-import { is, isRefusal } from "./etcd.ts";
+import { is, isRefusal, refusalOf } from "./etcd.ts";
 import { KEEP_ALIVE_MS } from "./host-lease.ts";
 import { decodeJson, encodeJson, type Guard, type Manifest } from "./layout.ts";
 import { compact, compactionRefused, sweep } from "./reclaim.ts";
@@ -37,6 +38,14 @@ export interface SnapshotWriterOptions extends PrefixClient {
   /** A chunk was written. */
   readonly onProgress: () => void;
   readonly warn: (message: string) => void;
+}
+
+/** What the operator is told of an attempt that would fail again. Undefined for any other error. */
+export function snapshotFailureOf(error: unknown): RaftError | undefined {
+  if (error instanceof RaftError) return error.code === "ERR_MACHINE_THREW" ? error : undefined;
+  if (!isRefusal(error) || !isTooLarge(refusalOf(error))) return undefined;
+  const message = `etcd refuses a snapshot's chunks of up to ${CHUNK_BYTES} bytes: raise its --max-request-bytes to 1048576 or more`;
+  return new RaftError("ERR_STORAGE_FAILED", message, { cause: error });
 }
 
 /** The state at the start of a generation. */

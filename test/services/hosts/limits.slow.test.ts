@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { KvClient } from "../../../src/cluster/kv/client.ts";
 import { Host } from "../../../src/services/hosts/index.ts";
@@ -107,5 +108,22 @@ describe.skipIf(!hasEtcd)("a command that etcd finds too large", () => {
       const calls = await Promise.allSettled([counter.add(), counter.write("x".repeat(bytes)), counter.add()]);
       expect(calls).toMatchObject([{ value: before + 1 }, { reason: TOO_LARGE }, { value: before + 2 }]);
     }
+  }, 120_000);
+});
+
+describe.skipIf(!hasEtcd)("a snapshot that etcd finds too large", () => {
+  it("fails a purge, and is shown by health() while commands go on", async () => {
+    const servers = await startEtcd("--max-request-bytes=100000");
+    await using host = await Host.start({ etcd: { hosts: [...servers.hosts], prefix: "map/", compact: true } });
+    const kv = new KvClient(host);
+    for (const key of ["a", "b", "c"]) await kv.put(key, randomBytes(60_000));
+    const message = expect.stringContaining("--max-request-bytes");
+    const { signal } = new AbortController();
+    const state = await host.purgeStep({ step: "begin" }, signal);
+    if ("obstacle" in state) return expect.unreachable();
+    const step = () => host.purgeStep(state, signal).catch((error: unknown) => error);
+    await expect.poll(step, { timeout: 60_000 }).toMatchObject({ code: "ERR_STORAGE_FAILED", message });
+    expect((await host.health(PATIENT)).problems).toMatchObject([{ code: "snapshot-failed", message }]);
+    await kv.put("d", 1);
   }, 120_000);
 });
