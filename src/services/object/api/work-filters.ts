@@ -7,6 +7,7 @@ import { isWellFormed } from "../../../machine/well-formed.ts";
 import { errorGroupOf } from "../common/error-group.ts";
 import { CLASS_NAME, checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES } from "../common/limits.ts";
 import { classIn, SINGLETON } from "../common/object-names.ts";
+import { spellingsOf } from "../common/spellings.ts";
 import { checkQueue } from "../methods/plan-task.ts";
 import type { WaitingState, WorkFilter, WorkState } from "../store/work-protocol.ts";
 
@@ -23,6 +24,8 @@ export interface WorkConditions {
   readonly origin?: { readonly class: string; readonly id?: string | undefined } | undefined;
   /** A part of the last error's text, with its code and causes but without its stack. It is case-sensitive. */
   readonly error?: string | undefined;
+  /** Like `error`, but it ignores letter case and its own outer spaces. At most 1,000 characters. */
+  readonly errorInAnyCase?: string | undefined;
   /** The last error is this one, but for its numbers, ids and addresses. Give a whole `error`, or a `group` from a count. */
   readonly errorGroup?: string | undefined;
   /** The `asOf` of a count's details. It leaves out the work that was added since then, or has failed in a new way. */
@@ -52,7 +55,10 @@ const SHARED = {
   key: true,
   state: oneOf("waiting", "retrying", "scheduled", "running", "failed"),
   origin: true,
-  error: optionType('a part of an error\'s text, such as "503"', isErrorPart),
+  error: optionType('a part of an error\'s text, such as "503"', (part) => isErrorPart(part, MAX_ERROR_LENGTH)),
+  errorInAnyCase: optionType("a part of an error's text, of up to 1,000 characters", (part) =>
+    isErrorPart(part, MAX_SPELT_LENGTH),
+  ),
   errorGroup: text("the text of an error"),
   asOf: integerIn(0, Number.MAX_SAFE_INTEGER, "the `asOf` of a count's details"),
   from: true,
@@ -69,13 +75,15 @@ export const copyFilter = (kind: WorkKind, filter: WorkConditions) => NAMES[kind
 const ORIGIN = strictOptions<NonNullable<WorkConditions["origin"]>>("filter.origin.", { class: true, id: true });
 /** No stored error is longer. */
 const MAX_ERROR_LENGTH = 32_768;
+/** Each step of a bulk action carries the spellings, which are many times as long. */
+const MAX_SPELT_LENGTH = 1_000;
 
 /** @throws RaftError `ERR_INVALID_OPTION`, `ERR_LIMIT_EXCEEDED` */
 export function parseFilter(kind: WorkKind, filter: TaskFilter & TimerFilter): WorkFilter {
   if (!isObject(filter) || Array.isArray(filter))
     throw invalidOption("filter", 'an object such as { state: "failed" }', filter);
   NAMES[kind].check(filter);
-  const { queue, class: className, key, state, origin, error, method, errorGroup, asOf } = filter;
+  const { queue, class: className, key, state, origin, error, errorInAnyCase, method, errorGroup, asOf } = filter;
   const [from, to] = (["from", "to"] as const).map((name) =>
     filter[name] === undefined ? undefined : parseTime(`filter.${name}`, filter[name]),
   );
@@ -89,6 +97,7 @@ export function parseFilter(kind: WorkKind, filter: TaskFilter & TimerFilter): W
     ...(state !== undefined && { state }),
     ...(origin !== undefined && { origin: parseOrigin(origin) }),
     ...(error !== undefined && { error }),
+    ...(errorInAnyCase !== undefined && { errorSpellings: spellingsOf(errorInAnyCase.trim()) }),
     ...(from !== undefined && { from }),
     ...(to !== undefined && { to }),
     ...(method !== undefined && { method }),
@@ -124,6 +133,6 @@ function checkClass(path: string, name: unknown): string {
   return checkName(path, name, MAX_NAME_BYTES);
 }
 
-function isErrorPart(part: unknown): boolean {
-  return typeof part === "string" && part.trim() !== "" && part.length <= MAX_ERROR_LENGTH && isWellFormed(part);
+function isErrorPart(part: unknown, maxLength: number): boolean {
+  return typeof part === "string" && part.trim() !== "" && part.length <= maxLength && isWellFormed(part);
 }

@@ -1,6 +1,7 @@
 import { withDetails } from "../../../base/thrown.ts";
 import { errorGroupOf } from "../common/error-group.ts";
 import { classIn, idIn, QUEUE_MARK, SINGLETON } from "../common/object-names.ts";
+import { includesSpelling } from "../common/spellings.ts";
 import type { KeyedTimer, Task, Timer } from "./protocol.ts";
 import type { WaitingState, WorkFilter, WorkOrigin, WorkState } from "./work-protocol.ts";
 
@@ -27,6 +28,7 @@ export function matches(filter: WorkFilter, [object, key, work]: KeyedTimer, sin
     (filter.to === undefined || failedAt < filter.to) &&
     (filter.origin === undefined || isFrom(filter.origin, originOf(object, work))) &&
     (filter.error === undefined || errorOf(object, work)?.includes(filter.error) === true) &&
+    (filter.errorSpellings === undefined || includesSpelling(errorOf(object, work) ?? "", filter.errorSpellings)) &&
     (filter.errorGroup === undefined || filter.errorGroup === groupOf(object, work))
   );
 }
