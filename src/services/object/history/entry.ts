@@ -6,6 +6,7 @@ import {
   type StoredChange,
   type StoredEntry,
   type StoredValue,
+  TAKE_BACK,
 } from "../store/history/format.ts";
 import type { Classes } from "../values/classes.ts";
 import { decodeCopy } from "../values/copy.ts";
@@ -27,6 +28,8 @@ export interface HistoryEntry {
   readonly by?: string;
   /** The outermost call. Besides the class's methods, `method` may be "patch", "delete", "erase" or "migrate". */
   readonly call: { readonly class: string; readonly id: string; readonly method: string };
+  /** Present if the call is a `patch` that has taken an entry back with `invertChanges`. */
+  readonly isTakeBack?: true;
   /** It has every field in a deletion and, unless `changedOnly` is set, in an object's first entry. An erasure has none. */
   readonly changes: readonly FieldChange[];
 }
@@ -53,7 +56,9 @@ export function decodeEntry(
   changedOnly = false,
 ): HistoryEntry {
   const [id, at, kind, body, baseline] = stored;
-  const [by, caller, method, own, version, obstacle]: EntryBody = JSON.parse(body);
+  const [by, caller, recorded, own, version, obstacle]: EntryBody = JSON.parse(body);
+  const isTakeBack = recorded === TAKE_BACK;
+  const method = isTakeBack ? "patch" : recorded;
   const call =
     caller === null ? { class: className, id, method } : { class: classIn(caller), id: idIn(caller), method };
   const reason = kind !== "changed" ? "existence" : method === "migrate" ? "migration" : obstacle;
@@ -66,7 +71,16 @@ export function decodeEntry(
   try {
     const changes =
       baseline === undefined || changedOnly ? own.map(decode) : withBaseline(own.map(decode), baseline, decode);
-    return { position, at: new Date(at), id, kind, ...(by !== null && { by }), call, changes };
+    return {
+      position,
+      at: new Date(at),
+      id,
+      kind,
+      ...(by !== null && { by }),
+      call,
+      ...(isTakeBack && { isTakeBack }),
+      changes,
+    };
   } catch (cause) {
     throw new DecodeError("entry", { class: className, id, position }, cause);
   }

@@ -2,7 +2,7 @@ import { LargeState } from "../../state/large-state.ts";
 import { WHOLE_KEY } from "../../state/lines.ts";
 import type { State } from "../../state/state.ts";
 import { changesBetween } from "../../store/history/changes.ts";
-import type { EntryKind } from "../../store/history/format.ts";
+import { type EntryKind, TAKE_BACK } from "../../store/history/format.ts";
 import { type Effect, ENTRY } from "../../store/protocol.ts";
 import { storedFormOf } from "../../store/stored-form.ts";
 import type { StoredObject } from "../../store/stored-object.ts";
@@ -41,6 +41,8 @@ export class CallRecord {
   readonly #watched = new Map<Recordable, Comparison>();
   /** The objects that the call erases, in order and with repetitions. */
   readonly erased: Recordable[] = [];
+  /** Whether the call is a patch that takes an entry back. */
+  isTakeBack = false;
 
   /** Must precede each change to an object whose class is recorded. None of its methods may be running. */
   watch(object: Recordable): void {
@@ -55,7 +57,7 @@ export class CallRecord {
   /** Ends the call. @returns the effects that add its entries. They must precede its events. */
   finish({ object: caller, method, by }: Origin): Effect[] {
     const entryOf = ({ name }: Recordable, kind: EntryKind, outcome: string): Effect => {
-      const call = JSON.stringify([by ?? null, caller === name ? null : caller, method]);
+      const call = JSON.stringify([by ?? null, caller === name ? null : caller, this.isTakeBack ? TAKE_BACK : method]);
       return [ENTRY, name, kind, `${call.slice(0, -1)},${outcome}]`];
     };
     const erased = new Set(this.erased);

@@ -10,6 +10,9 @@ export type EntryKind = "created" | "changed" | "deleted" | "erased";
 /** Stands for a value that is too large to be recorded. */
 export const OMITTED = "omitted";
 
+/** The `method` in the entry of a patch that takes another entry back. */
+export const TAKE_BACK = "take-back";
+
 /** A copy of values/copy.ts, in which reference 0 is the object itself. It is null where there was no value. */
 export type StoredValue = readonly Json[] | typeof OMITTED | null;
 
