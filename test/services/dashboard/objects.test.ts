@@ -101,8 +101,10 @@ test("the history has pages, takes an entry back, and outlives its object", asyn
   const page = await go(`object?${FIVE}`);
   expect(page.text).toMatch(/21 → 22.*2 → 3/s);
   expect((await page.click("Older entries")).text).toMatch(/1 → 2 .*created/s);
-  expect((await (await page.click("Take back…", 1)).submit("Take back")).status).toBe(409);
-  expect((await (await page.click("Take back…")).submit("Take back")).text).toContain("22 → 21");
+  expect((await page.click("Take back…", 1)).text).toContain("A later change has replaced its value of visits");
+  const [first, second] = [await page.click("Take back…"), await page.click("Take back…")];
+  expect((await first.submit("Take back")).text).toContain("22 → 21");
+  expect((await second.submit("Take back")).status).toBe(409);
   await app.Patient.delete("5");
   expect((await go(`object?${FIVE}`)).text).toMatch(/No object with this id.*deleted.*Grace/s);
 });

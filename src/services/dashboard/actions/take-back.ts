@@ -1,15 +1,15 @@
 import { html } from "hono/html";
-import { invertChanges, type PatchChange } from "../../../index.ts";
+import { type HistoryEntry, invertChanges, type PatchChange } from "../../../index.ts";
 import type { Context } from "../context.ts";
-import { objectIn, READ } from "../data/app.ts";
-import { canTakeBack, latestEntries } from "../data/history.ts";
+import { type Fields, objectIn, READ } from "../data/app.ts";
+import { canTakeBack, differingFrom, findTakeBack, latestEntries } from "../data/history.ts";
 import { HttpError } from "../http/errors.ts";
 import { required } from "../http/params.ts";
-import { card } from "../view/elements.ts";
+import { type Content, card } from "../view/elements.ts";
 import { showMigration } from "../view/migration.ts";
 import { plural } from "../view/text.ts";
-import { formatPath, showChanges } from "../view/value.ts";
-import type { Action } from "./action.ts";
+import { formatPath, showChanges, showTime } from "../view/value.ts";
+import type { Action, Preview } from "./action.ts";
 
 export const takeBack: Action = {
   name: "take-back",
@@ -19,18 +19,17 @@ export const takeBack: Action = {
     const changes = await inverseOfEntry(context);
     const { objects, id, title } = objectIn(context);
     const refusal = refusalOf(changes);
-    if (refusal !== undefined)
-      return {
-        title: `This change to ${title} cannot be taken back`,
-        content: html`<p>${refusal}</p>`,
-        confirm: undefined,
-      };
+    if (refusal !== undefined) return impossible(title, refusal);
+    const pending = await objects.pendingMigration(id, READ);
+    const fields = pending?.migrated ?? (await objects.fields(id, READ));
+    if (fields === undefined) return impossible(title, "The object no longer exists.");
+    const earlier = await findTakeBack(objects, id, positionIn(context), changes);
+    if (differingFrom(fields, changes, "before").length > 0) return outdated(title, fields, changes, earlier);
     const content = [
+      earlier &&
+        html`<p class="notice warning">${describeTakeBack(earlier)} A later change has set the same values again, and this would undo that one.</p>`,
       html`<p>This is refused if one of the values has changed or become shared since, or the object was migrated. It leaves the call's tasks, timers and other objects alone.</p>`,
-      showMigration(
-        await objects.pendingMigration(id, READ),
-        "Taking back stores the migration first, even if it is then refused.",
-      ),
+      showMigration(pending, "Taking back stores the migration first, even if it is then refused."),
       caveatsOf(changes).map((caveat) => html`<p>${caveat}</p>`),
       card("What will change", showChanges(changes, 1_000)),
     ];
@@ -50,6 +49,29 @@ export const takeBack: Action = {
     return {};
   },
 };
+
+function impossible(title: string, reason: Content): Preview {
+  return { title: `This change to ${title} cannot be taken back`, content: html`<p>${reason}</p>`, confirm: undefined };
+}
+
+/** Says why the object no longer has the values that the entry has left. */
+function outdated(title: string, fields: Fields, changes: readonly PatchChange[], earlier?: HistoryEntry): Preview {
+  if (earlier === undefined && differingFrom(fields, changes, "after").length > 0) {
+    const changed = fieldsIn(differingFrom(fields, changes, "before"));
+    return impossible(
+      title,
+      `A later change has replaced its value of ${changed}. Take that back first, or edit the fields.`,
+    );
+  }
+  const content = earlier
+    ? html`<p>${describeTakeBack(earlier)}</p>`
+    : html`<p>The object has its former values again, so there is nothing to change.</p>`;
+  return { title: `This change to ${title} was already taken back`, content, confirm: undefined };
+}
+
+function describeTakeBack({ by, at }: HistoryEntry): Content {
+  return html`It was already taken back ${by && `by ${by} `}at ${showTime(at)}.`;
+}
 
 function refusalOf(changes: readonly PatchChange[]): string | undefined {
   const reason = changes.find(({ takesBack }) => takesBack?.refusal)?.takesBack?.refusal;
@@ -85,9 +107,13 @@ function caveatsOf(changes: readonly PatchChange[]): string[] {
   );
 }
 
+function positionIn({ params }: Context): number {
+  return Number(required(params, "position"));
+}
+
 async function inverseOfEntry(context: Context): Promise<PatchChange[]> {
   const { objects, id } = objectIn(context);
-  const position = Number(required(context.params, "position"));
+  const position = positionIn(context);
   const [entry] = await latestEntries(objects, id, 1, position + 1);
   if (entry?.position !== position)
     throw new HttpError(404, `The object has no entry ${position}. It may have expired.`);

@@ -5,6 +5,9 @@ import { HttpError } from "../http/errors.ts";
 /** How many of the most frequent errors a tally keeps, and how many queues or methods with scheduled work. */
 const MAX_GROUPS = 12;
 const MAX_SCHEDULED = 50;
+/** How many of the most frequent messages a tally keeps, and how many of those fit into a link. */
+const MAX_MESSAGES = 30;
+const MAX_LINKED_MESSAGES = 10;
 
 /** The work that has been counted so far. It is complete if `next` is undefined. */
 export interface Counted {
@@ -17,6 +20,8 @@ export interface Counted {
   readonly errors: readonly (readonly [group: string, count: number])[];
   /** How many items have an error of another group. */
   readonly otherErrors: number;
+  /** The most frequent errors as they are written. A count is a lower bound, unless these add up to all errors. */
+  readonly messages: readonly (readonly [message: string, count: number])[];
   readonly scheduled: readonly ScheduledWork[];
   /** That of the first step. Undefined before it. */
   readonly asOf?: number | undefined;
@@ -36,6 +41,7 @@ export const NOTHING: Counted = {
   failed: 0,
   errors: [],
   otherErrors: 0,
+  messages: [],
   scheduled: [],
 };
 
@@ -53,10 +59,29 @@ export function withStep(counted: Counted, { waiting, running, failed, details, 
   };
 }
 
-export function withFrequentErrors(counted: Counted, groups: ReadonlyMap<string, number>): Counted {
-  const sorted = [...groups].sort(([, one], [, other]) => other - one);
+export function withFrequentErrors(
+  counted: Counted,
+  groups: ReadonlyMap<string, number>,
+  messages: ReadonlyMap<string, number>,
+): Counted {
+  const sorted = byFrequency(groups);
   const otherErrors = sorted.slice(MAX_GROUPS).reduce((sum, [, count]) => sum + count, counted.otherErrors);
-  return { ...counted, errors: sorted.slice(0, MAX_GROUPS), otherErrors };
+  return {
+    ...counted,
+    errors: sorted.slice(0, MAX_GROUPS),
+    otherErrors,
+    messages: byFrequency(messages).slice(0, MAX_MESSAGES),
+  };
+}
+
+function byFrequency(counts: ReadonlyMap<string, number>): [string, number][] {
+  return [...counts].sort(([, one], [, other]) => other - one);
+}
+
+/** How many items have an error that is not counted in `messages`. */
+export function otherMessages({ errors, otherErrors, messages }: Counted): number {
+  const sumOf = (counts: Counted["errors"]) => counts.reduce((sum, [, count]) => sum + count, 0);
+  return sumOf(errors) + otherErrors - sumOf(messages);
 }
 
 /** Keeps the first ones, so that their counts are complete. */
@@ -78,13 +103,14 @@ function merged(all: readonly ScheduledWork[]): ScheduledWork[] {
 
 /** A link carries the tally, so that any process can continue it. */
 export function encodeTally(tally: Tally): string {
-  return deflateRawSync(JSON.stringify(tally)).toString("base64url");
+  const linked = { ...tally, messages: tally.messages.slice(0, MAX_LINKED_MESSAGES) };
+  return deflateRawSync(JSON.stringify(linked)).toString("base64url");
 }
 
 export function decodeTally(text: string): Counted {
   try {
     const json = inflateRawSync(Buffer.from(text, "base64url"), { maxOutputLength: 1 << 16 });
-    const { errors, scheduled, asOf, next, ...counts }: Counted = JSON.parse(json.toString());
+    const { errors, messages, scheduled, asOf, next, ...counts }: Counted = JSON.parse(json.toString());
     return {
       waiting: Number(counts.waiting),
       retrying: Number(counts.retrying),
@@ -92,6 +118,7 @@ export function decodeTally(text: string): Counted {
       failed: Number(counts.failed),
       errors: errors.map(([group, count]) => [String(group), Number(count)]),
       otherErrors: Number(counts.otherErrors),
+      messages: messages.map(([message, count]) => [String(message), Number(count)]),
       scheduled: scheduled.map(({ filter, count, repeating, lastDue }) => ({
         filter:
           "queue" in filter ? { queue: `${filter.queue}` } : { class: `${filter.class}`, method: `${filter.method}` },

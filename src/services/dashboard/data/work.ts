@@ -49,7 +49,7 @@ export function selectionOf(item: WorkItem): Selection {
 
 /** @param asOf that of a tally, to select only what it has counted. */
 export function filterOf(
-  { class: name, id, state, from, to, ...rest }: Selection,
+  { class: name, id, state, error, from, to, ...rest }: Selection,
   asOf?: number,
 ): TaskFilter & TimerFilter {
   if (id !== undefined && name === undefined) throw new HttpError(400, 'The parameter "id" needs "class".');
@@ -57,6 +57,7 @@ export function filterOf(
     ...rest,
     ...(name && { origin: { class: name, ...(id && { id }) } }),
     ...(state && { state: state as WorkState }),
+    ...(error && { errorInAnyCase: error }),
     ...(from && { from: parseDate(from) }),
     ...(to && { to: parseDate(to) }),
     ...(asOf !== undefined && { asOf }),

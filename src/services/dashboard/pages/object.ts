@@ -111,7 +111,10 @@ function historyItem(context: Context, entry: HistoryEntry): Content {
   const { method, ...caller } = entry.call;
   const isOwn = caller.class === address.class && caller.id === address.id;
   const origin = !isOwn && ["of ", link(context, ["object", caller], `${caller.class} ${caller.id}`)];
-  const summary = html`<div>${badge(kind)} <b>${method}()</b> ${origin} ${by && html`<span>by ${by}</span>`} <small>${showTime(at)}</small></div>`;
+  const call = entry.isTakeBack
+    ? [badge("take-back"), " ", html`<b>An earlier change was taken back</b>`]
+    : [badge(kind), " ", html`<b>${method}()</b>`];
+  const summary = html`<div>${call} ${origin} ${by && html`<span>by ${by}</span>`} <small>${showTime(at)}</small></div>`;
   const action = canTakeBack(entry) && actionLink(context, ["take-back", { ...address, position }], "Take back…");
   return html`<article><header>${summary}${action}</header>${showChanges(changes, 200)}</article>\n`;
 }

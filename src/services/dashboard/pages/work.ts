@@ -66,9 +66,10 @@ function statesOf({ noun }: WorkKind, selection: Selection): [label: string, sta
   return Object.entries(STATES).filter(([, state]) => !isRare(state) || state === selection.state);
 }
 
-/** Drops the spaces around a name, unless a queue or class has them. */
+/** Drops the spaces around an error, and around a name unless a queue or class has them. */
 async function typedSelection({ app, params }: Context): Promise<Selection> {
-  const selection = { ...selectionIn(params) };
+  const { error = "", ...rest } = selectionIn(params);
+  const selection = { ...rest, ...(error.trim() !== "" && { error: error.trim() }) };
   for (const field of ["queue", "class"] as const) {
     const text = selection[field];
     if (text === undefined || text === text.trim()) continue;

@@ -2,7 +2,7 @@ import { html } from "hono/html";
 import type { ScheduledWork } from "../../../index.ts";
 import type { Context } from "../context.ts";
 import type { FoundWork } from "../data/scans.ts";
-import { encodeTally, type Tally } from "../data/tally.ts";
+import { encodeTally, otherMessages, type Tally } from "../data/tally.ts";
 import { type Selection, selectionOf, stateOf, type WorkItem, type WorkKind } from "../data/work.ts";
 import { queryOf } from "../http/params.ts";
 import { actionLink, badge, buttons, type Content, link, note, postForm, table } from "./elements.ts";
@@ -74,6 +74,29 @@ const CONDITIONS: Readonly<Record<string, string>> = { error: "error contains", 
 /** The conditions of a selection, with their labels. */
 export function conditionsOf(selection: Selection): [name: string, label: string, value: string][] {
   return Object.entries(selection).map(([name, value]) => [name, CONDITIONS[name] ?? name, value]);
+}
+
+/** A count cuts a message to this length, or to one less within a surrogate pair. */
+const MESSAGE_LENGTH = 200;
+
+/** The distinct errors of the counted work, each with a link to the items that have it. */
+export function messageList(context: Context, kind: WorkKind, selection: Selection, tally: Tally): Content {
+  const others = otherMessages(tally);
+  const isExact = tally.next === undefined && others === 0;
+  const rows = tally.messages.map(([error, count]) => {
+    const size = badge(`${formatCount(count)}${isExact ? "" : "+"}`, "failed");
+    const label = link(context, [kind.page, { ...selection, error }], html`<code>${error}</code>`);
+    return html`<article>${size} ${label}</article>\n`;
+  });
+  const mayBeCut = tally.messages.some(([error]) => error.length >= MESSAGE_LENGTH - 1);
+  return (
+    rows.length > 0 && [
+      rows,
+      others > 0 && note(`Not listed: the errors of ${plural(others, `more ${kind.noun}`)}.`),
+      mayBeCut && note(`Only the first ${MESSAGE_LENGTH} characters are compared, so the rest may differ.`),
+      rows.length > 1 && note("To act on only some of them, choose a message."),
+    ]
+  );
 }
 
 /** The scheduled work by queue or method, each with a link that runs it early. */
