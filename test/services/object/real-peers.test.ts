@@ -98,7 +98,7 @@ test("the failed tasks of a queue are retried together", async () => {
   });
   for (const to of ["a", "b"]) await app.enqueue("mail", to, { retry: { attempts: 1 } });
   let retried = 0;
-  await expect.poll(async () => (retried += await app.retryTasks({ queue: "mail" }))).toBe(2);
+  await expect.poll(async () => (retried += await app.retryTasks({ queue: "mail", state: "failed" }))).toBe(2);
   await expect.poll(() => sent).toEqual(new Set(["a", "b"]));
   await worker.stop();
 });

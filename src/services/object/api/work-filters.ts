@@ -9,6 +9,7 @@ import { CLASS_NAME, checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES } fr
 import { classIn, SINGLETON } from "../common/object-names.ts";
 import { spellingsOf } from "../common/spellings.ts";
 import { checkQueue } from "../methods/plan-task.ts";
+import type { TaskAction } from "../store/protocol.ts";
 import type { WaitingState, WorkFilter, WorkState } from "../store/work-protocol.ts";
 
 /**
@@ -18,7 +19,7 @@ import type { WaitingState, WorkFilter, WorkState } from "../store/work-protocol
 export interface WorkConditions {
   /** The key of the task or timer. */
   readonly key?: string | undefined;
-  /** "retrying" and "scheduled" are the two parts of "waiting". */
+  /** "retrying" and "scheduled" are the two parts of "waiting". A retry needs it, unless it names a key or a failure. */
   readonly state?: WorkState | WaitingState | undefined;
   /** The timer's object, or the one whose method has enqueued the task. Without `id`, any object of the class. */
   readonly origin?: { readonly class: string; readonly id?: string | undefined } | undefined;
@@ -73,6 +74,8 @@ const NAMES = {
 /** See `OptionNames.copy`. */
 export const copyFilter = (kind: WorkKind, filter: WorkConditions) => NAMES[kind].copy(filter);
 const ORIGIN = strictOptions<NonNullable<WorkConditions["origin"]>>("filter.origin.", { class: true, id: true });
+/** A retry needs one of these: it names a state, a key or a failure. */
+const RETRY_CONDITIONS = ["state", "key", "error", "errorGroup", "from", "to"] satisfies (keyof WorkFilter)[];
 /** No stored error is longer. */
 const MAX_ERROR_LENGTH = 32_768;
 /** Each step of a bulk action carries the spellings, which are many times as long. */
@@ -106,8 +109,11 @@ export function parseFilter(kind: WorkKind, filter: TaskFilter & TimerFilter): W
   };
 }
 
-/** Like {@link parseFilter}, but it also refuses a filter that is empty, or has a condition that is `undefined`. */
-export function parseBulkFilter(kind: WorkKind, filter: TaskFilter & TimerFilter): WorkFilter {
+/**
+ * Like {@link parseFilter}, but it also refuses a filter that is empty or has a condition that is `undefined`, and that of a
+ * retry if it would run scheduled work early without saying so.
+ */
+export function parseBulkFilter(action: TaskAction, kind: WorkKind, filter: TaskFilter & TimerFilter): WorkFilter {
   const parsed = parseFilter(kind, filter);
   for (const [path, part] of Object.entries({ filter, "filter.origin": filter.origin ?? {} })) {
     const [name] = Object.entries(part).find(([, value]) => value === undefined) ?? [];
@@ -115,6 +121,10 @@ export function parseBulkFilter(kind: WorkKind, filter: TaskFilter & TimerFilter
   }
   if (Object.keys(parsed).every((name) => name === "kind" || name === "asOf"))
     throw invalidOption("filter", 'at least one condition, such as { state: "failed" }', filter);
+  if (action === "retry" && !RETRY_CONDITIONS.some((name) => name in parsed)) {
+    const expected = `a state, such as "failed" or "retrying" ("scheduled" and "waiting" run ${kind}s before they are due)`;
+    throw invalidOption("filter", expected, filter);
+  }
   return parsed;
 }
 

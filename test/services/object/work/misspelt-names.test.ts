@@ -18,8 +18,8 @@ test("a repair warns of a misspelt queue or class, and of no other", async () =>
 
   for (const [repair, hint] of [
     [() => app.cancelTasks({ origin: { class: "patient", id: "5" } }), "'patient'; did you mean 'Patient'?"],
-    [() => app.retryTimers({ class: "Pateint" }), "'Pateint'; did you mean 'Patient'?"],
-    [() => app.retryTasks({ queue: "emial" }), "'emial' has no tasks; did you mean 'email'?"],
+    [() => app.retryTimers({ class: "Pateint", state: "failed" }), "'Pateint'; did you mean 'Patient'?"],
+    [() => app.retryTasks({ queue: "emial", state: "failed" }), "'emial' has no tasks; did you mean 'email'?"],
     [() => app.resumeQueue("Email"), "'Email' has no tasks; did you mean 'email'?"],
     [() => app.pauseQueue("emails"), "'emails' has no tasks; did you mean 'email'?"],
   ] as const) {

@@ -94,6 +94,8 @@ test("filters, bulk actions and pauses agree with a model", async () => {
       } else if (action === "toggle") {
         if (!paused.delete(queue)) paused.add(queue);
         await app[paused.has(queue) ? "pauseQueue" : "resumeQueue"](queue);
+      } else if (action === "retry" && (rest.state ?? rest.error ?? rest.from ?? rest.to) === undefined) {
+        await expect(app[`retry${kind}`](filter)).rejects.toMatchObject({ code: "ERR_INVALID_OPTION" });
       } else if (Object.keys(filter).length > 0) {
         expect(await app[`${action}${kind}`](filter)).toBe(matching.length);
         for (const item of matching) {
