@@ -115,7 +115,7 @@ for (const [method, downMs, runs] of [
   );
 }
 
-recipe("an hourly interval survives a start every 30 minutes", ["keepNext"], async (code) => {
+recipe("an hourly interval survives a start every 30 minutes", ['"sync"'], async (code) => {
   let { app, outage, Patient } = await startTimer(code, "sync");
   for (let start = 1; start <= 6; start++) {
     if (start === 5) outage.error = undefined;

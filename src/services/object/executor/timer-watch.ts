@@ -103,7 +103,8 @@ export class TimerWatch {
   /** Updates the schedule from the effects that this executor has committed. */
   committed(effects: readonly Effect[]): void {
     for (const effect of effects) {
-      if (effect[0] === RETRY) this.#expect(effect[1], 0);
+      // Only the store knows whether a renewal has retried a failed run.
+      if (effect[0] === RETRY || effect[0] === RENEW) this.#expect(effect[1], 0);
       if (effect[0] === BULK_STEP) for (const object of objectsIn(effect[2], "timer")) this.#expect(object, 0);
       if (effect[0] !== TIMER && effect[0] !== RENEW) continue;
       const [, object, key, timer] = effect;

@@ -149,6 +149,22 @@ export class Oracle {
     this.#insert({ ...timer, failures, due: now + delay });
   }
 
+  /** An equal interval without a start keeps the next time of the one that it replaces, and retries it if it has failed. */
+  #set(timer: Timer): void {
+    const { id, when, label, steps } = timer;
+    const before = this.timers.find(
+      (other) => when.key !== undefined && other.id === id && other.when.key === when.key,
+    );
+    const isRenewal = (when.in ?? when.at) === undefined && before?.when.every === when.every;
+    const renewed = before !== undefined && isRenewal ? { ...before, when, label, steps } : undefined;
+    if (renewed !== undefined && Number.isFinite(renewed.due)) {
+      this.timers = this.timers.map((other) => (other === before ? renewed : other));
+      return;
+    }
+    this.#cancel((other) => other === before);
+    this.#insert(renewed === undefined ? timer : { ...renewed, due: this.#now(), failures: 0 });
+  }
+
   #insert(timer: Timer): void {
     this.timers.splice(this.timers.findLastIndex(({ due }) => due <= timer.due) + 1, 0, timer);
   }
@@ -281,10 +297,7 @@ export class Oracle {
       // A time that has passed means now, unless it is still ahead of the timer that is catching up.
       const due = start > (this.#runningTimer?.at ?? now) ? start : now;
       const at = when.every === undefined ? due : firstAfter(due, start, when.every) - when.every;
-      this.#add(() => {
-        if (when.key !== undefined) this.#cancel((timer) => timer.id === id && timer.when.key === when.key);
-        this.#insert({ id, when, label, steps, at, due, failures: 0 });
-      }, id);
+      this.#add(() => this.#set({ id, when, label, steps, at, due, failures: 0 }), id);
     },
     unschedule: (_, id, key) => this.#add(() => this.#cancel((timer) => timer.id === id && timer.when.key === key)),
     delete: (_, id) => {

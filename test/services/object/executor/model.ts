@@ -230,7 +230,9 @@ export class Model {
         this.#set({ written: [...written, step.id] });
         const { timers } = this.state;
         const before = timers.find((timer) => timer.id === step.id && timer.key === key);
-        if (step.keepNext && before?.everyMs === ms && before.due !== null) {
+        if (step.keepNext && before?.everyMs === ms) {
+          if (before.due === null)
+            return this.#setTimer(step.id, key, { ...before, steps, due: this.now, failures: 0 });
           return this.#set({ timers: timers.map((timer) => (timer === before ? { ...before, steps } : timer)) });
         }
         return this.#setTimer(step.id, key, { id: step.id, key, at, due: at, everyMs, failures: 0, steps });
