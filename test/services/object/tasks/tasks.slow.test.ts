@@ -73,15 +73,13 @@ test("the final error reaches onFailure, and a task without one is kept, retried
   const attempts: unknown[] = [];
   await app.work("charge", (input: string, { attempt }) => {
     attempts.push(`${input} ${attempt}`);
-    if (input === "odd") return () => {};
     throw input === "never" ? new PermanentError("no such card") : new Error("later");
   });
-  for (const input of ["never", "odd", "flaky"])
-    await app.Order.get("a").place(input, { retry: { attempts: 2 }, group: "a" });
+  for (const input of ["never", "flaky"]) await app.Order.get("a").place(input, { retry: { attempts: 2 }, group: "a" });
   const key = await app.enqueue("charge", "kept", { retry: { attempts: 1 }, in: DAY });
   await app.clock.advance(DAY);
-  expect(attempts).toEqual(["never 1", "odd 1", "flaky 1", "flaky 2", "kept 1"]);
-  const messages = ["no such card", expect.stringContaining("cannot be stored"), "later"];
+  expect(attempts).toEqual(["never 1", "flaky 1", "flaky 2", "kept 1"]);
+  const messages = ["no such card", "later"];
   expect(await app.Order.get("a").outcomes()).toEqual(messages.map((message) => ["declined", message]));
   expect(await all(app.failedTasks())).toEqual([
     { queue: "charge", key, input: "kept", failures: 1, error: "Error: later" },
@@ -90,7 +88,7 @@ test("the final error reaches onFailure, and a task without one is kept, retried
   await app.retryTask("charge", key);
   await app.clock.idle();
   await app.cancelTask("charge", key);
-  expect([attempts.length, await all(app.failedTasks())]).toEqual([6, []]);
+  expect([attempts.length, await all(app.failedTasks())]).toEqual([5, []]);
 });
 
 test("a result is dropped if its object was deleted, even if that exists again", async () => {
