@@ -7,7 +7,8 @@ import type { Metric, MetricLabels } from "./metrics.ts";
 export interface PrometheusOptions {
   /**
    * Labels for every sample, such as `{ cluster: "orders" }`. A name consists of letters, digits and underscores, begins
-   * with neither a digit nor two underscores, and is not one that a metric has itself. Default: none.
+   * with neither a digit nor two underscores, and is none of flotilla's own: `change`, `class`, `consumer`, `kind`, `le`,
+   * `name`, `outcome`, `peer`, `queue`, `requested`, `role`, `source`, `stage`, `state` and `type`. Default: none.
    */
   readonly labels?: MetricLabels | undefined;
 }
@@ -15,6 +16,24 @@ export interface PrometheusOptions {
 const OPTIONS = strictOptions<PrometheusOptions>("toPrometheus: ", { labels: true });
 /** Prometheus reserves the names that begin with two underscores. */
 const LABEL_NAME = /^(?!__)[a-zA-Z_]\w*$/;
+/** The labels of all of flotilla's metrics. Many metrics have no sample at first, so the given ones do not show them all. */
+const OWN_LABELS: ReadonlySet<string> = new Set([
+  "change",
+  "class",
+  "consumer",
+  "kind",
+  "le",
+  "name",
+  "outcome",
+  "peer",
+  "queue",
+  "requested",
+  "role",
+  "source",
+  "stage",
+  "state",
+  "type",
+]);
 
 /**
  * Formats metrics in the text format of Prometheus. Serve the result with the content type `text/plain; version=0.0.4`.
@@ -36,6 +55,9 @@ function labelsOf(options: PrometheusOptions): MetricLabels {
   for (const [name, value] of Object.entries(labels)) {
     if (!LABEL_NAME.test(name)) {
       throw invalidOption("labels", "names of letters, digits and underscores, without a leading digit or __", name);
+    }
+    if (OWN_LABELS.has(name)) {
+      throw invalidOption("labels", `names that flotilla's metrics do not use, such as app_${name}`, name);
     }
     if (typeof value !== "string") throw invalidOption(`labels.${name}`, "a string", value);
   }

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { gauge } from "../../../src/cluster/monitoring/metrics.ts";
 import { toPrometheus } from "../../../src/cluster/monitoring/prometheus.ts";
+import { open } from "../../../src/index.ts";
 
 test("labels get only the three escapes of the format", () => {
   const text = toPrometheus([gauge("lag", 'A "b"\\\n', [{ labels: { consumer: 'a"\\\n\tü' }, value: -Infinity }])]);
@@ -29,3 +30,26 @@ test.each([{ "my-app": "a" }, { __name__: "a" }, { peer: "a" }, { app: 1 }, "app
   "the labels %o are refused",
   (labels) => expect(() => toPrometheus(GAUGE, { labels } as never)).toThrow("labels"),
 );
+
+test("every label of an app's metrics is refused before any sample has it", async () => {
+  class Cart {
+    static indexes = { byLines: ["lines"] };
+    lines = 0;
+    add(): void {
+      this.lines++;
+    }
+  }
+  await using app = await open({ Cart });
+  await app.consume("mailer", () => {});
+  await app.Cart.get("a").add();
+  await app.enqueue("mail", {});
+  const samples = toPrometheus(await app.allMetrics());
+  const names = new Set(samples.match(/(?<=[{,])\w+(?==")/g));
+  expect([...names]).toEqual(expect.arrayContaining(["peer", "le", "kind", "queue", "consumer"]));
+  for (const name of names) expect(() => toPrometheus([], { labels: { [name]: "a" } })).toThrow(`app_${name}`);
+});
+
+test("a label of a metric of the user's own is refused too", () => {
+  const own = gauge("sold", "", [{ labels: { shop: "a" }, value: 1 }]);
+  expect(() => toPrometheus([own], { labels: { shop: "b" } })).toThrow("the metric sold");
+});
