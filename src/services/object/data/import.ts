@@ -10,16 +10,20 @@ import type { BackupHeader } from "../../../storage/backup/backup-format.ts";
 import type { BackupPart } from "../../../storage/backup/read-backup.ts";
 import { wallNow } from "../../../timers.ts";
 import { VERSION } from "../../../version.ts";
+import { quote } from "../common/limits.ts";
 import ObjectStore from "../store/object-store.ts";
 import { isRecord } from "../values/references.ts";
 import { checkLine } from "./check-line.ts";
 import { checkSize } from "./check-size.ts";
 import { LineRecords } from "./line-records.ts";
 import type { HeaderLine, Line } from "./lines.ts";
-import { badLine, type TextLine, textLines } from "./text-lines.ts";
+import { badLine, LONG_LINE_BYTES, type TextLine, textLines } from "./text-lines.ts";
 
 /** About how many bytes of records are stored at a time. */
 const CHUNK_BYTES = 64 << 10;
+
+const HEADER = 'the header of an export, which has "type":"flotilla-objects"';
+const ONE_OBJECT = "Each line must be one whole JSON object, as jq -c writes it";
 
 export interface ImportOptions {
   /** The peers of the new cluster. Default: those in the header. */
@@ -39,7 +43,7 @@ export async function importLines(
   directory: string,
   options: ImportOptions,
 ): Promise<void> {
-  const lines = textLines(source);
+  const lines = textLines(source, whyNotLong);
   const { value: first } = await lines.next();
   if (first === undefined) throw badLine(1, "the export is empty");
   const header = inLine(first, parseHeader);
@@ -52,10 +56,17 @@ export async function importLines(
   await restoreInto(resolve(directory), { header: backupHeader(header), parts }, options.peers, options.signal);
 }
 
+/** Only the line of a record can be long. It has no smaller limit than a string, since the object of `replicate` has none. */
+function whyNotLong(beginning: string, isFirst: boolean): string | undefined {
+  if (!isFirst && beginning.startsWith("{")) return undefined;
+  const found = `more than ${LONG_LINE_BYTES} bytes that begin with ${quote(beginning.slice(0, 40))}`;
+  return `expected ${isFirst ? HEADER : "a JSON object"}, got ${found}. ${ONE_OBJECT}`;
+}
+
 function parseHeader(text: string): HeaderLine {
   const json = parse(text);
   if (!isRecord(json) || json.type !== "flotilla-objects") {
-    throw new Error('expected the header of an export, which has "type":"flotilla-objects"');
+    throw new Error(`expected ${HEADER}`);
   }
   const header = checkLine(json) as HeaderLine;
   for (const peers of [header.peers, header.began ?? header.peers]) parseOptions({ peers });
@@ -108,8 +119,7 @@ function parse(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
-    const advice = "Each line must be one whole JSON object, as jq -c writes it; a last line may be truncated";
-    throw new Error(`invalid JSON: ${(error as Error).message}. ${advice}`);
+    throw new Error(`invalid JSON: ${(error as Error).message}. ${ONE_OBJECT}; a last line may be truncated`);
   }
 }
 

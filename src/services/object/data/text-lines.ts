@@ -1,10 +1,22 @@
-import { isUtf8 } from "node:buffer";
+import { constants, isUtf8 } from "node:buffer";
 import { RaftError } from "../../../base/errors.ts";
 
 /** A line that is not blank, and its 1-based number. */
 export type TextLine = readonly [number: number, text: string];
 
+/**
+ * Judges a line of more than {@link LONG_LINE_BYTES} by its beginning.
+ * @param isFirst whether only blank lines precede it.
+ * @returns why it is refused; undefined if the rest should be read.
+ */
+type LongLineCheck = (beginning: string, isFirst: boolean) => string | undefined;
+
+export const LONG_LINE_BYTES = 1 << 20;
+/** Node decodes no more than this into one string. */
+const MAX_LINE_BYTES = constants.MAX_STRING_LENGTH;
 const LINE_FEED = 10;
+
+const TOO_LONG = `it has more than ${MAX_LINE_BYTES} bytes, which no string can hold: write each object on a line of its own`;
 
 /** The first bytes of files that are not UTF-8, with advice for each. */
 const OTHERS: readonly (readonly [first: RegExp, message: string])[] = [
@@ -20,32 +32,59 @@ export function badLine(number: number, why: string): RaftError {
 
 /**
  * Splits UTF-8 into lines, without byte order marks and the white space around them.
- * @throws RaftError `ERR_INVALID_OPTION` for any other encoding; the errors of the source.
+ * @throws RaftError `ERR_INVALID_OPTION` for any other encoding, and for a line that is too long, before its end is read; the errors of the source.
  */
-export async function* textLines(source: AsyncIterable<Uint8Array>): AsyncGenerator<TextLine, void> {
+export async function* textLines(
+  source: AsyncIterable<Uint8Array>,
+  checkLong?: LongLineCheck,
+): AsyncGenerator<TextLine, void> {
   let number = 0;
   let pieces: Uint8Array[] = [];
+  let length = 0;
+  let isFirst = true;
+  const add = (piece: Uint8Array) => {
+    const wasLong = length > LONG_LINE_BYTES;
+    pieces.push(piece);
+    length += piece.length;
+    if (!wasLong && length > LONG_LINE_BYTES) {
+      const bytes = Buffer.concat(pieces, LONG_LINE_BYTES);
+      checkKindOfFile(bytes, number + 1);
+      const problem = checkLong?.(trimmed(bytes, number + 1), isFirst);
+      if (problem !== undefined) throw badLine(number + 1, problem);
+    }
+    if (length > MAX_LINE_BYTES) throw badLine(number + 1, TOO_LONG);
+  };
   const take = () => {
     const text = decode(Buffer.concat(pieces), ++number);
     pieces = [];
+    length = 0;
+    isFirst &&= text === "";
     return text === "" ? [] : [[number, text] as const];
   };
   for await (const chunk of source) {
     let start = 0;
     for (let end = chunk.indexOf(LINE_FEED); end >= 0; end = chunk.indexOf(LINE_FEED, start)) {
-      pieces.push(chunk.subarray(start, end));
+      add(chunk.subarray(start, end));
       start = end + 1;
       yield* take();
     }
-    pieces.push(chunk.subarray(start));
+    add(chunk.subarray(start));
   }
   yield* take();
 }
 
 function decode(bytes: Buffer, number: number): string {
+  checkKindOfFile(bytes, number);
+  if (!isUtf8(bytes)) throw badLine(number, "invalid UTF-8: the file is truncated, or was saved in another encoding");
+  return trimmed(bytes, number);
+}
+
+function checkKindOfFile(bytes: Buffer, number: number): void {
   const other = number === 1 ? OTHERS.find(([first]) => first.test(bytes.toString("latin1", 0, 8))) : undefined;
   if (other !== undefined) throw badLine(number, other[1]);
-  if (!isUtf8(bytes)) throw badLine(number, "invalid UTF-8: the file is truncated, or was saved in another encoding");
+}
+
+function trimmed(bytes: Buffer, number: number): string {
   const text = bytes.toString().trim();
   if (text.includes("}\r{")) throw badLine(number, "the lines end with CR alone: save them with LF or CRLF");
   return text;
