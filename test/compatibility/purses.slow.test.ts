@@ -63,7 +63,10 @@ describe.each(CASES)("objects whose dropped fields version %s has recorded (%s)"
   });
 
   test("admit older code with a field that no migration has dropped", async () => {
-    await using app = await unpack().deploy(Hotfix);
+    const { deploy } = unpack();
+    await expect(deploy(Hotfix)).rejects.toThrow("Purse has lost total, coupon and gained remark");
+    await (await deploy(Purse)).stop();
+    await using app = await deploy(Hotfix);
     for (const [id, notes] of Object.entries(MIGRATED)) {
       expect(await app.Purse.get(id).fields()).toEqual({ notes, amount: 7, visits: 1, remark: "none" });
     }

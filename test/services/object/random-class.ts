@@ -132,7 +132,7 @@ function describe(root: unknown): string {
 /** A class whose fields follow from the seed. Each release after 0 declares another field. Without `shares`, its values are trees. */
 export function randomClass(seed: number, release: number, shares = true) {
   return class Generated {
-    static readonly classes = { Money };
+    static readonly classes = { Money: { class: Money, optional: ["cents"] } };
     static readonly reads = ["show", "count"] as const;
     tickets = 0;
 

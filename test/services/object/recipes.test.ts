@@ -187,7 +187,8 @@ async function firstRelease(Order: Untyped) {
   }
   const earlier = await deploy({ Order: Ancient });
   await earlier.Order.get("ancient").place();
-  const app = await deploy({ Order: withTimer(Order) }, earlier);
+  // One release may not both remove a field and add another.
+  const app = await deploy({ Order: withTimer(Order) }, await deploy({ Order: class {} }, earlier));
   for (const id of ["busy", "idle", "late"]) await app.Order.get(id).add(100);
   await app.Order.get("late").later("add", 10);
   await app.clock.advance(DAY);

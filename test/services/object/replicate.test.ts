@@ -57,7 +57,7 @@ describe.each([
   test.each([
     [() => stock.object.echo(1, { x: [new URL("a:b")] }), "echo: arguments[1].x[0]: an instance of URL cannot be"],
     [() => stock.object.nothing(), "nothing(): a function cannot be"],
-    [() => stock.object.later(), "later() is async: a method must finish its work before it returns"],
+    [() => stock.object.later(), "later() returned a promise: a method must finish its work before it returns"],
     [() => stock.object.touch(), "a method that is listed in `reads` must not change the state"],
     [() => stock.object.echo("x".repeat(2 << 20)), "expected at most 1048576; raise maxCommandBytes"],
     [() => stock.with({ timeoutMs: -1 }).count("bolt"), "timeoutMs: expected a number of milliseconds"],

@@ -3,8 +3,8 @@ import { isObject } from "../../../base/is-object.ts";
 import { CLASS_NAME, MAX_NAME_BYTES, quote } from "../common/limits.ts";
 import { SINGLETON } from "../common/object-names.ts";
 import { type ObjectClass, readClass } from "./class-definition.ts";
+import { checkDeclarations, doubtsOf } from "./declarations.ts";
 import type { Description } from "./description.ts";
-import { mistakesOfClass } from "./mistakes.ts";
 
 /**
  * The user's classes by the names under which their objects are stored. The class of `replicate` is named {@link
@@ -17,7 +17,7 @@ export type Catalog = ReadonlyMap<string, ObjectClass>;
  * @throws RaftError `ERR_MACHINE_MODULE`
  */
 export function readCatalog(source: unknown, isMany: boolean): Catalog {
-  if (!isMany) return new Map([[SINGLETON, readClass(source)]]);
+  if (!isMany) return new Map([entryOf(SINGLETON, source)]);
   const entries = isObject(source) && !Array.isArray(source) ? Object.entries(source) : [];
   if (entries.length === 0) throw refusal(`expected classes by name, such as { Show, Account }, got ${quote(source)}`);
   const names = new Map<unknown, string>();
@@ -29,13 +29,19 @@ export function readCatalog(source: unknown, isMany: boolean): Catalog {
     if (names.has(Class)) throw refusal(`${names.get(Class)} and ${name} are the same class; derive a class for each`);
     names.set(Class, name);
   }
-  return new Map(entries.map(([name, Class]) => [name, readClass(Class, true)]));
+  return new Map(entries.map(([name, Class]) => entryOf(name, Class)));
+}
+
+function entryOf(name: string, source: unknown): [string, ObjectClass] {
+  const loaded = readClass(source, name !== SINGLETON);
+  checkDeclarations(name, loaded);
+  return [name, loaded];
 }
 
 /** @param name its name in the catalog. */
 export function describeClass(name: string, loaded: ObjectClass): Description {
   const { version, compatibleSince, methods, reads, classes, indexes, history, fields, constructed } = loaded;
-  const mistakes = mistakesOfClass(name, loaded);
+  const mistakes = doubtsOf(name, loaded);
   return {
     version,
     compatibleSince,

@@ -8,6 +8,8 @@ export interface ClassFields {
   readonly isComplete: boolean;
   /** The getters and methods that no field hides. */
   readonly members: ReadonlyMap<string, "getter" | "method">;
+  /** The names that follow a `delete`, of any object. Undefined stands for a computed name of `this`. */
+  readonly deleted: ReadonlySet<string | undefined>;
   /** All identifiers and strings outside its static members. */
   readonly words: ReadonlySet<string>;
   /** By field, the source of the first value that it is given. */

@@ -26,19 +26,20 @@ export function readFields(prototype: object): ClassFields {
     }
     owner = Object.getPrototypeOf(owner);
   }
-  const { names, isComplete, words, initializers, defined } = scan;
+  const { names, isComplete, words, initializers, defined, deleted } = scan;
   for (const [name, kind] of members) {
     // An assignment hides a method, but calls a setter.
     if (defined.has(name) || (kind === "method" && initializers.has(name))) members.delete(name);
     else names.delete(name);
   }
-  return { names, isComplete, members, words, initializers };
+  return { names, isComplete, members, deleted, words, initializers };
 }
 
 /** Collects the uses of `this` in sources. */
 class Scan {
   readonly names = new Set<string>();
   readonly defined = new Set<string>();
+  readonly deleted = new Set<string | undefined>();
   readonly words = new Set<string>();
   readonly initializers = new Map<string, string>();
   isComplete = true;
@@ -61,6 +62,7 @@ class Scan {
     const word = nameOf(node) ?? stringOf(node);
     if (word !== undefined) this.words.add(word);
     if (node.type === "ThisExpression") this.#useThis(node, parent);
+    if (node.type === "UnaryExpression" && node.operator === "delete") this.#delete(node.argument);
     if (node.type === "PropertyDefinition") this.#define(keyOf(node.key, node.computed), node.value);
     if (node.type === "AssignmentExpression" && node.left.type === "MemberExpression") {
       const { object, property, computed } = node.left;
@@ -77,6 +79,13 @@ class Scan {
       if (DEFINES_FIELD.test(callee)) this.#define(stringOf(parent.arguments[1]), parent.arguments[2]);
       else if (!SETS_NO_FIELD.test(callee)) this.isComplete = false;
     } else if (!isOnlyRead(parent)) this.isComplete = false;
+  }
+
+  #delete(target: AnyNode): void {
+    if (target.type === "ChainExpression") this.#delete(target.expression);
+    if (target.type !== "MemberExpression") return;
+    const name = keyOf(target.property, target.computed);
+    if (name !== undefined || target.object.type === "ThisExpression") this.deleted.add(name);
   }
 
   /** @param name undefined if it is computed. */

@@ -8,7 +8,7 @@ export interface Description
     "version" | "compatibleSince" | "reads" | "classes" | "indexes" | "history" | "fields" | "constructed"
   > {
   readonly methods: readonly string[];
-  /** Warnings about its declarations. */
+  /** Warnings about declarations that may be mistakes. */
   readonly mistakes: readonly string[];
 }
 

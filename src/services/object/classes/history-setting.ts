@@ -28,9 +28,9 @@ export function ignoredHistory(value: unknown): string[] {
     ? namesIn(value).some((name) => LIKE_KEEP_MS.test(name))
     : typeof value === "string" && /^(true|false)$/i.test(value.trim());
   if (!isMeant || readHistorySetting(value) !== undefined) return [];
-  return [
-    `\`static history\` has no effect: expected true, false or { keepMs } with a number above 0, got ${quote(value)}`,
-  ];
+  const expected = `expected true, false or { keepMs } with a number above 0, got ${quote(value)}`;
+  const accepted = "If it is the class's own data, define it as `static get history()`";
+  return [`\`static history\` has no effect: ${expected}. ${accepted}`];
 }
 
 function namesIn(value: object): string[] {

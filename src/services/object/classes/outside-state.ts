@@ -8,10 +8,13 @@ const PASSES_THIS =
 const ORDINARY_CALL = /\(this(,\s*["'`]|\)\s*[;}\n])/g;
 
 /**
- * Whether a class seems to keep contents outside its instances, with the instance as the key. No program can tell whether
- * an object is a key of some WeakMap, so this is a guess from the source, and justifies only a warning.
+ * Whether a class keeps contents outside its instances, with the instance as the key. No program can tell whether an object
+ * is a key of some WeakMap, so this is a guess from the source:
+ * - `evidently`: it uses a map with `this` as the key, or belongs to a polyfill of Temporal.
+ * - `possibly`: it passes `this` to helpers, which may just as well use its fields.
  */
-export function seemsToKeepStateOutside(prototype: object): boolean {
+export function keepsStateOutside(prototype: object): "evidently" | "possibly" | undefined {
+  if (/^Temporal\./.test(Object.getOwnPropertyDescriptor(prototype, Symbol.toStringTag)?.value)) return "evidently";
   const constructors: string[] = [];
   const members: string[] = [];
   for (let owner = prototype; Object.getPrototypeOf(owner) !== null; owner = Object.getPrototypeOf(owner)) {
@@ -22,10 +25,11 @@ export function seemsToKeepStateOutside(prototype: object): boolean {
     }
   }
   // A method that both reads and fills a WeakMap probably uses it as a cache.
-  if (members.some((source) => source.includes(".get(this)") && !source.includes(".set(this"))) return true;
-  if (!members.some((source) => PASSES_THIS.test(source))) return false;
+  if (members.some((source) => source.includes(".get(this)") && !source.includes(".set(this"))) return "evidently";
+  if (!members.some((source) => PASSES_THIS.test(source))) return undefined;
   const withoutMembers = members.reduce((rest, source) => rest.replace(source, ""), constructors.join());
   const construction = withoutMembers.replace(ORDINARY_CALL, "");
-  if (PASSES_THIS.test(construction)) return true;
-  return !/\bthis\b/.test(construction) && readFields(prototype).names.size === 0;
+  if (construction.includes(".set(this,")) return "evidently";
+  if (PASSES_THIS.test(construction)) return "possibly";
+  return !/\bthis\b/.test(construction) && readFields(prototype).names.size === 0 ? "possibly" : undefined;
 }

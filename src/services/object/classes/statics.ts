@@ -1,6 +1,7 @@
 import { isObject } from "../../../base/is-object.ts";
 import { unlessThrown } from "../../../base/thrown.ts";
 import { inheritsCompatibility, type ObjectClass } from "./class-definition.ts";
+import { readFields } from "./declared-fields.ts";
 import { ignoredHistory, readHistorySetting } from "./history-setting.ts";
 import { readIndexes } from "./index-definition.ts";
 import { isTypo } from "./typo.ts";
@@ -26,7 +27,7 @@ const STATICS: readonly Static[] = [
     name: "history",
     synonyms: ["histories", "keephistory"],
     fits: (value) => Boolean(readHistorySetting(value)),
-    fitsSource: (source) => /^(true$|\{\s*keepMs\b)/.test(source),
+    fitsSource: (source) => /^\{\s*keepMs\b/.test(source),
   },
   {
     name: "reads",
@@ -48,20 +49,30 @@ const STATICS: readonly Static[] = [
   },
 ];
 
-/** Describes the static members of a class that have no effect: misspelt, without `static`, or wrongly with it. */
+/**
+ * Describes the static members of a class that have no effect: misspelt, without `static`, or wrongly with it. Each is a
+ * guess, so it names a declaration that shows what is meant.
+ */
 export function ignoredStatics(loaded: ObjectClass): string[] {
   const statics = staticsOf(loaded.Class);
-  const problems = [
+  return [
     ...STATICS.flatMap((each) => ignoredForms(each, loaded, statics)),
     ...ignoredMigration(loaded, statics),
-    ...hiddenVersions(loaded.Class),
     ...ignoredHistory(statics.get("history")),
   ];
-  if (!inheritsCompatibility(loaded.Class)) return problems;
-  return [
-    ...problems,
-    "the `compatibleSince` of a base class has no effect on another `version`; declare it here, or set it to undefined",
-  ];
+}
+
+/** Describes the declarations that a correct class may have too. */
+export function doubtfulStatics({ Class, fields }: ObjectClass): string[] {
+  const doubts = hiddenVersions(Class);
+  if (fields.initializers.get("history") === "true" && !("history" in Class))
+    doubts.push(lacksStatic("history", Class));
+  if (inheritsCompatibility(Class)) {
+    doubts.push(
+      "the `compatibleSince` of a base class has no effect on another `version`; declare it here, or set it to undefined",
+    );
+  }
+  return doubts;
 }
 
 /** Whether a value is a valid `static indexes` with an index. */
@@ -77,10 +88,31 @@ function ignoredForms(
   const problems = [...statics]
     .filter(([other]) => !statics.has(name) && (isTypo(other, name) || synonyms.includes(other.toLowerCase())))
     .filter(([, value]) => fits(value, loaded))
-    .map(([other]) => `\`static ${other}\` has no effect; rename it to \`static ${name}\``);
+    .map(([other]) => misspelt(other, name, "undefined"));
   const source = loaded.fields.initializers.get(name);
-  if (source === undefined || Object.hasOwn(loaded.Class, name) || !fitsSource(source, loaded)) return problems;
-  return [...problems, `\`${name}\` lacks \`static\`, so it is an ordinary field; write \`static ${name}\``];
+  if (source === undefined || !fitsSource(source, loaded) || isDeclaredBeside(loaded.Class, name, source))
+    return problems;
+  return [...problems, lacksStatic(name, loaded.Class)];
+}
+
+/** Whether the class that declares a static member also has the instance field of that name, and so means both. */
+function isDeclaredBeside(Class: object, name: string, source: string): boolean {
+  if (!(name in Class)) return false;
+  if (!Object.hasOwn(Class, name)) return isDeclaredBeside(Object.getPrototypeOf(Class), name, source);
+  return readFields(Reflect.get(Class, "prototype")).initializers.get(name) === source;
+}
+
+function misspelt(other: string, name: string, neutral: string): string {
+  return `\`static ${other}\` has no effect; rename it to \`static ${name}\`. ${ifMeant(`static ${name} = ${neutral}`)}`;
+}
+
+function lacksStatic(name: string, Class: object): string {
+  const neutral = `static ${name} = ${name in Class ? `super.${name}` : "undefined"}`;
+  return `\`${name}\` lacks \`static\`, so it is an ordinary field; write \`static ${name}\`. ${ifMeant(neutral)}`;
+}
+
+function ifMeant(declaration: string): string {
+  return `If the class is right as it is, add \`${declaration}\``;
 }
 
 /** Many classes have a `version` or `VERSION` of their own, so only the presence of `migrate` shows what was meant. */
@@ -88,19 +120,19 @@ function ignoredMigration({ Class, version, methods, fields }: ObjectClass, stat
   const migrates = "migrate" in Class.prototype;
   if (statics.has("version")) {
     if (migrates || version === 0) return [];
-    if (statics.has("migrate")) return ["`static migrate` is never called; remove `static`"];
+    const accepted = ifMeant("migrate() {}");
+    if (statics.has("migrate")) return [`\`static migrate\` is never called; remove \`static\`. ${accepted}`];
     const method = [...methods.keys()].find((name) => isTypo(name, "migrate"));
-    return method === undefined ? [] : [`${method}() is not called for a new \`version\`; rename it to migrate()`];
+    if (method === undefined) return [];
+    return [`${method}() is not called for a new \`version\`; rename it to migrate(). ${accepted}`];
   }
   const [other] = [...statics].find(([name, value]) => isTypo(name, "version") && Number.isInteger(value)) ?? [];
-  if (other !== undefined && (migrates || other !== "VERSION")) {
-    return [`\`static ${other}\` has no effect; rename it to \`static version\``];
-  }
+  if (other !== undefined && (migrates || other !== "VERSION")) return [misspelt(other, "version", "0")];
   if (!migrates) return [];
-  if (fields.names.has("version")) return ["`version` lacks `static`, so migrate() never runs; write `static version`"];
-  return [
-    "migrate() never runs without `static version`, and apps cannot call it; add a version, or rename the method",
-  ];
+  const problem = fields.names.has("version")
+    ? "`version` lacks `static`, so migrate() never runs; write `static version`"
+    : "migrate() never runs without `static version`, and apps cannot call it; add a version, or rename the method";
+  return [`${problem}. ${ifMeant("static version = 0")}`];
 }
 
 /** An object stores only the version of its own class, so raising that of a base class migrates nothing. */

@@ -19,9 +19,6 @@ export function invoke(
   args: readonly unknown[],
   events: { emit(event: unknown): void },
 ): unknown {
-  // An async method is not even started, since it would continue after the call was undone.
-  if (Reflect.get(method, Symbol.toStringTag)?.startsWith("Async"))
-    throw new Misuse(`${name}() is async: ${SYNCHRONOUS}`);
   let result: unknown = Reflect.apply(method, instance, args);
   if (isObject(result) && types.isGeneratorObject(result)) {
     const generator = result;

@@ -41,6 +41,7 @@
  *     y/<class>                  the `LayoutsText` of a class. Format 10 has none
  *     layouts                    true, once any class has one
  *     opened                     the latest format that has taken an `UpgradeStep`. Format 11 has none
+ *     opened/<class>/<version>   the `OpenedClasses`, as JSON. Format 16 has none
  *     ledger                     the `Ledger` of the objects' history; see store/history/format.ts. Format 11 has none
  *     j/<class>                  the `ClassLog` of a class
  *     a/<class>/<position>       a `StoredEntry` of its history
@@ -100,6 +101,10 @@ export function rowPrefix(object: string): string {
 
 export function layoutsKey(className: string): string {
   return `y/${className}`;
+}
+
+export function openedClassesKey(className: string, version: number): string {
+  return `opened/${className}/${version}`;
 }
 
 export function eventKey(number: number): string {

@@ -20,10 +20,15 @@ export interface Codec {
   isInterned(value: object): boolean;
 }
 
+/** Where the instances of a class keep their contents: as its entry declares, or as its source suggests. */
+export type Contents = "in fields" | "maybe outside";
+
 /** The user's classes whose instances may be stored and sent, by the names under which they are stored. */
 export class Classes {
-  /** The stored fields that hide a member of their class, as `Line.total`, until a runner has warned of them. */
-  readonly hiding = new Set<string>();
+  /** While it is set, it gets each instance that is decoded field by field. */
+  onDecoded: ((instance: object) => void) | undefined;
+  /** By name. It lacks the classes of which nothing is known. */
+  readonly contents: ReadonlyMap<string, Contents>;
   readonly #prototypes = new Map<string, object>();
   readonly #names = new Map<object, string>();
   readonly #codecs = new Map<object, Codec>();
@@ -34,7 +39,12 @@ export class Classes {
   #evaluated: WeakMap<object, string> | undefined;
 
   /** @param prototypes those of the classes whose instances can be restored from their fields. */
-  constructor(prototypes: Iterable<readonly [name: string, prototype: object]> = [], codecs: readonly Codec[] = []) {
+  constructor(
+    prototypes: Iterable<readonly [name: string, prototype: object]> = [],
+    codecs: readonly Codec[] = [],
+    contents: ReadonlyMap<string, Contents> = new Map(),
+  ) {
+    this.contents = contents;
     for (const [name, prototype] of prototypes) this.#add(name, prototype);
     for (const codec of codecs) {
       this.#codecs.set(codec.class.prototype, codec);
@@ -49,11 +59,6 @@ export class Classes {
 
   get codecs(): Codec[] {
     return [...this.#codecs.values()];
-  }
-
-  /** The classes whose instances are stored field by field. */
-  get withoutCodec(): [name: string, prototype: object][] {
-    return [...this.#prototypes].filter(([, prototype]) => !this.#codecs.has(prototype));
   }
 
   get hasCodecs(): boolean {
@@ -154,14 +159,6 @@ function opaquePlaceholderOf(name: string): object {
   // With `encoded` in the prototype, the decoder defines that property instead of assigning it.
   const target = { encoded: "", [inspect.custom]: () => `[${name}${ENCODED}]` };
   return new Proxy(target, { get, set: (_, key) => refuse(key) });
-}
-
-/** Whether the object's class, or a base class, has a getter, a setter or a method of this name. */
-export function inheritsMember(object: object, name: string): boolean {
-  const owner: object | null = Object.getPrototypeOf(object);
-  if (owner === null || !(name in owner) || Object.getPrototypeOf(owner) === null) return false;
-  const found = Object.getOwnPropertyDescriptor(owner, name);
-  return found === undefined ? inheritsMember(owner, name) : "get" in found || typeof found.value === "function";
 }
 
 /** The name of the class with this prototype; empty if it is the prototype of no class. */

@@ -1,6 +1,6 @@
 import { types } from "node:util";
 import { isObject } from "../../../base/is-object.ts";
-import { type Classes, type Codec, inheritsMember } from "./classes.ts";
+import type { Classes, Codec } from "./classes.ts";
 import { isTagged, type Json, type Tagged } from "./format.ts";
 import { Misuse } from "./refusal.ts";
 
@@ -112,10 +112,8 @@ export class Decoder {
       Buffer.from(buffer, byteOffset, byteLength).write(of as string, "base64");
     } else {
       if (kind === "sparse") (target as unknown[]).length = length;
-      for (const [key, inner] of Object.entries(of as Fields)) {
-        if (kind === "instance" && inheritsMember(target, key)) this.#classes.hiding.add(`${tagged.class}.${key}`);
-        defineField(target, key, this.decode(inner));
-      }
+      for (const [key, inner] of Object.entries(of as Fields)) defineField(target, key, this.decode(inner));
+      if (kind === "instance") this.#classes.onDecoded?.(target);
     }
     if (lock !== undefined) (Object[lock] as (value: object) => void)(target);
   }

@@ -89,7 +89,7 @@ export abstract class Encoder {
     const name = prototype === Object.prototype ? undefined : this.#nameOf(prototype);
     if (name !== undefined) {
       const fields = this.#fields(value, depth, links, false);
-      checkContents(value, name, fields);
+      checkContents(value, name, fields, this.#classes);
       return { $: "instance", class: name, of: fields };
     }
     if (!isObjectPrototype(prototype)) {

@@ -51,19 +51,25 @@ describe.each([
     return { first, deploy, read, expectWarnings };
   }
 
-  test.each(["get", "set", "value"])("warns of a field that hides an inherited member (%s)", async (kind) => {
-    const { read, expectWarnings } = await start({ total: 10 });
-    expect(await read({}, {}, Object.defineProperty({}, "total", { [kind]: () => 100 }))).toEqual({ total: 10 });
-    expectWarnings("the stored field total hides");
+  test.each(["get", "set"])("is refused while a field hides an inherited accessor (%s)", async (kind) => {
+    const { first, read } = await start({ total: 10 });
+    const members = () => Object.defineProperty({}, "total", { [kind]: () => 100 });
+    await expect(read({}, {}, members())).rejects.toThrow("the stored field total hides the getter or setter");
+    expect(await first.read()).toEqual({ total: 10 });
+    expect(await read({}, { version: 1 }, members())).toEqual({});
   });
 
-  test("warns if the field arrives while the object is cached", async () => {
-    const { first, deploy, expectWarnings } = await start({});
-    const next = await deploy({}, {}, { total() {} });
+  test("is refused if the field arrives while the object is cached", async () => {
+    const { first, deploy } = await start({});
+    const next = await deploy({}, {}, Object.defineProperty({}, "total", { get: () => 100 }));
     await next.read();
     await first.set({ total: 10 });
-    await next.read();
-    expectWarnings("added the field total", "the stored field total hides");
+    await expect(next.read()).rejects.toThrow("the stored field total hides");
+  });
+
+  test("may hide a method if its class takes any field", async () => {
+    const { read } = await start({ total: 10 });
+    expect(await read({}, {}, { total() {} })).toEqual({ total: 10 });
   });
 
   test("does not warn of a field that the class declares, or that a migration drops", async () => {
@@ -73,19 +79,35 @@ describe.each([
     expectWarnings();
   });
 
-  test("warns of a field that hides a getter of a listed class", async () => {
-    class Stored {
-      total = 10;
+  class Stored {
+    total = 10;
+  }
+  class Computed {
+    get total() {
+      return 100;
     }
-    class Computed {
-      get total() {
-        return 100;
-      }
+  }
+  class Discounted extends Stored {
+    discount = 0;
+  }
+
+  test.each<[string, unknown, (line: Fields) => unknown]>([
+    ["the stored field Line.total hides", Computed, (line) => delete line.total],
+    ["a stored instance of Line lacks the field discount", Discounted, (line) => Object.assign(line, { discount: 0 })],
+  ])("is refused until a migration mends it: %s", async (problem, Line, mend) => {
+    const { first, deploy, read } = await start({ lines: null }, { classes: { Line: Stored } });
+    const cached = await deploy({ lines: null }, { classes: { Line } });
+    await cached.read();
+    await first.set({ lines: new Map([["a", new Stored()]]) });
+    await expect(cached.read()).rejects.toThrow(problem);
+    await expect(read({ lines: null }, { classes: { Line } })).rejects.toThrow(problem);
+    const next = { version: 1, classes: { Line } };
+    await expect(read({ lines: null }, next)).rejects.toThrow(problem);
+    expect((await first.read()).lines.get("a")).toEqual({ total: 10 });
+    function migrate(this: Fields) {
+      for (const line of this.lines.values()) mend(line);
     }
-    const { first, read, expectWarnings } = await start({}, { classes: { Line: Stored } });
-    await first.set({ lines: [new Stored()] });
-    await read({}, { classes: { Line: Computed } });
-    expectWarnings("added the field lines", "the stored field Line.total hides");
+    for (const _ of "12") expect((await read({ lines: null }, next, { migrate })).lines.size).toBe(1);
   });
 
   test.each([{}, COMPATIBLE])("admits a hotfix with a new field (created by %o)", async (creator) => {
@@ -118,16 +140,45 @@ describe.each([
     expectWarnings("the field credit gets its initial value, since a migration has dropped");
   });
 
-  test.each<[string, Migration]>([
-    ["reads old.bonus", (_, old) => void old.bonus],
-    ["returns a value", () => ({ points: 1 })],
-  ])("warns of migrate: %s", async (warning, code) => {
+  test("warns of a migration that reads a field which the object lacks", async () => {
     const { read, expectWarnings } = await start({ list: [] });
-    function migrate(this: Fields, _from: number, old: Fields) {
-      return code(this, old);
-    }
-    await read({ list: [], bonus: 0 }, COMPATIBLE, { migrate });
-    expectWarnings(warning);
+    await read({ list: [], bonus: 0 }, COMPATIBLE, migrating("(from, old) { old.bonus; }"));
+    expectWarnings("reads old.bonus");
+  });
+
+  test.each(["{ list: [] }", "old", "{ ...this }", "this.list.map(String)"])(
+    "refuses a migration that returns %s",
+    async (result) => {
+      const { first, read } = await start({ list: [2, 1], total: 5 });
+      const migration = read({ list: [] }, { version: 1 }, migrating(`(from, old) { return ${result}; }`));
+      await expect(migration).rejects.toThrow(/nothing was changed: .*it returns/);
+      expect(await first.read()).toEqual({ list: [2, 1], total: 5 });
+    },
+  );
+
+  test.each(["this", "this.list.sort()", "this.list = [1, 2]", "this.list.length"])(
+    "accepts a migration that returns %s",
+    async (result) => {
+      const { read, expectWarnings } = await start({ list: [1, 2] });
+      expect(await read({ list: [] }, { version: 1 }, migrating(`() { return ${result}; }`))).toEqual({ list: [1, 2] });
+      expectWarnings();
+    },
+  );
+
+  test.each([
+    ["", { tags: ["a"] }],
+    ["this.has = 'tags' in old", { tags: ["a"], has: true }],
+    ["this.tags.push('b')", { tags: ["a", "b"] }],
+    ["this.tags = old.tags.map(String)", { tags: ["a"] }],
+    ["this.labels = old.tags; this.labels.push('b')", { labels: ["a", "b"] }],
+    ["delete this.tags", {}],
+  ])("keeps a field that a method has added, unless migrate moves or deletes it: %s", async (body, expected) => {
+    const { first, read, expectWarnings } = await start({});
+    await first.set({ tags: ["a"] });
+    const members = migrating(`(from, old) { ${body} }`);
+    expect(await read({}, { version: 1 }, members)).toEqual(expected);
+    expect(await read({}, { version: 2 })).toEqual(expected);
+    expectWarnings();
   });
 
   const migrating = (source: string) => new Function(`return { migrate${source} }`)();

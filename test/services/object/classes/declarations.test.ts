@@ -11,12 +11,14 @@ function recorder() {
   return { warnings, logger: { debug: ignore, info: ignore, warn, error: warn } };
 }
 
-/** The warnings for a class, after its method `run`, if it has one, was called on two objects. */
+/** Why a class is refused; otherwise its warnings, after its method `run`, if it has one, was called on two objects. */
 async function warningsOf(Class: Replicable, paths: readonly string[] = []): Promise<string[]> {
   const { warnings, logger } = recorder();
   class Thing extends (Class as new () => { run?(): void }) {}
   if (paths.length > 0) Object.assign(Thing, { indexes: { by: paths } });
-  await using app = await openInMemory({ Thing }, { logger });
+  const opened = await openInMemory({ Thing }, { logger }).catch((error: Error) => `refused: ${error.message}`);
+  if (typeof opened === "string") return [opened];
+  await using app = opened;
   for (const id of "ab") await (app.Thing.get(id) as { run?(): Promise<void> }).run?.();
   return warnings;
 }
@@ -79,15 +81,15 @@ describe("the path of an index", () => {
     ["opened.year", "opened is a Date"],
     ["price.euros", "euros is a getter or method of price"],
     ["address.ctiy", "address has no property ctiy; did you mean city?"],
-  ])("%s gets one warning", async (path, problem) => {
+  ])("%s is reported once", async (path, problem) => {
     const warnings = await warningsOf(Shop, ["email", path]);
     expect(warnings).toEqual([expect.stringContaining(problem)]);
     expect(warnings[0]).toContain(`the index by of Thing finds nothing at '${path}'`);
   });
 
-  test.each(["''", "0", "[]", "new Map()", "new Set()"])("through %s gets one before any call", async (value) => {
+  test.each(["''", "0", "[]", "new Map()", "new Set()"])("through %s is refused", async (value) => {
     const warnings = await warningsOf(evaluate(`class { tags = ${value} }`), ["tags.red"]);
-    expect(warnings).toEqual([expect.stringContaining("tags is a")]);
+    expect(warnings).toEqual([expect.stringMatching(/^refused: .*tags is a.*declare `tags = null`/)]);
   });
 
   test("through a string that a method replaces by an object gets none", async () => {
@@ -115,9 +117,9 @@ describe("the path of an index", () => {
     expect(await warningsOf(evaluate(source), ["title"])).toEqual([]);
   });
 
-  test("gets one only for a near miss if the class takes any field", async () => {
+  test("is refused only for a near miss if the class takes any field", async () => {
     expect(await warningsOf(Patched, ["city", "line2", "state"])).toEqual([]);
-    expect(await warningsOf(Patched, ["staus"])).toEqual([expect.stringContaining("did you mean status?")]);
+    expect(await warningsOf(Patched, ["staus"])).toEqual([expect.stringMatching(/^refused: .*did you mean status/)]);
   });
 });
 
@@ -138,8 +140,12 @@ describe("a static member", () => {
     ["migrate() {}", "apps cannot call it"],
     ["static version = 1; static migrate() {}", "remove `static`"],
     ["static version = 1; migarte() {}", "rename it to migrate()"],
-  ])("%s gets a warning", async (body, advice) => {
-    expect(await warningsOf(evaluate(`class { ${body} }`))).toEqual([expect.stringContaining(advice)]);
+  ])("%s is refused, unless the class has the declaration that the error names", async (body, advice) => {
+    const [refusal = ""] = await warningsOf(evaluate(`class { ${body} }`));
+    expect(refusal).toMatch(/^refused: /);
+    expect(refusal).toContain(advice);
+    const [, declaration] = /right as it is, add `(.+)`$/.exec(refusal) ?? [];
+    expect(await warningsOf(evaluate(`class { ${body}; ${declaration} }`))).toEqual([]);
   });
 
   test.each([
@@ -215,35 +221,31 @@ test("without a logger, each mistake is a warning of the process", async () => {
   const emitted = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   onTestFinished(() => emitted.mockRestore());
   class Indexed extends Shop {
-    static indexes = { one: ["emial"], two: ["total"], three: ["stock.bolt"] };
+    static indexes = { one: ["opened.year"], two: ["price.euros"], three: ["stock.bolt"] };
   }
   await using app = await openInMemory({ Indexed });
   await app.Indexed.get("a").run();
   expect(emitted).toHaveBeenCalledTimes(3);
 });
 
-test("the warnings of a dedicated thread reach the logger", async () => {
-  type Classes = typeof import("../fixtures/misdeclared.ts").default;
-  const { warnings, logger } = recorder();
-  await using app = await open<Classes>(new URL("../fixtures/misdeclared.ts", import.meta.url), { peers: 1, logger });
-  for (const id of "ab") await app.Order.get(id).set(id);
-  await app.Order.find("byEmail", { select: ["mail" as "email"] });
-  expect(warnings).toEqual(
-    ["write `static reads`", "no field emial", "tags is a Map", "no field mail"].map((text) =>
-      expect.stringContaining(text),
-    ),
-  );
+test("a dedicated thread refuses a class with all its mistakes", async () => {
+  const opened = open(new URL("../fixtures/misdeclared.ts", import.meta.url), { peers: 1 });
+  await expect(opened).rejects.toMatchObject({
+    code: "ERR_MACHINE_MODULE",
+    message: expect.stringMatching(/write `static reads`.*no field emial.*tags is a Map/s),
+  });
 });
 
-test("replicate warns of indexes, and of an argument of timers", async () => {
+test("replicate refuses indexes", async () => {
   class Indexed extends Patched {
     static indexes = { byStatus: ["status"] };
   }
+  await expect(replicate(Indexed, { peers: 1 })).rejects.toThrow("`static indexes` has no effect with replicate()");
+});
+
+test("replicate warns of an argument of timers", async () => {
   const { warnings, logger } = recorder();
-  await using one = await replicate(Indexed, { peers: 1, logger });
+  await using one = await replicate(Patched, { peers: 1, logger });
   Reflect.apply(one.timers, one, ["key"]);
-  expect(warnings).toEqual([
-    "Indexed: `static indexes` has no effect with replicate(); remove it, or use open()",
-    expect.stringContaining("timers() takes no argument"),
-  ]);
+  expect(warnings).toEqual([expect.stringContaining("timers() takes no argument")]);
 });

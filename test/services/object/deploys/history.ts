@@ -2,6 +2,7 @@ import { Draw } from "../../../../src/tools/testing/simulator/draw.ts";
 import type { Operation } from "./fixtures/app.ts";
 import type { Release } from "./fixtures/thing.ts";
 import { REFUSED } from "./oracle/fields.ts";
+import { mayRename } from "./oracle/renames.ts";
 import type { Platform } from "./platforms.ts";
 import { CHANGES, changed, drawIndex } from "./releases.ts";
 import { type Server, Subject, show } from "./subject.ts";
@@ -123,10 +124,11 @@ export class History {
     for (const [subject, release] of releases) {
       subject.trace.push(`  ${process} starts ${show(release)} with ${show(options)} ${actual.error ?? "ok"}`);
       const { oracle } = subject;
-      const isRefused = this.#plan.isSingle
-        ? oracle.outcome({ release, readOnly }, ["load", ""]).error
-        : Object.keys(release.indexes).some((name) => oracle.conflicts(release, name));
-      if (isRefused) refused = subject;
+      const isRefused = () =>
+        this.#plan.isSingle
+          ? oracle.outcome({ release, readOnly }, ["load", ""]).error
+          : Object.keys(release.indexes).some((name) => oracle.conflicts(release, name));
+      if ((oracle.objects.size > 0 && mayRename(release, subject.opened)) || isRefused()) refused = subject;
     }
     if (actual.error !== (refused && REFUSED))
       (refused ?? this.#subjects[0]).fail(`the start differs: ${show(actual)}`);
@@ -134,6 +136,7 @@ export class History {
     for (const [subject, release] of releases) {
       subject.servers.set(process, { process, release, readOnly });
       if (readOnly) continue;
+      subject.opened.push(release);
       if (this.#plan.isSingle) subject.oracle.replicate(release);
       else subject.oracle.open(release);
     }
@@ -209,6 +212,7 @@ export class History {
     const how = this.#draw.pick(["stops", "is killed"] as const);
     await Promise.all(this.#processes.map((process) => this.#stop(process, how)));
     await this.#platform.transfer();
+    for (const subject of this.#subjects) subject.opened = [];
     for (const { oracle } of this.#subjects) {
       for (const [name, { unique }] of oracle.indexes) if (!unique) oracle.building.add(name);
     }
@@ -217,6 +221,9 @@ export class History {
 
   /** The latest release does all pending work, and everything is compared. */
   async #finish(): Promise<void> {
+    for (const { draw, latest, opened, releases } of this.#subjects) {
+      if (mayRename(latest, opened)) releases.push(changed(draw, latest, "raise"));
+    }
     if (this.#plan.isSingle) {
       await this.#start(0, this.#latest());
       return this.#checkAll(0, ["call", "", "view"]);

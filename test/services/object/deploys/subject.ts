@@ -29,6 +29,8 @@ export class Subject {
   readonly trace: string[] = [];
   /** The kinds of steps that were played, and the errors that they had. */
   readonly reached = new Set<string>();
+  /** The releases of the starts that could write, since the last import. */
+  opened: Release[] = [];
   oracle = new Oracle();
   readonly #platform: Platform;
 

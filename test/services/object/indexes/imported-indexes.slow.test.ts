@@ -9,6 +9,10 @@ import { temporaryFolder } from "../../../actors/fixtures/cluster.ts";
 class Customer {
   static indexes = { byAge: ["age"], byEmail: { fields: ["email"], unique: true } } as const;
   email: string | null = null;
+  declare age: number;
+  setAge(age: number): void {
+    this.age = age;
+  }
   register(email: string): void {
     this.email = email;
   }

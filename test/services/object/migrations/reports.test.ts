@@ -104,35 +104,23 @@ class Customer {
   }
 }
 
-test("warns once of a method that adds an undeclared field, and of each one that a migration drops unread", async () => {
-  const { deploy, warnings } = releases();
-  const customer = await deploy(Customer);
-  await customer.set({ name: "Ada" });
-  expect(warnings).toEqual([]);
-  await customer.set({ email: "ada@example.com" });
-  await customer.set({ phone: "1", city: "Ulm" });
-  expect(warnings.splice(0)).toEqual([expect.stringMatching(/added the field email.*initial value/)]);
-
+test.each([
+  [undefined, { town: "Ulm", email: "ada@example.com" }],
+  [0, { town: "Ulm", email: "ada@example.com", city: "Ulm" }],
+])("with compatibleSince %s, a migration keeps the added fields that it should", async (compatibleSince, fields) => {
+  const { open, deploy, warnings } = releases();
+  await (await deploy(Customer)).set({ email: "ada@example.com", city: "Ulm" });
   class Next {
     static version = 1;
+    static compatibleSince = compatibleSince;
     town = "";
     migrate(_from: number, old: Any) {
       this.town = old.city;
     }
-    load() {}
   }
-  await (await deploy(Next)).load();
-  expect(warnings).toEqual(["email", "phone"].map((field) => expect.stringContaining(`drops the field ${field}`)));
-});
-
-test("a compatible class may add fields, since its migrations keep them", async () => {
-  const { deploy, warnings } = releases();
-  class Compatible extends Customer {
-    static version = 1;
-    static compatibleSince = 0;
-    migrate() {}
-  }
-  await (await deploy(Compatible)).set({ email: "ada@example.com" });
+  const { Thing } = await open(Next);
+  await Thing.migrateAll();
+  expect(await Thing.fields("1")).toEqual(fields);
   expect(warnings).toEqual([]);
 });
 

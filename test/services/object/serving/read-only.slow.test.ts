@@ -100,7 +100,7 @@ test("empty directories are refused, and stay empty", async () => {
   const directories = ["a", "b", "c"].map((name) => join(folder, name));
   for (const path of directories) mkdirSync(path);
   await expect(open({ Cart }, { directories, readOnly: true })).rejects.toMatchObject(EMPTY);
-  await expect(replicate(Cart, { directory: folder, readOnly: true })).rejects.toMatchObject(EMPTY);
+  await expect(replicate(class {}, { directory: folder, readOnly: true })).rejects.toMatchObject(EMPTY);
   expect(readdirSync(folder, { recursive: true }).sort()).toEqual(["a", "b", "c"]);
 });
 

@@ -132,10 +132,12 @@ test("an index that is not stored, or that nobody builds, is unavailable at once
 
 test("the object of replicate is neither created nor migrated", async () => {
   const cluster = new MemoryCluster();
-  const reader = await cluster.open(Cart, { readOnly: true });
+  const [Single, OldSingle] = [class extends Cart {}, class extends OldCart {}];
+  for (const Class of [Single, OldSingle]) Object.assign(Class, { indexes: undefined });
+  const reader = await cluster.open(Single, { readOnly: true });
   expect(await reader.object.view()).toEqual([0, 0]);
   expect(cluster.logBytes).toBe(0);
-  const writer = await cluster.open(OldCart);
+  const writer = await cluster.open(OldSingle);
   await writer.object.add(3);
   expect(await reader.object.view()).toEqual([300, 0]);
   await expect(reader.object.add(1)).rejects.toMatchObject(REFUSED);

@@ -26,16 +26,36 @@ describe.each([{}, { keepNames: true }, { target: "es2021" }, { target: "es2021"
     test.each([
       "class { constructor(text) { fill(this, text) } toJSON() { return texts.get(this) } }",
       "class { id = 1; set text(text) { texts.set(this, text) } get text() { return texts.get(this) } }",
+      "class { id = 1; constructor(text) { texts.set(this, text) } show() { return read(this) } }",
+      "class extends class { [Symbol.toPrimitive]() { return texts.get(this) } } {}",
+      "class { static { this.prototype[Symbol.toStringTag] = 'Temporal.PlainDate' } }",
+    ])("%s is refused at the start, unless its entry says what to store", async (source) => {
+      const Day = classOf(source, options);
+      await expect(listing(Day)).rejects.toThrow(/Day seems .* WeakMap.*encode, decode.*fieldsOnly: true/);
+      for (const entry of [{ encode: String, decode: () => new Day() }, { fieldsOnly: true }]) {
+        await using accepted = await listing({ class: Day, ...entry });
+        expect(accepted.warnings).toEqual([]);
+      }
+    });
+
+    test.each([
       "class { id = 1; constructor(text) { setSlot(this, TEXT, text) } show() { return getSlot(this, TEXT) } }",
       "class { id = 1; constructor(text) { inner(this).text = text } show() { return inner(this).text } }",
+    ])("%s gets a warning, since it may only use helpers", async (source) => {
+      await using plain = await listing(classOf(source, options));
+      expect(plain.warnings).toEqual([expect.stringMatching(/Booking: Day seems .* WeakMap.*encode, decode/)]);
+    });
+
+    test.each([
+      "class { constructor(text) { Boolean(this, text) } show() { return read(this) } }",
       "class { static of(text) { return fill(new Day(), text) } show() { return read(this) } }",
-      "class extends class { [Symbol.toPrimitive]() { return texts.get(this) } } {}",
-    ])("%s gets a warning, unless it has a codec", async (source) => {
+    ])("an instance of %s is refused if it has no fields", async (source) => {
       const Day = classOf(source, options);
       await using plain = await listing(Day);
-      expect(plain.warnings).toEqual([expect.stringMatching(/Booking: Day seems .* WeakMap.*encode, decode/)]);
-      await using encoded = await listing({ class: Day, encode: String, decode: () => new Day() });
-      expect(encoded.warnings).toEqual([]);
+      const booking = plain.app.Booking.get("a");
+      await expect(booking.book()).rejects.toThrow("Day without fields");
+      await booking.book(Object.assign(new Day(), { text: "Monday" }));
+      expect(plain.warnings).toEqual([]);
     });
 
     test.each([
@@ -65,11 +85,11 @@ test.each([
   await expect(listed.app.Booking.get("a").book(new Day("Monday"))).rejects.toThrow(problem);
 });
 
-test("an argument with fields and a hidden property is copied, with one warning", async () => {
-  using warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+test("an instance with fields and a hidden property is refused, unless its entry has fieldsOnly", async () => {
   const Day = classOf("class { id = 1; [Symbol.for('cache')] = 2 }");
-  await using listed = await listing(Day);
-  for (const id of ["a", "b"]) await listed.app.Booking.get(id).book(new Day());
-  expect(await listed.app.Booking.fields("b")).toEqual({ day: { id: 1 } });
-  expect(warn.mock.calls.map(([text]) => text)).toEqual([expect.stringMatching(/Day is copied without .*cache/)]);
+  await using plain = await listing(Day);
+  await expect(plain.app.Booking.get("a").book(new Day())).rejects.toThrow(/hidden property .*cache.*fieldsOnly/);
+  await using accepted = await listing({ class: Day, fieldsOnly: true });
+  await accepted.app.Booking.get("a").book(new Day());
+  expect(await accepted.app.Booking.fields("a")).toEqual({ day: { id: 1 } });
 });

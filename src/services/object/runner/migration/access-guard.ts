@@ -32,6 +32,8 @@ interface Start {
   readonly instance: object;
   /** The fields from before that. */
   readonly stored: Fields;
+  /** The fields that it loses if `migrate` reads them from `old`, and does not assign them. */
+  readonly movable: readonly string[];
   readonly classes: Classes;
   readonly skipsVersion: boolean;
 }
@@ -64,7 +66,10 @@ export class AccessGuard {
     for (const [field, value] of this.#initial) if (isObject(value) && !this.#kept.has(field)) this.#remember(value);
   }
 
-  /** Within a transaction: calls `migrate` with `old`. @throws Error if it breaks the rule; otherwise what it throws. */
+  /**
+   * Within a transaction: calls `migrate` with `old`, and drops the fields that it has moved.
+   * @throws Error if it breaks the rule; otherwise what it throws.
+   */
   run(migrate: (old: object) => unknown): unknown {
     const { old, close } = observeOld(this.#start.stored, (field) => this.#readOld(field));
     let result: unknown;
@@ -76,6 +81,9 @@ export class AccessGuard {
       close();
     }
     if (this.#refusal !== undefined) throw this.#refusal;
+    const { instance, movable } = this.#start;
+    for (const field of movable)
+      if (this.reads.has(field) && this.#isUnassigned(field)) Reflect.deleteProperty(instance, field);
     this.#checkStoredOld(old);
     for (const field of this.reads) this.#checkUnchanged(field);
     return result;

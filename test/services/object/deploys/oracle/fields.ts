@@ -73,8 +73,9 @@ export function loaded(release: Release, found: Stored | undefined, warn: Warn =
   if (found === undefined) implyDrop(release, fields, past);
   const completed = { ...stored, fields, past };
   const next = stored.version < version ? migrated(release, completed, stored.fields, warn) : completed;
+  // The class takes any field, so it may hide a method.
+  if (Object.keys(next.fields).some((name) => release.members[name] === "getter")) throw failure(REFUSED);
   for (const field of added) if (isNewer || past[field]?.droppedBy !== undefined) warn(field, "initial value");
-  for (const name of Object.keys(release.members)) if (name in next.fields) warn(name, "hides");
   return next;
 }
 
@@ -90,21 +91,25 @@ function migrated(release: Release, stored: Stored, oldFields: Fields, warn: War
   const isCompatible = since < version;
   const fields = { ...stored.fields };
   const past = { ...stored.past };
+  const movable: string[] = [];
   for (const [field, own] of Object.entries(past)) {
     const { declaredBy, droppedBy, isAdded = false } = own;
     const deletedBy = field in fields ? undefined : own.deletedBy;
     if ((declaredBy ?? 0) >= version || (isCompatible && (isAdded || deletedBy !== undefined))) {
       past[field] = { declaredBy, deletedBy, droppedBy, isAdded: isCompatible && isAdded };
     } else {
-      delete fields[field];
-      past[field] = { droppedBy: declaredBy === undefined ? droppedBy : version };
+      if (isAdded && field in fields) movable.push(field);
+      else delete fields[field];
+      past[field] = { droppedBy: declaredBy === undefined ? droppedBy : version, isAdded: field in fields };
     }
   }
   implyDrop(release, fields, past);
   const missed: string[] = [];
+  const read = new Set<string>();
   const old = new Proxy(structuredClone(oldFields), {
     get(target, field: string) {
       if (!(field in target) && stored.past[field]?.deletedBy === undefined) missed.push(field);
+      read.add(field);
       return target[field];
     },
   });
@@ -112,7 +117,13 @@ function migrated(release: Release, stored: Stored, oldFields: Fields, warn: War
     const next = { version, since, fields, past, isOpaque: release.isOpaque };
     const { after } = run(release, next, calling("migrate", [stored.version, old]));
     for (const field of missed) warn(`old.${field}`);
-    return after;
+    // No `migrate` both reads and assigns a field that its class does not declare.
+    const moved = movable.filter((field) => read.has(field));
+    return {
+      ...after,
+      fields: Object.fromEntries(Object.entries(after.fields).filter(([field]) => !moved.includes(field))),
+      past: { ...after.past, ...Object.fromEntries(moved.map((field) => [field, { ...past[field], isAdded: false }])) },
+    };
   } catch (error) {
     throw (error as Error).message === "PLANNED" ? failure(REFUSED) : error;
   }

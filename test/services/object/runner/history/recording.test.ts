@@ -293,34 +293,46 @@ describe("the setting", () => {
     expect(cluster.logBytes).toBe(logBytes);
   });
 
-  test.each([
-    [[], false],
-    [{}, false],
-    [new Map(), false],
-    [100, false],
-    ["all", false],
-    [() => [], false],
-    ["true", true],
-    [{ keepMS: 5 }, true],
-    [{ keepMs: "30d" }, true],
-    [{ keepMs: 0 }, true],
-    [{ keepMs: 5, limit: 1 }, true],
-  ])("%o is ignored; with a warning: %s", async (history, warns) => {
+  test.each([[[]], [{}], [new Map()], [100], ["all"], [() => []]])("%o is ignored", async (history) => {
     const cluster = new MemoryCluster();
     await using app = await cluster.openMany({ Customer: withHistory(history) });
     await app.Customer.get("17").move("FR");
     expect(await all(app.Customer.changes())).toEqual([]);
-    expect(cluster.warnings).toEqual(warns ? [expect.stringContaining("`static history` has no effect")] : []);
+    expect(cluster.warnings).toEqual([]);
   });
 
-  test("gets a warning if it is misspelt, lacks `static`, or is that of replicate", async () => {
+  test.each(["true", { keepMS: 5 }, { keepMs: "30d" }, { keepMs: 0 }, { keepMs: 5, limit: 1 }])(
+    "%o is refused",
+    async (history) => {
+      const opened = new MemoryCluster().openMany({ Customer: withHistory(history) });
+      await expect(opened).rejects.toThrow("`static history` has no effect");
+    },
+  );
+
+  test("is refused if it is misspelt, lacks `static`, or is that of replicate", async () => {
     const cluster = new MemoryCluster();
     class Misspelt {
       static histroy = true;
       field = 0;
     }
     class NotStatic {
+      history = { keepMs: 5 };
+    }
+    await expect(cluster.openMany({ Misspelt })).rejects.toThrow("rename it to `static history`");
+    await expect(cluster.openMany({ NotStatic })).rejects.toThrow("write `static history`");
+    await expect(cluster.open(Customer)).rejects.toThrow("no effect with replicate()");
+  });
+
+  test("may be an ordinary field, or a getter with the class's own data", async () => {
+    const cluster = new MemoryCluster();
+    class Flag {
       history = true;
+    }
+    class Policy {
+      field = 0;
+      static get history() {
+        return { keepDays: 3 };
+      }
     }
     class Throwing {
       field = 0;
@@ -328,19 +340,7 @@ describe("the setting", () => {
         throw new Error("not set up yet");
       }
     }
-    await (await cluster.openMany({ Misspelt, NotStatic, Throwing })).stop();
-    const single = new MemoryCluster();
-    await (await single.open(Customer)).stop();
-    expect([...cluster.warnings, ...single.warnings]).toEqual([
-      expect.stringContaining("rename it to `static history`"),
-      expect.stringContaining("write `static history`"),
-      expect.stringContaining("no effect with replicate()"),
-    ]);
+    await (await cluster.openMany({ Flag, Policy, Throwing })).stop();
+    expect(cluster.warnings).toEqual([expect.stringContaining("write `static history`")]);
   });
-});
-
-test.each([17, "", null, "x".repeat(257)])("by: %j is refused", async (by) => {
-  await using app = await openInMemory({ Customer });
-  await expect(app.Customer.get("17", { by: by as string }).move("FR")).rejects.toThrow(/^by: expected/);
-  await expect(app.Customer.erase("17", { by: by as string })).rejects.toThrow(/^by: expected/);
 });

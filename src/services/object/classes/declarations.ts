@@ -1,0 +1,42 @@
+import { RaftError } from "../../../base/errors.ts";
+import { SINGLETON } from "../common/object-names.ts";
+import type { ObjectClass } from "./class-definition.ts";
+import { readHistorySetting, staticHistoryOf } from "./history-setting.ts";
+import { keptOutside } from "./listed-classes.ts";
+import { mistakesOfIndexes } from "./mistakes.ts";
+import { declaresIndexes, doubtfulStatics, ignoredStatics } from "./statics.ts";
+
+/**
+ * @param className the name under which it is stored.
+ * @throws RaftError `ERR_MACHINE_MODULE` with all declarations of the class that would have no effect.
+ */
+export function checkDeclarations(className: string, loaded: ObjectClass): void {
+  const problems = [...ignoredStatics(loaded), ...(className === SINGLETON ? onlyForOpen(loaded) : [])];
+  const mistakes = [...problems.map(named(className, loaded)), ...mistakesOfIndexes(className, loaded)];
+  if (mistakes.length > 0) throw new RaftError("ERR_MACHINE_MODULE", mistakes.join("\n"));
+}
+
+/** The warnings about what may be a mistake, but is common in correct classes too. */
+export function doubtsOf(className: string, loaded: ObjectClass): string[] {
+  // An instance that has no fields is refused when it is encoded.
+  const outside = [...loaded.listed.values()]
+    .filter(({ name, fields }) => loaded.classes.contents.get(name) === "maybe outside" && fields.names.size > 0)
+    .map(({ name }) => keptOutside(name));
+  return [...doubtfulStatics(loaded), ...outside].map(named(className, loaded));
+}
+
+function onlyForOpen({ Class }: ObjectClass): string[] {
+  const names = [
+    ...(declaresIndexes(Reflect.get(Class, "indexes")) ? ["indexes"] : []),
+    ...(readHistorySetting(staticHistoryOf(Class)) ? ["history"] : []),
+  ];
+  return names.map(
+    (name) =>
+      `\`static ${name}\` has no effect with replicate(); remove it, or use open(). ` +
+      `If the class serves both, replicate a subclass with \`static ${name} = undefined\``,
+  );
+}
+
+function named(className: string, { name }: ObjectClass): (problem: string) => string {
+  return (problem) => `${className || name}: ${problem}`;
+}
