@@ -43,6 +43,8 @@ export type RaftErrorCode =
   | "ERR_NO_OBJECT"
   /** A path of a `patch` does not have its `before`. The patch has changed nothing. */
   | "ERR_PATCH_CONFLICT"
+  /** The object of an `erase` has enqueued tasks that have neither ended nor been cancelled. Nothing was erased. */
+  | "ERR_HAS_TASKS"
   /** An index is still being built, or some objects have duplicate or invalid keys. */
   | "ERR_INDEX_UNAVAILABLE"
   /** The objects were opened with `readOnly: true`, and the call or the start would change them. Nothing was changed. */

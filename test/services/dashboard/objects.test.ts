@@ -162,6 +162,22 @@ test("erasing removes an object with its tasks, and offers the purge", async () 
   expect([await app.Patient.exists("5"), await app.queues()]).toMatchObject([true, [{ pending: 2 }]]);
 });
 
+test("erasing gives up on an object that keeps enqueuing tasks, and the same form works later", async () => {
+  const { app, go } = await openClinic();
+  const spy = vi.spyOn(Object.getPrototypeOf(app) as typeof app, "cancelTasks");
+  onTestFinished(() => spy.mockRestore());
+  spy.mockImplementation(() =>
+    app.Patient.get("5")
+      .notify()
+      .then(() => 0),
+  );
+  const preview = await (await go(`object?${FIVE}`)).click("Erase…");
+  expect(await preview.submit("Erase")).toMatchObject({ status: 409, text: expect.stringContaining("is not erased") });
+  expect(await app.Patient.exists("5")).toBe(true);
+  spy.mockRestore();
+  expect((await preview.submit("Erase")).text).toContain("cancelled 10 tasks");
+});
+
 test("erasing also cancels a task that the object enqueues just before it is erased", async () => {
   const { app, go } = await openClinic();
   const cancelTasks = app.cancelTasks.bind(app);

@@ -2,10 +2,14 @@ import { html } from "hono/html";
 import { objectIn, READ } from "../data/app.ts";
 import { countWork } from "../data/scans.ts";
 import { TASKS, TIMERS } from "../data/work.ts";
+import { codeOf, HttpError } from "../http/errors.ts";
 import { card, note } from "../view/elements.ts";
 import { placeOf, remainsOf } from "../view/purge.ts";
 import { continueCount, formatTally } from "../view/work.ts";
 import type { Action } from "./action.ts";
+
+/** How often an erasure cancels tasks before it gives up on an object that keeps enqueuing more. */
+const MAX_PASSES = 10;
 
 export const erase: Action = {
   name: "erase",
@@ -40,15 +44,23 @@ export const erase: Action = {
 
   async run(context, { idempotencyKey, report }) {
     const { objects, id, address } = objectIn(context);
-    const cancel = (pass: string) =>
-      context.app.cancelTasks({ origin: address }, { idempotencyKey: `${idempotencyKey} ${pass}` });
-    // The tasks go first, since a callback would create the object again. Until it is erased, it can enqueue more.
-    report("Cancelling the object's tasks.");
-    const count = await cancel("before");
-    await objects.erase(id, { by: context.by, idempotencyKey });
-    context.runs.forgetEnded();
-    report("The object is erased. Cancelling any tasks that it has enqueued meanwhile.");
-    return { count: count + (await cancel("after")), next: ["purge"] };
+    let count = 0;
+    for (let pass = 0; pass < MAX_PASSES; pass++) {
+      report(pass === 0 ? "Cancelling the object's tasks." : "Cancelling the tasks that it has enqueued meanwhile.");
+      // A form that has erased the object must spare later tasks if it is sent again. It gets no further than the first pass.
+      const once = { idempotencyKey: pass === 0 ? `${idempotencyKey} before` : undefined };
+      count += await context.app.cancelTasks({ origin: address }, once);
+      try {
+        await objects.erase(id, { by: context.by, idempotencyKey });
+      } catch (error) {
+        if (codeOf(error) === "ERR_HAS_TASKS") continue;
+        throw error;
+      }
+      context.runs.forgetEnded();
+      return { count, next: ["purge"] };
+    }
+    const problem = `The object is not erased, since it has enqueued new tasks after each of ${MAX_PASSES} cancellations.`;
+    throw new HttpError(409, `${problem} Cancel its timers, stop the calls to it, and erase it again.`);
   },
 };
 

@@ -17,6 +17,7 @@ const STATUS_BY_CODE: Readonly<Record<string, number>> = {
   ERR_DUPLICATE_KEY: 409,
   ERR_IDEMPOTENCY_CONFLICT: 409,
   ERR_PATCH_CONFLICT: 409,
+  ERR_HAS_TASKS: 409,
 };
 
 /** The code of a RaftError, which may belong to another copy of flotilla. */

@@ -36,6 +36,8 @@ export class Oracle {
   timers = new Map<string, Timer>();
   /** By input, the object of the callback, unless that was deleted. */
   tasks = new Map<string, string | undefined>();
+  /** The objects that have enqueued those tasks, even if they were deleted. */
+  origins = new Set<string>();
   isRecorded = false;
 
   /** The copy has its own objects and history, and shares the rest. */
@@ -112,6 +114,7 @@ export class Oracle {
       },
       delete: (id: string) => this.#delete(id),
       erase: (id: string) => {
+        if (this.origins.has(id)) throw failure("ERR_HAS_TASKS");
         const existed = this.#delete(id);
         this.entries.set(id, [{ method: "erase" }]);
         return existed;
@@ -148,6 +151,7 @@ export class Oracle {
           if (id !== undefined) this.timers.set(id, { method: "finish", argument });
         }
         this.tasks.clear();
+        this.origins.clear();
         return inputs;
       },
       retryTimers: () => undefined,
@@ -211,7 +215,11 @@ export class Oracle {
           .map((row) => row.id),
       schedule: (_, argument, due = 0) => effects.push(() => this.timers.set(id, { method: "step", argument, due })),
       dueTime: () => this.timers.get(id)?.due as number,
-      enqueue: (_, input) => effects.push(() => this.tasks.set(input, id)),
+      enqueue: (_, input) =>
+        effects.push(
+          () => this.tasks.set(input, id),
+          () => this.origins.add(id),
+        ),
     };
     const result = enter(id, code);
     if (caller.readOnly && changed.size > 0) throw failure("ERR_READ_ONLY");
