@@ -11,6 +11,7 @@ import { decodeFields, parseWhole, type Whole } from "../../services/object/stat
 import { Decoder } from "../../services/object/values/decoder.ts";
 import { isTagged, type Json, type Tagged } from "../../services/object/values/format.ts";
 import { stderr } from "../output.ts";
+import { checkMigrated } from "./migrated.ts";
 import { jsonOf, printable } from "./printable.ts";
 
 /** The options of `flotilla objects` that define a query. */
@@ -84,6 +85,7 @@ export async function* allItems(stored: StoredObjects, className: string, values
 async function optionsOf(stored: StoredObjects, className: string, values: QueryValues): Promise<PageOptions> {
   const { index = "", where = [], from, to, prefix, reverse, limit, after, select } = values;
   const { fields = [] } = (await indexesOf(stored)).find((one) => one.class === className && one.name === index) ?? {};
+  if (fields.length > 0) await checkMigrated(stored, className, [...fields, ...(select ?? [])]);
   const find: SearchedIndex["find"] = async (page) => {
     const { items, next } = await findPage((query) => stored.ask(query), className, index, page);
     const found = items.map(([, text]) => parseWhole(text));

@@ -173,15 +173,23 @@ test("an index that cannot answer is not needed", async () => {
   expect((await filter(where("status", "is", "paid"))).text).toContain("Found 2 objects");
 });
 
-test("a list warns while its class may have unmigrated objects", async () => {
-  const { app, filter } = await openWith("Invoice", range(3).map(invoice));
-  expect((await filter({ sum: "cents" })).text).not.toContain("migrateAll");
-  // The dashboard takes the app's methods from its prototype.
-  const spy = vi.spyOn(Object.getPrototypeOf(app) as typeof app, "metrics");
-  onTestFinished(() => spy.mockRestore());
-  const values = [{ labels: { class: "Invoice" }, value: 1 }];
-  spy.mockResolvedValue([{ kind: "gauge", name: "flotilla_class_unmigrated", help: "", unit: "1", values }]);
-  expect((await filter({ sum: "cents" })).text).toContain("app.Invoice.migrateAll()");
+test("a list and a download are refused for a field that objects may still lack", async () => {
+  class Next extends Invoice {
+    discount = 5;
+  }
+  const { app: old } = await openWith("Invoice", range(3).map(invoice));
+  await using app = await openInMemory({ Invoice: Next }, { from: old });
+  const get = async (path: string) => {
+    const response = await dashboard(app).fetch(new Request(`http://localhost/${path}`), { name: "ada" });
+    return [response.status, await response.text()];
+  };
+  const filter = "class=Invoice&field0=discount&test0=is&value0=5";
+  const refused = [`objects?${filter}`, `objects.csv?${filter}&checked=1`, "objects?class=Invoice&sum=discount"];
+  for (const path of refused) expect(await get(path)).toEqual([503, expect.stringContaining("Invoice.migrateAll()")]);
+  for (const path of ["objects?class=Invoice", "objects?class=Invoice&sum=cents", `object?class=Invoice&id=${idOf(0)}`])
+    expect((await get(path))[0]).toBe(200);
+  await app.Invoice.migrateAll();
+  for (const path of refused) expect((await get(path))[0]).toBe(200);
 });
 
 test("a cell is that of the command line", () => {

@@ -152,7 +152,8 @@ test("the link below an index keeps its objects: with null, without a missing fi
   const { go } = await openWith(rows);
   const cases: [Record<string, string>, number[]][] = [
     [{ index: "byDue" }, [0, 1]],
-    [{ index: "byDue", to: "5" }, [0]],
+    [{ index: "byDue", to: "6" }, [1]],
+    [{ index: "byDue", from: "null", to: "5" }, [0]],
     [{ index: "byStatus", key0: "x", key1: "null" }, [3]],
     [{ index: "byTag", key0: "a" }, [0]],
     [{ index: "byTag", from: "b" }, [0, 3]],

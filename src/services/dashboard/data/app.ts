@@ -17,7 +17,10 @@ export type Fields = Record<string, unknown>;
 
 /** The objects of a class that is known only by its name. */
 export interface AnyObjects
-  extends Pick<ClassObjects<new () => Fields>, "list" | "history" | "erase" | "patch" | "exists" | "pendingMigration"> {
+  extends Pick<
+    ClassObjects<new () => Fields>,
+    "list" | "checkMigrated" | "history" | "erase" | "patch" | "exists" | "pendingMigration"
+  > {
   get(
     id: string,
     options: ObjectCallOptions & { storeResult: false },
@@ -31,7 +34,7 @@ export interface AnyObjects
   ): Promise<{ key: IndexValue[]; count: number }[]>;
 }
 
-/** The app's public API. That of `replicate` has no classes. */
+/** The app's API. That of `replicate` has no classes. */
 export type App = AllObjects & { objects(className: string): AnyObjects };
 
 /** Limits a read that is ordered with calls, and would otherwise wait for as long as a method runs. */

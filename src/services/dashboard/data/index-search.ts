@@ -5,7 +5,7 @@ import { HttpError } from "../http/errors.ts";
 import { pick, type Query } from "../http/params.ts";
 import type { AnyObjects } from "./app.ts";
 import type { Condition } from "./lists/conditions.ts";
-import { ALL_KEYS, includes, KINDS, keyOf, spanOf, spanOfType } from "./lists/keys.ts";
+import { ALL_KEYS, includes, KINDS, keyOf, rangesOf, spanOf, spanOfType } from "./lists/keys.ts";
 import { expected, parseBigInt, parseJson, parseNumber } from "./value-types.ts";
 
 // An index never converts types, and a form has only text. So the index is asked which meaning of a text it holds.
@@ -53,8 +53,10 @@ export async function rangeIn(params: URLSearchParams, objects: AnyObjects, { na
     if (isBound && /^".*"$/s.test(text)) return text.slice(1, -1);
     for (const key of meaningsOf(text))
       if (await hasAny(isBound ? { where: fixed, ...spanOfType(key) } : { where: [...fixed, key] })) return key;
-    if (isBound && (await hasAny({ where: fixed, from: false })))
-      throw expected(`a value of the type that ${fields[fixed.length]} has`, text);
+    for (const range of isBound ? rangesOf({ from: false, to: undefined }) : []) {
+      if (await hasAny({ where: fixed, ...range }))
+        throw expected(`a value of the type that ${fields[fixed.length]} has`, text);
+    }
     return text;
   };
   const warnings = new Set<string>();
@@ -77,7 +79,12 @@ export async function scopeIn(params: URLSearchParams, objects: AnyObjects, info
   const index = indexOf(info, name);
   const { range, warnings } = await rangeIn(params, objects, index);
   const spans = range.where.map(spanOf);
-  if (range.from !== undefined || range.to !== undefined) spans.push({ from: range.from ?? null, to: range.to });
+  const bound = range.from === undefined ? range.to : range.from;
+  if (bound !== undefined) {
+    const whole = bound === null ? ALL_KEYS : spanOfType(bound);
+    const { from = whole.from, to = whole.to } = range;
+    spans.push({ from, to });
+  }
   const scope = index.fields.flatMap((path, at): Condition[] => {
     const isEach = path === index.each;
     if (at > 0 && at >= spans.length && !isEach) return [];

@@ -84,9 +84,35 @@ export function placementsBeyond(some: readonly Placement[], others: readonly Pl
   return some.filter(({ key }) => !keys.has(key));
 }
 
-/** Whether an object passes a filter. A missing value counts as null. */
-export function matches(filter: EncodedFilter, valueAt: FieldReader["valueAt"]): boolean {
-  return filter.every(([path, values]) => values.includes(encodeValue(valueAt(path) ?? null) as string));
+/**
+ * Whether an object passes a filter. A missing value counts as null.
+ * @returns the path of a list instead, if the object fails only where the filter compares a list with a value.
+ */
+export function testFilter(filter: EncodedFilter, reader: FieldReader): boolean | { readonly list: string } {
+  let doubts: (readonly [path: string, value: unknown])[] | undefined;
+  for (const [path, values] of filter) {
+    const value = reader.valueAt(path);
+    const text = encodeValue(value ?? null);
+    if (values.includes(text as string)) continue;
+    const mayMeetList = text === undefined || (value === undefined && path.includes("."));
+    if (!mayMeetList || !wantsValue(values)) return false;
+    doubts = [...(doubts ?? []), [path, value]];
+  }
+  if (doubts === undefined) return true;
+  const lists = doubts.map(([path, value]) => listOn(path, value, reader));
+  return lists.includes(undefined) ? false : { list: lists[0] as string };
+}
+
+/** Whether a condition has a value other than null. One that has none can tell a list from its absence. */
+export function wantsValue(values: readonly string[]): boolean {
+  return values.some((text) => text !== NULL);
+}
+
+/** The path of the list at which a path ends, or which it enters without naming a position. */
+function listOn(path: string, value: unknown, reader: FieldReader): string | undefined {
+  const steps = stepsOf(path);
+  const entered = steps.flatMap((step, at) => (at === 0 || /^\d+$/.test(step) ? [] : [steps.slice(0, at).join(".")]));
+  return (value === undefined ? entered : [path]).find((one) => reader.elementsAt(one) !== undefined);
 }
 
 function misplaced(problem: string): Placement {
@@ -139,6 +165,14 @@ export function encodeValue(value: unknown): string | undefined {
   if (typeof value === "bigint") return encodeBigint(value);
   if (value === null) return NULL;
   return types.isDate(value) ? encodeNumber("g", Date.prototype.getTime.call(value)) : undefined;
+}
+
+/** The texts of all keys of this one's type are from the first text up to, but not including, the second. */
+export function rangeOfType(key: boolean | number | bigint | Date | string): readonly [from: string, to: string] {
+  if (typeof key === "boolean") return ["b", "d"];
+  if (typeof key === "number") return ["d", "e"];
+  if (typeof key === "bigint") return ["e", "g"];
+  return typeof key === "string" ? ["s", "t"] : ["g", "h"];
 }
 
 /** How the texts of all strings with this prefix begin. */

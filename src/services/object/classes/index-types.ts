@@ -45,9 +45,9 @@ export interface Group<Key = IndexValue[], Sum = number | bigint | undefined> {
 export interface RangeOptions<Where = readonly IndexValue[], Next = IndexValue, Filtered = AnyFilter> {
   /** The values of the leading fields. Default: none. */
   readonly where?: Where | undefined;
-  /** The lowest value of the next field, inclusive. */
+  /** The lowest value of the next field, inclusive. Without `to`, only values of its type are found, unless it is null. */
   readonly from?: Next | undefined;
-  /** The value of the next field before which to stop, exclusive. */
+  /** The value of the next field before which to stop, exclusive. Without `from`, only values of its type are found. */
   readonly to?: Next | undefined;
   /** Only strings in the next field that begin with this. */
   readonly prefix?: (Next & string extends never ? never : string) | undefined;

@@ -1,19 +1,152 @@
-import type { Declaration } from "../state/rows.ts";
+import { RaftError } from "../../../base/errors.ts";
+import { quote } from "../common/limits.ts";
+import { areSameNames } from "../state/properties.ts";
+import type { Layout, Layouts } from "../store/protocol.ts";
+import type { Population } from "../store/survey-protocol.ts";
 import type { ObjectClass } from "./class-definition.ts";
+import { isFingerprint } from "./constructed-fields.ts";
+import type { IndexDefinition } from "./index-definition.ts";
+import { stepsOf } from "./index-key.ts";
 
-// Compares a class with the layouts in which its objects are stored.
+/*
+ * Compares a class with the layouts in which its objects are stored. An index sees only stored fields, so whatever depends on a
+ * field that loading an object may change is refused:
+ *
+ *     the objects have                    loading may change
+ *     a lower, incompatible version       every field
+ *     a lower, compatible version         the fields that they lack, and those that `migrate` assigns
+ *     the same or a compatible higher one the fields that they lack
+ *     a higher, incompatible version      nothing, but their fields may mean something else. Only queries are refused
+ */
+
+/** What the comparison needs of a class. */
+export type Expected = Pick<ObjectClass, "version" | "compatibleSince" | "constructed">;
+
+/** Objects of one version that differ from the class. Without `fields`, they may differ in any. */
+interface Difference {
+  readonly version: number;
+  readonly fields?: readonly string[];
+}
+
+/** The layout of the objects that a class writes. */
+export function layoutOf({ version, compatibleSince = version, constructed }: Expected, object: string): Layout {
+  const { isFixed, declared, names, conditional } = constructed;
+  return { object, version, declared, compatibleSince, ...(!isFixed && { names, conditional }) };
+}
 
 /** Whether objects in this layout may have an older version than the class, or lack a field that it declares. */
-export function isBehind(
-  layout: Declaration,
-  { version, constructed }: Pick<ObjectClass, "version" | "constructed">,
-): boolean {
+export function isBehind(layout: Layout, { version, constructed }: Expected): boolean {
   return layout.version < version || constructed.declared.some((name) => !layout.declared.includes(name));
 }
 
-/** The warning for a query, and its subject. It is due again after each `migrateAll`. */
-export function unmigratedWarning(className: string, completed: number): readonly [subject: string, message: string] {
-  const problem = `objects of ${className} may be stored with an older version, or without a field that the class declares`;
-  const advice = `once the previous release has stopped, call app.${className}.migrateAll()`;
-  return [`unmigrated ${className} ${completed}`, `${problem}. A query sees only stored fields: ${advice}`];
+/** Whether objects in this layout may have a higher version, which the class cannot use. */
+export function isAhead(layout: Layout, { version }: Expected): boolean {
+  return (layout.compatibleSince ?? layout.version) > version;
+}
+
+/** Whether only the objects themselves can tell how they differ from the class; see store/survey.ts. */
+export function needsSurvey({ listed }: Layouts, expected: Expected): boolean {
+  return listed.some(([, layout]) => isVague(layout, expected));
+}
+
+/** The objects of a class that await their migration, or have a version that it cannot use. */
+export class Unmigrated {
+  readonly #className: string;
+  readonly #expected: Expected;
+  readonly #failed: Layouts["failed"];
+  readonly #differences: readonly Difference[];
+
+  /** @param surveyed is required if {@link needsSurvey}, and otherwise empty. */
+  constructor(className: string, expected: Expected, { listed, failed }: Layouts, surveyed: readonly Population[]) {
+    this.#className = className;
+    this.#expected = expected;
+    this.#failed = failed;
+    const exact = listed.map(([, layout]) => layout).filter((layout) => !isVague(layout, expected));
+    this.#differences = [
+      ...exact.map((layout) =>
+        differenceOf(populationOf(layout, expected), expected, expected.constructed.conditional),
+      ),
+      // That no object has a conditional field does not show that any should have it.
+      ...surveyed.map((population) => differenceOf(population, expected, [])),
+    ].filter(({ fields }) => fields?.length !== 0);
+  }
+
+  /** Whether nothing is refused. */
+  get isEmpty(): boolean {
+    return this.#differences.length === 0;
+  }
+
+  /** The error for a query that reads these paths, if it is refused. */
+  refusalOfQuery(paths: readonly string[]): RaftError | undefined {
+    return this.#refusal(`a query of ${this.#className} could be wrong`, this.#differences, paths.map(fieldOf));
+  }
+
+  /** The error for a call that gives an object a key in this unique index, if it is refused. */
+  refusalOfKey({ name, fields }: IndexDefinition): RaftError | undefined {
+    const { version, constructed } = this.#expected;
+    const gainingKeys = this.#differences.flatMap((one): Difference[] => {
+      if (one.version < version) return [one];
+      return [{ ...one, fields: one.fields?.filter((field) => !constructed.blank.includes(field)) ?? [] }];
+    });
+    const subject = `the unique index ${name} of ${this.#className} cannot check a key`;
+    return this.#refusal(subject, gainingKeys, fields.map(fieldOf));
+  }
+
+  #refusal(subject: string, differences: readonly Difference[], used: readonly string[]): RaftError | undefined {
+    for (const { version, fields } of differences) {
+      const field = used.find((name) => fields?.includes(name));
+      if (fields !== undefined && field === undefined) continue;
+      return new RaftError("ERR_INDEX_UNAVAILABLE", `${subject}, since ${this.#explain(version, field)}`);
+    }
+    return undefined;
+  }
+
+  #explain(stored: number, field: string | undefined): string {
+    const { version } = this.#expected;
+    const call = `app.${this.#className}.migrateAll()`;
+    const advice =
+      this.#failed === undefined
+        ? `call ${call} when no other release is running`
+        : `${call} has failed, as for ${this.#failed.map((id) => quote(id)).join(", ")}. Fix the errors in its result or delete those objects, and call it again`;
+    if (field === undefined && stored > version) {
+      return `objects may have version ${stored}, which this version ${version} cannot use: deploy that version or a later one. If no such object is to remain, ${advice}`;
+    }
+    if (stored >= version) return `objects may still lack the new field ${field}: ${advice}`;
+    const detail = field === undefined ? "" : `, which sets the field ${field}`;
+    return `objects may still await their migration from version ${stored} to ${version}${detail}: ${advice}`;
+  }
+}
+
+/** Before format 17, a layout had no `compatibleSince`, and a fingerprint had no fields. */
+function isVague(layout: Layout, { version, compatibleSince = version, constructed }: Expected): boolean {
+  if (layout.compatibleSince !== undefined) return false;
+  const isUnknown = layout.version < 0;
+  if (isUnknown || layout.version > version) return true;
+  if (layout.version < compatibleSince) return false;
+  return isFingerprint(layout.declared) && !areSameNames(layout.declared, constructed.declared);
+}
+
+function populationOf(layout: Layout, { constructed }: Expected): Population {
+  const { version, compatibleSince = version, declared } = layout;
+  const { names: fields = declared, conditional = [] } = areSameNames(declared, constructed.declared)
+    ? constructed
+    : layout;
+  return { version, compatibleSince, fields, conditional };
+}
+
+/** @param possible conditional fields of the class, which count as new if none of these objects can have them. */
+function differenceOf(stored: Population, expected: Expected, possible: readonly string[]): Difference {
+  const { version, compatibleSince = version, constructed } = expected;
+  if (stored.version < compatibleSince || stored.compatibleSince > version) return { version: stored.version };
+  // An object of a higher version records which version has given it a field; see state/declared.ts.
+  const allHave = (field: string) =>
+    stored.fields.includes(field) || (stored.version > version && stored.fields.includes(`${field}@${version}`));
+  const isStillConditional = (field: string) =>
+    constructed.conditional.includes(field) && stored.conditional.includes(field);
+  const added = [...constructed.names, ...possible].filter((field) => !allHave(field) && !isStillConditional(field));
+  return { version: stored.version, fields: stored.version < version ? [...added, ...constructed.migrated] : added };
+}
+
+function fieldOf(path: string): string {
+  return stepsOf(path)[0] as string;
 }

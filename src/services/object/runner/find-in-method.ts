@@ -1,5 +1,5 @@
 import { invariant, RaftError } from "../../../base/errors.ts";
-import { entryOf, type FieldReader, matches, placementsOf } from "../classes/index-key.ts";
+import { entryOf, type FieldReader, placementsOf, testFilter } from "../classes/index-key.ts";
 import type { IndexPage } from "../classes/index-types.ts";
 import { MAX_FOUND_LENGTH } from "../common/limits.ts";
 import { idIn } from "../common/object-names.ts";
@@ -137,7 +137,9 @@ class MergedQuery {
       .map((placement) => entryOf(placement, id))
       .filter((entry) => entry >= from && entry < to);
     if (entries.length === 0) return [];
-    const isMatch = filter === undefined || matches(filter, reader.valueAt);
+    const isMatch = filter === undefined || testFilter(filter, reader);
+    if (typeof isMatch === "object")
+      throw this.#fail(refusalError({ refusal: "list", id, path: isMatch.list }, this.#plan.query));
     if (filter !== undefined) this.#charge(entries.length * (1 / STEP_ENTRIES + (stored?.length ?? 0) / STEP_LENGTH));
     const fields = () => {
       // Its rows may be much longer once it is split.

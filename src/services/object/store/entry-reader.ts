@@ -1,5 +1,5 @@
 import type { StateReader } from "../../../machine/state-machine.ts";
-import { type EncodedFilter, matches, textInKey, valueInKey } from "../classes/index-key.ts";
+import { type EncodedFilter, testFilter, textInKey, valueInKey } from "../classes/index-key.ts";
 import { nameOf } from "../common/object-names.ts";
 import { isVerified, type StoredIndex } from "./protocol.ts";
 import { OPAQUE, StoredObject } from "./stored-object.ts";
@@ -39,16 +39,17 @@ export class EntryReader {
     return path === index.each ? OPAQUE : valueInKey(this.#entry, index.fields.indexOf(path));
   }
 
-  /** Tests the key first, so that an entry which fails there costs no read. */
-  matches(filter: EncodedFilter): boolean {
+  /** As `testFilter`. It tests the key first, so that an entry which fails there costs no read. */
+  test(filter: EncodedFilter): ReturnType<typeof testFilter> {
     const index = this.#index;
-    let needsObject = false;
+    let isDecided = true;
     for (const [path, values] of filter) {
-      if (!isInKey(index, path)) needsObject = true;
-      else if (path === index.each || !values.includes(textInKey(this.#entry, index.fields.indexOf(path))))
-        return false;
+      if (!isInKey(index, path) || path === index.each) isDecided = false;
+      else if (!values.includes(textInKey(this.#entry, index.fields.indexOf(path)))) return false;
     }
-    return !needsObject || matches(filter, this.object.valueAt);
+    if (isDecided) return true;
+    const elementsAt = (path: string) => (path === index.each ? [] : this.object.elementsAt(path));
+    return testFilter(filter, { valueAt: (path) => this.valueAt(path), elementsAt });
   }
 }
 

@@ -26,7 +26,9 @@ export function find(state: StateReader, query: FindQuery, version: Version): Fo
     const id = value as string;
     last = key.slice(prefix.length);
     const reader = new EntryReader(state, index, last, id);
-    if (filter !== undefined && !reader.matches(filter)) {
+    const passes = filter === undefined || reader.test(filter);
+    if (typeof passes === "object") return { refusal: "list", id, path: passes.list };
+    if (!passes) {
       length += reader.length;
       continue;
     }

@@ -3,7 +3,7 @@ import { classIn, nameOf } from "../common/object-names.ts";
 import { areSameNames } from "../state/properties.ts";
 import { HAS_LAYOUTS, layoutsKey } from "./keys.ts";
 import { listObjects } from "./object-rows.ts";
-import { type Effect, type Layout, type Layouts, type LayoutsText, ROWS } from "./protocol.ts";
+import { type Effect, type Layout, type Layouts, type LayoutsText, ROWS, type StoredIndex } from "./protocol.ts";
 
 /*
  * The layouts in which the objects of each class may be stored. They tell a process whether any object lacks its version
@@ -25,13 +25,27 @@ const MAX_LAYOUTS = 32;
 /** Whether both are of one class, and differ at most in their example. */
 export function isSameLayout(one: Layout, other: Layout): boolean {
   if (one.version !== other.version || !areSameNames(one.declared, other.declared)) return false;
-  return classIn(one.object) === classIn(other.object);
+  return one.compatibleSince === other.compatibleSince && classIn(one.object) === classIn(other.object);
 }
 
 /** Those of a class; undefined if it has no objects. @param hasObjects true if the caller knows that it has some. */
 export function layoutsText(state: StateReader, className: string, hasObjects = false): LayoutsText | undefined {
   if (!hasObjects && !hasAny(state, className)) return undefined;
-  return (state.get(layoutsKey(className)) as LayoutsText | undefined) ?? UNKNOWN_LAYOUTS;
+  return recordedLayouts(state, className) ?? UNKNOWN_LAYOUTS;
+}
+
+/** The record of a class, which outlives its objects. */
+export function recordedLayouts(state: StateReader, className: string): LayoutsText | undefined {
+  return state.get(layoutsKey(className)) as LayoutsText | undefined;
+}
+
+/** See `Head.layouts`. */
+export function layoutsOfUnique(state: StateReader, indexes: readonly StoredIndex[]): [string, LayoutsText][] {
+  const classes = new Set(indexes.filter(({ unique }) => unique).map((index) => index.class));
+  return [...classes].flatMap((className) => {
+    const text = layoutsText(state, className);
+    return text === undefined ? [] : [[className, text]];
+  });
 }
 
 /**
@@ -52,14 +66,27 @@ export function beginPass(state: StateWriter, className: string): number {
   return layouts.pass + 1;
 }
 
-/** Records that a pass has brought each object to this layout or a later one. */
-export function endPass(state: StateWriter, pass: number, layout: Layout): void {
+/** Records that a pass has brought each object to this layout or a later one, unless it has `failed` for any. */
+export function endPass(state: StateWriter, pass: number, layout: Layout, failed: readonly string[] = []): void {
   const className = classIn(layout.object);
-  const layouts = read(state, className);
+  const { failed: _, ...layouts } = read(state, className);
   // The store has been restored to a time before the pass.
   if (layouts.pass < pass) return;
   const listed = layouts.listed.filter(([writtenIn]) => writtenIn >= pass);
-  write(state, className, withLayout({ ...layouts, completed: layouts.completed + 1, listed }, layout));
+  const completed = { ...layouts, completed: layouts.completed + 1, listed };
+  write(
+    state,
+    className,
+    failed.length > 0 ? { ...layouts, failed } : withLayout(completed, covering(layout, layouts)),
+  );
+}
+
+/** The layout of a pass also stands for the objects that it has not had to migrate, which older code may be unable to use. */
+function covering(layout: Layout, { listed }: Layouts): Layout {
+  const { version, compatibleSince } = layout;
+  if (compatibleSince === undefined) return layout;
+  const promises = listed.flatMap(([, other]) => (other.version >= version ? (other.compatibleSince ?? []) : []));
+  return { ...layout, compatibleSince: Math.max(compatibleSince, ...promises.filter((since) => since <= version)) };
 }
 
 function add(state: StateWriter, className: string, layout: Layout): void {
@@ -77,7 +104,7 @@ function withLayout(layouts: Layouts, layout: Layout): Layouts {
 }
 
 function read(state: StateReader, className: string): Layouts {
-  const text = state.get(layoutsKey(className)) as LayoutsText | undefined;
+  const text = recordedLayouts(state, className);
   return text === undefined ? initial(hasAny(state, className) ? [UNKNOWN] : []) : JSON.parse(text);
 }
 

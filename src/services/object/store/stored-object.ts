@@ -4,7 +4,7 @@ import { type FieldReader, stepsOf } from "../classes/index-key.ts";
 import { joinRows } from "../state/join-rows.ts";
 import { WHOLE_KEY } from "../state/lines.ts";
 import { withPages } from "../state/pages.ts";
-import { FIELD_PREFIX, INSTANCE_ID, NODE_PREFIX, ROOT_KEY, type Shape } from "../state/rows.ts";
+import { type Declaration, FIELD_PREFIX, INSTANCE_ID, NODE_PREFIX, ROOT_KEY, type Shape } from "../state/rows.ts";
 import { parseWhole, stringifyWhole, type Whole } from "../state/whole.ts";
 import { ENCODED, isTagged, type Json, type Tagged } from "../values/format.ts";
 import { isRecord, mapReferences } from "../values/references.ts";
@@ -32,6 +32,10 @@ export class StoredObject implements FieldReader {
     this.#name = name;
     this.#text = state.get(rowPrefix(name) + WHOLE_KEY) as string | undefined;
     this.length = this.#text?.length ?? 0;
+  }
+
+  get declaration(): Declaration {
+    return this.#text === undefined ? this.#rootRow() : this.#small();
   }
 
   /** The primitive or the date at a path, an empty object for any other value, or undefined. See also runner/instance-reader.ts. */

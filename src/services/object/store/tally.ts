@@ -5,13 +5,13 @@ import type { GroupRefusal, GroupTotals } from "./group-protocol.ts";
 import type { CountQuery, CountStep, GroupQuery, GroupStep, IndexRefusal, StoredIndex, Version } from "./protocol.ts";
 
 /** The values of an entry's object. */
-export type Values = Pick<EntryReader, "valueAt" | "matches">;
+export type Values = Pick<EntryReader, "valueAt" | "test">;
 
 /** The count and the sum of a query's entries so far, and what the current step has changed in its groups. */
 export class Tally {
   /** The key at which the query continues. */
   readonly from: string;
-  /** Set by the first value that cannot be added, or cannot be a key. */
+  /** Set by the first value that cannot be compared or added, or cannot be a key. */
   refusal: IndexRefusal | GroupRefusal | undefined;
   /** The length of the changed groups' keys, in characters. */
   keysLength = 0;
@@ -34,7 +34,9 @@ export class Tally {
   /** Adds an entry if its object passes the filter, or with -1 takes it out. */
   add(entry: string, id: string, reader: Values, sign: 1 | -1): void {
     const query = this.#query;
-    if (query.filter !== undefined && !reader.matches(query.filter)) return;
+    const passes = query.filter === undefined || reader.test(query.filter);
+    if (typeof passes === "object") this.refusal ??= { refusal: "list", id, path: passes.list };
+    if (passes !== true) return;
     this.#count += sign;
     const added = query.sum === undefined ? undefined : this.#addValue(query.sum, id, reader, sign);
     const group = query.ask === "groups" ? this.#groupOf(query.by, entry, id, reader) : undefined;

@@ -1,6 +1,6 @@
 import { beginStep } from "../../../machine/command-clock.ts";
 import type { StateReader } from "../../../machine/state-machine.ts";
-import { entryOf, matches, placementsOf } from "../classes/index-key.ts";
+import { entryOf, placementsOf, testFilter } from "../classes/index-key.ts";
 import { classIn, idIn } from "../common/object-names.ts";
 import { EntryReader, isInKey } from "./entry-reader.ts";
 import type { GroupRefusal } from "./group-protocol.ts";
@@ -123,7 +123,11 @@ export class Totals {
       if (recorded === undefined || !paths.every((path) => recorded.includes(path))) return undefined;
       for (const { id, sign, entries, values } of images.filter((image) => image.index === index.id)) {
         const valueAt = (path: string) => values[recorded.indexOf(path)];
-        const reader: Values = { valueAt, matches: (filter) => matches(filter, valueAt) };
+        // An image does not tell a list from a record, and neither passes a filter.
+        const reader: Values = {
+          valueAt,
+          test: (filter) => testFilter(filter, { valueAt, elementsAt: () => undefined }),
+        };
         for (const entry of entries) if (entry >= query.from && entry < tally.from) tally.add(entry, id, reader, sign);
       }
     }

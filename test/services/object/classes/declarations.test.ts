@@ -159,20 +159,19 @@ describe("a static member", () => {
   });
 });
 
-test("select warns once of a path, a getter and a misspelt field, and returns the others", async () => {
+test.each([
+  ["address.city", "`select` finds nothing for 'address.city': it takes whole fields, and no paths; select 'address'"],
+  ["total", "total is a getter"],
+  ["emial", "did you mean email?"],
+])("select refuses %s", async (name, message) => {
   class Indexed extends Shop {
     static indexes = { byEmail: ["email"] };
   }
-  const { warnings, logger } = recorder();
-  await using app = await openInMemory({ Indexed }, { logger });
+  await using app = await openInMemory({ Indexed });
   await app.Indexed.get("a").run();
-  const select = ["runs", "title", "address.city", "total", "emial"] as "runs"[];
-  for (const _ of "12") expect((await app.Indexed.find("byEmail", { select })).items[0]?.fields).toEqual({ runs: 1 });
-  expect(warnings).toEqual([
-    "Indexed: `select` finds nothing for 'address.city': it takes whole fields, and no paths; select 'address'",
-    expect.stringContaining("total is a getter"),
-    expect.stringContaining("did you mean email?"),
-  ]);
+  const find = (...select: string[]) => app.Indexed.find("byEmail", { select: select as "runs"[] });
+  expect((await find("runs", "title")).items[0]?.fields).toEqual({ runs: 1 });
+  await expect(find("runs", name)).rejects.toThrow(message);
 });
 
 test.each(["failedTasks", "failedTimers", "metrics", "allMetrics", "stop"] as const)(

@@ -25,7 +25,7 @@ test.runIf(SEEDS.length >= 200)("a long run in memory reaches every kind of step
     ...["pendingMigration", "migrateAll", "health", "query", "waitForIndex", "dropIndex"],
     ...["startChain", "startTask", "failed timer", "waiting timer"],
     ...["ERR_MACHINE_MODULE", "ERR_DUPLICATE_KEY", "ERR_INDEX_UNAVAILABLE", "ERR_READ_ONLY", "ERR_PATCH_CONFLICT"],
-    ...["initial value", "old", "migrateAll"].map((kind) => `warning: ${kind}`),
+    ...["initial value", "old"].map((kind) => `warning: ${kind}`),
   ];
   expect(kinds.filter((kind) => !reached.has(kind))).toEqual([]);
 });

@@ -1,6 +1,6 @@
 import { describe, expect, expectTypeOf, test, vi } from "vitest";
 import { deleteObject, objectOf, open } from "../../../../src/index.ts";
-import { INDEX_STEP } from "../../../../src/services/object/store/protocol.ts";
+import { DEFINE_VERIFIED_INDEX, INDEX_STEP } from "../../../../src/services/object/store/protocol.ts";
 import { openInMemory } from "../../../../src/tools/testing/memory/open-in-memory.ts";
 import { temporaryFolder } from "../../../actors/fixtures/cluster.ts";
 import { all } from "../fixtures/classes.ts";
@@ -141,7 +141,8 @@ describe("on existing data", () => {
     const cluster = new MemoryCluster();
     const old = await cluster.openMany({ Order: Plain });
     await fill(old.Order, 2_000);
-    await (await cluster.openMany({ Order })).stop();
+    const index = { name: "byEmail", ...Order.indexes.byEmail };
+    await cluster.store.propose([DEFINE_VERIFIED_INDEX, "defined", "Order", index]);
     const orders = old.Order as unknown as Awaited<ReturnType<typeof openInMemory<{ Order: typeof Order }>>>["Order"];
     await expect(orders.count("byEmail", { timeoutMs: 1 })).rejects.toThrow("is still being built");
     expect(await orders.count("byEmail", PATIENT)).toBe(2_000);
@@ -181,8 +182,11 @@ describe("on existing data", () => {
       }
     }
     const app = await cluster.openMany({ Order: Next });
-    expect(await app.Order.count("byCents", PATIENT)).toBe(0);
+    await expect(app.Order.count("byCents", PATIENT)).rejects.toThrow("call app.Order.migrateAll()");
     expect(await app.Order.migrateAll()).toMatchObject({ objects: 600, failed: [{ id: "7" }] });
+    await expect(app.Order.count("byCents")).rejects.toThrow("has failed, as for '7'");
+    await app.Order.delete("7");
+    await app.Order.migrateAll();
     expect(await app.Order.count("byCents", { from: 500 })).toBe(594);
     await cluster.store.stop();
   });

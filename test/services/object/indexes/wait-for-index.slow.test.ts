@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { type ClassObjects, open, RaftError } from "../../../../src/index.ts";
 import { startEtcd } from "../../../../src/services/etcd/index.ts";
-import { INDEX_STEP } from "../../../../src/services/object/store/protocol.ts";
+import { DEFINE_VERIFIED_INDEX, INDEX_STEP } from "../../../../src/services/object/store/protocol.ts";
 import { openInMemory } from "../../../../src/tools/testing/memory/open-in-memory.ts";
 import { temporaryFolder } from "../../../actors/fixtures/cluster.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
@@ -91,7 +91,8 @@ async function halfBuilt() {
   onTestFinished(() => cluster.store.stop());
   const old = await cluster.openMany({ Order: Plain });
   await fill(old.Order, MANY);
-  await (await cluster.openMany({ Order })).stop();
+  const index = { name: "byNumber", ...Order.indexes.byNumber };
+  await cluster.store.propose([DEFINE_VERIFIED_INDEX, "defined", "Order", index]);
   expect(cluster.store.state.get("indexes")).toMatchObject([{ phase: "building" }]);
   return { cluster, orders: old.Order as ClassObjects<typeof Order> };
 }

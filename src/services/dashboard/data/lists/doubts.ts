@@ -1,8 +1,8 @@
 import { similarName } from "../../../../base/misspelling.ts";
-import { withTimeout } from "../../../../base/with-timeout.ts";
-import type { App } from "../app.ts";
+import { type AnyObjects, READ } from "../app.ts";
 import { type Condition, TESTS } from "./conditions.ts";
 import type { Kind } from "./keys.ts";
+import type { ListQuery } from "./query.ts";
 import { pathsIn } from "./read.ts";
 import type { Search, Seen, Summary } from "./summary.ts";
 
@@ -56,12 +56,7 @@ export function warningsOf({ query }: Search, { seen, notNumbers }: Summary): st
   return [...warnings, unadded].filter((warning) => typeof warning === "string");
 }
 
-/** A warning, unless the app confirms within half a second that the class's objects are migrated. It never rejects. */
-export async function migrationWarning(app: App, className: string): Promise<string | undefined> {
-  const metrics = await withTimeout(app.metrics(), 500).catch(() => undefined);
-  const values = metrics?.find(({ name }) => name === "flotilla_class_unmigrated")?.values ?? [];
-  const found = values.find(({ labels }) => labels["class"] === className);
-  if (found !== undefined && "value" in found && found.value === 0) return undefined;
-  const advice = `A filter, a total and a download see only stored fields, so call app.${className}.migrateAll() first.`;
-  return `Objects of ${className} may not be migrated yet. ${advice}`;
+/** A list that reads no field is only one of ids. @throws RaftError if its result depends on objects that are not migrated. */
+export async function checkMigrated(objects: AnyObjects, { paths }: ListQuery): Promise<void> {
+  if (paths.length > 0) await objects.checkMigrated(paths, READ);
 }

@@ -53,6 +53,12 @@ export function spanOfType(key: IndexValue): Span {
   return { from: LEAST[rankOf(key)] ?? null, to: LEAST[rankOf(key) + 1] };
 }
 
+/** The ranges of an index that have the keys of a span. In a range, a lone bound other than null ends with its type. */
+export function rangesOf({ from, to }: Span): Span[] {
+  if (to !== undefined || from === null || typeof from === "string") return [{ from, to }];
+  return [{ from, to: "" }, spanOfType("")];
+}
+
 /** The span that has only this key. */
 export function spanOf(key: IndexValue): Span {
   return { from: key, to: successorOf(key) };

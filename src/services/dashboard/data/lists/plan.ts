@@ -4,7 +4,7 @@ import { performance } from "../../../../timers.ts";
 import { type AnyObjects, READ } from "../app.ts";
 import type { Condition } from "./conditions.ts";
 import { until } from "./deadline.ts";
-import { ALL_KEYS, compare, includes, intersectionOf, spanOf, spanOfType } from "./keys.ts";
+import { ALL_KEYS, compare, includes, intersectionOf, rangesOf, spanOf, spanOfType } from "./keys.ts";
 import type { ListQuery } from "./query.ts";
 import { type Item, readerOf } from "./read.ts";
 
@@ -49,7 +49,9 @@ export function planOf(index: IndexInfo, { conditions }: ListQuery): IndexPlan {
   );
   return {
     index,
-    ranges: spans.map((span) => ({ ...span, ...(filter.size > 0 && { filter: Object.fromEntries(filter) }) })),
+    ranges: spans
+      .flatMap(rangesOf)
+      .map((span) => ({ ...span, ...(filter.size > 0 && { filter: Object.fromEntries(filter) }) })),
     isExact: leading.length + filter.size === conditions.length,
     inexact: leading.some(({ text }) => periodOf(text)) ? intersectionOf([spans, [spanOfType("")]]) : [],
     needsAll: includes(spans, null) && leading.every((one) => one.index === undefined),
@@ -83,9 +85,10 @@ export async function choosePlan(
   if (plan === undefined || query.paths.length === 0 || query.prefix !== undefined) return undefined;
   return until(performance.now() + PLAN_MS, async (signal) => {
     try {
-      await objects.find(plan.index.name, { limit: 1, select: [], signal });
+      const select = query.paths.map((path) => path.replace(/\..*/s, ""));
+      await objects.find(plan.index.name, { limit: 1, select, signal });
     } catch {
-      // It is being built, or has faulty keys.
+      // It is being built or has faulty keys, or the query is refused, as for a field that the class does not declare.
       return undefined;
     }
     const omitted = await countOmitted(objects, plan.index.name, signal).catch(() => undefined);

@@ -39,7 +39,7 @@ function initialOf(release: Release): Fields {
 }
 
 /** A field gets its initial value once, so a deleted one is not new. */
-function newFields(release: Release, { fields, past }: Stored): string[] {
+export function newFields(release: Release, { fields, past }: Stored): string[] {
   return Object.keys(initialOf(release)).filter((field) => !(field in fields) && past[field]?.deletedBy === undefined);
 }
 

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual as same } from "node:util";
 import type { Operation, Outcome, Query } from "../fixtures/app.ts";
 import { type Chain, type Fields, failure, type Index, type Release, type Runtime } from "../fixtures/thing.ts";
-import { calling, isBehind, loaded, REFUSED, run, type Stored, type Warn } from "./fields.ts";
+import { calling, isBehind, loaded, newFields, REFUSED, run, type Stored, type Warn } from "./fields.ts";
 import { answer, compareKeys, keysOf, rowsOf } from "./queries.ts";
 
 export interface Caller {
@@ -39,6 +39,8 @@ export class Oracle {
   /** The objects that have enqueued those tasks, even if they were deleted. */
   origins = new Set<string>();
   isRecorded = false;
+  /** The releases whose objects may be stored. Only a `migrateAll` without failures removes any. */
+  writers: readonly Release[] = [];
 
   /** The copy has its own objects and history, and shares the rest. */
   copy(): Oracle {
@@ -53,7 +55,7 @@ export class Oracle {
   open({ history, indexes }: Release): void {
     this.isRecorded ||= history;
     for (const [name, index] of Object.entries(indexes)) {
-      if (!this.indexes.has(name) && this.objects.size > 100) this.building.add(name);
+      if (!this.indexes.has(name) && this.objects.size > 100 && !index.unique) this.building.add(name);
       this.indexes.set(name, index);
     }
   }
@@ -125,6 +127,8 @@ export class Oracle {
         const skips = isSkipped === true && !this.#hasUnmigrated(release);
         const fails = (id: string) => outcomeOf(() => this.#load(caller, id)).error !== undefined;
         const failed = skips ? [] : [...this.objects.keys()].sort().filter(fails).slice(0, 1_000);
+        if (!skips && failed.length === 0)
+          this.writers = [release, ...this.writers.filter(({ version }) => version > release.version)];
         return { isSkipped: skips, failed, unavailable: this.#unavailable(release, unavailable) };
       },
       health: () => {
@@ -139,11 +143,8 @@ export class Oracle {
         this.building.delete(name);
         return this.indexes.delete(name);
       },
-      waitForIndex: (name: string) => {
-        this.#rows(release, name);
-        if (release.indexes[name]?.unique && this.#hasUnmigrated(release)) caller.warn?.(name, "migrateAll");
-      },
-      query: (name: string, query: Query) => answer(this.#rows(release, name), query),
+      waitForIndex: (name: string) => void this.#rows(release, name),
+      query: (name: string, query: Query) => answer(this.#query(release, name, [query.by, query.sum], actual), query),
       runTasks: () => {
         const inputs = [...this.tasks.keys()].sort();
         for (const [input, id] of this.tasks) {
@@ -190,10 +191,34 @@ export class Oracle {
     return rowsOf(index, this.objects);
   }
 
+  #query(release: Release, name: string, others: readonly string[], actual: Outcome) {
+    const rows = this.#rows(release, name);
+    const excludes = ({ since }: Stored | Release) => since > release.version;
+    if ([...this.objects.values()].some(excludes) && this.writers.some(excludes))
+      throw failure("ERR_INDEX_UNAVAILABLE");
+    const fields = [...fieldsOf(this.indexes.get(name) as Index), ...others];
+    this.#checkMigrated(release, fields, fields, actual);
+    return rows;
+  }
+
+  /**
+   * Refuses what depends on objects that are not migrated. The refusal may outlast the last of them.
+   * @param decisive those of the fields whose initial value would change the outcome.
+   */
+  #checkMigrated(release: Release, fields: readonly string[], decisive: readonly string[], actual: Outcome): void {
+    const awaits = (stored: Stored) =>
+      stored.version < release.since || newFields(release, stored).some((field) => decisive.includes(field));
+    const differs = (writer: Release) =>
+      writer.version !== release.version ||
+      fields.some((field) => release.fields.includes(field) && !writer.fields.includes(field));
+    const isRefused = actual.message?.includes("migrateAll()") && this.writers.some(differs);
+    if (isRefused || [...this.objects.values()].some(awaits)) throw failure("ERR_INDEX_UNAVAILABLE");
+  }
+
   /** A migration stands even if the call that needed it fails. */
   #load({ release, readOnly, warn }: Caller, id: string): Stored {
     const stored = loaded(release, this.objects.get(id), warn);
-    if (this.objects.has(id) && !readOnly) this.#store(id, stored, "migrate");
+    if (this.objects.has(id) && !readOnly) this.#store(release, id, stored, "migrate");
     return stored;
   }
 
@@ -210,7 +235,7 @@ export class Oracle {
     const runtime: Runtime = {
       edit: ([other, edits]) => enter(other, calling("edit", [edits])),
       find: (name) =>
-        this.#rows(caller.release, name)
+        this.#query(caller.release, name, [], actual)
           .slice(0, 3)
           .map((row) => row.id),
       schedule: (_, argument, due = 0) => effects.push(() => this.timers.set(id, { method: "step", argument, due })),
@@ -223,24 +248,30 @@ export class Oracle {
     };
     const result = enter(id, code);
     if (caller.readOnly && changed.size > 0) throw failure("ERR_READ_ONLY");
-    for (const [name, index] of this.indexes) {
-      // During a build, a duplicate may be accepted.
-      if (index.unique && !(this.building.has(name) && actual.error === undefined)) this.#checkUnique(index, changed);
+    const unique = [...this.indexes.values()].filter((index) => index.unique);
+    for (const fields of unique.filter((index) => this.#newKeys(index, changed).length > 0).map(fieldsOf)) {
+      // The other kinds of fields begin without a key.
+      const decisive = fields.filter((field) => /^(num|place)/.test(field));
+      this.#checkMigrated(caller.release, fields, decisive, actual);
     }
-    for (const [id, stored] of changed) this.#store(id, stored, method);
+    for (const index of unique) this.#checkUnique(index, changed);
+    for (const [id, stored] of changed) this.#store(caller.release, id, stored, method);
     for (const effect of effects) effect();
     return result;
   }
 
+  /** The keys without null that a call has given its objects. */
+  #newKeys(index: Index, changed: ReadonlyMap<string, Stored>) {
+    return [...changed]
+      .flatMap(([id, { fields }]) => keysOf(index, fields).map((key) => ({ id, key })))
+      .filter(({ id, key }) => !key.includes(null) && !holds(index, this.objects.get(id), key));
+  }
+
   #checkUnique(index: Index, changed: ReadonlyMap<string, Stored>): void {
-    for (const [id, { fields }] of changed) {
-      for (const key of keysOf(index, fields)) {
-        const holds = (stored?: Stored) =>
-          stored && keysOf(index, stored.fields).some((own) => compareKeys(own, key) === 0);
-        if (key.includes(null) || holds(this.objects.get(id))) continue;
-        const objects = [...new Map([...this.objects, ...changed])];
-        if (objects.some(([other, stored]) => other !== id && holds(stored))) throw failure("ERR_DUPLICATE_KEY");
-      }
+    for (const { id, key } of this.#newKeys(index, changed)) {
+      const objects = [...new Map([...this.objects, ...changed])];
+      if (objects.some(([other, stored]) => other !== id && holds(index, stored, key)))
+        throw failure("ERR_DUPLICATE_KEY");
     }
   }
 
@@ -251,7 +282,8 @@ export class Oracle {
     return this.objects.delete(id);
   }
 
-  #store(id: string, stored: Stored, method: string): void {
+  #store(writer: Release, id: string, stored: Stored, method: string): void {
+    if (!this.writers.includes(writer)) this.writers = [...this.writers, writer];
     this.#record(id, stored.fields, method);
     this.objects.set(id, stored);
   }
@@ -261,6 +293,14 @@ export class Oracle {
     if (!this.isRecorded || same(before, after)) return;
     this.entries.set(id, [...(this.entries.get(id) ?? []), { method, version, before, after }]);
   }
+}
+
+function fieldsOf({ fields }: Index): string[] {
+  return fields.map((path) => path.split(".")[0] as string);
+}
+
+function holds(index: Index, stored: Stored | undefined, key: readonly unknown[]): boolean {
+  return stored !== undefined && keysOf(index, stored.fields).some((own) => compareKeys(own, key) === 0);
 }
 
 function outcomeOf(operation: () => unknown): Outcome {

@@ -12,8 +12,9 @@ interface Row {
 /** The documented order of the types after null. The objects are dates. */
 const TYPES = ["boolean", "number", "bigint", "object", "string"];
 
+const rankOf = (value: unknown) => (value === null ? -1 : TYPES.indexOf(typeof value));
+
 function compare(one: unknown, other: unknown): number {
-  const rankOf = (value: unknown) => (value === null ? -1 : TYPES.indexOf(typeof value));
   const [left, right] = [one as number, other as number];
   return rankOf(one) - rankOf(other) || Number(left > right) - Number(left < right);
 }
@@ -45,6 +46,8 @@ export function answer(rows: readonly Row[], { range: { where, from, to, prefix 
     const next = key[where.length];
     if (compareKeys(where, key) !== 0) return false;
     if (prefix !== undefined && !(typeof next === "string" && next.startsWith(prefix))) return false;
+    const lone = from === undefined ? to : to === undefined ? from : undefined;
+    if (lone !== undefined && lone !== null && rankOf(next) !== rankOf(lone)) return false;
     return (from === undefined || compare(next, from) >= 0) && (to === undefined || compare(next, to) < 0);
   });
   const totalsOf = (some: Row[]) => ({
