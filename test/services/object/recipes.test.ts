@@ -272,3 +272,13 @@ test.each([{ stop() {} }, { clock: {} }, "./data", null])("`from: %o` is refused
     message: expect.stringMatching(/^from: expected a result of openInMemory .*restore a backup/),
   });
 });
+
+recipe("a migration copies a field before it changes it", ["structuredClone(this.price)"], async (code) => {
+  const fields = "price = { amount: 3 }; euros = 0; sell() { this.price.amount++; }";
+  const before = await deploy({ Offer: await evaluate(`class Offer { ${fields} }`, "Offer") });
+  await before.Offer.get("a").sell();
+  const Offer = await evaluate(`class Offer { static version = 1; ${fields} migrate() {\n${code}\n} }`, "Offer");
+  const app = await deploy({ Offer }, before);
+  await app.Offer.migrateAll();
+  expect(await app.Offer.fields("a")).toEqual({ price: { amount: 400 }, euros: 4 });
+});

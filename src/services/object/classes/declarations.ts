@@ -18,10 +18,9 @@ export function checkDeclarations(className: string, loaded: ObjectClass): void 
 
 /** The warnings about what may be a mistake, but is common in correct classes too. */
 export function doubtsOf(className: string, loaded: ObjectClass): string[] {
-  // An instance that has no fields is refused when it is encoded.
-  const outside = [...loaded.listed.values()]
-    .filter(({ name, fields }) => loaded.classes.contents.get(name) === "maybe outside" && fields.names.size > 0)
-    .map(({ name }) => keptOutside(name));
+  const outside = [...loaded.classes.contents].flatMap(([name, where]) =>
+    where === "maybe outside" ? [keptOutside(name)] : [],
+  );
   return [...doubtfulStatics(loaded), ...outside].map(named(className, loaded));
 }
 

@@ -85,6 +85,8 @@ test.each([...PROVEN, ...UNPROVEN])(
     const older = (fields: string) => deploy(new Function(`return class { ${fields}; load() {} }`)());
     await (await deploy(Second)).add();
     await expect((await older("total = 0")).load()).rejects.toThrow("lacks the field total");
+    // Without the release in between, the next one would itself look like a rename.
+    await older("");
     await (await older("amount = 0")).load();
     const hotfix = (await older("amount = 0; remark = ''")).load();
     if (PROVEN.includes(members)) await hotfix;

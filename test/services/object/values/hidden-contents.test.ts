@@ -55,7 +55,7 @@ describe.each([{}, { keepNames: true }, { target: "es2021" }, { target: "es2021"
       const booking = plain.app.Booking.get("a");
       await expect(booking.book()).rejects.toThrow("Day without fields");
       await booking.book(Object.assign(new Day(), { text: "Monday" }));
-      expect(plain.warnings).toEqual([]);
+      expect(plain.warnings).toEqual([expect.stringContaining("fieldsOnly")]);
     });
 
     test.each([
