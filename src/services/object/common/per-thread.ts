@@ -14,8 +14,8 @@ export interface Scope {
   cancelTask(queue: string, key: string): void;
   deleteObject(target: object): void;
   eraseObject(target: object): void;
-  /** The running code has made a call through an app's handle. */
-  onCallOfApp(): void;
+  /** The running code is about to call this method of an app or a handle. @throws TypeError, which fails the whole call. */
+  onCallOfApp(called: string): void;
 }
 
 /** What a method needs of a `ReloadGroup`. */
@@ -29,6 +29,8 @@ interface PerThread {
   scope: Scope | undefined;
   /** The directories that are open with classes that were given directly. See hot-reload.ts. */
   readonly opened: Map<string, OpenDirectory>;
+  /** See open-apps.ts. Undefined until the first app opens. */
+  apps?: Set<symbol>;
 }
 
 const KEY = Symbol.for("flotilla.objects");

@@ -10,6 +10,7 @@ import { mayLoadOnRetry } from "../../../machine/load.ts";
 import { methodReadings, replaceClocks } from "../../../machine/replace-clocks.ts";
 import { performance, wallNow as systemTime } from "../../../timers.ts";
 import { type Catalog, describeClass } from "../classes/catalog.ts";
+import { markOpen } from "../common/open-apps.ts";
 import { importCatalog } from "./class-module.ts";
 import { InstanceRunner } from "./instance-runner.ts";
 import { hasThrown } from "./invoke.ts";
@@ -27,7 +28,7 @@ import { sendThrown } from "./thrown.ts";
 
 // The thread for classes that were passed as a module: loads them, then serves a `ThreadRunner`.
 
-async function main(data: RunnerData, app: Parent): Promise<void> {
+async function main(data: RunnerData, app: Parent, onLoaded: () => void): Promise<void> {
   const { module, isMany, argument, cacheBytes, calls: memory, answers, leftOut } = data;
   const calls = new MachineCalls(memory, 0);
   const reply = (message: RunnerReply) => app.send(message);
@@ -42,6 +43,7 @@ async function main(data: RunnerData, app: Parent): Promise<void> {
   } finally {
     calls.leave();
   }
+  onLoaded();
   const wallNow = () => systemTime() + (data.wallOffset[0] as number);
   const enter = <Result>(position: number, code: () => Result, isSpeculative: boolean): Result => {
     calls.enter(isSpeculative ? "query" : "apply", position);
@@ -110,8 +112,10 @@ function sendOutcome(outcome: Outcome): Outcome {
 }
 
 serveRuns((data: RunnerData, app) => {
-  void main(data, app);
+  let markClosed: (() => void) | undefined;
+  void main(data, app, () => (markClosed = markOpen()));
   return () => {
+    markClosed?.();
     data.answers.port.close();
     return true;
   };

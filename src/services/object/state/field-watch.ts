@@ -1,8 +1,6 @@
 import { isObject } from "../../../base/is-object.ts";
 import { defineField } from "../values/decoder.ts";
-
-/** By instance, the watch whose accessors it has. */
-const installed = new WeakMap<object, FieldWatch>();
+import { watches } from "../values/watched.ts";
 
 /** Called each time before the method gets the object that a field held at first. It may throw. */
 type OnObtain = (field: string, value: object) => void;
@@ -13,12 +11,12 @@ export class FieldWatch {
   readonly assigned = new Set<string>();
   readonly #instance: object;
   readonly #fields: readonly string[];
-  readonly #onObtain: OnObtain;
+  readonly #onObtain: OnObtain | undefined;
   /** The properties that accessors stand in for. */
   readonly #replaced = new Map<string, { readonly original: PropertyDescriptor; readonly get: () => unknown }>();
 
   /** @param fields may include some that the instance lacks. */
-  constructor(instance: object, fields: readonly string[], onObtain: OnObtain) {
+  constructor(instance: object, fields: readonly string[], onObtain?: OnObtain) {
     this.#instance = instance;
     this.#fields = fields;
     this.#onObtain = onObtain;
@@ -26,7 +24,7 @@ export class FieldWatch {
 
   /** Lets a state inspect the real properties of its instance while a method is running. */
   static suspended<Result>(instance: object, inspect: () => Result): Result {
-    const watch = installed.get(instance);
+    const watch = watches.get(instance) as FieldWatch | undefined;
     if (watch === undefined) return inspect();
     watch.#uninstall();
     try {
@@ -59,7 +57,7 @@ export class FieldWatch {
   }
 
   #install(): void {
-    installed.set(this.#instance, this);
+    watches.set(this.#instance, this);
     for (const field of this.#fields) {
       const original = Object.getOwnPropertyDescriptor(this.#instance, field);
       if (original !== undefined) this.#replace(field, original);
@@ -71,7 +69,7 @@ export class FieldWatch {
     const [instance, assigned] = [this.#instance, this.assigned];
     const get = () => {
       const value = this.#read(original);
-      if (isObject(value) && !assigned.has(field)) this.#onObtain(field, value);
+      if (isObject(value) && !assigned.has(field)) this.#onObtain?.(field, value);
       return value;
     };
     function set(this: object, value: unknown): void {
@@ -87,7 +85,7 @@ export class FieldWatch {
 
   /** A frozen instance keeps the accessors. Its state refuses the call. */
   #uninstall(): void {
-    installed.delete(this.#instance);
+    watches.delete(this.#instance);
     for (const field of this.#fields) {
       const found = Object.getOwnPropertyDescriptor(this.#instance, field);
       const replaced = this.#replaced.get(field);

@@ -4,6 +4,7 @@ import { type Classes, type Codec, classNameOf } from "./classes.ts";
 import { ENCODED, type Json, type Lock, type Tagged } from "./format.ts";
 import { checkContents } from "./hidden-contents.ts";
 import { Refusal, STUB_NAME, stepOf } from "./refusal.ts";
+import { watches } from "./watched.ts";
 
 /** An object that is nested deeper is encoded by reference, so that no depth overflows the stack. */
 const MAX_DEPTH = 256;
@@ -237,6 +238,7 @@ function checkProperties(value: object, keys: readonly string[]): void {
   for (const key of keys) {
     const { writable, configurable } = Object.getOwnPropertyDescriptor(value, key) as PropertyDescriptor;
     if (writable === undefined) {
+      if (watches.has(value)) continue;
       throw new Refusal(value, `an object with the getter or setter ${stepOf(key)}`, "define it in a listed class");
     }
     if (!isLocked && !(writable && configurable)) {

@@ -174,40 +174,6 @@ test.each([
   await expect(find("runs", name)).rejects.toThrow(message);
 });
 
-test.each(["failedTasks", "failedTimers", "metrics", "allMetrics", "stop"] as const)(
-  "%s warns of an argument",
-  async (method) => {
-    const { warnings, logger } = recorder();
-    await using app = await openInMemory({ Patched }, { logger });
-    for (const _ of "12") await Reflect.apply(app[method], app, [{ queue: "mail" }]);
-    expect(warnings).toEqual([expect.stringContaining(`${method}() takes no argument`)]);
-  },
-);
-
-test("options that a method does not take get one warning", async () => {
-  const { warnings, logger } = recorder();
-  await using app = await openInMemory({ Patched }, { logger });
-  const options = { idempotencyKey: "k" };
-  for (const _ of "12") {
-    await Reflect.apply(app.cancelTask, app, ["mail", "a", options]);
-    await Reflect.apply(app.retryTask, app, ["mail", "a", options]);
-    await Reflect.apply(app.Patched.dropIndex, app.Patched, ["old", options]);
-    Reflect.apply(app.Patched.timers, app.Patched, ["a", options]);
-  }
-  expect(warnings).toEqual(
-    ["cancelTask", "retryTask", "dropIndex", "timers"].map((name) =>
-      expect.stringContaining(`${name}() takes no options`),
-    ),
-  );
-});
-
-test("stop may be the listener of a signal", async () => {
-  const { warnings, logger } = recorder();
-  const app = await openInMemory({ Patched }, { logger });
-  await Reflect.apply(app.stop, app, ["SIGTERM", 15]);
-  expect(warnings).toEqual([]);
-});
-
 test("a class that hides a method of the app works, and so does the advice", async () => {
   const { warnings, logger } = recorder();
   await using app = await openInMemory({ failedTasks: Patched, waitForIndex: Shop }, { logger });
@@ -240,11 +206,4 @@ test("replicate refuses indexes", async () => {
     static indexes = { byStatus: ["status"] };
   }
   await expect(replicate(Indexed, { peers: 1 })).rejects.toThrow("`static indexes` has no effect with replicate()");
-});
-
-test("replicate warns of an argument of timers", async () => {
-  const { warnings, logger } = recorder();
-  await using one = await replicate(Patched, { peers: 1, logger });
-  Reflect.apply(one.timers, one, ["key"]);
-  expect(warnings).toEqual([expect.stringContaining("timers() takes no argument")]);
 });

@@ -201,7 +201,7 @@ test("a constructor gets the id, and its effects count only when it creates the 
       schedule(this, "expire", { in: 1_000 });
     }
     visit(count: number) {
-      this.visits += count;
+      if (count > 0) this.visits += count;
       return this.id;
     }
     expire() {

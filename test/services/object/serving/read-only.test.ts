@@ -49,7 +49,9 @@ describe.each([{ isAlone: true, answersAtOnce: true }, { cacheBytes: 0 }])("with
       ]);
       const values = [view[0], (view[0] as number) + 200, id !== "absent"].map((value) => ({ value }));
       const refused = { reason: REFUSED };
-      expect(settled).toMatchObject([refused, { value: view }, values[0], refused, values[1], values[2]]);
+      // An assignment would create the absent object, whatever the value.
+      const assigned = id === "absent" ? refused : values[0];
+      expect(settled).toMatchObject([refused, { value: view }, assigned, refused, values[1], values[2]]);
     }
     expect(propose).not.toHaveBeenCalled();
   });
