@@ -87,8 +87,9 @@ test.each(["task", "timer"])(
   },
 );
 
-test("a result that cannot be stored is no expected outcome", async () => {
+test("a result that cannot be stored leaves a failed task, which is reported", async () => {
   await using shop = await openShop(() => new (class Receipt {})());
   for (const at of numbers(5)) await shop.app.Order.get(`${at}`).place("task", false);
-  expect(await shop.isFailingAfter(1_000)).toBe(true);
+  await shop.app.clock.advance(1_000);
+  expect((await shop.app.health()).problems).toMatchObject([{ code: "tasks-failed", queue: "charge" }]);
 });
