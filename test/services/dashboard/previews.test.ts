@@ -45,6 +45,11 @@ test.each([
   expect(await all(app.listTasks())).toMatchObject([{ input: "another (b" }]);
 });
 
+test("a search in any case names a failure, so a retry needs no state", async () => {
+  const { app } = await openFailing(["Down", "other"]);
+  expect(await app.retryTasks({ errorInAnyCase: "DOWN" })).toBe(1);
+});
+
 test("a search for spaces is no condition, and the API refuses it", async () => {
   const { app, go } = await openFailing(["down"]);
   const found = await (await go("tasks")).submit("Filter", { error: "  " });

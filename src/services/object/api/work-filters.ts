@@ -75,7 +75,15 @@ const NAMES = {
 export const copyFilter = (kind: WorkKind, filter: WorkConditions) => NAMES[kind].copy(filter);
 const ORIGIN = strictOptions<NonNullable<WorkConditions["origin"]>>("filter.origin.", { class: true, id: true });
 /** A retry needs one of these: it names a state, a key or a failure. */
-const RETRY_CONDITIONS = ["state", "key", "error", "errorGroup", "from", "to"] satisfies (keyof WorkFilter)[];
+const RETRY_CONDITIONS = [
+  "state",
+  "key",
+  "error",
+  "errorSpellings",
+  "errorGroup",
+  "from",
+  "to",
+] satisfies (keyof WorkFilter)[];
 /** No stored error is longer. */
 const MAX_ERROR_LENGTH = 32_768;
 /** Each step of a bulk action carries the spellings, which are many times as long. */
