@@ -63,8 +63,16 @@ function checkReplaced(settings: readonly Setting[], values: EtcdFlags, warn: Wa
     if (value === undefined || value === values[name as keyof EtcdFlags]) continue;
     const problem = `${source} is "${value}", which is ignored beside --config-file`;
     if (FLAGS.get(name)?.harmless?.test(String(value))) warn(problem);
-    else throw new UsageError(`${problem}: move it into ${values["config-file"]}, or leave it out`);
+    else throw new UsageError(`${problem}: ${adviceFor(name, values)}`);
   }
+}
+
+/** A server that has run with this file has its keys where the file says, and would begin empty in another directory. */
+function adviceFor(name: string, values: EtcdFlags): string {
+  const advice = `move it into ${values["config-file"]}, or leave it out`;
+  if (name !== "data-dir") return advice;
+  const directory = values["data-dir"] ?? `${values.name}.etcd`;
+  return `${advice}. With this file the keys are in ${directory}, and do not follow to another directory`;
 }
 
 /** Of several settings of one flag, the last one counts. */

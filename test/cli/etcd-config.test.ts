@@ -100,6 +100,11 @@ test("variables beside a file are checked like flags", () => {
   expect(() => parseWith("name: a", [], { ETCD_DATA_DIR: "data" })).toThrow('ETCD_DATA_DIR is "data"');
 });
 
+test("the refusal of a data directory says where the file keeps the keys", () => {
+  expect(() => parseWith(BESIDE, ["--data-dir=other"])).toThrow("the keys are in data,");
+  expect(() => parseWith("name: a", [], { ETCD_DATA_DIR: "data" })).toThrow("the keys are in a.etcd,");
+});
+
 test("what agrees with the file, or has no effect anyway, is accepted beside it", () => {
   const args = ["--max-txn-ops=5", "--client-cert-auth=false", "--cert-file=", "--log-level=debug"];
   const values = parseWith(BESIDE, args, { ETCD_DATA_DIR: "/var/lib/etcd/default" });
