@@ -29,7 +29,7 @@ export function keepsStateOutside(prototype: object): "evidently" | "possibly" |
   if (!members.some((source) => PASSES_THIS.test(source))) return undefined;
   const withoutMembers = members.reduce((rest, source) => rest.replace(source, ""), constructors.join());
   const construction = withoutMembers.replace(ORDINARY_CALL, "");
-  if (construction.includes(".set(this,")) return "evidently";
+  if (/(?<!\bReflect)\.set\(this,/.test(construction)) return "evidently";
   if (PASSES_THIS.test(construction)) return "possibly";
   return !/\bthis\b/.test(construction) && readFields(prototype).names.size === 0 ? "possibly" : undefined;
 }

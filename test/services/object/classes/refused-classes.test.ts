@@ -71,3 +71,15 @@ test.each([
 ])("an instance may lack a field of %s", async (entry, members = "") => {
   expect(await (await withLine(entry, {}, members)).get("1").count()).toBe(1);
 });
+
+test("a listed class may set its fields with Reflect.set", async () => {
+  const Line = `class {
+    constructor(fields) { for (const name in fields) Reflect.set(this, name, fields[name]); }
+    text() { return format(this); } }`;
+  expect(await (await withLine(Line)).get("1").count()).toBe(1);
+});
+
+test("the refusal of an index on a getter does not advise a field that would hide it", async () => {
+  const opening = releases().open(evaluate("class { static indexes = { by: ['total'] }; get total() { return 1; } }"));
+  await expect(opening).rejects.toThrow(/total is a getter.*dropIndex\("by"\)$/);
+});
