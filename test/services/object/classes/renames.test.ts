@@ -98,7 +98,11 @@ test("layouts stand in for the classes that an earlier format has not recorded",
   const earlier = vi
     .spyOn(cluster.store, "propose")
     .mockImplementation((command: Any) => propose(command[0] === RECORD_OPENED ? [RECORD_OPENED, []] : command));
-  for (const fields of ["first", "first balance", "balance"]) await (await deploy(fields)).edit();
+  for (const fields of ["first", "first balance", "balance"]) {
+    const { Account }: Any = await cluster.openMany({ Account: classOf(fields) });
+    // Earlier formats have listed the layout of each class that wrote. Now that takes a new object.
+    await Promise.all([Account.get("1").edit(), Account.get(fields).edit()]);
+  }
   earlier.mockRestore();
   await expect(deploy("credit")).rejects.toThrow(RENAMED);
   await deploy("balance");

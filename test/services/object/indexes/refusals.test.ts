@@ -313,3 +313,25 @@ test.each([
   await expect((app.Invoice as Tickets).sum("byName", path)).rejects.toMatchObject(refusal);
   await expect((app.Invoice as Tickets).find("byName", { filter: { [path]: 1 } })).rejects.toMatchObject(refusal);
 });
+
+test("a class with fewer fields stops the queries of the others only by creating an object", async () => {
+  const reopen = async (from: Tickets, Class: typeof Ticket): Promise<Tickets> => {
+    await from?.stop();
+    const app = await openInMemory({ Ticket: Class }, from && { from });
+    onTestFinished(() => app.stop());
+    return app;
+  };
+  let app = await reopen(undefined, WithField);
+  await app.Ticket.get("1").set({ status: "open" });
+
+  app = await reopen(app, Ticket);
+  await app.Ticket.get("1").set({ status: "paid" });
+  await app.Ticket.get("1").set({ status: "closed" });
+  app = await reopen(app, WithField);
+  expect(await app.Ticket.count("byStatus", NORMAL)).toBe(1);
+
+  app = await reopen(app, Ticket);
+  await app.Ticket.get("2").set({ status: "open" });
+  app = await reopen(app, WithField);
+  await expect(app.Ticket.count("byStatus", NORMAL)).rejects.toMatchObject(REFUSED);
+});
