@@ -858,10 +858,7 @@ const MANY_OBJECTS: readonly Mutant[] = [
     "if (timer?.due != null) this.#expect(object, timer.due);",
     "",
   ]),
-  mutant(BATCH, "many objects: a receipt is not stored", [
-    "this.addEffects([[this.#work.keepsRows ? RECEIPT : PUT_RECEIPT, key, added]]);",
-    "",
-  ]),
+  mutant(BATCH, "many objects: a receipt is not stored", ["this.addEffects([[PUT_RECEIPT, key, added]]);", ""]),
   mutant(BATCH, "many objects: a batch overlooks its own receipts", ["this.#receipts.set(key, added);", ""]),
   mutant("services/object/runner/object-cache.ts", "many objects: a change is not applied to a cached object", [
     "object.addChange(change[2]);",

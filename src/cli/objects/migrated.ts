@@ -1,7 +1,7 @@
 import { isFingerprint } from "../../services/object/classes/constructed-fields.ts";
-import { type Expected, needsSurvey, Unmigrated } from "../../services/object/classes/unmigrated.ts";
 import type { StoredObjects } from "../../services/object/data/stored-objects.ts";
-import { Survey } from "../../services/object/indexes/survey.ts";
+import { Survey } from "../../services/object/executor/survey.ts";
+import { type Expected, needsSurvey, Unmigrated } from "../../services/object/runner/unmigrated.ts";
 import type { OpenedClasses } from "../../services/object/store/opened-classes.ts";
 import type { Layout, Layouts, LayoutsText } from "../../services/object/store/protocol.ts";
 import type { Population } from "../../services/object/store/survey-protocol.ts";

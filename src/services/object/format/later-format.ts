@@ -1,12 +1,11 @@
 import { RaftError } from "../../../base/errors.ts";
 import { unlessThrown } from "../../../base/thrown.ts";
 import { decodeWithin } from "../../../machine/codec.ts";
-import { ADD_ACTIVITY } from "../../../machine/expendable.ts";
 import { OBJECT_VERSIONS } from "../../../machine/offers.ts";
 import { SESSION_HEADER_BYTES } from "../../../machine/sessions.ts";
 import { type Batch, EntryKind, EntryReader } from "../../../raft/entry.ts";
 import type { BackupPart, OpenBackup } from "../../../storage/backup/read-backup.ts";
-import { BULK_STEP, COMMIT, STORE_FORMAT, UPGRADE_STEP } from "../store/protocol.ts";
+import { BULK_STEP, COMMIT, RECORD_OPENED, STORE_FORMAT, UPGRADE_STEP } from "../store/protocol.ts";
 
 /*
  * The log in a backup or an archive can have a later format than the state before it. The store fails a command that it does
@@ -16,7 +15,7 @@ import { BULK_STEP, COMMIT, STORE_FORMAT, UPGRADE_STEP } from "../store/protocol
  */
 
 /** The highest codes of this format. A test compares them with those that the store accepts. */
-export const LAST_COMMAND = ADD_ACTIVITY;
+export const LAST_COMMAND = RECORD_OPENED;
 export const LAST_EFFECT = BULK_STEP;
 
 /** Passes on the parts of a backup of objects. @throws RaftError `ERR_MACHINE_MODULE` before a part of a later format. */

@@ -50,14 +50,14 @@ describe("flotilla lab --raft", { timeout: 120_000 }, () => {
     expect(rest.at(-1)).toMatch(/^Later failures.*and \d+ more/s);
   });
 
-  test("a test without a verdict says so, and does not fail", async () => {
+  test("a test without a verdict says so, and a run without any verdict does not pass", async () => {
     const { cwd, lab } = await project({ "raft.mjs": solution("") });
     const args = ["--raft", "raft.mjs", "Search3A", "--seed", "1"];
     const reason = "no peer became the leader";
     const { code, out } = await lab(...args, "--page", "a.html");
     expect(out).toMatch(/^Search3A .* no verdict$/m);
     expect(out).toContain(`None failed, but 1 test has no verdict:\n  Search3A: ${reason}`);
-    expect(code).toBe(0);
+    expect(code).toBe(1);
     expect(await readFile(join(cwd, "a.html"), "utf8")).toContain(reason);
     const none = { passed: true, verdict: "none" };
     expect(JSON.parse((await lab(...args, "--json")).out)).toMatchObject([{ ...none, runs: [{ ...none, reason }] }]);
