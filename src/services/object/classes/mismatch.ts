@@ -17,7 +17,8 @@ export function hidingFieldOf(
   prefix = "",
 ): string | undefined {
   for (const field of Object.keys(instance)) {
-    const kind = members.get(field);
+    // Every prototype has a `constructor`, which no caller means as a method.
+    const kind = field === "constructor" ? undefined : members.get(field);
     if (kind === undefined || own.includes(field) || (kind === "method" && !isComplete)) continue;
     const member = kind === "method" ? "method" : "getter or setter";
     const advice = `increase \`version\` and delete the field in migrate(), or give the ${member} another name`;

@@ -459,7 +459,7 @@ export type Variant = keyof typeof BUGS | keyof typeof STYLES | keyof typeof REF
 
 function shuffled<Item>(items: readonly Item[]): Item[] {
   const left = [...items];
-  return items.flatMap(() => left.splice(randomInt(left.length), 1));
+  return items.flatMap(() => left.splice(entropy(left.length), 1));
 }
 
 /** The variant that the option names. */
