@@ -83,7 +83,7 @@ test.each([
   await Promise.all(keys.map((key) => kv.put(key, 1, { timeoutMs: 60_000 })));
   const scanned = async (range: object) => (await all(kv.scan(range, { timeoutMs: 60_000 }))).map(({ key }) => key);
   await forPrefixes([...longest(1_024), ...longest(1_500), ...longest(20_000)], async (prefix, limit) => {
-    expect(await scanned({ prefix, limit })).toEqual(matching(keys, prefix));
+    expect(await scanned({ prefix, pageSize: limit })).toEqual(matching(keys, prefix));
     expect(await scanned({ from: prefix })).toEqual(keys.filter((key) => key >= prefix).sort());
   });
 });
