@@ -54,8 +54,9 @@ async function run(example: string): Promise<{ code: number | null; output: stri
   const closed = once(child, "close");
   const url = await Promise.race([served, closed]);
   if (typeof url === "string") {
-    await (await fetch(url)).arrayBuffer();
-    child.kill("SIGINT");
+    // A GET may begin a stream that never ends.
+    await fetch(url, { method: "HEAD" });
+    child.kill(readPacked(EXAMPLES, `examples/${example}`).includes("SIGTERM") ? "SIGTERM" : "SIGINT");
   }
   const [code] = await closed;
   return { code, output };

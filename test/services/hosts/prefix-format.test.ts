@@ -107,7 +107,7 @@ describe.each(EARLIER)("a prefix of format %i", (format) => {
 it.each([
   ["cannot load the state", 1, false, "a bad deploy"],
   ["is new, and cannot load the state", 2, false, "a bad deploy"],
-  ["is new, and may not apply the log", 2, true, "with the previous version"],
+  ["is new, and may not apply the log", 2, true, "Start the previous release"],
 ])("an earlier format is unchanged by a machine that %s", async (_, version, hasLog, refusal) => {
   await writeEarlier(1, hasLog);
   const before = stored();
