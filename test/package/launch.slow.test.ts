@@ -11,7 +11,7 @@ import { makeProject, type Project } from "./project.ts";
 const APP = `
   const { Supervisor } = await import("flotilla");
   const { MACHINE: machine, DIRECTORY: directory, DURABILITY: durability } = process.env;
-  const supervisor = await Supervisor.start({ machine, directory, durability });
+  const supervisor = await Supervisor.start({ machine, ...(directory && { directory }), durability });
   console.log((await supervisor.propose({ op: "get", key: "k" }, { timeoutMs: 60_000 })).result ?? "ok");
   await supervisor.stop();
 `;

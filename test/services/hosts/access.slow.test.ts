@@ -8,7 +8,7 @@ import { raftError } from "../../actors/fixtures/cluster.ts";
 const file = (name: string) => readFileSync(new URL(`../etcd/fixtures/${name}`, import.meta.url));
 
 it("reaches an etcd with TLS and users, also after its token has become invalid", async () => {
-  const tls = { cert: file("server.pem"), key: file("server.key"), ca: file("ca.pem") };
+  const tls = { cert: file("server.pem"), key: file("server.key") };
   const etcd = await startEtcd({ peers: 1, host: "localhost", tls });
   onTestFinished(() => etcd.stop());
   const rootCertificate = file("ca.pem");
