@@ -1,3 +1,4 @@
+import Table, { type Cell, type HorizontalAlignment } from "cli-table3";
 import { stdout } from "./output.ts";
 
 /** How many columns a table on stdout may have: the terminal's, or 120 in a pipe. */
@@ -23,31 +24,40 @@ export function foldWords(text: string, width: number): string[] {
 
 type Rows = readonly (readonly string[])[];
 
+const EDGES = ["top", "top-mid", "top-left", "top-right", "bottom", "bottom-mid", "bottom-left", "bottom-right"];
+const NO_BORDERS = Object.fromEntries([...EDGES, "left", "right"].map((name) => [name, ""]));
+
 /**
- * Formats rows as text, with the heading first. A table that is too wide is split into several, which repeat its first
- * `labels` columns, or is transposed if that takes fewer. Only a value that is too long by itself exceeds the width.
- * @param pad aligns the first column. The others are aligned right.
+ * The lines of a table without borders. Its time grows with the square of the number of rows, so it suits no long list.
+ * @param first aligns the first column. The others are aligned right.
+ * @param gap stands between columns. A cell that spans several needs a gap of one character.
  */
-export function formatTable(rows: Rows, labels: number, width: number, pad: "padStart" | "padEnd"): string {
-  const upright = splitTable(rows, labels, width, pad);
-  const transposed = splitTable(transpose(rows), 1, width, pad);
-  const fits = (tables: Rows) => tables.flat().every(({ length }) => length <= width);
-  const best = fits(upright) && (upright.length <= transposed.length || !fits(transposed)) ? upright : transposed;
-  return best.map((lines) => lines.join("\n")).join("\n\n");
+export function alignRows(rows: readonly (readonly Cell[])[], first: HorizontalAlignment, gap = "  "): string[] {
+  const table = new Table({
+    chars: { ...NO_BORDERS, middle: gap },
+    style: { "padding-left": 0, "padding-right": 0, border: [], compact: true },
+    colAligns: (rows[0] ?? []).map((_, column) => (column === 0 ? first : "right")),
+  });
+  table.push(...rows.map((row) => [...row]));
+  return table.toString().split("\n");
 }
 
-/** Like {@link formatTable}, but never transposes. @returns the lines of each part. */
-export function splitTable(rows: Rows, labels: number, width: number, pad: "padStart" | "padEnd"): string[][] {
-  const widths = transpose(rows).map((column) => column.reduce((most, { length }) => Math.max(most, length), 0));
-  const folded = rows.map((row) => {
-    const figures = widths.map((size, at) => (at === 0 ? `${row[at]?.[pad](size)}` : `  ${row[at]?.padStart(size)}`));
-    const label = figures.splice(0, Math.min(labels, row.length - 1)).join("");
-    const room = width - label.length;
-    // A column that is too wide for its place is not padded, and its long values stand below their labels.
-    const squeeze = (value: string) => label + (value.length + 2 > room ? "\n" : "  ") + value;
-    return fold(figures, room).map((part) => (part.length > room ? squeeze(part.trimStart()) : label + part));
-  });
-  return transpose(folded);
+/**
+ * Splits a table that is too wide into several, which repeat its first `labels` columns. Each has at least one more.
+ * @returns the lines of each part, as {@link alignRows} aligns them.
+ */
+export function splitTable(rows: Rows, labels: number, width: number, first: HorizontalAlignment): string[][] {
+  const columns = transpose(rows);
+  let from = Math.min(labels, columns.length - 1);
+  const repeated = columns.slice(0, from);
+  const part = (to: number) => alignRows(transpose([...repeated, ...columns.slice(from, to)]), first);
+  const parts: string[][] = [];
+  for (let to = from + 1; to <= columns.length; to++) {
+    if (to < columns.length && part(to + 1).every(({ length }) => length <= width)) continue;
+    parts.push(part(to));
+    from = to;
+  }
+  return parts;
 }
 
 /** Swaps rows and columns. The first row decides how many columns there are. */

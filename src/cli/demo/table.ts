@@ -1,5 +1,5 @@
 import type { PeerStatus } from "../../actors/shared/status-table.ts";
-import { foldWords, formatTable } from "../table.ts";
+import { foldWords, splitTable } from "../table.ts";
 
 /** The cluster and its clients at one moment. */
 export interface Snapshot {
@@ -32,8 +32,7 @@ export function table(snapshot: Snapshot, width: number): string[] {
   ]);
   return [
     ...foldWords(`flotilla demo ${seconds.toFixed(1).padStart(5)} s   ${step}`, width),
-    "",
-    ...formatTable([HEADING, ...rows], 1, width, "padEnd").split("\n"),
+    ...splitTable([HEADING, ...rows], 1, width, "left").flatMap((lines) => ["", ...lines]),
     "",
     ...foldWords(`${acked} commands, ${perSecond}/s; ${unknown} with unknown outcome; ${elections} elections`, width),
   ];

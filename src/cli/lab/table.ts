@@ -1,6 +1,7 @@
+import type { Cell } from "cli-table3";
 import type { LabColumns, Scenario } from "../../tools/lab/scenarios/index.ts";
 import { quantile } from "../quantiles.ts";
-import { fold, outputWidth, transpose } from "../table.ts";
+import { alignRows, outputWidth } from "../table.ts";
 
 /** A run of a scenario: its figures, or why it failed. */
 export type LabRun = { readonly seed: number } & (
@@ -10,31 +11,23 @@ export type LabRun = { readonly seed: number } & (
 
 type Listed = Pick<Scenario, "name" | "peers" | "mit">;
 
-/** The width that a name shares with its count of passes. The table then has 100 columns. */
-const LABEL_WIDTH = 39;
-const PEERS_WIDTH = 6;
+const COLUMNS = ["seconds", "rpcs", "bytes", "commands"] as const;
+const HEADING = [
+  ["", "", "", ...COLUMNS.map((content) => ({ content, colSpan: 2 }))],
+  ["", "passed", "peers", ...COLUMNS.flatMap(() => ["here", "MIT"])],
+];
 
-/** The widths of each figure, and of MIT's beside it. */
-const COLUMNS = [
-  ["seconds", 6, 6],
-  ["rpcs", 7, 6],
-  ["bytes", 10, 9],
-  ["commands", 6, 5],
-] as const;
+/** The widest usual values. A row is printed before the next is known, so each is aligned with these. */
+const WIDEST = ["passed", "peers", "999.9", "999.9", "999999", "99999", "999999999", "99999999", "99999", "9999"];
 
 /** The table of these tests. A name that does not fit within `maxWidth` beside its figures stands above them. */
 export function tableOf(tests: readonly Listed[], maxWidth = outputWidth()) {
-  const wanted = Math.max(LABEL_WIDTH, ...tests.map(({ name }) => `${name} 10/10`.length));
-  const room = COLUMNS.reduce((left, [, here, mit]) => left - here - mit, maxWidth - PEERS_WIDTH);
-  const width = Math.max(Math.min(wanted, room), " passed".length);
-  const lines = (name: string, passed: string, peers: string, rest: readonly string[]): string[] =>
-    name !== "" && `${name} ${passed}`.length > width
-      ? [name, ...lines("", passed, peers, rest)]
-      : fold([name + aligned(passed, width - name.length), aligned(peers, PEERS_WIDTH), ...rest], maxWidth);
-  const titles = COLUMNS.map(([column, here, mit]) => aligned(column, here + mit));
-  const sources = COLUMNS.map(([, here, mit]) => aligned("here", here) + aligned("MIT", mit));
+  const room = Math.max(1, maxWidth - ` ${WIDEST.join(" ")}`.length);
+  const nameWidth = Math.min(room, Math.max(...tests.map(({ name }) => name.length)));
+  const linesOf = (rows: readonly Cell[][]) =>
+    alignRows([[" ".repeat(nameWidth), ...WIDEST], ...rows], "left", " ").slice(1);
   return {
-    heading: transpose([lines("", "", "", titles), lines("", "passed", "peers", sources)]).flat(),
+    heading: linesOf(HEADING),
 
     /**
      * The medians of the runs that passed, each beside MIT's figure.
@@ -42,16 +35,19 @@ export function tableOf(tests: readonly Listed[], maxWidth = outputWidth()) {
      */
     row({ name, peers, mit }: Listed, runs: readonly LabRun[], undecided = 0): string {
       const passed = runs.flatMap((run) => ("columns" in run ? [run.columns] : []));
-      const cells = COLUMNS.map(([column, hereWidth, mitWidth]) => {
+      const figures = COLUMNS.flatMap((column) => {
         const values = passed.map((columns) => columns[column]);
         // Not the mean of two middle values, so that counts stay whole numbers.
         const median = values.length === 0 ? undefined : quantile(values, 0.5);
-        return aligned(cell(column, median), hereWidth) + aligned(cell(column, mit?.[column]), mitWidth);
+        return [cell(column, median), cell(column, mit?.[column])];
       });
-      const remark = `   no verdict${undecided < runs.length ? ` in ${undecided} of ${runs.length} runs` : ""}`;
+      const content = `  no verdict${undecided < runs.length ? ` in ${undecided} of ${runs.length} runs` : ""}`;
+      const remark: Cell = { content, colSpan: figures.length, hAlign: "left" };
       const count =
         undecided > 0 && undecided === runs.length ? "-" : `${passed.length - undecided}/${runs.length - undecided}`;
-      return lines(name, count, String(peers), undecided > 0 ? [remark] : cells).join("\n");
+      const cells = [count, peers, ...(undecided > 0 ? [remark] : figures)];
+      const lines = name.length > nameWidth ? [name, ...linesOf([["", ...cells]])] : linesOf([[name, ...cells]]);
+      return lines.join("\n");
     },
   };
 }
@@ -59,9 +55,4 @@ export function tableOf(tests: readonly Listed[], maxWidth = outputWidth()) {
 function cell(column: keyof LabColumns, value: number | undefined): string {
   if (value === undefined) return "-";
   return column === "seconds" ? value.toFixed(value < 1_000 ? 1 : 0) : String(value);
-}
-
-/** Text that is too wide still keeps a space before it. */
-function aligned(text: string, width: number): string {
-  return ` ${text}`.padStart(width);
 }

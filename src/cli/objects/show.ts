@@ -24,7 +24,7 @@ import {
 import { Decoder } from "../../services/object/values/decoder.ts";
 import type { Json } from "../../services/object/values/format.ts";
 import { wallNow } from "../../timers.ts";
-import { formatTable, outputWidth } from "../table.ts";
+import { alignRows } from "../table.ts";
 import { showFailures } from "./failures.ts";
 import { indented, jsonOf, printable } from "./printable.ts";
 
@@ -206,5 +206,5 @@ export function inText(json: Json): string {
 
 function table(head: readonly string[], body: readonly (readonly unknown[])[]): string {
   const rows = [head, ...body].map((row) => row.map((cell) => printable(String(cell))));
-  return `${formatTable(rows, 1, outputWidth(), "padEnd")}\n`;
+  return `${alignRows(rows, "left").join("\n")}\n`;
 }

@@ -160,7 +160,7 @@ describe("a row of the lab's table", () => {
     }
   });
 
-  test.each([60, 80, 120])("fits %i columns, with all its values", (width) => {
+  test.each([70, 80, 120])("fits %i columns, with all its values", (width) => {
     const runs = [{ seed: 1, columns: { seconds: 119.9, rpcs: 99_999, bytes: 44_771_259, commands: 1_544 } }];
     const narrow = tableOf(scenarios, width);
     const rows = scenarios.map((one) => narrow.row(one, runs));

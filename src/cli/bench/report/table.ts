@@ -85,7 +85,7 @@ export function resultTables(results: readonly BenchResult[], width = outputWidt
  */
 function partsOf(table: ResultTable, width: number): string[][] {
   const fits = (parts: string[][]) => parts.length === 1 && parts.flat().every(({ length }) => length <= width);
-  const whole = splitTable(cellsOf(table), table.labels.length, width, "padStart");
+  const whole = splitTable(cellsOf(table), table.labels.length, width, "right");
   if (fits(whole)) return whole;
 
   const { results } = table;
@@ -95,8 +95,8 @@ function partsOf(table: ResultTable, width: number): string[][] {
   const caption = settings.length === 0 ? [] : [foldWords(`${settings.join(", ")}:`, width)];
   const labels = table.labels.filter((label) => !shared.includes(label));
   const cells = cellsOf({ ...table, labels });
-  const upright = splitTable(cells, labels.length, width, "padStart");
-  const transposed = splitTable(transpose(cells), 1, width, "padStart");
+  const upright = splitTable(cells, labels.length, width, "right");
+  const transposed = splitTable(transpose(cells), 1, width, "right");
   const hasDistinctSeries = valuesOf(({ series }) => series).length === results.length;
   return [...caption, ...(!fits(upright) && hasDistinctSeries && fits(transposed) ? transposed : upright)];
 }
