@@ -13,13 +13,14 @@ import { type CheckResult, checkLinearizable } from "../tools/testing/linearizab
 import { explain } from "../tools/testing/linearizability/explain.ts";
 import { beginningWith, keyValueModel } from "../tools/testing/linearizability/key-value.ts";
 import { drawHistory } from "../tools/testing/linearizability/picture.ts";
+import { declareCommand, runDeclared } from "./declaration.ts";
 import { interruptible } from "./interrupt.ts";
 import { isAllWritten, stderr, stdout } from "./output.ts";
-import { asPath, parseNumber, parseWithArguments, printAnswer, UsageError } from "./usage.ts";
+import { UsageError } from "./usage.ts";
+import { asPath, number } from "./values.ts";
 
-const HELP = `flotilla check <history>: checks whether a history of a key-value map is linearizable
-
-The file has a JSON object for each call, one per line or all in an array. "-" reads from stdin:
+const SUMMARY = "Checks whether a history of a key-value map is linearizable.";
+const DETAILS = `The file has a JSON object for each call, one per line or all in an array:
   {"client":1,"op":"put","key":"k","value":"v","call":100,"return":250,"outcome":"ok"}
 The ops are put, get, append, delete, cas and set.
 It also reads Jepsen's files history.edn, history.txt and log, if they are about registers: read, write and cas,
@@ -27,15 +28,7 @@ with independent keys or without. Any file may be compressed with gzip. docs/gui
 
 The first line of the output is one word: ok, illegal or undecided.
 
-Options:
-  --html <file>  draws the operations that are illegal, and those around them
-  --initial <v>  the JSON value that each key or register has at first, such as 0 (default: none)
-  --timeout <s>  stops with the verdict undecided after this many seconds (default: no limit)
-  --json         prints the whole result as one JSON document after the first line
-  --help         this text
-
-Exit codes: 0 ok, 1 illegal, 2 undecided, 3 wrong usage, an invalid file or no call that is ok, 130 interrupted.
-`;
+Exit codes: 0 ok, 1 illegal, 2 undecided, 3 wrong usage, an invalid file or no call that is ok, 130 interrupted.`;
 
 const EXIT_CODES = { ok: 0, illegal: 1, undecided: 2 } as const;
 /** The exit code for wrong usage, invalid files, and an "ok" that cannot be written. */
@@ -43,10 +36,23 @@ const NO_VERDICT = 3;
 
 type Result = CheckResult<KeyValueOperation["input"], unknown>;
 
+interface Values {
+  readonly html?: string;
+  readonly initial?: string;
+  readonly timeout?: number;
+  readonly json?: true;
+}
+
 /** The subcommand `check`. @returns the exit code. */
 export async function check(args: string[]): Promise<number> {
+  const command = declareCommand("flotilla check", SUMMARY, DETAILS)
+    .argument("<history>", 'the file; "-" reads from stdin')
+    .option("--html <file>", "draws the operations that are illegal, and those around them", asPath)
+    .option("--initial <v>", "the JSON value that each key or register has at first, such as 0 (default: none)")
+    .option("--timeout <s>", "stops as undecided after this many seconds (default: no limit)", number(0, 1e6))
+    .option("--json", "prints the whole result as one JSON document after the first line");
   try {
-    const code = await checkFile(args);
+    const code = await runDeclared(command, args, checkFile);
     return code !== 0 || (await isAllWritten()) ? code : NO_VERDICT;
   } catch (error) {
     const isExpected = error instanceof UsageError || error instanceof RaftError || isSystemError(error);
@@ -56,21 +62,11 @@ export async function check(args: string[]): Promise<number> {
   }
 }
 
-async function checkFile(args: string[]): Promise<number> {
-  const { values, positionals } = parseWithArguments(args, {
-    html: { type: "string" },
-    initial: { type: "string", default: "null" },
-    timeout: { type: "string" },
-    json: { type: "boolean", default: false },
-    help: { type: "boolean", default: false },
-  });
-  if (values.help) return printAnswer(HELP);
-  const [file, ...others] = positionals.map(asPath);
-  if (file === undefined) throw new UsageError("check: a file is missing");
-  if (others.length > 0) throw new UsageError(`check: expected one file, got also "${others.join('", "')}"`);
-  const limit =
-    values.timeout === undefined ? {} : { timeoutMs: 1_000 * parseNumber("timeout", values.timeout, 0, 1e6) };
-  const initial = unlessThrown(() => JSON.parse(values.initial));
+async function checkFile(values: Values, [history = ""]: string[]): Promise<number> {
+  const file = asPath(history);
+  const limit = values.timeout === undefined ? {} : { timeoutMs: 1_000 * values.timeout };
+  // It has no parser in the declaration, since commander turns a parsed null into "".
+  const initial = unlessThrown(() => JSON.parse(values.initial ?? "null"));
   if (initial === undefined)
     throw new UsageError(`--initial: expected JSON, such as 0 or '"a"', got ${inspect(values.initial)}`);
 

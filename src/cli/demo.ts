@@ -3,6 +3,7 @@ import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { removeTree } from "../base/busy-files.ts";
+import { declareCommand, runDeclared } from "./declaration.ts";
 import { withLogs } from "./demo/logs.ts";
 import { report } from "./demo/report.ts";
 import { type DemoResult, run } from "./demo/run.ts";
@@ -10,43 +11,38 @@ import { judge } from "./demo/verdict.ts";
 import { lineView, liveView } from "./demo/view.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { stderr, stdout } from "./output.ts";
-import { parseInteger, parseNumber, parseOptions, printAnswer } from "./usage.ts";
+import { asPath, integer, number } from "./values.ts";
 
 /** npm forwards a signal that its child has also received from the terminal. Within this time, the two count as one. */
 const DUPLICATE_MS = process.env["npm_command"] === undefined ? 0 : 500;
 
-const HELP = `flotilla demo: runs five durable peers under load and faults, and checks all guarantees
+const SUMMARY = "Runs five durable peers under load and faults, and checks all guarantees.";
+const DETAILS = `Ctrl-C ends the faults, heals the cluster and checks it. A second Ctrl-C ends the demo at once.
 
-Options:
-  --seconds <n>      how long the faults last, in seconds (default 15)
-  --clients <n>      number of clients, each with one command at a time (default 8)
-  --seed <n>         decides which peers and messages the faults hit (default 1); thread timing still varies
-  --directory <path> the cluster's directory, which is kept (default: a temporary one, removed at the end)
-  --page             shows the cluster in a browser, live, and lets you inject faults by hand
-  --slow             the page in slow motion, without load or scripted faults: follow elections and single commands
-  --help             this text
+Exit codes: 0 all guarantees held, 1 one was violated, 2 wrong usage, 130 interrupted.`;
 
-Ctrl-C ends the faults, heals the cluster and checks it. A second Ctrl-C ends the demo at once.
-
-Exit codes: 0 all guarantees held, 1 one was violated, 2 wrong usage, 130 interrupted.
-`;
+interface Values {
+  readonly seconds: number;
+  readonly clients: number;
+  readonly seed: number;
+  readonly directory?: string;
+  readonly page?: true;
+  readonly slow?: true;
+}
 
 /** The subcommand `demo`. @returns the exit code. @throws UsageError */
-export async function demo(args: string[]): Promise<number> {
-  const options = parseOptions(args, {
-    seconds: { type: "string", default: "15" },
-    clients: { type: "string", default: "8" },
-    seed: { type: "string", default: "1" },
-    directory: { type: "string" },
-    page: { type: "boolean", default: false },
-    slow: { type: "boolean", default: false },
-    help: { type: "boolean", default: false },
-  });
-  if (options.help) return printAnswer(HELP);
-  const seconds = parseNumber("seconds", options.seconds, 1, 3_600);
-  const clients = parseInteger("clients", options.clients, 1, 1_000);
-  const seed = parseInteger("seed", options.seed, 0, 2 ** 32 - 1);
+export function demo(args: string[]): Promise<number> {
+  const command = declareCommand("flotilla demo", SUMMARY, DETAILS)
+    .option("--seconds <n>", "how long the faults last", number(1, 3_600), 15)
+    .option("--clients <n>", "number of clients, each with one command at a time", integer(1, 1_000), 8)
+    .option("--seed <n>", "decides which peers and messages the faults hit; timing varies", integer(0, 2 ** 32 - 1), 1)
+    .option("--directory <path>", "the cluster's directory, which is kept (default: a temporary one)", asPath)
+    .option("--page", "shows the cluster in a browser, live, and lets you inject faults by hand")
+    .option("--slow", "the page in slow motion, without load or scripted faults: follow elections and single commands");
+  return runDeclared(command, args, runDemo);
+}
 
+async function runDemo({ seconds, clients, seed, ...options }: Values): Promise<number> {
   // The first Ctrl-C only ends the faults. Once only the page is running, any signal ends the viewing in the same way,
   // and does not count as an interruption.
   const enough = new AbortController();
@@ -69,7 +65,7 @@ export async function demo(args: string[]): Promise<number> {
   try {
     const view = stdout.isTTY ? liveView(stdout, stdout.hasColors()) : lineView(stdout);
     const signals = { signal: interrupt.signal, enough: enough.signal };
-    const page = (options.page || options.slow) && { viewing, isSlow: options.slow, isTemporary };
+    const page = (options.page || options.slow) && { viewing, isSlow: options.slow === true, isTemporary };
     const result = await run({ directory, seconds, seed, clients, view, ...signals, ...page });
     return (await check(result, directory)) || (enough.signal.aborted && !isViewing ? interrupt.exitCode : 0);
   } catch (error) {

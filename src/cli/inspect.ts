@@ -7,6 +7,7 @@ import { hasGone, inspectStore } from "../storage/inspection/inspect-store.ts";
 import { StoreReader } from "../storage/inspection/read-store.ts";
 import { EMPTY_REPORT } from "../storage/inspection/store-report.ts";
 import { isArchive } from "./archives.ts";
+import { declareCommand, runDeclared } from "./declaration.ts";
 import { archiveInText, archiveToJson, readWholeArchive } from "./inspect/archive.ts";
 import { readWholeBackup } from "./inspect/backup.ts";
 import { comparedInText, compareReplicas } from "./inspect/compare.ts";
@@ -16,49 +17,45 @@ import { type FoundStore, findStores } from "./inspect/stores.ts";
 import { verdictInText, verdictOf } from "./inspect/verdict.ts";
 import { isDirectory, isFile, presentOf } from "./is-directory.ts";
 import { stdout } from "./output.ts";
-import { asSource, parseWithArguments, printAnswer, UsageError } from "./usage.ts";
+import { UsageError } from "./usage.ts";
+import { asPath, asSource } from "./values.ts";
 
-const HELP = `flotilla inspect <directory>...: shows what is in the stores of a cluster, and whether they are sound
-flotilla inspect <file>: shows the same for a backup; "-" reads it from stdin
-flotilla inspect <archive>: checks every file of an archive, and lists the times that can be restored and the gaps
-
-The directory is that of a cluster, or of a single peer's store. The cluster may be running. Its data is not changed. Each
+const SUMMARY = "Shows what is in the stores of a cluster, in a backup or in an archive, and whether it is sound.";
+const DETAILS = `The directory is that of a cluster, or of a single peer's store. The cluster may be running. Its data is not changed. Each
 store is read in a separate process, so that a broken store cannot crash the command. If the cluster has several
 directories, one is enough, unless they have moved since it last ran. The report ends with a verdict: whether these stores let
 the cluster start, and the commands that repair them.
 
-An archive is s3://bucket/prefix, or its folder. An empty one counts as broken. Of the options, only --json applies.
+An archive is s3://bucket/prefix, or its folder. The command checks each of its files, and lists the times that can be
+restored and the gaps. An empty one counts as broken. Of the options, only --json applies.
 
-Options:
-  --entries <a..b>  also prints the log entries from index a to b; either may be left out
-  --compare         also compares the replicas' states. The cluster must be stopped; a temporary copy of it is run
-  --machine <name>  the state machine for --compare: durable-map, etcd, objects, or the path of its module. Default: the
-                    key-value map
-  --json            prints one JSON document, with bytes as base64 and bigints as strings
-  --help            this text
-
-Exit codes: 0 everything is sound, 1 something is broken, 2 wrong usage.
-`;
+Exit codes: 0 everything is sound, 1 something is broken, 2 wrong usage.`;
 
 type Range = readonly [number, number] | undefined;
 
-/** The subcommand `inspect`. @returns the exit code. @throws UsageError */
-export function inspect(args: string[]): Promise<number> {
-  const reader = new StoreReader();
-  return inspectWith(reader, args).finally(() => reader.close());
+interface Values {
+  readonly entries?: Range;
+  readonly compare?: true;
+  readonly machine?: string;
+  readonly json?: true;
 }
 
-async function inspectWith(reader: StoreReader, args: string[]): Promise<number> {
-  const { values, positionals } = parseWithArguments(args, {
-    entries: { type: "string" },
-    compare: { type: "boolean", default: false },
-    machine: { type: "string" },
-    json: { type: "boolean", default: false },
-    help: { type: "boolean", default: false },
+/** The subcommand `inspect`. @returns the exit code. @throws UsageError */
+export function inspect(args: string[]): Promise<number> {
+  const command = declareCommand("flotilla inspect", SUMMARY, DETAILS)
+    .argument("<source...>", 'directories, a backup file, "-" for a backup on stdin, or an archive')
+    .option("--entries <a..b>", "also prints the log entries from index a to b; either may be left out", parseRange)
+    .option("--compare", "also compares the replicas' states. The cluster must be stopped; a copy of it is run")
+    .option("--machine <name>", "for --compare: durable-map, etcd, objects or a module (default: the map)", asPath)
+    .option("--json", "prints one JSON document, with bytes as base64 and bigints as strings");
+  return runDeclared(command, args, (values: Values, sources) => {
+    const reader = new StoreReader();
+    return inspectWith(reader, values, sources).finally(() => reader.close());
   });
-  if (values.help) return printAnswer(HELP);
-  const [directory, ...others] = await presentOf(positionals.map(asSource), reader);
-  if (directory === undefined) throw new UsageError("inspect: a directory is missing");
+}
+
+async function inspectWith(reader: StoreReader, values: Values, sources: string[]): Promise<number> {
+  const [directory = "", ...others] = await presentOf(sources.map(asSource), reader);
   if (isArchive(directory)) {
     if (others.length > 0) throw new UsageError(`inspect: expected one archive, got also "${others[0]}"`);
     const option = (["entries", "compare", "machine"] as const).find((name) => values[name]);
@@ -71,7 +68,7 @@ async function inspectWith(reader: StoreReader, args: string[]): Promise<number>
   const stray = others.find((path) => !isDirectory(path) || !isDirectory(directory));
   if (stray !== undefined)
     throw new UsageError(`inspect: expected a file or existing directories, got also "${stray}"`);
-  const range = values.entries === undefined ? undefined : parseRange(values.entries);
+  const range = values.entries;
   if (values.machine !== undefined && !values.compare) throw new UsageError("--machine: it needs --compare");
   if (directory === "-" || isFile(directory)) {
     if (values.compare) throw new UsageError("--compare: a backup has only one replica");
@@ -147,7 +144,7 @@ function parseRange(text: string): readonly [number, number] {
   const [, from, to] = /^(\d*)\.\.(\d*)$/.exec(text) ?? [];
   const range = [Number(from || 1), to ? Number(to) : Number.MAX_SAFE_INTEGER] as const;
   if (from === undefined || range[0] > range[1] || !range.every(Number.isSafeInteger)) {
-    throw new UsageError(`--entries: expected two indices such as 10..20, got "${text}"`);
+    throw new UsageError("expected two indices such as 10..20");
   }
   return range;
 }

@@ -1,52 +1,50 @@
 import { randomInt } from "node:crypto";
 import { writeFile } from "node:fs/promises";
+import { Option } from "commander";
 import type { Supervisor } from "../actors/supervisor.ts";
 import { runScenario, type Scenario, scenarios } from "../tools/lab/scenarios/index.ts";
 import type { Moment } from "../tools/page/frame.ts";
 import { recordMoments } from "../tools/page/record-moments.ts";
 import { recordingHtml } from "../tools/page/recording.ts";
 import { timeline } from "../tools/testing/timeline.ts";
+import { declareCommand, runDeclared } from "./declaration.ts";
 import { interruptible } from "./interrupt.ts";
 import { prepareJsonFile, writeJson } from "./lab/json-file.ts";
 import { select } from "./lab/select.ts";
 import { type LabRun, tableOf } from "./lab/table.ts";
 import { stderr, stdout } from "./output.ts";
-import { parseInteger, parseWithArguments, printAnswer, UsageError } from "./usage.ts";
+import { alignRows } from "./table.ts";
+import { UsageError } from "./usage.ts";
+import { asPath, integer, repeated } from "./values.ts";
 
-const HELP = `flotilla lab [name...]: runs the tests of MIT's 6.5840 labs 3 and 4, and prints their figures beside MIT's
-
-A name selects every test whose name contains it, such as "3B". Without a name all tests run, which takes minutes.
+const SUMMARY = "Runs the tests of MIT's 6.5840 labs 3 and 4, and prints their figures beside MIT's.";
+const TESTS = alignRows(
+  scenarios.map(({ name, title }) => [name, { content: title, hAlign: "left" }]),
+  "left",
+);
+const DETAILS = `A name selects every test whose name contains it, such as "3B". Without a name all tests run, which takes minutes.
 2A to 2D are the older names of 3A to 3D. MIT's spelling, such as TestInitialElection3A, works too.
 
-Your own Raft:
-  --init <file>  writes a skeleton, in TypeScript or JavaScript according to the file's name; overwrites nothing
-  --raft <file>  tests that solution instead of flotilla, in virtual time. Each part has a script for each rule, the
-                 tests of lab 3, and a random search for unsafe behaviour, such as Search3A. A script that a legal move
-                 spoils has "no verdict", and does not fail. A seed repeats a run exactly, and --times runs the seeds
-                 that follow it, in parallel
-
-Your own key-value service:
-  --init-kv <file>  writes a skeleton with the classes Server and Clerk
-  --kv <file>       tests that service with the parts 4A and 4B, in virtual time: on flotilla's Raft, or with --raft on
-                    your own. Each part has the tests of lab 4, without those named Rsm and Versioned, and a random
-                    search on a model of Raft, Search4A or Search4B
-
-Options:
-  --times <n>         how often each test runs (default 1); the figures are medians
-  --seed <n>          the seed of all random choices (default: random, printed when a test fails); thread timing varies
-  --fail-fast         stops at the first failure
-  --json              prints the figures of every run as JSON instead of the table
-  --json-file <file>  writes those figures to a file, beside the table
-  --trace             prints a timeline of every run, with a column for each peer; to stderr with --json
-  --page <file>       writes the first run that fails, or else the last one, as an HTML file to read step by step
-  --help              this text
+With --raft, each part has a script for each rule, the tests of lab 3, and a random search for unsafe behaviour, such as
+Search3A. A script that a legal move spoils has "no verdict", and does not fail. With --kv, the parts 4A and 4B have the
+tests of lab 4, without those named Rsm and Versioned, and a random search on a model of Raft, Search4A or Search4B.
+Both run in virtual time: a seed repeats a run exactly, and --times runs the seeds that follow it, in parallel.
+On flotilla itself, the timing of threads varies.
 
 Tests:
-${scenarios.map(({ name, title }) => `  ${name.padEnd(59)} ${title}`).join("\n")}
+${TESTS.map((line) => `  ${line.trimEnd()}`).join("\n")}
 
 Exit codes: 0 no test failed, 1 one failed or none has a verdict, 2 wrong usage or a solution that cannot be loaded,
-130 interrupted.
-`;
+130 interrupted.`;
+
+interface Values extends Partial<Record<"init" | "initKv" | "raft" | "jsonFile" | "page", string>> {
+  readonly kv?: readonly string[];
+  readonly times: number;
+  readonly seed?: number;
+  readonly failFast?: true;
+  readonly json?: true;
+  readonly trace?: true;
+}
 
 /** A test and its runs. */
 interface Tested {
@@ -75,42 +73,38 @@ interface Plan {
 }
 
 /** The subcommand `lab`. @returns the exit code. @throws UsageError */
-export async function lab(args: string[]): Promise<number> {
-  const { values, positionals } = parseWithArguments(args, {
-    raft: { type: "string" },
-    kv: { type: "string", multiple: true },
-    init: { type: "string" },
-    "init-kv": { type: "string" },
-    times: { type: "string", default: "1" },
-    seed: { type: "string" },
-    json: { type: "boolean", default: false },
-    "json-file": { type: "string" },
-    "fail-fast": { type: "boolean", default: false },
-    trace: { type: "boolean", default: false },
-    page: { type: "string" },
-    help: { type: "boolean", default: false },
-  });
-  if (values.help) return printAnswer(HELP);
+export function lab(args: string[]): Promise<number> {
+  const skeleton = (flags: string, description: string) =>
+    new Option(flags, description).argParser(asPath).conflicts(["raft", "kv"]);
+  const command = declareCommand("flotilla lab", SUMMARY, DETAILS)
+    .argument("[name...]", "the tests to run")
+    .option("--times <n>", "how often each test runs; the figures are medians", integer(1, 10_000), 1)
+    .option("--seed <n>", "decides all random choices (default: random, printed on failure)", integer(0, 2 ** 32 - 1))
+    .option("--fail-fast", "stops at the first failure")
+    .option("--json", "prints the figures of every run as JSON instead of the table")
+    .option("--json-file <file>", "writes those figures to a file, beside the table", asPath)
+    .option("--trace", "prints a timeline of every run, with a column for each peer; to stderr with --json")
+    .option("--page <file>", "writes the first run that fails, or else the last, as HTML to read step by step", asPath)
+    .optionsGroup("Your own Raft:")
+    .addOption(skeleton("--init <file>", "writes a skeleton, as .ts or .js; overwrites nothing").conflicts("initKv"))
+    .option("--raft <file>", "tests that solution instead of flotilla", asPath)
+    .optionsGroup("Your own key-value service:")
+    .addOption(skeleton("--init-kv <file>", "writes a skeleton with the classes Server and Clerk"))
+    .option("--kv <file>", "tests that service on flotilla's Raft, or with --raft on your own", repeated(asPath));
+  return runDeclared(command, args, runLab);
+}
+
+async function runLab(values: Values, positionals: string[]): Promise<number> {
+  const { times, seed, page, jsonFile, json = false, failFast = false } = values;
   const [kv, secondKv] = values.kv ?? [];
   if (secondKv !== undefined)
     throw new UsageError(`--kv takes one file, but got "${kv}" and "${secondKv}": test one at a time`);
-  const graded = (["raft", "kv"] as const).find((flag) => values[flag] !== undefined);
-  if (values.init !== undefined && values["init-kv"] !== undefined)
-    throw new UsageError("--init and --init-kv each write a file: use one at a time");
-  for (const flag of ["init", "init-kv"] as const) {
-    const file = values[flag];
-    if (file === undefined) continue;
-    if (graded !== undefined)
-      throw new UsageError(`--${flag} writes a file and --${graded} tests one: use one at a time`);
-    return (await import("./lab/init.ts")).init(flag, file);
-  }
-  const times = parseInteger("times", values.times, 1, 10_000);
-  const seed = values.seed === undefined ? undefined : parseInteger("seed", values.seed, 0, 2 ** 32 - 1);
-  const { json, page, "json-file": jsonFile, "fail-fast": failFast } = values;
+  if (values.init !== undefined) return (await import("./lab/init.ts")).init("init", values.init);
+  if (values.initKv !== undefined) return (await import("./lab/init.ts")).init("init-kv", values.initKv);
   if (jsonFile !== undefined) await prepareJsonFile(jsonFile, [values.raft, kv]);
-  if (graded !== undefined) {
+  if (values.raft !== undefined || kv !== undefined) {
     const { grade } = await import("./lab/grade.ts");
-    const options = { times, seed: seed ?? randomInt(2 ** 31), json, jsonFile, failFast, trace: values.trace, page };
+    const options = { times, seed: seed ?? randomInt(2 ** 31), json, jsonFile, failFast, trace: !!values.trace, page };
     return grade({ raft: values.raft, kv }, positionals, options);
   }
   const selected = select(scenarios, positionals);

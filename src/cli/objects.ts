@@ -1,30 +1,29 @@
 import { existsSync } from "node:fs";
+import { Option } from "commander";
 import { parseOptions } from "../cluster/options/supervisor-options.ts";
 import { CLASS_NAME } from "../services/object/common/limits.ts";
 import { nameOf, SINGLETON } from "../services/object/common/object-names.ts";
 import type { StoredObjects } from "../services/object/data/stored-objects.ts";
 import { isArchive, needsArchive } from "./archives.ts";
+import { declareCommand, runDeclared } from "./declaration.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { isDirectory, isFile } from "./is-directory.ts";
 import { writeCsv } from "./objects/csv.ts";
-import { HISTORY_OPTIONS, parseHistoryView, showHistory } from "./objects/history.ts";
+import { type HistoryValues, parseHistoryView, showHistory } from "./objects/history.ts";
 import { jsonOf, printable } from "./objects/printable.ts";
-import { QUERY_OPTIONS, type QueryValues, showQuery } from "./objects/query.ts";
+import { type QueryValues, showQuery } from "./objects/query.ts";
 import { type Hint, showIds, showObject, showOverview } from "./objects/show.ts";
 import { inArchive, inBackup, inDirectories, type Source } from "./objects/source.ts";
 import { exportTo, importFrom } from "./objects/transfer.ts";
 import { printAll, stderr } from "./output.ts";
-import { parsePeers } from "./restore.ts";
-import { asSource, parseWithArguments, printAnswer, UsageError } from "./usage.ts";
+import { UsageError } from "./usage.ts";
+import { asPath, asSource, parsePeers, repeated } from "./values.ts";
 
-const HELP = `flotilla objects <directory>: shows the classes, indexes, timers, queues, failures and consumers of open() or replicate()
-flotilla objects <directory> <class>: lists the ids of a class; "" shows the object of replicate()
-flotilla objects <directory> <class> <id>: shows the fields and timers of an object
-flotilla objects <directory> <class> --index <name>: shows a page of an index
-flotilla objects <directory> <class> --csv: writes a row for each object, and a column for each field
-flotilla objects <directory> <class> [<id>] --history: shows who has changed what, and when
+const SUMMARY = "Shows the classes, indexes, timers, queues, failures and consumers of open() or replicate().";
+const DETAILS = `With --index, a value is JSON, a time such as 2026-01 or 2026-01-31T12:00Z, a bigint such as 5n, or else a string.
+With --history, a value is a time, written as for --at.
 
-It needs none of the app's code. The cluster may be running: its stores are only read.
+The command needs none of the app's code. The cluster may be running: its stores are only read.
 The output holds everything that was acknowledged before the command began. As with a backup, it may also hold calls that
 were never acknowledged, and that later vanish from the cluster.
 
@@ -32,64 +31,73 @@ In place of the directory you may give a backup file, "-" for a backup on stdin,
 folder. The command then restores it into the temporary folder, which needs room for one copy of the data, and removes that
 copy at the end. For objects on etcd, first run: flotilla backup --etcd <addresses> --prefix <prefix> <file>
 
-Options:
-  --at <time>      with an archive: its state at that time, such as 2026-12-24T10:15:00Z (default: the latest)
-  --directory <path>
-                   another directory of the cluster; may be repeated. Needed if they have moved since it last ran
-  --json           prints one JSON document
-  --csv            prints CSV; takes --select, and --index with its options. A text that looks like a formula gets a leading '
-  --export <file>  writes all data as JSON Lines; "-" is stdout
-  --overwrite      with --export: replaces an existing file once the export is complete
-  --import <file>  creates a new cluster from an export; "-" is stdin. The directory must be empty or not exist yet
-  --peers <n>      with --import: the number of peers, or their names: a,b,c (default: those of the old cluster)
-  --help           this text
+Exit codes: 0 success, 1 it failed and nothing was imported, 2 wrong usage, 130 interrupted.`;
 
-Options with --index. A value is JSON, a time such as 2026-01 or 2026-01-31T12:00Z, a bigint such as 5n, or else a string:
-  --where <value>  fixes the next leading field; may be repeated. As the last, a time such as 2026-01 finds its whole period
-  --from <value>, --to <value>, --prefix <text>
-                   bound the field after those; --to is exclusive
-  --reverse        begins with the highest key
-  --limit <n>      the most objects (default: 100, and with --csv all)
-  --after <cursor> continues after a page
-  --select <field> shows only this field; may be repeated
-  --count          prints only the number of objects
+interface Values extends HistoryValues, Partial<Record<"at" | "export" | "import", string>> {
+  readonly directory?: readonly string[];
+  readonly csv?: true;
+  readonly overwrite?: true;
+  readonly peers?: number | string[];
+  readonly history?: true;
+}
 
-Options with --history:
-  --from <time>, --to <time>
-                   only entries in this period; --to is exclusive. A time is written as for --at
-  --field <name>   only the changes to this field, and erasures; may be repeated
-  --by <name>      only the entries of calls with this "by"
-  --reverse        begins with the latest entry
-  --limit <n>      the most entries (default: 1000)
-  --after <position>
-                   continues after this entry
-
-Exit codes: 0 success, 1 it failed and nothing was imported, 2 wrong usage, 130 interrupted.
-`;
-
-/** The options of `--index` that `--history` shares. */
-const RANGE_OPTIONS = ["from", "to", "reverse", "limit", "after"];
+/** Each list of options applies only together with one of those beside it. */
+const NEEDS: readonly (readonly [options: (keyof Values)[], oneOf: (keyof Values)[]])[] = [
+  [["overwrite"], ["export"]],
+  [["peers"], ["import"]],
+  [["where", "prefix", "count"], ["index"]],
+  [["select"], ["index", "csv"]],
+  [["field", "by"], ["history"]],
+  [
+    ["from", "to", "reverse", "limit", "after"],
+    ["index", "history"],
+  ],
+];
 
 type View = (stored: StoredObjects) => AsyncIterable<string | Hint>;
 
 /** The subcommand `objects`. @returns the exit code. @throws UsageError; Error if the data cannot be read or imported. */
-export async function objects(args: string[]): Promise<number> {
-  const { values, positionals } = parseWithArguments(args, {
-    directory: { type: "string", multiple: true },
-    at: { type: "string" },
-    json: { type: "boolean" },
-    csv: { type: "boolean" },
-    export: { type: "string" },
-    overwrite: { type: "boolean" },
-    import: { type: "string" },
-    peers: { type: "string" },
-    ...QUERY_OPTIONS,
-    ...HISTORY_OPTIONS,
-    help: { type: "boolean" },
-  });
-  if (values.help) return printAnswer(HELP);
-  const [directory, ...address] = positionals.map((argument, at) => (at === 0 ? asSource(argument) : argument));
-  if (directory === undefined) throw new UsageError("objects: a directory is missing");
+export function objects(args: string[]): Promise<number> {
+  const csv = new Option("--csv", "prints a row for each object. A text that looks like a formula gets a leading '");
+  const exporting = new Option("--export <file>", 'writes all data as JSON Lines; "-" is stdout');
+  const importing = new Option("--import <file>", 'creates a cluster in an empty or new directory; "-" is stdin');
+  const command = declareCommand("flotilla objects", SUMMARY, DETAILS)
+    .argument("<directory>", "the cluster's directory")
+    .argument("[class]", 'lists the ids of this class; "" shows the object of replicate()')
+    .argument("[id]", "shows the fields and timers of this object")
+    .option("--at <time>", "with an archive: its state then, such as 2026-12-24T10:15:00Z (default: the latest)")
+    .option("--directory <path>", "each other directory of the cluster, if they have moved", repeated(asPath))
+    .option("--json", "prints one JSON document")
+    .addOption(csv.conflicts(["json", "export", "import", "history", "count"]))
+    .addOption(exporting.argParser(asPath).conflicts(["json", "import"]))
+    .option("--overwrite", "with --export: replaces an existing file once the export is complete")
+    .addOption(importing.argParser(asPath).conflicts("json"))
+    .option("--peers <n>", "with --import: the number of peers, or their names: a,b,c (default: as before)", parsePeers)
+    .optionsGroup("An index of a class:")
+    .addOption(new Option("--index <name>", "shows a page of this index").conflicts("history"))
+    .option(
+      "--where <value>",
+      "each fixes the next leading field. A time as the last finds its period",
+      repeated(String),
+    )
+    .option("--prefix <text>", "the field after those begins with this text")
+    .option("--select <field>", "shows only this field, also with --csv alone; may be repeated", repeated(String))
+    .option("--count", "prints only the number of objects")
+    .optionsGroup("The history of a class or an object:")
+    .option("--history", "shows who has changed what, and when")
+    .option("--field <name>", "only the changes to this field, and erasures; may be repeated", repeated(String))
+    .option("--by <name>", 'only the entries of calls with this "by"')
+    .optionsGroup("With --index or --history:")
+    .option("--from <value>", "the lowest value of the field after those of --where, or the earliest time")
+    .option("--to <value>", "the upper bound, which is exclusive")
+    .option("--reverse", "begins with the highest key, or the latest entry")
+    .option("--limit <n>", "the most objects (default: 100, and with --csv all), or entries (default: 1000)")
+    .option("--after <cursor>", "continues after a page, or after the entry with this position");
+  return runDeclared(command, args, runObjects);
+}
+
+async function runObjects(values: Values, [location = "", ...address]: string[]): Promise<number> {
+  const directory = asSource(location);
   checkUsage(values, address);
   const history = values.history && parseHistoryView(address, values);
   const view: View = (stored) =>
@@ -104,7 +112,7 @@ export async function objects(args: string[]): Promise<number> {
     );
   if (stray === undefined && !isArchived && !isBackup && !existsSync(directory))
     throw new Error(`${directory} does not exist; expected a cluster's directory, a backup or an archive`);
-  const peers = values.peers === undefined ? undefined : parseOptions({ peers: parsePeers(values.peers) }).peers;
+  const peers = values.peers === undefined ? undefined : parseOptions({ peers: values.peers }).peers;
   const directories = [directory, ...(values.directory ?? [])];
   const interrupt = listenForInterrupt();
   const { signal } = interrupt;
@@ -130,35 +138,23 @@ export async function objects(args: string[]): Promise<number> {
   }
 }
 
-function checkUsage(values: Readonly<Record<string, unknown>>, [className, id, ...others]: readonly string[]): void {
-  const has = (option: string) => values[option] !== undefined;
+function checkUsage(values: Values, [className, id]: readonly string[]): void {
+  const has = (option: keyof Values) => values[option] !== undefined;
   const refuse = (why: string) => {
     throw new UsageError(`objects: ${why}`);
   };
   if (className && !CLASS_NAME.test(className) && isDirectory(className)) {
     refuse(`expected the name of a class, got the directory ${jsonOf(className)}; give further ones with --directory`);
   }
-  if (others.length > 0) refuse(`expected a directory, a class and an id, got also ${others.map(jsonOf).join(", ")}`);
-  if (["json", "export", "import"].filter(has).length > 1) refuse("give only one of --json, --export and --import");
-  if (has("csv")) {
-    const other = ["json", "export", "import", "history", "count"].find(has);
-    if (other !== undefined) refuse(`give only one of --csv and --${other}`);
-    if (!className || id !== undefined) refuse("--csv needs a class of open(), and takes no id");
-  }
-  if (has("overwrite") && !has("export")) refuse("--overwrite needs --export");
+  if (has("csv") && (!className || id !== undefined)) refuse("--csv needs a class of open(), and takes no id");
   if (has("directory") && has("import"))
     refuse(
       "--import creates one directory, so it takes no --directory: for several, back up the import, and restore that into them",
     );
-  if (has("peers") && !has("import")) refuse("--peers needs --import");
-  if (values["export"] === "" || values["import"] === "") refuse('expected a file or "-", got ""');
-  if (has("index") && has("history")) refuse("give only one of --index and --history");
-  for (const option of Object.keys({ ...QUERY_OPTIONS, ...HISTORY_OPTIONS }).filter(has)) {
-    const views = RANGE_OPTIONS.includes(option)
-      ? ["index", "history"]
-      : [option in QUERY_OPTIONS ? "index" : "history"];
-    if (option === "select") views.push("csv");
-    if (!views.some(has)) refuse(`--${option} needs --${views.join(" or --")}`);
+  if (values.export === "" || values.import === "") refuse('expected a file or "-", got ""');
+  for (const [options, oneOf] of NEEDS) {
+    const option = options.find(has);
+    if (option !== undefined && !oneOf.some(has)) refuse(`--${option} needs --${oneOf.join(" or --")}`);
   }
   if (has("history") && !className) refuse("--history needs a class of open()");
   if (has("index") && (!className || id !== undefined)) refuse("--index needs a class, and takes no id");

@@ -2,104 +2,95 @@ import { existsSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
+import { Option } from "commander";
 import { RaftError } from "../base/errors.ts";
 import { toJsonText } from "../tools/testing/json-text.ts";
 import { drawFailure } from "../tools/testing/simulator/draw-failure.ts";
 import type { SimulationFailure } from "../tools/testing/simulator/investigate.ts";
 import { type SimulateOptions, type SimulationReport, simulate } from "../tools/testing/simulator/simulate.ts";
+import { declareCommand, runDeclared } from "./declaration.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { type Output, stderr, stdout } from "./output.ts";
-import { parseInteger, parseOptions, printAnswer, UsageError } from "./usage.ts";
+import { UsageError } from "./usage.ts";
+import { asPath, integer } from "./values.ts";
 
-const HELP = `flotilla simulate: runs clusters with faults in virtual time, one for each seed, and checks every property of Raft
-
-Options:
-  --seeds <a>..<b>    the seeds to run (default: 1..100)
-  --machine <module>  a state machine whose module exports a workload as "simulation" (default: the key-value map)
-  --for <time>        how long the faults of each seed last, such as 500ms, 90s or 10m (default: 60s)
-  --solo              runs the machine only alone, without a cluster, which suits a unit test
-  --no-solo           runs only clusters (default: first the solo runs of all seeds, then their clusters)
-  --solo-date <date>  the date at which every solo run begins, such as 2026-01-01 (default: each run decides)
-  --peers <n>         number of peers, 1 to 7 (default: each seed decides)
-  --threads <n>       number of threads (default: one for each core)
-  --stuck <time>      a seed fails if one call of your code takes this long, unless --threads is 0 (default: 10s)
-  --conformance       also compares everything that each peer does with the reference
-  --quiesce           in every seed, clients pause, the idle cluster sleeps, and spare followers may wait for a heartbeat
-  --no-quiesce        in no seed (default: in half of the seeds; never with --conformance)
-  --no-compare-results
-                      accepts results and answers that differ between peers
-  --trace <n>         how many of a failed run's last events to print (default: 20)
-  --page <file>       writes the first failure as an HTML file, in which it can be read step by step
-  --json              prints the whole result as one JSON document
-  --help              this text
-
-For a failing seed it prints the command that replays it. These options leave out what the failure does not need:
-  --keep <indexes>    injects only these of the seed's faults, such as 0,4, or none
-  --quiet             runs without noise on the links
-  --until <time>      ends the faults earlier than --for
-
-Exit codes: 0 all properties hold, 1 one does not or every call threw, 2 wrong usage, 130 interrupted.
-`;
+const SUMMARY = "Runs clusters with faults in virtual time, one for each seed, and checks every property of Raft.";
+const DETAILS =
+  "Exit codes: 0 all properties hold, 1 one does not or every call threw, 2 wrong usage, 130 interrupted.";
 
 const UNITS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 } as const;
 const PROGRESS_EVERY_MS = 500;
-const FLAGS = {
-  seeds: { type: "string", default: "1..100" },
-  machine: { type: "string" },
-  for: { type: "string", default: "60s" },
-  solo: { type: "boolean" },
-  "no-solo": { type: "boolean", default: false },
-  "solo-date": { type: "string" },
-  peers: { type: "string" },
-  threads: { type: "string" },
-  stuck: { type: "string" },
-  conformance: { type: "boolean", default: false },
-  quiesce: { type: "boolean" },
-  "no-quiesce": { type: "boolean", default: false },
-  "no-compare-results": { type: "boolean", default: false },
-  trace: { type: "string" },
-  keep: { type: "string" },
-  quiet: { type: "boolean", default: false },
-  until: { type: "string" },
-  page: { type: "string" },
-  json: { type: "boolean", default: false },
-  help: { type: "boolean", default: false },
-} as const;
 
-/** The subcommand `simulate`. @returns the exit code. */
-export async function simulateSeeds(args: string[]): Promise<number> {
-  const values = parseOptions(args, FLAGS);
-  if (values.help) return printAnswer(HELP);
-  if (values.quiesce && values["no-quiesce"]) throw new UsageError("give either --quiesce or --no-quiesce, not both");
-  if (values.solo && values["no-solo"]) throw new UsageError("give either --solo or --no-solo, not both");
-  const seeds = parseSeeds(values.seeds);
-  const count = seeds[1] - seeds[0] + 1;
-  const { keep, quiet, until } = values;
-  const isReduced = keep !== undefined || quiet || until !== undefined;
-  const options: SimulateOptions = {
-    seeds,
-    forMs: parseTime("for", values.for),
-    machine: values.machine === undefined ? undefined : moduleUrl(values.machine),
-    peers: values.peers === undefined ? undefined : parseInteger("peers", values.peers, 1, 7),
-    threads: values.threads === undefined ? undefined : parseInteger("threads", values.threads, 0, 1_024),
-    stuckMs: values.stuck === undefined ? undefined : Math.round(parseTime("stuck", values.stuck)),
-    conformance: values.conformance,
-    quiesce: values["no-quiesce"] ? false : values.quiesce,
-    solo: values["no-solo"] ? false : values.solo,
-    soloDate: values["solo-date"],
-    compareResults: !values["no-compare-results"],
-    traceLines: values.trace === undefined ? undefined : parseInteger("trace", values.trace, 1, 1_000_000),
-    reduction: isReduced
-      ? {
-          quiet,
-          ...(keep !== undefined && { keep: parseIndexes(keep) }),
-          ...(until !== undefined && { untilMs: parseTime("until", until) }),
-        }
-      : undefined,
+interface Values
+  extends Pick<
+    SimulateOptions,
+    "solo" | "soloDate" | "peers" | "threads" | "conformance" | "quiesce" | "compareResults"
+  > {
+  readonly seeds: readonly [number, number];
+  readonly machine?: string;
+  readonly for: number;
+  readonly stuck?: number;
+  readonly trace?: number;
+  readonly page?: string;
+  readonly json?: true;
+  readonly keep?: readonly number[];
+  readonly quiet?: true;
+  readonly until?: number;
+}
+
+/** The subcommand `simulate`. @returns the exit code. @throws UsageError */
+export function simulateSeeds(args: string[]): Promise<number> {
+  const command = declareCommand("flotilla simulate", SUMMARY, DETAILS)
+    .addOption(new Option("--seeds <a..b>", "the seeds to run").argParser(parseSeeds).default([1, 100], "1..100"))
+    .option("--machine <module>", 'a state machine that exports a workload as "simulation" (default: the map)', asPath)
+    .addOption(
+      new Option("--for <time>", "how long each seed's faults last").argParser(parseTime).default(60_000, "60s"),
+    )
+    .option("--solo", "runs the machine only alone, without a cluster, which suits a unit test")
+    .option("--no-solo", "runs only clusters (default: first the solo runs of all seeds, then their clusters)")
+    .option("--solo-date <date>", "when every solo run begins, such as 2026-01-01 (default: each run decides)")
+    .option("--peers <n>", "number of peers, 1 to 7 (default: each seed decides)", integer(1, 7))
+    .option("--threads <n>", "number of threads (default: one for each core)", integer(0, 1_024))
+    .option(
+      "--stuck <time>",
+      "fails a call of your code that takes this long, if in a thread (default: 10s)",
+      parseTime,
+    )
+    .option("--conformance", "also compares everything that each peer does with the reference")
+    .option(
+      "--quiesce",
+      "in every seed, clients pause, the cluster sleeps, and spare followers may wait for a heartbeat",
+    )
+    .option("--no-quiesce", "in no seed (default: in half of the seeds; never with --conformance)")
+    .option("--no-compare-results", "accepts results and answers that differ between peers")
+    .option("--trace <n>", "how many of a failed run's last events to print (default: 20)", integer(1, 1_000_000))
+    .option("--page <file>", "writes the first failure as an HTML file, in which it can be read step by step", asPath)
+    .option("--json", "prints the whole result as one JSON document")
+    .optionsGroup("The printed command that replays a failure leaves out what the failure does not need:")
+    .option("--keep <indexes>", "injects only these of the seed's faults, such as 0,4, or none", parseIndexes)
+    .option("--quiet", "runs without noise on the links")
+    .option("--until <time>", "ends the faults earlier than --for", parseTime);
+  return runDeclared(command, args, runSeeds);
+}
+
+function optionsOf(values: Values): SimulateOptions {
+  const { for: forMs, machine, stuck, trace, page, json, keep, quiet, until, ...unchanged } = values;
+  const reduction = { ...(quiet && { quiet }), ...(keep && { keep }), ...(until !== undefined && { untilMs: until }) };
+  return {
+    ...unchanged,
+    forMs,
+    machine: machine === undefined ? undefined : moduleUrl(machine),
+    stuckMs: stuck === undefined ? undefined : Math.round(stuck),
+    traceLines: trace,
+    reduction: Object.keys(reduction).length > 0 ? reduction : undefined,
   };
+}
+
+async function runSeeds(values: Values): Promise<number> {
+  const options = optionsOf(values);
   const interrupt = listenForInterrupt();
   const began = performance.now();
-  const progress = progressOn(stderr, count);
+  const progress = progressOn(stderr, values.seeds[1] - values.seeds[0] + 1);
   try {
     const report = await simulate({ ...options, signal: interrupt.signal, ...progress.listeners });
     progress.end();
@@ -182,20 +173,20 @@ function progressOn(stream: Output, count: number) {
 function parseSeeds(text: string): readonly [number, number] {
   const match = /^(\d+)(?:\.\.(\d+))?$/.exec(text);
   const [first, last] = [Number(match?.[1]), Number(match?.[2] ?? match?.[1])];
-  if (match === null) throw new UsageError(`--seeds: expected a range such as 1..100, got "${text}"`);
-  if (last < first) throw new UsageError(`--seeds: there is no seed in "${text}"`);
+  if (match === null || last < first) throw new UsageError("expected a range such as 1..100");
   return [first, last];
 }
 
-function parseTime(option: string, text: string): number {
+/** @returns milliseconds. */
+function parseTime(text: string): number {
   const match = /^(\d+(?:\.\d+)?)(ms|s|m|h)$/.exec(text);
-  if (match === null) throw new UsageError(`--${option}: expected a time such as 500ms, 90s or 10m, got "${text}"`);
+  if (match === null) throw new UsageError("expected a time such as 500ms, 90s or 10m");
   return Number(match[1]) * UNITS[match[2] as keyof typeof UNITS];
 }
 
 function parseIndexes(text: string): readonly number[] {
   if (text === "none") return [];
-  if (!/^\d+(,\d+)*$/.test(text)) throw new UsageError(`--keep: expected indexes such as 0,4, or none, got "${text}"`);
+  if (!/^\d+(,\d+)*$/.test(text)) throw new UsageError("expected indexes such as 0,4, or none");
   return text.split(",").map(Number);
 }
 

@@ -113,12 +113,11 @@ test("prints all digits of numbers above 2^53", async () => {
 });
 
 test.each([
-  [[], /a file is missing/],
-  [["a", "b"], /got also "b"/],
+  [[], /missing required argument 'history'/],
+  [["a", "b"], /too many arguments/],
   [["--timeout", "soon", "a"], /--timeout: expected a number/],
-  [["--timeout", "5,5", "a"], /got "5,5": write digits alone/],
-  [["–json", "a"], /write --json/],
-  [["--htlm", "a"], /Unknown option '--htlm'/],
+  [["--initial", "a", "a"], /--initial: expected JSON/],
+  [["--htlm", "a"], /unknown option '--htlm'/],
   [["nowhere.jsonl"], /ENOENT.*nowhere\.jsonl/],
 ])("%j prints no verdict, and exits with code 3", async (args, message) => {
   const { code, out, err } = await run(...args);

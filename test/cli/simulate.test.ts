@@ -6,7 +6,7 @@ import { simulateSeeds } from "../../src/cli/simulate.ts";
 import { UsageError } from "../../src/cli/usage.ts";
 
 it.each([
-  ["--seeds 5..4", '--seeds: there is no seed in "5..4"'],
+  ["--seeds 5..4", '--seeds: expected a range such as 1..100, got "5..4"'],
   ["--seeds all", '--seeds: expected a range such as 1..100, got "all"'],
   ["--for ever", '--for: expected a time such as 500ms, 90s or 10m, got "ever"'],
   ["--for 0ms", "simulate: forMs: expected a number of milliseconds from 1 to 86400000, got 0"],

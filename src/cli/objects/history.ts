@@ -11,12 +11,11 @@ import { jsonOf, printable } from "./printable.ts";
 import type { QueryValues } from "./query.ts";
 import { type Hint, historiesOf, inText, sharedInText } from "./show.ts";
 
-/** The options of `flotilla objects` that only `--history` has. */
-export const HISTORY_OPTIONS = {
-  history: { type: "boolean" },
-  field: { type: "string", multiple: true },
-  by: { type: "string" },
-} as const;
+/** The options of `flotilla objects` that `--history` reads. */
+export interface HistoryValues extends QueryValues {
+  readonly field?: readonly string[];
+  readonly by?: string;
+}
 
 /** All output is held in memory before it is printed. */
 const DEFAULT_LIMIT = 1_000;
@@ -30,10 +29,7 @@ export interface HistoryView {
 }
 
 /** @throws UsageError. */
-export function parseHistoryView(
-  [className = "", id]: readonly string[],
-  values: QueryValues & { field?: string[] | undefined; by?: string | undefined },
-): HistoryView {
+export function parseHistoryView([className = "", id]: readonly string[], values: HistoryValues): HistoryView {
   const { field: fields, by, reverse } = values;
   const time = (name: "from" | "to") => {
     try {

@@ -15,20 +15,6 @@ import { checkMigrated } from "./migrated.ts";
 import { jsonOf, printable } from "./printable.ts";
 
 /** The options of `flotilla objects` that define a query. */
-export const QUERY_OPTIONS = {
-  index: { type: "string" },
-  where: { type: "string", multiple: true },
-  from: { type: "string" },
-  to: { type: "string" },
-  prefix: { type: "string" },
-  reverse: { type: "boolean" },
-  limit: { type: "string" },
-  after: { type: "string" },
-  select: { type: "string", multiple: true },
-  count: { type: "boolean" },
-} as const;
-
-/** The parsed values of `QUERY_OPTIONS`. */
 export interface QueryValues
   extends Partial<Record<"index" | "from" | "to" | "prefix" | "limit" | "after", string | undefined>>,
     Partial<Record<"where" | "select", string[] | undefined>>,

@@ -183,10 +183,10 @@ describe("flotilla inspect", () => {
   });
 
   test.each([
-    [[], "a directory is missing"],
+    [[], "missing required argument 'source'"],
     [["one", "two"], 'got also "two"'],
     [["nowhere"], "there is no directory"],
-    [["--entrys", "1..2"], "Unknown option '--entrys'"],
+    [["--entrys", "1..2"], "unknown option '--entrys'"],
     [[".", "--entries", "5"], 'got "5"'],
     [[".", "--entries", "9..8"], 'got "9..8"'],
     [["EMPTY"], "is neither a cluster's directory nor a store"],

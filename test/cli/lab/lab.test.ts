@@ -131,7 +131,7 @@ describe("flotilla lab", { timeout: LONG_MS }, () => {
     [["Membership"], 'no lab test matches "Membership"'],
     [["--times", "0"], '--times: expected a number from 1 to 10000, got "0"'],
     [["--seed", "1.5"], '--seed: expected a whole number, got "1.5"'],
-    [["--tiems", "2"], "Unknown option '--tiems'"],
+    [["--tiems", "2"], "unknown option '--tiems'"],
   ])("%j is wrong usage", async (args, message) => {
     const error = await flotilla(["lab", ...args]).catch((reason: unknown) => reason);
     expect(error).toBeInstanceOf(UsageError);

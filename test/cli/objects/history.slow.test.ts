@@ -145,7 +145,7 @@ test.each([
   ["A --field a", "--field needs --history"],
   ["A --from 1", "--from needs --index or --history"],
   ["A --history --count", "--count needs --index"],
-  ["A --history --index i", "give only one of --index and --history"],
+  ["A --history --index i", "'--index <name>' cannot be used with option '--history'"],
   ["A --history --from yesterday", "--from: expected"],
   ["A --history --limit 0", '--limit: expected an integer, 1 or more, got "0"'],
   ["A --history --after 1.5", '--after: expected an integer, 0 or more, got "1.5"'],

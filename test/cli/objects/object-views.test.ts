@@ -123,7 +123,7 @@ test("a negative decimal stays a number, and a value that would take exponential
 test.each([
   ["--csv", "--csv needs a class"],
   ["A a --csv", "takes no id"],
-  ["A --csv --json", "only one of --csv and --json"],
+  ["A --csv --json", "'--csv' cannot be used with option '--json'"],
   ["A --csv --where 1", "--where needs --index"],
   ["A --select a", "--select needs --index or --csv"],
 ])("%s is wrong usage", async (args, message) => {

@@ -40,7 +40,7 @@ describe("flotilla lab --kv", { timeout: 120_000 }, () => {
     [["--kv", "kv.ts", "3A"], '"3A" is of lab 3, which needs --raft <file> without --kv'],
     [["--kv", "kv.ts", "VersionedPut4A"], "tests only flotilla's own service"],
     [["--kv", "kv.ts", "Membership"], 'no lab test matches "Membership"'],
-    [["--init-kv", "kv.ts", "--kv", "kv.ts"], "--init-kv writes a file and --kv tests one"],
+    [["--init-kv", "kv.ts", "--kv", "kv.ts"], "cannot be used with option '--kv <file>'"],
     [["--init-kv", "kv.py"], "--init-kv: expected a file such as kv.ts or kv.js"],
   ])("%j is wrong usage", async (args, message) => {
     const error = await flotilla(["lab", ...args]).catch((reason: unknown) => reason);
