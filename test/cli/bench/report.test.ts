@@ -213,8 +213,8 @@ test("what was not measured is not drawn", () => {
 test("the page loads nothing from the network, and escapes its text", () => {
   const page = drawReport(DOCUMENT);
   expect(page.replaceAll('xmlns="http://www.w3.org/2000/svg"', "")).not.toMatch(/https?:|<script|<link|<img|url\(/);
-  expect(page).toContain("A &#60;fast&#62; one");
-  expect(page).toContain("Some &#38; such.");
+  expect(page).toContain("A &lt;fast&gt; one");
+  expect(page).toContain("Some &amp; such.");
   expect(page).toContain("versus was not run: ra-one-node: ra is not installed");
   expect(page).not.toMatch(/NaN|undefined/);
 });

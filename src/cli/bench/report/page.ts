@@ -1,9 +1,9 @@
+import { html, raw } from "hono/html";
 import { warningsAbout } from "../harness/busy.ts";
 import type { BenchDocument, BenchResult, Figure } from "../harness/document.ts";
 import { machineLine } from "../harness/machine.ts";
 import { drawCharts } from "./charts.ts";
 import { isSingleRun, SINGLE_RUN, supportedPart } from "./supported.ts";
-import { escapeText } from "./svg.ts";
 import { type FigureColumn, spreadOf, tablesOf } from "./table.ts";
 
 const STYLE = `body{font:15px/1.45 system-ui,sans-serif;margin:32px auto;max-width:1040px;padding:0 16px;color:#1c1c1c;background:#fff}
@@ -23,41 +23,37 @@ export function drawReport(document: BenchDocument): string {
   const notes = [...new Set(results.flatMap((result) => result.notes ?? []))];
   const missing = skipped.map(({ bench, reason }) => `${bench} was not run: ${reason.split("\n")[0] ?? ""}`);
   const versions = Object.entries(machine.versions).map(([name, version]) => `${name} ${version}`);
-  return `<!doctype html>
+  const warnings = [...warningsAbout(machine), ...(results.some(({ incidents }) => incidents) ? [SPOILED] : [])];
+  return String(html`<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width">
-<title>flotilla bench</title><style>${STYLE}</style></head><body>
+<title>flotilla bench</title><style>${raw(STYLE)}</style></head><body>
 <h1>flotilla bench</h1>
-<p>${escapeText(at)}: <code>${escapeText(command)}</code><br>${escapeText(machineLine(machine))}<br>${escapeText(versions.join(", "))}</p>
-${[...warningsAbout(machine), ...(results.some(({ incidents }) => incidents) ? [SPOILED] : [])]
-  .map((text) => `<p class="warning"><strong>Warning.</strong> ${escapeText(text)}</p>`)
-  .join("\n")}
+<p>${at}: <code>${command}</code><br>${machineLine(machine)}<br>${versions.join(", ")}</p>
+${warnings.map((text) => html`<p class="warning"><strong>Warning.</strong> ${text}</p>\n`)}
 <p>${isSingleRun(results) ? SINGLE_RUN : SEVERAL_RUNS} Figures of one machine say little about another.</p>
-${drawCharts(results)
-  .map(({ title, svg }) => `<figure><figcaption>${escapeText(title)}</figcaption>\n${svg}</figure>`)
-  .join("\n")}
+${drawCharts(results).map(({ title, svg }) => html`<figure><figcaption>${title}</figcaption>\n${raw(svg)}</figure>\n`)}
 <h2>All figures</h2>
-${tables(results).join("\n")}
-${[...notes, ...missing].map((note) => `<p>${escapeText(note)}</p>`).join("\n")}
+${tables(results)}
+${[...notes, ...missing].map((note) => html`<p>${note}</p>\n`)}
 </body></html>
-`;
+`);
 }
 
-function tables(results: readonly BenchResult[]): string[] {
+function tables(results: readonly BenchResult[]) {
   return tablesOf(results).map(({ results: group, labels, figures }) => {
-    const heading = [...labels.map(([name]) => name), ...figures.map((column) => column.heading)]
-      .map((name) => `<th>${escapeText(name)}</th>`)
-      .join("");
+    const names = [...labels.map(([name]) => name), ...figures.map((column) => column.heading)];
+    const heading = names.map((name) => html`<th>${name}</th>`);
     const rows = group.map((result) => {
-      const cells = labels.map(([, cell]) => `<td>${escapeText(cell(result))}</td>`);
+      const cells = labels.map(([, cell]) => html`<td>${cell(result)}</td>`);
       const values = figures.map(({ name, format }) => figureCell(result.figures[name], format));
-      return `<tr>${cells.join("")}${values.join("")}</tr>`;
+      return html`<tr>${cells}${values}</tr>\n`;
     });
-    return `<h3>${escapeText(group[0]?.bench ?? "")}</h3>\n<table><tr>${heading}</tr>\n${rows.join("\n")}</table>`;
+    return html`<h3>${group[0]?.bench}</h3>\n<table><tr>${heading}</tr>\n${rows}</table>\n`;
   });
 }
 
-function figureCell(figure: Figure | undefined, format: FigureColumn["format"]): string {
-  if (figure === undefined) return "<td></td>";
+function figureCell(figure: Figure | undefined, format: FigureColumn["format"]) {
+  if (figure === undefined) return html`<td></td>`;
   const spread = spreadOf(figure, format);
-  return `<td>${format(figure.median)}${spread && ` <span class="spread">${spread}</span>`}</td>`;
+  return html`<td>${format(figure.median)}${spread && html` <span class="spread">${spread}</span>`}</td>`;
 }

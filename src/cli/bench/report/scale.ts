@@ -1,3 +1,5 @@
+import { scaleLinear, scaleLog } from "d3-scale";
+
 interface Tick {
   readonly at: number;
   readonly text: string;
@@ -19,19 +21,20 @@ export interface Scale {
   at(value: number): number;
 }
 
-const MAX_TICKS = 10;
+/** The number of ticks that d3 aims at. An axis of equal steps gets 3 to 10. */
+const TICKS = 6;
 
 /** Fits an axis to finite values, of which there is at least one, and maps it to the coordinates `from` to `to`. */
 export function scaleOf(axis: Axis, values: readonly number[], from: number, to: number): Scale {
   const extremes = axis.ticks?.map(({ at }) => at) ?? values;
   const [least, most] = [Math.min(...extremes), Math.max(...extremes)];
   const isLog = axis.scale === "log" && least > 0;
-  const [low, high] = axis.ticks ? [least, most] : (isLog ? logRange : linearRange)(least, most);
-  const measure = isLog ? Math.log : (value: number) => value;
-  const factor = (to - from) / (measure(high) - measure(low));
+  const domain = axis.ticks ? [least, most] : (isLog ? logRange : linearRange)(least, most);
+  const scale = isLog ? scaleLog(domain, [from, to]) : scaleLinear(domain, [from, to]);
+  const ticks = isLog ? thinOut(scale.ticks(TICKS)) : scale.ticks(TICKS);
   return {
-    ticks: axis.ticks ?? (isLog ? logTicks : linearTicks)(low, high).map((at) => ({ at, text: tickText(at) })),
-    at: (value) => Math.round((from + (measure(value) - measure(low)) * factor) * 10) / 10,
+    ticks: axis.ticks ?? ticks.map((at) => ({ at, text: tickText(at) })),
+    at: (value) => Math.round(scale(value) * 10) / 10,
   };
 }
 
@@ -45,28 +48,10 @@ function logRange(least: number, most: number): [number, number] {
   return [least / margin, most * margin];
 }
 
-/** The step is less than half of the range, so there are at least two ticks. */
-function linearTicks(low: number, high: number): number[] {
-  const rough = (high - low) / 6;
-  const power = 10 ** Math.floor(Math.log10(rough));
-  const step = power * ([1, 2, 5].find((digit) => digit * power >= rough) ?? 10);
-  return integers(Math.ceil(low / step), Math.floor(high / step)).map((count) => count * step);
-}
-
-/** Ticks at 1, 2 and 5, or at powers of ten if those are too many, or at equal steps if they are too few. */
-function logTicks(low: number, high: number): number[] {
-  const powers = integers(Math.floor(Math.log10(low)), Math.ceil(Math.log10(high)));
-  const multiples = (...digits: number[]) =>
-    powers.flatMap((power) => digits.map((digit) => digit * 10 ** power)).filter((at) => at >= low && at <= high);
-  const fine = multiples(1, 2, 5);
-  if (fine.length < 3) return linearTicks(low, high);
-  if (fine.length <= MAX_TICKS) return fine;
-  const coarse = multiples(1);
-  return coarse.filter((_, at) => at % Math.ceil(coarse.length / MAX_TICKS) === 0);
-}
-
-function integers(first: number, last: number): number[] {
-  return Array.from({ length: last - first + 1 }, (_, at) => first + at);
+/** d3 gives a logarithmic axis nine ticks for each power of ten, whose labels would overlap. Keeps 1, 2 and 5, or 1. */
+function thinOut(ticks: number[]): number[] {
+  const choices = [/^[125]e/, /^1e/].map((digit) => ticks.filter((at) => digit.test(at.toExponential())));
+  return choices.find(({ length }) => length >= 3 && length <= 10) ?? ticks;
 }
 
 /** Formats a number with at most four significant digits, as in 0.25, 20k and 1.5M. */

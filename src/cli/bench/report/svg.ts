@@ -1,3 +1,4 @@
+import { html } from "hono/html";
 import { type Axis, scaleOf, tickText } from "./scale.ts";
 
 export interface Line {
@@ -36,6 +37,7 @@ const RIGHT = 24;
 const TOP = 14;
 const BOTTOM = 46;
 const LEGEND_ROW = 18;
+const DASHES = html` stroke-dasharray="6 4"`;
 /** A palette that is safe for colour blindness (after Okabe and Ito). */
 const COLORS = ["#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#7a5195", "#555555"];
 
@@ -63,51 +65,43 @@ export function drawChart({ title, x, y, lines }: Chart, contestants: readonly s
   const body = [
     ...across.ticks.map(({ at, text }) => verticalTick(across.at(at), text)),
     ...up.ticks.map(({ at, text }) => horizontalTick(up.at(at), text)),
-    `<text class="label" x="${(LEFT + WIDTH - RIGHT) / 2}" y="${HEIGHT - 8}" text-anchor="middle">${escapeText(x.label)}</text>`,
-    `<text class="label" transform="translate(14 ${(HEIGHT - BOTTOM + TOP) / 2}) rotate(-90)" text-anchor="middle">${escapeText(y.label)}</text>`,
+    html`<text class="label" x="${(LEFT + WIDTH - RIGHT) / 2}" y="${HEIGHT - 8}" text-anchor="middle">${x.label}</text>`,
+    html`<text class="label" transform="translate(14 ${(HEIGHT - BOTTOM + TOP) / 2}) rotate(-90)" text-anchor="middle">${y.label}</text>`,
     ...drawn.map((line, at) => drawLine(line, colors[at] ?? "#000", across.at, up.at)),
     ...drawn.map((line, at) => legend(line, colors[at] ?? "#000", HEIGHT + at * LEGEND_ROW)),
   ];
   const height = HEIGHT + drawn.length * LEGEND_ROW + 6;
-  return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${height}" role="img" aria-label="${escapeText(title)}">
+  return String(html`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${height}" role="img" aria-label="${title}">
 <style>${STYLE}</style><rect width="${WIDTH}" height="${height}" fill="#fff"/>
-${body.join("\n")}
-</svg>
-`;
+${body.map((element) => [element, "\n"])}</svg>
+`);
 }
 
-/** Escapes text for HTML and SVG, including attribute values. */
-export function escapeText(text: string): string {
-  return text.replace(/[&<>"']/g, (char) => `&#${char.charCodeAt(0)};`);
+function verticalTick(x: number, text: string) {
+  return html`<line class="grid" x1="${x}" x2="${x}" y1="${TOP}" y2="${HEIGHT - BOTTOM}"/><text x="${x}" y="${HEIGHT - BOTTOM + 16}" text-anchor="middle">${text}</text>`;
 }
 
-function verticalTick(x: number, text: string): string {
-  return `<line class="grid" x1="${x}" x2="${x}" y1="${TOP}" y2="${HEIGHT - BOTTOM}"/><text x="${x}" y="${HEIGHT - BOTTOM + 16}" text-anchor="middle">${escapeText(text)}</text>`;
-}
-
-function horizontalTick(y: number, text: string): string {
-  return `<line class="grid" x1="${LEFT}" x2="${WIDTH - RIGHT}" y1="${y}" y2="${y}"/><text x="${LEFT - 6}" y="${y + 4}" text-anchor="end">${escapeText(text)}</text>`;
+function horizontalTick(y: number, text: string) {
+  return html`<line class="grid" x1="${LEFT}" x2="${WIDTH - RIGHT}" y1="${y}" y2="${y}"/><text x="${LEFT - 6}" y="${y + 4}" text-anchor="end">${text}</text>`;
 }
 
 /** Converts a value to a coordinate. */
 type Projection = (value: number) => number;
 
-function drawLine({ name, points, isDashed = false }: Line, color: string, across: Projection, up: Projection): string {
+function drawLine({ name, points, isDashed }: Line, color: string, across: Projection, up: Projection) {
   const path = points.map(({ x, y }) => `${across(x)},${up(y)}`).join(" ");
-  const dashes = isDashed ? ' stroke-dasharray="6 4"' : "";
   const spreads = points.flatMap(({ x, low, high }) =>
     low === undefined || high === undefined || low === high
       ? []
-      : [`<line stroke="${color}" x1="${across(x)}" x2="${across(x)}" y1="${up(low)}" y2="${up(high)}"/>`],
+      : [html`<line stroke="${color}" x1="${across(x)}" x2="${across(x)}" y1="${up(low)}" y2="${up(high)}"/>`],
   );
   const dots = points.map(({ x, y, title }) => {
     const tooltip = title ?? `${name}: ${tickText(x)}, ${tickText(y)}`;
-    return `<circle fill="${color}" cx="${across(x)}" cy="${up(y)}" r="3"><title>${escapeText(tooltip)}</title></circle>`;
+    return html`<circle fill="${color}" cx="${across(x)}" cy="${up(y)}" r="3"><title>${tooltip}</title></circle>`;
   });
-  return `<polyline fill="none" stroke="${color}" stroke-width="2"${dashes} points="${path}"/>${spreads.join("")}${dots.join("")}`;
+  return html`<polyline fill="none" stroke="${color}" stroke-width="2"${isDashed && DASHES} points="${path}"/>${spreads}${dots}`;
 }
 
-function legend({ name, remark, isDashed = false }: Line, color: string, y: number): string {
-  const dashes = isDashed ? ' stroke-dasharray="6 4"' : "";
-  return `<line stroke="${color}" stroke-width="2"${dashes} x1="${LEFT}" x2="${LEFT + 26}" y1="${y}" y2="${y}"/><text x="${LEFT + 34}" y="${y + 4}">${escapeText(remark ? `${name} (${remark})` : name)}</text>`;
+function legend({ name, remark, isDashed }: Line, color: string, y: number) {
+  return html`<line stroke="${color}" stroke-width="2"${isDashed && DASHES} x1="${LEFT}" x2="${LEFT + 26}" y1="${y}" y2="${y}"/><text x="${LEFT + 34}" y="${y + 4}">${remark ? `${name} (${remark})` : name}</text>`;
 }

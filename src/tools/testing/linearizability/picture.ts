@@ -117,6 +117,7 @@ function byClient(one: string | number, other: string | number): number {
   return typeof one === "number" && typeof other === "number" ? one - other : String(one) < String(other) ? -1 : 1;
 }
 
+/** Other pages use `hono/html`. This one cannot, since an import of `flotilla/testing` must load no package. */
 function escaped(text: string | number): string {
   return String(text).replace(/[&<>"']/g, (char) => `&#${char.charCodeAt(0)};`);
 }
