@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { CannotRun } from "../src/cli/bench/harness/bench.ts";
 import type { ClosedLoop } from "../src/cli/bench/harness/loops.ts";
-import { integer, listOf, option, someOf } from "../src/cli/bench/harness/options.ts";
+import { COUNT, COUNT_OR_ZERO, listOf, option, someOf } from "../src/cli/bench/harness/options.ts";
 import { findProgram } from "../src/cli/bench/harness/process.ts";
 import { hasMinio, startMinio } from "../test/cluster/archive/fixtures/minio.ts";
 import { measureRecovery } from "./archive/recovery.ts";
@@ -16,15 +16,15 @@ await runScript({
   options: {
     rivals: folderOption("where `npm install better-sqlite3` was run (@12 for Node.js 20)"),
     parts: option(someOf(["traffic", "rate", "recovery"]), "what is measured", "traffic,rate,recovery"),
-    orders: option(integer(), "traffic and rate: how many are stored at first", "20000", "1000"),
-    writeSeconds: option(integer(), "traffic: how long the service writes; the default includes a base", "360", "5"),
-    idleSeconds: option(integer(), "traffic: how long it is idle afterwards", "130", "3"),
-    outstanding: option(integer(), "rate: how many requests are in flight", "64"),
+    orders: option(COUNT, "traffic and rate: how many are stored at first", "20000", "1000"),
+    writeSeconds: option(COUNT, "traffic: how long the service writes; the default includes a base", "360", "5"),
+    idleSeconds: option(COUNT, "traffic: how long it is idle afterwards", "130", "3"),
+    outstanding: option(COUNT, "rate: how many requests are in flight", "64"),
     ...SCRIPT_TIMES,
     warmUpSeconds: { ...SCRIPT_TIMES.warmUpSeconds, default: "10" },
     seconds: { ...SCRIPT_TIMES.seconds, default: "20" },
-    megabytes: option(listOf(integer()), "recovery: the sizes of the state", "10,1000", "1"),
-    textBytes: option(integer(0), "random text in each line of an order, for a large state of fewer orders", "0"),
+    megabytes: option(listOf(COUNT), "recovery: the sizes of the state", "10,1000", "1"),
+    textBytes: option(COUNT_OR_ZERO, "random text in each line of an order, for a large state of fewer orders", "0"),
   },
   async run(context, { rivals, parts, orders, writeSeconds, idleSeconds, megabytes, textBytes, runs, ...loop }) {
     if (!hasMinio) throw new CannotRun("minio is not on the PATH");

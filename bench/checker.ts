@@ -1,11 +1,14 @@
+import { program } from "commander";
 import { generateHistory, type Workload } from "../test/tools/testing/history-workload.ts";
-import { answerHelp } from "./helpers/help.mjs";
 import { importBuilt } from "./helpers/measured.mjs";
 
-answerHelp(`npx tsx bench/checker.ts
-
-Measures how long checkLinearizable takes for linearizable histories of a map, and for the same histories with one
-stale read. It has no options, and takes several minutes.`);
+program
+  .name("npx tsx bench/checker.ts")
+  .description(
+    "Measures how long checkLinearizable takes for linearizable histories of a map, and for the same histories with " +
+      "one stale read. It takes several minutes.",
+  )
+  .parse();
 
 const { checkLinearizable } = await importBuilt<typeof import("../src/tools/testing/linearizability/check.ts")>(
   "tools/testing/linearizability/check",

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { forEachIndex } from "../src/cli/bench/harness/clients.ts";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
-import { integer, option, RUNS } from "../src/cli/bench/harness/options.ts";
+import { COUNT, option, RUNS } from "../src/cli/bench/harness/options.ts";
 import { measure } from "../src/cli/bench/harness/rounds.ts";
 import type * as entry from "../src/services/dashboard/index.ts";
 import { loadBuild } from "./helpers/build.ts";
@@ -40,8 +40,8 @@ await runScript({
   name: "dashboard",
   summary: "the time of each kind of page, and whether its scans finish",
   options: {
-    objects: option(integer(), "number of objects", "500000", "2000"),
-    tasks: option(integer(), "number of failed tasks", "100000", "1000"),
+    objects: option(COUNT, "number of objects", "500000", "2000"),
+    tasks: option(COUNT, "number of failed tasks", "100000", "1000"),
     runs: RUNS,
   },
   async run(context, { objects, tasks, runs }) {

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { integer, option, someOf } from "../src/cli/bench/harness/options.ts";
+import { COUNT, option, someOf } from "../src/cli/bench/harness/options.ts";
+import { integer } from "../src/cli/values.ts";
 import { fill, type Row, rowsOf } from "./etcd-large/rows.ts";
 import { Server } from "./etcd-large/server.ts";
 import { checkDist } from "./helpers/checkouts.mjs";
@@ -15,7 +16,7 @@ await runScript({
   name: "etcd-large",
   summary: "a large store beside the etcd in the PATH, one member each; needs Linux",
   options: {
-    keys: option(integer(), "keys of 1 KB in the store; with fewer, all rows shrink in proportion", "100000", "1000"),
+    keys: option(COUNT, "keys of 1 KB in the store; with fewer, all rows shrink in proportion", "100000", "1000"),
     rows: option(someOf(NAMES), "what is measured", NAMES.join()),
     checkout: folderOption("another built checkout to measure, instead of this one"),
     before: folderOption("a checkout with an earlier build, as a baseline"),

@@ -2,7 +2,8 @@ import { execFile } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { parseArgs, promisify } from "node:util";
+import { promisify } from "node:util";
+import { program } from "commander";
 import { messageOf } from "../src/base/thrown.ts";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
 import { median } from "../src/cli/quantiles.ts";
@@ -12,19 +13,18 @@ import { markTraces, type Traces } from "./etcd/traces.ts";
 import { Client } from "./etcd-large/client.ts";
 
 const DEFAULT_URL = "http://127.0.0.1:2379";
-const HELP = `npx tsx bench/etcd.ts [--quick] [URL]
-
-Measures the etcd at the URL, either flotilla's or etcd itself. The default is ${DEFAULT_URL}.
-It writes two keys and grants many leases there, and removes them at the end, also after Ctrl-C or an error.
-It needs h2load (Debian: nghttp2-client), since a client in Node.js takes longer for a call than the server.
-
-  --quick  makes only a few calls, to check the setup`;
-
-const { values: flags, positionals } = parseArgs({
-  allowPositionals: true,
-  options: { help: { type: "boolean", short: "h" }, quick: { type: "boolean" } },
-});
-const [host = DEFAULT_URL] = positionals;
+program
+  .name("npx tsx bench/etcd.ts")
+  .description(
+    "Measures an etcd, either flotilla's or etcd itself. It writes two keys and grants many leases there, and removes " +
+      "them at the end, also after Ctrl-C or an error. It needs h2load (Debian: nghttp2-client), since a client in " +
+      "Node.js takes longer for a call than the server.",
+  )
+  .argument("[URL]", "where it listens", DEFAULT_URL)
+  .option("--quick", "makes only a few calls, to check the setup")
+  .parse();
+const flags = program.opts<{ quick?: true }>();
+const [host = DEFAULT_URL] = program.args;
 
 const OUTSTANDING = [
   { connections: 1, streams: 1 },
@@ -137,5 +137,4 @@ function fail(error: unknown): void {
   process.exitCode = signal.aborted ? 130 : 1;
 }
 
-if (flags.help) console.log(HELP);
-else await main().catch(fail);
+await main().catch(fail);

@@ -3,7 +3,8 @@ import { join } from "node:path";
 import type { BenchContext } from "../src/cli/bench/harness/bench.ts";
 import type { Sample } from "../src/cli/bench/harness/figures.ts";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
-import { CLIENT_COUNT, integer, listOf, option } from "../src/cli/bench/harness/options.ts";
+import { CLIENT_COUNT, listOf, option } from "../src/cli/bench/harness/options.ts";
+import { integer } from "../src/cli/values.ts";
 import { buildOf } from "./helpers/checkouts.mjs";
 import { compile } from "./helpers/compile.ts";
 import { BUILD } from "./helpers/measured.mjs";
@@ -26,7 +27,7 @@ await runScript({
   options: {
     rivals: folderOption("where `npm install better-sqlite3` was run (@12 for Node.js 20)"),
     before: folderOption("a checkout with an earlier build; compares only classes without history"),
-    objects: option(listOf(integer(FEW_OBJECTS)), "numbers of accounts", "10000,500000"),
+    objects: option(listOf(integer(FEW_OBJECTS, 1e12)), "numbers of accounts", "10000,500000"),
     outstanding: option(listOf(CLIENT_COUNT), "numbers of calls in flight", "1,64"),
     ...SCRIPT_TIMES,
     profile: PROFILE,

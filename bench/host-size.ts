@@ -1,5 +1,5 @@
 import { measure } from "../src/cli/bench/harness/rounds.ts";
-import { parseInteger } from "../src/cli/usage.ts";
+import { integer, parseFlag } from "../src/cli/values.ts";
 import { EtcdServers } from "../test/services/hosts/etcd-servers.ts";
 import { BUILD } from "./helpers/measured.mjs";
 import { runScript } from "./helpers/script.ts";
@@ -14,7 +14,7 @@ await runScript({
   positionals: "[objects...]",
   options: {},
   async run(context) {
-    const sizes = context.positionals.map((text) => parseInteger("objects", text, 0, 1e9));
+    const sizes = context.positionals.map((text) => parseFlag("objects", text, integer(0, 1e9)));
     await using servers = await EtcdServers.start(1);
     for (const objects of sizes.length > 0 ? sizes : [1_000, 100_000]) {
       const setup: Setup = { build: BUILD, etcd: { hosts: servers.hosts, prefix: `${objects}/` } };

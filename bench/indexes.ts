@@ -2,8 +2,8 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { forEachIndex } from "../src/cli/bench/harness/clients.ts";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
-import { integer, listOf, option } from "../src/cli/bench/harness/options.ts";
-import { parseInteger } from "../src/cli/usage.ts";
+import { listOf, option } from "../src/cli/bench/harness/options.ts";
+import { integer, parseFlag } from "../src/cli/values.ts";
 import { loadBuild } from "./helpers/build.ts";
 import { runBurst } from "./helpers/burst.ts";
 import { BUILD } from "./helpers/measured.mjs";
@@ -72,7 +72,7 @@ await runScript({
   },
   async run(context, { runs, seconds, warmUpSeconds, objects: usualSizes }) {
     const [rivals, ...texts] = context.positionals;
-    const sizes = texts.map((text) => parseInteger("objects", text, 1, 1e9));
+    const sizes = texts.map((text) => parseFlag("objects", text, integer(1, 1e9)));
     const module = resolve(rivals ?? ".", "node_modules/better-sqlite3");
     const hasRival = existsSync(module);
     const given = rivals === undefined ? "" : `, got "${rivals}"`;

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { integer, listOf, option, someOf } from "../src/cli/bench/harness/options.ts";
+import { COUNT, listOf, option, someOf } from "../src/cli/bench/harness/options.ts";
 import { compile } from "./helpers/compile.ts";
 import { BUILD } from "./helpers/measured.mjs";
 import { compareWithFirst, ROUNDS, runScript } from "./helpers/script.ts";
@@ -12,7 +12,7 @@ await runScript({
   name: "restart",
   summary: "how long an app takes to restart, over the size of its data",
   options: {
-    objects: option(listOf(integer()), "how many objects of 1 KB are stored", "1000,300000", "100,1000"),
+    objects: option(listOf(COUNT), "how many objects of 1 KB are stored", "1000,300000", "100,1000"),
     ends: option(someOf(["stop", "kill"]), "how the previous process ends", "stop,kill"),
     runs: { ...ROUNDS, default: "7" },
   },

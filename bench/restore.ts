@@ -1,7 +1,7 @@
 import { cp, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
-import { integer, option } from "../src/cli/bench/harness/options.ts";
+import { COUNT, option } from "../src/cli/bench/harness/options.ts";
 import type { Setup, Shop } from "./archive/shop-process.ts";
 import { buildOf } from "./helpers/checkouts.mjs";
 import { compile } from "./helpers/compile.ts";
@@ -14,8 +14,8 @@ await runScript({
   summary: "the CPU time from an empty directory until three peers have an archive's state; needs Linux",
   options: {
     baseline: folderOption("another checkout with a build, which writes the archive and is measured too"),
-    orders: option(integer(), "how many are in the base", "20000", "500"),
-    writes: option(integer(), "how many follow the base", "25000", "500"),
+    orders: option(COUNT, "how many are in the base", "20000", "500"),
+    writes: option(COUNT, "how many follow the base", "25000", "500"),
     runs: ROUNDS,
   },
   async run(context, { baseline, orders, writes, runs }) {

@@ -3,18 +3,18 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import { program } from "commander";
 import { checkDist } from "./helpers/checkouts.mjs";
-import { answerHelp } from "./helpers/help.mjs";
 
-answerHelp(`node bench/reused-threads.mjs [rounds] [folder]
-
-Measures the CPU time of a start, ten commands and a stop, with reuseThreads and without. Each process runs 15
-clusters, and reports the mean from the sixth on. It includes all threads and finished child processes, and needs
-Linux. The two kinds of process alternate.
-
-Arguments:
-  rounds  the number of rounds (3)
-  folder  the built package that runs without the option (this one)`);
+program
+  .name("node bench/reused-threads.mjs")
+  .description(
+    "Measures the CPU time of a start, ten commands and a stop, with reuseThreads and without. Each process runs 15 " +
+      "clusters, and reports the mean from the sixth on. It includes all threads and finished child processes, and " +
+      "needs Linux. The two kinds of process alternate.",
+  )
+  .argument("[rounds]", "the number of rounds", Number, 3)
+  .argument("[folder]", "the built package that runs without the option (default: this one)");
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 const [WARM_UP, MEASURED] = [5, 10];
@@ -96,7 +96,7 @@ function compare(rounds, root, baseline) {
 if (process.argv[2]?.startsWith("{")) console.log(await measure(JSON.parse(process.argv[2])));
 else {
   const { PACKAGE } = await import("./helpers/measured.mjs");
-  const [rounds = "3", baseline = PACKAGE] = process.argv.slice(2);
+  const [rounds, baseline = PACKAGE] = program.parse().processedArgs;
   await checkDist(baseline);
-  compare(Number(rounds), PACKAGE, resolve(baseline));
+  compare(rounds, PACKAGE, resolve(baseline));
 }

@@ -3,7 +3,7 @@ import { snapshotAll } from "../src/cli/bench/harness/cluster.ts";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
 import { LONG_TIMEOUT, puts } from "../src/cli/bench/harness/key-value.ts";
 import { cpuSecondsOf, timed } from "../src/cli/bench/harness/meter.ts";
-import { integer, option } from "../src/cli/bench/harness/options.ts";
+import { COUNT, option } from "../src/cli/bench/harness/options.ts";
 import { measure } from "../src/cli/bench/harness/rounds.ts";
 import { loadBuild } from "./helpers/build.ts";
 import { BUILD } from "./helpers/measured.mjs";
@@ -18,7 +18,7 @@ const NOTE =
 await runScript({
   name: "scrub",
   summary: "what one pass of scrubbing costs; needs Linux",
-  options: { keys: option(integer(), "keys with values of 256 bytes", "200000", "2000") },
+  options: { keys: option(COUNT, "keys with values of 256 bytes", "200000", "2000") },
   async run(context, { keys }) {
     const { Supervisor, durableKeyValueMap } = await loadBuild(BUILD);
     const cpuSeconds = () => cpuSecondsOf([process.pid], { withChildren: true });

@@ -1,7 +1,8 @@
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
-import { integer, listOf, option, someOf } from "../src/cli/bench/harness/options.ts";
+import { COUNT, listOf, option, someOf } from "../src/cli/bench/harness/options.ts";
+import { integer } from "../src/cli/values.ts";
 import { buildOf } from "./helpers/checkouts.mjs";
 import { compile } from "./helpers/compile.ts";
 import { BUILD } from "./helpers/measured.mjs";
@@ -21,8 +22,8 @@ await runScript({
     rivals: folderOption("where `npm install better-sqlite3` was run (@12 for Node.js 20)"),
     before: folderOption("a checkout with an earlier build"),
     loads: option(someOf(Object.keys(LOADS) as (keyof typeof LOADS)[]), "the requests", "mix,view"),
-    orders: option(integer(), "how many are stored at first", "100000", "1000"),
-    outstanding: option(listOf(integer()), "how many requests are in flight", "1,64"),
+    orders: option(COUNT, "how many are stored at first", "100000", "1000"),
+    outstanding: option(listOf(COUNT), "how many requests are in flight", "1,64"),
     connections: option(integer(1, 90), "the size of PostgreSQL's pool", "16"),
     ...SCRIPT_TIMES,
     warmUpSeconds: { ...SCRIPT_TIMES.warmUpSeconds, default: "20" },

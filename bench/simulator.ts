@@ -1,20 +1,25 @@
-import { parseArgs } from "node:util";
+import { program } from "commander";
 import { median } from "../src/cli/quantiles.ts";
 import { DEFAULT_LIMITS } from "../src/raft/options.ts";
 import type { Plan } from "../src/tools/testing/simulator/plan.ts";
-import { answerHelp } from "./helpers/help.mjs";
 import { importBuilt } from "./helpers/measured.mjs";
 
-answerHelp(`npx tsx bench/simulator.ts [options]
-
-Measures how many seconds of virtual time the simulator runs in a second of CPU time: in one thread, with all checks,
-for five peers with the default timing, their faults, and 20 commands a second. The CPU time is that of the whole
-process, with the threads that compile and collect garbage.
-
-Options:
-  --seeds <n>  the number of seeds (80)
-  --for <ms>   the virtual time of each (60000)
-  --warm <n>   the number of warm-up seeds, which are not counted (20)`);
+const {
+  seeds,
+  warm,
+  for: forMs,
+} = program
+  .name("npx tsx bench/simulator.ts")
+  .description(
+    "Measures how many seconds of virtual time the simulator runs in a second of CPU time: in one thread, with all " +
+      "checks, for five peers with the default timing, their faults, and 20 commands a second. The CPU time is that " +
+      "of the whole process, with the threads that compile and collect garbage.",
+  )
+  .option("--seeds <n>", "the number of seeds", Number, 80)
+  .option("--for <ms>", "the virtual time of each", Number, 60_000)
+  .option("--warm <n>", "the number of warm-up seeds, which are not counted", Number, 20)
+  .parse()
+  .opts<Record<"seeds" | "for" | "warm", number>>();
 
 const { KeyValueMap } =
   await importBuilt<typeof import("../src/cluster/kv/map/key-value.ts")>("cluster/kv/map/key-value");
@@ -22,15 +27,6 @@ const { drawPlan } =
   await importBuilt<typeof import("../src/tools/testing/simulator/plan.ts")>("tools/testing/simulator/plan");
 const { runPlan } =
   await importBuilt<typeof import("../src/tools/testing/simulator/run.ts")>("tools/testing/simulator/run");
-
-const { values } = parseArgs({
-  options: {
-    seeds: { type: "string", default: "80" },
-    for: { type: "string", default: "60000" },
-    warm: { type: "string", default: "20" },
-  },
-});
-const [seeds, warm, forMs] = [Number(values.seeds), Number(values.warm), Number(values.for)];
 
 interface Measured {
   readonly plan: Plan;

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { integer, listOf, option, someOf } from "../src/cli/bench/harness/options.ts";
+import { COUNT, COUNT_OR_ZERO, listOf, option, someOf } from "../src/cli/bench/harness/options.ts";
 import { buildOf } from "./helpers/checkouts.mjs";
 import { compile } from "./helpers/compile.ts";
 import { BUILD } from "./helpers/measured.mjs";
@@ -14,8 +14,8 @@ await runScript({
   name: "takeover",
   summary: "how long calls pause when the owner of a directory ends",
   options: {
-    objects: option(listOf(integer()), "how many objects of 1 KB are stored", "1000,200000", "100,1000"),
-    changes: option(integer(0), "scattered writes just before the end, which fill the stores' buffers", "0"),
+    objects: option(listOf(COUNT), "how many objects of 1 KB are stored", "1000,200000", "100,1000"),
+    changes: option(COUNT_OR_ZERO, "scattered writes just before the end, which fill the stores' buffers", "0"),
     ends: option(someOf(["stop", "kill"]), "how the owner ends", "stop,kill"),
     checkout: folderOption("another built checkout to measure, instead of this one"),
     runs: { ...ROUNDS, default: "5" },

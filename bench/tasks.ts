@@ -1,7 +1,7 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { subfolder } from "../src/cli/bench/harness/folder.ts";
-import { integer, option } from "../src/cli/bench/harness/options.ts";
+import { COUNT, COUNT_OR_ZERO, option } from "../src/cli/bench/harness/options.ts";
 import { compile } from "./helpers/compile.ts";
 import { BUILD } from "./helpers/measured.mjs";
 import { compareWithFirst, folderOption, PROFILE, ROUNDS, runScript } from "./helpers/script.ts";
@@ -13,8 +13,8 @@ await runScript({
   summary: "empty tasks beside BullMQ, each run in a fresh process; needs Linux",
   options: {
     rivals: folderOption("where `npm install bullmq@6.9.0 ioredis@6.2.0` was run; needs redis-server in the PATH"),
-    tasks: option(integer(), "how many a run enqueues and completes", "100000", "1000"),
-    waiting: option(integer(0), "the backlog of the second case; 0 skips it", "1000000", "1000"),
+    tasks: option(COUNT, "how many a run enqueues and completes", "100000", "1000"),
+    waiting: option(COUNT_OR_ZERO, "the backlog of the second case; 0 skips it", "1000000", "1000"),
     runs: ROUNDS,
     profile: PROFILE,
   },

@@ -1,14 +1,15 @@
 import assert from "node:assert/strict";
-import { answerHelp } from "./helpers/help.mjs";
+import { program } from "commander";
 import { importBuilt } from "./helpers/measured.mjs";
 
-answerHelp(`node bench/test-clusters.mjs [rounds]
-
-Compares the CPU time of the README's test on threads and in virtual time, in interleaved rounds. The first round
-includes loading the code.
-
-Arguments:
-  rounds  the number of rounds (5)`);
+const [rounds] = program
+  .name("node bench/test-clusters.mjs")
+  .description(
+    "Compares the CPU time of the README's test on threads and in virtual time, in interleaved rounds. The first " +
+      "round includes loading the code.",
+  )
+  .argument("[rounds]", "the number of rounds", Number, 5)
+  .parse().processedArgs;
 
 const { KvClient } = await importBuilt("kv");
 const { simulateCluster, spawnCluster } = await importBuilt("tools/testing/index");
@@ -28,7 +29,7 @@ async function cpuMs(start) {
   return (user + system) / 1_000;
 }
 
-for (let round = 1; round <= Number(process.argv[2] ?? 5); round++) {
+for (let round = 1; round <= rounds; round++) {
   const [spawned, simulated] = [await cpuMs(spawnCluster), await cpuMs(simulateCluster)];
   const times = `${spawned.toFixed(0)} ms on threads, ${simulated.toFixed(1)} ms simulated`;
   console.log(`round ${round}: ${times}, a ratio of ${(spawned / simulated).toFixed(1)}`);

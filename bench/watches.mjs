@@ -1,20 +1,20 @@
-import { answerHelp } from "./helpers/help.mjs";
+import { program } from "commander";
 import { importBuilt } from "./helpers/measured.mjs";
 
-answerHelp(`node bench/watches.mjs [rounds] [milliseconds]
-
-Measures which share of their rate commands keep beside 1,000 watches of different keys, in interleaved rounds. The
-commands change the watched keys in turn.
-
-Arguments:
-  rounds        the number of rounds (7)
-  milliseconds  the duration of a measurement (1000)`);
+const [rounds, durationMs] = program
+  .name("node bench/watches.mjs")
+  .description(
+    "Measures which share of their rate commands keep beside 1,000 watches of different keys, in interleaved " +
+      "rounds. The commands change the watched keys in turn.",
+  )
+  .argument("[rounds]", "the number of rounds", Number, 7)
+  .argument("[milliseconds]", "the duration of a measurement", Number, 1_000)
+  .parse().processedArgs;
 
 const { Supervisor } = await importBuilt("index");
 const { KvClient } = await importBuilt("kv");
 
 const WATCHES = 1_000;
-const [rounds = 7, durationMs = 1_000] = process.argv.slice(2).map(Number);
 const supervisor = await Supervisor.start({ peers: 3 });
 const kv = new KvClient(supervisor);
 let count = 0;

@@ -12,7 +12,8 @@ process.argv = process.argv.filter((arg) => arg !== "--dist");
 if (usesDist) await checkDist(ROOT);
 
 /** A script that only prints its help needs no build. */
-const isHelp = process.argv.includes("--help") && dirname(process.argv[1] ?? "") === join(ROOT, "bench");
+const asksForHelp = process.argv.some((arg) => arg === "--help" || arg === "-h");
+const isHelp = asksForHelp && dirname(process.argv[1] ?? "") === join(ROOT, "bench");
 
 /** The folder with the build's `package.json` and `dist`. */
 export const PACKAGE = usesDist || isHelp ? ROOT : await quickBuild();

@@ -1,10 +1,11 @@
 import { resolve } from "node:path";
 import { type BenchContext, type BenchDefinition, defineBench } from "../../src/cli/bench/harness/bench.ts";
-import { runCommand } from "../../src/cli/bench/harness/command.ts";
 import { ratio } from "../../src/cli/bench/harness/figures.ts";
-import { number, type Options, option, TIMES } from "../../src/cli/bench/harness/options.ts";
+import { type Options, option, TIMES } from "../../src/cli/bench/harness/options.ts";
 import { type Contestant, compare, type Rounds } from "../../src/cli/bench/harness/rounds.ts";
+import { runCommand } from "../../src/cli/bench-command.ts";
 import { UsageError } from "../../src/cli/usage.ts";
+import { number } from "../../src/cli/values.ts";
 
 // Runs a benchmark that does not ship with the command line, the tables and the reports of `flotilla bench`.
 
@@ -17,12 +18,12 @@ export const SCRIPT_TIMES = {
 
 /** An option that names a folder. Its value is an absolute path, or undefined. */
 export function folderOption(help: string) {
-  return option((_, text) => (text === "" ? undefined : resolve(text)), help);
+  return option((text) => (text === "" ? undefined : resolve(text)), help);
 }
 
 /** The option `--profile`. Its value is the flags for a contestant's Node. */
 export const PROFILE = option(
-  (_, text) => (text === "" ? [] : ["--cpu-prof", `--cpu-prof-dir=${resolve(text)}`]),
+  (text) => (text === "" ? [] : ["--cpu-prof", `--cpu-prof-dir=${resolve(text)}`]),
   "a folder for CPU profiles of the contestants' threads",
 );
 
@@ -32,15 +33,10 @@ export async function runScript<Declared extends Options>(
 ): Promise<void> {
   const benches = [defineBench(script)];
   const command = `npx tsx bench/${script.name}.ts`;
-  const select = (positionals: readonly string[]) => {
-    if (script.positionals === undefined && positionals.length > 0) {
-      throw new UsageError(`unexpected argument "${positionals[0]}"`);
-    }
-    return { benches, script: { command, positionals } };
-  };
+  const select = (positionals: readonly string[]) => ({ benches, script: { command, positionals } });
   try {
-    const usage = `${command} [options] ${script.positionals ?? ""}\n`;
-    process.exitCode = await runCommand({ usage, benches, select }, process.argv.slice(2));
+    const declared = { name: command, description: "", positionals: script.positionals, benches, select };
+    process.exitCode = await runCommand(declared, process.argv.slice(2));
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     console.error(`${error.message}\nTry: ${command} --help`);

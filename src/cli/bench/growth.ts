@@ -10,8 +10,9 @@ import { countWakeUps, startSpan } from "./harness/meter.ts";
 import {
   BYTES,
   CLIENT_COUNT,
+  COUNT,
+  COUNT_OR_ZERO,
   DURABILITY,
-  integer,
   listOf,
   option,
   PEER_COUNT,
@@ -27,8 +28,8 @@ const NOTE =
 
 const OPTIONS = {
   parts: option(someOf(PARTS), "what grows", PARTS.join()),
-  entries: option(listOf(integer()), "lengths of the log", "10000,100000,1000000,10000000", "10000,100000"),
-  keys: option(listOf(integer()), "sizes of the state", "1000,10000,100000,1000000", "1000,10000,100000"),
+  entries: option(listOf(COUNT), "lengths of the log", "10000,100000,1000000,10000000", "10000,100000"),
+  keys: option(listOf(COUNT), "sizes of the state", "1000,10000,100000,1000000", "1000,10000,100000"),
   peers: option(listOf(PEER_COUNT), "numbers of peers", "1,3,5,7,9", "1,3,5"),
   clients: option(
     listOf(CLIENT_COUNT),
@@ -40,7 +41,7 @@ const OPTIONS = {
   outstanding: option(CLIENT_COUNT, "commands outstanding, except where clients grow", "64"),
   bytes: BYTES,
   durability: DURABILITY,
-  snapshotEvery: option(integer(0), "entries between snapshots; 0: none", "0"),
+  snapshotEvery: option(COUNT_OR_ZERO, "entries between snapshots; 0: none", "0"),
   ...TIMES,
 };
 

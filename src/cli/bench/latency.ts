@@ -1,6 +1,7 @@
 import type { Durability } from "../../storage/store.ts";
 import { delay } from "../../timers.ts";
 import { UsageError } from "../usage.ts";
+import { integer, number } from "../values.ts";
 import { defineBench, type ProgressContext, Unmeasurable } from "./harness/bench.ts";
 import { type BenchCluster, startCluster } from "./harness/cluster.ts";
 import { percentilesOf, type Sample } from "./harness/figures.ts";
@@ -8,7 +9,7 @@ import { isolated } from "./harness/isolated.ts";
 import { fill, keysIn, LONG_TIMEOUT, type MapKind, mapOptions, puts } from "./harness/key-value.ts";
 import { checkSuccess, type Load, sampleOf } from "./harness/load.ts";
 import { type LoopTimes, type OpenLoopRun, openLoop, openLoopMicros } from "./harness/loops.ts";
-import { BYTES, combinations, DURABILITIES, integer, listOf, number, option, PEERS, TIMES } from "./harness/options.ts";
+import { BYTES, combinations, DURABILITIES, listOf, option, PEERS, TIMES } from "./harness/options.ts";
 import { measure } from "./harness/rounds.ts";
 import { withOwnCalls } from "./own-machine/calls.ts";
 import { ANY_MACHINE, MODULE_OPTIONS, nameOf, type OwnMachine, ownMachineOf } from "./own-machine/modules.ts";

@@ -3,7 +3,7 @@ import { defineBench } from "./harness/bench.ts";
 import { startCluster } from "./harness/cluster.ts";
 import { Latencies } from "./harness/latencies.ts";
 import { startSpan, timed } from "./harness/meter.ts";
-import { combinations, DURABILITIES, integer, listOf, option, PEERS, RUNS } from "./harness/options.ts";
+import { COUNT, COUNT_OR_ZERO, combinations, DURABILITIES, listOf, option, PEERS, RUNS } from "./harness/options.ts";
 import { repeat } from "./harness/rounds.ts";
 
 /** The latencies of MIT's own solution. */
@@ -17,8 +17,8 @@ export const sequential = defineBench({
   name: "sequential",
   summary: "how long a single client of flotilla/kv waits: the Speed tests of MIT's lab, on disk",
   options: {
-    appends: option(integer(), "number of appends, one after the other", "1000", "200"),
-    snapshotEvery: option(listOf(integer(0)), "entries between snapshots; 0: none", "0,1000"),
+    appends: option(COUNT, "number of appends, one after the other", "1000", "200"),
+    snapshotEvery: option(listOf(COUNT_OR_ZERO), "entries between snapshots; 0: none", "0,1000"),
     peers: PEERS,
     durability: { ...DURABILITIES, default: "disk,process" },
     runs: RUNS,

@@ -219,13 +219,13 @@ describe("the command", { timeout: LONG_MS }, () => {
     [["throughput", "--seconds", "soon"], '--seconds: expected a number from 0.05 to 3600, got "soon"'],
     [
       ["failover", "--faults", "crash,fire"],
-      '--faults: expected some of crash, pause, partition, transfer, got "fire"',
+      '--faults: expected some of crash, pause, partition, transfer, got "crash,fire"',
     ],
     [["throughput", "--directory", "/dev/shm"], "--directory"],
     [["growth", "--parts", "idle", "--entries=-1"], "growth: --entries: expected a number from 1 to 1000000000000"],
     [["reads", "--outstanding", "1.5"], 'reads: --outstanding: expected a whole number, got "1.5"'],
     [["start", "--runs", ""], "start: --runs: expected a number"],
-    [["throughput", "--fast"], "Unknown option '--fast'"],
+    [["throughput", "--fast"], "unknown option '--fast'"],
   ])("%j is wrong usage, and the message says why", async (args, message) => {
     const write = vi.spyOn(process.stdout, "write").mockImplementation(() => true);
     onTestFinished(() => write.mockRestore());
@@ -237,10 +237,12 @@ describe("the command", { timeout: LONG_MS }, () => {
     onTestFinished(() => write.mockRestore());
     expect(await flotilla(["bench", "--help"])).toBe(0);
     const help = write.mock.calls.flat().join("");
+    const sectionOf = (name: string) => help.split("\n\n").find((text) => text.startsWith(`${name}: `));
     for (const { name, options } of BENCHES) {
-      expect(help).toContain(`  ${name}`);
-      for (const option of Object.keys(options)) expect(help).toContain(`--${option}`);
+      for (const option of Object.keys(options)) expect(sectionOf(name)).toContain(`--${option} `);
     }
+    expect(sectionOf("throughput")).toContain("numbers of peers (default: 1,3,5,7; with --quick: 1,3)");
+    expect(sectionOf("failover")).toContain("number of peers (default: 3)");
   });
 });
 

@@ -12,7 +12,7 @@ test.each(readdirSync(FOLDER).filter((file) => /\.(ts|mjs)$/.test(file)))(
   async (file) => {
     const { name } = parse(file);
     const { stdout } = await promisify(execFile)(process.execPath, ["--import", "tsx", join(FOLDER, file), "--help"]);
-    expect(stdout).toMatch(/^(npx tsx bench|node bench|flotilla bench)/);
+    expect(stdout).toMatch(/^Usage: (npx tsx bench|node bench|flotilla bench)/);
     expect(stdout).toContain(name);
   },
 );

@@ -46,7 +46,7 @@ test.each([
 });
 
 test.each([
-  [["--machine", "./absent.js"], /--machine: there is no file ".\/absent.js"/],
+  [["--machine", "./absent.js"], /--machine: expected the file of a module, got ".\/absent.js"/],
   [["--machine", "./commands.mjs"], /--machine: .* has no default export that is a class/],
   [["--machine", MACHINE, "--machine-options=-1"], /--machine: .* cannot be constructed: -1 is negative/],
   [[], /--machine is missing/],

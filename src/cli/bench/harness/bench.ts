@@ -1,4 +1,5 @@
 import type { Routing } from "../../../cluster/options/settings.ts";
+import { parseFlag } from "../../values.ts";
 import type { BenchResult, Incident } from "./document.ts";
 import type { Sample } from "./figures.ts";
 import { describeIncident } from "./incidents.ts";
@@ -74,7 +75,7 @@ export function defineBench<Declared extends Options>({ run, ...bench }: BenchDe
     prepare(flags, quick) {
       const values: Record<string, unknown> = {};
       for (const { key, option, flag } of declared) {
-        values[key] = option.parse(flag, flags[flag] ?? (quick ? option.quick : option.default));
+        values[key] = parseFlag(flag, flags[flag] ?? (quick ? option.quick : option.default), option.parse);
       }
       return (context) => run(context, values as Values<Declared>, new Set(Object.keys(flags)));
     },

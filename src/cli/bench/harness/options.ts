@@ -1,7 +1,5 @@
-import { parseInteger, parseNumber, UsageError } from "../../usage.ts";
-
-/** Parses the text of a flag. @throws UsageError */
-export type Parser<Value> = (flag: string, text: string) => Value;
+import { UsageError } from "../../usage.ts";
+import { integer, number, type Parser } from "../../values.ts";
 
 /** An option of a benchmark. */
 export interface Option<Value = unknown> {
@@ -28,25 +26,17 @@ export function flagOf(key: string, { flag }: Option): string {
   return flag ?? key.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
 }
 
-export function number(min: number, max: number): Parser<number> {
-  return (flag, text) => parseNumber(flag, text, min, max);
-}
-
-export function integer(min = 1, max = 1e12): Parser<number> {
-  return (flag, text) => parseInteger(flag, text, min, max);
-}
-
 function oneOf<const Choice extends string>(choices: readonly Choice[], many = "one"): Parser<Choice> {
-  return (flag, text) => {
+  return (text) => {
     const found = choices.find((choice) => choice === text);
     if (found !== undefined) return found;
-    throw new UsageError(`--${flag}: expected ${many} of ${choices.join(", ")}, got "${text}"`);
+    throw new UsageError(`expected ${many} of ${choices.join(", ")}`);
   };
 }
 
 /** A comma-separated list. Duplicates are dropped. */
 export function listOf<Value>(parse: Parser<Value>): Parser<Value[]> {
-  return (flag, text) => [...new Set(text.split(",").map((item) => parse(flag, item.trim())))];
+  return (text) => [...new Set(text.split(",").map((item) => parse(item.trim())))];
 }
 
 /** A comma-separated subset of `choices`. */
@@ -67,6 +57,8 @@ export function combinations<Combination extends object>(
 
 // What several benchmarks accept.
 
+export const COUNT = integer(1, 1e12);
+export const COUNT_OR_ZERO = integer(0, 1e12);
 export const PEER_COUNT = integer(1, 64);
 export const VALUE_SIZE = integer(1, 512 * 1024);
 /** A number of clients, each with one call outstanding. */
@@ -76,7 +68,7 @@ export const PEERS = option(PEER_COUNT, "number of peers", "3");
 export const BYTES = option(VALUE_SIZE, "size of the values", "256");
 export const DURABILITY = option(oneOf(["disk", "process"]), "disk or process", "disk");
 export const DURABILITIES = option(someOf(["disk", "process"]), "disk, process or both", "disk");
-export const RUNS = option(integer(), "number of runs; the table shows their median and spread", "5", "1");
+export const RUNS = option(COUNT, "number of runs; the table shows their median and spread", "5", "1");
 
 /** The options of benchmarks that run for a fixed time. */
 export const TIMES = {

@@ -1,4 +1,5 @@
 import type { Routing } from "../../../cluster/options/settings.ts";
+import { parseFlag } from "../../values.ts";
 import type { Bench, BenchContext } from "./bench.ts";
 import { option, someOf } from "./options.ts";
 
@@ -15,7 +16,7 @@ export function withRouting(bench: Bench): Bench {
     ...bench,
     options: { ...bench.options, routing: ROUTINGS },
     prepare(flags, quick) {
-      const routings = ROUTINGS.parse("routing", flags["routing"] ?? ROUTINGS.default);
+      const routings = parseFlag("routing", flags["routing"] ?? ROUTINGS.default, ROUTINGS.parse);
       const run = bench.prepare(flags, quick);
       return async (context) => {
         for (const routing of routings) await run(routedContext(context, routing));

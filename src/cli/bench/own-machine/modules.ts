@@ -5,23 +5,24 @@ import { messageOf, unlessThrown } from "../../../base/thrown.ts";
 import { importDefault, importDefaultClass } from "../../../machine/load.ts";
 import { isWorkload, type Workload } from "../../../tools/testing/simulator/workload.ts";
 import { UsageError } from "../../usage.ts";
+import type { Parser } from "../../values.ts";
 import { MAP_KINDS, MAPS, type MapKind } from "../harness/key-value.ts";
-import { integer, option, type Parser, type Values } from "../harness/options.ts";
+import { COUNT_OR_ZERO, option, type Values } from "../harness/options.ts";
 
 /** The URL of an existing module, given as a path or a URL; undefined without one. */
-export const moduleFile: Parser<string | undefined> = (flag, text) => {
+export const moduleFile: Parser<string | undefined> = (text) => {
   if (text === "") return undefined;
   const path = resolve(unlessThrown(() => fileURLToPath(text)) ?? text);
-  if (!unlessThrown(() => statSync(path).isFile())) throw new UsageError(`--${flag}: there is no file "${text}"`);
+  if (!unlessThrown(() => statSync(path).isFile())) throw new UsageError("expected the file of a module");
   return pathToFileURL(path).href;
 };
 
 /** Any JSON value; undefined without one. */
-const json: Parser<unknown> = (flag, text) => {
+const json: Parser<unknown> = (text) => {
   try {
     return text === "" ? undefined : JSON.parse(text);
   } catch {
-    throw new UsageError(`--${flag}: expected JSON such as '{"size": 10}', got ${text}`);
+    throw new UsageError(`expected JSON such as '{"size": 10}'`);
   }
 };
 
@@ -30,10 +31,10 @@ export function namesMaps(text: string): boolean {
   return text.split(",").every((name) => MAPS.some((map) => map === name.trim()));
 }
 
-const mapsOrModule: Parser<MapKind[] | string> = (flag, text) => {
-  const found = namesMaps(text) ? MAP_KINDS.parse(flag, text) : unlessThrown(() => moduleFile(flag, text));
+const mapsOrModule: Parser<MapKind[] | string> = (text) => {
+  const found = namesMaps(text) ? MAP_KINDS.parse(text) : unlessThrown(() => moduleFile(text));
   if (found !== undefined) return found;
-  throw new UsageError(`--${flag}: expected some of ${MAPS.join(", ")}, or the file of a module, got "${text}"`);
+  throw new UsageError(`expected some of ${MAPS.join(", ")}, or the file of a module`);
 };
 
 export const ANY_MACHINE = { ...MAP_KINDS, parse: mapsOrModule, help: "memory, durable, both, or your own module" };
@@ -45,7 +46,7 @@ export const MODULE_OPTIONS = {
     'a module that exports command(random, count), and perhaps query(random); default: the machine\'s "simulation"',
   ),
   machineOptions: option(json, "the argument of your machine's constructor, as JSON"),
-  fill: option(integer(0), "commands that fill your machine first; by default for 10 s at most", "10000", "1000"),
+  fill: option(COUNT_OR_ZERO, "commands that fill your machine first; by default for 10 s at most", "10000", "1000"),
 };
 
 /** The user's state machine and its workload, as plain data. */

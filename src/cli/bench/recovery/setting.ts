@@ -1,17 +1,18 @@
+import { number } from "../../values.ts";
 import type { RunContext } from "../harness/bench.ts";
 import { type BenchCluster, startCluster } from "../harness/cluster.ts";
 import { MAP_KINDS, type MapKind, mapOptions } from "../harness/key-value.ts";
-import { BYTES, DURABILITY, integer, listOf, number, option, someOf, TIMES, type Values } from "../harness/options.ts";
+import { BYTES, COUNT, DURABILITY, listOf, option, someOf, TIMES, type Values } from "../harness/options.ts";
 
 const PARTS = ["log", "state", "catch-up", "install", "backup"] as const;
 
 export const OPTIONS = {
   parts: option(someOf(PARTS), "what is measured", PARTS.join()),
-  entries: option(listOf(integer()), "lengths of the log, for restarts", "100000,1000000,10000000", "10000,100000"),
-  keys: option(listOf(integer()), "sizes of the state, for restarts", "10000,100000,1000000", "10000,100000"),
+  entries: option(listOf(COUNT), "lengths of the log, for restarts", "100000,1000000,10000000", "10000,100000"),
+  keys: option(listOf(COUNT), "sizes of the state, for restarts", "10000,100000,1000000", "10000,100000"),
   machine: { ...MAP_KINDS, quick: MAP_KINDS.default },
   away: option(someOf(["stopped", "partitioned"]), "why the lagging follower was unavailable", "stopped,partitioned"),
-  missed: option(integer(), "entries that the lagging follower lacks", "2000000", "50000"),
+  missed: option(COUNT, "entries that the lagging follower lacks", "2000000", "50000"),
   stateMb: option(number(0.001, 100_000), "size of the snapshot that is installed or backed up", "500", "20"),
   bytes: BYTES,
   rate: option(number(0, 1e6), "commands a second of the other clients; 0: half of what the cluster can do", "0"),

@@ -1,1 +1,0 @@
-export function answerHelp(text: string): void;
