@@ -5,17 +5,16 @@ import { shellWord } from "../cluster/directory/etcd-directory.ts";
 import { reach } from "../storage/inspection/hung-disk.ts";
 import { StoreReader } from "../storage/inspection/read-store.ts";
 import { isUrl, refuseArchives } from "./archives.ts";
-import { ETCD_HELP, ETCD_OPTIONS, type EtcdValues, etcdOptionsOf } from "./etcd-client-flags.ts";
+import { declareCommand, runDeclared } from "./declaration.ts";
+import { type EtcdValues, etcdOptionsOf, withEtcdOptions } from "./etcd-client-flags.ts";
 import { interruptible } from "./interrupt.ts";
 import { isDirectory, presentOf } from "./is-directory.ts";
 import { printAll, stderr, stdoutStream } from "./output.ts";
 import { inTemporaryFolder } from "./temporary-folder.ts";
-import { asPath, parseWithArguments, printAnswer, UsageError } from "./usage.ts";
+import { UsageError } from "./usage.ts";
+import { asPath } from "./values.ts";
 
-const HELP = `flotilla backup <directory>... <file>: copies a cluster to one file
-flotilla backup --etcd <addresses> --prefix <prefix> <file>: copies the data of hosts
-
-If the cluster has several directories, one is enough, unless they have moved since it last ran.
+const DETAILS = `If the cluster has several directories, one is enough, unless they have moved since it last ran.
 
 The cluster may be running. It is not disturbed, since its stores are only read. The backup holds every command that was
 acknowledged before it began. With "-" as the file it goes to stdout, for example to be compressed:
@@ -23,26 +22,28 @@ acknowledged before it began. With "-" as the file it goes to stdout, for exampl
 
 With --etcd the hosts may be running, and nothing in etcd is changed. Output to stdout goes through the temporary folder.
 
-Options:
-  --overwrite         replaces an existing file once the backup is complete
-  --salvage           a last resort: if no majority of the stores can be read, copies the best surviving store. Such a
-                      backup may lack acknowledged commands. The output says what is known
-${ETCD_HELP}
-  --help              this text
+Exit codes: 0 the backup was written, 1 it failed and no backup was written, 2 wrong usage, 130 interrupted.`;
 
-Exit codes: 0 the backup was written, 1 it failed and no backup was written, 2 wrong usage, 130 interrupted.
-`;
+interface Values extends EtcdValues {
+  readonly overwrite?: boolean;
+  readonly salvage?: boolean;
+}
 
 /** The subcommand `backup`. @returns the exit code. @throws UsageError; RaftError as the function `backup` does. */
-export async function backup(args: string[]): Promise<number> {
-  const { values, positionals } = parseWithArguments(args, {
-    overwrite: { type: "boolean", default: false },
-    salvage: { type: "boolean", default: false },
-    ...ETCD_OPTIONS,
-    help: { type: "boolean", default: false },
-  });
-  if (values.help) return printAnswer(HELP);
-  const isOnEtcd = Object.keys(ETCD_OPTIONS).some((option) => option in values);
+export function backup(args: string[]): Promise<number> {
+  const command = declareCommand("flotilla backup", "Copies a cluster, or the data of hosts, to one file.", DETAILS)
+    .usage("<directory>... <file> [options]\n   or: flotilla backup --etcd <addresses> --prefix <prefix> <file>")
+    .argument("[path...]")
+    .option("--overwrite", "replaces an existing file once the backup is complete")
+    .option(
+      "--salvage",
+      "a last resort: if no majority of the stores can be read, copies the best surviving store. Such a backup may lack acknowledged commands. The output says what is known",
+    );
+  return runDeclared(withEtcdOptions(command), args, run);
+}
+
+async function run(values: Values, positionals: string[]): Promise<number> {
+  const isOnEtcd = Object.keys(values).some((option) => option !== "overwrite" && option !== "salvage");
   const [sources, file] = [positionals.slice(0, -1).map(asPath), positionals.map(asPath).at(-1)];
   if (file === undefined && !isOnEtcd) throw new UsageError("backup: a directory is missing");
   const reader = new StoreReader();
@@ -60,16 +61,11 @@ export async function backup(args: string[]): Promise<number> {
   });
 }
 
-interface Values extends EtcdValues {
-  readonly overwrite: boolean;
-  readonly salvage: boolean;
-}
-
 /** @returns the report. */
 async function fromDirectories(
   directories: readonly string[],
   file: string,
-  { overwrite, salvage }: Values,
+  { overwrite = false, salvage = false }: Values,
   signal: AbortSignal,
   hung: Set<string>,
 ) {

@@ -18,7 +18,7 @@ interface Command {
   readonly run: (args: string[]) => Promise<number>;
 }
 
-// Commands are loaded lazily, so that `--help` is fast.
+// A command is loaded only to run it, so that `--help` is fast. Its module declares its arguments and options.
 const COMMANDS: Readonly<Record<string, Command>> = {
   objects: {
     use: "app",
@@ -82,33 +82,24 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   },
 };
 
-const SECTIONS = Object.entries(USES).map(([use, heading]) => {
-  const commands = Object.entries(COMMANDS).filter(([, command]) => command.use === use);
-  return [`${heading}:`, ...commands.map(([name, { summary }]) => `  ${name.padEnd(10)} ${summary}`)].join("\n");
-});
-
-const HELP = `flotilla: a Raft runtime made of actors
-
-Usage: flotilla <command> [options]
-
-${SECTIONS.join("\n\n")}
-
-Options:
-  --help     this text; after a command, the options of that command
-  --version  the version
-
-Exit codes: 0 success, 1 failure, 2 wrong usage, 130 interrupted; check has different ones.
-`;
+const EXIT_CODES = "Exit codes: 0 success, 1 failure, 2 wrong usage, 130 interrupted; check has different ones.";
 
 /**
  * Runs the command line. @returns the exit code.
  * @throws UsageError for a mistake in the arguments.
  */
 export async function flotilla([name, ...args]: readonly string[]): Promise<number> {
-  if (name === undefined) throw new UsageError("a command is missing");
-  if (name === "--help" || name === "-h") return printAnswer(HELP);
-  if (name === "--version" || name === "-v") return printAnswer(`${VERSION}\n`);
-  const command = Object.hasOwn(COMMANDS, name) ? COMMANDS[name] : undefined;
-  if (command !== undefined) return command.run(args);
-  throw new UsageError(name.startsWith("-") ? `there is no option "${name}"` : `there is no command "${name}"`);
+  if (name === undefined || name === "--") throw new UsageError("a command is missing");
+  // Scripts call this often, so it does not load commander.
+  if (/^(?:--version|-v+)$/.test(name)) return printAnswer(`${VERSION}\n`);
+  const { declareCommand, runDeclared } = await import("./declaration.ts");
+  const program = declareCommand("flotilla", "A Raft runtime made of actors.", EXIT_CODES)
+    .usage("<command> [options]")
+    .option("-v, --version", "the version")
+    .helpOption("-h, --help", "this text; after a command, the options of that command")
+    .helpCommand(false);
+  for (const [word, { use, summary }] of Object.entries(COMMANDS)) {
+    program.command(word).summary(summary).helpGroup(`${USES[use]}:`);
+  }
+  return runDeclared(program, [name], () => (COMMANDS[name] as Command).run(args));
 }

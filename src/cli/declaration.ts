@@ -3,7 +3,7 @@
 import { Command, CommanderError } from "commander";
 import { stdout } from "./output.ts";
 import { UsageError } from "./usage.ts";
-import { parseFlag, withHome } from "./values.ts";
+import { isFlag, parseFlag, withHome } from "./values.ts";
 
 /** The columns at which a help text wraps. */
 export const HELP_WIDTH = 120;
@@ -54,7 +54,7 @@ export async function runDeclared<Values extends object>(
 function refuseForgottenValues({ options }: Command, args: readonly string[]): void {
   for (const [at, arg] of args.entries()) {
     const next = args[at + 1] ?? "";
-    if (!/^-[^\d.]/.test(next) || !options.some(({ long, required }) => required && long === arg)) continue;
+    if (!isFlag(next) || !options.some(({ long, required }) => required && long === arg)) continue;
     throw new UsageError(`${arg} needs a value, but is followed by "${next}". If that is the value: ${arg}=${next}`);
   }
 }

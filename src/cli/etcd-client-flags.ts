@@ -1,26 +1,22 @@
 import { readFile } from "node:fs/promises";
+import type { Command } from "commander";
 import type { EtcdOptions } from "../services/hosts/index.ts";
 import { UsageError } from "./usage.ts";
+import { asPath } from "./values.ts";
 
-/** The options of the commands that connect to the etcd of hosts. */
-export const ETCD_OPTIONS = {
-  etcd: { type: "string" },
-  prefix: { type: "string" },
-  user: { type: "string" },
-  cacert: { type: "string" },
-  cert: { type: "string" },
-  key: { type: "string" },
-} as const;
+/** The values of the options that {@link withEtcdOptions} declares. */
+export type EtcdValues = Partial<Record<"etcd" | "prefix" | "user" | "cacert" | "cert" | "key", string>>;
 
-export const ETCD_HELP = `  --etcd <addresses>  the members of the etcd cluster, comma-separated: http://etcd-1:2379,http://etcd-2:2379
-  --prefix <prefix>   the prefix of all keys in etcd, such as stock/
-  --user <name>       the etcd user. The password is read from the variable ETCD_PASSWORD
-  --cacert <file>     the CA certificates with which to verify etcd
-  --cert <file>       the certificate of this client
-  --key <file>        the key of that certificate`;
-
-/** The parsed values of {@link ETCD_OPTIONS}. */
-export type EtcdValues = Partial<Record<keyof typeof ETCD_OPTIONS, string | undefined>>;
+/** Declares the options with which a command connects to the etcd of hosts. */
+export function withEtcdOptions(command: Command): Command {
+  return command
+    .option("--etcd <addresses>", "the members of the etcd cluster: http://etcd-1:2379,http://etcd-2:2379")
+    .option("--prefix <prefix>", "the prefix of all keys in etcd, such as stock/")
+    .option("--user <name>", "the etcd user. The password is read from the variable ETCD_PASSWORD")
+    .option("--cacert <file>", "the CA certificates with which to verify etcd", asPath)
+    .option("--cert <file>", "the certificate of this client", asPath)
+    .option("--key <file>", "the key of that certificate", asPath);
+}
 
 /** @throws UsageError if the addresses or the prefix are missing; file system errors, which name the file. */
 export async function etcdOptionsOf(command: string, values: EtcdValues): Promise<EtcdOptions> {

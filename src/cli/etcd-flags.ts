@@ -1,7 +1,8 @@
 import { readConfigFile } from "./etcd-config.ts";
 import { COMMAND_LINE_ONLY, FLAGS, type Flag, type HONOURED, type OtherFlags } from "./etcd-flag-table.ts";
 import { goBoolean } from "./go-syntax.ts";
-import { parseOptions, UsageError } from "./usage.ts";
+import { UsageError } from "./usage.ts";
+import { asPath, isFlag, withHome } from "./values.ts";
 
 type Honoured = typeof HONOURED & typeof COMMAND_LINE_ONLY;
 type ValueOf<Entry> = Entry extends { value: string }
@@ -20,7 +21,6 @@ interface Setting {
 
 type Warn = (message: string) => void;
 
-const OPTIONS = Object.fromEntries([...FLAGS.keys()].map((name) => [name, { type: "string" } as const]));
 const isSetting = (name: string) => FLAGS.has(name) && !Object.hasOwn(COMMAND_LINE_ONLY, name);
 const VARIABLES = new Map(
   [...FLAGS.keys()].filter(isSetting).map((name) => [`ETCD_${name.toUpperCase().replaceAll("-", "_")}`, name]),
@@ -37,7 +37,7 @@ const OWN_VARIABLE = /^ETCD_(?:DIRECTORIES=|PEERS=\d+$)/;
  * @throws UsageError for an unknown or refused flag, an unusable file, or a flag that is not harmless to replace.
  */
 export function parseFlags(args: readonly string[], environment: NodeJS.ProcessEnv, warn: Warn): EtcdFlags {
-  const given = fromCommandLine(args);
+  const given = [...latestOf(fromCommandLine(args)).values()];
   const own = given.filter(({ name }) => !isSetting(name));
   const { help, version } = valuesOf(own, warn);
   if (help || version) return valuesOf(own, warn);
@@ -121,19 +121,21 @@ const FLAG = /^--?([a-z][a-z0-9.-]*)(?:=(.*))?$/s;
 
 /** Reads Go's syntax, which has `-name` for `--name`, `--pre-vote=false`, and values such as -1 after a space. */
 function fromCommandLine(args: readonly string[]): Setting[] {
-  const rest = [...args];
-  const plain: string[] = [];
+  const rest = args.at(-1) === "--" ? args.slice(0, -1) : [...args];
+  const settings: Setting[] = [];
   for (let arg = rest.shift(); arg !== undefined; arg = rest.shift()) {
-    const [, name = "", text] = FLAG.exec(arg === "-h" ? "--help" : arg) ?? [];
-    const flag = FLAGS.get(name);
-    if (flag === undefined) plain.push(arg);
-    else if (flag.value === undefined)
-      plain.push(`--${name}=${flag.isRetired || parseBoolean(`--${name}`, text ?? "1")}`);
-    else if (text !== undefined) plain.push(`--${name}=${text}`);
-    else if (/^-[\d.]/.test(rest[0] ?? "")) plain.push(`--${name}=${rest.shift()}`);
-    else plain.push(`--${name}`, ...rest.splice(0, 1));
+    const [, name = "", joined] = FLAG.exec(arg === "-h" ? "--help" : arg) ?? [];
+    const [flag, source] = [FLAGS.get(name), `--${name}`];
+    // A value may be a password.
+    if (flag === undefined) throw new UsageError(`unknown option '${arg.split("=")[0]}'`);
+    let text: string;
+    if (flag.value === undefined) text = String(flag.isRetired || parseBoolean(source, joined ?? "1"));
+    else if (joined !== undefined) text = expanded(name, joined);
+    else if (rest[0] === undefined || isFlag(rest[0])) throw new UsageError(`${source} needs a value: ${flag.value}`);
+    else text = withPath(name, rest.shift() as string);
+    settings.push({ name, text, source });
   }
-  return Object.entries(parseOptions(plain, OPTIONS)).map(([name, text = ""]) => ({ name, text, source: `--${name}` }));
+  return settings;
 }
 
 /** An empty variable is unset, as in etcd. A warning leaves out the value, which may be a password. */
@@ -165,5 +167,10 @@ function notEtcds(source: string): UsageError {
 
 /** A value as it would be read after `--name=`, where `~` is the home directory. */
 function expanded(name: string, text: string): string {
-  return parseOptions([`--${name}=${text}`], OPTIONS)[name] ?? text;
+  return withPath(name, withHome(text));
+}
+
+/** A flag that takes a path also takes a `file:` URL. */
+function withPath(name: string, text: string): string {
+  return name === "data-dir" || name.endsWith("-file") ? asPath(text) : text;
 }

@@ -1,43 +1,26 @@
-import { FLAGS, type Flag } from "./etcd-flag-table.ts";
+import { Command } from "commander";
+import { HELP_WIDTH } from "./declaration.ts";
+import { FLAGS } from "./etcd-flag-table.ts";
 
-const WIDTH = 120;
-/** The column at which the description of a flag begins. */
-const COLUMN = 33;
+const HONOURED = "etcd's flags, which can also be set in the environment, such as --data-dir in ETCD_DATA_DIR:";
+const REFUSED = "These flags of etcd are refused, if they ask for what is described:";
 
-/** Indents a text, and wraps it at its spaces. */
-function wrapped(text: string, indent: number): string {
-  const lines = text.match(new RegExp(`\\S.{0,${WIDTH - indent - 1}}(?= |$)`, "g")) ?? [];
-  return lines.map((line) => " ".repeat(indent) + line).join("\n");
-}
-
-/** The flags that have this description, each followed by it. */
-function described(description: "help" | "refusal"): string {
-  const entryOf = ([name, flag]: [string, Flag]) => {
-    if (flag[description] === undefined) return [];
-    const head = `  --${name} ${flag.value ?? ""}`.trimEnd();
-    const body = wrapped(flag[description] + (flag.default ? ` (default: ${flag.default})` : ""), COLUMN);
-    return head.length < COLUMN - 1 ? head + body.slice(head.length) : `${head}\n${body}`;
-  };
-  return [...FLAGS].flatMap(entryOf).join("\n");
-}
-
-/** The text of `flotilla etcd --help`. */
+/** The text of `flotilla etcd --help`. commander only lays it out, since it cannot parse Go's syntax. */
 export function etcdHelp(): string {
-  const ignored = [...FLAGS].flatMap(([name, { help, refusal }]) => ((help ?? refusal) ? [] : `--${name}`));
-  return `flotilla etcd: serves etcd's v3 API on this machine
-
-Any etcd client can use it. The keys are stored in --data-dir, and survive a restart.
-
-Options, which are etcd's flags:
-${described("help")}
-
-Flags can also be set in the environment: --data-dir as ETCD_DATA_DIR.
-
-These flags of etcd are refused, if they ask for what is described:
-${described("refusal")}
-
+  const command = new Command("flotilla etcd")
+    .description("Serves etcd's v3 API on this machine, to any etcd client. The keys are stored in --data-dir.")
+    .helpOption(false)
+    .configureHelp({ helpWidth: HELP_WIDTH });
+  const ignored: string[] = [];
+  for (const [name, { value = "", default: usual, help, refusal }] of FLAGS) {
+    const flags = `--${name} ${value}`.trimEnd();
+    if (help !== undefined) command.optionsGroup(HONOURED).option(flags, usual ? `${help} (default: ${usual})` : help);
+    else if (refusal !== undefined) command.optionsGroup(REFUSED).option(flags, refusal);
+    else ignored.push(`--${name}`);
+  }
+  return `${command.helpInformation()}
 These flags of etcd are accepted, and have no effect here:
-${wrapped(ignored.join(", "), 2)}
+${command.createHelp().boxWrap(ignored.join(", "), HELP_WIDTH)}
 
 A member that crashes or fails is reported on stderr.
 

@@ -1,7 +1,8 @@
 import type { KeptHistory, LimitOptions } from "../services/etcd/index.ts";
 import type { EtcdFlags } from "./etcd-flags.ts";
 import { goDuration, goInteger } from "./go-syntax.ts";
-import { parseInteger, UsageError } from "./usage.ts";
+import { UsageError } from "./usage.ts";
+import { parseFlag, integer as wholeNumber } from "./values.ts";
 
 type Warn = (message: string) => void;
 
@@ -45,7 +46,7 @@ export function settingsOf(values: EtcdFlags, warn: Warn) {
 function parseSize(name: string, text: string, min: number): number {
   const value = goInteger(text);
   if (value !== undefined && value >= min) return Math.min(value, MAX_SAFE_INTEGER);
-  return parseInteger(name, text, 0, MAX_SAFE_INTEGER);
+  return parseFlag(name, text, wholeNumber(0, MAX_SAFE_INTEGER));
 }
 
 /** @returns nanoseconds. */

@@ -12,7 +12,8 @@ import { settingsOf } from "./etcd-settings.ts";
 import { tlsOf } from "./etcd-tls.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { stdout } from "./output.ts";
-import { parseInteger, printAnswer, UsageError } from "./usage.ts";
+import { printAnswer, UsageError } from "./usage.ts";
+import { integer, parseFlag } from "./values.ts";
 
 /** The subcommand `etcd`. @returns the exit code. @throws UsageError; what `startEtcd` throws. */
 export async function etcd(args: string[]): Promise<number> {
@@ -69,7 +70,7 @@ async function serve(values: EtcdFlags): Promise<number> {
 /** The storage location and the member names. */
 function placeOf(values: EtcdFlags) {
   const { name, "data-dir": dataDir } = values;
-  const peers = parseInteger("peers", values.peers, 1, 64);
+  const peers = parseFlag("peers", values.peers, integer(1, 64));
   const directories = listOf(values.directories);
   if (values.directories !== undefined) {
     if (directories === undefined) throw new UsageError(`--directories: expected paths, got "${values.directories}"`);

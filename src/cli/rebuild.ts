@@ -1,11 +1,11 @@
 import { rebuildPeers } from "../cluster/backup/rebuild.ts";
 import { refuseArchives } from "./archives.ts";
+import { declareCommand, runDeclared } from "./declaration.ts";
 import { stdout } from "./output.ts";
-import { asPath, parseWithArguments, printAnswer, UsageError } from "./usage.ts";
+import { UsageError } from "./usage.ts";
+import { asPath } from "./values.ts";
 
-const HELP = `flotilla rebuild <directory> <peer>...: creates new stores for peers that have lost theirs
-
-The cluster in the directory must be stopped. Fewer than a majority of its voters may be lost, and the others' stores must be
+const DETAILS = `The cluster in the directory must be stopped. Fewer than a majority of its voters may be lost, and the others' stores must be
 sound. Each lost peer gets a copy of the most up-to-date log, and a term in which no peer has voted. What is left of its
 old folder is moved aside, not deleted. If a rebuild was interrupted, run it again with the same arguments.
 
@@ -13,20 +13,20 @@ If the cluster has several directories, one is enough, unless they have moved si
 first, with a slash as in ./b, which tells them from peers. If a disk is lost, create an empty folder at the path of its
 directory, and name that too.
 
-Options:
-  --help  this text
-
-Exit codes: 0 all of these peers have new stores, 1 it failed, 2 wrong usage.
-`;
+Exit codes: 0 all of these peers have new stores, 1 it failed, 2 wrong usage.`;
 
 /** The subcommand `rebuild`. @returns the exit code. @throws UsageError; RaftError as `rebuildPeers` does. */
-export async function rebuild(args: string[]): Promise<number> {
-  const { values, positionals } = parseWithArguments(args, { help: { type: "boolean", default: false } });
-  if (values.help) return printAnswer(HELP);
-  const [directory, ...others] = positionals.map(asPath);
+export function rebuild(args: string[]): Promise<number> {
+  const command = declareCommand("flotilla rebuild", "Creates new stores for peers that have lost theirs.", DETAILS)
+    .usage("<directory> <peer>...")
+    .argument("<directory>")
+    .argument("[peer...]");
+  return runDeclared(command, args, (_, positionals) => run(positionals.map(asPath) as [string, ...string[]]));
+}
+
+async function run([directory, ...others]: [string, ...string[]]): Promise<number> {
   const directories = others.filter((word) => /[\\/]/.test(word));
   const lost = others.filter((word) => !directories.includes(word));
-  if (directory === undefined) throw new UsageError("rebuild: a directory is missing");
   refuseArchives("rebuild", [directory]);
   if (lost.length === 0) throw new UsageError("rebuild: name the peers that are lost; flotilla inspect lists them");
   for (const { peer, from, lastIndex, currentTerm, aside } of await rebuildPeers([directory, ...directories], lost)) {

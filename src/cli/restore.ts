@@ -8,16 +8,15 @@ import { withSource } from "../services/etcd/snapshot/source.ts";
 import type { OpenBackup } from "../storage/backup/read-backup.ts";
 import { storageError } from "../storage/tables/codec.ts";
 import { isArchive, isUrl, needsArchive, reportingToStderr } from "./archives.ts";
+import { declareCommand, runDeclared } from "./declaration.ts";
 import { interruptible } from "./interrupt.ts";
 import { isDirectory } from "./is-directory.ts";
 import { stderr, stdout } from "./output.ts";
-import { asPath, asSource, parseWithArguments, printAnswer, UsageError } from "./usage.ts";
+import { UsageError } from "./usage.ts";
+import { asPath, asSource, parsePeers } from "./values.ts";
 
-const HELP = `flotilla restore <file> <directory>...: creates a new cluster from a backup or from a snapshot of etcd
-flotilla restore <archive> <directory>...: creates one from an archive, which is s3://bucket/prefix or its folder
-
-The directory must be empty or not exist yet. The new cluster holds everything that is in the backup. It has a new
-identity, so the old cluster may keep running. With "-" as the file the backup is read from stdin:
+const DETAILS = `The directory must be empty or not exist yet. The new cluster holds everything that is in the backup. It has a new
+identity, so the old cluster may keep running. With "-" as the source the backup is read from stdin:
   zstd -dc data.backup.zst | flotilla restore - ./data
 
 Several directories get one peer each, as with the option "directories". They must exist.
@@ -30,42 +29,47 @@ The credentials, region and endpoint for S3 come from the standard AWS_* variabl
 A snapshot of etcd is the file of "etcdctl snapshot save", or member/snap/db of an etcd that has stopped. Its keys, history,
 leases, users and roles are imported, and "flotilla etcd --data-dir <directory>" serves them.
 
-Options:
-  --peers <n>      the number of peers, or their names: a,b,c (default: those of the old cluster; 1 for etcd's snapshot)
-  --at <time>      with an archive: its state at that time, such as 2026-12-24T10:15:00Z (default: the latest).
-                   If the archive ends earlier, you get its last state, and a warning with that time
-  --take-over      with an archive: the new cluster replaces its writer
-  --help           this text
-
 To check a backup or an archive without restoring it: flotilla inspect <file or archive>
-Exit codes: 0 the cluster is ready, 1 it failed and no cluster was created, 2 wrong usage, 130 interrupted.
-`;
+Exit codes: 0 the cluster is ready, 1 it failed and no cluster was created, 2 wrong usage, 130 interrupted.`;
+
+interface Values {
+  readonly peers?: number | string[];
+  readonly at?: string;
+  readonly takeOver?: true;
+}
 
 /** The subcommand `restore`. @returns the exit code. @throws UsageError; RaftError as the function `restore` does. */
-export async function restore(args: string[]): Promise<number> {
-  const { values, positionals } = parseWithArguments(args, {
-    peers: { type: "string" },
-    at: { type: "string" },
-    "take-over": { type: "boolean" },
-    help: { type: "boolean", default: false },
-  });
-  if (values.help) return printAnswer(HELP);
-  const [file, directory, ...others] = positionals.map((argument, at) => (at === 0 ? asSource : asPath)(argument));
-  if (file === undefined) throw new UsageError("restore: a backup is missing");
-  if (directory === undefined) throw new UsageError("restore: a directory is missing");
+export function restore(args: string[]): Promise<number> {
+  const command = declareCommand("flotilla restore", "Creates a new cluster.", DETAILS)
+    .argument("<source>", "a backup, a snapshot of etcd, or an archive, which is s3://bucket/prefix or its folder")
+    .argument("<directory...>", "where the new cluster is stored")
+    .option(
+      "--peers <n>",
+      "the number of peers, or their names: a,b,c (default: those of the old cluster; 1 for etcd's snapshot)",
+      parsePeers,
+    )
+    .option(
+      "--at <time>",
+      "with an archive: its state at that time, such as 2026-12-24T10:15:00Z (default: the latest). If the archive ends earlier, you get its last state, and a warning with that time",
+    )
+    .option("--take-over", "with an archive: the new cluster replaces its writer");
+  return runDeclared(command, args, run);
+}
+
+async function run({ peers, at, takeOver }: Values, positionals: string[]): Promise<number> {
+  const file = asSource(positionals[0] as string);
+  const [directory, ...others] = positionals.slice(1).map(asPath) as [string, ...string[]];
   if (isUrl(directory)) throw new UsageError("restore: expected the path of a directory last, got a URL");
   const stray = others.find((path) => !isDirectory(path));
   if (stray !== undefined)
     throw new UsageError(`restore: expected a file and existing directories, got also "${stray}"`);
   const target = others.length === 0 ? directory : [directory, ...others];
-  const { at, "take-over": takeOver } = values;
   const isArchived = isArchive(file);
   if (!isArchived && at !== undefined) throw needsArchive("restore", "at", file);
   if (!isArchived && takeOver) throw needsArchive("restore", "take-over", file);
   const advice = takeOver ? "the old writer may have been stopped already; run the same command again\n" : "";
   const notice = `flotilla restore: ended early, and there is no cluster\n${advice}`;
   return interruptible(notice, async (signal) => {
-    const peers = values.peers === undefined ? undefined : parsePeers(values.peers);
     if (isArchived) {
       const options = { peers, at, takeOver, signal, ...reportingToStderr() };
       const restored = await restoreCluster(file, target, options);
@@ -123,7 +127,4 @@ function memberNames(count: number): string[] {
   return count === 1 ? ["default"] : Array.from({ length: count }, (_, at) => `default${at + 1}`);
 }
 
-/** Parses a number of peers, or a comma-separated list of names. */
-export function parsePeers(text: string): number | string[] {
-  return /^\d+$/.test(text) ? Number(text) : text.split(",").map((name) => name.trim());
-}
+export { parsePeers };

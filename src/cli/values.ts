@@ -49,6 +49,9 @@ export const asSource = (text: string) => (asPath(text) !== text && existsSync(a
 /** Expands a leading `~` to the home directory. */
 export const withHome = (text: string) => text.replace(/^~(?=$|\/)/, () => homedir());
 
+/** Whether a word is a flag, and so no value. "-" and negative numbers are values. */
+export const isFlag = (word: string) => /^-[^\d.]/.test(word);
+
 /** A number of peers, or a comma-separated list of their names. */
 export function parsePeers(text: string): number | string[] {
   return /^\d+$/.test(text) ? Number(text) : text.split(",").map((name) => name.trim());

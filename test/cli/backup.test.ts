@@ -135,9 +135,9 @@ describe("flotilla backup, inspect and restore", () => {
     [["backup"], "a directory is missing"],
     [["backup", "data"], "say which file"],
     [["backup", "data", "one", "two"], 'got also "two"'],
-    [["restore"], "a backup is missing"],
-    [["restore", "copy"], "a directory is missing"],
-    [["restore", "copy", "new", "--peer", "3"], "Unknown option '--peer'"],
+    [["restore"], "missing required argument 'source'"],
+    [["restore", "copy"], "missing required argument 'directory'"],
+    [["restore", "copy", "new", "--peer", "3"], "unknown option '--peer'"],
   ])("%j is wrong usage", async (args, message) => {
     const { code, err } = await flotilla(...args);
     expect(code).toBe(2);

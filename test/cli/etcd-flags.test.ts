@@ -1,5 +1,7 @@
 import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { homedir } from "node:os";
+import { join, resolve } from "node:path";
+import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
 import { FLAGS, HONOURED } from "../../src/cli/etcd-flag-table.ts";
 import { parseFlags } from "../../src/cli/etcd-flags.ts";
@@ -109,7 +111,18 @@ test("the command line has Go's syntax, and its last value counts", () => {
   const values = read([...args, "--proxy=off"], { ETCD_UNSAFE_NO_FSYNC: "true", ETCD_PROXY: "on" });
   expect(values).toMatchObject({ "unsafe-no-fsync": false, "quota-backend-bytes": "-1", ...warned("--vv") });
   expect(values).not.toHaveProperty("cert-file");
-  expect(() => read(["--data-dir", "--repair"])).toThrow("--data-dir");
+  expect(() => read(["--data-dir", "--repair"])).toThrow("--data-dir needs a value");
+  expect(() => read(["--data-dir"])).toThrow("--data-dir needs a value");
+  expect(() => read(["serve"])).toThrow("unknown option 'serve'");
+  expect(() => read(["--password=secret"])).toThrow(/^unknown option '--password'$/);
+  expect(read(["--config-file=missing.yml", "--config-file=", "--name", "a", "--"]).name).toBe("a");
+});
+
+test("a path may begin with ~, or be a URL", () => {
+  const path = join(homedir(), "keys");
+  for (const source of sourcesOf("data-dir", "~/keys")) expect(resolve(source()["data-dir"] ?? "")).toBe(path);
+  for (const source of sourcesOf("data-dir", pathToFileURL(path).href)) expect(source()["data-dir"]).toBe(path);
+  expect(read(["--cert-file", pathToFileURL(path).href])["cert-file"]).toBe(path);
 });
 
 test.each([

@@ -91,7 +91,7 @@ test("flotilla etcd takes the flags that kubeadm passes, and serves its probes",
 });
 
 test.each([
-  [["--auto-ssl"], /Unknown option '--auto-ssl'/],
+  [["--auto-ssl"], /unknown option '--auto-ssl'/],
   [["--proxy=readonly"], /--proxy is "readonly", which is not supported/],
   [["--initial-cluster-state=existing", "--data-dir=missing"], /no cluster was found in missing/],
   [["--trusted-ca-file=ca.pem"], /--trusted-ca-file has no effect on a URL that begins with http/],

@@ -49,12 +49,12 @@ describe("flotilla", { timeout: LONG_MS }, () => {
     expect({ code, err }).toEqual({ code: 0, err: "" });
     const sections = out.split("\n\n").map((section) => section.match(/^.+:$|(?<=^ {2})\w+/gm)?.join(" "));
     expect(sections.filter(Boolean)).toEqual([
+      "Options:",
       "Embed it in an app: objects inspect backup restore rebuild",
       "Test a cluster: demo simulate check",
       "Run the benchmarks: bench",
       "Write your own Raft: lab",
       "Use it with etcd: etcd move",
-      "Options:",
     ]);
   });
 
@@ -64,7 +64,7 @@ describe("flotilla", { timeout: LONG_MS }, () => {
   });
 
   test("reports what is wrong with its arguments, and exits with code 2", async () => {
-    const err = 'flotilla: there is no command "dmeo"\nTry: flotilla --help\n';
+    const err = "flotilla: unknown command 'dmeo'\n(Did you mean demo?)\nTry: flotilla --help\n";
     expect(await flotilla("dmeo")).toEqual({ code: 2, out: "", err });
   });
 

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { beforeEach, expect, test, vi } from "vitest";
-import { asSource, parseOptions as parseFlags } from "../../../src/cli/usage.ts";
+import { asPath, asSource } from "../../../src/cli/values.ts";
 import { parseOptions } from "../../../src/cluster/options/supervisor-options.ts";
 import { backup, restore, Supervisor } from "../../../src/index.ts";
 import { readRecords } from "../../../src/tools/testing/index.ts";
@@ -25,8 +25,7 @@ test.each<[string, (href: string) => unknown]>([
   ["directory", (directory) => parseOptions({ directory }).directory],
   ["directories", (href) => parseOptions({ directories: [new URL(href)] }).directories?.[0]],
   ["record", (record) => parseOptions({ record }).record],
-  ["--html", (href) => parseFlags(["--html", href], { html: { type: "string" } }).html],
-  ["--html=", (href) => parseFlags([`--html=${href}`], { html: { type: "string" } }).html],
+  ["a flag", asPath],
   ["an argument", asSource],
 ])("%s takes a URL", (_, parse) => {
   expect(parse(url(".").href)).toBe(resolve("."));
