@@ -126,5 +126,3 @@ export function resumedInText({ isResumed }: RestoreResult): string {
 function memberNames(count: number): string[] {
   return count === 1 ? ["default"] : Array.from({ length: count }, (_, at) => `default${at + 1}`);
 }
-
-export { parsePeers };
