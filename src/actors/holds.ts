@@ -1,7 +1,7 @@
+import Denque from "denque";
 import { forgetAbort, whenAborted } from "../base/abort.ts";
 import type { Outcome } from "../base/deferred.ts";
 import { RaftError } from "../base/errors.ts";
-import { Fifo } from "../base/fifo.ts";
 import { invalidOption } from "../base/invalid-option.ts";
 import { strictOptions, type Warn } from "../base/option-names.ts";
 import { SIGNAL } from "../base/option-types.ts";
@@ -36,7 +36,7 @@ export interface HoldBackend {
 /** A hold that has not ended. At least one of its two queues is empty. */
 interface Active {
   readonly filter: HoldFilter;
-  readonly unread: Fifo<HeldMessage>;
+  readonly unread: Denque<HeldMessage>;
   /** The pending calls of `next`. They get undefined when the hold ends. */
   readonly readers: Set<Outcome<HeldMessage | undefined>>;
 }
@@ -56,7 +56,7 @@ export class Holds {
   async start<Type extends MessageType>(match: HoldMatch<Type> = {}): Promise<Hold<Type>> {
     if (this.#isStopped) throw new RaftError("ERR_STOPPED", "the supervisor was stopped");
     const [hold, filter] = [++this.#count, this.#filterOf(match)];
-    this.#active.set(hold, { filter, unread: new Fifo(), readers: new Set() });
+    this.#active.set(hold, { filter, unread: new Denque(), readers: new Set() });
     await this.#backend.send({ action: "start", hold, filter });
     const read = (signal?: AbortSignal) => this.#read(hold, signal) as Promise<HeldMessage<Type> | undefined>;
     const release = () => this.#end(hold, "release");

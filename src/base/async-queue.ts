@@ -1,8 +1,8 @@
-import { Fifo } from "./fifo.ts";
+import Denque from "denque";
 
 /** An async iterator over values that are pushed into it. It keeps the values that were not read yet. */
 export class AsyncQueue<Value> implements AsyncIterableIterator<Value> {
-  readonly #values = new Fifo<Value>();
+  readonly #values = new Denque<Value>();
   readonly #waiting: ((result: IteratorResult<Value, undefined>) => void)[] = [];
   readonly #onEnd: () => void;
   readonly #limit: number;

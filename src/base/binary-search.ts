@@ -13,12 +13,6 @@ export function firstPassing(low: number, high: number, passes: (at: number) => 
 }
 
 /** The position of the first key that is not less than `key`. */
-export function lowerBound<Key extends string | number>(sorted: readonly Key[], key: Key): number {
-  return firstPassing(0, sorted.length, (at) => isAtLeast(sorted[at] as Key, key));
-}
-
-/** V8 optimizes a comparison for the types that it has seen. With one for both types, a search takes 50 % longer. */
-export function isAtLeast<Key extends string | number>(one: Key, other: Key): boolean {
-  if (typeof one === "string") return one >= other;
-  return one >= other;
+export function lowerBound(sorted: readonly string[], key: string): number {
+  return firstPassing(0, sorted.length, (at) => (sorted[at] as string) >= key);
 }

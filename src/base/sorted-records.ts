@@ -81,7 +81,7 @@ export function* mergeChanges<Value, Stored extends { readonly key: string }>(
 
 /** The first of the keys in a range, in the range's direction. */
 export function firstKeyIn(keys: SortedKeys, { from, to, reverse }: Omit<KeyRange, "limit">): string | undefined {
-  const key = reverse ? keys.before(to) : keys.first(from);
+  const key = reverse ? keys.nextLowerKey(to) : keys.getPairOrNextHigher(from)?.[0];
   return key !== undefined && (reverse ? key >= from : key < to) ? key : undefined;
 }
 

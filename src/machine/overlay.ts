@@ -1,5 +1,5 @@
 import { inspect } from "node:util";
-import { SortedKeys } from "../base/sorted-keys.ts";
+import { type SortedKeys, sortedKeysOf } from "../base/sorted-keys.ts";
 import { mergeChanges, type PagedTable, readRange } from "../base/sorted-records.ts";
 import { BLIND_DELETE, type BuiltInWriter, DEFER, INSERT, PUT_TEXT } from "./built-in-writer.ts";
 import { decodeWithin, encode } from "./codec.ts";
@@ -92,7 +92,7 @@ export class Overlay {
   sort(): boolean {
     this.settle();
     if (this.#sorted !== undefined) return false;
-    this.#sorted = new SortedKeys(this.#changes.keys());
+    this.#sorted = sortedKeysOf(this.#changes.keys());
     return true;
   }
 
@@ -216,7 +216,7 @@ export class Overlay {
     if (before !== null) this.#bytes -= sizeOf(key, before);
     if (change !== null) this.#bytes += sizeOf(key, change);
     if (change === null) this.#sorted?.delete(key);
-    else if (before === null) this.#sorted?.add(key);
+    else if (before === null) this.#sorted?.set(key, undefined);
     return before;
   }
 

@@ -1,5 +1,5 @@
+import Denque from "denque";
 import type { Outcome, RaftErrorCode } from "../base/errors.ts";
-import { Fifo } from "../base/fifo.ts";
 import type { ByteRange } from "../raft/entry.ts";
 import type { Applied } from "./apply.ts";
 import { decode, decodeResults, encodeResults, pack, valueOfResult } from "./codec.ts";
@@ -120,7 +120,7 @@ interface Session {
   /** The sequence number of the last applied command. */
   lastSequence: number;
   /** The results of its commands, from the first unacknowledged one on. A failed command has a {@link Failure}. */
-  readonly results: Fifo<unknown>;
+  readonly results: Denque<unknown>;
 }
 
 /**
@@ -182,8 +182,7 @@ export class Sessions {
     const sessions = new Sessions();
     const found = Array.from(records, (record) => {
       const [id, owner, expireMs, lastUsed, lastIndex, lastSequence, , packed] = decode(record) as SessionRecord;
-      const results = new Fifo<unknown>();
-      for (const result of decodeResults(packed)) results.push(keptOf(result));
+      const results = new Denque<unknown>(decodeResults(packed).map(keptOf));
       return { id, session: { owner, expireMs, lastUsed, lastIndex, lastSequence, results } };
     });
     found.sort((left, right) => left.session.lastIndex - right.session.lastIndex);
@@ -223,7 +222,7 @@ export class Sessions {
    */
   acknowledgements(): SessionHeader[] {
     return [...this.#sessions].flatMap(([id, session]) => {
-      const count = [...session.results].findLastIndex(mayHoldData) + 1;
+      const count = session.results.toArray().findLastIndex(mayHoldData) + 1;
       if (count === 0) return [];
       return { session: id, sequence: 0, acknowledged: firstKept(session) + count, owner: session.owner };
     });
@@ -233,7 +232,7 @@ export class Sessions {
   freeze(): { readonly count: number; readonly records: Iterable<Uint8Array> } {
     const frozen: Parameters<typeof recordOf>[] = [];
     for (const [id, { owner, expireMs, lastUsed, lastIndex, lastSequence, results }] of this.#sessions) {
-      frozen.push([id, { owner, expireMs, lastUsed, lastIndex, lastSequence }, [...results]]);
+      frozen.push([id, { owner, expireMs, lastUsed, lastIndex, lastSequence }, results.toArray()]);
     }
     function* records(): Generator<Uint8Array> {
       for (const [id, session, results] of frozen) yield recordOf(id, session, results);
@@ -254,7 +253,7 @@ export class Sessions {
     const changes: SessionChange[] = [];
     for (const id of this.#changed ?? []) {
       const session = this.#sessions.get(id);
-      changes.push({ id, record: session && recordOf(id, session, [...session.results]) });
+      changes.push({ id, record: session && recordOf(id, session, session.results.toArray()) });
     }
     this.#changed?.clear();
     return changes;
@@ -274,7 +273,7 @@ export class Sessions {
       lastUsed: time,
       lastIndex: index,
       lastSequence: 0,
-      results: new Fifo<unknown>(),
+      results: new Denque<unknown>(),
     };
     this.#sessions.set(index, session);
     this.#latest = session;
@@ -322,7 +321,9 @@ function outOfSequence(id: number, session: Session, sequence: number): Applied 
   if (sequence <= session.lastSequence) {
     const message = `command ${sequence} of session ${id} was applied, but its result is no longer cached`;
     const position = sequence - firstKept(session);
-    return position < 0 ? refuse("ERR_SESSION_CONFLICT", message, "applied") : appliedOf(session.results.at(position));
+    return position < 0
+      ? refuse("ERR_SESSION_CONFLICT", message, "applied")
+      : appliedOf(session.results.peekAt(position));
   }
   if (sequence !== session.lastSequence + 1) {
     return refuse("ERR_SESSION_GAP", `command ${sequence} of session ${id} came after command ${session.lastSequence}`);

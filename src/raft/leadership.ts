@@ -1,4 +1,3 @@
-import { Fifo } from "../base/fifo.ts";
 import type { PeerId } from "./message.ts";
 import type { Progress } from "./progress.ts";
 
@@ -33,7 +32,7 @@ export class Leadership {
   /** The start times of the most recent rounds, without gaps. Rounds too old for a lease are dropped. */
   readonly roundTimes: { readonly round: number; readonly at: number }[] = [];
   /** Reads in the order of their rounds. */
-  readonly waitingReads = new Fifo<WaitingRead>();
+  waitingReads: WaitingRead[] = [];
 
   /** The leadership transfer in progress, when it is aborted, and whether its TimeoutNow is sent (dissertation 3.10). */
   leaderTransfer: { readonly to: PeerId; readonly deadline: number; isSent: boolean } | undefined;

@@ -46,10 +46,10 @@ export function knowsCommit(state: State): boolean {
 export function confirmReads(state: LeaderState): void {
   const { waitingReads } = state.leadership;
   if (waitingReads.length === 0 || !knowsCommit(state)) return;
-  for (let read = waitingReads.first; read !== undefined; read = waitingReads.first) {
-    if (!isAcknowledged(state, read.round)) return;
-    waitingReads.shift();
-    const { id, from, index = state.commitIndex } = read;
+  const firstUnconfirmed = waitingReads.findIndex(({ round }) => !isAcknowledged(state, round));
+  // All at once, since each removal moves the reads that remain.
+  const confirmed = waitingReads.splice(0, firstUnconfirmed < 0 ? waitingReads.length : firstUnconfirmed);
+  for (const { id, from, index = state.commitIndex } of confirmed) {
     if (from === undefined) state.reads.push({ id, index });
     else reply(state, from, id, index);
   }
@@ -82,7 +82,8 @@ export function onReadIndex(state: State, from: PeerId, { token }: ReadIndex): v
 
 /** Drops the reads forwarded by a follower that has died. */
 export function dropReadsFrom(state: State, peer: PeerId): void {
-  state.leadership?.waitingReads.keep(({ from }) => from !== peer);
+  if (!isLeader(state)) return;
+  state.leadership.waitingReads = state.leadership.waitingReads.filter(({ from }) => from !== peer);
 }
 
 // ---- the follower's side

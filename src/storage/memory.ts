@@ -1,7 +1,7 @@
 import { objectWith } from "../base/object-type.ts";
 import { strictOptions } from "../base/option-names.ts";
 import { numberIn } from "../base/option-types.ts";
-import { SortedKeys } from "../base/sorted-keys.ts";
+import { listFrom, sortedKeysOf } from "../base/sorted-keys.ts";
 import { PackedTable } from "./packed-table.ts";
 import type { StoreOptions } from "./store.ts";
 import { STORE_OPTIONS } from "./store-options.ts";
@@ -111,11 +111,11 @@ export class MemoryDisk implements Records {
   }
 
   floor(table: NumberedTable, key: number): number | undefined {
-    return this.#tables[table].numbers.before(key + 1);
+    return this.#tables[table].numbers.nextLowerKey(key + 1);
   }
 
   keysFrom(table: NumberedTable, key: number, limit?: number): number[] {
-    return this.#tables[table].numbers.list(key, limit);
+    return listFrom(this.#tables[table].numbers, key, limit);
   }
 
   page(range: KeyRange): KeyedRecord[] {
@@ -158,7 +158,7 @@ export class MemoryDisk implements Records {
     else values.set(key, copyOf(value));
     if (typeof key !== "number") return;
     if (value === undefined) numbers.delete(key);
-    else numbers.add(key);
+    else numbers.set(key, undefined);
   }
 }
 
@@ -183,5 +183,5 @@ function copyOf(bytes: Uint8Array): Uint8Array {
 
 /** The records of a table, and those of its keys that are numbers. */
 function emptyTable() {
-  return { values: new Map<string | number, Uint8Array>(), numbers: new SortedKeys<number>() };
+  return { values: new Map<string | number, Uint8Array>(), numbers: sortedKeysOf<number>() };
 }

@@ -16,7 +16,7 @@ interface Block {
  * Bytes under string keys, in memory and in key order. A record takes about 50 bytes besides its key and value: a
  * `Uint8Array` would take more than that alone, and a view would keep all its neighbours in a pool alive.
  *
- * It is not a `Map` with `SortedKeys`, since a copy of those takes time and memory for each record.
+ * It is not a `Map` with `SortedKeys`, since a copy of a `Map` takes time and memory for each record.
  */
 export class PackedTable {
   /** In order, and none of them empty. */

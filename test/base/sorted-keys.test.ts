@@ -1,38 +1,36 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { SortedKeys } from "../../src/base/sorted-keys.ts";
+import { listFrom, sortedKeysOf } from "../../src/base/sorted-keys.ts";
 
-test("keys are in the same order as in a sorted array, from any key on, whatever is added and removed", () => {
-  const step = fc.record({ key: fc.integer({ min: 0, max: 3_000 }), isGone: fc.boolean() });
+test("strings are ordered by their UTF-16 code units, and no two sets share keys", () => {
+  const keys = sortedKeysOf(["\uffff", "a", "10", ""]);
+  for (const key of ["9", "\u{10000}", "B"]) keys.set(key, undefined);
+  expect(keys.keysArray()).toEqual(["", "10", "9", "B", "a", "\u{10000}", "\uffff"]);
+  expect(sortedKeysOf().keysArray()).toEqual([]);
+});
+
+test("numbers are listed as from a sorted array, and a clone keeps its keys whatever is added and removed", () => {
+  const step = fc.record({ key: fc.nat(3_000), removed: fc.oneof(fc.constant(0), fc.nat(3), fc.nat(200)) });
+  const rounds = fc.array(fc.array(step, { maxLength: 100, size: "max" }), { minLength: 1 });
   fc.assert(
-    fc.property(
-      fc.nat(2_000),
-      fc.array(step, { maxLength: 2_000, size: "max" }),
-      fc.nat(3_000),
-      (count, steps, from) => {
-        const twin = new Set(Array.from({ length: count }, (_, at) => String(at)));
-        const keys = new SortedKeys(twin);
-        for (const { key, isGone } of steps) {
-          const name = String(key);
-          if (isGone) {
-            keys.delete(name);
-            twin.delete(name);
-          } else if (!twin.has(name)) {
-            keys.add(name);
-            twin.add(name);
-          }
+    fc.property(rounds, fc.nat(3_000), fc.nat(600), (rounds, from, limit) => {
+      const twin = new Set(Array.from({ length: 2_000 }, (_, at) => at));
+      const keys = sortedKeysOf<number>();
+      for (const key of twin) keys.set(key, undefined);
+      const clones = rounds.map((steps) => {
+        for (const { key, removed } of steps) {
+          keys.set(key, undefined);
+          twin.add(key);
+          keys.deleteRange(key, key + removed, false);
+          for (let at = 0; at < removed; at++) twin.delete(key + at);
         }
-        const expected = [...twin].sort().filter((key) => key >= String(from));
-        expect([...keys.from(String(from))]).toEqual(expected);
-        expect(keys.first(String(from))).toBe(expected[0]);
-        expect(keys.list(String(from), 600)).toEqual(expected.slice(0, 600));
-        const copy = keys.copy();
-        const inRange = (key: string) => key >= String(from) && key < String(count);
-        expect(copy.deleteRange(String(from), String(count))).toEqual(expected.filter(inRange));
-        expect([...copy.from("")]).toEqual([...twin].sort().filter((key) => !inRange(key)));
-        expect([...keys.from(String(from))]).toEqual(expected);
-      },
-    ),
+        return { clone: keys.clone(), expected: [...twin].sort((one, other) => one - other) };
+      });
+      for (const { clone, expected } of clones) {
+        expect(listFrom(clone, 0)).toEqual(expected);
+        expect(listFrom(clone, from, limit)).toEqual(expected.filter((key) => key >= from).slice(0, limit));
+      }
+    }),
     { numRuns: 30 },
   );
 });

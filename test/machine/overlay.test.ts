@@ -167,7 +167,7 @@ describe("an overlay", () => {
         ),
     ],
     ["a save", (overlay) => overlay.changes.has("k") && "later"],
-    ["a sort", (overlay) => [...overlay.sortedKeys.from("")].includes("k") && "later"],
+    ["a sort", (overlay) => [...overlay.sortedKeys.keys("")].includes("k") && "later"],
   ])("makes deferred writes before %s, unless their command was undone", (_, observe) => {
     for (const isKept of [true, false]) {
       const overlay = new Overlay(tableOf(new Map()));

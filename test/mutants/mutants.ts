@@ -519,7 +519,7 @@ const CLIENTS: readonly Mutant[] = [
     "call.id = this.#nextId++;",
   ]),
   mutant("cluster/client/session-pipeline.ts", "a session acknowledges results that it has not received", [
-    "const acknowledged = window.first?.sequence ?? sequence;",
+    "const acknowledged = window.peekFront()?.sequence ?? sequence;",
     "const acknowledged = sequence;",
   ]),
 ];

@@ -1,6 +1,6 @@
 import { readSync } from "node:fs";
 import type { Socket } from "node:net";
-import { Fifo } from "../../base/fifo.ts";
+import Denque from "denque";
 import { unlessThrown } from "../../base/thrown.ts";
 import { unfilledBytes } from "../../base/unfilled-bytes.ts";
 import { queueMicrotask } from "../../timers.ts";
@@ -123,7 +123,7 @@ function decode(text: string, bytes: Uint8Array): Message | undefined {
 /** The bytes that were received and not yet consumed. */
 class Input {
   length = 0;
-  readonly #chunks = new Fifo<Buffer>();
+  readonly #chunks = new Denque<Buffer>();
   /** The number of consumed bytes in the first chunk. */
   #offset = 0;
 
@@ -135,7 +135,7 @@ class Input {
   /** Moves the next bytes into `target`. There must be enough. */
   fill<Target extends Uint8Array>(target: Target): Target {
     for (let filled = 0; filled < target.length; ) {
-      const chunk = this.#chunks.first as Buffer;
+      const chunk = this.#chunks.peekFront() as Buffer;
       const copied = chunk.copy(target, filled, this.#offset);
       filled += copied;
       this.#offset += copied;

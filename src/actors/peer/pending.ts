@@ -1,5 +1,5 @@
+import Denque from "denque";
 import type { ErrorData } from "../../base/error-data.ts";
-import { Fifo } from "../../base/fifo.ts";
 import type { Answer } from "../../cluster/replica/replies.ts";
 import type { Appended } from "../../raft/raft.ts";
 
@@ -39,7 +39,7 @@ interface Waiting<Result> {
 /** The commands that this peer appended as leader and has not yet replied to. */
 export class PendingCommands<Result> {
   /** Sorted by index, without overlap. */
-  readonly #queue = new Fifo<Waiting<Result>>();
+  #queue = new Denque<Waiting<Result>>();
   /** Commands from this peer's earlier terms as leader, whose indexes have been reused. */
   #former: Waiting<Result>[] = [];
   #bytes = 0;
@@ -63,9 +63,10 @@ export class PendingCommands<Result> {
   /** Adds commands that were just appended. @param bytes their size. */
   add(client: number, firstId: number, { firstIndex, lastIndex, term }: Appended, bytes: number): void {
     this.#bytes += bytes;
-    if ((this.#queue.last?.lastIndex ?? 0) >= firstIndex) {
-      for (const waiting of this.#queue) if (waiting.lastIndex >= firstIndex) this.#former.push(waiting);
-      this.#queue.keep((waiting) => waiting.lastIndex < firstIndex);
+    if ((this.#queue.peekBack()?.lastIndex ?? 0) >= firstIndex) {
+      const queued = this.#queue.toArray();
+      for (const waiting of queued) if (waiting.lastIndex >= firstIndex) this.#former.push(waiting);
+      this.#queue = new Denque(queued.filter((waiting) => waiting.lastIndex < firstIndex));
     }
     this.#queue.push({ client, firstId, firstIndex, lastIndex, term, bytes, results: [] });
   }
@@ -73,7 +74,7 @@ export class PendingCommands<Result> {
   /** Records that the entry at `index`, of `term`, was applied. Appends the resulting replies to `answers`. */
   applied(index: number, term: number, result: Result, answers: Answer[]): void {
     if (term > this.#appliedTerm) this.#beginTerm(term, answers);
-    const head = this.#queue.first;
+    const head = this.#queue.peekFront();
     if (head !== undefined && head.firstIndex <= index && this.#settle(head, index, term, result, answers)) {
       this.#queue.shift();
     }
@@ -93,7 +94,7 @@ export class PendingCommands<Result> {
 
   /** Replies with the results so far of a partly applied batch. */
   takeResults(answers: Answer[]): void {
-    const head = this.#queue.first;
+    const head = this.#queue.peekFront();
     if (head !== undefined) this.#replyWithResults(head, answers);
     for (const waiting of this.#former) this.#replyWithResults(waiting, answers);
   }
@@ -128,9 +129,10 @@ export class PendingCommands<Result> {
     error: (left: Waiting<Result>) => ErrorData,
     answers: Answer[],
   ): void {
-    for (const waiting of [...this.#former, ...this.#queue].filter(which)) this.#fail(waiting, error, answers);
+    const queued = this.#queue.toArray();
+    for (const waiting of [...this.#former, ...queued].filter(which)) this.#fail(waiting, error, answers);
     this.#former = this.#former.filter((waiting) => !which(waiting));
-    this.#queue.keep((waiting) => !which(waiting));
+    this.#queue = new Denque(queued.filter((waiting) => !which(waiting)));
   }
 
   /** Replies to the applied commands with their results, and to the others with an error. */

@@ -1,5 +1,5 @@
+import Denque from "denque";
 import { invariant, type RaftError } from "../../base/errors.ts";
-import { Fifo } from "../../base/fifo.ts";
 import { Numbered } from "../../base/numbered.ts";
 import { MAX_RESULTS, packOpenSession, SESSION_HEADER_BYTES, writeSessionHeader } from "../../machine/sessions.ts";
 import { wholeOf } from "../../raft/entry.ts";
@@ -22,7 +22,7 @@ interface Registration {
   /** `Restarts.count` when it was registered. */
   readonly restarts: number | undefined;
   /** The commands with sequence numbers, from the first that is not done. */
-  readonly window: Fifo<Call>;
+  readonly window: Denque<Call>;
   windowBytes: number;
   nextSequence: number;
   /** Whether etcd was restored to a state in which none of the window's commands can be applied. */
@@ -61,7 +61,7 @@ export class SessionPipeline implements Pipeline {
   /** Whether its first command waits because the storage is full. One with an unknown outcome gets no refusal. */
   get waitsForRoom(): boolean {
     const { proposer } = this.#host;
-    const first = this.#current?.window.first ?? this.#registering;
+    const first = this.#current?.window.peekFront() ?? this.#registering;
     if (first === undefined) return false;
     const isStalled = proposer.clock.now() - first.startedAt >= STALLED_MS;
     const cause = first.refusal ?? (isStalled ? proposer.stallCause("propose") : undefined);
@@ -91,16 +91,17 @@ export class SessionPipeline implements Pipeline {
 
   predecessorOf(call: Call): Call | undefined {
     const window = this.#current?.window;
-    const position = call.sequence - (window?.first?.sequence ?? 0);
-    const predecessor = window?.at(position) === call ? window.at(position - 1) : undefined;
+    const position = call.sequence - (window?.peekFront()?.sequence ?? 0);
+    // A negative position would count from the end.
+    const predecessor = position > 0 && window?.peekAt(position) === call ? window.peekAt(position - 1) : undefined;
     return predecessor?.state === "done" ? undefined : predecessor;
   }
 
   onRefused(call: Call, error: RaftError): boolean {
     const current = this.#current;
-    const first = current?.window.first;
+    const first = current?.window.peekFront();
     if (current === undefined || first === undefined) return false;
-    if (current.window.at(call.sequence - first.sequence) !== call) return false;
+    if (current.window.peekAt(call.sequence - first.sequence) !== call) return false;
     // Its sequence number is resent without the payload.
     if (isTooLarge(error)) this.#host.proposer.abandon(call, error);
     current.isBroken ||= current.restarts !== this.#host.restarts?.count && showsBroken(error, call === first);
@@ -132,7 +133,7 @@ export class SessionPipeline implements Pipeline {
       return;
     }
     const { window } = current;
-    while (window.first?.state === "done") current.windowBytes -= (window.shift() as Call).bytes;
+    while (window.peekFront()?.state === "done") current.windowBytes -= (window.shift() as Call).bytes;
     while (this.#held.size > 0 && hasCapacity(current)) this.#release(current, this.#held.takeFirst() as Call);
   }
 
@@ -141,12 +142,15 @@ export class SessionPipeline implements Pipeline {
     const { id: session, owner, window } = current;
     const { proposer } = this.#host;
     const sequence = current.nextSequence++;
-    const acknowledged = window.first?.sequence ?? sequence;
+    const acknowledged = window.peekFront()?.sequence ?? sequence;
     const { bytes, start } = call.data;
     writeSessionHeader(bytes, start + SESSION_HEADER_BYTES, { session, sequence, acknowledged, owner });
     call.sequence = sequence;
     window.push(call);
-    invariant(window.at(sequence - (window.first as Call).sequence) === call, () => "a session's window has a gap");
+    invariant(
+      window.peekAt(sequence - (window.peekFront() as Call).sequence) === call,
+      () => "a session's window has a gap",
+    );
     current.windowBytes += call.bytes;
     proposer.send(call);
   }
@@ -154,7 +158,7 @@ export class SessionPipeline implements Pipeline {
   /** Notes a use of the session. Drops it if it was idle for so long that the cluster may have done so. */
   #touch(): void {
     const mayHaveExpired = this.#noteUse() > this.#expireMs / 2;
-    if (mayHaveExpired && this.#current?.isBroken === false && !this.#current.window.some(isAwaited)) {
+    if (mayHaveExpired && this.#current?.isBroken === false && !this.#current.window.toArray().some(isAwaited)) {
       this.#current = undefined;
     }
   }
@@ -180,7 +184,7 @@ export class SessionPipeline implements Pipeline {
     const registered = ({ result }: Proposed<number>) => {
       this.#registering = undefined;
       this.#noteUse();
-      const empty = { window: new Fifo<Call>(), windowBytes: 0, nextSequence: 1, isBroken: false };
+      const empty = { window: new Denque<Call>(), windowBytes: 0, nextSequence: 1, isBroken: false };
       this.#current = { id: result, owner, restarts: restarts?.count, ...empty };
       this.#advance();
     };
@@ -210,11 +214,12 @@ export class SessionPipeline implements Pipeline {
    * fail, since the next session could not deduplicate them. The others move to it, in order.
    */
   #leave({ id, window }: Registration): void {
-    if (window.some(({ state }) => state === "sent" || state === "unrouted")) return;
+    const calls = window.toArray();
+    if (calls.some(({ state }) => state === "sent" || state === "unrouted")) return;
     this.#current = undefined;
     const isSafe = (call: Call) => call.state === "held" && call.isAwaited && call.indeterminate === 0;
-    const moved = [...[...window].filter(isSafe), ...this.#held.values()];
-    const failed = [...window].filter((call) => !isSafe(call));
+    const moved = [...calls.filter(isSafe), ...this.#held.values()];
+    const failed = calls.filter((call) => !isSafe(call));
     this.#held.clear();
     for (const call of moved) call.sequence = this.#held.add(call);
     const message = `session ${id} has expired, or etcd was restored from a backup; the command may or may not have been applied`;

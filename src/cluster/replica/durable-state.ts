@@ -1,7 +1,7 @@
 import { eachAfter } from "../../base/each-after.ts";
 import { RaftError } from "../../base/errors.ts";
 import type { Warn } from "../../base/option-names.ts";
-import { SortedKeys } from "../../base/sorted-keys.ts";
+import { type SortedKeys, sortedKeysOf } from "../../base/sorted-keys.ts";
 import { mergeChanges } from "../../base/sorted-records.ts";
 import { warnOnce } from "../../base/warn-once.ts";
 import { decodeWithin, pack, packTransient } from "../../machine/codec.ts";
@@ -133,7 +133,7 @@ export class DurableState {
     const records: { key: string; value: Uint8Array | undefined }[] = [];
     const { changes } = this.#overlay;
     // A B-tree takes sorted keys several times as fast.
-    this.#overlay.sortedKeys.visit("", (key) => records.push({ key: STATE + key, value: changes.get(key) }) > 0);
+    for (const key of this.#overlay.sortedKeys.keys()) records.push({ key: STATE + key, value: changes.get(key) });
     for (const { id, record } of sessions) records.push({ key: SESSION + id, value: record });
     return { applied, records };
   }
@@ -164,7 +164,7 @@ export class DurableState {
     const frozen = this.#table.freeze();
     const dirty = new Map(this.#overlay.changes);
     let sorted: SortedKeys | undefined;
-    const changes = { keys: () => (sorted ??= new SortedKeys(dirty.keys())), value: (key: string) => dirty.get(key) };
+    const changes = { keys: () => (sorted ??= sortedKeysOf(dirty.keys())), value: (key: string) => dirty.get(key) };
     const records = mergeChanges(stateRecords(frozen), changes, { from: "", to: AFTER_ALL_KEYS });
     return { pieces: snapshotOf(records), release: () => frozen.release() };
   }

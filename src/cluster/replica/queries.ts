@@ -1,4 +1,4 @@
-import { Fifo } from "../../base/fifo.ts";
+import Denque from "denque";
 import { type ByteRange, EntryKind, EntryReader, packRanges, parseBatch, wholeOf } from "../../raft/entry.ts";
 import { QUERY_OVERHEAD_BYTES } from "../client/protocol.ts";
 
@@ -53,9 +53,9 @@ export class Queries {
   /** Queries waiting for an index to be applied, sorted by that index. */
   #released: { readonly index: number; readonly waiting: WaitingQueries }[] = [];
   /** Queries waiting for preparatory work, in order. */
-  readonly #unprepared = new Fifo<Unprepared>();
+  readonly #unprepared = new Denque<Unprepared>();
   /** Queries that may be answered, in order. */
-  readonly #ready = new Fifo<WaitingQueries>();
+  #ready = new Denque<WaitingQueries>();
 
   /** The approximate memory use of the waiting queries in bytes. */
   get bytes(): number {
@@ -113,19 +113,21 @@ export class Queries {
     };
     for (const [readId, waiting] of this.#reads) if (isOver(waiting)) this.#reads.delete(readId);
     this.#released = this.#released.filter(({ waiting }) => !isOver(waiting));
-    this.#ready.keep((waiting) => !isOver(waiting));
+    this.#ready = new Denque(this.#ready.toArray().filter((waiting) => !isOver(waiting)));
     // Queries that wait for work stay: the work may be almost done, and later queries may need it as well.
-    for (const { waiting } of this.#unprepared) if (waiting.batch.client === client) cancelIn(waiting, ids, cancelled);
+    for (const { waiting } of this.#unprepared.toArray()) {
+      if (waiting.batch.client === client) cancelIn(waiting, ids, cancelled);
+    }
     return cancelled;
   }
 
   /** The first batch that may be answered when `lastApplied` is applied. It stays the first until `done` is called. */
   firstReady(lastApplied: number): WaitingQueries | undefined {
-    if (this.#released.length === 0) return this.#ready.first;
+    if (this.#released.length === 0) return this.#ready.peekFront();
     const first = this.#released.findIndex(({ index }) => index > lastApplied);
     const ready = this.#released.splice(0, first < 0 ? this.#released.length : first);
     for (const { waiting } of ready) this.#ready.push(waiting);
-    return this.#ready.first;
+    return this.#ready.peekFront();
   }
 
   /** Removes the first ready batch, once it is fully answered. */
@@ -142,12 +144,12 @@ export class Queries {
 
   /** The work to do next; undefined if there is none. */
   get work(): Iterator<unknown> | undefined {
-    return this.#unprepared.first?.work;
+    return this.#unprepared.peekFront()?.work;
   }
 
   /** The id of the query that waits for {@link work}; 0 if there is none. */
   get workId(): number {
-    return this.#unprepared.first?.waiting.batch.firstId ?? 0;
+    return this.#unprepared.peekFront()?.waiting.batch.firstId ?? 0;
   }
 
   /** Marks the current work as done, which makes its query ready. */

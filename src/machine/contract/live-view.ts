@@ -1,4 +1,4 @@
-import { Fifo } from "../../base/fifo.ts";
+import Denque from "denque";
 
 /** Small chunks are joined into blocks of this size, since each array costs about 200 bytes of memory. */
 const BLOCK_BYTES = 64 << 10;
@@ -11,7 +11,7 @@ export class LiveView implements Iterable<Uint8Array> {
   /** Undefined once it has ended, failed or been closed. */
   #source: Iterator<Uint8Array> | undefined;
   #failure: { readonly error: unknown } | undefined;
-  readonly #ready = new Fifo<Uint8Array>();
+  readonly #ready = new Denque<Uint8Array>();
   /** The rest of the current block. Its first `#filled` bytes follow those in `#ready`. */
   #block = new Uint8Array();
   #filled = 0;

@@ -1,4 +1,4 @@
-import { SortedKeys } from "../../base/sorted-keys.ts";
+import { type SortedKeys, sortedKeysOf } from "../../base/sorted-keys.ts";
 import { type Changes, firstKeyIn, mergeChanges, readRange } from "../../base/sorted-records.ts";
 import {
   type FrozenTable,
@@ -20,7 +20,7 @@ const MAX_PAGE = 512;
  */
 export class MachineChanges {
   readonly #values: Values = new Map();
-  readonly #keys = new SortedKeys();
+  readonly #keys = sortedKeysOf();
 
   get size(): number {
     return this.#values.size;
@@ -28,17 +28,18 @@ export class MachineChanges {
 
   set(key: string, value: Uint8Array | undefined): void {
     const { size } = this.#values;
-    if (this.#values.set(key, value).size > size) this.#keys.add(key);
+    if (this.#values.set(key, value).size > size) this.#keys.set(key, undefined);
   }
 
   /** Drops the changes from `from` up to, but not including, `to`. */
   drop(from: string, to: string): void {
-    for (const key of this.#keys.deleteRange(from, to)) this.#values.delete(key);
+    this.#keys.forRange(from, to, false, (key) => void this.#values.delete(key));
+    this.#keys.deleteRange(from, to, false);
   }
 
   /** Visits the changes from a key on, in order, until `visit` returns false. */
   visit(from: string, visit: (key: string, value: Uint8Array | undefined) => boolean): void {
-    this.#keys.visit(from, (key) => visit(key, this.#values.get(key)));
+    for (const key of this.#keys.keys(from)) if (!visit(key, this.#values.get(key))) return;
   }
 
   /** Reads `base` as if it had the changes, including later ones. */
@@ -62,7 +63,7 @@ export class MachineChanges {
   freezeOver(base: Omit<FrozenTable, "release">): Required<Pick<FrozenTable, "page" | "uncounted">> {
     const values = new Map(this.#values);
     const hidden = new Set<string>();
-    const changes = changesOf(this.#keys.copy(), values, hidden);
+    const changes = changesOf(this.#keys.clone(), values, hidden);
     return {
       page: (range) => mergedPage(base, changes, range, RANGE_READ_BYTES),
       uncounted() {

@@ -1,5 +1,5 @@
 import { invariant } from "../../base/errors.ts";
-import { SortedKeys } from "../../base/sorted-keys.ts";
+import { listFrom, sortedKeysOf } from "../../base/sorted-keys.ts";
 import type { NumberedTable, ReadableRecords, RecordWrite, Table } from "../tables/records.ts";
 
 type Reads = Pick<ReadableRecords, "get" | "floor" | "keysFrom">;
@@ -9,7 +9,7 @@ class PendingTable {
   /** The latest value of each changed key. Undefined means that the key was removed. */
   readonly values = new Map<string | number, Uint8Array | undefined>();
   /** The changed keys that were not removed. */
-  readonly keys = new SortedKeys<number>();
+  readonly keys = sortedKeysOf<number>();
   /**
    * Appends that are the only pending write to their key. The underlying records do not have such a key, so an append
    * and its removal cancel out. A busy peer compacts most of its log while it is still pending.
@@ -60,7 +60,7 @@ export class OverlaidRecords implements Reads {
     if (appended !== undefined) appends.delete(key);
     else if (append === true && !values.has(key)) appends.set(key, write);
     if (value === undefined) keys.delete(key);
-    else keys.add(key);
+    else keys.set(key, undefined);
     if (value === undefined && appended !== undefined) {
       this.#numbered.delete(appended);
       values.delete(key);
@@ -84,7 +84,7 @@ export class OverlaidRecords implements Reads {
   }
 
   floor(table: NumberedTable, key: number): number | undefined {
-    const pending = this.#tables[table].keys.before(key + 1);
+    const pending = this.#tables[table].keys.nextLowerKey(key + 1);
     for (let found = this.#base.floor(table, key); found !== undefined; found = this.#base.floor(table, found - 1)) {
       if (pending !== undefined && found <= pending) break;
       if (!this.#tables[table].isRemoved(found)) return found;
@@ -96,7 +96,9 @@ export class OverlaidRecords implements Reads {
     const pending = this.#tables[table];
     if (pending.values.size === 0) return this.#base.keysFrom(table, key, limit);
     const stored = this.#base.keysFrom(table, key, limit === undefined ? undefined : limit + this.#removals);
-    const keys = new Set(stored.filter((found) => !pending.isRemoved(found)).concat(pending.keys.list(key, limit)));
+    const keys = new Set(
+      stored.filter((found) => !pending.isRemoved(found)).concat(listFrom(pending.keys, key, limit)),
+    );
     return [...keys].sort((a, b) => a - b).slice(0, limit);
   }
 }

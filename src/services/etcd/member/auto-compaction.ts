@@ -1,4 +1,4 @@
-import { Fifo } from "../../../base/fifo.ts";
+import Denque from "denque";
 import { clearInterval, performance, setInterval } from "../../../timers.ts";
 import type { Compactor } from "./compactor.ts";
 
@@ -31,7 +31,7 @@ export class AutoCompaction {
   readonly #quotaBytes: number;
   readonly #timer: NodeJS.Timeout;
   /** The revisions that checks have seen within the retention period, each with a time by which it existed. Oldest first. */
-  readonly #seen = new Fifo<{ readonly revision: number; readonly at: number }>();
+  readonly #seen = new Denque<{ readonly revision: number; readonly at: number }>();
   /** The latest revision that existed one retention period ago. */
   #aged = 0;
   #compacted = 0;
@@ -81,8 +81,8 @@ export class AutoCompaction {
   #before(current: number, ms: number): number {
     const now = performance.now();
     const seen = this.#seen;
-    if (current > (seen.last?.revision ?? this.#aged)) seen.push({ revision: current, at: now });
-    while (seen.first !== undefined && now - seen.first.at >= ms) this.#aged = seen.shift()?.revision ?? 0;
+    if (current > (seen.peekBack()?.revision ?? this.#aged)) seen.push({ revision: current, at: now });
+    while (now - (seen.peekFront()?.at ?? Number.POSITIVE_INFINITY) >= ms) this.#aged = seen.shift()?.revision ?? 0;
     return this.#aged;
   }
 }

@@ -1,5 +1,5 @@
+import Denque from "denque";
 import { forgetAbort, whenAborted } from "../../../base/abort.ts";
-import { Fifo } from "../../../base/fifo.ts";
 import { MAX_EVENTS, MAX_LENGTH } from "../store/event-log.ts";
 import type { Gap } from "../store/positions.ts";
 import type { EventPage } from "../store/protocol.ts";
@@ -25,7 +25,7 @@ interface Waiter {
  * and a subscriber that does not read holds nothing. It follows until the cluster stops.
  */
 export class EventTail {
-  readonly #events = new Fifo<Found>();
+  readonly #events = new Denque<Found>();
   /** By object, the subscribers that have seen all its events. */
   readonly #waiters = new Map<string, Set<Waiter>>();
   /** The number of the last event that was read. */
@@ -61,7 +61,7 @@ export class EventTail {
   async next(object: string, after: number, signal: AbortSignal | undefined): Promise<Found | undefined> {
     if (signal?.aborted) return undefined;
     for (let number = after + 1; number <= this.#last; number++) {
-      const found = this.#events.at(number - this.first) as Found;
+      const found = this.#events.peekAt(number - this.first) as Found;
       if (found.object === object) return found;
     }
     if (this.#failure !== undefined) throw this.#failure.error;

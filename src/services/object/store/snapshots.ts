@@ -1,5 +1,5 @@
 import { fitted } from "../../../base/memory-limit.ts";
-import { SortedKeys } from "../../../base/sorted-keys.ts";
+import { sortedKeysOf } from "../../../base/sorted-keys.ts";
 import { mergeChanges } from "../../../base/sorted-records.ts";
 import {
   BLIND_DELETE,
@@ -80,7 +80,7 @@ class Snapshot {
   idleSince: number | undefined;
   /** Undefined stands for a key that was absent. */
   #values = new Map<string, unknown>();
-  #keys = new SortedKeys();
+  #keys = sortedKeysOf();
 
   constructor(version: Version) {
     this.version = version;
@@ -91,12 +91,12 @@ class Snapshot {
     if (this.#values.has(key)) return;
     const value = state.get(key);
     this.#values.set(key, value);
-    this.#keys.add(key);
+    this.#keys.set(key, undefined);
     this.length += KEY_OVERHEAD + key.length + (typeof value === "string" ? value : pack(value ?? null)).length;
   }
 
   clear(): void {
-    [this.#values, this.#keys, this.length] = [new Map(), new SortedKeys(), 0];
+    [this.#values, this.#keys, this.length] = [new Map(), sortedKeysOf(), 0];
   }
 
   over(latest: StateReader): StateReader {

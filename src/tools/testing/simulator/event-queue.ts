@@ -1,3 +1,4 @@
+import TinyQueue from "tinyqueue";
 import type { Random } from "../../../base/random.ts";
 
 interface Event {
@@ -12,8 +13,7 @@ interface Event {
  * the order in which they were added.
  */
 export class EventQueue {
-  /** A binary heap: no event is later than its two children. */
-  readonly #heap: Event[] = [];
+  readonly #events = new TinyQueue<Event>([], (one, other) => one.at - other.at || one.tie - other.tie);
   readonly #random: Random;
   #now = 0;
 
@@ -28,55 +28,19 @@ export class EventQueue {
 
   /** Adds an event. If its time has passed, it is due now. */
   add(at: number, run: () => void): void {
-    const heap = this.#heap;
-    const event = { at: Math.max(at, this.#now), tie: this.#random(), run };
-    let place = heap.length;
-    while (place > 0) {
-      const above = (place - 1) >>> 1;
-      const parent = heap[above];
-      if (parent === undefined || isBefore(parent, event)) break;
-      heap[place] = parent;
-      place = above;
-    }
-    heap[place] = event;
+    this.#events.push({ at: Math.max(at, this.#now), tie: this.#random(), run });
   }
 
   /** Runs the next event that is due by `end`, or else advances the time to `end`. @returns whether an event ran. */
   step(end: number): boolean {
-    const next = this.#heap[0];
+    const next = this.#events.peek();
     if (next === undefined || next.at > end) {
       this.#now = Math.max(this.#now, end);
       return false;
     }
-    this.#removeFirst();
+    this.#events.pop();
     this.#now = next.at;
     next.run();
     return true;
   }
-
-  #removeFirst(): void {
-    const heap = this.#heap;
-    const last = heap.pop();
-    if (last === undefined || heap.length === 0) return;
-    let place = 0;
-    for (;;) {
-      const left = 2 * place + 1;
-      let below = left;
-      let child = heap[left];
-      const right = heap[left + 1];
-      if (child === undefined) break;
-      if (right !== undefined && isBefore(right, child)) {
-        child = right;
-        below = left + 1;
-      }
-      if (isBefore(last, child)) break;
-      heap[place] = child;
-      place = below;
-    }
-    heap[place] = last;
-  }
-}
-
-function isBefore(one: Event, other: Event): boolean {
-  return one.at < other.at || (one.at === other.at && one.tie < other.tie);
 }
