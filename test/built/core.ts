@@ -26,7 +26,7 @@ const UNITS = {
   "storage/lmdb": "checked-commits damaged-pages flush machine-keys ordered-keys",
   "storage/tables": "codec",
   "cluster/threads": `app-flags foreign-messages machine-calls restarter watchdog`,
-  base: `abort async-queue backoff bytes clock crc32 error-data monotonic node-config sorted-keys thrown
+  base: `abort async-queue backoff bytes clock crc32 error-data monotonic node-config quantities sorted-keys thrown
     warn-once without-stack`,
   built: "core",
 };

@@ -1,6 +1,6 @@
+import { counted } from "../../base/quantities.ts";
 import { type ArchiveReport, inspectArchive, type TimeRange } from "../../cluster/archive/inspect-archive.ts";
 import { archiveUrl } from "../../cluster/archive/location.ts";
-import { counted } from "../../cluster/monitoring/quantities.ts";
 import { type Field, fieldLine, stringify, verdict } from "./report.ts";
 
 /** Without `to`, it lasts until the archive ends. */

@@ -1,4 +1,5 @@
 import { RaftError } from "../../base/errors.ts";
+import { agreeing } from "../../base/quantities.ts";
 import { ArchivedBackup, HistoryEnded, type RestoreGoal } from "./archived-backup.ts";
 import { readManifest } from "./base.ts";
 import { type Catalog, readCatalog } from "./catalog.ts";
@@ -95,7 +96,7 @@ async function refusal(files: ArchiveFiles, catalog: Catalog, at: number, obstac
   const after = await nearestTime(files, catalog, obstacle.after, "after");
   const times = [before, after].flatMap((time) => (time === undefined ? [] : timeText(time)));
   const nearest =
-    obstacle.kind === "early" ? "earliest time is" : times.length > 1 ? "nearest times are" : "nearest time is";
+    obstacle.kind === "early" ? "earliest time is" : agreeing(times.length, "nearest time is", "nearest times are");
   const sentences = [`at: ${timeText(at)} ${problems[obstacle.kind]}`];
   if (times.length > 0) sentences.push(`The ${nearest} ${times.join(" and ")}`);
   if (obstacle.kind === "ambiguous") sentences.push("The latest state can be restored too");

@@ -1,6 +1,7 @@
 import { access } from "node:fs/promises";
 import { join } from "node:path";
 import { RaftError } from "../../base/errors.ts";
+import { formatBytes } from "../../base/quantities.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import type { StateMachineKind } from "../../machine/kinds.ts";
 import type { BackupHeader } from "../../storage/backup/backup-format.ts";
@@ -55,7 +56,7 @@ export async function prepareStart(
   const onProgress = ({ bytes, time }: RestoreProgress) => {
     if (performance.now() < loggedAt + PROGRESS_MS) return;
     loggedAt = performance.now();
-    log(`restoring ${url}: ${Math.round(bytes / 1e6)} MB read, up to ${timeText(time.getTime())}`);
+    log(`restoring ${url}: ${formatBytes(bytes)} read, up to ${timeText(time.getTime())}`);
   };
   const onWarning = ({ message }: RaftError) => log(message);
   try {

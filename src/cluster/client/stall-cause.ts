@@ -1,4 +1,5 @@
 import { RaftError, type RaftErrorCode } from "../../base/errors.ts";
+import { agreeing } from "../../base/quantities.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { ClusterEvent } from "../monitoring/cluster-event.ts";
 import { type ReplayProgress, replayCause } from "../monitoring/replay-tracker.ts";
@@ -49,7 +50,7 @@ export class PeerFailures {
     const state = DISK_STATES[cause.code];
     const what =
       state === undefined
-        ? `${names} ${peers.length === 1 ? "has" : "have"} failed`
+        ? `${names} ${agreeing(peers.length, "has", "have")} failed`
         : `the disk of ${names} is ${state}`;
     return new RaftError(cause.code, `${what}: ${cause.message}`, { cause });
   }

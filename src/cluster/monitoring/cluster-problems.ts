@@ -1,8 +1,8 @@
+import { counted, formatBytes, formatDuration } from "../../base/quantities.ts";
 import type { ArchiveCondition, ClusterCondition, DiskSpace } from "./cluster-condition.ts";
 import { type HealthProblem, warning } from "./health-report.ts";
 import { RECENT_MS } from "./incidents.ts";
 import { LAG_MS } from "./lag-tracker.ts";
-import { counted, durationOf, sizeOf } from "./quantities.ts";
 import { REPLAY_ADVICE } from "./replay-tracker.ts";
 
 /** A start, a deploy or a crash causes fewer recent elections than this. */
@@ -19,7 +19,7 @@ export function* clusterProblems(cluster: ClusterCondition, overdueMs: number): 
   for (const id of cluster.lagging ?? []) {
     const advice =
       "It is not catching up. Look for a slow disk, a busy CPU, or a slow apply or restore, or write less.";
-    yield warning("peer-lagging", `The peer ${id} is more than ${durationOf(LAG_MS)} behind`, advice);
+    yield warning("peer-lagging", `The peer ${id} is more than ${formatDuration(LAG_MS)} behind`, advice);
   }
   yield* replayProblems(cluster);
   for (const [id, cause] of cluster.failedSnapshots) {
@@ -34,7 +34,7 @@ export function* clusterProblems(cluster: ClusterCondition, overdueMs: number): 
   yield* replacementProblems(cluster);
   yield* placementProblems(cluster);
   if (cluster.recentElections >= MANY_ELECTIONS) {
-    const message = `The peers have elected a leader ${cluster.recentElections} times in ${durationOf(RECENT_MS)}`;
+    const message = `The peers have elected a leader ${cluster.recentElections} times in ${formatDuration(RECENT_MS)}`;
     const advice = "Calls pause during an election. Look for crashes in the log, and for a busy CPU or a slow disk.";
     yield warning("elections", message, advice);
   }
@@ -118,8 +118,8 @@ function* diskProblems(disks: readonly DiskSpace[]): Generator<HealthProblem> {
     const storeBytes = disks.reduce((sum, disk) => sum + (disk.device === device ? disk.storeBytes : 0), 0);
     const wanted = Math.max(MIN_FREE_BYTES, 2 * storeBytes);
     if (freeBytes >= wanted) continue;
-    const advice = `Keep ${sizeOf(wanted)} free, since snapshots, repairs and purges need room. Delete other files, or enlarge the disk.`;
-    yield warning("disk-low", `The disk of ${directory} has only ${sizeOf(freeBytes)} of free space`, advice);
+    const advice = `Keep ${formatBytes(wanted)} free, since snapshots, repairs and purges need room. Delete other files, or enlarge the disk.`;
+    yield warning("disk-low", `The disk of ${directory} has only ${formatBytes(freeBytes)} of free space`, advice);
   }
 }
 
@@ -129,7 +129,8 @@ function* archiveProblems(archive: ArchiveCondition, maxLagMs: number): Generato
     "Calls that the archive lacks would be lost with this machine. Check that it can be reached and written to.",
     failure,
   );
-  if (lagMs > everyMs + maxLagMs) yield warning("archive-lag", `The archive is ${durationOf(lagMs)} behind`, advice);
+  if (lagMs > everyMs + maxLagMs)
+    yield warning("archive-lag", `The archive is ${formatDuration(lagMs)} behind`, advice);
   else if (failure !== undefined)
     yield warning("archive-failed", "The latest attempt to use the archive has failed", advice);
   else if (upkeepFailure !== undefined) {

@@ -1,5 +1,6 @@
 import { type Clock, sleep } from "../../base/clock.ts";
 import { invariant, RaftError } from "../../base/errors.ts";
+import { formatBytes } from "../../base/quantities.ts";
 import { isRefusal } from "./etcd.ts";
 import type { Sizes } from "./log-sizes.ts";
 import { compactInSteps, compactionRefused, disarm, sweep } from "./reclaim.ts";
@@ -231,13 +232,9 @@ export class Quota {
     const raise = "raise its --quota-backend-bytes and etcd.quotaBytes";
     const why = this.#isAlarmed
       ? "etcd has reached its quota, and refuses all writes"
-      : `etcd uses ${mebibytes(this.#others + snapshot + log)} MiB of the ${mebibytes(quotaBytes)} that etcd.quotaBytes allows, and the rest is reserved for the next snapshot`;
+      : `etcd uses ${formatBytes(this.#others + snapshot + log)} of the ${formatBytes(quotaBytes)} that etcd.quotaBytes allows, and the rest is reserved for the next snapshot`;
     const manual = this.#isAlarmed ? "Run etcdctl compact, defrag and alarm disarm" : "Compact etcd's history";
     const advice = compacts && this.#obstacle === "" ? `Delete other keys, or ${raise}` : `${manual}, or ${raise}`;
     return new RaftError("ERR_STORAGE_FULL", [why, this.#obstacle, advice].filter((part) => part !== "").join(". "));
   }
-}
-
-function mebibytes(bytes: number): number {
-  return Math.round(bytes / 2 ** 20);
 }

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
+import { formatLatency, formatShare } from "../../../src/base/quantities.ts";
 import type { ActivityRow, HealthProblem } from "../../../src/index.ts";
 import { dashboard } from "../../../src/services/dashboard/index.ts";
-import { formatLatency, formatShare } from "../../../src/services/dashboard/view/text.ts";
 import { type InMemoryOptions, openInMemory } from "../../../src/tools/testing/index.ts";
 import { Patient } from "./fixtures/clinic.ts";
 import { senderOf, type Visited, visit, withMethods } from "./visitor.ts";

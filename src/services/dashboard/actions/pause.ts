@@ -1,6 +1,6 @@
 import { html } from "hono/html";
+import { plural } from "../../../base/quantities.ts";
 import { required } from "../http/params.ts";
-import { plural } from "../view/text.ts";
 import type { Action } from "./action.ts";
 
 export const pause = queueAction(

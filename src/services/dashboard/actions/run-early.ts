@@ -1,4 +1,5 @@
 import { html } from "hono/html";
+import { formatCount, plural } from "../../../base/quantities.ts";
 import type { ScheduledWork } from "../../../index.ts";
 import type { Context } from "../context.ts";
 import { countWork } from "../data/scans.ts";
@@ -6,7 +7,6 @@ import { type Selection, selectionIn, type WorkKind } from "../data/work.ts";
 import { HttpError } from "../http/errors.ts";
 import { required } from "../http/params.ts";
 import { type Content, card, input, note } from "../view/elements.ts";
-import { formatCount, plural } from "../view/text.ts";
 import { showTime } from "../view/value.ts";
 import { continueCount, scheduledList, scheduledName } from "../view/work.ts";
 import type { Action } from "./action.ts";

@@ -1,4 +1,5 @@
 import { html } from "hono/html";
+import { plural } from "../../../base/quantities.ts";
 import { type HistoryEntry, invertChanges, type PatchChange } from "../../../index.ts";
 import type { Context } from "../context.ts";
 import { type Fields, objectIn, READ } from "../data/app.ts";
@@ -7,7 +8,6 @@ import { HttpError } from "../http/errors.ts";
 import { required } from "../http/params.ts";
 import { type Content, card } from "../view/elements.ts";
 import { showMigration } from "../view/migration.ts";
-import { plural } from "../view/text.ts";
 import { formatPath, showChanges, showTime } from "../view/value.ts";
 import type { Action, Preview } from "./action.ts";
 

@@ -1,4 +1,5 @@
 import { html } from "hono/html";
+import { formatCount, formatLatency, formatRounded, formatShare } from "../../../base/quantities.ts";
 import type { ActivityRow } from "../../../index.ts";
 import type { Context } from "../context.ts";
 import {
@@ -22,7 +23,7 @@ import { required } from "../http/params.ts";
 import { explainTurnedOff, recentCallTables, subjectCharts, totalCharts, unitOf } from "../view/activity.ts";
 import { badge, type Content, card, link, note, table, tabs } from "../view/elements.ts";
 import { heading, page } from "../view/layout.ts";
-import { cut, formatCount, formatLatency, formatRounded, formatShare, formatTimeOfDay } from "../view/text.ts";
+import { cut, formatTimeOfDay } from "../view/text.ts";
 
 const KINDS = { call: "method", timer: "timer", task: "queue", consumer: "consumer" };
 const MAX_SLOWER = 5;

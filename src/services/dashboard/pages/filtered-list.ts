@@ -1,4 +1,5 @@
 import { html } from "hono/html";
+import { plural } from "../../../base/quantities.ts";
 import { valueAt } from "../../../base/value-at.ts";
 import type { ClassInfo } from "../../../index.ts";
 import { performance } from "../../../timers.ts";
@@ -14,7 +15,7 @@ import { HttpError, statusOf } from "../http/errors.ts";
 import type { Query, Target } from "../http/params.ts";
 import { type Content, card, failure, link, loadCard, note, table } from "../view/elements.ts";
 import { filterForm, groupTable, headline, warning } from "../view/filter.ts";
-import { cut, plural } from "../view/text.ts";
+import { cut } from "../view/text.ts";
 import { showValue } from "../view/value.ts";
 
 /** How many fields a row shows, unless the query names more. */

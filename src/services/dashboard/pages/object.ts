@@ -1,4 +1,5 @@
 import { html } from "hono/html";
+import { plural } from "../../../base/quantities.ts";
 import type { HistoryEntry } from "../../../index.ts";
 import type { Context } from "../context.ts";
 import { type Fields, intendedId, objectIn, READ } from "../data/app.ts";
@@ -20,7 +21,7 @@ import {
 } from "../view/elements.ts";
 import { heading, page, redirect } from "../view/layout.ts";
 import { showMigration } from "../view/migration.ts";
-import { cut, plural } from "../view/text.ts";
+import { cut } from "../view/text.ts";
 import { showChanges, showTime, showValue } from "../view/value.ts";
 import { workList } from "../view/work.ts";
 

@@ -1,4 +1,5 @@
 import { html } from "hono/html";
+import { formatCount, formatDuration, plural } from "../../../base/quantities.ts";
 import type { Health, HealthProblem } from "../../../index.ts";
 import type { Context } from "../context.ts";
 import { nowOf, PERIODS, readSteps, spanOf } from "../data/activity.ts";
@@ -6,7 +7,7 @@ import type { Target } from "../http/params.ts";
 import { explainTurnedOff, totalCharts } from "../view/activity.ts";
 import { actionLink, badge, buttons, type Content, card, link, loadCard, note, table } from "../view/elements.ts";
 import { page } from "../view/layout.ts";
-import { cut, formatCount, formatDuration, plural } from "../view/text.ts";
+import { cut } from "../view/text.ts";
 import { showDate } from "../view/value.ts";
 import { pauseLink } from "../view/work.ts";
 
@@ -47,7 +48,7 @@ export async function overviewPage(context: Context): Promise<Response> {
 function summaryOf({ status, problems: { length } }: Health): string {
   if (status === "ok") return "Everything is working.";
   if (status === "failing") return "The service is failing: it cannot handle requests.";
-  return `The service is running, but ${plural(length, "problem")} ${length === 1 ? "needs" : "need"} attention.`;
+  return `The service is running, but ${plural(length, "problem needs", "problems need")} attention.`;
 }
 
 /** Shows a page of a list. The parameter `name` is its offset. */

@@ -1,4 +1,5 @@
 import { html } from "hono/html";
+import { formatCount, plural } from "../../../base/quantities.ts";
 import type { Context } from "../context.ts";
 import { countWork, scanWork } from "../data/scans.ts";
 import type { Tally } from "../data/tally.ts";
@@ -16,7 +17,7 @@ import {
   tabs,
 } from "../view/elements.ts";
 import { heading, page } from "../view/layout.ts";
-import { cut, formatCount, plural } from "../view/text.ts";
+import { cut } from "../view/text.ts";
 import { conditionsOf, continueCount, formatTally, pauseLink, scheduledList, workList } from "../view/work.ts";
 
 const PAGE_SIZE = 25;

@@ -1,9 +1,10 @@
 import { html } from "hono/html";
+import { formatCount, formatLatency, formatRounded } from "../../../base/quantities.ts";
 import type { ActivityRow, RecentCalls } from "../../../index.ts";
 import { HOUR_MS, isTurnedOff, type Span, type Step, type Subject } from "../data/activity.ts";
 import { type Bar, barChart } from "./chart.ts";
 import { badge, type Content, note, table } from "./elements.ts";
-import { formatCount, formatLatency, formatRounded, formatTimeOfDay } from "./text.ts";
+import { formatTimeOfDay } from "./text.ts";
 
 const COUNTS = { minTop: 10, format: formatCount, formatTick: formatRounded };
 const LATENCIES = { minTop: 10, format: formatLatency, formatTick: formatLatency };

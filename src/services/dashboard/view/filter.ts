@@ -1,4 +1,5 @@
 import { html } from "hono/html";
+import { formatCount, plural } from "../../../base/quantities.ts";
 import { type Context, urlOf } from "../context.ts";
 import { scopeParams } from "../data/index-search.ts";
 import { TESTS } from "../data/lists/conditions.ts";
@@ -8,7 +9,7 @@ import { type ListQuery, MAX_CONDITIONS, rowsIn } from "../data/lists/query.ts";
 import { keyOfGroup, type Summary } from "../data/lists/summary.ts";
 import { pick } from "../http/params.ts";
 import { type Content, carried, input, link, note, table } from "./elements.ts";
-import { cut, formatCount, plural } from "./text.ts";
+import { cut } from "./text.ts";
 import { showValue } from "./value.ts";
 
 /** The conditions so far, a row for one more, and what to total. @param paths the suggestions for a field. */

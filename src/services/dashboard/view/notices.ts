@@ -1,7 +1,7 @@
 import { html } from "hono/html";
+import { plural } from "../../../base/quantities.ts";
 import type { Context } from "../context.ts";
 import type { Content } from "./elements.ts";
-import { plural } from "./text.ts";
 
 /** What each action reports after its redirect. The URL has only its name and a number, so a link cannot add a text. */
 const NOTICES = new Map<string | null, (count: number) => string>([

@@ -1,10 +1,11 @@
 import { inspect } from "node:util";
 import { html } from "hono/html";
+import { formatCount, formatDuration, plural } from "../../../base/quantities.ts";
 import type { PatchChange } from "../../../index.ts";
 import { wallNow } from "../../../timers.ts";
 import { describe, isComposite, partsOf, sizeOf } from "../data/parts.ts";
 import { type Content, type Html, note, table } from "./elements.ts";
-import { cut, formatCount, formatDuration, plural } from "./text.ts";
+import { cut } from "./text.ts";
 
 const MAX_DEPTH = 6;
 const MAX_PARTS = 50;
@@ -51,7 +52,8 @@ export function showDate(date: Date): Content {
 /** A time to the second, and its distance from now. */
 export function showTime(date: Date): Content {
   const ms = date.getTime() - wallNow();
-  const distance = ms > 0 ? `in ${formatDuration(ms)}` : `${formatDuration(-ms)} ago`;
+  const length = formatDuration(Math.max(Math.abs(ms), 1_000));
+  const distance = ms > 0 ? `in ${length}` : `${length} ago`;
   return [showDate(new Date(Math.floor(date.getTime() / 1_000) * 1_000)), html` <small>(${distance})</small>`];
 }
 

@@ -1,4 +1,5 @@
 import { html } from "hono/html";
+import { formatCount, formatDuration, plural } from "../../../base/quantities.ts";
 import type { ScheduledWork } from "../../../index.ts";
 import type { Context } from "../context.ts";
 import type { FoundWork } from "../data/scans.ts";
@@ -6,7 +7,7 @@ import { encodeTally, otherMessages, type Tally } from "../data/tally.ts";
 import { type Selection, selectionOf, stateOf, type WorkItem, type WorkKind } from "../data/work.ts";
 import { queryOf } from "../http/params.ts";
 import { actionLink, badge, buttons, type Content, link, note, postForm, table } from "./elements.ts";
-import { cut, formatCount, formatDuration, plural } from "./text.ts";
+import { cut } from "./text.ts";
 import { showTime, showValue } from "./value.ts";
 
 export function workList(

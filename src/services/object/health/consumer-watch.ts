@@ -1,5 +1,5 @@
+import { counted, formatDuration } from "../../../base/quantities.ts";
 import { type Health, type HealthProblem, warning } from "../../../cluster/monitoring/health-report.ts";
-import { counted, durationOf } from "../../../cluster/monitoring/quantities.ts";
 import type { ConsumerInfo } from "../events/consumer-info.ts";
 import { MAX_EVENTS } from "../store/event-log.ts";
 
@@ -58,6 +58,6 @@ export class ConsumerWatch {
 function findingOf({ failures, lag }: WatchedConsumer, isAlone: boolean, waitedMs: number, overdueMs: number) {
   if (failures === undefined && isAlone) return ", and is not running";
   if (failures !== undefined && failures >= MANY_FAILURES) return `, and has failed ${failures} times on the next one`;
-  if (waitedMs > overdueMs) return `, and the next one has waited for at least ${durationOf(waitedMs)}`;
+  if (waitedMs > overdueMs) return `, and the next one has waited for at least ${formatDuration(waitedMs)}`;
   return lag > MAX_EVENTS ? ", so events pile up" : undefined;
 }

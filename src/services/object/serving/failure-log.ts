@@ -1,5 +1,6 @@
 import type { Clock } from "../../../base/clock.ts";
 import { RaftError, type RaftErrorCode } from "../../../base/errors.ts";
+import { counted } from "../../../base/quantities.ts";
 import { printed, STORED_LENGTH, storedStack, withDetails } from "../../../base/thrown.ts";
 import { type Logger, logText, logWarning } from "../../../cluster/monitoring/logger.ts";
 import { clearTimeout, setTimeout } from "../../../timers.ts";
@@ -93,7 +94,7 @@ export class FailureLog {
       if (count === 0) continue;
       repeats.count = 0;
       const { code } = latest;
-      const message = `${count} more ${count === 1 ? "failure" : "failures"} ${label}; the latest: ${latest.message}`;
+      const message = `${counted(count, "more failure")} ${label}; the latest: ${latest.message}`;
       if (this.#logger !== undefined) logText(this.#logger, "warn", message, { code, repeats: count });
       else emitWarning({ code, message });
     }

@@ -1,3 +1,4 @@
+import { formatSeconds } from "../../../base/quantities.ts";
 import { type Scope, waitForOpenCall } from "./open-calls.ts";
 import { revealedLogs } from "./revealed-logs.ts";
 import { type RoleInTerm, revealedRoles } from "./revealed-roles.ts";
@@ -88,7 +89,7 @@ function noLeader(rows: readonly Row[], connected: readonly PeerState[], { since
   );
   const granted = votes.filter(Boolean).length;
   const lines = [
-    `No connected peer has been the leader for the last ${duration(now - from)}.`,
+    `No connected peer has been the leader for the last ${formatSeconds(now - from)}.`,
     events.some(({ kind }) => kind === "request")
       ? `Votes in that time: ${granted} granted, ${votes.length - granted} refused.`
       : "None of them has asked for a vote in that time.",
@@ -106,7 +107,7 @@ function noRepair(rows: readonly Row[], connected: readonly PeerState[], { now }
     const [first, last] = [rejections[0], rejections.at(-1)];
     if (first === undefined || last === undefined || now - last.at > RECENT_MS) continue;
     const previous = entry(last.index, last.prevLogTerm);
-    const seen = `Peer ${peer} has rejected ${rejections.length} requests of its leader, peer ${leader.peer}, in the last ${duration(now - first.at)}, and accepted no entry.`;
+    const seen = `Peer ${peer} has rejected ${rejections.length} requests of its leader, peer ${leader.peer}, in the last ${formatSeconds(now - first.at)}, and accepted no entry.`;
 
     if (terms[last.index] === last.prevLogTerm) {
       const refused =
@@ -182,8 +183,4 @@ function rejectionsOf(rows: readonly Row[], follower: number) {
     }
   }
   return rejections.filter(({ sentAt }) => sentAt >= acceptedAt);
-}
-
-function duration(ms: number): string {
-  return `${(ms / 1_000).toFixed(1)} s`;
 }

@@ -1,3 +1,4 @@
+import { formatSeconds } from "../../../base/quantities.ts";
 import type { MessageType } from "../../../raft/message.ts";
 import type { Role } from "../../../raft/state.ts";
 import { CRASH_POINTS, type CrashPoint, RARE_POINTS, rolesAt } from "./crash-points.ts";
@@ -312,7 +313,7 @@ export function describeFault({ atMs, ...fault }: PlannedFault): string {
   const details = Object.entries(rest)
     .filter(([, value]) => value !== undefined && value !== 0)
     .map(([name, value]) => `${name} ${formatDetail(name, value)}`);
-  return `at ${(atMs / 1_000).toFixed(3)} s ${kind}: ${details.join(", ")}`;
+  return `at ${formatSeconds(atMs, 3)} ${kind}: ${details.join(", ")}`;
 }
 
 function formatDetail(name: string, value: unknown): string {

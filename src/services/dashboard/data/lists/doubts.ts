@@ -1,4 +1,5 @@
 import { similarName } from "../../../../base/misspelling.ts";
+import { plural } from "../../../../base/quantities.ts";
 import { type AnyObjects, READ } from "../app.ts";
 import { type Condition, TESTS } from "./conditions.ts";
 import type { Kind } from "./keys.ts";
@@ -40,7 +41,7 @@ export function mistakesOf({ info, query, sample }: Search, { seen, read }: Summ
 
 /** What the result leaves out, or may include against its user's intent. */
 export function warningsOf({ query }: Search, { seen, notNumbers }: Summary): string[] {
-  const objects = (count: number) => (count === 1 ? "1 object has" : `${count.toLocaleString("en-US")} objects have`);
+  const objects = (count: number) => plural(count, "object has", "objects have");
   const warnings = query.paths.flatMap((path, place) => {
     const { lacking, otherCase, doubt } = seen[place] as Seen;
     const conditions = query.conditions.filter((one) => one.path === path);

@@ -1,3 +1,4 @@
+import { counted } from "../../../../base/quantities.ts";
 import { seconds } from "../rows.ts";
 import type { Sandbox } from "../sandbox.ts";
 import type { Operation } from "./operation.ts";
@@ -36,7 +37,7 @@ export function handledOf({ events, now }: Sandbox, { number }: Operation): Hand
 export function explainCalls(sandbox: Sandbox, operation: Operation): { lines: string[]; server?: number | undefined } {
   const { calls, reply } = operation;
   if (calls === 0) return { lines: ["The clerk has made no call for it."] };
-  const made = `The clerk has made ${calls === 1 ? "1 call" : `${calls} calls`} for it`;
+  const made = `The clerk has made ${counted(calls, "call")} for it`;
   const handled = handledOf(sandbox, operation);
   const { events, now } = sandbox;
   // A handler that has once returned after as long has a timeout, and a clerk that goes on calling is not blocked.

@@ -1,4 +1,5 @@
 import { isEqual } from "../../../../base/is-equal.ts";
+import { agreeing } from "../../../../base/quantities.ts";
 import type { LabEvent } from "../events.ts";
 import type { Failure } from "../failure.ts";
 import { seconds } from "../rows.ts";
@@ -85,7 +86,7 @@ function placesOf({ log }: Evidence, write: Write): string[] {
   const indexes = log.indexesOf(write);
   if (indexes.length === 0) return [];
   return [
-    `The log has that ${write.op} at ${indexes.length === 1 ? "index" : "the indexes"} ${indexes.slice(0, 6).join(", ")}.`,
+    `The log has that ${write.op} at ${agreeing(indexes.length, "index", "the indexes")} ${indexes.slice(0, 6).join(", ")}.`,
   ];
 }
 

@@ -1,3 +1,4 @@
+import { counted } from "../../../../base/quantities.ts";
 import { Failure } from "../failure.ts";
 import { Sandbox, type Test } from "../sandbox.ts";
 import type { Play, Trial } from "../trial.ts";
@@ -100,7 +101,7 @@ async function shrunk(failed: SearchRun, runWith: RunWith): Promise<SearchRun> {
 }
 
 function explained({ sandbox, failure, taken }: SearchRun): Trial {
-  const steps = taken.length === 1 ? "1 step" : `${taken.length} steps`;
+  const steps = counted(taken.length, "step");
   const how = `This takes ${steps}, shown as one second each. In a search, each peer's clock has its own pace.`;
   return { sandbox, failure: failure && new Failure(`${failure.message}\n${how}`, failure) };
 }

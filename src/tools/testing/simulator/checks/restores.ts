@@ -1,3 +1,4 @@
+import { agreeing } from "../../../../base/quantities.ts";
 import { messageOf, unlessThrown } from "../../../../base/thrown.ts";
 import { construct } from "../../../../machine/command-clock.ts";
 import { beginRestoration, restoreSnapshot } from "../../../../machine/contract/snapshots.ts";
@@ -70,7 +71,7 @@ function* comparisonsOf({ written, index, createMachine, createLagging }: Restor
     if (whole === undefined) continue;
     const usual = () => restore(createMachine(), method, whole);
     for (const chunks of splits) {
-      const pieces = chunks.length === 1 ? "one chunk" : `${chunks.length} chunks`;
+      const pieces = agreeing(chunks.length, "one chunk", `${chunks.length} chunks`);
       const headline = `${method}() depends on the boundaries of its chunks:\n  with ${snapshot} in ${pieces} instead of ${whole.length}`;
       yield { usual, other: () => restore(createMachine(), method, chunks), headline, advice: BOUNDARIES };
     }
