@@ -1,8 +1,8 @@
 import { crc32 as zlibCrc32 } from "node:zlib";
 import { MAX_HEAP_BYTES } from "./bytes.ts";
 
-// CRC-32 as zlib computes it. For the short keys and values of a state machine, a call into zlib costs several times as
-// much as the checksum itself, and was a sixth of a save.
+// CRC-32 as zlib computes it. zlib is nearly as fast for the short keys and values of a state machine, but a short
+// array can abort Node.js 26.15 there: see `MAX_HEAP_BYTES`.
 
 /** Longer ranges are left to zlib. */
 const MAX_BYTES = 2 * MAX_HEAP_BYTES;
@@ -19,8 +19,8 @@ for (let bit = 128, remainder = 1; bit > 0; bit >>= 1) {
 }
 
 /**
- * The CRC-32 of bytes, or of a text in UTF-8, as an unsigned integer. Short arrays never reach zlib: see
- * {@link MAX_HEAP_BYTES}. Also, for some empty arrays, Node.js 20 returns 0 instead of the initial value.
+ * The CRC-32 of bytes, or of a text in UTF-8, as an unsigned integer. Short arrays never reach zlib. For some empty ones,
+ * that of Node.js 20 returns 0 instead of the initial value.
  * @param initial the checksum of the preceding data.
  */
 export function crc32(data: Uint8Array | string, initial = 0): number {

@@ -2,9 +2,9 @@ import { getFloat64 } from "../base/bytes.ts";
 import { isAscii } from "./msgpack.ts";
 
 /*
- * A MessagePack decoder for the output of codec.ts, which uses neither msgpackr's records nor its references. It
- * decodes a command in two thirds of msgpackr's time, and keeps a byte order mark at the start of a long string, which
- * msgpackr drops. Only dates are left to msgpackr.
+ * A MessagePack decoder for the output of codec.ts, which uses neither msgpackr's records nor its references. It keeps
+ * a U+FEFF at the start of a long string, which msgpackr 2.1.3 drops, and is faster: see encoder.ts. Only dates are left
+ * to msgpackr.
  */
 
 /** Decodes the date in `source` from `start` to `end`. Dates have several encodings. */

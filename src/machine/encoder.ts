@@ -8,7 +8,8 @@ import { isWellFormed } from "./well-formed.ts";
  * msgpackr. It bails out on uncommon values and on those that cannot be encoded. codec.ts then validates the value, and
  * either falls back to msgpackr or throws an error that says what is wrong.
  *
- * Measured gain over validation followed by msgpackr: 24 % more puts a second with 4,000 outstanding.
+ * With validation and msgpackr in place of this file and decoder.ts, a command took 1.3 to 1.5 times the CPU, with 1,000
+ * outstanding.
  */
 
 /** The size of a slab: a buffer that consecutive values share. */

@@ -1,7 +1,10 @@
 import { ENUMS, type Fields, MESSAGES, type Message, type MessageName, ONEOFS } from "./messages.ts";
 import { EMPTY, FieldReader, Gap, LENGTH_DELIMITED, unreadable, VARINT, writer } from "./protobuf-fields.ts";
 
-/* Encodes and decodes the messages of `messages.ts` as protobuf. */
+/*
+ * Encodes and decodes the messages of `messages.ts` as protobuf. protobufjs took 1.8 µs instead of 0.9 to decode a put and
+ * encode a range, and is a package of 4 MB that every peer of the etcd server would load.
+ */
 
 /** A field as the functions below need it. */
 interface Field {

@@ -2,7 +2,8 @@ import type { CronPattern } from "croner";
 
 /*
  * Finds the wall-clock times that a parsed expression matches. A wall-clock time is the number of milliseconds since 1970
- * at which a clock in UTC shows it. croner's own search takes too long for a date that is rare or impossible.
+ * at which a clock in UTC shows it. croner's own search takes too long for a date that is rare or impossible. It
+ * also differed in 6 of 384 cases: in those examined, it fires again in an hour that the clocks repeat.
  */
 
 /** A parsed expression. Each field is truthy at the positions of the values that it matches. */

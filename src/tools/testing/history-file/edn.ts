@@ -1,6 +1,8 @@
 import { inspectShort } from "../inspect-short.ts";
 import { invalidAt, MAX_DEPTH, type Scanner } from "./scanner.ts";
 
+// A reader of EDN. The package edn-data reads `5.0` as `5` and rounds 2^53 + 1, so distinct values would be equal.
+
 /**
  * An EDN value that has no counterpart in JavaScript, as text: a keyword, a set, a map, or `5.0`, which EDN
  * distinguishes from `5`. Values that are equal in Clojure have the same text.

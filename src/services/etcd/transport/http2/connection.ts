@@ -32,8 +32,9 @@ import { Http2Stream, type StreamListener } from "./stream.ts";
 import { StreamTable } from "./stream-table.ts";
 
 /*
- * The server side of HTTP/2 (RFC 9113), implemented directly on the socket. `node:http2` takes several times as long
- * per call, and refuses clients that include the scheme in `:authority`, as etcdctl does.
+ * The server side of HTTP/2 (RFC 9113), implemented directly on the socket. With `node:http2`, a put took 267 µs
+ * of CPU instead of 65, and a range 128 instead of 35, with 1,000 calls outstanding. It also refuses clients that include
+ * the scheme in `:authority`, so etcdctl 3.4's `endpoint status --cluster` and `defrag --cluster` failed.
  */
 
 /** What a client may have in flight on all streams together, in bytes. */
