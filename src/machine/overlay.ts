@@ -1,6 +1,7 @@
 import { inspect } from "node:util";
+import { mergeChanges } from "../base/merge-changes.ts";
 import { type SortedKeys, sortedKeysOf } from "../base/sorted-keys.ts";
-import { mergeChanges, type PagedTable, readRange } from "../base/sorted-records.ts";
+import { type PagedTable, readRange } from "../base/sorted-records.ts";
 import { BLIND_DELETE, type BuiltInWriter, DEFER, INSERT, PUT_TEXT } from "./built-in-writer.ts";
 import { decodeWithin, encode } from "./codec.ts";
 import { checkRange } from "./contract/ranges.ts";

@@ -1,8 +1,8 @@
 import { eachAfter } from "../../base/each-after.ts";
 import { RaftError } from "../../base/errors.ts";
+import { mergeChanges } from "../../base/merge-changes.ts";
 import type { Warn } from "../../base/option-names.ts";
 import { type SortedKeys, sortedKeysOf } from "../../base/sorted-keys.ts";
-import { mergeChanges } from "../../base/sorted-records.ts";
 import { warnOnce } from "../../base/warn-once.ts";
 import { decodeWithin, pack, packTransient } from "../../machine/codec.ts";
 import { type Entry, migrationEntry, resetReadings, runAsCommand } from "../../machine/command-clock.ts";

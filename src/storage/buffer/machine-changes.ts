@@ -1,5 +1,6 @@
+import { type Changes, firstKeyIn, mergeChanges } from "../../base/merge-changes.ts";
 import { type SortedKeys, sortedKeysOf } from "../../base/sorted-keys.ts";
-import { type Changes, firstKeyIn, mergeChanges, readRange } from "../../base/sorted-records.ts";
+import { readRange } from "../../base/sorted-records.ts";
 import {
   type FrozenTable,
   type KeyedRecord,
