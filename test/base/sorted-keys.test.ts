@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { listFrom, sortedKeysOf } from "../../src/base/sorted-keys.ts";
 
 test("strings are ordered by their UTF-16 code units, and no two sets share keys", () => {
-  const keys = sortedKeysOf(["\uffff", "a", "10", ""]);
+  const keys = sortedKeysOf<string>(["\uffff", "a", "10", ""]);
   for (const key of ["9", "\u{10000}", "B"]) keys.set(key, undefined);
   expect(keys.keysArray()).toEqual(["", "10", "9", "B", "a", "\u{10000}", "\uffff"]);
   expect(sortedKeysOf().keysArray()).toEqual([]);

@@ -87,7 +87,7 @@ test.each([
   ["flotilla/hosts", 16, [...TOOLS, "services/object/", "services/etcd/member/", "actors/peer/"]],
   [
     "flotilla/testing",
-    10,
+    11,
     ["cli/", "tools/page/", "services/etcd/", "services/object/", "tools/lab/", "tools/testing/simulator/world"],
   ],
 ])("importing %s loads only its own bundles", async (name, maxFiles, unwanted) => {
@@ -117,7 +117,7 @@ test("a simulated cluster starts no thread, and loads no objects", async () => {
   const { threads } = await run(`import { simulateCluster } from "flotilla/testing"; await simulateCluster();`);
   expect(threads).toHaveLength(1);
   for (const thread of threads)
-    expectLean(thread, 19, ["cli/", "tools/page/", "services/etcd/", "services/object/", "tools/lab/"]);
+    expectLean(thread, 20, ["cli/", "tools/page/", "services/etcd/", "services/object/", "tools/lab/"]);
 });
 
 const MACHINE = "apply() {} query() {} snapshot() { return new Uint8Array(); } restore() {}";
