@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { command } from "../built/command.ts";
 
@@ -61,6 +62,16 @@ describe("flotilla", { timeout: LONG_MS }, () => {
   test("--version prints the package's version", async () => {
     const { version } = JSON.parse(await readFile(join(ROOT, "package.json"), "utf8"));
     expect(await flotilla("--version")).toEqual({ code: 0, out: `${version}\n`, err: "" });
+  });
+
+  test.each([
+    ["--version", false],
+    ["--help", true],
+  ])("%s loads commander: %s", async (flag, isLoaded) => {
+    const env = { ...process.env, NODE_V8_COVERAGE: temporary };
+    await promisify(execFile)(process.execPath, [command(), flag], { env });
+    const [coverage = ""] = await readdir(temporary);
+    expect((await readFile(join(temporary, coverage), "utf8")).includes("/node_modules/commander/")).toBe(isLoaded);
   });
 
   test("reports what is wrong with its arguments, and exits with code 2", async () => {
