@@ -33,7 +33,7 @@ interface Values {
 /** The subcommand `demo`. @returns the exit code. @throws UsageError */
 export function demo(args: string[]): Promise<number> {
   const command = declareCommand("flotilla demo", SUMMARY, DETAILS)
-    .option("--seconds <n>", "how long the faults last", number(1, 3_600), 15)
+    .option("--seconds <n>", "how many seconds the faults last", number(1, 3_600), 15)
     .option("--clients <n>", "number of clients, each with one command at a time", integer(1, 1_000), 8)
     .option("--seed <n>", "decides which peers and messages the faults hit; timing varies", integer(0, 2 ** 32 - 1), 1)
     .option("--directory <path>", "the cluster's directory, which is kept (default: a temporary one)", asPath)

@@ -21,7 +21,7 @@ import { asPath, asSource, parsePeers, repeated } from "./values.ts";
 
 const SUMMARY = "Shows the classes, indexes, timers, queues, failures and consumers of open() or replicate().";
 const DETAILS = `With --index, a value is JSON, a time such as 2026-01 or 2026-01-31T12:00Z, a bigint such as 5n, or else a string.
-With --history, a value is a time, written as for --at.
+As the last --where, a time finds its whole period. With --history, a value is a time, written as for --at.
 
 The command needs none of the app's code. The cluster may be running: its stores are only read.
 The output holds everything that was acknowledged before the command began. As with a backup, it may also hold calls that
@@ -58,7 +58,7 @@ type View = (stored: StoredObjects) => AsyncIterable<string | Hint>;
 
 /** The subcommand `objects`. @returns the exit code. @throws UsageError; Error if the data cannot be read or imported. */
 export function objects(args: string[]): Promise<number> {
-  const csv = new Option("--csv", "prints a row for each object. A text that looks like a formula gets a leading '");
+  const csv = new Option("--csv", "prints a row for each object of a class. A text like a formula gets a leading '");
   const exporting = new Option("--export <file>", 'writes all data as JSON Lines; "-" is stdout');
   const importing = new Option("--import <file>", 'creates a cluster in an empty or new directory; "-" is stdin');
   const command = declareCommand("flotilla objects", SUMMARY, DETAILS)
@@ -66,7 +66,7 @@ export function objects(args: string[]): Promise<number> {
     .argument("[class]", 'lists the ids of this class; "" shows the object of replicate()')
     .argument("[id]", "shows the fields and timers of this object")
     .option("--at <time>", "with an archive: its state then, such as 2026-12-24T10:15:00Z (default: the latest)")
-    .option("--directory <path>", "each other directory of the cluster, if they have moved", repeated(asPath))
+    .option("--directory <path>", "another directory of a cluster that has moved; may be repeated", repeated(asPath))
     .option("--json", "prints one JSON document")
     .addOption(csv.conflicts(["json", "export", "import", "history", "count"]))
     .addOption(exporting.argParser(asPath).conflicts(["json", "import"]))
@@ -75,11 +75,7 @@ export function objects(args: string[]): Promise<number> {
     .option("--peers <n>", "with --import: the number of peers, or their names: a,b,c (default: as before)", parsePeers)
     .optionsGroup("An index of a class:")
     .addOption(new Option("--index <name>", "shows a page of this index").conflicts("history"))
-    .option(
-      "--where <value>",
-      "each fixes the next leading field. A time as the last finds its period",
-      repeated(String),
-    )
+    .option("--where <value>", "fixes the next leading field; may be repeated", repeated(String))
     .option("--prefix <text>", "the field after those begins with this text")
     .option("--select <field>", "shows only this field, also with --csv alone; may be repeated", repeated(String))
     .option("--count", "prints only the number of objects")

@@ -15,8 +15,9 @@ import { UsageError } from "./usage.ts";
 import { asPath, integer } from "./values.ts";
 
 const SUMMARY = "Runs clusters with faults in virtual time, one for each seed, and checks every property of Raft.";
-const DETAILS =
-  "Exit codes: 0 all properties hold, 1 one does not or every call threw, 2 wrong usage, 130 interrupted.";
+const DETAILS = `A time has a unit, as in 500ms, 90s or 10m. --stuck has no effect with --threads 0.
+
+Exit codes: 0 all properties hold, 1 one does not or every call threw, 2 wrong usage, 130 interrupted.`;
 
 const UNITS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 } as const;
 const PROGRESS_EVERY_MS = 500;
@@ -51,11 +52,7 @@ export function simulateSeeds(args: string[]): Promise<number> {
     .option("--solo-date <date>", "when every solo run begins, such as 2026-01-01 (default: each run decides)")
     .option("--peers <n>", "number of peers, 1 to 7 (default: each seed decides)", integer(1, 7))
     .option("--threads <n>", "number of threads (default: one for each core)", integer(0, 1_024))
-    .option(
-      "--stuck <time>",
-      "fails a call of your code that takes this long, if in a thread (default: 10s)",
-      parseTime,
-    )
+    .option("--stuck <time>", "fails a call of your code that takes this long (default: 10s)", parseTime)
     .option("--conformance", "also compares everything that each peer does with the reference")
     .option(
       "--quiesce",

@@ -7,6 +7,7 @@ import { continuedAfter, type HistoryQuery, type StoredEntry } from "../../servi
 import { serialize } from "../../services/object/values/copy.ts";
 import type { Json } from "../../services/object/values/format.ts";
 import { UsageError } from "../usage.ts";
+import { integer, parseFlag } from "../values.ts";
 import { jsonOf, printable } from "./printable.ts";
 import type { QueryValues } from "./query.ts";
 import { type Hint, historiesOf, inText, sharedInText } from "./show.ts";
@@ -38,16 +39,12 @@ export function parseHistoryView([className = "", id]: readonly string[], values
       throw new UsageError(`objects: ${printable((error as Error).message)}`);
     }
   };
-  const integer = (name: "after" | "limit", lowest: number) => {
-    const text = values[name];
-    if (text === undefined) return undefined;
-    if (/^\d+$/.test(text.trim()) && Number.isSafeInteger(Number(text)) && Number(text) >= lowest) return Number(text);
-    throw new UsageError(`objects: --${name}: expected an integer, ${lowest} or more, got ${jsonOf(text)}`);
-  };
-  const after = integer("after", 0);
+  const count = (name: "after" | "limit", lowest: number) =>
+    values[name] === undefined ? undefined : parseFlag(name, values[name], integer(lowest, Number.MAX_SAFE_INTEGER));
+  const after = count("after", 0);
   const all = { class: className, id, from: time("from"), to: time("to"), reverse };
   const query = after === undefined ? all : continuedAfter(all, after);
-  return { query, fields, by, limit: integer("limit", 1) ?? DEFAULT_LIMIT };
+  return { query, fields, by, limit: count("limit", 1) ?? DEFAULT_LIMIT };
 }
 
 /** A page of the history of a class or an object. @throws Error if the class has none. */

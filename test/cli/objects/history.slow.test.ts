@@ -147,8 +147,8 @@ test.each([
   ["A --history --count", "--count needs --index"],
   ["A --history --index i", "'--index <name>' cannot be used with option '--history'"],
   ["A --history --from yesterday", "--from: expected"],
-  ["A --history --limit 0", '--limit: expected an integer, 1 or more, got "0"'],
-  ["A --history --after 1.5", '--after: expected an integer, 0 or more, got "1.5"'],
+  ["A --history --limit 0", '--limit: expected a number from 1 to 9007199254740991, got "0"'],
+  ["A --history --after 1.5", '--after: expected a whole number, got "1.5"'],
 ])("%s is wrong usage", async (args, message) => {
   const refused = objects([temporaryFolder(), ...args.split(" ")]);
   await expect(refused).rejects.toThrow(UsageError);
