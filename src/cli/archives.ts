@@ -1,6 +1,7 @@
 import { existsSync, opendirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { RestoreOptions } from "../actors/backups.ts";
+import { formatBytes } from "../base/quantities.ts";
 import { archiveUrl, isArchiveSource } from "../cluster/archive/location.ts";
 import { IDENTITY_FILE, SPARE_FILE } from "../cluster/directory/identity-file.ts";
 import { wallNow } from "../timers.ts";
@@ -73,7 +74,7 @@ export function reportingToStderr(): Pick<RestoreOptions, "onProgress" | "onWarn
     onProgress({ bytes, time }) {
       if (wallNow() - reportedAt < PROGRESS_MS) return;
       reportedAt = wallNow();
-      stderr.write(`restoring: ${(bytes / 1e6).toFixed(1)} MB read, up to ${time.toISOString()}\n`);
+      stderr.write(`restoring: ${formatBytes(bytes)} read, up to ${time.toISOString()}\n`);
     },
     onWarning: ({ message }) => stderr.write(`warning: ${message}\n`),
   };

@@ -1,4 +1,5 @@
 import type { PeerStatus } from "../../actors/shared/status-table.ts";
+import { formatBytes } from "../../base/quantities.ts";
 import { foldWords, splitTable } from "../table.ts";
 
 /** The cluster and its clients at one moment. */
@@ -27,7 +28,7 @@ export function table(snapshot: Snapshot, width: number): string[] {
     String(peer.currentTerm),
     String(peer.commitIndex),
     String(peer.lastApplied),
-    bytes(peer.logBytes),
+    formatBytes(peer.logBytes),
     String(peer.incarnation),
   ]);
   return [
@@ -44,10 +45,4 @@ export function colourOf(line: string, peers: readonly PeerStatus[]): number | u
   if (peer === undefined) return undefined;
   if (peer.state !== "up") return 31;
   return peer.role === "leader" ? 32 : undefined;
-}
-
-/** A number of bytes as text, with a unit. */
-export function bytes(count: number): string {
-  if (count < 1_000) return `${count} B`;
-  return count < 1_000_000 ? `${(count / 1_000).toFixed(1)} kB` : `${(count / 1_000_000).toFixed(1)} MB`;
 }

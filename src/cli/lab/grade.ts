@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
+import { counted } from "../../base/quantities.ts";
 import { servicePageOf } from "../../tools/lab/grader/kv/page.ts";
 import { serviceTests } from "../../tools/lab/grader/kv/tests.ts";
 import { pageOf } from "../../tools/lab/grader/page.ts";
@@ -65,7 +66,7 @@ function summaryOf(files: Files, graded: readonly Graded[], { times, seed, failF
     const [run] = runs;
     return verdictOf(runs) === "none" && run?.verdict === "none" ? [`  ${test.name}: ${run.reason}`] : [];
   });
-  const count = `${undecided.length} ${undecided.length === 1 ? "test has" : "tests have"} no verdict`;
+  const count = `${counted(undecided.length, "test has", "tests have")} no verdict`;
   if (first === undefined) {
     return [
       "",

@@ -1,4 +1,5 @@
 import { inspect } from "node:util";
+import { counted } from "../../base/quantities.ts";
 import { classIn, idIn, nameOf, queueIn, SINGLETON } from "../../services/object/common/object-names.ts";
 import {
   consumersOf,
@@ -177,7 +178,7 @@ function overdueInText(overdue: Overdue): string {
     "queue" in overdue
       ? [`queue ${overdue.queue}`, "task", jsonOf(key)]
       : [overdue.class || '""', "timer", `${jsonOf(key)} of ${jsonOf(overdue.id)}`];
-  const amount = `${count} ${kind}${count === 1 ? "" : "s"}, overdue by up to ${Math.ceil(overdueSeconds)} s`;
+  const amount = `${counted(count, kind)}, overdue by up to ${Math.ceil(overdueSeconds)} s`;
   const cause = error === undefined ? "" : `    last error: ${printable(error.split("\n", 1).join(""))}\n`;
   return `  ${printable(owner)}: ${amount}\n    the first is ${first}, due ${inspect(new Date(since))}\n${cause}`;
 }

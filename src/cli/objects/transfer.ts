@@ -3,6 +3,7 @@ import { type FileHandle, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { addAbortSignal } from "node:stream";
 import { inChunks } from "../../base/chunks.ts";
+import { counted } from "../../base/quantities.ts";
 import { ANY_FILE } from "../../base/special-files.ts";
 import { AtomicFile } from "../../cluster/backup/atomic-file.ts";
 import { exportLines } from "../../services/object/data/export.ts";
@@ -94,10 +95,7 @@ class Progress {
   }
 
   #report(label: string): void {
-    const counts = Array.from(
-      this.#counts,
-      ([type, count]) => `${count} ${count === 1 ? type : `${type.replace(/y$/, "ie")}s`}`,
-    );
+    const counts = Array.from(this.#counts, ([type, count]) => counted(count, type, `${type.replace(/y$/, "ie")}s`));
     stderr.write(`${label}: ${counts.join(", ")}\n`);
     this.#reportedAt = wallNow();
   }

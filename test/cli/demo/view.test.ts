@@ -1,7 +1,6 @@
 import { stripVTControlCharacters } from "node:util";
 import { describe, expect, test } from "vitest";
 import type { Snapshot } from "../../../src/cli/demo/table.ts";
-import { bytes } from "../../../src/cli/demo/table.ts";
 import { lineView, liveView } from "../../../src/cli/demo/view.ts";
 
 const follower = {
@@ -61,7 +60,7 @@ describe("the view on a terminal", () => {
     view.say(1, "p1 leads in term 7");
     view.show(snapshot);
     const shown = stripVTControlCharacters(text());
-    expect(shown).toMatch(/^p1 +up +leader +7 +123 +122 +45\.7 kB +2$/m);
+    expect(shown).toMatch(/^p1 +up +leader +7 +123 +122 +44\.6 KiB +2$/m);
     expect(shown).toMatch(/^p3 +down +7 +123/m);
     expect(shown).toContain("900 commands, 450/s; 3 with unknown outcome; 5 elections");
     expect(shown).toContain("p1 leads in term 7");
@@ -132,8 +131,4 @@ describe("the view on a terminal", () => {
     expect(painted.text()).toContain("\x1b[31mp3 ");
     expect(painted.text().endsWith("\x1b[?25h")).toBe(true);
   });
-});
-
-test("sizes have units", () => {
-  expect([bytes(999), bytes(1_500), bytes(2_340_000)]).toEqual(["999 B", "1.5 kB", "2.3 MB"]);
 });
