@@ -29,7 +29,7 @@ export function ownModule(path: string): URL {
 }
 
 /**
- * The URL of a package that the source needs. The indirection hides the name from bundlers, which follow literal names.
+ * The URL of a package that flotilla depends on. The indirection hides the name from bundlers, which follow literal names.
  */
 export function resolvePackage(name: string): string {
   return import.meta.resolve(name);

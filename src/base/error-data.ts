@@ -34,10 +34,6 @@ export type ErrorTag =
   | "no-former-host"
   /** The log has commands of another version of the state machine, and the message advises a snapshot. */
   | "needs-snapshot"
-  /** Node.js cannot load a module by itself, and a new thread with tsx's loader might. */
-  | "needs-loader"
-  /** Node.js cannot load a module by itself, and tsx is not installed. */
-  | "needs-tsx"
   /** A procedure has timed out while it waited for a peer to catch up. */
   | "peer-behind"
   /** LMDB's locks have failed to protect an operation. The store is intact. */

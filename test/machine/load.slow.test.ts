@@ -94,7 +94,6 @@ describe("loadMachine", () => {
 // As in the published package: compiled JavaScript loads the user's TypeScript, in a dedicated thread.
 describe("loadMachine, compiled, in a thread", () => {
   const root = fileURLToPath(new URL("../..", import.meta.url));
-  const nativeTypes = Boolean((process.features as { typescript?: unknown }).typescript);
 
   beforeAll(async () => {
     const config = {
@@ -104,7 +103,7 @@ describe("loadMachine, compiled, in a thread", () => {
         rootDir: join(root, "src"),
         typeRoots: [join(root, "node_modules/@types")],
       },
-      files: [join(root, "src/cluster/replica/load-machine.ts")],
+      files: [join(root, "src/cluster/replica/load-machine.ts"), join(root, "src/machine/tsx.ts")],
       include: [],
     };
     await writeFile(join(folder, "tsconfig.json"), JSON.stringify(config));
@@ -126,11 +125,10 @@ describe("loadMachine, compiled, in a thread", () => {
     );
   });
 
-  async function appWith(name: string, packageJson: string, tools: boolean): Promise<string> {
+  async function appWith(name: string, packageJson: string): Promise<string> {
     const app = join(folder, name);
     await mkdir(app);
     await writeFile(join(app, "package.json"), packageJson);
-    if (tools) await symlink(join(root, "node_modules"), join(app, "node_modules"), "junction");
     await copyFile(fileURLToPath(COUNTER), join(app, "counter.ts"));
     return pathToFileURL(join(app, "counter.ts")).href;
   }
@@ -146,15 +144,10 @@ describe("loadMachine, compiled, in a thread", () => {
   ])(
     "loads TypeScript from a package that is %s, whether or not the app runs under tsx",
     async (_, name, packageJson) => {
-      const href = await appWith(name, packageJson, true);
+      const href = await appWith(name, packageJson);
       expect(await loadedBy(href)).toBe("42");
       const tsx = pathToFileURL(join(root, "node_modules/tsx/dist/loader.mjs")).href;
       expect(await loadedBy(href, "--import", tsx)).toBe("42");
     },
   );
-
-  test.skipIf(nativeTypes)("says what to do when there is no tsx for TypeScript", async () => {
-    const href = await appWith("bare", '{ "type": "module" }', false);
-    expect(await loadedBy(href)).toMatch(/is TypeScript, which Node .* cannot load by itself: .*install tsx beside it/);
-  });
 });

@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { cp, mkdir, mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -17,7 +17,6 @@ const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const { values: args } = parseArgs({ options: { node: { type: "string", default: "20.20,22,24,26" } } });
 const run = promisify(execFile);
 
-const { devDependencies } = JSON.parse(await readFile(join(ROOT, "package.json"), "utf8"));
 const temporary = await mkdtemp(join(tmpdir(), "flotilla-nodes-"));
 try {
   await run("npm", ["run", "build"], { cwd: ROOT });
@@ -34,7 +33,7 @@ async function check(version: string, tarball: string): Promise<void> {
   await writeFile(join(project, "package.json"), JSON.stringify({ type: "module" }));
   // The package "node" would fetch this one in an install script, which npm may not allow.
   const binary = `node-${process.platform}-${process.arch}`;
-  const packages = [tarball, `${binary}@${version}`, `tsx@${devDependencies.tsx}`];
+  const packages = [tarball, `${binary}@${version}`];
   const install = (names: string[]) => run("npm", ["install", "--no-audit", "--no-fund", ...names], { cwd: project });
   await install(packages);
   for (const [example, name] of [

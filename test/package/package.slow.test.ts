@@ -41,7 +41,7 @@ beforeAll(async () => {
   await mkdir(join(modules, "flotilla"), { recursive: true });
   await run("tar", ["-xzf", join(temporary, tarball), "-C", join(modules, "flotilla"), "--strip-components=1"]);
   const { dependencies } = JSON.parse(await readFile(join(ROOT, "package.json"), "utf8"));
-  for (const name of [...Object.keys(dependencies), "tsx", "@types"]) {
+  for (const name of [...Object.keys(dependencies), "@types"]) {
     await symlink(join(ROOT, "node_modules", name), join(modules, name));
   }
   await writeFile(join(project, "package.json"), JSON.stringify({ type: "module" }));

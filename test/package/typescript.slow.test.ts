@@ -12,7 +12,6 @@ import { makeProject, type Project } from "./project.ts";
 // State machines in TypeScript, run by the installed package.
 
 const UNDER_TSX = ["--import", "tsx"];
-const isNative = Boolean((process.features as { typescript?: unknown }).typescript);
 
 /** Prints the result of a command, or the error of the start. */
 const APP = `
@@ -32,6 +31,11 @@ export default class Machine { static loader = ".ts" in process.getBuiltinModule
   apply(): unknown { return { loader: Machine.loader, result: ${result} }; }
   query() {} snapshot() { return new Uint8Array(); } restore() {}
 }`;
+
+const IN_JAVASCRIPT = {
+  "app.mjs": APP.replace("machine.ts", "machine.js"),
+  "machine.js": machineOf("1").replace(": unknown", ""),
+};
 
 const tsconfigOf = (rest: object, options = {}) =>
   JSON.stringify({ compilerOptions: { target: "es2022", useDefineForClassFields: false, ...options }, ...rest });
@@ -159,6 +163,25 @@ describe("TypeScript in an app that runs under tsx", () => {
     expect(peer).toEqual(own);
   });
 
+  it("is loaded when a module in JavaScript imports it", async () => {
+    const folder = await appWith({
+      "app.mjs": APP.replace("machine.ts", "entry.js"),
+      "entry.js": `export { default } from "./machine.js";`,
+      "machine.ts": machineOf("Kind[0]", "enum Kind { found }"),
+    });
+    expect(await run(folder, UNDER_TSX)).toEqual({ loader: true, result: "found" });
+  });
+
+  it("keeps its lines in a thread that also runs the app's preloads", async () => {
+    const head = `interface Removed {}\n\nconst stack: unknown = polyfill() && new Error().stack?.split("\\n")[1];`;
+    const folder = await appWith({
+      "machine.ts": machineOf("stack", head),
+      "preload.mjs": "globalThis.polyfill = () => true;",
+    });
+    const result = expect.stringContaining("machine.ts:3:38");
+    expect(await run(folder, [...UNDER_TSX, "--import", "./preload.mjs"])).toEqual({ loader: true, result });
+  });
+
   it("sees the fixed clock while it loads", async () => {
     const folder = await appWith({
       "machine.ts": machineOf("loadedAt", `import "flotilla"; const loadedAt: number = Date.now();`),
@@ -188,11 +211,12 @@ describe("TypeScript in an app that runs under tsx", () => {
   });
 });
 
-// Node.js 22.18 and later try by themselves first. test/package/nodes.ts runs this file with those too.
+// test/package/nodes.ts runs this file with each version of Node.js.
 describe("TypeScript in an app that does not run under tsx", () => {
   const VALUE = { "value.ts": `export const value: string = "found";` };
   const ENUM = `enum Kind { found } const value = Kind[0];`;
   const CASES: [string, string, Files][] = [
+    ["types that Node.js could strip", `const value: string = "found";`, {}],
     ["an enum", ENUM, {}],
     ["./x.js for x.ts", `import { value } from "./value.js";`, VALUE],
     [
@@ -200,11 +224,7 @@ describe("TypeScript in an app that does not run under tsx", () => {
       `const value = __dirname && "found";`,
       { "package.json": `{ "type": "commonjs" }` },
     ],
-    [
-      "an entry point in JavaScript",
-      ENUM,
-      { "app.mjs": APP.replace("machine.ts", "entry.js"), "entry.js": `export { default } from "./machine.js";` },
-    ],
+    ["the URL machine.js for machine.ts", ENUM, { "app.mjs": APP.replace("machine.ts", "machine.js") }],
   ];
 
   it.each(CASES)("uses tsx for %s, without the app's preloads", async (_, head, files) => {
@@ -214,7 +234,7 @@ describe("TypeScript in an app that does not run under tsx", () => {
     expect(await run(folder, flags)).toEqual({ loader: true, result: "found" });
   });
 
-  it.each(CASES)("says to install tsx for %s", async (_, head, files) => {
+  it.each(CASES)("needs no tsx beside the module for %s", async (_, head, files) => {
     const outside = await mkdtemp(join(project.folder, "../outside"));
     const all = {
       "package.json": `{ "type": "module" }`,
@@ -224,19 +244,27 @@ describe("TypeScript in an app that does not run under tsx", () => {
     };
     for (const [name, text] of Object.entries(all)) await writeFile(join(outside, name), text);
     const app = all["app.mjs"].replace("import.meta.url", JSON.stringify(`${pathToFileURL(outside)}/`));
-    expect(await run(await appWith({ "app.mjs": app }), ["--no-warnings"])).toEqual({
-      code: "ERR_MACHINE_MODULE",
-      message: expect.stringMatching(/is TypeScript, .*install tsx beside it/s),
-    });
+    expect(await run(await appWith({ "app.mjs": app }), ["--no-warnings"])).toEqual({ loader: true, result: "found" });
   });
 
-  it("is left to Node.js if that can load it, and otherwise lets a package require more of it", async () => {
+  it("leaves a module in JavaScript to Node.js", async () => {
+    expect(await run(await appWith(IN_JAVASCRIPT))).toEqual({ loader: false, result: 1 });
+  });
+
+  it("evaluates a module that fails only once", async () => {
+    const head = `import { appendFileSync } from "node:fs"; appendFileSync("runs", "x"); await import("./none.js");`;
+    const folder = await appWith({ "machine.ts": machineOf("1", head) });
+    expect(await run(folder)).toMatchObject({ code: "ERR_MACHINE_MODULE" });
+    expect(await readFile(join(folder, "runs"), "utf8")).toBe("x");
+  });
+
+  it("lets a package require more of it", async () => {
     const folder = await appWith({
       "machine.ts": machineOf(`load(process.cwd() + "/rule.ts").twice(2)`, `import { load } from "lazy";`),
       "rule.ts": "export const twice = (n: number): number => 2 * n;",
       ...packageOf("node_modules/lazy", {}, { "index.js": "exports.load = (file) => require(file);" }),
     });
-    expect(await run(folder)).toEqual({ loader: !isNative, result: 4 });
+    expect(await run(folder)).toEqual({ loader: true, result: 4 });
   });
 
   it("runs objects and simulations, and leaves the app's imports as they were", async () => {
@@ -273,7 +301,7 @@ describe("TypeScript in an app that does not run under tsx", () => {
     expect(await run(folder, ["--import", "./preload.mjs"])).toEqual({ loader: true, result: "found" });
   });
 
-  it.skipIf(isNative)("appears in coverage with its source", async () => {
+  it("appears in coverage with its source", async () => {
     const folder = await appWith({ "machine.ts": machineOf("1") });
     await run(folder, [], { NODE_V8_COVERAGE: "coverage" });
     const reports = await readdir(join(folder, "coverage"));

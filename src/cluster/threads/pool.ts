@@ -4,7 +4,7 @@ import { forgetAbort, whenAborted } from "../../base/abort.ts";
 import { appFlags, onlyWith } from "../../base/app-flags.ts";
 import { heapLimits } from "../../base/memory-limit.ts";
 import { checkHome, ownModule } from "../../home.ts";
-import type { LoaderData } from "../../machine/typescript.ts";
+import { OWN_THREAD } from "../../machine/typescript.ts";
 import { delay } from "../../timers.ts";
 import { isPausedInDebugger } from "./debugger.ts";
 import { asModule, loaderForThreads } from "./loader.ts";
@@ -53,7 +53,7 @@ export function startPool<Task, Result>(
     filename: fileURLToPath(ownModule(module)),
     minThreads: threads,
     maxThreads: threads,
-    workerData: { flotillaLoader: "probe" } satisfies LoaderData,
+    workerData: OWN_THREAD,
     ...options,
     resourceLimits: { ...heapLimits(youngGenerationMb), ...resourceLimits },
   });

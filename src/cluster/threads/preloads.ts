@@ -1,12 +1,10 @@
 import { fileURLToPath } from "node:url";
 import { appFlags } from "../../base/app-flags.ts";
-import { errorTagOf } from "../../base/error-data.ts";
 import { RaftError } from "../../base/errors.ts";
 import { isSource, ownModule } from "../../home.ts";
-import type { LoaderData } from "../../machine/typescript.ts";
 
-/** What has worked for each module and preloads with `reuseThreads`, so that no new thread must fail to find that out. */
-const learned = new Map<string, { readonly reason: RaftError | undefined; readonly needsLoader: boolean }>();
+/** Why a module needs the preloads, kept with `reuseThreads` so that no new thread must fail to find that out. */
+const learned = new Map<string, RaftError | undefined>();
 
 /** The flags of a thread that runs these preloads of the app, after flotilla's own, which replaces the clocks. */
 export function flagsWithPreloads(preloads: readonly string[]): readonly string[] {
@@ -21,7 +19,7 @@ export function flagsWithPreloads(preloads: readonly string[]): readonly string[
 
 /**
  * Decides what threads run before they load the user's code. At first that is nothing. If one of them fails to load the
- * code, they use tsx's loader, or the app's preloads, which may have module hooks that the code needs, or both.
+ * code, they run the app's preloads, which may have module hooks that the code needs.
  */
 export class Preloads {
   readonly #flags: readonly string[];
@@ -29,7 +27,6 @@ export class Preloads {
   /** The error from loading the state machine without the preloads. Once it is set, threads run them. */
   #reason: RaftError | undefined;
   #haveWorked: boolean;
-  #needsLoader: boolean;
 
   /**
    * @param flags see `AppFlags.preloads`. May be empty.
@@ -38,10 +35,8 @@ export class Preloads {
   constructor(flags: readonly string[], reusedModule?: string) {
     this.#flags = flags;
     this.#key = reusedModule && JSON.stringify([reusedModule, flags]);
-    const known = this.#key === undefined ? undefined : learned.get(this.#key);
-    this.#reason = known?.reason;
-    this.#haveWorked = known?.reason !== undefined;
-    this.#needsLoader = known?.needsLoader ?? false;
+    this.#reason = this.#key === undefined ? undefined : learned.get(this.#key);
+    this.#haveWorked = this.#reason !== undefined;
   }
 
   /** The preloads that a thread started now would skip. */
@@ -49,26 +44,20 @@ export class Preloads {
     return this.#reason === undefined ? this.#flags : [];
   }
 
-  /** Part of the `workerData` of a thread started now. */
-  get loader(): LoaderData {
-    return { flotillaLoader: this.#needsLoader ? "tsx" : "node" };
-  }
-
   /** The flags for a thread started now. */
   get flags(): readonly string[] {
     return this.#reason === undefined ? appFlags().common : flagsWithPreloads(this.#flags);
   }
 
-  /** Makes all further threads use tsx's loader if `reason` calls for it, and otherwise run the preloads. */
+  /** Makes all further threads run the preloads. */
   need(reason: RaftError | undefined): void {
-    if (errorTagOf(reason) === "needs-loader") this.#needsLoader = true;
-    else this.#reason ??= reason ?? new RaftError("ERR_MACHINE_MODULE", "the state machine's module cannot be loaded");
+    this.#reason ??= reason ?? new RaftError("ERR_MACHINE_MODULE", "the state machine's module cannot be loaded");
   }
 
   /** Records that a thread has loaded the state machine. */
   haveWorked(): void {
     this.#haveWorked = this.#reason !== undefined;
-    if (this.#key !== undefined) learned.set(this.#key, { reason: this.#reason, needsLoader: this.#needsLoader });
+    if (this.#key !== undefined) learned.set(this.#key, this.#reason);
   }
 
   /**

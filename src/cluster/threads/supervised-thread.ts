@@ -4,6 +4,7 @@ import { type ErrorData, fromErrorData } from "../../base/error-data.ts";
 import { RaftError } from "../../base/errors.ts";
 import { messageOf } from "../../base/thrown.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
+import { OWN_THREAD } from "../../machine/typescript.ts";
 import { clearTimeout, nextIteration, setTimeout } from "../../timers.ts";
 import { isPausedInDebugger } from "./debugger.ts";
 import type { ThreadLease } from "./idle-threads.ts";
@@ -58,7 +59,7 @@ export interface SupervisedThreadOptions<Message> extends Omit<RunOptions, "name
   readonly module: ThreadModule;
   /** The name of the thread in errors and debuggers. */
   readonly name: string;
-  /** The `workerData`. The thread also receives `leftOut` and `loader` from `preloads`. */
+  /** The `workerData`. The thread also receives `OWN_THREAD`, and `leftOut` from `preloads`. */
   readonly data: object;
   readonly preloads: Preloads;
   /** Where the thread publishes its current call. It is cleared when the thread exits. */
@@ -114,7 +115,7 @@ export class SupervisedThread<Message extends object, Request> {
       ...wording,
     };
     try {
-      const workerData = { ...data, ...preloads.loader, leftOut: preloads.leftOut };
+      const workerData = { ...data, ...OWN_THREAD, leftOut: preloads.leftOut };
       this.#worker = startRun(module, { ...workerOptions, name: `flotilla ${name}`, workerData }, preloads.flags);
     } catch (cause) {
       throw new RaftError("ERR_STOPPED", `${this.#wording.thread} cannot be started: ${messageOf(cause)}`, { cause });

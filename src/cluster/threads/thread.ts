@@ -5,6 +5,7 @@ import { heapLimits } from "../../base/memory-limit.ts";
 import { enclose, isOwn } from "../../base/own-messages.ts";
 import { unlessThrown } from "../../base/thrown.ts";
 import { ownModule } from "../../home.ts";
+import { OWN_THREAD } from "../../machine/typescript.ts";
 import { runInPool, type ThreadLease } from "./idle-threads.ts";
 import { asModule, loaderForThreads } from "./loader.ts";
 import { forwardOutput } from "./output.ts";
@@ -67,9 +68,9 @@ export function startRun(
   const all = withLimits(module, options, flags);
   const { resourceLimits } = all;
   const { imports } = options;
-  const workerData = { isReusable: true, flotillaLoader: options.workerData.flotillaLoader };
+  const workerData = { isReusable: true, ...OWN_THREAD };
   // A thread caches its time zone.
-  const key = [module, flags, resourceLimits, workerData, imports, imports && stampOf(imports), process.env["TZ"]];
+  const key = [module, flags, resourceLimits, imports, imports && stampOf(imports), process.env["TZ"]];
   const spawn = () => spawnThread(module, { name: `flotilla ${module}`, workerData, imports }, flags);
   return runInPool(JSON.stringify(key), spawn, all);
 }

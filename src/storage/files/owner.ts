@@ -1,4 +1,4 @@
-import fs, { existsSync, lstatSync, mkdirSync, statSync } from "node:fs";
+import { existsSync, lchownSync, lstatSync, mkdirSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { modeInside } from "../../base/private-modes.ts";
 import { ANY_FILE } from "../../base/special-files.ts";
@@ -24,8 +24,7 @@ export function inheritOwner(path: string): void {
   const { uid, gid } = statSync(dirname(path));
   if (uid === 0 || lstatSync(path, ANY_FILE)?.uid === BigInt(uid)) return;
   try {
-    // Some versions of Deno lack the named export, and would fail before flotilla can refuse them.
-    fs.lchownSync(path, uid, gid);
+    lchownSync(path, uid, gid);
   } catch {
     // Some file systems have no owners, and root in a container may lack the capability.
   }

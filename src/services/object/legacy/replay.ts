@@ -2,8 +2,8 @@ import { errorTagOf } from "../../../base/error-data.ts";
 import { RaftError } from "../../../base/errors.ts";
 import type { MachineOptions } from "../../../cluster/options/supervisor-options.ts";
 import { ownModule } from "../../../home.ts";
+import { withSource } from "../../../machine/typescript.ts";
 import type { Upgrade } from "../format/upgrade-options.ts";
-import { withSource } from "../runner/class-module.ts";
 import { OLD_CALLS, SEE_MANUAL } from "../store/format-errors.ts";
 import type { ObjectSpec } from "./object-class.ts";
 

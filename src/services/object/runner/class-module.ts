@@ -1,4 +1,3 @@
-import { existsSync } from "node:fs";
 import { RaftError } from "../../../base/errors.ts";
 import { messageOf } from "../../../base/thrown.ts";
 import { importDefault, importDefaultClass } from "../../../machine/load.ts";
@@ -6,15 +5,6 @@ import { type Catalog, readCatalog } from "../classes/catalog.ts";
 import type { Description } from "../classes/description.ts";
 import { Classes } from "../values/classes.ts";
 import type { SentDescriptions } from "./thread-protocol.ts";
-
-const JAVASCRIPT = /\.([cm]?)js$/;
-
-/** The URL of a module, or that of its TypeScript source if only that exists, as with `import "./shop.js"` under tsx. */
-export function withSource(href: string): string {
-  if (!href.startsWith("file:") || existsSync(new URL(href))) return href;
-  const source = href.replace(JAVASCRIPT, ".$1ts");
-  return [source, `${source}x`].find((candidate) => existsSync(new URL(candidate))) ?? href;
-}
 
 /** The classes that a module exports by default. @throws RaftError `ERR_MACHINE_MODULE` */
 export async function importCatalog(href: string, isMany: boolean, leftOut: readonly string[]): Promise<Catalog> {

@@ -1,9 +1,10 @@
 import { NODE_CLOCK } from "../../../base/clock.ts";
 import { logWarning } from "../../../cluster/monitoring/logger.ts";
 import type { ParsedOptions } from "../../../cluster/options/supervisor-options.ts";
+import { withSource } from "../../../machine/typescript.ts";
 import { describe, readCatalog } from "../classes/catalog.ts";
 import type { Description } from "../classes/description.ts";
-import { describeModule, withSource } from "./class-module.ts";
+import { describeModule } from "./class-module.ts";
 import { InstanceRunner } from "./instance-runner.ts";
 import type { Runner } from "./runner.ts";
 import { ThreadRunner } from "./thread-runner.ts";

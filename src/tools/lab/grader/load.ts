@@ -1,11 +1,7 @@
 import Module, { createRequire, register } from "node:module";
-import { sep } from "node:path";
-import { errorTagOf } from "../../../base/error-data.ts";
-import { RaftError } from "../../../base/errors.ts";
 import { isObject } from "../../../base/is-object.ts";
 import { asModule } from "../../../cluster/threads/loader.ts";
-import { importDefault } from "../../../machine/load.ts";
-import { findTsx } from "../../../machine/tsx.ts";
+import { withLoader } from "../../../machine/typescript.ts";
 import { hosts } from "../../testing/globals/host.ts";
 import type { SolutionClass } from "../../testing/lab-solution.ts";
 import type { SolutionFile } from "./failure.ts";
@@ -54,28 +50,18 @@ function isClass(value: unknown): boolean {
 
 async function loadModule(href: string, sandbox: Sandbox, file: SolutionFile, actor?: Actor): Promise<Exports> {
   const isFirst = !known.has(href);
-  const load = async () => {
+  const load = async (): Promise<Exports> => {
     if (loads === 0) hookResolution();
     if (isFirst) keepLoadersOutside();
     for (const path of Object.keys(cache)) if (!path.includes("node_modules")) delete cache[path];
     const url = `${href}?lab-run=${++loads}`;
-    const exports: Exports = await sandbox.load(() => import(/* @vite-ignore */ url), file, actor);
-    return { default: { exports } };
+    return sandbox.load(() => import(/* @vite-ignore */ url), file, actor);
   };
-  // The first import registers tsx, if the file is TypeScript and tsx is installed. Node.js alone fails on `export` in a
-  // CommonJS package.
-  const loading = isFirst ? importDefault(href, tsxFlags(), load) : load().then((one) => one.default);
+  const loading = isFirst ? withLoader(href, [], load) : load();
   known.add(href);
-  const loaded = await loading.catch(async (error: unknown) => {
-    throw new Error(await explain(href, error));
+  return loading.catch(async (thrown: unknown) => {
+    throw new Error(await explain(href, thrown));
   });
-  return (loaded as { exports: Exports }).exports;
-}
-
-/** Flags that ask for tsx. A submission without its own gets that of the working directory, or of flotilla's project. */
-function tsxFlags(): string[] {
-  const found = [process.cwd() + sep, import.meta.url].flatMap((near) => findTsx(near, []) ?? []);
-  return ["tsx", ...found].map((path) => `--import=${path}`);
 }
 
 /**
@@ -107,15 +93,12 @@ function keepLoadersOutside(): void {
   registerHooks?.({ load: (url, context, next) => hosts.run(undefined, () => next(url, context)) });
 }
 
-/** Node's own error, with advice. `importDefault` wraps it in one that speaks of a state machine. */
-async function explain(href: string, error: unknown): Promise<string> {
-  const thrown = error instanceof RaftError ? error.cause : error;
-  const place = await placeOfSyntaxError(thrown, href, findTsx(href, tsxFlags()));
+/** The loader's error, with its place and advice. */
+async function explain(href: string, thrown: unknown): Promise<string> {
+  const place = await placeOfSyntaxError(thrown, href);
   const cause = [withLines(thrown), ...place].join("\n");
   if (/Unexpected token 'export'|import statement outside a module/.test(cause)) {
     return `${cause}\nSet "type": "module" in package.json, or end the file's name with .mts or .mjs.`;
   }
-  const isTypo = Object(thrown).code === "ERR_INVALID_TYPESCRIPT_SYNTAX";
-  if (errorTagOf(error) !== "needs-tsx" || isTypo) return cause;
-  return `${cause}\nIf this is TypeScript that Node ${process.versions.node} cannot load, install tsx: npm install --save-dev tsx`;
+  return cause;
 }

@@ -1,20 +1,16 @@
 import { execFile } from "node:child_process";
-import { createRequire } from "node:module";
-import { pathToFileURL } from "node:url";
 import { isError } from "../../../base/thrown.ts";
 import { asModule } from "../../../cluster/threads/loader.ts";
+import { resolvePackage } from "../../../home.ts";
 
 /** How Node.js begins its report: the file and the line's number. The code and a mark follow, except at the file's end. */
 const PLACE = /^((?:file:|\/|[A-Za-z]:\\).*:\d+)$(?:(?:\r?\n.*){1,8}?\r?\n[ \t]*\^+)?/m;
 const TIMEOUT_MS = 5_000;
 
-/**
- * The place of a syntax error in a solution or in a file that it imports, as lines of text. Empty for any other error.
- * @param tsx the `package.json` of the tsx that loads the solution's TypeScript.
- */
-export async function placeOfSyntaxError(thrown: unknown, href: string, tsx: string | undefined): Promise<string[]> {
+/** The place of a syntax error in a solution or in a file that it imports, as lines of text. Empty for any other error. */
+export async function placeOfSyntaxError(thrown: unknown, href: string): Promise<string[]> {
   if (!isError(thrown) || thrown.name !== "SyntaxError") return [];
-  const [place] = PLACE.exec(String(thrown.stack)) ?? PLACE.exec(await reportOfLinking(href, tsx)) ?? [];
+  const [place] = PLACE.exec(String(thrown.stack)) ?? PLACE.exec(await reportOfLinking(href)) ?? [];
   return place?.replace(/(\?|%3F)lab-run=\d+/, "").split(/\r?\n/) ?? [];
 }
 
@@ -22,10 +18,9 @@ export async function placeOfSyntaxError(thrown: unknown, href: string, tsx: str
  * For an ES module, Node.js shows the place only if the error is uncaught. So a child process links the solution. It
  * runs none of that code, because its first import exits.
  */
-function reportOfLinking(href: string, tsx: string | undefined): Promise<string> {
+function reportOfLinking(href: string): Promise<string> {
   const program = [asModule("process.exit()").href, href].map((url) => `import ${JSON.stringify(url)};`).join("");
-  const loader = tsx === undefined ? [] : ["--import", pathToFileURL(createRequire(tsx).resolve("tsx")).href];
-  const args = [...loader, "--input-type=module", "--eval", program];
+  const args = ["--import", resolvePackage("tsx"), "--input-type=module", "--eval", program];
   return new Promise<string>((resolve) => {
     execFile(process.execPath, args, { timeout: TIMEOUT_MS }, (_error, _stdout, stderr) => resolve(stderr));
   }).catch(() => "");

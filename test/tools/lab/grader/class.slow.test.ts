@@ -93,10 +93,10 @@ describe("grading a class", { timeout: 120_000 }, () => {
     });
     const { code, err } = await lab(flag, entry);
     expect(err).toContain(`${file}:2`);
-    expect([code, err.includes("install tsx")]).toEqual([2, false]);
+    expect(code).toBe(2);
   });
 
-  test("a submission outside the project is loaded with the project's tsx", async () => {
+  test("a submission outside the project is loaded with flotilla's tsx", async () => {
     const elsewhere = await project();
     await rm(join(elsewhere.cwd, "node_modules"));
     await writeFile(join(elsewhere.cwd, "raft.ts"), `enum Unused { A }\n${PLAIN}`);
