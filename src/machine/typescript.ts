@@ -17,6 +17,8 @@ const isOwnThread = (workerData as Partial<typeof OWN_THREAD> | null | undefined
  */
 export async function withLoader<T>(href: string, leftOut: readonly string[], load: () => Promise<T>): Promise<T> {
   if (!needsTsx(href, leftOut)) return load();
+  // Otherwise esbuild keeps a child process, which becomes a zombie when this thread ends. The thread has its own `env`.
+  if (isOwnThread) process.env["ESBUILD_WORKER_THREADS"] = "0";
   const { registerTsx }: typeof import("./tsx.ts") = await import(/* @vite-ignore */ ownModule("machine/tsx").href);
   const unregister = registerTsx();
   try {

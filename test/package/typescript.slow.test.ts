@@ -1,7 +1,7 @@
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdir, mkdtemp, readdir, readFile, realpath, writeFile } from "node:fs/promises";
-import { createRequire } from "node:module";
+import Module, { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
@@ -256,6 +256,18 @@ describe("TypeScript in an app that does not run under tsx", () => {
     const folder = await appWith({ "machine.ts": machineOf("1", head) });
     expect(await run(folder)).toMatchObject({ code: "ERR_MACHINE_MODULE" });
     expect(await readFile(join(folder, "runs"), "utf8")).toBe("x");
+  });
+
+  // On Node.js 20, tsx runs in the thread of the module hooks, where esbuild always keeps its process.
+  it.runIf(process.platform === "linux" && "registerHooks" in Module)("leaves no process of esbuild", async () => {
+    const app = `import { readdirSync, readFileSync } from "node:fs";
+      import { Supervisor } from "flotilla";
+      const supervisor = await Supervisor.start({ peers: 1, machine: new URL("./machine.ts", import.meta.url) });
+      await supervisor.stop();
+      const statOf = (id) => { try { return readFileSync("/proc/" + id + "/stat", "utf8"); } catch { return ""; } };
+      const isChild = (stat) => stat.split(" ")[1] === "(esbuild)" && stat.split(" ")[3] === String(process.pid);
+      console.log(JSON.stringify(readdirSync("/proc").map(statOf).filter(isChild)));`;
+    expect(await run(await appWith({ "machine.ts": machineOf("1"), "app.mjs": app }))).toEqual([]);
   });
 
   it("lets a package require more of it", async () => {
