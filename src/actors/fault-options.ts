@@ -1,5 +1,5 @@
 import { invalidOption } from "../base/invalid-option.ts";
-import { type OptionNames, strictOptions } from "../base/option-names.ts";
+import { strictOptions } from "../base/option-names.ts";
 import { numberIn, oneOf } from "../base/option-types.ts";
 import { isPeerRef, type PeerRef, peerIdOf } from "../base/peer-ref.ts";
 import type { PeerId } from "../raft/message.ts";
@@ -49,19 +49,12 @@ function idsOf<Other>(peers: readonly PeerRef[] | Other): readonly string[] | Ot
 
 /** Copies the argument of `faults.disk`. @throws RaftError `ERR_INVALID_OPTION` */
 export function parseDiskFault(fault: DiskFault): DiskFault {
-  checkFault(DISK, "disk", fault, "{ delayMs: 200 }");
+  DISK.check(fault);
   return { delayMs: fault.delayMs ?? 0, fail: fault.fail };
 }
 
 /** The offset that `faults.clock` sets, in whole milliseconds. @throws RaftError `ERR_INVALID_OPTION` */
 export function parseClockFault(fault: ClockFault): number {
-  checkFault(CLOCK, "clock", fault, "{ offsetMs: -1_000 }");
+  CLOCK.check(fault);
   return Math.round(fault.offsetMs ?? 0);
-}
-
-function checkFault(names: OptionNames, method: string, fault: object, example: string): void {
-  if (Object.prototype.toString.call(fault) !== "[object Object]") {
-    throw invalidOption(method, `an object such as ${example}, or {} to end the fault`, fault);
-  }
-  names.check(fault);
 }

@@ -1,9 +1,9 @@
 import Denque from "denque";
 import { forgetAbort, whenAborted } from "../base/abort.ts";
 import type { Outcome } from "../base/deferred.ts";
-import { RaftError } from "../base/errors.ts";
+import { RaftError, type Warn } from "../base/errors.ts";
 import { invalidOption } from "../base/invalid-option.ts";
-import { strictOptions, type Warn } from "../base/option-names.ts";
+import { strictOptions } from "../base/option-names.ts";
 import { SIGNAL } from "../base/option-types.ts";
 import { peerIdOf } from "../base/peer-ref.ts";
 import { aborted } from "../cluster/client/call-errors.ts";
@@ -171,7 +171,6 @@ function listOf<Value>(given: Value | readonly Value[] | undefined): Value[] | u
 
 function signalOf(options: { readonly signal?: AbortSignal | undefined }): AbortSignal | undefined {
   NEXT.check(options);
-  if (options instanceof AbortSignal) throw invalidOption("next", "an object, such as { signal }", options);
   return options.signal;
 }
 

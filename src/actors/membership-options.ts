@@ -1,8 +1,10 @@
 import * as v from "valibot";
 import { invalidOption } from "../base/invalid-option.ts";
+import { optionsObject } from "../base/option-names.ts";
+import { BOOLEAN, integerIn, MILLISECONDS, SIGNAL } from "../base/option-types.ts";
+import { parseStrictly } from "../base/parse-strictly.ts";
 import { isPeerRef, type PeerRef, peerIdOf } from "../base/peer-ref.ts";
 import { MAX_PEERS } from "../cluster/directory/peer-names.ts";
-import { numberThat, optionsObject, parseStrictly } from "../cluster/options/parse-strictly.ts";
 import { path, peerRef } from "../cluster/options/schema.ts";
 import { refuseUnsetDirectory } from "../cluster/options/unset-directory.ts";
 import type { PeerId } from "../raft/message.ts";
@@ -33,12 +35,7 @@ export interface AddPeerOptions extends NewPeerOptions {
   readonly learner?: boolean | undefined;
 }
 
-const change = {
-  signal: v.optional(
-    v.custom<AbortSignal>((it) => typeof Object(it).addEventListener === "function", "an AbortSignal"),
-  ),
-  timeoutMs: v.optional(numberThat((ms) => ms >= 0, "a number of milliseconds, 0 or more")),
-};
+const change = { signal: v.optional(SIGNAL), timeoutMs: v.optional(MILLISECONDS) };
 
 const newPeer = {
   id: v.optional(peerRef),
@@ -60,7 +57,7 @@ export function parseNewPeer(options: unknown) {
 
 export function parseAddedPeer(options: unknown) {
   refuseUnsetDirectory(options, PLACE);
-  return parse({ ...newPeer, learner: v.optional(v.boolean("true or false")) }, options);
+  return parse({ ...newPeer, learner: v.optional(BOOLEAN) }, options);
 }
 
 export function parseId(name: string, peer: unknown): PeerId {
@@ -69,8 +66,7 @@ export function parseId(name: string, peer: unknown): PeerId {
 }
 
 export function checkVoterCount(voters: number): void {
-  if (Number.isInteger(voters) && voters >= 1 && voters <= MAX_PEERS) return;
-  throw invalidOption("voters", `a count from 1 to ${MAX_PEERS}`, voters);
+  parseStrictly(integerIn(1, MAX_PEERS, `a count from 1 to ${MAX_PEERS}`), voters, "voters");
 }
 
 function parse<Entries extends v.ObjectEntries>(entries: Entries, options: unknown) {

@@ -152,6 +152,9 @@ export class RaftError extends Error {
   }
 }
 
+/** Receives a warning. */
+export type Warn = (warning: RaftError) => void;
+
 /** An invariant of the algorithm was violated. The peer must stop, since continuing could lose committed entries. */
 export class InvariantError extends Error {
   override readonly name = "InvariantError";

@@ -1,3 +1,5 @@
+import { distance } from "fastest-levenshtein";
+
 /** The unit at the end of a normalized name. */
 const UNIT = /(?<=.)(ms|msecs?|millis|milliseconds|secs?|seconds|minutes|bytes)$/;
 
@@ -32,19 +34,9 @@ function normalized(name: string): string {
   return name.toLowerCase().replace(/[-_\s]/g, "");
 }
 
-/** The optimal string alignment distance: Levenshtein's, in which swapping two neighbours counts as one edit. */
+/** Levenshtein's distance, except that a swap of two neighbours at the first difference is one edit instead of two. */
 function edits(from: string, to: string): number {
-  let above: number[] = [];
-  let row = Array.from({ length: to.length + 1 }, (_, at) => at);
-  for (let line = 1; line <= from.length; line++) {
-    const twoAbove = above;
-    [above, row] = [row, [line]];
-    for (let column = 1; column <= to.length; column++) {
-      const replaced = (above[column - 1] ?? 0) + (from[line - 1] === to[column - 1] ? 0 : 1);
-      const isSwap = line > 1 && column > 1 && from[line - 1] === to[column - 2] && from[line - 2] === to[column - 1];
-      const swapped = isSwap ? (twoAbove[column - 2] ?? 0) + 1 : replaced;
-      row.push(Math.min(replaced, swapped, (above[column] ?? 0) + 1, (row[column - 1] ?? 0) + 1));
-    }
-  }
-  return row.at(-1) ?? 0;
+  const at = from.split("").findIndex((letter, index) => letter !== to[index]);
+  const swapped = from.slice(0, at) + from.charAt(at + 1) + from.charAt(at) + from.slice(at + 2);
+  return at < 0 ? distance(from, to) : Math.min(distance(from, to), 1 + distance(swapped, to));
 }

@@ -1,4 +1,4 @@
-import type { Warn } from "./option-names.ts";
+import type { Warn } from "./errors.ts";
 
 /** The most warnings that are passed on, in case their messages quote arbitrary data. */
 const MAX_WARNINGS = 100;

@@ -1,4 +1,4 @@
-import type { Warn } from "../base/option-names.ts";
+import type { Warn } from "../base/errors.ts";
 import { isError, unlessThrown } from "../base/thrown.ts";
 import type { OnThrow } from "./apply.ts";
 import { contractWarning } from "./contract/declarations.ts";

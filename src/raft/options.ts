@@ -1,7 +1,17 @@
+import * as v from "valibot";
 import { RaftError } from "../base/errors.ts";
-import { objectWith } from "../base/object-type.ts";
 import { strictOptions } from "../base/option-names.ts";
-import { BOOLEAN, FUNCTION, MILLISECONDS, NUMBER, optionType, required, text } from "../base/option-types.ts";
+import {
+  BOOLEAN,
+  FUNCTION,
+  MILLISECONDS,
+  NUMBER,
+  numberThat,
+  objectWith,
+  optionType,
+  required,
+  STRING,
+} from "../base/option-types.ts";
 import type { Random } from "../base/random.ts";
 import type { Batch } from "./entry.ts";
 import type { PeerId } from "./message.ts";
@@ -156,14 +166,18 @@ export function resolveOptions(options: RaftOptions, incarnation: number | undef
   } as ResolvedRaftOptions;
 }
 
-const POSITIVE = optionType("a number above 0", (value) => typeof value === "number" && value > 0);
+const POSITIVE = numberThat((value) => value > 0, "a number above 0");
 const RANGE = optionType(
   "[min, max] in milliseconds",
-  (range) => Array.isArray(range) && range.length === 2 && range.every(NUMBER.accepts) && range[0] <= range[1],
+  (range) =>
+    Array.isArray(range) &&
+    range.length === 2 &&
+    range.every((ms): boolean => v.is(NUMBER, ms)) &&
+    range[0] <= range[1],
 );
 
 const TYPES = {
-  id: required(text("the name of this peer")),
+  id: required(v.string("the name of this peer")),
   heartbeatMs: required(MILLISECONDS),
   electionMs: required(RANGE),
   maxElectionBackoff: NUMBER,
@@ -182,9 +196,9 @@ const TYPES = {
   probeMs: NUMBER,
   coldStart: BOOLEAN,
   incarnation: NUMBER,
-  noopData: text("a string"),
+  noopData: STRING,
   noopTime: NUMBER,
-  random: required({ ...FUNCTION, expected: "a function, such as seededRandom(1)" }),
+  random: required(v.function("a function, such as seededRandom(1)")),
   onEvicted: FUNCTION,
 };
 

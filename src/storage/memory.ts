@@ -1,6 +1,5 @@
-import { objectWith } from "../base/object-type.ts";
 import { strictOptions } from "../base/option-names.ts";
-import { numberIn } from "../base/option-types.ts";
+import { numberIn, objectWith } from "../base/option-types.ts";
 import { listFrom, sortedKeysOf } from "../base/sorted-keys.ts";
 import { PackedTable } from "./packed-table.ts";
 import type { StoreOptions } from "./store.ts";

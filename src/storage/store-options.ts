@@ -1,5 +1,4 @@
-import { objectWith } from "../base/object-type.ts";
-import { BOOLEAN, optionType, required } from "../base/option-types.ts";
+import { BOOLEAN, objectWith, optionType, required } from "../base/option-types.ts";
 
 /** The types of `StoreOptions`. */
 export const STORE_OPTIONS = {

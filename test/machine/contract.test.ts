@@ -233,7 +233,7 @@ describe("a durable machine", () => {
     [{ from: 1 }, "range.from: expected a string, got 1"],
     [{ reverse: "no" }, "range.reverse: expected true or false"],
     [["a", "b"], "range: expected an object"],
-    ["b", 'write { prefix: "b" }'],
+    ["b", "range: expected an object with prefix"],
   ])("is refused the range %o", (range, expected) => {
     const { replica } = replicaOf({ ...DURABLE, query: (given, state) => [...state.entries(given)] });
     expect(replica.answer(pack(range), false).threw.message).toContain(expected);

@@ -37,7 +37,7 @@ async function expectRefusals(engine: Engine): Promise<void> {
     const { message } = await raftError(engine.propose(name, PATIENT));
     expect(message, name).toMatch(/crypto.\w+ cannot be used in a command.*getRandomValues/);
   }
-  expect((await raftError(engine.propose("range", PATIENT))).message).toContain('write { prefix: "none/" }');
+  expect((await raftError(engine.propose("range", PATIENT))).message).toContain("got 'none/'");
 }
 
 async function withTables<Result>(path: string, use: (tables: Awaited<ReturnType<typeof openJournaled>>) => Result) {

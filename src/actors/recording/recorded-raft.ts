@@ -1,6 +1,6 @@
-import { objectWith } from "../../base/object-type.ts";
+import * as v from "valibot";
 import { strictOptions } from "../../base/option-names.ts";
-import { FUNCTION, text } from "../../base/option-types.ts";
+import { FUNCTION, objectWith } from "../../base/option-types.ts";
 import type { TraceStep } from "../../cluster/monitoring/trace.ts";
 import type { Effects } from "../../raft/effects.ts";
 import { configurationIn, parseBatch } from "../../raft/entry.ts";
@@ -19,7 +19,7 @@ const TARGETS = strictOptions<RecordTargets>("RecordedRaft: ", {
   sink: objectWith("a RecordSink", "start"),
   tell: FUNCTION,
   digests: true,
-  cluster: text("the id of a cluster"),
+  cluster: v.string("the id of a cluster"),
 });
 
 /** Where a {@link RecordedRaft} writes its record. */

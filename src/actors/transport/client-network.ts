@@ -1,5 +1,4 @@
-import { RaftError } from "../../base/errors.ts";
-import type { Warn } from "../../base/option-names.ts";
+import { RaftError, type Warn } from "../../base/errors.ts";
 import type { Random } from "../../base/random.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { DRAWN_RULES, type FaultTable, type LinkRule, REORDER_MS } from "./faults.ts";

@@ -238,9 +238,6 @@ function isEmpty(rule: LinkRule): boolean {
 
 /** Copies a rule without its undefined fields. @throws RaftError `ERR_INVALID_OPTION` that quotes the invalid field. */
 function checkRule(rule: LinkRule): LinkRule {
-  if (typeof rule !== "object" || rule === null || Array.isArray(rule)) {
-    throw invalidOption("rule", "an object such as { drop: 0.1 }", rule);
-  }
   RULE.check(rule);
   const fields = Object.entries(rule).filter(([, value]) => value !== undefined);
   return Object.fromEntries(fields.map(([name, value]) => [name, name === "delayMs" ? [...value] : value]));

@@ -1,5 +1,3 @@
-import { invalidOption } from "../../base/invalid-option.ts";
-import { isObject } from "../../base/is-object.ts";
 import { strictOptions } from "../../base/option-names.ts";
 import { BOOLEAN } from "../../base/option-types.ts";
 import type { Random } from "../../base/random.ts";
@@ -28,7 +26,6 @@ const PROFILE = strictOptions<LabrpcProfile>("labrpc: ", {
   longDelays: BOOLEAN,
   longReordering: BOOLEAN,
 });
-const EXPECTED = "a profile such as { unreliable: true }, or undefined to end the emulation";
 const AT_ONCE: LabrpcPlan = { delayMs: 0, drop: false };
 
 function below(limit: number, random: Random): number {
@@ -58,7 +55,6 @@ export function labrpcFailureMs(random: Random, profile: LabrpcProfile): number 
  * @throws RaftError `ERR_INVALID_OPTION` for anything but an object, an unknown option or a value that is not a boolean.
  */
 export function checkLabrpcProfile(profile: LabrpcProfile): LabrpcProfile {
-  if (!isObject(profile)) throw invalidOption("labrpc", EXPECTED, profile);
   PROFILE.check(profile);
   return { ...profile };
 }

@@ -1,9 +1,8 @@
 import { inspect, types } from "node:util";
 import { backoff } from "../../base/backoff.ts";
 import type { Clock } from "../../base/clock.ts";
-import { type Outcome, RaftError, type RaftErrorCode } from "../../base/errors.ts";
+import { type Outcome, RaftError, type RaftErrorCode, type Warn } from "../../base/errors.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
-import type { Warn } from "../../base/option-names.ts";
 import { MAX_SLEW } from "../../base/slew.ts";
 import { messageOf } from "../../base/thrown.ts";
 import type { Proposed, WatchOptions } from "./call-options.ts";

@@ -1,3 +1,4 @@
+import * as v from "valibot";
 import { MILLISECONDS, numberIn, optionType, SIGNAL } from "../../base/option-types.ts";
 import type { PeerRef } from "../../base/peer-ref.ts";
 import { CONSISTENCIES, type Consistency } from "./protocol.ts";
@@ -70,9 +71,7 @@ export const WAIT_NAMES = { timeoutMs: MILLISECONDS, signal: SIGNAL };
 /** The names of the options of a session's queries. */
 export const QUERY_NAMES = {
   ...WAIT_NAMES,
-  consistency: optionType(`one of ${CONSISTENCIES.join(", ")}`, (value) =>
-    CONSISTENCIES.includes(value as Consistency),
-  ),
+  consistency: v.picklist(CONSISTENCIES, `one of ${CONSISTENCIES.join(", ")}`),
   via: optionType("an array of one peer or more", (via) => Array.isArray(via) && via.length > 0),
   minIndex: numberIn("an index, 0 or more", 0),
 };

@@ -1,9 +1,10 @@
 import { randomInt } from "node:crypto";
+import * as v from "valibot";
 import type { Clock } from "../../base/clock.ts";
 import { deferred } from "../../base/deferred.ts";
-import { RaftError } from "../../base/errors.ts";
-import { type OptionNames, strictOptions, type Warn } from "../../base/option-names.ts";
-import { FUNCTION, numberIn, SIGNAL, text } from "../../base/option-types.ts";
+import { RaftError, type Warn } from "../../base/errors.ts";
+import { type OptionNames, strictOptions } from "../../base/option-names.ts";
+import { FUNCTION, numberIn, SIGNAL } from "../../base/option-types.ts";
 import { type PeerRef, peerIdOf } from "../../base/peer-ref.ts";
 import { encode, encodeRange } from "../../machine/codec.ts";
 import { kindOfModule } from "../../machine/kinds.ts";
@@ -77,7 +78,7 @@ export interface ClientOptions {
   readonly drawOwner?: () => number;
 }
 
-const CLIENT = text("a name");
+const CLIENT = v.string("a name");
 const PROPOSE = strictOptions<ProposeOptions>("propose: ", {
   ...WAIT_NAMES,
   client: CLIENT,

@@ -1,3 +1,4 @@
+import * as v from "valibot";
 import { whenAborted } from "../../base/abort.ts";
 import { backoff } from "../../base/backoff.ts";
 import { type Clock, NODE_CLOCK } from "../../base/clock.ts";
@@ -572,5 +573,5 @@ function takeReply(channel: Channel, call: Call, id: number): boolean {
 
 /** Internal callers compute their timeouts, which no table of options checks. A call with NaN would never end. */
 function invalidTimeout(timeoutMs: number): RaftError | undefined {
-  return MILLISECONDS.accepts(timeoutMs) ? undefined : invalidOption("timeoutMs", MILLISECONDS.expected, timeoutMs);
+  return v.is(MILLISECONDS, timeoutMs) ? undefined : invalidOption("timeoutMs", MILLISECONDS.message, timeoutMs);
 }

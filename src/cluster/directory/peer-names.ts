@@ -1,5 +1,5 @@
 import * as v from "valibot";
-import { invalidOption } from "../../base/invalid-option.ts";
+import { parseStrictly } from "../../base/parse-strictly.ts";
 import { platform } from "../../base/platform.ts";
 
 /** How many peers a cluster may have at one time. */
@@ -30,6 +30,5 @@ export const peerName = v.pipe(
 
 /** @throws RaftError `ERR_INVALID_OPTION` unless a peer may have this name. */
 export function checkPeerName(id: unknown): void {
-  const [issue] = v.safeParse(peerName, id).issues ?? [];
-  if (issue !== undefined) throw invalidOption("id", issue.message, id);
+  parseStrictly(peerName, id, "id");
 }

@@ -1,9 +1,10 @@
 import { inspect } from "node:util";
+import * as v from "valibot";
 import { forgetAbort, whenAborted } from "../../base/abort.ts";
 import { RaftError, type RaftErrorCode } from "../../base/errors.ts";
 import { interruptible } from "../../base/interruptible.ts";
 import { strictOptions } from "../../base/option-names.ts";
-import { integerIn, optionType, SIGNAL, text } from "../../base/option-types.ts";
+import { integerIn, SIGNAL, STRING } from "../../base/option-types.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { delay } from "../../timers.ts";
 import type { QueryOptions } from "../client/call-options.ts";
@@ -15,16 +16,12 @@ import type { StoppedWatches } from "./stopped-watches.ts";
 
 const INDEX = integerIn(0, Number.MAX_SAFE_INTEGER, "an index, 0 or more");
 /** The options of a watch. */
-export const WATCH = strictOptions<KvWatchOptions>(
-  "watch: ",
-  {
-    key: true,
-    prefix: text("a string"),
-    after: optionType(INDEX.expected, (after) => typeof after === "string" || INDEX.accepts(after)),
-    signal: SIGNAL,
-  },
-  { bare: "after" },
-);
+export const WATCH = strictOptions<KvWatchOptions>("watch: ", {
+  key: true,
+  prefix: STRING,
+  after: v.union([v.string(), INDEX], INDEX.message),
+  signal: SIGNAL,
+});
 
 /** How long to wait for a peer's answer before choosing again whom to ask. */
 const PEER_TIMEOUT_MS = 1_000;

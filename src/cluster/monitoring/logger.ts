@@ -1,6 +1,5 @@
 import { types } from "node:util";
-import type { RaftError } from "../../base/errors.ts";
-import type { Warn } from "../../base/option-names.ts";
+import type { RaftError, Warn } from "../../base/errors.ts";
 import { processWarning } from "../../base/process-warning.ts";
 import { headlineOf } from "../../base/thrown.ts";
 import type { ClusterEvent } from "./cluster-event.ts";

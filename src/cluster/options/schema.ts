@@ -5,7 +5,8 @@ import * as v from "valibot";
 import { checkCloneable } from "../../base/cloneable.ts";
 import { isUrl, localPath } from "../../base/local-path.ts";
 import { overlap } from "../../base/nested-paths.ts";
-import { integerIn } from "../../base/option-types.ts";
+import { optionsObject } from "../../base/option-names.ts";
+import { BOOLEAN, integerIn, numberIn, numberThat, oneOf } from "../../base/option-types.ts";
 import { isPeerRef, peerIdOf } from "../../base/peer-ref.ts";
 import type { MachineSpec } from "../../machine/load.ts";
 import { DEFAULT_SNAPSHOT_EVERY } from "../../raft/options.ts";
@@ -16,8 +17,7 @@ import { MAX_PEERS, numberedPeers, peerName } from "../directory/peer-names.ts";
 import type { Logger } from "../monitoring/logger.ts";
 import { refuseIfLoading } from "../threads/loading-modules.ts";
 import type { RestartSettings } from "../threads/restarter.ts";
-import { numberOf, numberThat, optionsObject, where } from "./parse-strictly.ts";
-import type { ScrubSettings, Trace, Verify } from "./settings.ts";
+import type { ScrubSettings } from "./settings.ts";
 
 /** The upper limit of `maxCommandBytes`. */
 export const MAX_COMMAND_BYTES = 64 << 20;
@@ -26,14 +26,11 @@ export const MAX_COMMAND_BYTES = 64 << 20;
 const IMPORTABLE = /^(file|data):/;
 
 function milliseconds(min: number) {
-  return numberThat(
-    (input) => input >= min && input <= MAX_TIMER_MS,
-    `milliseconds, a number from ${min} to ${MAX_TIMER_MS}`,
-  );
+  return numberIn(`milliseconds, a number from ${min} to ${MAX_TIMER_MS}`, min, MAX_TIMER_MS);
 }
 
-const safeInteger = numberOf(integerIn(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER, "an integer"));
-const wholeBytes = numberOf(integerIn(0, Number.MAX_SAFE_INTEGER, "a whole number of bytes"));
+const safeInteger = integerIn(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER, "an integer");
+const wholeBytes = integerIn(0, Number.MAX_SAFE_INTEGER, "a whole number of bytes");
 
 /** A `file:` URL, or a path, which is resolved against the working directory. @param name the option's name. */
 export function path(name: string) {
@@ -58,8 +55,8 @@ const EXPECTED_PATHS = `an array of 1 to ${MAX_PEERS} paths`;
 
 const paths = v.pipe(
   v.array(path("directories"), EXPECTED_PATHS),
-  where((all) => all.length >= 1 && all.length <= MAX_PEERS, EXPECTED_PATHS),
-  where(
+  v.check((all) => all.length >= 1 && all.length <= MAX_PEERS, EXPECTED_PATHS),
+  v.check(
     (all) => all.every((one, at) => all.every((other, to) => at === to || !overlap(one, other))),
     "paths that differ, none of them inside another",
   ),
@@ -71,12 +68,12 @@ function bounds(min: number) {
 
 const EXPECTED_PEERS = `a count from 1 to ${MAX_PEERS}, or as many names`;
 
-const peerCount = v.pipe(numberOf(integerIn(1, MAX_PEERS, EXPECTED_PEERS)), v.transform(numberedPeers));
+const peerCount = v.pipe(integerIn(1, MAX_PEERS, EXPECTED_PEERS), v.transform(numberedPeers));
 
 const peerNames = v.pipe(
   v.array(peerRef, EXPECTED_PEERS),
-  where((names) => names.length >= 1 && names.length <= MAX_PEERS, EXPECTED_PEERS),
-  where(
+  v.check((names) => names.length >= 1 && names.length <= MAX_PEERS, EXPECTED_PEERS),
+  v.check(
     // Some file systems treat "a" and "A" as the same folder.
     (names) => new Set(names.map((name) => name.toLowerCase())).size === names.length,
     "names that differ, and not only by case",
@@ -96,8 +93,8 @@ export const machineModule = v.pipe(
     // A single letter before the colon is a Windows drive, not a scheme.
     return /^[a-z][a-z\d+.-]+:/i.test(module) ? module : pathToFileURL(resolve(module)).href;
   }),
-  where((href) => !/^http:/i.test(href), EXPECTED_INSTEAD_OF_HTTP),
-  where((href) => IMPORTABLE.test(href), EXPECTED_MODULE),
+  v.check((href) => !/^http:/i.test(href), EXPECTED_INSTEAD_OF_HTTP),
+  v.check((href) => IMPORTABLE.test(href), EXPECTED_MODULE),
   // Every kind of start parses its module before it locks a directory or starts a thread.
   v.transform((href) => {
     refuseIfLoading(href);
@@ -143,7 +140,7 @@ const restartPolicy = optionsObject(
     backoffMs: v.optional(
       v.pipe(
         bounds(0),
-        where(([shortest, longest]) => shortest <= longest, "the longer bound to be no less than the shorter"),
+        v.check(([shortest, longest]) => shortest <= longest, "the longer bound to be no less than the shorter"),
       ),
       [10, 1_000],
     ),
@@ -160,7 +157,7 @@ const scrubPolicy = optionsObject(
   "scrub.",
   {
     everyMs: v.optional(milliseconds(1), 3_600_000),
-    compare: v.optional(v.boolean("true or false")),
+    compare: v.optional(BOOLEAN),
   },
   "true, false, or an object with everyMs and compare",
 );
@@ -192,7 +189,7 @@ const archiveWithOptions = optionsObject(
       7 * 86_400_000,
     ),
     restore: v.optional(v.union([v.boolean(), v.literal("required")], 'true or false, or "required"'), false),
-    wait: v.optional(v.picklist(["none", "work", "all"], '"none", "work" or "all"')),
+    wait: v.optional(oneOf("none", "work", "all")),
     maxLogBytes: v.optional(wholeBytes, 256 << 20),
   },
   EXPECTED_ARCHIVE,
@@ -214,7 +211,7 @@ export const optionsSchema = optionsObject("", {
   ),
   directory: v.optional(path("directory")),
   directories: v.optional(paths),
-  attach: v.optional(v.boolean("true or false"), false),
+  attach: v.optional(BOOLEAN, false),
   archive: v.optional(
     v.lazy(
       (input): v.GenericSchema<unknown, ArchiveSettings> =>
@@ -227,18 +224,18 @@ export const optionsSchema = optionsObject("", {
         typeof input === "object" && !isUrl(input) ? machineWithOptions : machineAlone,
     ),
   ),
-  durability: v.optional(v.picklist(["disk", "process"], '"disk" or "process"'), "disk"),
+  durability: v.optional(oneOf("disk", "process"), "disk"),
   heartbeatMs: v.optional(milliseconds(1), 50),
   electionMs: v.optional(
     v.pipe(
       bounds(1),
-      where(([shorter, longer]) => shorter < longer, "the longer bound to be greater than the shorter"),
+      v.check(([shorter, longer]) => shorter < longer, "the longer bound to be greater than the shorter"),
     ),
     [150, 300],
   ),
-  quiesce: v.optional(v.boolean("true or false"), true),
-  routing: v.optional(v.picklist(["direct", "supervisor"], '"direct" or "supervisor"'), "direct"),
-  reuseThreads: v.optional(v.boolean("true or false")),
+  quiesce: v.optional(BOOLEAN, true),
+  routing: v.optional(oneOf("direct", "supervisor"), "direct"),
+  reuseThreads: v.optional(BOOLEAN),
   maxClockDrift: v.optional(
     numberThat((input) => input >= 0 && input < 1, "a number from 0 up to but not including 1"),
     0.05,
@@ -252,25 +249,28 @@ export const optionsSchema = optionsObject("", {
   ),
   seed: v.optional(safeInteger, () => randomInt(2 ** 32)),
   maxCommandBytes: v.optional(
-    numberOf(integerIn(1, MAX_COMMAND_BYTES, `a whole number of bytes, from 1 to ${MAX_COMMAND_BYTES}`)),
+    integerIn(1, MAX_COMMAND_BYTES, `a whole number of bytes, from 1 to ${MAX_COMMAND_BYTES}`),
     1 << 20,
   ),
   maxPendingBytes: v.optional(wholeBytes),
   snapshotEvery: v.optional(
-    numberOf(integerIn(0, Number.MAX_SAFE_INTEGER, "a whole number of entries, or 0 for never")),
+    integerIn(0, Number.MAX_SAFE_INTEGER, "a whole number of entries, or 0 for never"),
     DEFAULT_SNAPSHOT_EVERY,
   ),
-  checkReplay: v.optional(v.boolean("true or false")),
-  verify: v.optional(v.custom<Verify>(isVerify, '"full", "ends" or false'), "full"),
+  checkReplay: v.optional(BOOLEAN),
+  verify: v.optional(v.union([v.picklist(["full", "ends"]), v.literal(false)], '"full", "ends" or false'), "full"),
   scrub: v.optional(
     v.lazy(
       (input): v.GenericSchema<unknown, ScrubSettings | false> =>
         typeof input === "boolean" ? scrubSwitch : scrubPolicy,
     ),
   ),
-  repair: v.optional(v.boolean("true or false")),
+  repair: v.optional(BOOLEAN),
   stuckMs: v.optional(milliseconds(0), 10_000),
-  trace: v.optional(v.custom<Trace>(isTrace, 'true, "results", "applied" or false'), false),
+  trace: v.optional(
+    v.union([v.boolean(), v.picklist(["applied", "results"])], 'true, "results", "applied" or false'),
+    false,
+  ),
   record: v.optional(path("record")),
   logCacheBytes: v.optional(wholeBytes),
   logger: v.optional(v.custom<Logger>(isLogger, "an object with the functions debug, info, warn and error")),
@@ -279,12 +279,4 @@ export const optionsSchema = optionsObject("", {
 function isLogger(value: unknown): boolean {
   const functions: Partial<Record<string, unknown>> = Object(value);
   return ["debug", "info", "warn", "error"].every((level) => typeof functions[level] === "function");
-}
-
-function isTrace(value: unknown): boolean {
-  return typeof value === "boolean" || value === "applied" || value === "results";
-}
-
-function isVerify(value: unknown): boolean {
-  return value === "full" || value === "ends" || value === false;
 }

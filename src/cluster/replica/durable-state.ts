@@ -1,7 +1,6 @@
 import { eachAfter } from "../../base/each-after.ts";
-import { RaftError } from "../../base/errors.ts";
+import { RaftError, type Warn } from "../../base/errors.ts";
 import { mergeChanges } from "../../base/merge-changes.ts";
-import type { Warn } from "../../base/option-names.ts";
 import { type SortedKeys, sortedKeysOf } from "../../base/sorted-keys.ts";
 import { warnOnce } from "../../base/warn-once.ts";
 import { decodeWithin, pack, packTransient } from "../../machine/codec.ts";

@@ -1,15 +1,15 @@
 import { strictOptions } from "../../base/option-names.ts";
-import { BOOLEAN, text } from "../../base/option-types.ts";
+import { BOOLEAN, STRING } from "../../base/option-types.ts";
 import { messageOf } from "../../base/thrown.ts";
 import { isOldCommandRunning } from "../command-clock.ts";
 import type { StateRange } from "../state-machine.ts";
 
-const KEY = text("a string");
-const RANGE = strictOptions<StateRange>(
-  "entries: range.",
-  { prefix: KEY, from: KEY, to: KEY, reverse: BOOLEAN },
-  { bare: "prefix" },
-);
+const RANGE = strictOptions<StateRange>("entries: range.", {
+  prefix: STRING,
+  from: STRING,
+  to: STRING,
+  reverse: BOOLEAN,
+});
 
 /**
  * Checks the argument of `entries`, except in a command of an earlier build, which must keep its result.

@@ -1,5 +1,6 @@
-import { RaftError } from "../../base/errors.ts";
 import { fitted } from "../../base/memory-limit.ts";
+import { numberIn } from "../../base/option-types.ts";
+import { parseStrictly } from "../../base/parse-strictly.ts";
 
 /** Limits on clients, and the interval of progress notifications. Limits that etcd also has use etcd's default. */
 export interface Limits {
@@ -39,9 +40,7 @@ export type LimitOptions = { readonly [Name in keyof Limits]?: Limits[Name] | un
 export function limitsOf(options: LimitOptions = {}): Limits {
   const limit = (name: keyof Limits, fallback: number, least = 0): number => {
     const { [name]: value = fallback } = options;
-    if (typeof value === "number" && value >= least) return value;
-    const shown = typeof value === "string" ? JSON.stringify(value) : String(value);
-    throw new RaftError("ERR_INVALID_OPTION", `limits.${name} is ${shown}: expected a number of at least ${least}`);
+    return parseStrictly(numberIn(`a number of at least ${least}`, least), value, `limits.${name}`);
   };
   return {
     maxRequestBytes: limit("maxRequestBytes", 1_536 << 10),

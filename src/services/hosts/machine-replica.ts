@@ -1,4 +1,4 @@
-import type { Warn } from "../../base/option-names.ts";
+import type { Warn } from "../../base/errors.ts";
 import { DurableState } from "../../cluster/replica/durable-state.ts";
 import { Replica } from "../../cluster/replica/replica.ts";
 import type { MachineCalls } from "../../cluster/threads/machine-calls.ts";

@@ -2,7 +2,9 @@ import { hostname } from "node:os";
 import * as v from "valibot";
 import { RaftError } from "../../base/errors.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
-import { numberThat, optionsObject, parseStrictly } from "../../cluster/options/parse-strictly.ts";
+import { optionsObject } from "../../base/option-names.ts";
+import { BOOLEAN, numberThat } from "../../base/option-types.ts";
+import { parseStrictly } from "../../base/parse-strictly.ts";
 import { optionsSchema } from "../../cluster/options/schema.ts";
 import { pendingBytesOf, type SupervisorOptions } from "../../cluster/options/supervisor-options.ts";
 import type { AnyOptions } from "../../machine/class-types.ts";
@@ -91,7 +93,7 @@ const etcdSchema = optionsObject(
     credentials: v.optional(credentialsSchema),
     auth: v.optional(authSchema),
     prefix: text('a prefix for all keys of this state machine, such as "stock/"'),
-    compact: v.optional(v.boolean("true or false"), false),
+    compact: v.optional(BOOLEAN, false),
     quotaBytes: v.optional(
       numberThat((bytes) => bytes >= 16 << 20, "a number of bytes, at least 16 MiB"),
       2 * 2 ** 30,
@@ -113,7 +115,7 @@ const schema = optionsObject(
     stuckMs: entries.stuckMs,
     logger: entries.logger,
     name: v.optional(text("a name"), () => hostname()),
-    trace: v.optional(v.custom<"applied" | false>(isTrace, '"applied" or false'), false),
+    trace: v.optional(v.union([v.literal("applied"), v.literal(false)], '"applied" or false'), false),
     etcd: etcdSchema,
     directory: NO_DIRECTORY,
     directories: NO_DIRECTORY,
@@ -149,7 +151,7 @@ export function parseHostOptions(options: unknown) {
 
 /** Like {@link parseHostOptions}, for the `etcd` option alone. */
 export function parseEtcdOptions(options: unknown): EtcdSettings {
-  return settingsOf(parseStrictly(v.object({ etcd: etcdSchema }), { etcd: options }).etcd);
+  return settingsOf(parseStrictly(etcdSchema, options, "etcd"));
 }
 
 function settingsOf({ hosts, credentials, auth, ...others }: v.InferOutput<typeof etcdSchema>): EtcdSettings {
@@ -164,10 +166,6 @@ function settingsOf({ hosts, credentials, auth, ...others }: v.InferOutput<typeo
     credentials: credentials ?? (schemes.has("https:") ? {} : undefined),
     auth,
   };
-}
-
-function isTrace(value: unknown): boolean {
-  return value === "applied" || value === false;
 }
 
 interface Member {

@@ -1,6 +1,7 @@
 import { RaftError } from "../../base/errors.ts";
-import { invalidOption } from "../../base/invalid-option.ts";
 import { intendedName } from "../../base/misspelling.ts";
+import { BOOLEAN } from "../../base/option-types.ts";
+import { parseStrictly } from "../../base/parse-strictly.ts";
 import type { Trace } from "../../cluster/options/settings.ts";
 
 /**
@@ -9,7 +10,7 @@ import type { Trace } from "../../cluster/options/settings.ts";
  * @throws RaftError `ERR_INVALID_OPTION`
  */
 export function checkCompareResults(value: unknown, others: object): void {
-  if (typeof value !== "boolean") throw invalidOption("compareResults", "true or false", value);
+  parseStrictly(BOOLEAN, value, "compareResults");
   const misspelt = Object.keys(others).find((name) => intendedName(name, ["compareResults"]));
   if (misspelt === undefined) return;
   throw new RaftError("ERR_INVALID_OPTION", `${misspelt}: no such option: did you mean compareResults?`);

@@ -145,7 +145,7 @@ describe("a watch of a cluster", () => {
     expect(() => cluster.watch(new Map() as never)).toThrow("an instance of Map cannot be encoded");
     expect(() => cluster.watch("a", { singal: 1 } as never)).toThrow("did you mean signal?");
     expect(() => cluster.watch("a", { signal: 1 } as never)).toThrow("signal: expected an AbortSignal, got 1");
-    expect(() => cluster.watch("a", AbortSignal.abort() as never)).toThrow("write { signal }");
+    expect(() => cluster.watch("a", AbortSignal.abort() as never)).toThrow("expected an object with signal");
   });
 });
 

@@ -5,7 +5,7 @@ import { BOOLEAN, integerIn, oneOf, required } from "../../../src/base/option-ty
 const NAMES = { timeoutMs: true, idempotencyKey: true, from: true, maxCommandBytes: true, seeds: true };
 
 describe("names", () => {
-  const names = strictOptions("f: ", NAMES, { mistaken: { since: "from" }, bare: "from" });
+  const names = strictOptions("f: ", NAMES, { since: "from" });
 
   test.each([
     ["idempotencykey", "idempotencyKey"],
@@ -16,6 +16,8 @@ describe("names", () => {
     ["idempotencyKeys", "idempotencyKey"],
     ["idempotncy_key", "idempotencyKey"],
     ["form", "from"],
+    ["rfom", "from"],
+    ["frmo", "from"],
     ["since", "from"],
     ["timeout", "timeoutMs"],
     ["timeout_seconds", "timeoutMs"],
@@ -33,10 +35,13 @@ describe("names", () => {
     [null, "null"],
     [true, "true"],
     [[], "[]"],
-    [0, "0: write { from: 0 }"],
-    ["ab", '"ab": write { from: "ab" }'],
+    [0, "0"],
+    ["ab", "'ab'"],
+    [Promise.resolve({ password: "secret" }), "[Promise]"],
+    [new Map([["password", "secret"]]), "[Map]"],
   ])("refuse %o in place of the options", (options, found) => {
-    expect(() => names.check(options)).toThrow(`f: options: expected an object, got ${found}`);
+    const expected = "an object with timeoutMs, idempotencyKey, from, maxCommandBytes, seeds";
+    expect(() => names.check(options)).toThrow(`f: options: expected ${expected}, got ${found}`);
   });
 
   test("pass an option that is undefined, and an inherited name", () => {
@@ -56,14 +61,16 @@ describe("types", () => {
   cyclic.push(cyclic);
 
   test.each([
-    [undefined, "f: options: expected an object, got undefined"],
+    [undefined, "f: options: expected an object with size, mode, flag, got undefined"],
     [{}, "f: size: expected a size, got undefined"],
     [{ sise: 1 }, "did you mean size?"],
     [{ size: 1, flag: "true" }, "f: flag: expected true or false, got 'true'"],
     [{ size: 1, flag: null }, "f: flag: expected true or false, got null"],
+    [{ size: Number.NaN }, "f: size: expected a size, got NaN"],
+    [{ size: 1.5 }, "f: size: expected a size, got 1.5"],
     [{ size: 1n }, "got 1n"],
-    [{ size: cyclic }, "got [ [ [Array] ] ]"],
-    [{ size: Object.create(null) }, "got {}"],
+    [{ size: cyclic }, "[Circular *1]"],
+    [{ size: Object.create(null) }, "got [Object: null prototype] {}"],
     [Object.create({ size: 1, mode: "c" }), `f: mode: expected "a" or "b", got 'c'`],
   ])("refuse case %#", (options, message) => {
     expect(() => names.check(options)).toThrow(message);

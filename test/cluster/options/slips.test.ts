@@ -39,7 +39,8 @@ afterAll(async () => {
 
 test("the index that map passes is refused like any other number", async () => {
   const methods = [kv.get.bind(kv), kv.delete.bind(kv), app.Item.exists.bind(app.Item)];
-  for (const method of methods) await expect(["k"].map(slip(method))[0]).rejects.toThrow("expected an object, got 0");
+  for (const method of methods)
+    await expect(["k"].map(slip(method))[0]).rejects.toThrow(/expected an object with .*, got 0$/);
   expect(await kv.get("k")).toMatchObject({ value: 0 });
 });
 
@@ -59,41 +60,41 @@ test.each<[string, () => unknown]>([
   ["query: minIndex: expected", () => cluster.query(1, slip({ minIndex: Promise.resolve(1) }))],
   ["events: maxUnread: expected", () => cluster.events({ maxUnread: 0 })],
   ["purge: onProgress: expected", () => cluster.purge(slip({ onProgress: true }))],
-  [
-    "signal: expected an AbortSignal, got [AbortController]",
-    () => backup(folder, folder, slip({ signal: controller })),
-  ],
+  ["signal: expected an AbortSignal, got AbortController", () => backup(folder, folder, slip({ signal: controller }))],
   ["restore: signal: expected", () => restore(folder, folder, slip({ signal: controller }))],
   ["restore: takeOver: expected", () => restore(folder, folder, slip({ takeOver: "false" }))],
   ["find: reverse: expected", () => app.Item.find("byCount", slip({ reverse: "false" }))],
   ["list: limit: expected", () => app.Item.list(slip({ limit: "5" }))],
   ["storeResult: expected", () => app.Item.get("a", slip({ storeResult: "false" })).add()],
-  ["enqueue: options: expected an object, got [Date]", () => app.enqueue(slip("q"), slip(1), slip(new Date()))],
+  ["enqueue: options: expected an object with", () => app.enqueue(slip("q"), slip(1), slip(new Date()))],
   ["filter.state: expected", () => app.countTasks(slip({ state: "faild" }))],
   ["timer: expected { class, id, key }", () => app.cancelTimer(slip("key"))],
   ["timer: expected { class, id, key }", () => app.retryTimer(slip(undefined))],
   ["invertChanges: changes: expected an array", () => invertChanges(slip({ changes: [] }))],
-  ["put: options: expected an object, got 0: write { version: 0 }", () => kv.put("k", 1, slip(0))],
-  ["delete: options: expected an object, got true", () => kv.delete("other", slip(true))],
-  ["write { version: 1 }", () => kv.delete("k", slip(1))],
-  ["write { after: 0 }", () => app.Item.events("a", slip(0))],
-  ["get: options: expected an object, got 5000", () => kv.get("k", slip(5_000))],
+  ["put: options: expected an object with timeoutMs, signal, version, got 0", () => kv.put("k", 1, slip(0))],
+  ["delete: options: expected an object with", () => kv.delete("other", slip(true))],
+  ["version, got 1", () => kv.delete("k", slip(1))],
+  ["events: options: expected an object with", () => app.Item.events("a", slip(0))],
+  ["get: options: expected an object with", () => kv.get("k", slip(5_000))],
   [
-    "append: options: expected an object, got [AbortSignal]: write { signal }",
+    "append: options: expected an object with timeoutMs, signal, got",
     () => kv.append("t", "x", slip(controller.signal)),
   ],
-  ["backup: options: expected an object, got true", () => cluster.backup(join(folder, "new"), slip(true))],
+  ["backup: options: expected an object with", () => cluster.backup(join(folder, "new"), slip(true))],
   ["leader: signal: expected", () => cluster.leader(slip({ signal: controller }))],
   ["queues: signal: expected", () => app.queues(slip({ signal: controller }))],
   ["count: consistency: expected", () => app.Item.count("byCount", slip({ consistency: null }))],
   ["put: ttlMs: no such option", () => kv.put("k", 1, slip({ ttlMs: 100 }))],
-  ['write { prefix: "cart/" }', () => kv.scan(slip("cart/")).next()],
+  ["range: expected an object with prefix, from, to, pageSize, got 'cart/'", () => kv.scan(slip("cart/")).next()],
   ["propose: signal: expected an AbortSignal, got null", () => cluster.propose(1, slip({ signal: null }))],
   ["leader: timeoutMs: expected", () => cluster.leader(slip({ timeoutMs: "5" }))],
   ["machine: no such option", () => open({ Item }, slip({ machine: "./machine.js" }))],
   ["machine: no such option", () => replicate(class {}, slip({ machine: "./machine.js" }))],
   ["maxCommandBytes: no such option", () => startEtcd(slip({ maxCommandBytes: 1 << 20 }))],
-  ["limits.maxTxnOps is null", () => startEtcd(slip({ limits: { maxTxnOps: null } }))],
+  [
+    "limits.maxTxnOps: expected a number of at least 0, got null",
+    () => startEtcd(slip({ limits: { maxTxnOps: null } })),
+  ],
   ["port: expected", () => startEtcd(slip({ port: "0" }))],
   ["tls: expected", () => startEtcd(slip({ tls: false }))],
 ])("refuses with: %s", async (text, call) => {

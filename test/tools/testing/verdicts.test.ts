@@ -136,7 +136,7 @@ test.each(["in virtual time", "on threads"])("labrpc refuses anything but a prof
   await cluster.faults.labrpc({});
   await cluster.faults.labrpc(undefined);
   for (const profile of [true, 1, "", null])
-    await expect(cluster.faults.labrpc(profile as never)).rejects.toThrow("labrpc: expected a profile");
+    await expect(cluster.faults.labrpc(profile as never)).rejects.toThrow("expected an object with unreliable");
 });
 
 test.each([undefined, null, Number.NaN, -1, "5s"])("drawNemesis refuses forMs: %s", (forMs) => {

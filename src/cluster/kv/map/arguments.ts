@@ -34,7 +34,7 @@ const QUERY_FIELDS: Readonly<Record<KeyValueQuery["op"], OptionNames>> = {
   scan: strictOptions(
     "scan: ",
     { op: true, prefix: true, from: true, to: true, pageSize: true },
-    { mistaken: { limit: "pageSize" } },
+    { limit: "pageSize" },
   ),
   changes: strictOptions("changes: ", { ...KEYED, prefix: true, after: true, told: true }),
   size: strictOptions("size: ", { op: true }),

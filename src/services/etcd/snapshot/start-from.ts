@@ -1,6 +1,5 @@
 import { Supervisor } from "../../../actors/supervisor.ts";
-import { RaftError } from "../../../base/errors.ts";
-import type { Warn } from "../../../base/option-names.ts";
+import { RaftError, type Warn } from "../../../base/errors.ts";
 import { fillDirectory } from "../../../cluster/backup/make-cluster.ts";
 import { findIdentity } from "../../../cluster/directory/identity-file.ts";
 import type { SupervisorOptions } from "../../../cluster/options/supervisor-options.ts";

@@ -1,6 +1,7 @@
+import * as v from "valibot";
 import { invalidOption } from "../../../base/invalid-option.ts";
 import { strictOptions } from "../../../base/option-names.ts";
-import { oneOf, optionType, text } from "../../../base/option-types.ts";
+import { oneOf, optionType } from "../../../base/option-types.ts";
 import { parseTime } from "../../../base/parse-time.ts";
 import { WAIT_NAMES, type WaitOptions } from "../../../cluster/client/call-options.ts";
 import { merged } from "../store/activity/figures.ts";
@@ -53,9 +54,9 @@ export const ACTIVITY = strictOptions<ActivityOptions>(
     to: true,
     stepMs: optionType("a multiple of 60,000, such as 3_600_000 for an hour", isStep),
     kind: oneOf(...KINDS),
-    name: text('a name such as "Invoice.collect", or that of a queue'),
+    name: v.string('a name such as "Invoice.collect", or that of a queue'),
   },
-  { mistaken: { since: "from", until: "to", queue: "name", method: "name", type: "kind" } },
+  { since: "from", until: "to", queue: "name", method: "name", type: "kind" },
 );
 
 /** Implements `ObjectHandle.activity`. @param now on the wall clock. */

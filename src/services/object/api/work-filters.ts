@@ -1,7 +1,7 @@
+import * as v from "valibot";
 import { invalidOption } from "../../../base/invalid-option.ts";
-import { isObject } from "../../../base/is-object.ts";
 import { strictOptions } from "../../../base/option-names.ts";
-import { integerIn, oneOf, optionType, text } from "../../../base/option-types.ts";
+import { integerIn, oneOf, optionType } from "../../../base/option-types.ts";
 import { parseTime } from "../../../base/parse-time.ts";
 import { isWellFormed } from "../../../machine/well-formed.ts";
 import { errorGroupOf } from "../common/error-group.ts";
@@ -60,18 +60,18 @@ const SHARED = {
   errorInAnyCase: optionType("a part of an error's text, of up to 1,000 characters", (part) =>
     isErrorPart(part, MAX_SPELT_LENGTH),
   ),
-  errorGroup: text("the text of an error"),
+  errorGroup: v.string("the text of an error"),
   asOf: integerIn(0, Number.MAX_SAFE_INTEGER, "the `asOf` of a count's details"),
   from: true,
   to: true,
 };
 const METHOD = optionType("the name of a method", (name) => typeof name === "string" && name !== "");
-const MISTAKEN = { mistaken: { status: "state", id: "origin", since: "from", until: "to" } };
+const MISTAKEN = { status: "state", id: "origin", since: "from", until: "to" };
 const NAMES = {
   task: strictOptions<TaskFilter>("filter.", { queue: true, ...SHARED }, MISTAKEN),
   timer: strictOptions<TimerFilter>("filter.", { class: true, method: METHOD, ...SHARED }, MISTAKEN),
 };
-/** See `OptionNames.copy`. */
+/** See `copy` of `strictOptions`. */
 export const copyFilter = (kind: WorkKind, filter: WorkConditions) => NAMES[kind].copy(filter);
 const ORIGIN = strictOptions<NonNullable<WorkConditions["origin"]>>("filter.origin.", { class: true, id: true });
 /** A retry needs one of these: it names a state, a key or a failure. */
@@ -91,8 +91,6 @@ const MAX_SPELT_LENGTH = 1_000;
 
 /** @throws RaftError `ERR_INVALID_OPTION`, `ERR_LIMIT_EXCEEDED` */
 export function parseFilter(kind: WorkKind, filter: TaskFilter & TimerFilter): WorkFilter {
-  if (!isObject(filter) || Array.isArray(filter))
-    throw invalidOption("filter", 'an object such as { state: "failed" }', filter);
   NAMES[kind].check(filter);
   const { queue, class: className, key, state, origin, error, errorInAnyCase, method, errorGroup, asOf } = filter;
   const [from, to] = (["from", "to"] as const).map((name) =>
@@ -137,7 +135,6 @@ export function parseBulkFilter(action: TaskAction, kind: WorkKind, filter: Task
 }
 
 function parseOrigin(origin: NonNullable<WorkConditions["origin"]>): NonNullable<WorkFilter["origin"]> {
-  if (!isObject(origin)) throw invalidOption("filter.origin", 'an object such as { class: "Order", id: "5" }', origin);
   ORIGIN.check(origin);
   const className = checkClass("filter.origin.class", origin.class);
   if (origin.id === undefined || (className === SINGLETON && origin.id === "")) return { class: className };

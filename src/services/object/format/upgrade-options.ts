@@ -1,7 +1,7 @@
 import * as v from "valibot";
-import { invalidOption } from "../../../base/invalid-option.ts";
-import { integerIn } from "../../../base/option-types.ts";
-import { numberOf, optionsObject, parseStrictly } from "../../../cluster/options/parse-strictly.ts";
+import { optionsObject } from "../../../base/option-names.ts";
+import { BOOLEAN, integerIn } from "../../../base/option-types.ts";
+import { parseStrictly } from "../../../base/parse-strictly.ts";
 import { cloneable, machineModule } from "../../../cluster/options/schema.ts";
 import type { ClassSource } from "../classes/types.ts";
 
@@ -38,30 +38,22 @@ export interface Upgrading<Options> {
   readonly upgrade: Upgrade;
 }
 
-const EXPECTED = "an object with module, argument, ignoreCodeHash and skipEntries";
-
 const upgrade = optionsObject(
   "upgrade.",
   {
     module: v.optional(machineModule),
     argument: v.optional(cloneable("upgrade.argument")),
-    ignoreCodeHash: v.optional(v.boolean("true or false"), false),
+    ignoreCodeHash: v.optional(BOOLEAN, false),
     skipEntries: v.optional(
-      v.array(
-        numberOf(integerIn(1, Number.MAX_SAFE_INTEGER, "the index of a log entry")),
-        "the indexes of log entries",
-      ),
+      v.array(integerIn(1, Number.MAX_SAFE_INTEGER, "the index of a log entry"), "the indexes of log entries"),
       [],
     ),
   },
-  EXPECTED,
+  "an object with module, argument, ignoreCodeHash and skipEntries",
 );
-
-const schema = v.object({ upgrade: v.optional(upgrade, {}) });
 
 /** @throws RaftError `ERR_INVALID_OPTION` */
 export function parseUpgrade(options: unknown, { source, argument }: ClassSource): Upgrade {
-  if (Array.isArray(options)) throw invalidOption("upgrade", EXPECTED, options);
-  const { module, ...rest } = parseStrictly(schema, { upgrade: options }).upgrade;
+  const { module, ...rest } = parseStrictly(v.optional(upgrade, {}), options, "upgrade");
   return { argument, ...rest, class: module ?? (typeof source === "string" ? source : undefined) };
 }

@@ -1,6 +1,5 @@
-import { isObject } from "../../../base/is-object.ts";
 import { strictOptions } from "../../../base/option-names.ts";
-import { quote } from "../common/limits.ts";
+import { integerIn, required } from "../../../base/option-types.ts";
 
 /** A limit on the attempts of a queue's tasks. */
 export interface Rate {
@@ -14,14 +13,14 @@ export interface Rate {
 const MAX_ATTEMPTS = 10_000;
 const MAX_PERIOD_MS = 366 * 86_400_000;
 
-const RATE = strictOptions<Rate>("rate.", { max: true, perMs: true });
+const RATE = strictOptions<Rate>("rate.", {
+  max: required(integerIn(1, MAX_ATTEMPTS)),
+  perMs: required(integerIn(1, MAX_PERIOD_MS)),
+});
 
-/** A copy of a valid rate. @throws Error, which says what is wrong. */
+/** A copy of a valid rate. @throws RaftError `ERR_INVALID_OPTION` */
 export function readRate(rate: unknown): Rate {
-  if (isObject(rate)) RATE.check(rate);
-  const { max, perMs } = isObject(rate) ? (rate as Rate) : ({} as Rate);
-  const isUpTo = (value: number, limit: number) => Number.isInteger(value) && value >= 1 && value <= limit;
-  if (isUpTo(max, MAX_ATTEMPTS) && isUpTo(perMs, MAX_PERIOD_MS)) return { max, perMs };
-  const expected = `{ max, perMs } with whole numbers from 1 to ${MAX_ATTEMPTS} and from 1 to ${MAX_PERIOD_MS}`;
-  throw new Error(`rate: expected ${expected}, got ${quote(rate)}`);
+  RATE.check(rate);
+  const { max, perMs } = rate as Rate;
+  return { max, perMs };
 }

@@ -3,8 +3,8 @@ import { crc32 } from "../../../base/crc32.ts";
 import { invalidOption } from "../../../base/invalid-option.ts";
 import { isObject } from "../../../base/is-object.ts";
 import { strictOptions } from "../../../base/option-names.ts";
+import { integerIn } from "../../../base/option-types.ts";
 import { unlessThrown } from "../../../base/thrown.ts";
-import { quote } from "../common/limits.ts";
 
 /**
  * The retry policy for a timer or task that throws. Each delay is twice the one before, and is shortened by up to a
@@ -78,25 +78,18 @@ const FIRST_DELAY_MS = 1_000;
 const MAX_DELAY_MS = 3_600_000;
 /** A century, which keeps the sum with any present time a valid date. */
 const MAX_VALUE = 36_525 * 86_400_000;
+const WHOLE = integerIn(1, MAX_VALUE);
 const RETRY = strictOptions<RetryPolicy>("retry.", {
-  attempts: true,
-  forMs: true,
-  firstDelayMs: true,
-  maxDelayMs: true,
+  attempts: WHOLE,
+  forMs: WHOLE,
+  firstDelayMs: WHOLE,
+  maxDelayMs: WHOLE,
 });
 
-/** A copy without undefined properties. @throws Error, which says what is wrong. */
+/** A copy without undefined properties. @throws RaftError `ERR_INVALID_OPTION` */
 export function readRetryPolicy(policy: unknown): RetryPolicy {
-  if (!isObject(policy) || Array.isArray(policy)) {
-    throw new Error(`retry: expected an object such as { attempts: 3 }, got ${quote(policy)}`);
-  }
   RETRY.check(policy);
-  const entries = Object.entries(policy).filter(([, value]) => value !== undefined);
-  for (const [name, value] of entries) {
-    if (Number.isInteger(value) && value >= 1 && value <= MAX_VALUE) continue;
-    throw new Error(`retry.${name}: expected a whole number from 1 to ${MAX_VALUE}, got ${quote(value)}`);
-  }
-  return Object.fromEntries(entries);
+  return Object.fromEntries(Object.entries(policy as object).filter(([, value]) => value !== undefined));
 }
 
 /** What a timer or task stores of its attempts; see `Timer`. */

@@ -1,7 +1,8 @@
 import * as v from "valibot";
 import { fitted } from "../../../base/memory-limit.ts";
-import { integerIn } from "../../../base/option-types.ts";
-import { numberOf, numberThat, optionsObject, parseStrictly } from "../../../cluster/options/parse-strictly.ts";
+import { optionsObject } from "../../../base/option-names.ts";
+import { BOOLEAN, integerIn, numberThat } from "../../../base/option-types.ts";
+import { parseStrictly } from "../../../base/parse-strictly.ts";
 
 /** The options that `open` and `replicate` add to those of their cluster. */
 export interface CommonObjectOptions {
@@ -49,15 +50,15 @@ export interface ObjectSettings {
 const DAY_MS = 86_400_000;
 const MILLISECONDS = "a whole number of milliseconds, from 1 to that of a century";
 
-const duration = numberOf(integerIn(1, 36_525 * DAY_MS, MILLISECONDS));
+const duration = integerIn(1, 36_525 * DAY_MS, MILLISECONDS);
 
 /** The schema of {@link ManyObjectOptions}. */
 export const objectOptionsSchema = optionsObject("", {
   idempotencyMs: v.optional(duration, DAY_MS),
   eventRetentionMs: v.optional(duration),
-  runTimers: v.optional(v.boolean("true or false"), true),
-  activity: v.optional(v.boolean("true or false"), true),
-  readOnly: v.optional(v.boolean("true or false"), false),
+  runTimers: v.optional(BOOLEAN, true),
+  activity: v.optional(BOOLEAN, true),
+  readOnly: v.optional(BOOLEAN, false),
   objectCacheBytes: v.optional(numberThat((count) => count >= 0, "a number of bytes, 0 or more")),
 });
 

@@ -1,6 +1,7 @@
 import * as v from "valibot";
+import { optionsObject } from "../../../base/option-names.ts";
 import { integerIn } from "../../../base/option-types.ts";
-import { numberOf, optionsObject, parseStrictly } from "../../../cluster/options/parse-strictly.ts";
+import { parseStrictly } from "../../../base/parse-strictly.ts";
 import { MAX_TIMER_MS } from "../../../timers.ts";
 import { asOption } from "../methods/plan-task.ts";
 import { type Rate, readRate } from "../schedules/rate.ts";
@@ -29,10 +30,10 @@ export interface WorkOptions {
 }
 
 const schema = optionsObject("", {
-  concurrency: v.optional(numberOf(integerIn(1, 10_000)), 10),
-  timeoutMs: v.optional(numberOf(integerIn(1, MAX_TIMER_MS)), 60_000),
-  leaseMs: v.optional(numberOf(integerIn(100, MAX_TIMER_MS)), 10_000),
-  stopMs: v.optional(numberOf(integerIn(0, MAX_TIMER_MS)), 5_000),
+  concurrency: v.optional(integerIn(1, 10_000), 10),
+  timeoutMs: v.optional(integerIn(1, MAX_TIMER_MS), 60_000),
+  leaseMs: v.optional(integerIn(100, MAX_TIMER_MS), 10_000),
+  stopMs: v.optional(integerIn(0, MAX_TIMER_MS), 5_000),
   rate: v.optional(v.unknown()),
 });
 

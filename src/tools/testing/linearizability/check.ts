@@ -2,7 +2,7 @@ import { availableParallelism } from "node:os";
 import { fromErrorData } from "../../../base/error-data.ts";
 import { RaftError } from "../../../base/errors.ts";
 import { strictOptions } from "../../../base/option-names.ts";
-import { FUNCTION, integerIn, numberIn, optionType, SIGNAL } from "../../../base/option-types.ts";
+import { integerIn, numberIn, optionType, SIGNAL } from "../../../base/option-types.ts";
 import { processWarning } from "../../../base/process-warning.ts";
 import { nextIteration } from "../../../timers.ts";
 import { checkArgument, HISTORY } from "../arguments.ts";
@@ -18,7 +18,7 @@ import { isPlainData } from "./value-key.ts";
 import type { Task, TaskResult } from "./worker.ts";
 
 const MODEL = optionType("a model with the functions init and step, such as keyValueModel", (model) =>
-  [Object(model).init, Object(model).step].every(FUNCTION.accepts),
+  [Object(model).init, Object(model).step].every((member) => typeof member === "function"),
 );
 const CHECK = strictOptions<CheckOptions>("checkLinearizable: ", {
   timeoutMs: numberIn("a number of 0 or more", 0),

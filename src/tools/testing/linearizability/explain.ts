@@ -1,4 +1,4 @@
-import { objectWith } from "../../../base/object-type.ts";
+import { objectWith } from "../../../base/option-types.ts";
 import { checkArgument, DESCRIBER } from "../arguments.ts";
 import type { Operation } from "../history.ts";
 import { inspectShort } from "../inspect-short.ts";

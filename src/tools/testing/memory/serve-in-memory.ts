@@ -37,7 +37,7 @@ const OPEN = strictOptions<InMemoryOptions>(
     logger: true,
     maxCommandBytes: true,
   },
-  { mistaken: MISTAKEN_NAMES },
+  MISTAKEN_NAMES,
 );
 
 /** A timer that keeps scheduling itself for the same moment would never let `advance` end. */

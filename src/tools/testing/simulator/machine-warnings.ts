@@ -1,4 +1,4 @@
-import type { Warn } from "../../../base/option-names.ts";
+import type { Warn } from "../../../base/errors.ts";
 import { processWarning } from "../../../base/process-warning.ts";
 import { warnOnce } from "../../../base/warn-once.ts";
 import { checkDeclarations } from "../../../machine/contract/declarations.ts";

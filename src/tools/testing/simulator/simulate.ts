@@ -6,9 +6,9 @@ import { RaftError } from "../../../base/errors.ts";
 import { invalidOption } from "../../../base/invalid-option.ts";
 import { isUrl } from "../../../base/local-path.ts";
 import { strictOptions } from "../../../base/option-names.ts";
-import { BOOLEAN, FUNCTION, integerIn, numberIn, SIGNAL } from "../../../base/option-types.ts";
+import { BOOLEAN, FUNCTION, integerIn, numberIn, optionType, SIGNAL } from "../../../base/option-types.ts";
+import { parseStrictly } from "../../../base/parse-strictly.ts";
 import { periodOf } from "../../../base/parse-time.ts";
-import { parseStrictly } from "../../../cluster/options/parse-strictly.ts";
 import { machineModule } from "../../../cluster/options/schema.ts";
 import type { MachineSpec } from "../../../machine/load.ts";
 import { checkArgument, LIST } from "../arguments.ts";
@@ -26,7 +26,7 @@ const MAX_MS = 86_400_000;
 const MAX_DATE = Date.UTC(9_999, 0);
 
 const SIMULATE = strictOptions<SimulateOptions>("simulate: ", {
-  seeds: { ...LIST, expected: "[first, last]" },
+  seeds: optionType("[first, last]", LIST.check),
   machine: true,
   forMs: numberIn(`a number of milliseconds from 1 to ${MAX_MS}`, 1, MAX_MS),
   peers: integerIn(1, 7),

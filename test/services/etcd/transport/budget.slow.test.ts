@@ -152,9 +152,9 @@ describe("the memory of clients", () => {
 
   it("has limits that are validated", () => {
     expect(() => limitsOf({ maxClientBytes: 256 })).toThrow(
-      "limits.maxClientBytes is 256: expected a number of at least 1048576",
+      "limits.maxClientBytes: expected a number of at least 1048576, got 256",
     );
-    expect(() => limitsOf({ maxStreams: Number.NaN })).toThrow("limits.maxStreams is NaN");
+    expect(() => limitsOf({ maxStreams: Number.NaN })).toThrow("limits.maxStreams: expected a number");
   });
 });
 

@@ -24,7 +24,7 @@ test.each([
   [{ timeoutMs: -1 }, "timeoutMs"],
   [{ onProgress: true }, "onProgress"],
   [{ signal: "stop" }, "signal"],
-  ["17", 'expected an object, got "17"'],
+  ["17", "expected an object with"],
 ])("the options %o are refused", async (options, text) => {
   await using app = await openInMemory({ Customer });
   const error = await raftError(app.purge(options as never));

@@ -97,10 +97,11 @@ describe("a rate", () => {
   });
 
   test.each([
-    [{ max: 0, perMs: 1 }, "got { max: 0, perMs: 1 }"],
+    [{ max: 0, perMs: 1 }, "rate.max: expected a whole number from 1 to 10000, got 0"],
     [{ max: 10_001, perMs: 1 }, "from 1 to 10000"],
     [{ max: 1, perMS: 1 }, "rate.perMS: no such option: did you mean perMs?"],
-    [{ max: "1", perMs: 1 }, "got { max: '1', perMs: 1 }"],
+    [{ max: "1", perMs: 1 }, "got '1'"],
+    [{ max: 1 }, "rate.perMs: expected a whole number"],
     [5, "got 5"],
   ])("%o is refused, and changes nothing", async (rate, message) => {
     await using subject = await withTasks(2);
