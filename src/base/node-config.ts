@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import { decodeText } from "./decode-text.ts";
 
 // Node's configuration file. Node.js applies its flags without listing them in `process.execArgv`, and a thread with
 // flags of its own gets none of them, so flotilla reads the file again.
@@ -29,7 +30,7 @@ interface Config {
  * @throws if the file cannot be read or parsed.
  */
 export function flagsInConfig(path: string, major: number, isRestricted: boolean): string[] {
-  const file: Config = JSON.parse(readFileSync(path, "utf8").replace(/^\uFEFF/, ""));
+  const file: Config = JSON.parse(decodeText(readFileSync(path)));
   const isComplete = major >= 24;
   const ofVersion = isComplete ? file.configs?.find(({ nodeVersion }) => nodeVersion === major)?.config : undefined;
   const { nodeOptions, permission } = ofVersion ?? file;

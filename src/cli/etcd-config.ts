@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { parse } from "yaml";
+import { decodeText } from "../base/decode-text.ts";
 import { FLAGS } from "./etcd-flag-table.ts";
 import { goBoolean, goInteger } from "./go-syntax.ts";
 import { UsageError } from "./usage.ts";
@@ -51,11 +52,6 @@ export function readConfigFile(file: string): Map<string, string> {
   } catch (error) {
     throw new UsageError(`--config-file: cannot use "${file}": ${(error as Error).message.trimEnd()}`);
   }
-}
-
-function decodeText(bytes: Buffer): string {
-  if (bytes[0] === 0xfe && bytes[1] === 0xff) bytes.swap16();
-  return new TextDecoder(bytes[0] === 0xff && bytes[1] === 0xfe ? "utf-16le" : "utf-8", { fatal: true }).decode(bytes);
 }
 
 function settingsOf(root: unknown): [name: string, value: unknown][] {

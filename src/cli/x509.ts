@@ -81,7 +81,10 @@ export function revokedSerials(file: Buffer): Set<bigint> {
   return new Set(lists.flatMap(entriesOf).map((entry) => magnitudeOf(childrenOf(entry)[0])));
 }
 
-/** A value in DER. */
+/**
+ * A value in DER. `@peculiar/asn1-x509` does not replace this reader: it took 3.8 s instead of 0.09 for 50,000 entries,
+ * during which no client is served, and ignores every list after the first in a DER file.
+ */
 interface Element {
   readonly tag: number;
   readonly content: Buffer;

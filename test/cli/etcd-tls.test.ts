@@ -47,6 +47,7 @@ function crl(...serials: string[]): string {
   return String(openssl(`ca -config ca.cnf -gencrl -cert ca.pem -keyfile ca.key ${dates}`));
 }
 
+const der = (...pems: string[]) => Buffer.concat(pems.map((pem) => Buffer.from(pem.split("-----")[2] ?? "", "base64")));
 const as = (name: string) => ({
   cert: text(`${name}.pem`) + (name === "cy" ? text("mid.pem") : ""),
   key: text(`${name}.key`),
@@ -120,11 +121,8 @@ describe.skipIf(!hasOpenssl)("the TLS flags of flotilla etcd", () => {
     ["a revoked intermediate", () => ({ ...trusted(), "client-crl-file": write(crl("02")) }), "ann bob"],
     ["a revoked root, which cy does not send", () => ({ ...trusted(), "client-crl-file": write(crl("01")) }), "cy"],
     ["two lists", () => ({ ...trusted(), "client-crl-file": write(crl("06") + crl("07")) }), "ann"],
-    [
-      "DER",
-      () => ({ ...trusted(), "client-crl-file": write(Buffer.from(crl("06").split("-----")[2] ?? "", "base64")) }),
-      "ann cy",
-    ],
+    ["DER", () => ({ ...trusted(), "client-crl-file": write(der(crl("06"))) }), "ann cy"],
+    ["two lists in DER", () => ({ ...trusted(), "client-crl-file": write(der(crl("06"), crl("07"))) }), "ann"],
     [
       "host names",
       () => ({ ...trusted(), "client-cert-allowed-hostname": "ANN.example.org, a.bob.example.org" }),

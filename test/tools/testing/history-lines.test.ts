@@ -6,6 +6,7 @@ import { keyValueModel } from "../../../src/tools/testing/linearizability/key-va
 import { generateHistory } from "./history-workload.ts";
 
 const GOOD = '{"client":1,"op":"put","key":"k","value":"v","call":100,"return":250,"outcome":"ok"}';
+const MALFORMED = "line 2: truncated or invalid JSON in the object that begins here: ";
 
 function line(changes: Record<string, unknown>): string {
   return JSON.stringify({
@@ -85,7 +86,6 @@ describe("parseHistory", () => {
     expect(parseHistory(objects.map((object) => JSON.stringify(object, undefined, "\t")).join("\n"))).toEqual(history);
     expect(parseHistory(`${GOOD},\n${others.join(",\n")}`)).toEqual(history);
     expect(parseHistory("[]")).toEqual([]);
-    expect(parseHistory(GOOD.replace("}", ",}"))).toEqual(parseHistory(GOOD));
   });
 
   test("reads Jepsen's terms, names in any case, and null for missing fields", () => {
@@ -132,18 +132,21 @@ describe("parseHistory", () => {
   });
 
   test.each([
-    ['{"client":1,"op":"pu', "line 2: truncated or invalid JSON: "],
-    [`nonsense\n${GOOD}`, "line 2: invalid JSON: "],
-    ["[1]", "line 2: expected an object, got 1"],
+    ['{"client":1,"op":"pu', MALFORMED],
+    [`nonsense\n${GOOD}`, "line 2: invalid JSON: expected an object, got 'nonsense'"],
+    ["[1]", "line 2: invalid JSON: expected an object, got '1]'"],
     ['[{"client":1},', "line 2: op: missing"],
-    [`[${GOOD.replace("1", "3")},\n`, "line 3: truncated or invalid JSON: expected a value, got the end"],
-    ['{"client":1 "op":"get"}', 'line 2: invalid JSON: expected a comma or }, got \'"op":"get"}\''],
-    ["{'client':1}", "line 2: invalid JSON: expected a name in quotes, got \"'client':1}\""],
-    ['{"client":01}', "line 2: invalid JSON: expected a value, got '01}'"],
-    ['{"client":NaN}', "line 2: invalid JSON: expected a value, got 'NaN}'"],
+    [`[${GOOD.replace("1", "3")},\n`, "line 3: truncated or invalid JSON: expected an object, got the end"],
+    [`${line({}).replaceAll(",", ",\n")}\n{}`, "line 9: "],
+    [`{"client":1\n${GOOD}`, MALFORMED],
+    ['{"client":1 "op":"get"}', MALFORMED],
+    ['{"client":1,}', MALFORMED],
+    ["{'client':1}", MALFORMED],
+    ['{"client":01}', MALFORMED],
+    ['{"client":NaN}', MALFORMED],
     ['{"client":1e999}', "line 2: a number too large to compare: '1e999'"],
-    ['{"client":"a\n"}', "line 2: invalid JSON: a string that does not end on its line"],
-    ['{"client":"\\x"}', "line 2: invalid JSON: a string with an unknown escape"],
+    ['{"client":"a\n"}', MALFORMED],
+    ['{"client":"\\x"}', MALFORMED],
     [`{"client":${"[".repeat(1e6)}`, "line 2: values nested more than 257 deep"],
     [line({ output: nested(257) }), "line 2: values nested more than 257 deep"],
     [line({ client: undefined }), "line 2: client: missing"],

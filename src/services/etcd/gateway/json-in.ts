@@ -1,8 +1,9 @@
+import { extentOf, parseExactJson } from "../../../base/exact-json.ts";
+import { messageOf } from "../../../base/thrown.ts";
 import { EtcdError } from "../errors.ts";
 import type { Fields, MessageName } from "../proto/messages.ts";
 import { encode } from "../proto/protobuf.ts";
 import { safeInteger } from "../proto/protobuf-fields.ts";
-import { JsonReader } from "./json-reader.ts";
 import { quoted } from "./responses.ts";
 import { type Field, schemaOf } from "./schema.ts";
 
@@ -11,87 +12,100 @@ import { type Field, schemaOf } from "./schema.ts";
  * be named as in rpc.proto or in camel case. Unknown fields are ignored, since clients may be newer.
  */
 
+/** The deepest nesting of objects and arrays. A nested transaction takes three levels. */
+const MAX_DEPTH = 1_000;
+/** The most characters of a parser's message that an error repeats, since it may quote the request. */
+const MAX_REASON = 200;
+/** The number of digits is limited, since BigInt does not parse in linear time. */
+const INTEGER = /^-?\d{1,20}$/;
+
 /**
- * Converts a request from JSON to protobuf, in linear time. Empty input is an empty message.
+ * Converts a request from JSON to protobuf, in linear time. Empty input is an empty message, and a byte order mark
+ * is ignored.
  * @throws EtcdError (INVALID_ARGUMENT) if the text is not exactly one such message in JSON.
  */
 export function fromJson(type: MessageName, text: string): Buffer {
-  const reader = new JsonReader(text);
-  const message = reader.peek() === "" || takeNull(reader) ? {} : readMessage(reader, type);
-  if (reader.peek() !== "") throw reader.unexpected("the end of the request");
-  return encode(type, message as Fields<MessageName>);
+  const json = parseRequest(text.trim() || "{}") ?? {};
+  return encode(type, readMessage(json, type, type) as Fields<MessageName>);
 }
 
-function takeNull(reader: JsonReader): boolean {
-  return reader.peek() === "n" && reader.literal() === "null";
+function parseRequest(text: string): unknown {
+  if (extentOf(text, 0).depth > MAX_DEPTH) throw invalid(`expected at most ${MAX_DEPTH} levels of nesting`);
+  try {
+    return parseExactJson(text, parseNumber);
+  } catch (error) {
+    throw invalid(messageOf(error).slice(0, MAX_REASON));
+  }
 }
 
-function readMessage(reader: JsonReader, type: MessageName): object {
+function parseNumber(text: string): number | bigint {
+  const double = Number(text);
+  return !Number.isSafeInteger(double) && INTEGER.test(text) ? BigInt(text) : double;
+}
+
+/** @param place what an error calls the message: its field's name, or the type of the request. */
+function readMessage(json: unknown, type: MessageName, place: string): object {
+  if (typeof json !== "object" || json === null || Array.isArray(json)) throw mismatch(place, "an object", json);
   const { byName } = schemaOf(type);
   const message: Record<string, unknown> = {};
   let chosen: Field | undefined;
-  reader.object((name) => {
+  for (const [name, value] of Object.entries(json)) {
     const field = byName.get(name);
-    if (field === undefined) return reader.skip();
-    if (takeNull(reader)) return;
+    if (field === undefined || value === null) continue;
     if (field.isOneof) {
       chosen ??= field;
       if (chosen !== field)
         throw invalid(`${type} has both "${chosen.name}" and "${field.name}": set only one of them`);
     }
-    message[field.name] = field.isRepeated ? readItems(reader, field) : readValue(reader, field);
-  });
+    message[field.name] = field.isRepeated ? readItems(value, field) : readValue(value, field);
+  }
   return message;
 }
 
-function readItems(reader: JsonReader, field: Field): unknown[] {
-  const items: unknown[] = [];
-  reader.array(() => items.push(readValue(reader, field)));
-  return items;
+function readItems(json: unknown, field: Field): unknown[] {
+  if (!Array.isArray(json)) throw mismatch(field.name, "an array", json);
+  return json.map((item) => readValue(item, field));
 }
 
-function readValue(reader: JsonReader, field: Field): unknown {
+function readValue(json: unknown, field: Field): unknown {
   switch (field.kind) {
     case "message":
-      return readMessage(reader, field.type as MessageName);
+      return readMessage(json, field.type as MessageName, field.name);
     case "enum":
-      return readEnum(reader, field);
+      return readEnum(json, field);
     case "id":
-      return BigInt.asUintN(64, readInteger(reader, field));
+      return BigInt.asUintN(64, readInteger(json, field));
     case "int":
-      return safeInteger(readInteger(reader, field));
+      return safeInteger(readInteger(json, field));
     case "bool":
-      if (reader.peek() !== "t" && reader.peek() !== "f") throw reader.unexpected(`true or false for "${field.name}"`);
-      return reader.literal() === "true";
+      if (typeof json !== "boolean") throw mismatch(field.name, "true or false", json);
+      return json;
     case "string":
-      return reader.string();
+      return readString(json, field);
     case "bytes":
-      return fromBase64(reader.string());
+      return fromBase64(readString(json, field));
     case "key":
-      return fromBase64(reader.string()).toString("latin1");
+      return fromBase64(readString(json, field)).toString("latin1");
   }
 }
 
-function readEnum(reader: JsonReader, { name, names }: Field): string {
-  const isName = reader.peek() === '"';
-  const literal = isName ? reader.string() : reader.literal();
-  const found = isName ? names.find((one) => one === literal) : names[Number(literal)];
-  if (found === undefined) throw invalid(`"${name}" must be one of ${names.join(", ")}, got ${quoted(literal)}`);
+function readString(json: unknown, { name }: Field): string {
+  if (typeof json !== "string") throw mismatch(name, "a string", json);
+  return json;
+}
+
+function readEnum(json: unknown, { name, names }: Field): string {
+  const found = typeof json === "number" ? names[json] : names.find((one) => one === json);
+  if (found === undefined) throw mismatch(name, `one of ${names.join(", ")}`, json);
   return found;
 }
 
-function readInteger(reader: JsonReader, { name, integer }: Field): bigint {
-  const isString = reader.peek() === '"';
-  const literal = isString ? reader.string() : reader.literal();
-  // The number of digits is limited first, since BigInt does not parse in linear time.
-  if (/^-?\d{1,20}$/.test(literal)) {
-    const value = BigInt(literal);
+function readInteger(json: unknown, { name, integer }: Field): bigint {
+  if (typeof json === "bigint" || Number.isSafeInteger(json) || (typeof json === "string" && INTEGER.test(json))) {
+    const value = BigInt(json as bigint | number | string);
     if (value === (integer === "int64" ? BigInt.asIntN(64, value) : BigInt.asUintN(64, value))) return value;
-  } else if (!isString && Number.isSafeInteger(Number(literal)) && Number(literal) >= 0) {
-    // Such as 10.0 or 1e3.
-    return BigInt(Number(literal));
   }
-  throw invalid(`"${name}" must be an integer in the range of ${integer}, got ${quoted(literal)}`);
+  throw mismatch(name, `an integer in the range of ${integer}`, json);
 }
 
 /**
@@ -104,6 +118,16 @@ function fromBase64(encoded: string): Buffer {
   if (text.length % 4 === 0 && ["", "=", "=="].includes(padding)) return Buffer.from(text, "base64");
   const at = found < 0 ? text.length - (text.length % 4) : found;
   throw new EtcdError("INVALID_ARGUMENT", `illegal base64 data at input byte ${at}: ${quoted(encoded)}`);
+}
+
+function mismatch(name: string, expected: string, json: unknown): EtcdError {
+  return invalid(`"${name}" must be ${expected}, got ${describe(json)}`);
+}
+
+function describe(json: unknown): string {
+  if (typeof json === "string") return quoted(json);
+  if (typeof json !== "object" || json === null) return String(json);
+  return Array.isArray(json) ? "an array" : "an object";
 }
 
 function invalid(reason: string): EtcdError {

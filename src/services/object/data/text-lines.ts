@@ -18,12 +18,9 @@ const LINE_FEED = 10;
 
 const TOO_LONG = `it has more than ${MAX_LINE_BYTES} bytes, which no string can hold: write each object on a line of its own`;
 
-/** The first bytes of files that are not UTF-8, with advice for each. */
-const OTHERS: readonly (readonly [first: RegExp, message: string])[] = [
-  [/^flotilla/, "this is a backup: use flotilla restore"],
-  [/^(.\x8b|\x28\xb5\x2f\xfd|BZh|\xfd7zXZ|PK)/, "this is compressed: unpack it, for example into a pipe to --import -"],
-  [/^(\xff\xfe|\xfe\xff|.?\0)/, "this is UTF-16 or UTF-32, as PowerShell's > writes it: save it as UTF-8"],
-];
+const NOT_UTF8 =
+  "invalid UTF-8: the file is truncated, compressed, or in another encoding, such as the UTF-16 of PowerShell's >. " +
+  "Save it as UTF-8, or unpack it, for example into a pipe to --import -";
 
 /** The error for a line of an export. */
 export function badLine(number: number, why: string): RaftError {
@@ -48,7 +45,6 @@ export async function* textLines(
     length += piece.length;
     if (!wasLong && length > LONG_LINE_BYTES) {
       const bytes = Buffer.concat(pieces, LONG_LINE_BYTES);
-      checkKindOfFile(bytes, number + 1);
       const problem = checkLong?.(trimmed(bytes, number + 1), isFirst);
       if (problem !== undefined) throw badLine(number + 1, problem);
     }
@@ -74,14 +70,12 @@ export async function* textLines(
 }
 
 function decode(bytes: Buffer, number: number): string {
-  checkKindOfFile(bytes, number);
-  if (!isUtf8(bytes)) throw badLine(number, "invalid UTF-8: the file is truncated, or was saved in another encoding");
+  if (number === 1 && bytes.toString("latin1", 0, 8) === "flotilla") {
+    throw badLine(number, "this is a backup: use flotilla restore");
+  }
+  // JSON has no zero byte, but UTF-16 without a byte order mark has, and may be valid UTF-8.
+  if (!isUtf8(bytes) || bytes.includes(0)) throw badLine(number, NOT_UTF8);
   return trimmed(bytes, number);
-}
-
-function checkKindOfFile(bytes: Buffer, number: number): void {
-  const other = number === 1 ? OTHERS.find(([first]) => first.test(bytes.toString("latin1", 0, 8))) : undefined;
-  if (other !== undefined) throw badLine(number, other[1]);
 }
 
 function trimmed(bytes: Buffer, number: number): string {

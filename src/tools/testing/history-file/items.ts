@@ -2,7 +2,7 @@ import { inspectShort } from "../inspect-short.ts";
 import { ednOf, readEdn, readEntries, skipEdn } from "./edn.ts";
 import { type HistoryItem, show, toFields } from "./fields.ts";
 import { readLog } from "./jepsen-log.ts";
-import { readJson, readMembers } from "./json.ts";
+import { readMembers } from "./json.ts";
 import { invalidAt, Scanner } from "./scanner.ts";
 
 /**
@@ -20,11 +20,7 @@ interface Notation {
 
 const JSON_NOTATION: Notation = {
   skip: (scanner) => scanner.skipSpace(true),
-  read(scanner) {
-    if (scanner.next === "{") return readMembers(scanner);
-    const { line } = scanner;
-    throw invalidAt(line, `expected an object, got ${show(readJson(scanner))}`);
-  },
+  read: readMembers,
   lists: { "[": "]" },
 };
 

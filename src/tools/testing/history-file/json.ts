@@ -1,81 +1,34 @@
+import { extentOf, parseExactJson } from "../../../base/exact-json.ts";
+import { messageOf } from "../../../base/thrown.ts";
 import { inspectShort } from "../inspect-short.ts";
 import { invalidAt, MAX_DEPTH, type Scanner } from "./scanner.ts";
 
-const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?(?![\w.])/y;
 const PARTS = /^(-?\d+)(?:\.(\d+))?(?:[eE]([+-]?\d+))?$/;
-const WORD = /\w+/y;
-const WORDS: Readonly<Record<string, unknown>> = { null: null, true: true, false: false };
 
 /**
- * Reads the next JSON value. Unlike `JSON.parse`, it returns whole numbers beyond 2^53 as bigints, so that no digit is
- * lost. Other numbers are doubles.
- * @throws RaftError `ERR_INVALID_HISTORY`, naming the line.
+ * Reads the names and values of the object that begins here. Whole numbers beyond 2^53 become bigints, so that no digit
+ * is lost. Other numbers are doubles.
+ * @throws RaftError `ERR_INVALID_HISTORY`, naming the line in which the object begins.
  */
-export function readJson(scanner: Scanner, depth = 0): unknown {
-  scanner.skipSpace(false);
-  switch (scanner.next) {
-    case '"':
-      return readString(scanner);
-    case "{":
-      return Object.fromEntries(readMembers(scanner, depth));
-    case "[": {
-      checkDepth(scanner, depth);
-      const items: unknown[] = [];
-      readBracketed(scanner, "]", () => items.push(readJson(scanner, depth + 1)));
-      return items;
-    }
-    default:
-      return readNumber(scanner) ?? readWord(scanner);
-  }
-}
-
-/** Reads the names and values of the object that begins here, in order. */
-export function readMembers(scanner: Scanner, depth = 0): [name: string, value: unknown][] {
-  checkDepth(scanner, depth);
-  const members: [string, unknown][] = [];
-  readBracketed(scanner, "}", () => {
-    if (scanner.next !== '"') throw scanner.unexpected("JSON", "a name in quotes");
-    const name = readString(scanner);
-    scanner.skipSpace(false);
-    if (!scanner.take(":")) throw scanner.unexpected("JSON", `a colon after ${inspectShort(name)}`);
-    members.push([name, readJson(scanner, depth + 1)]);
-  });
-  return members;
-}
-
-/** Reads items in brackets, with commas between them. The last one may have a comma too, as in JavaScript. */
-function readBracketed(scanner: Scanner, end: string, readNext: () => void): void {
-  scanner.at++;
-  scanner.skipSpace(false);
-  while (!scanner.take(end)) {
-    readNext();
-    scanner.skipSpace(false);
-    if (!scanner.take(",") && scanner.next !== end) throw scanner.unexpected("JSON", `a comma or ${end}`);
-    scanner.skipSpace(false);
-  }
-}
-
-function readString(scanner: Scanner): string {
-  const { line } = scanner;
-  const quoted = scanner.quoted();
-  if (quoted === undefined) throw invalidAt(line, "truncated or invalid JSON: unterminated string");
-  if (quoted.includes("\n")) throw invalidAt(line, "invalid JSON: a string that does not end on its line");
-  if (!quoted.includes("\\")) return quoted.slice(1, -1);
+export function readMembers(scanner: Scanner): [name: string, value: unknown][] {
+  if (scanner.next !== "{") throw scanner.unexpected("JSON", "an object");
+  const { text, at, line } = scanner;
+  const { end, depth } = extentOf(text, at);
+  if (depth > MAX_DEPTH) throw invalidAt(line, `values nested more than ${MAX_DEPTH} deep`);
   try {
-    return JSON.parse(quoted);
-  } catch {
-    throw invalidAt(line, `invalid JSON: a string with an unknown escape: ${inspectShort(quoted)}`);
+    return Object.entries(parseExactJson(scanner.takeUntil(end), parseNumber) as object);
+  } catch (error) {
+    const kind = error instanceof SyntaxError ? "truncated or invalid JSON in the object that begins here: " : "";
+    throw invalidAt(line, kind + messageOf(error));
   }
 }
 
-function readNumber(scanner: Scanner): number | bigint | undefined {
-  const text = scanner.match(NUMBER);
-  if (text === undefined) return undefined;
+function parseNumber(text: string): number | bigint {
   const double = Number(text);
   if (Number.isSafeInteger(double)) return double === 0 ? 0 : double;
   const whole = wholeNumber(text, double);
   if (whole === undefined && !Number.isFinite(double)) {
-    throw invalidAt(scanner.line, `a number too large to compare: ${inspectShort(text)}`);
+    throw new RangeError(`a number too large to compare: ${inspectShort(text)}`);
   }
   return whole ?? double;
 }
@@ -92,16 +45,4 @@ function wholeNumber(text: string, double: number): bigint | undefined {
   if (zeros >= 0) return BigInt(digits + fraction + "0".repeat(zeros));
   const all = digits + fraction;
   return /^0*$/.test(all.slice(zeros)) ? BigInt(all.slice(0, zeros)) : undefined;
-}
-
-function readWord(scanner: Scanner): unknown {
-  const { at } = scanner;
-  const word = scanner.match(WORD);
-  if (word !== undefined && Object.hasOwn(WORDS, word)) return WORDS[word];
-  scanner.at = at;
-  throw scanner.unexpected("JSON", "a value");
-}
-
-function checkDepth(scanner: Scanner, depth: number): void {
-  if (depth >= MAX_DEPTH) throw invalidAt(scanner.line, `values nested more than ${MAX_DEPTH} deep`);
 }

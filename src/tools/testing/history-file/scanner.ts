@@ -1,4 +1,5 @@
 import { RaftError } from "../../../base/errors.ts";
+import { closingQuote } from "../../../base/exact-json.ts";
 import { inspectShort } from "../inspect-short.ts";
 
 /**
@@ -12,7 +13,6 @@ const NEWLINE = 10;
 const RETURN = 13;
 const SPACE = 32;
 const COMMA = 44;
-const BACKSLASH = 92;
 
 /** An `ERR_INVALID_HISTORY` that names a line. */
 export function invalidAt(line: number, message: string): RaftError {
@@ -74,18 +74,18 @@ export class Scanner {
    */
   quoted(): string | undefined {
     const { text, at } = this;
-    let end = text.indexOf('"', at + 1);
-    while (end !== -1 && this.#isEscaped(end)) end = text.indexOf('"', end + 1);
-    if (end === -1) return undefined;
+    const end = closingQuote(text, at);
+    if (end === text.length) return undefined;
     this.at = end + 1;
     return text.slice(at, end + 1);
   }
 
-  /** Whether an odd number of backslashes comes before the quote at `at`. */
-  #isEscaped(at: number): boolean {
-    let before = at - 1;
-    while (this.text.charCodeAt(before) === BACKSLASH) before--;
-    return (at - 1 - before) % 2 === 1;
+  /** Moves to the index `end`. @returns the text that was passed. */
+  takeUntil(end: number): string {
+    const passed = this.text.slice(this.at, end);
+    for (let at = passed.indexOf("\n"); at !== -1; at = passed.indexOf("\n", at + 1)) this.line++;
+    this.at = end;
+    return passed;
   }
 
   /** The error for what follows, if the format requires something else. */

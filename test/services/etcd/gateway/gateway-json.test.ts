@@ -2,7 +2,6 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { fromJson } from "../../../../src/services/etcd/gateway/json-in.ts";
 import { toJson } from "../../../../src/services/etcd/gateway/json-out.ts";
-import { JsonReader } from "../../../../src/services/etcd/gateway/json-reader.ts";
 import { longJson, WINDOW_BYTES } from "../../../../src/services/etcd/gateway/long-json.ts";
 import { RequestSplitter } from "../../../../src/services/etcd/gateway/request-splitter.ts";
 import type { Fields, MessageName } from "../../../../src/services/etcd/proto/messages.ts";
@@ -33,12 +32,10 @@ describe("requests in JSON", () => {
     const property = fc.property(fc.json(), fc.nat(), fc.nat(1), edit, (json, position, removed, added) => {
       const at = position % json.length;
       const text = json.slice(0, at) + added + json.slice(at + removed);
-      const reader = new JsonReader(text);
-      const skipAll = () => {
-        reader.skip();
-        return reader.peek() === "";
-      };
-      expect(succeeds(skipAll)).toBe(succeeds(() => [JSON.parse(text)]));
+      // With the large number, another parser reads the request.
+      for (const request of [`{"x":${text}}`, `{"limit":9007199254740993,"x":${text}}`]) {
+        expect(succeeds(() => fromJson("RangeRequest", request))).toBe(succeeds(() => JSON.parse(request)));
+      }
     });
     fc.assert(property, { ...SEEDED, numRuns: 2_000 });
   });
@@ -61,14 +58,14 @@ describe("requests in JSON", () => {
 
   const MANY = 1_000_000;
   it.each<[string, MessageName, string, RegExp]>([
-    ["a string that was cut off", "RangeRequest", `{"key":"${'\\"'.repeat(MANY)}`, /a terminated string/],
+    ["a string that was cut off", "RangeRequest", `{"key":"${'\\"'.repeat(MANY)}`, /Unterminated string/],
     ["a huge number", "RangeRequest", `{"limit":${"9".repeat(3 * MANY)}}`, /range of int64/],
     ["a huge id", "LeaseRevokeRequest", `{"ID":"${"9".repeat(3 * MANY)}"}`, /range of int64/],
     ["a lease beyond int64", "LeaseRevokeRequest", '{"ID":"9223372036854775808"}', /range of int64/],
     ["a negative member", "AlarmRequest", '{"memberID":-1}', /range of uint64/],
     ["a fraction", "RangeRequest", '{"limit":1.5}', /must be an integer/],
-    ["an array for a number", "RangeRequest", '{"limit":[1]}', /expected a value/],
-    ["a number for bytes", "RangeRequest", '{"key":1234567890123456}', /expected a string/],
+    ["an array for a number", "RangeRequest", '{"limit":[1]}', /"limit" must be an integer .*, got an array/],
+    ["a number for bytes", "RangeRequest", '{"key":1234567890123456}', /"key" must be a string, got 1234567890123456/],
     ["null for an enum", "WatchCreateRequest", '{"filters":[null]}', /one of NOPUT, NODELETE/],
     ["deep transactions", "TxnRequest", '{"success":[{"request_txn":'.repeat(100_000), /1000 levels/],
     ["deep unknown fields", "RangeRequest", `{"x":${"[".repeat(MANY)}`, /1000 levels/],
@@ -76,7 +73,11 @@ describe("requests in JSON", () => {
     ["URL-safe base64", "RangeRequest", `{"key":"${"-_".repeat(MANY)}"}`, /illegal base64 data at input byte 0/],
     ["two operations", "RequestOp", '{"request_range":{},"request_put":{}}', /both "request_range" and "request_put"/],
     ["two targets", "Compare", '{"version":1,"lease":1}', /both "version" and "lease"/],
-    ["two requests", "RangeRequest", "{}{}", /expected the end of the request/],
+    ["two requests", "RangeRequest", "{}{}", /after JSON/],
+    ["an array for the request", "RangeRequest", "[]", /"RangeRequest" must be an object, got an array/],
+    ["an object for a list", "TxnRequest", '{"success":{}}', /"success" must be an array, got an object/],
+    ["a string for a boolean", "RangeRequest", '{"keys_only":"true"}', /must be true or false, got "true"/],
+    ["a huge number that was cut off", "RangeRequest", `{"limit":${"9".repeat(MANY)}.`, /Invalid number/],
   ])("are refused with a short text for %s", (_, type, text, message) => {
     expect(() => fromJson(type, text)).toThrow(message);
     expect(() => fromJson(type, text)).toThrow(/^.{1,300}$/);

@@ -13,7 +13,7 @@ test.each([
   ["line 1: expected the header", "[", '{"id":1},', MIB],
   ["line 2: expected the header", '\n{"users":[', '{"id":1},', MIB],
   ["line 1: expected the header", "", " ", MIB],
-  ["line 1: this is compressed", "PK", "x", MIB],
+  ["line 1: expected the header", "PK", "x", MIB],
   ["line 1: the lines end with CR alone", HEADER, '\r{"id":1}', MIB],
   ["line 2: expected a JSON object", `${HEADER}\n[`, '{"id":1},', MIB],
   ["line 2: it has more than", `${HEADER}\n{"users":[`, '{"id":1},', constants.MAX_STRING_LENGTH],

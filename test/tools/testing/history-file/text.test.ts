@@ -25,8 +25,6 @@ describe("a history is the same", () => {
     ["as a text with a byte order mark", `\ufeff${TEXT}`],
     ["in UTF-16", utf16(`\ufeff${TEXT}`, "le")],
     ["in UTF-16 with the larger byte first", utf16(`\ufeff${TEXT}`, "be")],
-    ["in UTF-16 without a mark", utf16(TEXT, "le")],
-    ["in UTF-16 without a mark, the larger byte first", utf16(TEXT, "be")],
     ["with the ends of lines of Windows", Buffer.from(LINES.join("\r\n"))],
     ["with those of old Macs", Buffer.from(LINES.join("\r"))],
     ["compressed", gzipSync(TEXT)],
@@ -37,13 +35,15 @@ describe("a history is the same", () => {
 });
 
 describe("refuses", () => {
-  const OLD = Buffer.from(TEXT.replace("output", "Output"), "latin1");
+  const OLD = Buffer.from(TEXT.replace("é", "e"), "latin1");
   test.each<[string, Uint8Array, RegExp]>([
-    ["an older code page, with its line", OLD, /^line 1: invalid UTF-8 .*"key\\":\\"k\\",\\"value\\":\\"é/],
-    ["UTF-32", Buffer.from("\xff\xfe\0\0{\0\0\0", "latin1"), /^UTF-32: save it as UTF-8$/],
+    ["an older code page, with its line", OLD, /^line 2: invalid UTF-8: save it as UTF-8/],
+    ["UTF-16 without a mark", utf16(TEXT.replaceAll("é", "e"), "le"), /UTF-16 without a byte order mark: save it/],
+    ["the same with the larger byte first", utf16("{}", "be"), /UTF-16 without a byte order mark: save it/],
+    ["UTF-32", Buffer.from("\xff\xfe\0\0{\0\0\0", "latin1"), /^UTF-32, .*: save it as UTF-8/],
     ["half a character of UTF-16", utf16(TEXT, "le").subarray(0, 101), /^invalid UTF-16LE/],
     ["a truncated compressed file", gzipSync(TEXT).subarray(0, 60), /^corrupt gzip data: unexpected end/],
-    ["a spreadsheet", Buffer.from("PK\x03\x04\x14\0", "latin1"), /^a zip archive, such as a spreadsheet/],
+    ["a spreadsheet", Buffer.from("PK\x03\x04\x14\0\xb5", "latin1"), /unpack it if it is compressed/],
     ["Jepsen's binary file", Buffer.from("JEPSEN\0\0\0\x01"), /check history.edn/],
     ["a table", Buffer.from("client,op,key\n1,put,k\n"), /^line 1: expected JSON, .*, got 'client,op,key'$/],
   ])("%s", (_, input, message) => {
