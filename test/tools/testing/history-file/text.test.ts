@@ -41,7 +41,7 @@ describe("refuses", () => {
     ["UTF-16 without a mark", utf16(TEXT.replaceAll("é", "e"), "le"), /UTF-16 without a byte order mark: save it/],
     ["the same with the larger byte first", utf16("{}", "be"), /UTF-16 without a byte order mark: save it/],
     ["UTF-32", Buffer.from("\xff\xfe\0\0{\0\0\0", "latin1"), /^UTF-32, .*: save it as UTF-8/],
-    ["half a character of UTF-16", utf16(TEXT, "le").subarray(0, 101), /^invalid UTF-16LE/],
+    ["half a character of UTF-16", utf16(`\ufeff${TEXT}`, "le").subarray(0, 101), /^invalid UTF-16LE/],
     ["a truncated compressed file", gzipSync(TEXT).subarray(0, 60), /^corrupt gzip data: unexpected end/],
     ["a spreadsheet", Buffer.from("PK\x03\x04\x14\0\xb5", "latin1"), /unpack it if it is compressed/],
     ["Jepsen's binary file", Buffer.from("JEPSEN\0\0\0\x01"), /check history.edn/],
