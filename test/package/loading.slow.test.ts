@@ -216,5 +216,5 @@ test("the bundles keep the names of classes, and the licences of the packages in
   // The bundler adds a suffix if two classes in a bundle have one name, which would change their `name`.
   expect(code.match(/\w+\$\d+ = class( extends| \{)|class \w+\$\d+/g)).toBeNull();
   const packagesIn = (pattern: RegExp) => new Set([...code.matchAll(pattern)].map(([, name]) => name));
-  expect(packagesIn(/^\/\*! This file includes ([\w-]+)/gm)).toEqual(packagesIn(/^\/\/ .*node_modules\/([^/]+)/gm));
+  expect(packagesIn(/^\/\*! This file includes ([@\w-]+)/gm)).toEqual(packagesIn(/^\/\/ .*node_modules\/([^/]+)/gm));
 });
