@@ -72,24 +72,22 @@ describe("the path of an index", () => {
     ["id", "the id is not a field"],
     ["total", "total is a getter"],
     ["run", "run is a method"],
-    ["email.length", "email is a string"],
     ["runs.value", "runs is a number"],
-    ["items.sku", "items is an array"],
-    ["items.0.sku.length", "items.0.sku is a string"],
-    ["stock.bolt", "stock is a Map"],
-    ["stock.size", "stock is a Map"],
-    ["opened.year", "opened is a Date"],
-    ["price.euros", "euros is a getter or method of price"],
-    ["address.ctiy", "address has no property ctiy; did you mean city?"],
-  ])("%s is reported once", async (path, problem) => {
+  ])("%s is refused", async (path, problem) => {
     const warnings = await warningsOf(Shop, ["email", path]);
     expect(warnings).toEqual([expect.stringContaining(problem)]);
-    expect(warnings[0]).toContain(`the index by of Thing finds nothing at '${path}'`);
+    expect(warnings[0]).toContain(`refused: the index by of Thing finds nothing at '${path}'`);
   });
 
   test.each(["''", "0", "[]", "new Map()", "new Set()"])("through %s is refused", async (value) => {
     const warnings = await warningsOf(evaluate(`class { tags = ${value} }`), ["tags.red"]);
     expect(warnings).toEqual([expect.stringMatching(/^refused: .*tags is a.*declare `tags = null`/)]);
+  });
+
+  test("through an array may name a position or the length", async () => {
+    const Post = evaluate("class { tags = [] }");
+    expect(await warningsOf(Post, ["tags.0.name", "tags.length"])).toEqual([]);
+    expect(await warningsOf(Post, ["tags.length.unit"])).toEqual([expect.stringContaining("tags is an array")]);
   });
 
   test("through a string that a method replaces by an object gets none", async () => {
@@ -185,12 +183,12 @@ test("a class that hides a method of the app works, and so does the advice", asy
 test("without a logger, each mistake is a warning of the process", async () => {
   const emitted = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   onTestFinished(() => emitted.mockRestore());
-  class Indexed extends Shop {
-    static indexes = { one: ["opened.year"], two: ["price.euros"], three: ["stock.bolt"] };
+  class Doubtful extends Shop {
+    history = true;
   }
-  await using app = await openInMemory({ Indexed });
-  await app.Indexed.get("a").run();
-  expect(emitted).toHaveBeenCalledTimes(3);
+  await using app = await openInMemory({ One: Doubtful, Two: class extends Doubtful {} });
+  await app.One.get("a").run();
+  expect(emitted).toHaveBeenCalledTimes(2);
 });
 
 test("a dedicated thread refuses a class with all its mistakes", async () => {
