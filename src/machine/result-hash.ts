@@ -1,11 +1,28 @@
 import { types } from "node:util";
 import { crc32 } from "../base/crc32.ts";
 
-/** The most values hashed per result, since a result may be circular. */
-const MAX_PARTS = 100_000;
+/*
+ * The hash of a command's result. Hosts on etcd exchange `digestOf`, and a host stops if its own differs. So a change of
+ * its values needs a new format of etcd's prefix. Any change of the walk needs a new format of the peers' evidence.
+ */
+
 const MAX_DEPTH = 64;
 /** Longer strings are hashed with the native CRC-32. */
 const MAX_SHORT_TEXT = 64;
+
+const Tag = { number: 1, function: 2, primitive: 3, array: 4, bytes: 5, date: 6, text: 7, record: 8, nan: 9 } as const;
+
+/** How much of a result is read. */
+export interface Reading {
+  /** The most values in a result that has a hash, including the result itself. This also ends a cycle. */
+  readonly maxValues: number;
+  readonly hashText: (text: string) => number;
+  readonly hashBytes: (bytes: Uint8Array) => number;
+  /** The keys of the fields that count. */
+  readonly keysOf: (record: Record<string, unknown>) => readonly string[];
+}
+
+const IN_FULL: Reading = { maxValues: 100_000, hashText, hashBytes: crc32, keysOf: Object.keys };
 
 /** Adds a 32-bit word to a running hash. */
 export function mix(digest: number, word: number): number {
@@ -15,42 +32,64 @@ export function mix(digest: number, word: number): number {
 
 const float = new Float64Array(1);
 const words = new Int32Array(float.buffer);
-let parts = 0;
+/** How many more values the current result may have. Negative once it is too large. */
+let budget = 0;
 
-/** A 32-bit hash that is equal for results that a client cannot distinguish. Key order is ignored. */
+/** A 32-bit hash that is equal for results that a client cannot distinguish, and 0 for those that have none. */
 export function digestOf(result: unknown): number {
-  parts = 0;
+  return hashResult(result, IN_FULL) ?? 0;
+}
+
+/** A 32-bit hash that ignores the order of keys. Undefined if the result is too large or too deep, or a getter throws. */
+export function hashResult(result: unknown, reading: Reading): number | undefined {
+  budget = reading.maxValues;
   try {
-    return hash(result, 0);
+    const digest = hash(result, reading, 0);
+    return budget < 0 ? undefined : digest;
   } catch {
-    // A getter threw, or the result is too large to hash.
-    return 0;
+    return undefined;
   }
 }
 
-function hash(value: unknown, depth: number): number {
-  if (++parts > MAX_PARTS || depth > MAX_DEPTH) throw new RangeError("too large");
-  if (typeof value === "number") {
-    // NaN has many bit patterns, and adding 0 turns -0 into 0.
-    if (Number.isNaN(value)) return 9;
-    float[0] = value + 0;
-    return mix(mix(1, words[0] as number), words[1] as number);
+function hash(value: unknown, reading: Reading, depth: number): number {
+  budget = depth > MAX_DEPTH ? -1 : budget - 1;
+  if (budget < 0) return 0;
+  if (typeof value === "number") return hashNumber(value);
+  if (typeof value === "string") return reading.hashText(value);
+  if (typeof value === "function") return Tag.function;
+  if (typeof value !== "object" || value === null) return mix(Tag.primitive, reading.hashText(String(value)));
+  if (ArrayBuffer.isView(value)) return mix(Tag.bytes, reading.hashBytes(bytesOf(value)));
+  if (Array.isArray(value)) {
+    let digest: number = Tag.array;
+    for (let at = 0; at < value.length && budget >= 0; at++) digest = mix(digest, hash(value[at], reading, depth + 1));
+    return digest;
   }
-  if (typeof value === "string") return hashText(value);
-  if (typeof value === "function") return 2;
-  if (typeof value !== "object" || value === null) return mix(3, hashText(String(value)));
-  let digest = Array.isArray(value) ? 4 : 8;
-  if (Array.isArray(value)) for (const item of value) digest = mix(digest, hash(item, depth + 1));
-  else if (types.isUint8Array(value)) digest = mix(5, crc32(value));
-  else if (types.isDate(value)) digest = mix(6, hash(value.getTime(), depth));
-  else
-    for (const [key, item] of Object.entries(value)) digest = (digest + mix(hashText(key), hash(item, depth + 1))) | 0;
+  const record = value as Record<string, unknown>;
+  const keys = reading.keysOf(record);
+  if (keys.length === 0 && types.isDate(value)) return mix(Tag.date, hashNumber(value.getTime()));
+  let digest: number = Tag.record;
+  for (const key of keys) {
+    if (budget < 0) break;
+    digest = (digest + mix(reading.hashText(key), hash(record[key], reading, depth + 1))) | 0;
+  }
   return digest;
 }
 
-function hashText(text: string): number {
+function bytesOf(view: ArrayBufferView): Uint8Array {
+  return view instanceof Uint8Array ? view : new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
+}
+
+function hashNumber(value: number): number {
+  // NaN has many bit patterns, and adding 0 turns -0 into 0.
+  if (Number.isNaN(value)) return Tag.nan;
+  float[0] = value + 0;
+  return mix(mix(Tag.number, words[0] as number), words[1] as number);
+}
+
+/** A 32-bit hash of a whole string. */
+export function hashText(text: string): number {
   if (text.length > MAX_SHORT_TEXT) return crc32(text) | 0;
-  let digest = 7;
+  let digest: number = Tag.text;
   for (let at = 0; at < text.length; at++) digest = mix(digest, text.charCodeAt(at));
   return digest;
 }

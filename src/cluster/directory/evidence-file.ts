@@ -7,7 +7,7 @@ import { checkedText, isIntact } from "./checked-json.ts";
 
 const EVIDENCE_FILE = "evidence";
 /** Raise it whenever a field or the computation of a digest changes. Evidence of another format is ignored. */
-const FORMAT = 3;
+const FORMAT = 4;
 
 /** The outside inputs that a state machine can read without knowing it. */
 export type Environment = Readonly<Record<"timeZone" | "locale" | "node", string>>;
