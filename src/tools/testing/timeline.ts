@@ -7,6 +7,7 @@ import type { PeerId } from "../../raft/message.ts";
 import { clearInterval, setInterval } from "../../timers.ts";
 import { CLUSTER, checkArgument } from "./arguments.ts";
 import { virtualClockOf } from "./cluster-clocks.ts";
+import { headingOf, type Layout, linesOf } from "./timeline-layout.ts";
 
 /**
  * How long a line is held back. Peers report their steps once per loop iteration, so earlier steps may arrive later.
@@ -14,8 +15,7 @@ import { virtualClockOf } from "./cluster-clocks.ts";
 const HOLD_MS = 100;
 const WRITE_EVERY_MS = 20;
 
-const TIME_WIDTH = 10;
-const COLUMN_WIDTH = 24;
+const LAYOUT: Layout = { timeWidth: 10, columnWidth: 24 };
 
 interface Line {
   readonly at: number;
@@ -47,7 +47,6 @@ export async function timeline(
   let waiting: Line[] = [];
 
   const add = (peer: PeerId, text: string, at = now()) => waiting.push({ at, peer, text });
-  const writeHeading = () => write("seconds".padEnd(TIME_WIDTH) + ids.map((id) => id.padEnd(COLUMN_WIDTH)).join(""));
   const writeUntil = (until: number) => {
     // The sort is stable, so the events of one peer stay in order.
     const due = waiting.filter(({ at }) => at <= until).sort((one, other) => one.at - other.at);
@@ -55,14 +54,14 @@ export async function timeline(
     for (const { at, peer, text } of due) {
       if (!ids.includes(peer)) {
         ids.push(peer);
-        writeHeading();
+        write(headingOf(LAYOUT, ids));
       }
-      const time = `${(Math.max(0, at - begin) / 1_000).toFixed(3)} `.padEnd(TIME_WIDTH);
-      write(time + " ".repeat(ids.indexOf(peer) * COLUMN_WIDTH) + text);
+      const time = (Math.max(0, at - begin) / 1_000).toFixed(3);
+      for (const line of linesOf(LAYOUT, time, ids.indexOf(peer), text)) write(line);
     }
   };
 
-  writeHeading();
+  write(headingOf(LAYOUT, ids));
   const events = cluster.events({ maxUnread: Number.POSITIVE_INFINITY });
   for (const { id, role, currentTerm } of await Promise.all(cluster.peers.map((peer) => peer.status()))) {
     add(id, `${role}, term ${currentTerm}`, begin);

@@ -1,8 +1,8 @@
+import { headingOf, type Layout, linesOf } from "../../testing/timeline-layout.ts";
 import type { LabEvent } from "./events.ts";
 import { type Row, rowsOf, seconds } from "./rows.ts";
 
-const TIME_WIDTH = 9;
-/** The columns share this width. Text may run over the columns to its right, since a line has one event. */
+/** The columns share this width. */
 const COLUMNS_WIDTH = 66;
 /** A summary shows only the sending of a message that is received within this time. */
 const PROMPT_MS = 5;
@@ -22,17 +22,13 @@ export function timelineOf(
   peers: number,
   { last }: { readonly last?: number | undefined } = {},
 ): string[] {
-  const width = Math.floor(COLUMNS_WIDTH / Math.max(3, peers));
-  const names = Array.from({ length: peers }, (_, peer) => `peer ${peer}`.padEnd(width));
-  const header = "seconds".padEnd(TIME_WIDTH) + names.join("").trimEnd();
-  const linesOf = ({ event, peer, text }: Row) =>
-    text.split(/\r?\n/).map((line, at) => {
-      const time = at === 0 ? seconds(event.at) : "";
-      return time.padEnd(TIME_WIDTH) + "|".padEnd(width).repeat(peer ?? 0) + (at === 0 ? line : `  ${line}`);
-    });
+  const layout = layoutOf(Math.floor(COLUMNS_WIDTH / Math.max(3, peers)));
+  const names = Array.from({ length: peers }, (_, peer) => `peer ${peer}`);
+  const header = headingOf(layout, names);
+  const print = ({ event, peer, text }: Row) => linesOf(layout, seconds(event.at), peer ?? 0, text);
 
   const rows = rowsOf(events);
-  if (last === undefined) return [header, ...rows.flatMap(linesOf)];
+  if (last === undefined) return [header, ...rows.flatMap(print)];
   const references = referencesOf(rows);
   const summary = summarize(rows, references);
   const shown = summary.slice(Math.max(0, summary.length - last));
@@ -43,7 +39,12 @@ export function timelineOf(
   const earlier = summary.slice(0, summary.length - shown.length).filter(({ position }) => needed.has(position));
   const omitted = summary.length - shown.length - earlier.length;
   const note = omitted > 0 ? [`(${omitted} earlier lines omitted; --trace shows everything)`] : [];
-  return [header, ...earlier.flatMap(linesOf), ...note, ...shown.flatMap(linesOf)];
+  return [header, ...earlier.flatMap(print), ...note, ...shown.flatMap(print)];
+}
+
+/** The layout of the grader's timelines. */
+export function layoutOf(columnWidth: number): Layout {
+  return { timeWidth: 9, columnWidth, rule: "|" };
 }
 
 /** For each row of a call, the position of the call's row before it, to which it refers. */
@@ -127,7 +128,8 @@ function likenessOf({ event, text }: Row, cause: string | undefined, isReceived:
   return event.kind === "save" || event.kind === "reply" ? `${cause} ${text}` : text;
 }
 
-function shorten(text: string): string {
+/** The text of a row as a summary shows it. */
+export function shorten(text: string): string {
   const short = text.slice(0, MAX_TEXT).split("\n", MAX_TEXT_LINES).join("\n");
   return short === text ? text : `${short}... (cut)`;
 }

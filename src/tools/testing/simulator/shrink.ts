@@ -1,3 +1,4 @@
+import { removeChunks } from "../remove-chunks.ts";
 import type { Plan } from "./plan.ts";
 import type { RunResult } from "./run.ts";
 
@@ -40,7 +41,7 @@ export function reducePlan(plan: Plan, { keep, quiet, untilMs }: Reduction): Pla
 }
 
 /**
- * Searches for a shorter run with fewer faults that fails the same check (delta debugging, Zeller & Hildebrandt, 2002).
+ * Searches for a shorter run with fewer faults that fails the same check.
  * @param failed the result of `plan`.
  * @param run runs a part of it.
  * @returns the smallest failing part of the plan that was found.
@@ -77,25 +78,5 @@ export async function shrink(
   });
   // With fewer faults the check may fail earlier.
   if (atMs < best.untilMs - 1) await endAfterFailure();
-  return best;
-}
-
-/**
- * Tries to leave out ever smaller parts of a list.
- * @param attempt returns the list that replaces the current one, or undefined if the run no longer fails.
- */
-export async function removeChunks(
-  list: readonly number[],
-  attempt: (fewer: readonly number[]) => Promise<readonly number[] | undefined>,
-): Promise<readonly number[]> {
-  let best = list;
-  for (let size = Math.ceil(best.length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
-    let from = 0;
-    while (from < best.length) {
-      const fewer = await attempt(best.toSpliced(from, size));
-      if (fewer === undefined) from += size;
-      else best = fewer;
-    }
-  }
   return best;
 }

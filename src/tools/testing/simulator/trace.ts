@@ -1,9 +1,9 @@
 import type { TracedMessage, TraceStep } from "../../../cluster/monitoring/trace.ts";
 import { describeStep } from "../timeline.ts";
+import { headingOf, type Layout, linesOf } from "../timeline-layout.ts";
 import type { Watcher } from "./world.ts";
 
-const TIME_WIDTH = 10;
-const COLUMN_WIDTH = 30;
+const LAYOUT: Layout = { timeWidth: 10, columnWidth: 30 };
 
 /** The last events of a run as text, with a line for each event and a column for each peer. */
 export class Trace implements Watcher {
@@ -12,7 +12,7 @@ export class Trace implements Watcher {
   #lines: string[] = [];
   #dropped = 0;
 
-  /** @param keptLines how many of the last events to keep. */
+  /** @param keptLines how many of the last lines to keep. */
   constructor(peers: number, keptLines: number) {
     this.#peers = peers;
     this.#keptLines = keptLines;
@@ -29,17 +29,16 @@ export class Trace implements Watcher {
 
   /** The lines, below a header, and below a note on how many were dropped. */
   get lines(): readonly string[] {
-    const names = Array.from({ length: this.#peers }, (_, at) => `p${at + 1}`.padEnd(COLUMN_WIDTH));
-    const head = `${"seconds".padEnd(TIME_WIDTH)}${names.join("").trimEnd()}`;
+    const names = Array.from({ length: this.#peers }, (_, at) => `p${at + 1}`);
     const kept = this.#lines.slice(-this.#keptLines);
     const dropped = this.#dropped + this.#lines.length - kept.length;
-    return [head, ...(dropped > 0 ? [`(${dropped} earlier lines omitted)`] : []), ...kept];
+    return [headingOf(LAYOUT, names), ...(dropped > 0 ? [`(${dropped} earlier lines omitted)`] : []), ...kept];
   }
 
   #add(peer: string | undefined, at: number, text: string): void {
     const column = peer === undefined ? 0 : Number(peer.slice(1)) - 1;
-    const time = (at / 1_000).toFixed(4).padEnd(TIME_WIDTH);
-    this.#lines.push(time + " ".repeat(column * COLUMN_WIDTH) + (peer === undefined ? `-- ${text}` : text));
+    const time = (at / 1_000).toFixed(4);
+    this.#lines.push(...linesOf(LAYOUT, time, column, peer === undefined ? `-- ${text}` : text));
     if (this.#lines.length < 2 * this.#keptLines) return;
     this.#dropped += this.#keptLines;
     this.#lines = this.#lines.slice(this.#keptLines);

@@ -1,4 +1,5 @@
 import type { Random } from "../../../../base/random.ts";
+import { removeChunks } from "../../../testing/remove-chunks.ts";
 import type { Input } from "./operation.ts";
 
 /** The lab's `maxraftstate`. */
@@ -137,7 +138,7 @@ export function drawPlan(random: Random, attempt: number, takesSnapshots: boolea
   };
 }
 
-/** Offers simpler plans, for as long as `fails` accepts any (delta debugging, Zeller & Hildebrandt, 2002). */
+/** Offers simpler plans, for as long as `fails` accepts any. */
 export async function shrinkPlan(plan: Plan, fails: (plan: Plan) => Promise<boolean>): Promise<void> {
   let best = plan;
   const attempt = async (change: Partial<Plan>) => {
@@ -151,10 +152,7 @@ export async function shrinkPlan(plan: Plan, fails: (plan: Plan) => Promise<bool
     else if (best.peers > 3) await attempt({ peers: 3, steps: best.steps.map(amongThree) });
     if (best.steps.some(({ noise }) => noise !== 0))
       await attempt({ steps: best.steps.map((step) => ({ ...step, noise: 0 })) });
-    for (const size of [32, 16, 8, 4, 2, 1]) {
-      for (let end = best.steps.length; end >= size; end -= size)
-        await attempt({ steps: best.steps.toSpliced(end - size, size) });
-    }
+    await removeChunks(best.steps, async (steps) => ((await attempt({ steps })) ? steps : undefined));
     for (const [at, step] of best.steps.entries()) {
       if (step.noise !== 0) await attempt({ steps: best.steps.with(at, { ...step, noise: 0 }) });
     }

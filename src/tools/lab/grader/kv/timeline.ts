@@ -1,14 +1,14 @@
+import { headingOf, linesOf } from "../../../testing/timeline-layout.ts";
 import type { LabEvent } from "../events.ts";
 import { seconds } from "../rows.ts";
+import { layoutOf, shorten } from "../timeline.ts";
 import { type ServiceRow, serviceRowsOf } from "./rows.ts";
 
-const TIME_WIDTH = 9;
-const COLUMN_WIDTH = 10;
+const LAYOUT = layoutOf(10);
 /** A summary of more rows than this shows only those of the operations that are involved, and the faults. */
 const MAX_ROWS = 60;
 /** If that is still too much, it keeps this many from the beginning, and the rest from the end. */
 const FIRST_ROWS = 25;
-const MAX_TEXT = 200;
 
 /**
  * A service's run as lines of text, below a header, with a column for the clerks and one for each server.
@@ -16,14 +16,9 @@ const MAX_TEXT = 200;
  */
 export function serviceTimelineOf(events: readonly LabEvent[], peers: number, involved?: readonly number[]): string[] {
   const names = ["clerks", ...Array.from({ length: peers }, (_, peer) => `server ${peer}`)];
-  const header =
-    "seconds".padEnd(TIME_WIDTH) +
-    names
-      .map((name) => name.padEnd(COLUMN_WIDTH))
-      .join("")
-      .trimEnd();
+  const header = headingOf(LAYOUT, names);
   const rows = serviceRowsOf(events, involved);
-  if (involved === undefined) return [header, ...rows.flatMap(linesOf)];
+  if (involved === undefined) return [header, ...rows.flatMap(print)];
   const all = summarize(rows);
   const shown = all.length <= MAX_ROWS || involved.length === 0 ? all : summarize(concerning(rows, involved));
   const only = "(only the operations above, the faults, and console.log at those moments; --trace shows everything)";
@@ -31,21 +26,12 @@ export function serviceTimelineOf(events: readonly LabEvent[], peers: number, in
   const first = involved.length === 0 || shown.length <= MAX_ROWS ? 0 : FIRST_ROWS;
   const omitted = Math.max(0, shown.length - MAX_ROWS);
   const gap = omitted === 0 ? [] : [`(${omitted} lines omitted; --trace shows everything)`];
-  return [
-    ...lines,
-    ...shown.slice(0, first).flatMap(linesOf),
-    ...gap,
-    ...shown.slice(first + omitted).flatMap(linesOf),
-  ];
+  return [...lines, ...shown.slice(0, first).flatMap(print), ...gap, ...shown.slice(first + omitted).flatMap(print)];
 }
 
-function linesOf({ event, server, clerk, text }: ServiceRow): string[] {
-  const indent = "|".padEnd(COLUMN_WIDTH).repeat(server === undefined ? 0 : server + 1);
-  return `${clerk === undefined ? "" : `clerk ${clerk}: `}${text}`
-    .split(/\r?\n/)
-    .map(
-      (line, at) => (at === 0 ? seconds(event.at) : "").padEnd(TIME_WIDTH) + indent + (at === 0 ? line : `  ${line}`),
-    );
+function print({ event, server, clerk, text }: ServiceRow): string[] {
+  const column = server === undefined ? 0 : server + 1;
+  return linesOf(LAYOUT, seconds(event.at), column, clerk === undefined ? text : `clerk ${clerk}: ${text}`);
 }
 
 /** The rows of some operations, what is applied at their indexes, the faults since the first of them began, and what a server logs at these moments. */
@@ -104,10 +90,7 @@ function summarize(rows: readonly ServiceRow[]): ServiceRow[] {
     }
   }
   return kept.map(({ row, repeats }) => {
-    const short = row.text.slice(0, MAX_TEXT).split("\n", 3).join("\n");
-    return {
-      ...row,
-      text: `${short}${short === row.text ? "" : "... (cut)"}${repeats === 0 ? "" : ` (+${repeats} like it)`}`,
-    };
+    const count = repeats === 0 ? "" : ` (+${repeats} like it)`;
+    return { ...row, text: shorten(row.text) + count };
   });
 }

@@ -1,10 +1,11 @@
+import { removeChunks } from "../../../testing/remove-chunks.ts";
 import type { Step } from "./steps.ts";
 
 /** The most runs that shrinking takes. */
 const MAX_RUNS = 600;
 
 /**
- * Finds fewer and simpler steps that still fail (delta debugging, Zeller & Hildebrandt, 2002).
+ * Finds fewer and simpler steps that still fail.
  * @param replay resolves with the steps that were taken up to the failure, or with undefined if there was none.
  */
 export async function shrink(
@@ -16,18 +17,14 @@ export async function shrink(
   const attempt = async (candidate: readonly Step[]) => {
     const taken = runs++ < MAX_RUNS ? await replay(candidate) : undefined;
     best = taken ?? best;
-    return taken !== undefined;
+    return taken;
   };
 
   for (let before: readonly Step[] | undefined; before !== best; ) {
     before = best;
     // A failure seldom needs the terms before its own, and a short run costs little.
     for (let length = 1; length < best.length; length++) await attempt(best.slice(-length));
-    for (const size of [16, 8, 4, 3, 2, 1]) {
-      for (let from = 0; from + size < best.length; ) {
-        if (!(await attempt(best.toSpliced(from, size)))) from += Math.ceil(size / 3);
-      }
-    }
+    await removeChunks(best, attempt);
     // Simpler steps depend more on each other, so they wait until none can be removed.
     if (before !== best) continue;
     for (let at = 0; at < best.length; at++) {

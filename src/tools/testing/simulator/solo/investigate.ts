@@ -1,8 +1,9 @@
 import { isEqual } from "../../../../base/is-equal.ts";
+import { removeChunks } from "../../remove-chunks.ts";
 import { flagsOf, type InvestigateOptions, type SimulationFailure } from "../investigate.ts";
 import type { RunResult } from "../run.ts";
 import type { createRunner } from "../runner.ts";
-import { type Reduction, removeChunks } from "../shrink.ts";
+import type { Reduction } from "../shrink.ts";
 import { BEGIN_MS } from "../sim-clock.ts";
 import type { Run, Setup } from "../worker.ts";
 import { cutCoarsely } from "./coarse-cuts.ts";
