@@ -11,7 +11,7 @@ const SCRIPT = ["--import", "tsx", fileURLToPath(new URL("../../../bench/etcd.ts
 
 test("the help names the default address", async () => {
   const { stdout } = await promisify(execFile)(process.execPath, [...SCRIPT, "--help"]);
-  expect(stdout).toContain("The default is http://127.0.0.1:2379.");
+  expect(stdout).toContain('(default: "http://127.0.0.1:2379")');
   expect(stdout).not.toContain("Measuring");
 });
 
