@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { Option } from "commander";
 import { RaftError } from "../base/errors.ts";
+import { counted, formatSeconds } from "../base/quantities.ts";
 import { toJsonText } from "../tools/testing/json-text.ts";
 import { drawFailure } from "../tools/testing/simulator/draw-failure.ts";
 import type { SimulationFailure } from "../tools/testing/simulator/investigate.ts";
@@ -119,7 +120,7 @@ function formatReport(report: SimulationReport, wallSeconds: number, machine: st
   if (failure !== undefined) {
     const { seed, result, faults, trace, steps } = failure;
     const { check, message, atMs } = result.violation ?? { check: "", message: "", atMs: 0 };
-    lines.push(`seed ${seed}: ${check}, after ${(atMs / 1_000).toFixed(3)} s`, `  ${message}`, "");
+    lines.push(`seed ${seed}: ${check}, after ${formatSeconds(atMs, 3)}`, `  ${message}`, "");
     if (faults.length > 0) lines.push("the faults that are left:", ...faults.map((fault) => `  ${fault}`), "");
     const part =
       steps?.length === trace.length ? "all steps" : `the last of ${steps?.length} steps (--trace <n> shows more)`;
@@ -131,7 +132,7 @@ function formatReport(report: SimulationReport, wallSeconds: number, machine: st
     lines.push(`seed ${other.seed} fails ${other.result.violation?.check}: ${commandOf(other, machine)}`);
   lines.push(...report.warnings.map((warning) => `warning: ${warning}`));
   const speed = Math.round(report.seconds / wallSeconds);
-  const played = `${report.seeds} ${report.seeds === 1 ? "seed" : "seeds"}, ${Math.round(report.seconds)} simulated seconds`;
+  const played = `${counted(report.seeds, "seed")}, ${Math.round(report.seconds)} simulated seconds`;
   const verdict = report.failures.length === 0 ? "all holds" : `${report.failures.length} failed`;
   lines.push(`${verdict}: ${played} in ${wallSeconds.toFixed(1)} s, ${speed} a second`);
   for (const kind of ["commands", "queries"] as const) {
