@@ -3,7 +3,7 @@ import type { Socket } from "node:net";
 import { forgetAbort, whenAborted } from "../../base/abort.ts";
 import { deferred } from "../../base/deferred.ts";
 import { RaftError } from "../../base/errors.ts";
-import { codeOf } from "../../storage/files/sync.ts";
+import { codeOf } from "../../storage/files/system-calls.ts";
 import { connectSocket } from "../../storage/lock/liveness-socket.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
 import { proofFile, removeProof } from "./files.ts";

@@ -1,6 +1,6 @@
 import { backoff } from "../../base/backoff.ts";
 import { RaftError } from "../../base/errors.ts";
-import { codeOf } from "../../storage/files/sync.ts";
+import { codeOf } from "../../storage/files/system-calls.ts";
 import { delay, performance } from "../../timers.ts";
 import { type Attachment, findOwner, type Search } from "./connect.ts";
 import { Relay, type RelayOptions } from "./relay.ts";

@@ -7,7 +7,7 @@ import { isReplacement, nextReplacement, rootOf } from "../../cluster/directory/
 import type { EventData } from "../../cluster/monitoring/cluster-event.ts";
 import { membersOf } from "../../raft/configurations.ts";
 import type { PeerId } from "../../raft/message.ts";
-import { codeOf } from "../../storage/files/sync.ts";
+import { codeOf } from "../../storage/files/system-calls.ts";
 import { dataFile } from "../../storage/lmdb/lmdb-file.ts";
 import { clearInterval, performance, setInterval } from "../../timers.ts";
 import type { Membership } from "./membership.ts";

@@ -1,7 +1,8 @@
 import { lchown, open, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { platform } from "../../base/platform.ts";
-import { canFlush, codeOf } from "../../storage/files/sync.ts";
+import { canFlush, UNFLUSHABLE_FOLDER, UNOPENABLE_FOLDER } from "../../storage/files/sync.ts";
+import { ignoring } from "../../storage/files/system-calls.ts";
 
 // Durable writes like those of `storage/files`, which would block the supervisor's thread on a disk that hangs.
 
@@ -30,23 +31,10 @@ export async function inheritOwner(path: string): Promise<void> {
 
 /** Flushes the names in a folder, where the platform can. */
 export async function flushFolder(folder: string): Promise<void> {
-  const handle = await ignoring(["EISDIR", "EPERM", "EACCES", "EBUSY"], open(folder, platform.flushFlags));
+  const handle = await ignoring(UNOPENABLE_FOLDER, open(folder, platform.flushFlags));
   try {
-    if (handle !== undefined && canFlush()) await ignoring(["EINVAL", "EPERM", "ENOTSUP", "EISDIR"], handle.sync());
+    if (handle !== undefined && canFlush()) await ignoring(UNFLUSHABLE_FOLDER, handle.sync());
   } finally {
     await handle?.close();
-  }
-}
-
-/** The operation's result, or undefined if it fails with one of the codes. */
-export async function ignoring<Result>(
-  codes: readonly string[],
-  operation: Promise<Result>,
-): Promise<Result | undefined> {
-  try {
-    return await operation;
-  } catch (error) {
-    if (codes.includes(codeOf(error) ?? "")) return undefined;
-    throw error;
   }
 }

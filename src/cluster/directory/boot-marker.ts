@@ -1,10 +1,9 @@
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { dependsOnClock, isSameBoot, stampOf } from "../../base/boot-stamp.ts";
 import { RaftError } from "../../base/errors.ts";
 import { readBoot } from "../../base/platform.ts";
 import { removeSynced, replaceSynced, syncNames } from "../../storage/files/durable-files.ts";
-import { codeOf } from "../../storage/files/sync.ts";
+import { readIfExists } from "../../storage/files/system-calls.ts";
 import { flushDataFile } from "../../storage/lmdb/flush.ts";
 import { hasDataFile } from "../../storage/lmdb/lmdb-file.ts";
 import type { Durability } from "../../storage/store.ts";
@@ -22,12 +21,7 @@ const MARKER_FILE = ".boot-id";
 
 /** The boot in which the stores of a cluster were written without flushes. Undefined if they are on disk. */
 export function readBootMarker(directory: string): string | undefined {
-  try {
-    return readFileSync(join(directory, MARKER_FILE), "utf8").trim();
-  } catch (error) {
-    if (codeOf(error) === "ENOENT") return undefined;
-    throw error;
-  }
+  return readIfExists(join(directory, MARKER_FILE))?.toString().trim();
 }
 
 /** Writes the marker, or removes it if `stamp` is undefined. When it returns, the change is on disk. */

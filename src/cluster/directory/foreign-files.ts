@@ -1,7 +1,7 @@
 import { accessSync, constants, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { RaftError } from "../../base/errors.ts";
-import { codeOf } from "../../storage/files/sync.ts";
+import { codeOf } from "../../storage/files/system-calls.ts";
 
 /**
  * Refuses stores with files of another user that this one cannot write, as earlier versions left when root ran them. A

@@ -5,7 +5,7 @@ import * as v from "valibot";
 import { RaftError } from "../../base/errors.ts";
 import { unlessThrown } from "../../base/thrown.ts";
 import { keepSynced, replaceSynced } from "../../storage/files/durable-files.ts";
-import { codeOf } from "../../storage/files/sync.ts";
+import { codeOf } from "../../storage/files/system-calls.ts";
 import { identityAdvice } from "./advice.ts";
 import { writeBesideStore } from "./beside-store.ts";
 import { checkedText, isIntact } from "./checked-json.ts";

@@ -1,10 +1,11 @@
-import { closeSync, existsSync, fdatasyncSync, openSync, readdirSync, statSync, writeSync } from "node:fs";
+import { existsSync, fdatasyncSync, readdirSync, statSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { type ErrorData, errorData } from "../../base/error-data.ts";
 import { invariant, type RaftError } from "../../base/errors.ts";
 import type { Moment } from "../../base/moment.ts";
 import { unlessThrown } from "../../base/thrown.ts";
 import { syncNames } from "../../storage/files/durable-files.ts";
+import { withOpen } from "../../storage/files/system-calls.ts";
 import { renewLockFile } from "../../storage/lmdb/lmdb-file.ts";
 import { adoptLock, type DirectoryLock, lockDirectory } from "../../storage/lock/directory-lock.ts";
 import { findHolder, isElsewhere } from "../../storage/lock/holder.ts";
@@ -265,13 +266,10 @@ export class LockedDirectory {
 
   /** Waits for the disk: rewrites the first byte of the lock, which is JSON, and flushes it. */
   probe(): void {
-    const descriptor = openSync(lockFile(this.#path), "r+");
-    try {
+    withOpen(lockFile(this.#path), "r+", (descriptor) => {
       writeSync(descriptor, "{", 0);
       fdatasyncSync(descriptor);
-    } finally {
-      closeSync(descriptor);
-    }
+    });
   }
 
   /** See `clearFolder`. @throws RaftError `ERR_DIRECTORY_ABSENT` without the lock. */

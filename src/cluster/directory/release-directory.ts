@@ -2,7 +2,8 @@ import { existsSync } from "node:fs";
 import { rmdir } from "node:fs/promises";
 import { join } from "node:path";
 import { removeTree } from "../../base/busy-files.ts";
-import { canFlush, codeOf } from "../../storage/files/sync.ts";
+import { canFlush } from "../../storage/files/sync.ts";
+import { ignoring } from "../../storage/files/system-calls.ts";
 import type { DirectoryLock } from "../../storage/lock/directory-lock.ts";
 import { readBootMarker, syncStore, writeBootMarker } from "./boot-marker.ts";
 import { IDENTITY_FILE, readIdentity } from "./identity-file.ts";
@@ -35,13 +36,8 @@ export async function removeAll(path: string, lock: DirectoryLock, peers: readon
   } finally {
     await lock.release();
   }
-  try {
-    await rmdir(path);
-  } catch (error) {
-    // The directory contains other files, another process has opened it since, or it is the root of a volume.
-    if (!["ENOTEMPTY", "EEXIST", "ENOENT", "EBUSY", "EACCES", "EPERM", "EROFS"].includes(codeOf(error) ?? ""))
-      throw error;
-  }
+  // The directory contains other files, another process has opened it since, or it is the root of a volume.
+  await ignoring(["ENOTEMPTY", "EEXIST", "ENOENT", "EBUSY", "EACCES", "EPERM", "EROFS"], rmdir(path));
 }
 
 /** The names of the folders of all present and former peers. None if `cluster.json` cannot be read. */

@@ -4,7 +4,7 @@ import { type ErrorData, errorData, fromErrorData } from "../../base/error-data.
 import { RaftError } from "../../base/errors.ts";
 import { localPath } from "../../base/local-path.ts";
 import { realPathOf } from "../../base/real-path.ts";
-import { codeOf } from "../../storage/files/sync.ts";
+import { codeOf } from "../../storage/files/system-calls.ts";
 import { HungDisk, reach } from "../../storage/inspection/hung-disk.ts";
 import { findHolder, isElsewhere } from "../../storage/lock/holder.ts";
 import { refuseOtherBoot } from "./boot-marker.ts";

@@ -1,9 +1,9 @@
-import { closeSync, constants, openSync, readFileSync, writeSync } from "node:fs";
+import { closeSync, constants, openSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { getFloat64, getUint32, setFloat64, setUint32 } from "../../base/bytes.ts";
 import { crc32 } from "../../base/crc32.ts";
 import { inheritOwner } from "./owner.ts";
-import { codeOf } from "./sync.ts";
+import { readIfExists } from "./system-calls.ts";
 
 /*
  * A file that has lost its latest writes, or was restored from an older copy, passes every checksum. So after each
@@ -49,13 +49,8 @@ export function bookmarkFile(path: string): string {
  * @throws file system errors.
  */
 export function readBookmark(path: string): Bookmark {
-  let bytes: Buffer;
-  try {
-    bytes = readFileSync(bookmarkFile(path)).subarray(0, BOOKMARK_BYTES);
-  } catch (error) {
-    if (codeOf(error) === "ENOENT") return NO_BOOKMARK;
-    throw error;
-  }
+  const bytes = readIfExists(bookmarkFile(path))?.subarray(0, BOOKMARK_BYTES);
+  if (bytes === undefined) return NO_BOOKMARK;
   if (bytes.byteLength < BOOKMARK_BYTES || getUint32(bytes, 0) !== crc32(bytes.subarray(TRANSACTION_AT))) {
     return NO_BOOKMARK;
   }

@@ -1,6 +1,6 @@
 import { type BigIntStats, statSync } from "node:fs";
 import { RaftError } from "../../base/errors.ts";
-import { codeOf } from "./sync.ts";
+import { codeOf } from "./system-calls.ts";
 
 /** The number of closed files examined per check. A large store has thousands, which are checked round-robin. */
 const CLOSED_PER_CHECK = 64;

@@ -1,6 +1,6 @@
 import { RaftError } from "../../base/errors.ts";
 import { isErrorCode, platform } from "../../base/platform.ts";
-import { codeOf } from "./sync.ts";
+import { codeOf } from "./system-calls.ts";
 
 /** Errors that mean a file is unusable, no matter how often the operation is retried. */
 const UNUSABLE = ["EROFS", "ENOTDIR", "EISDIR", "ELOOP", "ENAMETOOLONG"] as const;

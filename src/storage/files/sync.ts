@@ -3,6 +3,12 @@ import { dirname } from "node:path";
 import { RaftError } from "../../base/errors.ts";
 import { platform } from "../../base/platform.ts";
 import type { Durability } from "../store.ts";
+import { codeOf, ignoringSync, withOpen } from "./system-calls.ts";
+
+/** This user may lack access to a parent folder, and on Windows another process may keep it from being opened. */
+export const UNOPENABLE_FOLDER = ["EISDIR", "EPERM", "EACCES", "EBUSY"];
+/** Not every file system can flush a folder. EISDIR is what libuv makes of "invalid function" on Windows. */
+export const UNFLUSHABLE_FOLDER = ["EINVAL", "EPERM", "ENOTSUP", "EISDIR"];
 
 /** Whether Node.js allows this process to fsync. Under `--permission` it does not, whichever files are writable. */
 export function canFlush(): boolean {
@@ -37,12 +43,7 @@ export function syncOpen(descriptor: number): void {
 
 /** Flushes a file's content to disk. */
 export function syncFile(path: string): void {
-  const descriptor = openSync(path, platform.flushFlags);
-  try {
-    syncOpen(descriptor);
-  } finally {
-    closeSync(descriptor);
-  }
+  withOpen(path, platform.flushFlags, syncOpen);
 }
 
 /**
@@ -50,19 +51,10 @@ export function syncFile(path: string): void {
  * durable.
  */
 export function syncFolder(folder: string): void {
-  let descriptor: number;
+  const descriptor = ignoringSync(UNOPENABLE_FOLDER, () => openSync(folder, platform.flushFlags));
+  if (descriptor === undefined) return;
   try {
-    descriptor = openSync(folder, platform.flushFlags);
-  } catch (error) {
-    // This user may lack access to a parent folder, and on Windows another process may keep it from being opened.
-    if (["EISDIR", "EPERM", "EACCES", "EBUSY"].includes(codeOf(error) ?? "")) return;
-    throw error;
-  }
-  try {
-    syncOpen(descriptor);
-  } catch (error) {
-    // Not every file system can flush a folder. EISDIR is what libuv makes of "invalid function" on Windows.
-    if (!["EINVAL", "EPERM", "ENOTSUP", "EISDIR"].includes(codeOf(error) ?? "")) throw error;
+    ignoringSync(UNFLUSHABLE_FOLDER, () => syncOpen(descriptor));
   } finally {
     closeSync(descriptor);
   }
@@ -72,9 +64,4 @@ export function syncFolder(folder: string): void {
 export function syncNewFolder(folder: string): void {
   syncFolder(folder);
   syncFolder(dirname(folder));
-}
-
-/** The code of a file system error, such as ENOENT. */
-export function codeOf(error: unknown): string | undefined {
-  return (error as NodeJS.ErrnoException | undefined)?.code;
 }

@@ -1,6 +1,6 @@
 import { dirname } from "node:path";
 import { RaftError } from "../../base/errors.ts";
-import { codeOf } from "../files/sync.ts";
+import { codeOf } from "../files/system-calls.ts";
 
 /** A reading process is abandoned once a single file operation has taken this many seconds. */
 export const HUNG_SECONDS = 10;

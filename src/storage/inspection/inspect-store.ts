@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { codeOf } from "../files/sync.ts";
+import { codeOf } from "../files/system-calls.ts";
 import { dataFile } from "../lmdb/lmdb-file.ts";
 import { HungDisk, reach } from "./hung-disk.ts";
 import { readStore, type StoreReader } from "./read-store.ts";

@@ -4,7 +4,8 @@ import { invariant } from "../../base/errors.ts";
 import { platform } from "../../base/platform.ts";
 import { unlessThrown } from "../../base/thrown.ts";
 import { writeZeros } from "../files/free-space.ts";
-import { codeOf, syncFile, syncFolder } from "../files/sync.ts";
+import { syncFile, syncFolder } from "../files/sync.ts";
+import { codeOf } from "../files/system-calls.ts";
 import { BLOCK_BYTES } from "./journal-format.ts";
 
 /** The size of a journal file. A store with a journal keeps its content in memory too. */

@@ -4,7 +4,6 @@ import {
   fstatSync,
   openSync,
   readdirSync,
-  readFileSync,
   readSync,
   statSync,
   writeSync,
@@ -15,7 +14,8 @@ import { removeFile } from "../../base/busy-files.ts";
 import { invariant } from "../../base/errors.ts";
 import type { HeldFiles } from "../files/held-files.ts";
 import { inheritOwner } from "../files/owner.ts";
-import { codeOf, syncFolder } from "../files/sync.ts";
+import { syncFolder } from "../files/sync.ts";
+import { codeOf, ignoringSync, readIfExists } from "../files/system-calls.ts";
 import type { Gate } from "../gate.ts";
 import { corrupt } from "../tables/codec.ts";
 import type { ValueRow } from "../tables/layout.ts";
@@ -61,12 +61,7 @@ export function valueFilesIn(path: string): number[] {
  * written to. Whether it should exist is for the caller to decide; see recovery.ts.
  */
 export function valueFileBytes(path: string, number: number): Uint8Array {
-  try {
-    return readFileSync(valueFile(path, number));
-  } catch (error) {
-    if (codeOf(error) === "ENOENT") return new Uint8Array();
-    throw error;
-  }
+  return readIfExists(valueFile(path, number)) ?? new Uint8Array();
 }
 
 /** @throws RaftError `ERR_STORAGE_CORRUPT` if the value file is missing, or shorter than `byteLength`. */
@@ -246,11 +241,8 @@ export class ValueFiles {
 
   #open(number: number): number {
     const file = valueFile(this.#path, number);
-    try {
-      return openSync(file, "r+");
-    } catch (error) {
-      if (codeOf(error) !== "ENOENT") throw error;
-    }
+    const existing = ignoringSync(["ENOENT"], () => openSync(file, "r+"));
+    if (existing !== undefined) return existing;
     const descriptor = openSync(file, "w+");
     inheritOwner(file);
     this.#existing.add(number);

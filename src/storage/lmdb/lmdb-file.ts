@@ -1,9 +1,10 @@
-import { accessSync, closeSync, constants, mkdirSync, openSync, readSync, rmSync, statSync } from "node:fs";
+import { accessSync, constants, mkdirSync, readSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { type Libc, platform, readLibc } from "../../base/platform.ts";
 import { PRIVATE_FOLDER } from "../../base/private-modes.ts";
 import { checkFreeSpace, writeZeros } from "../files/free-space.ts";
 import { inheritOwner } from "../files/owner.ts";
+import { withOpen } from "../files/system-calls.ts";
 import { corrupt } from "../tables/codec.ts";
 import { LMDB_MAGIC } from "./page-format.ts";
 
@@ -68,12 +69,7 @@ export function hasDestroyedMutexes(descriptor: number): boolean {
 export function foreignLibc(path: string): Libc | undefined {
   if (!platform.isLinux || !exists(lockFile(path))) return undefined;
   const words = new Uint32Array(GLIBC_KIND_AT / 4 + 1);
-  const descriptor = openSync(lockFile(path), "r");
-  try {
-    readSync(descriptor, words, 0, words.byteLength, 0);
-  } finally {
-    closeSync(descriptor);
-  }
+  withOpen(lockFile(path), "r", (descriptor) => readSync(descriptor, words, 0, words.byteLength, 0));
   const isShared = (at: number) => ((words[at / 4] ?? 0) & SHARED_MUTEX) !== 0;
   if (words[0] !== LMDB_MAGIC || !(isShared(GLIBC_KIND_AT) || isShared(MUSL_KIND_AT))) return undefined;
   const libc = isShared(GLIBC_KIND_AT) ? "glibc" : "musl";
@@ -99,12 +95,7 @@ export function prepareFolder(path: string, { mustExist = false } = {}): void {
   else writeZeros(lockFile(path), LOCK_BYTES);
   if (foreignLibc(path) !== undefined) renewLockFile(path);
   if (!hasDataFile(path)) return;
-  const descriptor = openSync(dataFile(path), "r+");
-  try {
-    checkMetaPages(descriptor, dataFile(path));
-  } finally {
-    closeSync(descriptor);
-  }
+  withOpen(dataFile(path), "r+", (descriptor) => checkMetaPages(descriptor, dataFile(path)));
 }
 
 /**

@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { threadId } from "node:worker_threads";
@@ -14,6 +13,7 @@ import {
 } from "../../base/platform.ts";
 import { unlessThrown } from "../../base/thrown.ts";
 import { wallNow } from "../../timers.ts";
+import { codeOf, readIfExists } from "../files/system-calls.ts";
 import { probe } from "./liveness-socket.ts";
 
 /**
@@ -96,7 +96,7 @@ export function parseHolder(text: string): Holder | undefined {
  * @throws RaftError `ERR_STORAGE_CORRUPT` when it does not describe a holder.
  */
 export function readHolder(file: string): Holder | undefined {
-  const text = readIfExists(file);
+  const text = readIfExists(file)?.toString();
   const holder = text === undefined ? undefined : parseHolder(text);
   if (text === undefined || holder !== undefined) return holder;
   throw new RaftError("ERR_STORAGE_CORRUPT", `${file} does not identify its holder; remove it if no process holds it`);
@@ -105,15 +105,6 @@ export function readHolder(file: string): Holder | undefined {
 /** The holder of a directory. Undefined if there is no readable lock file. */
 export function findHolder(directory: string): Holder | undefined {
   return unlessThrown(() => readHolder(join(directory, "lock")));
-}
-
-export function readIfExists(file: string): string | undefined {
-  try {
-    return readFileSync(file, "utf8");
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw error;
-  }
 }
 
 /**
@@ -207,7 +198,7 @@ export function isProcess(pid: number): boolean {
     return true;
   } catch (error) {
     // Any other error means that the process exists, but may not be signalled by this one.
-    return (error as NodeJS.ErrnoException).code !== "ESRCH";
+    return codeOf(error) !== "ESRCH";
   }
 }
 

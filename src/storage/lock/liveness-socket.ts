@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { chmodSync, closeSync, lstatSync, openSync, renameSync, symlinkSync, unlinkSync } from "node:fs";
+import { chmodSync, lstatSync, renameSync, symlinkSync, unlinkSync } from "node:fs";
 import type { Socket } from "node:net";
 import { join, resolve } from "node:path";
 import { removeFile } from "../../base/busy-files.ts";
@@ -7,6 +7,7 @@ import { platform } from "../../base/platform.ts";
 import { ANY_FILE } from "../../base/special-files.ts";
 import { unlessThrown } from "../../base/thrown.ts";
 import { inheritOwner } from "../files/owner.ts";
+import { withOpen } from "../files/system-calls.ts";
 
 /*
  * A liveness socket is a Unix domain socket in a folder. A thread listens on it for as long as it lives, so that any
@@ -151,12 +152,7 @@ function withAddress<Result>(folder: string, name: string, use: (address: string
   if (Buffer.byteLength(file) <= MAX_ADDRESS_BYTES) return use(file);
   if (!platform.isLinux) return withShortLink(folder, (link) => use(join(link, name)));
   // An open folder has a short path under /proc.
-  const descriptor = openSync(folder, "r");
-  try {
-    return use(`/proc/self/fd/${descriptor}/${name}`);
-  } finally {
-    closeSync(descriptor);
-  }
+  return withOpen(folder, "r", (descriptor) => use(`/proc/self/fd/${descriptor}/${name}`));
 }
 
 /** Calls `use` with a temporary symbolic link to a folder. It is in /tmp, since the path of `os.tmpdir()` may be long. */

@@ -9,7 +9,7 @@ import { ANY_FILE } from "../../base/special-files.ts";
 import { delay } from "../../timers.ts";
 import { createSynced } from "../files/durable-files.ts";
 import { inheritOwner } from "../files/owner.ts";
-import { codeOf } from "../files/sync.ts";
+import { codeOf, readIfExists } from "../files/system-calls.ts";
 import {
   describeHolder,
   type Holder,
@@ -17,7 +17,6 @@ import {
   type Names,
   parseHolder,
   readHolder,
-  readIfExists,
   silenceTimeoutOf,
 } from "./holder.ts";
 import { probe } from "./liveness-socket.ts";
@@ -177,7 +176,7 @@ function readChain(directory: string): Chain {
 
 /** A damaged lock is treated as an unknown holder. If that holder is alive, its heartbeats change the text. */
 function readHead(directory: string): Holder | undefined {
-  const text = readIfExists(lockFile(directory));
+  const text = readIfExists(lockFile(directory))?.toString();
   return text === undefined ? undefined : (parseHolder(text) ?? { pid: 0, thread: 0, token: "damaged", beat: text });
 }
 
@@ -187,7 +186,7 @@ function successorOf(directory: string, token: string): string {
 
 /** The successor of the holder with this token. */
 function readSuccessor(directory: string, token: string): Holder | undefined {
-  const text = readIfExists(successorOf(directory, token));
+  const text = readIfExists(successorOf(directory, token))?.toString();
   if (text === undefined) return undefined;
   // An incomplete file is either still being copied, or its writer has died. The length in the token shows whether it
   // is still growing.
@@ -270,7 +269,7 @@ function tryLink(file: string, name: string): boolean {
     if (codeOf(error) === "ENOENT") throw error;
     if (codeOf(error) !== "EEXIST") return false;
     // If a file server's reply was lost, the request is retried and fails although the first attempt succeeded.
-    if (readIfExists(name) === readIfExists(file)) return true;
+    if (readIfExists(name)?.toString() === readIfExists(file)?.toString()) return true;
     throw error;
   }
 }

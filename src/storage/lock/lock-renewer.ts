@@ -6,7 +6,7 @@ import { isLocal, platform } from "../../base/platform.ts";
 import { unlessThrown } from "../../base/thrown.ts";
 import { clearInterval, setInterval } from "../../timers.ts";
 import { isShortage } from "../files/shortage.ts";
-import { codeOf } from "../files/sync.ts";
+import { codeOf } from "../files/system-calls.ts";
 import { FRESH_MS } from "./fence.ts";
 import { BEAT_FROM_END, beatNow, type Holder, type Names, readHolder } from "./holder.ts";
 import { hasContenders, inUse, lockFile, remainHolder } from "./lock-chain.ts";

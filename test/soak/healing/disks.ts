@@ -2,7 +2,7 @@ import * as fs from "node:fs";
 import { join } from "node:path";
 import { isSocketName } from "../../../src/actors/attach/files.ts";
 import { readIdentity } from "../../../src/cluster/directory/identity-file.ts";
-import { codeOf } from "../../../src/storage/files/sync.ts";
+import { codeOf } from "../../../src/storage/files/system-calls.ts";
 
 /** The three names in each directory that belong to no peer. */
 const OWN_FILES = /^(cluster\.json|lock|\.lock-door-\w+)$/;
