@@ -85,7 +85,7 @@ async function fromEtcd(paths: readonly string[], file: string, values: Values, 
   if (paths.length > 0) throw new UsageError(`backup: with --etcd, expected only the file, got also "${paths[0]}"`);
   if (values.salvage) throw new UsageError("backup: --salvage is for directories, not for --etcd");
   const { backupFromEtcd } = await import("../services/hosts/live-backup.ts");
-  const write = (path: string) => backupFromEtcd(etcd, path, { overwrite: values.overwrite, signal });
+  const write = (path: string) => backupFromEtcd(etcd, path, { overwrite: values.overwrite === true, signal });
   // The backup may start over, so it goes to stdout through a file.
   const print = async (folder: string) => {
     const path = join(folder, "backup");
