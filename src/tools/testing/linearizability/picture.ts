@@ -1,3 +1,4 @@
+import { html } from "hono/html";
 import { checkArgument, DESCRIBER, LIST } from "../arguments.ts";
 import type { Operation } from "../history.ts";
 import type { Violation } from "./check.ts";
@@ -58,7 +59,7 @@ answer of the red one all is well. Dashed: of unknown outcome. Grey: not returne
 ${drawn.join("\n")}`;
 }
 
-function section<Input, Output>(violation: Violation<Input, Output>, model: Model<never, Input, Output>): string {
+function section<Input, Output>(violation: Violation<Input, Output>, model: Model<never, Input, Output>) {
   const { partition, culprit, completed, prefix, order, state } = violation;
   const shown = around(violation);
   const hidden = prefix.length - shown.length;
@@ -72,7 +73,7 @@ function section<Input, Output>(violation: Violation<Input, Output>, model: Mode
 
   const lanes = clients.map((client, at) => {
     const y = at * ROW_HEIGHT + ROW_HEIGHT;
-    return `<line class="row" x1="${MARGIN}" x2="${WIDTH}" y1="${y}" y2="${y}"/><text x="4" y="${y - 10}">client ${escaped(client)}</text>`;
+    return html`<line class="row" x1="${MARGIN}" x2="${WIDTH}" y1="${y}" y2="${y}"/><text x="4" y="${y - 10}">client ${client}</text>\n`;
   });
   const bars = shown.map((operation) => {
     const from = x(operation.call);
@@ -87,14 +88,13 @@ function section<Input, Output>(violation: Violation<Input, Output>, model: Mode
     const fits = Math.max(4, Math.floor(width / CHARACTER_WIDTH));
     const text = label.length > fits ? `${label.slice(0, fits - 1)}…` : label;
     const title = `client ${operation.client}: ${label} (${operation.call} to ${operation.return ?? "?"} ns)`;
-    return `<g><title>${escaped(title)}</title><rect class="${kind}" x="${from.toFixed(1)}" y="${top}" width="${width.toFixed(1)}" height="22" rx="3"/><text x="${(from + 3).toFixed(1)}" y="${top + 15}">${escaped(text)}</text></g>`;
+    return html`<g><title>${title}</title><rect class="${kind}" x="${from.toFixed(1)}" y="${top}" width="${width.toFixed(1)}" height="22" rx="3"/><text x="${(from + 3).toFixed(1)}" y="${top + 15}">${text}</text></g>\n`;
   });
-  const mark = `<line class="end" x1="${x(end).toFixed(1)}" x2="${x(end).toFixed(1)}" y1="4" y2="${height - 22}"/>`;
-  return `<h2>${partition === undefined ? "" : `${escaped(partition)}: `}${escaped(describeOperation(culprit, model))}</h2>
-<p>No order explains the first ${completed} answers. The longest that was found leaves the state <code>${escaped(state)}</code>.${hidden > 0 ? ` ${hidden} earlier operations are not shown.` : ""}</p>
+  const mark = html`<line class="end" x1="${x(end).toFixed(1)}" x2="${x(end).toFixed(1)}" y1="4" y2="${height - 22}"/>\n`;
+  return html`<h2>${partition === undefined ? "" : `${partition}: `}${describeOperation(culprit, model)}</h2>
+<p>No order explains the first ${completed} answers. The longest that was found leaves the state <code>${state}</code>.${hidden > 0 ? ` ${hidden} earlier operations are not shown.` : ""}</p>
 <svg role="img" viewBox="0 0 ${WIDTH} ${height}" width="${WIDTH}" height="${height}" xmlns="http://www.w3.org/2000/svg">
-${[...lanes, mark, ...bars].join("\n")}
-<text x="${MARGIN}" y="${height - 6}">${begin} ns</text><text x="${x(end).toFixed(1)}" y="${height - 6}" text-anchor="end">${end} ns</text>
+${lanes}${mark}${bars}<text x="${MARGIN}" y="${height - 6}">${begin} ns</text><text x="${x(end).toFixed(1)}" y="${height - 6}" text-anchor="end">${end} ns</text>
 </svg>`;
 }
 
@@ -115,9 +115,4 @@ function around<Input, Output>({ prefix, culprit, order }: Violation<Input, Outp
 
 function byClient(one: string | number, other: string | number): number {
   return typeof one === "number" && typeof other === "number" ? one - other : String(one) < String(other) ? -1 : 1;
-}
-
-/** Other pages use `hono/html`. This one cannot, since an import of `flotilla/testing` must load no package. */
-function escaped(text: string | number): string {
-  return String(text).replace(/[&<>"']/g, (char) => `&#${char.charCodeAt(0)};`);
 }
