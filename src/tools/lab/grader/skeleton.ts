@@ -1,4 +1,5 @@
 import { basename } from "node:path";
+import { type Method, methodText } from "./skeleton-method.ts";
 
 /** The types of `flotilla/testing` that the skeleton uses. */
 const TYPES = [
@@ -10,18 +11,6 @@ const TYPES = [
   "RequestVoteArgs",
   "RequestVoteReply",
 ];
-
-interface Method {
-  readonly name: string;
-  readonly comment: string;
-  /** The type of each parameter, by name. */
-  readonly parameters: Readonly<Record<string, string>>;
-  readonly returns?: string;
-  readonly body: string;
-}
-
-const unwritten = (name: string, part: string) =>
-  `throw new Error("${name} is not written yet: it belongs to part ${part}");`;
 
 const METHODS: readonly Method[] = [
   {
@@ -47,7 +36,6 @@ const METHODS: readonly Method[] = [
 3B: consider the candidate's log (§5.4.1).`,
     parameters: { args: "RequestVoteArgs" },
     returns: "RequestVoteReply",
-    body: unwritten("requestVote", "3A"),
   },
   {
     name: "appendEntries",
@@ -55,7 +43,6 @@ const METHODS: readonly Method[] = [
 3B: take its entries (§5.3), and pass each committed entry to env.apply({ index, command }), in order.`,
     parameters: { args: "AppendEntriesArgs" },
     returns: "AppendEntriesReply",
-    body: unwritten("appendEntries", "3A"),
   },
   {
     name: "start",
@@ -63,7 +50,6 @@ const METHODS: readonly Method[] = [
     the commit. Any other peer returns undefined. The first index is 1; append no entries of your own.`,
     parameters: { command: "unknown" },
     returns: "{ index: number; term: number } | undefined",
-    body: unwritten("start", "3B"),
   },
   {
     name: "snapshot",
@@ -71,7 +57,6 @@ const METHODS: readonly Method[] = [
     The service may call this from within env.apply().`,
     parameters: { index: "number", data: "Uint8Array" },
     returns: "void",
-    body: unwritten("snapshot", "3D"),
   },
   {
     name: "installSnapshot",
@@ -79,7 +64,6 @@ const METHODS: readonly Method[] = [
     env.apply({ index, term, snapshot }) if the service is behind it.`,
     parameters: { args: "InstallSnapshotArgs" },
     returns: "InstallSnapshotReply",
-    body: unwritten("installSnapshot", "3D"),
   },
 ];
 
@@ -104,17 +88,7 @@ export function skeletonFor(fileName: string): string {
 ${imports}
 
 ${isCommonJs ? "module.exports =" : "export default"} class Raft {
-${isTyped ? "  readonly env: Environment;\n\n" : ""}${METHODS.map((method) => textOf(method, isTyped)).join("\n\n")}
+${isTyped ? "  readonly env: Environment;\n\n" : ""}${METHODS.map((method) => methodText(method, isTyped)).join("\n\n")}
 }
 `;
-}
-
-function textOf({ name, comment, parameters, returns, body }: Method, isTyped: boolean): string {
-  const typed = Object.entries(parameters);
-  const tags = typed.map(([parameter, type]) => `@param {${type}} ${parameter}`);
-  if (returns !== undefined) tags.push(`@returns {${returns}}`);
-  const list = typed.map(([parameter, type]) => (isTyped ? `${parameter}: ${type}` : parameter)).join(", ");
-  const signature = `${name}(${list})${isTyped && returns !== undefined ? `: ${returns}` : ""}`;
-  const doc = [...comment.split("\n"), ...(isTyped ? [] : tags)].map((line) => ` * ${line}`);
-  return ["/**", ...doc, " */", `${signature} {`, `  ${body}`, "}"].map((line) => `  ${line}`).join("\n");
 }

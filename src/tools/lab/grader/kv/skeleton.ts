@@ -1,14 +1,7 @@
+import { type Method, methodText } from "../skeleton-method.ts";
+
 /** The types of `flotilla/testing` that the skeleton uses. */
 const TYPES = ["ApplyMessage", "KvClerkEnvironment", "KvServerEnvironment"];
-
-interface Method {
-  readonly name: string;
-  readonly comment: string;
-  /** The type of each parameter, by name. */
-  readonly parameters: Readonly<Record<string, string>>;
-  /** The type of the result. A constructor has none. */
-  readonly returns?: string;
-}
 
 const SERVER: readonly Method[] = [
   {
@@ -16,6 +9,7 @@ const SERVER: readonly Method[] = [
     comment: `Starts a server, for the first time or after a crash. Its Raft is env.raft.
 4B: restore your state from env.readSnapshot(), which is undefined if there is no snapshot.`,
     parameters: { env: "KvServerEnvironment" },
+    body: "this.env = env;",
   },
   {
     name: "handle",
@@ -39,6 +33,7 @@ const CLERK: readonly Method[] = [
     name: "constructor",
     comment: "Starts a client. No other has its env.id. Servers are numbered from 0 to env.servers - 1.",
     parameters: { env: "KvClerkEnvironment<Request, Reply>" },
+    body: "this.env = env;",
   },
   {
     name: "get",
@@ -102,19 +97,4 @@ function classText(name: string, methods: readonly Method[], isTypeScript: boole
   const field = isTypeScript ? [`  readonly env: ${methods[0]?.parameters["env"]};`] : [];
   const members = [...field, ...methods.map((method) => methodText(method, isTypeScript))];
   return `export class ${name} {\n${members.join("\n\n")}\n}`;
-}
-
-function methodText({ name, comment, parameters, returns }: Method, isTypeScript: boolean): string {
-  const typed = Object.entries(parameters);
-  const tags = typed.map(([parameter, type]) => `@param {${type}} ${parameter}`);
-  if (returns !== undefined) tags.push(`@returns {${returns}}`);
-  const list = typed.map(([parameter, type]) => (isTypeScript ? `${parameter}: ${type}` : parameter)).join(", ");
-  const prefix = returns?.startsWith("Promise") ? "async " : "";
-  const signature = `${prefix}${name}(${list})${isTypeScript && returns !== undefined ? `: ${returns}` : ""}`;
-  const body =
-    name === "constructor"
-      ? "this.env = env;"
-      : `throw new Error("${name} is not written yet: it belongs to part 4A");`;
-  const doc = [...comment.split("\n"), ...(isTypeScript ? [] : tags)].map((line) => ` * ${line}`);
-  return ["/**", ...doc, " */", `${signature} {`, `  ${body}`, "}"].map((line) => `  ${line}`).join("\n");
 }
