@@ -23,6 +23,12 @@ export function counted(count: number, one: string, many?: string): string {
   return `${count} ${agreeing(count, one, many)}`;
 }
 
+/** Such as "2nd" or "12th". */
+export function ordinal(count: number): string {
+  const teens = count % 100 >= 11 && count % 100 <= 13;
+  return `${count}${(teens ? undefined : ["st", "nd", "rd"][(count % 10) - 1]) ?? "th"}`;
+}
+
 /** Such as "90 minutes": rounded, in the largest unit that fits twice, or else in seconds or milliseconds. */
 export function formatDuration(ms: number): string {
   const small = ms < 1_000 ? (["millisecond", 1] as const) : (["second", 1_000] as const);

@@ -1,4 +1,5 @@
 import { errorTagOf } from "../../base/error-data.ts";
+import { ordinal } from "../../base/quantities.ts";
 import type { ClusterEvent } from "../../cluster/monitoring/cluster-event.ts";
 
 /** The line that the demo prints for an event; undefined if it prints none. */
@@ -38,10 +39,4 @@ export function problemIn(event: ClusterEvent): string | undefined {
     default:
       return undefined;
   }
-}
-
-function ordinal(count: number): string {
-  const teens = count % 100 >= 11 && count % 100 <= 13;
-  const ending = teens ? undefined : ["st", "nd", "rd"][(count % 10) - 1];
-  return `${count}${ending ?? "th"}`;
 }

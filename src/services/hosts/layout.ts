@@ -1,5 +1,6 @@
 import { getFloat64, getUint32, setFloat64, setUint32 } from "../../base/bytes.ts";
 import { RaftError } from "../../base/errors.ts";
+import { unlessThrown } from "../../base/thrown.ts";
 import type { FormerCluster } from "../../machine/command-clock.ts";
 import type { Kinds } from "../../machine/kind-rules.ts";
 
@@ -227,12 +228,7 @@ export function encodeJson(value: Omit<Guard, "format"> | Omit<Manifest, "format
 /** @throws RaftError `ERR_STORAGE_LOST` if this version of flotilla cannot read the value. */
 export function decodeJson<Value extends Guard | Manifest>(key: string, value: Uint8Array): Value {
   const text = Buffer.from(value).toString();
-  let found: Partial<Value> | null;
-  try {
-    found = JSON.parse(text);
-  } catch {
-    found = null;
-  }
+  const found = unlessThrown((): Partial<Value> | null => JSON.parse(text));
   if (JSON_FORMATS.includes(found?.format)) return found as Value;
   throw unreadable(key, `has a value that this version of flotilla cannot read: ${text.slice(0, 100)}`);
 }

@@ -8,7 +8,7 @@ import { Controls } from "./controls.ts";
 import { type PageDocument, pageHtml, withPolicy } from "./document.ts";
 import { LiveFeed } from "./live-feed.ts";
 import { parseFault } from "./manual-fault.ts";
-import { checkPageOptions, type PageOptions } from "./options.ts";
+import { PAGE_OPTIONS, type PageOptions } from "./options.ts";
 
 /** The maximum size of a request body, in bytes. */
 const MAX_BODY_BYTES = 64 << 10;
@@ -46,7 +46,7 @@ export async function openPage(supervisor: Supervisor, options: PageOptions = {}
     const expected = "a Supervisor, such as app.supervisor or, with attach, app.cluster.supervisor in the owner";
     throw invalidOption("openPage: supervisor", expected, supervisor?.constructor.name);
   }
-  checkPageOptions(options);
+  PAGE_OPTIONS.check(options);
   const document = withPolicy(await pageHtml());
   const controls = new Controls(supervisor, { ...options });
   const feed = new LiveFeed(supervisor, controls);

@@ -22,14 +22,9 @@ export interface PageOptions {
 
 const MAX_DELAY_MS = 60_000;
 
-const NAMES = strictOptions<PageOptions>("openPage: ", {
+export const PAGE_OPTIONS = strictOptions<PageOptions>("openPage: ", {
   port: integerIn(0, 65_535),
   delayMs: numberIn(`milliseconds from 0 to ${MAX_DELAY_MS}`, 0, MAX_DELAY_MS),
   destroyDisks: BOOLEAN,
   sendCommand: FUNCTION,
 });
-
-/** @throws RaftError `ERR_INVALID_OPTION` */
-export function checkPageOptions(options: PageOptions): void {
-  NAMES.check(options);
-}

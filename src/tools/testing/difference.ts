@@ -1,6 +1,7 @@
 import { types } from "node:util";
 import { equalBytes } from "../../base/bytes.ts";
 import { isObject } from "../../base/is-object.ts";
+import { pathStep } from "../../base/plain-data.ts";
 import type { Applied } from "../../machine/apply.ts";
 import { inspectShort } from "./inspect-short.ts";
 
@@ -70,7 +71,8 @@ function search(expected: unknown, actual: unknown, path: string, read: Read): D
     return search(inOrder(expected), inOrder(actual as Iterable<unknown>), path, read) && whole;
   }
   for (const key of new Set([...Object.keys(expected), ...Object.keys(actual)])) {
-    const found = search(read(expected, key), read(actual, key), path + stepTo(expected, key), read);
+    const step = Array.isArray(expected) ? `[${key}]` : pathStep(key);
+    const found = search(read(expected, key), read(actual, key), path + step, read);
     if (found !== undefined) return found;
   }
   return undefined;
@@ -85,11 +87,6 @@ function kindOf(value: object): string {
 function inOrder(collection: Iterable<unknown>): unknown[] {
   const items = Array.from(collection, (item) => ({ item, text: inspectShort(item) }));
   return items.sort((a, b) => Number(a.text > b.text) - Number(a.text < b.text)).map(({ item }) => item);
-}
-
-function stepTo(parent: object, key: string): string {
-  if (Array.isArray(parent)) return `[${key}]`;
-  return /^[A-Za-z_$][\w$]*$/.test(key) ? `.${key}` : `[${JSON.stringify(key)}]`;
 }
 
 /** An outcome in the words of a {@link Mismatch}. */

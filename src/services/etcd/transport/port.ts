@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer, TLSSocket } from "node:tls";
 import { clearTimeout, setTimeout } from "../../../timers.ts";
@@ -120,13 +121,7 @@ export class Port {
   async #bind(host: string, port: number): Promise<AddressInfo> {
     const server = this.#create();
     this.#servers.push(server);
-    await new Promise<void>((resolve, reject) => {
-      server.once("error", reject);
-      server.listen({ host, port }, () => {
-        server.off("error", reject);
-        resolve();
-      });
-    });
+    await once(server.listen({ host, port }), "listening");
     return server.address() as AddressInfo;
   }
 

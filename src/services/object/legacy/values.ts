@@ -1,5 +1,5 @@
-import { inspect, types } from "node:util";
-import { isPlain } from "../../../base/plain-data.ts";
+import { types } from "node:util";
+import { isPlain, pathStep } from "../../../base/plain-data.ts";
 import { MAX_DEPTH } from "../../../machine/codec.ts";
 import { isWellFormed } from "../../../machine/well-formed.ts";
 
@@ -119,13 +119,6 @@ function checkText(text: string, depth: number): string {
 }
 
 function refused(what: string, depth: number): TypeError {
-  const path = steps.slice(1, depth).map((step) => {
-    if (typeof step !== "string") return `[${inspect(step)}]`;
-    return isName(step) ? `.${step}` : `[${JSON.stringify(step)}]`;
-  });
+  const path = steps.slice(1, depth).map(pathStep);
   return new TypeError(`${steps[0]}${path.join("")}: ${what} cannot be a part of a replicated object`);
-}
-
-function isName(step: string): boolean {
-  return /^[A-Za-z_$][\w$]*$/.test(step);
 }

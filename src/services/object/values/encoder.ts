@@ -1,9 +1,10 @@
 import { isDeepStrictEqual, types } from "node:util";
 import { isPlainDate } from "../../../base/is-plain-date.ts";
+import { pathStep } from "../../../base/plain-data.ts";
 import { type Classes, type Codec, classNameOf } from "./classes.ts";
 import { ENCODED, type Json, type Lock, type Tagged } from "./format.ts";
 import { checkContents } from "./hidden-contents.ts";
-import { Refusal, STUB_NAME, stepOf } from "./refusal.ts";
+import { Refusal, STUB_NAME } from "./refusal.ts";
 import { watches } from "./watched.ts";
 
 /** An object that is nested deeper is encoded by reference, so that no depth overflows the stack. */
@@ -239,10 +240,10 @@ function checkProperties(value: object, keys: readonly string[]): void {
     const { writable, configurable } = Object.getOwnPropertyDescriptor(value, key) as PropertyDescriptor;
     if (writable === undefined) {
       if (watches.has(value)) continue;
-      throw new Refusal(value, `an object with the getter or setter ${stepOf(key)}`, "define it in a listed class");
+      throw new Refusal(value, `an object with the getter or setter ${pathStep(key)}`, "define it in a listed class");
     }
     if (!isLocked && !(writable && configurable)) {
-      throw new Refusal(value, `an object with the read-only property ${stepOf(key)}`, "freeze the whole object");
+      throw new Refusal(value, `an object with the read-only property ${pathStep(key)}`, "freeze the whole object");
     }
   }
 }

@@ -1,5 +1,6 @@
-import { inspect, types } from "node:util";
+import { types } from "node:util";
 import { isObject } from "../../../base/is-object.ts";
+import { pathStep } from "../../../base/plain-data.ts";
 
 /** A method broke the rules for methods of a replicated object. Unlike other errors, this is a bug in the class. */
 export class Misuse extends TypeError {
@@ -40,8 +41,8 @@ function pathTo(target: unknown, root: unknown): string {
   // The loop also visits the objects that it adds.
   for (const [holder, path] of paths) {
     for (const [key, value] of childrenOf(holder)) {
-      if (value === target) return path + stepOf(key);
-      if (isObject(value) && !paths.has(value)) paths.set(value, path + stepOf(key));
+      if (value === target) return path + pathStep(key);
+      if (isObject(value) && !paths.has(value)) paths.set(value, path + pathStep(key));
     }
   }
   return "";
@@ -59,10 +60,4 @@ function* childrenOf(holder: object): Generator<readonly [key: unknown, value: u
       yield [isIndex ? Number(key) : key, Object.getOwnPropertyDescriptor(holder, key)?.value];
     }
   }
-}
-
-/** A key as a part of a path. */
-export function stepOf(key: unknown): string {
-  if (typeof key !== "string") return `[${inspect(key, { depth: 0, breakLength: Number.POSITIVE_INFINITY })}]`;
-  return /^[A-Za-z_$][\w$]*$/.test(key) ? `.${key}` : `[${JSON.stringify(key)}]`;
 }

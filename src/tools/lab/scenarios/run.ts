@@ -1,6 +1,6 @@
 import { setMaxListeners } from "node:events";
 import { hashSeed, seededRandom } from "../../../base/random.ts";
-import { clearTimeout, delay, performance, setTimeout } from "../../../timers.ts";
+import { delay, performance } from "../../../timers.ts";
 import { type Cluster, spawnCluster } from "../../testing/cluster.ts";
 import { LabError } from "../../testing/lab-error.ts";
 import { Lab } from "./lab.ts";
@@ -58,7 +58,7 @@ export async function runScenario(scenario: Scenario, { seed, observe, signal }:
   });
   try {
     await lab.network({ unreliable: scenario.unreliable });
-    const columns = await measure(scenario, lab, signal);
+    const columns = await measure(scenario, lab, AbortSignal.any([ended.signal, ...(signal ? [signal] : [])]));
     await cluster.stop();
     return columns;
   } catch (error) {
@@ -76,10 +76,14 @@ export async function runScenario(scenario: Scenario, { seed, observe, signal }:
   }
 }
 
-async function measure(scenario: Scenario, lab: Lab, signal: AbortSignal | undefined): Promise<LabColumns> {
+async function measure(scenario: Scenario, lab: Lab, signal: AbortSignal): Promise<LabColumns> {
   const begin = performance.now();
   const before = await lab.cluster.totals();
-  await withinLimit(scenario.run(lab), signal);
+  const isLate = await Promise.race([
+    scenario.run(lab).then(() => false),
+    delay(MAX_SECONDS * 1_000, true, { signal }),
+  ]);
+  if (isLate) throw new LabError(`The scenario did not finish within ${MAX_SECONDS} s.`);
   const after = await lab.cluster.totals();
   return {
     seconds: (performance.now() - begin) / 1_000,
@@ -87,26 +91,6 @@ async function measure(scenario: Scenario, lab: Lab, signal: AbortSignal | undef
     bytes: after.bytes - before.bytes,
     commands: after.commands - before.commands,
   };
-}
-
-async function withinLimit(run: Promise<void>, signal: AbortSignal | undefined): Promise<void> {
-  let timer: NodeJS.Timeout | undefined;
-  let abort = () => {};
-  const limit = new Promise<never>((_resolve, reject) => {
-    timer = setTimeout(
-      () => reject(new LabError(`The scenario did not finish within ${MAX_SECONDS} s.`)),
-      MAX_SECONDS * 1_000,
-    );
-    abort = () => reject(signal?.reason);
-    if (signal?.aborted) abort();
-  });
-  signal?.addEventListener("abort", abort, { once: true });
-  try {
-    await Promise.race([run, limit]);
-  } finally {
-    clearTimeout(timer);
-    signal?.removeEventListener("abort", abort);
-  }
 }
 
 /** The state of each peer, one per line, to help explain a failure. */

@@ -1,4 +1,5 @@
 import type { PeerStatus } from "../../../actors/shared/status-table.ts";
+import { ordinal } from "../../../base/quantities.ts";
 import type { TracedMessage, TraceStep } from "../../../cluster/monitoring/trace.ts";
 import type { Moment, PlainEvent } from "../frame.ts";
 import { answersCurrentTerm, isRefusal } from "../refusal.ts";
@@ -441,9 +442,4 @@ function ofRepair(event: PlainEvent, error: string): Omit<Explanation, "rule"> {
 
 function entries(first: number, last: number): string {
   return first === last ? `entry ${first}` : `entries ${first} to ${last}`;
-}
-
-function ordinal(count: number): string {
-  const teens = count % 100 >= 11 && count % 100 <= 13;
-  return `${count}${(teens ? undefined : ["st", "nd", "rd"][(count % 10) - 1]) ?? "th"}`;
 }

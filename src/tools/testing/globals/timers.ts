@@ -5,6 +5,7 @@ import { NODE_CLOCK } from "../../../base/clock.ts";
 import { clearTimeout, MAX_TIMER_MS, setTimeout } from "../../../timers.ts";
 import { currentHost, type Host } from "./host.ts";
 import { type AnyFunction, intercept, replace } from "./replace.ts";
+import { filesOnStack } from "./stack-files.ts";
 
 /** An immediate takes some time, so that a loop of them reaches a deadline. */
 export const IMMEDIATE_MS = 0.001;
@@ -132,20 +133,9 @@ async function* ticks(first: Host, ms: number, value: unknown, options?: Abortab
   }
 }
 
-function isCalledByNode(callee: AnyFunction): boolean {
-  const { prepareStackTrace, stackTraceLimit } = Error;
-  Error.stackTraceLimit = 1;
-  Error.prepareStackTrace = (_, [caller]) => caller?.getFileName();
-  const trace: { stack?: unknown } = {};
-  Error.captureStackTrace(trace, callee);
-  const file = String(trace.stack);
-  Object.assign(Error, { prepareStackTrace, stackTraceLimit });
-  return file.startsWith("node:");
-}
-
 function hostOfCaller(callee: AnyFunction): Host | undefined {
   const host = currentHost();
-  return host?.allowsIo && isCalledByNode(callee) ? undefined : host;
+  return host?.allowsIo && filesOnStack(1, callee)[0]?.startsWith("node:") ? undefined : host;
 }
 
 /** Makes the timers virtual for code that has a host. */

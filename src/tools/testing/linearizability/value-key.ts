@@ -1,5 +1,6 @@
 import { types } from "node:util";
 import { RaftError } from "../../../base/errors.ts";
+import { isPlain } from "../../../base/plain-data.ts";
 import { unlessThrown } from "../../../base/thrown.ts";
 
 /**
@@ -34,9 +35,7 @@ function objectKey(value: object, advice: string): string {
   if (Array.isArray(value)) return `[${value.map((item) => valueKey(item, advice)).join()}]`;
   if (types.isDate(value)) return `date ${value.getTime()}`;
   if (types.isUint8Array(value)) return `bytes ${Buffer.from(value).toString("hex")}`;
-  const prototype: unknown = Object.getPrototypeOf(value);
-  // The prototype of a plain object is null, or the `Object.prototype` of any realm, whose own prototype is null.
-  if (prototype !== null && Object.getPrototypeOf(prototype) !== null) {
+  if (!isPlain(Object.getPrototypeOf(value))) {
     const { name } = value.constructor;
     throw new RaftError("ERR_INVALID_HISTORY", `expected plain data, got a ${name}; ${advice}`);
   }
