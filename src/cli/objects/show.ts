@@ -25,7 +25,6 @@ import {
 import { Decoder } from "../../services/object/values/decoder.ts";
 import type { Json } from "../../services/object/values/format.ts";
 import { wallNow } from "../../timers.ts";
-import { alignRows } from "../table.ts";
 import { showFailures } from "./failures.ts";
 import { indented, jsonOf, printable } from "./printable.ts";
 
@@ -205,7 +204,10 @@ export function inText(json: Json): string {
   return inspect(decoder.decode(json), IN_FULL).split("\n").map(printable).join("\n");
 }
 
+/** An app may have a queue for each tenant, and cli-table3 takes time that grows with the square of the rows. */
 function table(head: readonly string[], body: readonly (readonly unknown[])[]): string {
   const rows = [head, ...body].map((row) => row.map((cell) => printable(String(cell))));
-  return `${alignRows(rows, "left").join("\n")}\n`;
+  const widths = head.map((_, at) => rows.reduce((most, row) => Math.max(most, row[at]?.length ?? 0), 0));
+  const padded = (cell: string, at: number) => cell[at === 0 ? "padEnd" : "padStart"](widths[at] ?? 0);
+  return rows.map((row) => `${row.map(padded).join("  ")}\n`).join("");
 }

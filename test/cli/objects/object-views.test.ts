@@ -1,10 +1,11 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { valueCell } from "../../../src/cli/objects/csv-cells.ts";
 import { showQuery } from "../../../src/cli/objects/query.ts";
 import { showObject, showOverview } from "../../../src/cli/objects/show.ts";
 import { objects } from "../../../src/cli/objects.ts";
 import { enqueue, PermanentError, schedule } from "../../../src/index.ts";
-import { nameOf } from "../../../src/services/object/common/object-names.ts";
+import { nameOf, queueObject } from "../../../src/services/object/common/object-names.ts";
+import type { Backlog } from "../../../src/services/object/store/protocol.ts";
 import { NO_CLASSES } from "../../../src/services/object/values/classes.ts";
 import { serialize } from "../../../src/services/object/values/copy.ts";
 import { all } from "../../services/object/history/entries.ts";
@@ -56,6 +57,26 @@ test("the views group failures by error, and show stacks, pauses and dates for a
   const page = (json: boolean) => textOf(showQuery(stored, "Visit", { index: "byTime", json }));
   expect(await page(false)).toContain(`1\t{"at":"${EPOCH}","times":{"$":"Set","of":["${EPOCH}","${EPOCH}"]}}\n`);
   expect(await page(true)).toContain('{"$":"Date","of":0}');
+});
+
+test("the overview lists a queue for each of 150,000 tenants", async () => {
+  const cluster = new MemoryCluster();
+  await using app = await cluster.openMany({ Visit });
+  await app.enqueue("tenant", 1);
+  const stored = storedIn(cluster);
+  const ask = stored.ask.bind(stored);
+  const backlog = await ask<Backlog>({ ask: "backlog" });
+  const queues = backlog.queues.flatMap((queue) =>
+    Array.from({ length: 150_000 }, (_, at) => ({ ...queue, object: queueObject(`tenant${at}`) })),
+  );
+  vi.spyOn(stored, "ask").mockImplementation(async (query) =>
+    query.ask === "backlog" ? { ...backlog, queues } : ask(query),
+  );
+
+  const lines = (await textOf(showOverview(stored, false))).split("\n");
+  expect(lines.filter((line) => line.startsWith("tenant"))).toHaveLength(150_000);
+  expect(lines).toContain("queue         pending tasks  failed tasks");
+  expect(lines).toContain("tenant0                   1             0");
 });
 
 function cellOf(value: unknown): string {
