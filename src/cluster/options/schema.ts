@@ -148,11 +148,6 @@ const restartPolicy = optionsObject(
   "true, false, or an object with intensity, periodMs and backoffMs",
 );
 
-const restartSwitch = v.pipe(
-  v.boolean(),
-  v.transform((isOn) => isOn && v.parse(restartPolicy, {})),
-);
-
 const scrubPolicy = optionsObject(
   "scrub.",
   {
@@ -164,10 +159,14 @@ const scrubPolicy = optionsObject(
 
 export const DEFAULT_SCRUB: ScrubSettings = v.parse(scrubPolicy, {});
 
-const scrubSwitch = v.pipe(
-  v.boolean(),
-  v.transform((isOn) => isOn && DEFAULT_SCRUB),
-);
+/** A policy, true for its defaults, or false for none. */
+function switchable<Policy>(policy: v.GenericSchema<unknown, Policy>) {
+  const flag = v.pipe(
+    v.boolean(),
+    v.transform((isOn) => isOn && v.parse(policy, {})),
+  );
+  return v.lazy((input): v.GenericSchema<unknown, Policy | false> => (typeof input === "boolean" ? flag : policy));
+}
 
 const EXPECTED_ARCHIVE = 'the path or file: URL of a folder, or a URL such as "s3://bucket/prefix"';
 
@@ -184,10 +183,7 @@ const archiveWithOptions = optionsObject(
   {
     url: archiveLocation("archive.url", EXPECTED_ARCHIVE),
     everyMs: v.optional(milliseconds(1), 1_000),
-    retainMs: v.optional(
-      numberThat((input) => input >= 1, "milliseconds, a number from 1 to Infinity"),
-      7 * 86_400_000,
-    ),
+    retainMs: v.optional(numberIn("milliseconds, a number from 1 to Infinity", 1), 7 * 86_400_000),
     restore: v.optional(v.union([v.boolean(), v.literal("required")], 'true or false, or "required"'), false),
     wait: v.optional(oneOf("none", "work", "all")),
     maxLogBytes: v.optional(wholeBytes, 256 << 20),
@@ -240,13 +236,7 @@ export const optionsSchema = optionsObject("", {
     numberThat((input) => input >= 0 && input < 1, "a number from 0 up to but not including 1"),
     0.05,
   ),
-  restart: v.optional(
-    v.lazy(
-      (input): v.GenericSchema<unknown, RestartSettings | false> =>
-        typeof input === "boolean" ? restartSwitch : restartPolicy,
-    ),
-    {},
-  ),
+  restart: v.optional(switchable<RestartSettings>(restartPolicy), {}),
   seed: v.optional(safeInteger, () => randomInt(2 ** 32)),
   maxCommandBytes: v.optional(
     integerIn(1, MAX_COMMAND_BYTES, `a whole number of bytes, from 1 to ${MAX_COMMAND_BYTES}`),
@@ -259,12 +249,7 @@ export const optionsSchema = optionsObject("", {
   ),
   checkReplay: v.optional(BOOLEAN),
   verify: v.optional(v.union([v.picklist(["full", "ends"]), v.literal(false)], '"full", "ends" or false'), "full"),
-  scrub: v.optional(
-    v.lazy(
-      (input): v.GenericSchema<unknown, ScrubSettings | false> =>
-        typeof input === "boolean" ? scrubSwitch : scrubPolicy,
-    ),
-  ),
+  scrub: v.optional(switchable<ScrubSettings>(scrubPolicy)),
   repair: v.optional(BOOLEAN),
   stuckMs: v.optional(milliseconds(0), 10_000),
   trace: v.optional(

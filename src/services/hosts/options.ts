@@ -1,9 +1,8 @@
 import { hostname } from "node:os";
 import * as v from "valibot";
-import { RaftError } from "../../base/errors.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { optionsObject } from "../../base/option-names.ts";
-import { BOOLEAN, numberThat } from "../../base/option-types.ts";
+import { BOOLEAN, numberIn } from "../../base/option-types.ts";
 import { parseStrictly } from "../../base/parse-strictly.ts";
 import { optionsSchema } from "../../cluster/options/schema.ts";
 import { pendingBytesOf, type SupervisorOptions } from "../../cluster/options/supervisor-options.ts";
@@ -94,10 +93,7 @@ const etcdSchema = optionsObject(
     auth: v.optional(authSchema),
     prefix: text('a prefix for all keys of this state machine, such as "stock/"'),
     compact: v.optional(BOOLEAN, false),
-    quotaBytes: v.optional(
-      numberThat((bytes) => bytes >= 16 << 20, "a number of bytes, at least 16 MiB"),
-      2 * 2 ** 30,
-    ),
+    quotaBytes: v.optional(numberIn("a number of bytes, at least 16 MiB", 16 << 20), 2 * 2 ** 30),
   },
   "hosts and prefix in an object",
 );
@@ -128,14 +124,6 @@ const schema = optionsObject(
  * @throws RaftError `ERR_INVALID_OPTION`
  */
 export function parseHostOptions(options: unknown) {
-  if (Object(options).archive !== undefined) {
-    const message = "archive: not available on hosts, since etcd has their data; back up the etcd cluster instead";
-    throw new RaftError("ERR_INVALID_OPTION", message);
-  }
-  if (Object(options).directory !== undefined && Object(options).etcd !== undefined) {
-    const message = "directory: pass either directory or etcd, since a host keeps all its data in etcd";
-    throw new RaftError("ERR_INVALID_OPTION", message);
-  }
   const { machine, trace, etcd, directory: _one, directories: _many, ...rest } = parseStrictly(schema, options);
   return {
     ...rest,

@@ -83,7 +83,7 @@ test("a mistake in a plain command or query is refused before anything is logged
     await expect(cluster.alarm(size, command)).rejects.toMatchObject(refusal);
   }
   await expect(cluster.query({ op: "keys", prefx: "k" })).rejects.toThrow("did you mean prefix?");
-  await expect(cluster.query({ op: "scan", limit: 1 })).rejects.toThrow("did you mean pageSize?");
+  await expect(cluster.query({ op: "scan", limit: 1 })).rejects.toThrow("scan: limit: no such option");
   expect(() => cluster.watch({ ...size, prefix: "k" })).toThrow("size: prefix: no such option");
   expect((await cluster.propose(put)).index).toBe(index + 1);
 });
@@ -103,7 +103,7 @@ test("a subclass gets its commands as they were proposed, and repeats no version
 test("scan refuses a limit, and a range of a wrong type", async () => {
   await using cluster = await simulateCluster();
   const kv = new KvClient(cluster);
-  await expect(kv.scan({ limit: 3 } as never).next()).rejects.toThrow("leave the loop to end a scan early");
+  await expect(kv.scan({ limit: 3 } as never).next()).rejects.toThrow("range.limit: no such option");
   for (const range of ["cart/", ["cart/"], null, /cart/, { prefix: 5 }, { from: null }, { pageSize: "3" }]) {
     await expect(kv.scan(range as never).next()).rejects.toMatchObject({ code: "ERR_INVALID_OPTION" });
   }

@@ -66,5 +66,5 @@ test("it needs a lasting directory, and stays out of each of several", () => {
 
 test("hosts refuse it", () => {
   const options = { etcd: { hosts: "127.0.0.1:2379", prefix: "a/" }, archive: "s3://bucket" };
-  expect(() => parseHostOptions(options)).toThrow("archive: not available on hosts, since etcd has their data");
+  expect(() => parseHostOptions(options)).toThrow("archive: no such option");
 });

@@ -5,7 +5,7 @@ import { BOOLEAN, integerIn, oneOf, required } from "../../../src/base/option-ty
 const NAMES = { timeoutMs: true, idempotencyKey: true, from: true, maxCommandBytes: true, seeds: true };
 
 describe("names", () => {
-  const names = strictOptions("f: ", NAMES, { since: "from" });
+  const names = strictOptions("f: ", NAMES);
 
   test.each([
     ["idempotencykey", "idempotencyKey"],
@@ -18,7 +18,7 @@ describe("names", () => {
     ["form", "from"],
     ["rfom", "from"],
     ["frmo", "from"],
-    ["since", "from"],
+    ["key", "idempotencyKey"],
     ["timeout", "timeoutMs"],
     ["timeout_seconds", "timeoutMs"],
     ["timeoutS", "timeoutMs"],

@@ -33,7 +33,7 @@ test("delete shares no key with a method of that name", async () => {
 
 test.each(["from", "since"])("events refuses %s", async (name) => {
   await using app = await openInMemory({ Account });
-  const message = `events: ${name}: no such option: did you mean after?`;
+  const message = `events: ${name}: no such option; expected only after, signal`;
   expect(() => app.events({ [name]: 0 })).toThrow(message);
   expect(() => app.Account.events("a", { [name]: 0 })).toThrow(message);
 });

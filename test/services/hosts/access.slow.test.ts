@@ -48,7 +48,10 @@ it("says which option is wrong", async () => {
     [{ etcd: { hosts: "a b", prefix: "a" } }, "etcd.hosts[0]: expected the address of a member, such as"],
     [{ etcd: { hosts: ["http://a", "https://b"], prefix: "a" } }, "all addresses to begin with https, or none"],
     [{ etcd: { hosts: "a", prefix: "a", prefx: 1 } }, "etcd.prefx: no such option: did you mean prefix?"],
-    [{ etcd: { hosts: "a", prefix: "a" }, directory: "data" }, "directory: pass either directory or etcd"],
+    [
+      { etcd: { hosts: "a", prefix: "a" }, directory: "data" },
+      "directory: expected no value, since a host keeps all its data in etcd",
+    ],
     [{ etcd: { hosts: "a", prefix: "a" }, peers: 3 }, "peers: no such option"],
   ];
   for (const [options, message] of wrong) {

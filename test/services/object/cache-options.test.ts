@@ -37,7 +37,7 @@ test.each([
 test.each<[string, string, (options: never) => Promise<unknown>]>([
   ["Supervisor.start", "logCacheBytes", (options) => Supervisor.start(options)],
   ["replicate", "logCacheBytes", (options) => replicate(class {}, options)],
-  ["open", "objectCacheBytes", (options) => open({}, options)],
+  ["open", "logCacheBytes or objectCacheBytes", (options) => open({}, options)],
   ["openInMemory", "objectCacheBytes", (options) => openInMemory({}, options)],
 ])("%s refuses cacheBytes, and names %s", async (_, name, start) => {
   await expect(start({ cacheBytes: 1 } as never)).rejects.toThrow(`cacheBytes: no such option: did you mean ${name}?`);

@@ -25,7 +25,7 @@ it("types a cluster by the class of its state machine", async () => {
 it.each<(options: never) => Promise<unknown>>([simulateCluster, spawnCluster])(
   "%o names the mistake in its options",
   async (start) => {
-    await expect(start({ machine: new Locks() } as never)).rejects.toThrow("the class itself");
+    await expect(start({ machine: new Locks() } as never)).rejects.toThrow(/^machine\./);
     await expect(start({ compareResult: false } as never)).rejects.toThrow("did you mean compareResults?");
   },
 );

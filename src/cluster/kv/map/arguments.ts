@@ -31,11 +31,7 @@ const QUERY_FIELDS: Readonly<Record<KeyValueQuery["op"], OptionNames>> = {
   get: COMMAND_FIELDS.get,
   entry: strictOptions("entry: ", KEYED),
   keys: strictOptions("keys: ", { op: true, prefix: true }),
-  scan: strictOptions(
-    "scan: ",
-    { op: true, prefix: true, from: true, to: true, pageSize: true },
-    { limit: "pageSize" },
-  ),
+  scan: strictOptions("scan: ", { op: true, prefix: true, from: true, to: true, pageSize: true }),
   changes: strictOptions("changes: ", { ...KEYED, prefix: true, after: true, told: true }),
   size: strictOptions("size: ", { op: true }),
   digest: strictOptions("digest: ", { op: true }),

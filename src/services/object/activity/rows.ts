@@ -46,18 +46,14 @@ export interface ActivityRow {
 const DAY_MS = 24 * HOUR_MS;
 const KINDS: readonly ActivityKind[] = ["call", "timer", "task", "consumer"];
 /** The options of `activity`. */
-export const ACTIVITY = strictOptions<ActivityOptions>(
-  "activity: ",
-  {
-    ...WAIT_NAMES,
-    from: true,
-    to: true,
-    stepMs: optionType("a multiple of 60,000, such as 3_600_000 for an hour", isStep),
-    kind: oneOf(...KINDS),
-    name: v.string('a name such as "Invoice.collect", or that of a queue'),
-  },
-  { since: "from", until: "to", queue: "name", method: "name", type: "kind" },
-);
+export const ACTIVITY = strictOptions<ActivityOptions>("activity: ", {
+  ...WAIT_NAMES,
+  from: true,
+  to: true,
+  stepMs: optionType("a multiple of 60,000, such as 3_600_000 for an hour", isStep),
+  kind: oneOf(...KINDS),
+  name: v.string('a name such as "Invoice.collect", or that of a queue'),
+});
 
 /** Implements `ObjectHandle.activity`. @param now on the wall clock. */
 export async function readRows(activity: Activity, options: ActivityOptions, now: number): Promise<ActivityRow[]> {

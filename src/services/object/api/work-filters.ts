@@ -66,10 +66,9 @@ const SHARED = {
   to: true,
 };
 const METHOD = optionType("the name of a method", (name) => typeof name === "string" && name !== "");
-const MISTAKEN = { status: "state", id: "origin", since: "from", until: "to" };
 const NAMES = {
-  task: strictOptions<TaskFilter>("filter.", { queue: true, ...SHARED }, MISTAKEN),
-  timer: strictOptions<TimerFilter>("filter.", { class: true, method: METHOD, ...SHARED }, MISTAKEN),
+  task: strictOptions<TaskFilter>("filter.", { queue: true, ...SHARED }),
+  timer: strictOptions<TimerFilter>("filter.", { class: true, method: METHOD, ...SHARED }),
 };
 /** See `copy` of `strictOptions`. */
 export const copyFilter = (kind: WorkKind, filter: WorkConditions) => NAMES[kind].copy(filter);

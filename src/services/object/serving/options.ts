@@ -1,7 +1,7 @@
 import * as v from "valibot";
 import { fitted } from "../../../base/memory-limit.ts";
 import { optionsObject } from "../../../base/option-names.ts";
-import { BOOLEAN, integerIn, numberThat } from "../../../base/option-types.ts";
+import { BOOLEAN, integerIn, numberIn } from "../../../base/option-types.ts";
 import { parseStrictly } from "../../../base/parse-strictly.ts";
 
 /** The options that `open` and `replicate` add to those of their cluster. */
@@ -59,11 +59,8 @@ export const objectOptionsSchema = optionsObject("", {
   runTimers: v.optional(BOOLEAN, true),
   activity: v.optional(BOOLEAN, true),
   readOnly: v.optional(BOOLEAN, false),
-  objectCacheBytes: v.optional(numberThat((count) => count >= 0, "a number of bytes, 0 or more")),
+  objectCacheBytes: v.optional(numberIn("a number of bytes, 0 or more", 0)),
 });
-
-/** Names that are mistaken for one of {@link ManyObjectOptions}. This one is more similar to `logCacheBytes`. */
-export const MISTAKEN_NAMES = { cacheBytes: "objectCacheBytes" };
 
 /** @throws RaftError `ERR_INVALID_OPTION` */
 export function parseObjectOptions(options: ManyObjectOptions): ObjectSettings {

@@ -13,7 +13,6 @@ import type { OpenOptions } from "../../../services/object/open.ts";
 import { InstanceRunner } from "../../../services/object/runner/instance-runner.ts";
 import {
   type ManyObjectOptions,
-  MISTAKEN_NAMES,
   objectOptionsSchema,
   parseObjectOptions,
 } from "../../../services/object/serving/options.ts";
@@ -28,17 +27,13 @@ import { clearTimeout, delay, setTimeout, wallNow } from "../../../timers.ts";
 import { withReadings } from "../globals/readings.ts";
 import { InMemoryObjectStore } from "./memory-store.ts";
 
-const OPEN = strictOptions<InMemoryOptions>(
-  "",
-  {
-    ...objectOptionsSchema.entries,
-    now: true,
-    from: true,
-    logger: true,
-    maxCommandBytes: true,
-  },
-  MISTAKEN_NAMES,
-);
+const OPEN = strictOptions<InMemoryOptions>("", {
+  ...objectOptionsSchema.entries,
+  now: true,
+  from: true,
+  logger: true,
+  maxCommandBytes: true,
+});
 
 /** A timer that keeps scheduling itself for the same moment would never let `advance` end. */
 const MAX_ROUNDS_AT_ONE_TIME = 10_000;

@@ -1,16 +1,12 @@
 import { availableParallelism } from "node:os";
 import { types } from "node:util";
-import * as v from "valibot";
-import { checkCloneable } from "../../../base/cloneable.ts";
 import { RaftError } from "../../../base/errors.ts";
 import { invalidOption } from "../../../base/invalid-option.ts";
-import { isUrl } from "../../../base/local-path.ts";
 import { strictOptions } from "../../../base/option-names.ts";
 import { BOOLEAN, FUNCTION, integerIn, numberIn, optionType, SIGNAL } from "../../../base/option-types.ts";
 import { parseStrictly } from "../../../base/parse-strictly.ts";
 import { periodOf } from "../../../base/parse-time.ts";
-import { machineModule } from "../../../cluster/options/schema.ts";
-import type { MachineSpec } from "../../../machine/load.ts";
+import { optionsSchema } from "../../../cluster/options/schema.ts";
 import { checkArgument, LIST } from "../arguments.ts";
 import { addCounts, type CallCounts, describeAllThrown, noCalls } from "./call-counts.ts";
 import type { SimulationFailure } from "./investigate.ts";
@@ -45,8 +41,6 @@ const SIMULATE = strictOptions<SimulateOptions>("simulate: ", {
   onResult: FUNCTION,
   onSoloProgress: FUNCTION,
 });
-const MACHINE = strictOptions<MachineSpec>("simulate: machine.", { module: true, options: true });
-const MODULE = v.object({ machine: machineModule });
 const REDUCTION = strictOptions<Reduction>("simulate: reduction.", {
   keep: LIST,
   quiet: BOOLEAN,
@@ -273,7 +267,7 @@ export function checkOptions(options: SimulateOptions) {
     throw invalidOption("reduction.untilMs", `a number of milliseconds from 1 to forMs, which is ${forMs}`, untilMs);
   }
   if (quiesce && conformance) throw invalidOption("quiesce", "false, since conformance is true", quiesce);
-  const spec = specOf(machine);
+  const spec = parseStrictly(optionsSchema.entries.machine, machine, "machine") ?? { module: undefined };
   // Membership changes test the algorithm. For a user's own module, they would only make failures harder to read.
   const plan = { forMs, peers, quiesce, mayChange: spec.module === undefined };
   const task = { machine: spec, plan, conformance, compareResults, stuckMs, soloDate: dateOf(options.soloDate) };
@@ -285,16 +279,4 @@ function dateOf(date: SimulateOptions["soloDate"]): number | undefined {
   const time = typeof date === "string" ? periodOf(date)?.from : types.isDate(date) ? date.getTime() : date;
   if (typeof time === "number" && time >= 0 && time < MAX_DATE) return Math.floor(time);
   throw invalidOption("soloDate", "a date from 1970 to 9998, such as 2026-01-01 or 2026-12-24T10:15:00Z", date);
-}
-
-function specOf(machine: SimulateOptions["machine"]): MachineSpec {
-  if (machine === undefined) return { module: undefined };
-  if (typeof machine !== "object" || machine === null || isUrl(machine)) return { module: hrefOf(machine) };
-  MACHINE.check(machine);
-  checkCloneable("machine.options", machine.options);
-  return { module: hrefOf(machine.module), options: machine.options };
-}
-
-function hrefOf(module: unknown): string {
-  return parseStrictly(MODULE, { machine: module }).machine;
 }

@@ -47,7 +47,6 @@ export async function settingsOf(given: SimulatedClusterOptions): Promise<Cluste
   const { compareResults = true, ...options } = given;
   checkCompareResults(compareResults, options);
   const { machine, seed = seedOfEnvironment(), restart = false, quiesce = false, trace = "applied" } = options;
-  refuseInstance(machine);
   const spec = typeof machine === "function" ? { module: machine } : machine;
   const isClass = isObject(spec) && "module" in spec && typeof spec.module === "function";
   // The schema knows only modules, so it checks a class's options beside a placeholder.
@@ -65,12 +64,6 @@ export async function settingsOf(given: SimulatedClusterOptions): Promise<Cluste
   const Machine = isClass ? (spec.module as StateMachineClass) : await importDefaultClass(module, [], withVirtualDate);
   const name = isClass ? `the class ${Machine.name || "without a name"}` : module;
   return { ...settings, createMachine: await factoryOf(Machine, name, argument, []) };
-}
-
-function refuseInstance(machine: unknown): void {
-  const given: unknown = Object(machine).module ?? machine;
-  if (typeof given !== "object" || typeof Object(given).apply !== "function") return;
-  throw invalidOption("machine", "the class itself, without new, since each peer creates its own instance", given);
 }
 
 function seedOfEnvironment(): number | undefined {
