@@ -1,6 +1,7 @@
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { RaftError } from "../../base/errors.ts";
+import { unlessThrown } from "../../base/thrown.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { IDENTITY_FILE, SPARE_FILE } from "../../cluster/directory/identity-file.ts";
 import { isShortage } from "../../storage/files/shortage.ts";
@@ -97,9 +98,5 @@ function textOf(file: string): Promise<string> {
 }
 
 function clusterIn(text: string): string[] {
-  try {
-    return [JSON.parse(text).cluster];
-  } catch {
-    return [];
-  }
+  return unlessThrown(() => [JSON.parse(text).cluster]) ?? [];
 }

@@ -11,11 +11,6 @@ export const DISK_MS = 5_000;
 
 /** Whether one of these directories has ever written to an archive. */
 export async function hasWriters(directories: readonly string[]): Promise<boolean> {
-  let isFound = false;
-  const look = async (directory: string) => {
-    await access(join(directory, WRITERS_FILE));
-    isFound = true;
-  };
-  await withTimeout(Promise.allSettled(directories.map(look)), DISK_MS);
-  return isFound;
+  const first = Promise.any(directories.map((directory) => access(join(directory, WRITERS_FILE)).then(() => true)));
+  return (await withTimeout(first, DISK_MS).catch(() => false)) === true;
 }

@@ -1,4 +1,4 @@
-import { readManifest } from "./base.ts";
+import { findManifest } from "./base.ts";
 import type { Catalog } from "./catalog.ts";
 import { type ArchiveFiles, DamagedFile } from "./files.ts";
 import type { BaseName } from "./format.ts";
@@ -50,10 +50,8 @@ async function findObstacle(
   from?: BaseName,
 ): Promise<Obstacle | undefined> {
   const base = from ?? (catalog.bases.findLast(({ time }) => time <= at) as BaseName);
-  const manifest = await readManifest(files, base.id).catch((error: unknown) => {
-    if (!(error instanceof DamagedFile)) throw error;
-  });
-  if (manifest === undefined) return { kind: "damaged", before: base.time - 1, after: undefined };
+  const manifest = await findManifest(files, base.id);
+  if (manifest instanceof DamagedFile) return { kind: "damaged", before: base.time - 1, after: undefined };
   const history = new History(files.url, base, manifest, setbacksSeenAt(files.clock.wall(), catalog.latest));
   for await (const segment of files.segments(base.after + 1, catalog.last)) {
     const { end } = history.advance(segment, at);

@@ -82,13 +82,9 @@ export async function prepareStart(
 
 /** `restoring` names an interrupted restore. A directory that cannot be read counts as a cluster's, whose start says why. */
 async function contentOf(path: string): Promise<{ readonly hasCluster: boolean; readonly restoring?: string }> {
-  let hasAnswered = false;
-  const answer = () => {
-    hasAnswered = true;
-  };
-  await withTimeout(access(join(path, IDENTITY_FILE)).then(answer, answer), DISK_MS);
+  const answer = await withTimeout(Promise.allSettled([access(join(path, IDENTITY_FILE))]), DISK_MS);
+  if (answer === undefined) return { hasCluster: true };
   try {
-    if (!hasAnswered) return { hasCluster: true };
     const marker = findRestoreMarker(path);
     return { hasCluster: findIdentity(path) !== undefined, ...(marker && { restoring: marker.source ?? "" }) };
   } catch {

@@ -14,7 +14,7 @@ import { delay } from "../../timers.ts";
 import { checkCommand, checkQuery } from "../kv/map/arguments.ts";
 import type { ClusterEvent } from "../monitoring/cluster-event.ts";
 import { type ClusterEvents, EventFeed, type EventsOptions } from "../monitoring/event-feed.ts";
-import { type Logger, logEnd, logEvent, warningsTo } from "../monitoring/logger.ts";
+import { type Logger, logEvent, logReport, warningsTo } from "../monitoring/logger.ts";
 import type { AppMetricSources } from "../monitoring/metrics.ts";
 import { Alarm, type AlarmOptions } from "./alarm.ts";
 import { ArchiveHold } from "./archive-hold.ts";
@@ -308,7 +308,7 @@ export class Client implements SessionHost {
 
   /** Stops because the backend cannot continue, and logs why. A later `stop` reports a failure to close. */
   fail(reason: RaftError): void {
-    if (this.#logger !== undefined) logEnd(this.#logger, reason);
+    if (this.#logger !== undefined) logReport(this.#logger, "error", reason);
     this.stop(reason).catch(() => {});
   }
 

@@ -29,22 +29,17 @@ interface Line {
 /** Logs an event, unless it is of no interest to an operator. */
 export function logEvent(logger: Logger, event: ClusterEvent): void {
   const line = toLine(event);
-  if (line !== undefined) log(logger, line, event);
-}
-
-/** Logs why the cluster has shut itself down. */
-export function logEnd(logger: Logger, error: RaftError): void {
-  log(logger, { level: "error", message: error.message }, { error });
+  if (line !== undefined) logText(logger, line.level, line.message, event);
 }
 
 /** Logs a problem that flotilla recovers from automatically. */
 export function logWarning(logger: Logger, error: RaftError): void {
-  log(logger, { level: "warn", message: error.message }, { error });
+  logText(logger, "warn", error.message, { error });
 }
 
-/** Logs a report of the supervisor's thread. Without a logger, warnings and errors become warnings of the process. */
+/** Logs an error at the given level. Without a logger, warnings and errors become warnings of the process. */
 export function logReport(logger: Logger | undefined, level: "info" | "warn" | "error", error: RaftError): void {
-  if (logger !== undefined) log(logger, { level, message: error.message }, level === "info" ? {} : { error });
+  if (logger !== undefined) logText(logger, level, error.message, level === "info" ? {} : { error });
   else if (level !== "info") processWarning(error);
 }
 
@@ -53,16 +48,11 @@ export function warningsTo(logger: Logger | undefined): Warn {
   return logger === undefined ? processWarning : (warning) => logWarning(logger, warning);
 }
 
-/** Logs a line that belongs to no event and no error. */
-export function logText(logger: Logger, level: keyof Logger, message: string, fields: object = {}): void {
-  log(logger, { level, message }, fields);
-}
-
 /**
- * If the logger throws or rejects, the line becomes a warning of the process. Even `console` throws on some of the values
- * that a handler can throw.
+ * Logs a line. If the logger throws or rejects, the line becomes a warning of the process. Even `console` throws on
+ * some of the values that a handler can throw.
  */
-function log(logger: Logger, { level, message }: Line, fields: object): void {
+export function logText(logger: Logger, level: keyof Logger, message: string, fields: object = {}): void {
   const onFailure = (thrown: unknown) =>
     process.emitWarning(`the logger has thrown ${headlineOf(thrown)}, for this line: ${message}`, "FlotillaWarning");
   try {

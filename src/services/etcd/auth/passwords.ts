@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import type { Outcome } from "../../../base/deferred.ts";
 import { refusal } from "../errors.ts";
 import { checkCost, checkLength } from "./bcrypt.ts";
 import { FairQueue } from "./fair-queue.ts";
@@ -10,10 +11,8 @@ const MAX_WAITING = 1_024;
 /** The queue's source name for new passwords. Logins use the user's name, which is never empty. */
 const NEW_PASSWORDS = "";
 
-interface Waiter {
+interface Waiter extends Outcome<unknown> {
   readonly job: HashJob;
-  readonly resolve: (reply: unknown) => void;
-  readonly reject: (error: unknown) => void;
 }
 
 /**

@@ -3,6 +3,7 @@ import { EtcdError, errorOf } from "../errors.ts";
 import type { Member } from "../member/member.ts";
 import type { ServeOptions } from "../options.ts";
 import { METHODS, type MethodName } from "../proto/messages.ts";
+import { BIDIRECTIONAL } from "../services/grpc-methods.ts";
 import type { Services } from "../services/services.ts";
 import { unimplemented } from "../services/unimplemented.ts";
 import type { Exchange } from "../transport/exchange.ts";
@@ -12,7 +13,7 @@ import { PAGES } from "./pages.ts";
 import { Reply } from "./reply.ts";
 import { budgetOf } from "./request-splitter.ts";
 import { errorResponse, notAllowed, quoted } from "./responses.ts";
-import { isBidirectional, methodAt } from "./routes.ts";
+import { methodAt } from "./routes.ts";
 import { serveStream } from "./serve-stream.ts";
 import { serveUnary } from "./serve-unary.ts";
 
@@ -43,7 +44,7 @@ export function gateway(
     const types = METHODS[name.slice(name.indexOf("/") + 1) as MethodName];
     if (method !== undefined) await serveUnary(reply, method, types, context);
     if (stream !== undefined)
-      await serveStream(reply, stream, types, member, isBidirectional(name) ? budget : undefined);
+      await serveStream(reply, stream, types, member, BIDIRECTIONAL.has(name) ? budget : undefined);
   });
 }
 

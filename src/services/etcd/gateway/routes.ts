@@ -63,8 +63,3 @@ export function methodAt(path: string): string | undefined {
   const current = path.replace(/^\/v3beta\//, "/v3/");
   return Object.hasOwn(PATHS, current) ? PATHS[current] : undefined;
 }
-
-/** Whether the client of a streaming method may send more than one request. */
-export function isBidirectional(method: string): boolean {
-  return method === "Watch/Watch" || method === "Lease/LeaseKeepAlive";
-}

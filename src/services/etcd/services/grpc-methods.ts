@@ -18,7 +18,7 @@ const PACKAGES: Readonly<Record<string, string>> = {
 };
 
 /** The streaming methods that take any number of messages. The others take exactly one. */
-const BIDIRECTIONAL = new Set(["Watch/Watch", "Lease/LeaseKeepAlive"]);
+export const BIDIRECTIONAL: ReadonlySet<string> = new Set(["Watch/Watch", "Lease/LeaseKeepAlive"]);
 
 /** All gRPC methods of a member, by path. */
 export function grpcMethods(member: Member, tokens: Tokens, { unary, streams }: Services): Map<string, Method> {

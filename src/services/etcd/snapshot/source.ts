@@ -19,9 +19,6 @@ const FOREIGN: readonly (readonly [RegExp, string])[] = [
   [/^$/, "it is empty"],
   [/^1f8b/, "it is compressed with gzip; unpack it first"],
   [/^28b52ffd/, "it is compressed with zstd; unpack it first"],
-  [/^fd377a585a/, "it is compressed with xz; unpack it first"],
-  [/^425a68/, "it is compressed with bzip2; unpack it first"],
-  [/^504b0304/, "it is a ZIP archive; unpack it first"],
   [/^(efbbbf)?7b22/, "it is JSON; to read an export of objects: flotilla objects <new directory> --import <file>"],
   [/^.{32}ed0cdaed/, "it was written on a big-endian machine, whose snapshots flotilla cannot read"],
 ];
