@@ -1,4 +1,4 @@
-import { existsSync, opendirSync, statSync } from "node:fs";
+import { existsSync, opendirSync } from "node:fs";
 import { join } from "node:path";
 import type { RestoreOptions } from "../actors/backups.ts";
 import { formatBytes } from "../base/quantities.ts";
@@ -40,7 +40,8 @@ function hasNumberedFile(path: string): boolean {
 
 /** The error for an option that only an archive supports. */
 export function needsArchive(command: string, option: string, argument: string): UsageError {
-  return new UsageError(`${command}: --${option} needs an archive, but ${describe(argument)}`);
+  const expected = `the folder or the s3: URL in the app's option "archive"`;
+  return new UsageError(`${command}: --${option} needs an archive, which is ${expected}, got "${argument}"`);
 }
 
 /** For a command that takes only directories of clusters. @throws UsageError if one is an archive. */
@@ -57,14 +58,6 @@ export function refuseArchives(command: string, directories: readonly string[]):
 /** Whether an argument is a URL, which as a path would name a folder such as "s3:". */
 export function isUrl(argument: string): boolean {
   return !existsSync(argument) && isArchiveSource(argument);
-}
-
-function describe(argument: string): string {
-  if (argument === "-") return "stdin can only carry a backup, which holds one state";
-  if (!existsSync(argument)) return `${argument} does not exist`;
-  if (!statSync(argument).isDirectory()) return `${argument} is a file; an archive is a folder or an s3: URL`;
-  if (!existsSync(join(argument, IDENTITY_FILE))) return `the folder ${argument} holds none`;
-  return `${argument} is a cluster's directory, which holds only the latest state; give the app's option "archive" instead`;
 }
 
 /** Options with which a restore reports its warnings, and every few seconds its progress, on stderr. */

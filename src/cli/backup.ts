@@ -16,11 +16,8 @@ import { asPath } from "./values.ts";
 
 const DETAILS = `If the cluster has several directories, one is enough, unless they have moved since it last ran.
 
-The cluster may be running. It is not disturbed, since its stores are only read. The backup holds every command that was
-acknowledged before it began. With "-" as the file it goes to stdout, for example to be compressed:
-  flotilla backup ./data - | zstd > data.backup.zst
-
-With --etcd the hosts may be running, and nothing in etcd is changed. Output to stdout goes through the temporary folder.
+The cluster or the hosts may be running, since their data is only read. With "-" as the file the backup goes to stdout;
+with --etcd it then passes through the temporary folder. docs/guides/backups.md has the details.
 
 Exit codes: 0 the backup was written, 1 it failed and no backup was written, 2 wrong usage, 130 interrupted.`;
 

@@ -20,12 +20,7 @@ import { UsageError } from "./usage.ts";
 import { asPath, number } from "./values.ts";
 
 const SUMMARY = "Checks whether a history of a key-value map is linearizable.";
-const DETAILS = `The file has a JSON object for each call, one per line or all in an array:
-  {"client":1,"op":"put","key":"k","value":"v","call":100,"return":250,"outcome":"ok"}
-The ops are put, get, append, delete, cas and set.
-It also reads Jepsen's files history.edn, history.txt and log, if they are about registers: read, write and cas,
-with independent keys or without. Any file may be compressed with gzip. docs/guides/checking.md describes the formats.
-
+const DETAILS = `The file has a JSON object for each call, or is Jepsen's history of registers. docs/guides/checking.md describes the formats.
 The first line of the output is one word: ok, illegal or undecided.
 
 Exit codes: 0 ok, 1 illegal, 2 undecided, 3 wrong usage, an invalid file or no call that is ok, 130 interrupted.`;

@@ -25,11 +25,8 @@ const TESTS = alignRows(
 const DETAILS = `A name selects every test whose name contains it, such as "3B". Without a name all tests run, which takes minutes.
 2A to 2D are the older names of 3A to 3D. MIT's spelling, such as TestInitialElection3A, works too.
 
-With --raft, each part has a script for each rule, the tests of lab 3, and a random search for unsafe behaviour, such as
-Search3A. A script that a legal move spoils has "no verdict", and does not fail. With --kv, the parts 4A and 4B have the
-tests of lab 4, without those named Rsm and Versioned, and a random search on a model of Raft, Search4A or Search4B.
-Both run in virtual time: a seed repeats a run exactly, and --times runs the seeds that follow it, in parallel.
-On flotilla itself, the timing of threads varies.
+With --raft or --kv, the tests run in virtual time: a seed repeats a run exactly, and --times runs the seeds that follow it.
+In docs/guides, write-your-own-raft.md and write-your-own-kv.md describe them. On flotilla itself, timing varies.
 
 Tests:
 ${TESTS.map((line) => `  ${line.trimEnd()}`).join("\n")}

@@ -6,7 +6,7 @@ import { nameOf, SINGLETON } from "../services/object/common/object-names.ts";
 import type { StoredObjects } from "../services/object/data/stored-objects.ts";
 import { isArchive, needsArchive } from "./archives.ts";
 import { declareCommand, runDeclared } from "./declaration.ts";
-import { listenForInterrupt } from "./interrupt.ts";
+import { interruptible } from "./interrupt.ts";
 import { isDirectory, isFile } from "./is-directory.ts";
 import { writeCsv } from "./objects/csv.ts";
 import { type HistoryValues, parseHistoryView, showHistory } from "./objects/history.ts";
@@ -23,13 +23,10 @@ const SUMMARY = "Shows the classes, indexes, timers, queues, failures and consum
 const DETAILS = `With --index, a value is JSON, a time such as 2026-01 or 2026-01-31T12:00Z, a bigint such as 5n, or else a string.
 As the last --where, a time finds its whole period. With --history, a value is a time, written as for --at.
 
-The command needs none of the app's code. The cluster may be running: its stores are only read.
+The command needs none of the app's code, and only reads, so the cluster may be running. In place of the directory you may
+give a backup file, "-" for a backup on stdin, or an archive. docs/guides/object-data.md has the details.
 The output holds everything that was acknowledged before the command began. As with a backup, it may also hold calls that
 were never acknowledged, and that later vanish from the cluster.
-
-In place of the directory you may give a backup file, "-" for a backup on stdin, or an archive: s3://bucket/prefix, or its
-folder. The command then restores it into the temporary folder, which needs room for one copy of the data, and removes that
-copy at the end. For objects on etcd, first run: flotilla backup --etcd <addresses> --prefix <prefix> <file>
 
 Exit codes: 0 success, 1 it failed and nothing was imported, 2 wrong usage, 130 interrupted.`;
 
@@ -110,28 +107,22 @@ async function runObjects(values: Values, [location = "", ...address]: string[])
     throw new Error(`${directory} does not exist; expected a cluster's directory, a backup or an archive`);
   const peers = values.peers === undefined ? undefined : parseOptions({ peers: values.peers }).peers;
   const directories = [directory, ...(values.directory ?? [])];
-  const interrupt = listenForInterrupt();
-  const { signal } = interrupt;
-  const source = isArchived
-    ? inArchive(directory, values.at, signal)
-    : isBackup
-      ? inBackup(directory, signal)
-      : inDirectories(directories, signal);
-  try {
+  const loss = values.import ? "nothing was imported" : values.export && "there is no export";
+  return interruptible(loss ? `flotilla objects: ended early, and ${loss}\n` : "", async (signal) => {
+    const source = isArchived
+      ? inArchive(directory, values.at, signal)
+      : isBackup
+        ? inBackup(directory, signal)
+        : inDirectories(directories, signal);
     if (values.import !== undefined) await importFrom(directory, values.import, peers, signal);
     else if (values.export !== undefined) await exportTo(source, values.export, values.overwrite === true, signal);
     else if (values.csv) await writeCsv(source, address[0] as string, values, signal);
     else await show(source, view, signal);
     return 0;
-  } catch (error) {
+  }).catch((error: Error) => {
     // A message may quote the data.
-    if (!signal.aborted) throw new Error(printable((error as Error).message), { cause: error });
-    if (values.import !== undefined) stderr.write("flotilla objects: ended early, and nothing was imported\n");
-    if (values.export !== undefined) stderr.write("flotilla objects: ended early, and there is no export\n");
-    return interrupt.exitCode;
-  } finally {
-    interrupt.release();
-  }
+    throw new Error(printable(error.message), { cause: error });
+  });
 }
 
 function checkUsage(values: Values, [className, id]: readonly string[]): void {
@@ -139,9 +130,6 @@ function checkUsage(values: Values, [className, id]: readonly string[]): void {
   const refuse = (why: string) => {
     throw new UsageError(`objects: ${why}`);
   };
-  if (className && !CLASS_NAME.test(className) && isDirectory(className)) {
-    refuse(`expected the name of a class, got the directory ${jsonOf(className)}; give further ones with --directory`);
-  }
   if (has("csv") && (!className || id !== undefined)) refuse("--csv needs a class of open(), and takes no id");
   if (has("directory") && has("import"))
     refuse(

@@ -15,21 +15,14 @@ import { stderr, stdout } from "./output.ts";
 import { UsageError } from "./usage.ts";
 import { asPath, asSource, parsePeers } from "./values.ts";
 
-const DETAILS = `The directory must be empty or not exist yet. The new cluster holds everything that is in the backup. It has a new
-identity, so the old cluster may keep running. With "-" as the source the backup is read from stdin:
-  zstd -dc data.backup.zst | flotilla restore - ./data
-
-Several directories get one peer each, as with the option "directories". They must exist.
-If a restore was interrupted, run it again with the same arguments.
+const DETAILS = `The directory must be empty or not exist yet. Several directories get one peer each, and must exist.
+With "-" as the source a backup is read from stdin. If a restore was interrupted, run it again with the same arguments.
 
 A cluster that is restored from an archive is a copy, which cannot write to that archive. With --take-over it becomes the
 archive's writer instead. If the old writer is still running, it stops, and its calls that were not archived are lost.
-The credentials, region and endpoint for S3 come from the standard AWS_* variables.
 
-A snapshot of etcd is the file of "etcdctl snapshot save", or member/snap/db of an etcd that has stopped. Its keys, history,
-leases, users and roles are imported, and "flotilla etcd --data-dir <directory>" serves them.
+In docs/guides, backups.md, archive.md and etcd.md describe the three kinds of source.
 
-To check a backup or an archive without restoring it: flotilla inspect <file or archive>
 Exit codes: 0 the cluster is ready, 1 it failed and no cluster was created, 2 wrong usage, 130 interrupted.`;
 
 interface Values {

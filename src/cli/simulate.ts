@@ -10,7 +10,7 @@ import { drawFailure } from "../tools/testing/simulator/draw-failure.ts";
 import type { SimulationFailure } from "../tools/testing/simulator/investigate.ts";
 import { type SimulateOptions, type SimulationReport, simulate } from "../tools/testing/simulator/simulate.ts";
 import { declareCommand, runDeclared } from "./declaration.ts";
-import { listenForInterrupt } from "./interrupt.ts";
+import { interruptible } from "./interrupt.ts";
 import { type Output, stderr, stdout } from "./output.ts";
 import { UsageError } from "./usage.ts";
 import { asPath, integer } from "./values.ts";
@@ -68,7 +68,7 @@ export function simulateSeeds(args: string[]): Promise<number> {
     .option("--keep <indexes>", "injects only these of the seed's faults, such as 0,4, or none", parseIndexes)
     .option("--quiet", "runs without noise on the links")
     .option("--until <time>", "ends the faults earlier than --for", parseTime);
-  return runDeclared(command, args, runSeeds);
+  return runDeclared(command, args, (values: Values) => interruptible("", (signal) => runSeeds(values, signal)));
 }
 
 function optionsOf(values: Values): SimulateOptions {
@@ -84,13 +84,12 @@ function optionsOf(values: Values): SimulateOptions {
   };
 }
 
-async function runSeeds(values: Values): Promise<number> {
+async function runSeeds(values: Values, signal: AbortSignal): Promise<number> {
   const options = optionsOf(values);
-  const interrupt = listenForInterrupt();
   const began = performance.now();
   const progress = progressOn(stderr, values.seeds[1] - values.seeds[0] + 1);
   try {
-    const report = await simulate({ ...options, signal: interrupt.signal, ...progress.listeners });
+    const report = await simulate({ ...options, signal, ...progress.listeners });
     progress.end();
     const wallSeconds = (performance.now() - began) / 1_000;
     const [failure] = report.failures;
@@ -106,11 +105,8 @@ async function runSeeds(values: Values): Promise<number> {
     return report.failures.length > 0 ? 1 : 0;
   } catch (error) {
     progress.end();
-    if (interrupt.signal.aborted) return interrupt.exitCode;
     if (error instanceof RaftError && error.code === "ERR_INVALID_OPTION") throw new UsageError(error.message);
     throw error;
-  } finally {
-    interrupt.release();
   }
 }
 

@@ -1,8 +1,6 @@
-import { mkdir, mkdtemp } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { Supervisor } from "../../actors/supervisor.ts";
-import { removeTree } from "../../base/busy-files.ts";
 import { RaftError } from "../../base/errors.ts";
 import { writeIdentity } from "../../cluster/directory/identity-file.ts";
 import type { StoredCluster } from "../../cluster/directory/stored-cluster.ts";
@@ -14,6 +12,7 @@ import { isStore } from "../../storage/inspection/inspect-store.ts";
 import { findHolder, silenceTimeoutOf } from "../../storage/lock/holder.ts";
 import { delay } from "../../timers.ts";
 import { listenForInterrupt } from "../interrupt.ts";
+import { inTemporaryFolder } from "../temporary-folder.ts";
 import { UsageError } from "../usage.ts";
 import type { Inspected } from "./report.ts";
 import type { FoundStores } from "./stores.ts";
@@ -48,9 +47,8 @@ export async function compareReplicas(
   machine: string | undefined,
 ): Promise<Compared> {
   await checkComparable(found, stores, machine);
-  const copy = await mkdtemp(join(tmpdir(), "flotilla-inspect-"));
   const interrupt = listenForInterrupt();
-  try {
+  return inTemporaryFolder("inspect", async (copy) => {
     await copyCluster(found, copy);
     const supervisor = await Supervisor.start({
       directory: copy,
@@ -74,10 +72,7 @@ export async function compareReplicas(
     } finally {
       await supervisor.stop();
     }
-  } finally {
-    interrupt.release();
-    await removeTree(copy);
-  }
+  }).finally(interrupt.release);
 }
 
 /** The lines that follow the report on the stores. */

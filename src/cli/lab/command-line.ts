@@ -1,3 +1,4 @@
+import { shellWord } from "../../cluster/directory/etcd-directory.ts";
 import type { Files } from "../../tools/lab/grader/run-all.ts";
 
 /** The command that tests a solution, for a shell. */
@@ -6,10 +7,5 @@ export function gradeCommand(files: Files, ...args: readonly string[]): string {
     const file = files[option];
     return file === undefined ? [] : [`--${option}`, file.startsWith("-") ? `./${file}` : file];
   });
-  return ["npx flotilla lab", ...[...options, ...args].map(quoted)].join(" ");
-}
-
-function quoted(word: string): string {
-  if (/^[\w./:@+-]+$/.test(word)) return word;
-  return process.platform === "win32" ? `"${word}"` : `'${word.replaceAll("'", "'\\''")}'`;
+  return ["npx flotilla lab", ...[...options, ...args].map(shellWord)].join(" ");
 }

@@ -3,18 +3,17 @@ import { writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { counted } from "../../base/quantities.ts";
 import { servicePageOf } from "../../tools/lab/grader/kv/page.ts";
-import { serviceTests } from "../../tools/lab/grader/kv/tests.ts";
 import { pageOf } from "../../tools/lab/grader/page.ts";
 import { type Failed, type Files, LoadError, type Outcome, runAll } from "../../tools/lab/grader/run-all.ts";
-import { type GradedTest, tests } from "../../tools/lab/grader/tests.ts";
+import type { GradedTest } from "../../tools/lab/grader/tests.ts";
 import { interruptible } from "../interrupt.ts";
 import { stderr, stdout } from "../output.ts";
 import { UsageError } from "../usage.ts";
 import { gradeCommand } from "./command-line.ts";
 import { runInChild } from "./in-child.ts";
 import { writeJson } from "./json-file.ts";
-import { type Graded, hasDebugger, hrefsOf, type RunOptions, runTests } from "./run-tests.ts";
-import { selectGraded } from "./select.ts";
+import { type Graded, hasDebugger, hrefsOf, type RunOptions, runTests, testsOf } from "./run-tests.ts";
+import { select } from "./select.ts";
 
 /** A longer list of later failures would push the first one off the screen. */
 const MAX_LATER_FAILURES = 10;
@@ -25,9 +24,7 @@ interface GradeOptions extends RunOptions {
 
 /** `lab --raft` and `lab --kv`: tests a solution. @returns the exit code. @throws UsageError */
 export async function grade(files: Files, names: readonly string[], options: GradeOptions): Promise<number> {
-  const graded = selectGraded(files.kv === undefined ? "raft" : "kv", { raft: tests, kv: serviceTests }, names).map(
-    (test): Graded => ({ test, runs: [] }),
-  );
+  const graded = select(testsOf(files), names, true).map((test): Graded => ({ test, runs: [] }));
   if (options.page !== undefined && !existsSync(dirname(options.page))) {
     throw new UsageError(`--page: there is no folder ${dirname(options.page)}`);
   }

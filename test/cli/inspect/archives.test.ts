@@ -42,12 +42,12 @@ const [archive, cluster, empty] = [folderWith("log/000000000001"), folderWith("c
 const [file, missing] = [join(cluster, "cluster.json"), join(root, "missing")];
 
 test.each([
-  ["--at needs an archive, but stdin", ["restore", "-", missing, ...AT]],
-  ["is a file; an archive is", ["restore", file, missing, ...AT]],
+  ["--at needs an archive", ["restore", "-", missing, ...AT]],
+  ["--at needs an archive", ["restore", file, missing, ...AT]],
   ["--take-over needs an archive", ["restore", file, missing, "--take-over"]],
-  ["holds none", ["restore", empty, missing, "--take-over"]],
-  ["does not exist", ["objects", missing, ...AT]],
-  ["is a cluster's directory", ["objects", cluster, ...AT]],
+  ["--take-over needs an archive", ["restore", empty, missing, "--take-over"]],
+  ["--at needs an archive", ["objects", missing, ...AT]],
+  ["--at needs an archive", ["objects", cluster, ...AT]],
   ["--import is for directories", ["objects", archive, "--import", file]],
   ["--directory is for directories", ["objects", archive, "--directory", cluster]],
   ["expected one archive", ["inspect", archive, cluster]],

@@ -34,7 +34,7 @@ const OUTCOMES: Readonly<Record<string, OperationOutcome>> = {
  * @throws RaftError `ERR_INVALID_HISTORY`, naming the line, if a field is missing or has a wrong value.
  */
 export function readCall(item: HistoryItem): LocatedCall<ExactTime> {
-  return new CallReader(item).read();
+  return { line: item.line, operation: new CallReader(item).read() };
 }
 
 /** Reads the fields of one call. Its errors name the line. */
@@ -47,7 +47,7 @@ class CallReader {
     this.#fields = fields;
   }
 
-  read(): LocatedCall<ExactTime> {
+  read(): LocatedCall<ExactTime>["operation"] {
     const client = this.#client();
     const input = this.#input();
     const call = this.#time("call");
@@ -55,14 +55,10 @@ class CallReader {
     const outcome = this.#outcome(end);
     if (end !== undefined && end < call) throw this.#wrong("return", `a time no earlier than its call at ${call}`);
     const times = { call, return: end, outcome };
-    if (outcome !== "ok") return this.#located({ client, input, output: undefined, ...times });
+    if (outcome !== "ok") return { client, input, output: undefined, ...times };
     const isEntry = input.op === "get" && this.#optional("version") !== undefined;
     const output = isEntry ? this.#entry() : this.#output(input);
-    return this.#located({ client, input: isEntry ? { ...input, op: "entry" } : input, output, ...times });
-  }
-
-  #located(operation: LocatedCall<ExactTime>["operation"]): LocatedCall<ExactTime> {
-    return { line: this.#line, operation };
+    return { client, input: isEntry ? { ...input, op: "entry" } : input, output, ...times };
   }
 
   #client(): ClientId {

@@ -150,7 +150,7 @@ function readToken(scanner: Scanner): unknown {
   if (token === undefined) throw scanner.unexpected("EDN", "a value");
   if (Object.hasOwn(WORDS, token)) return WORDS[token];
   if (!BEGINS_AS_NUMBER.test(token)) return { edn: token };
-  if (WHOLE.test(token) || HEXADECIMAL.test(token)) return whole(token.replace(/^\+|N$/g, ""));
+  if (WHOLE.test(token) || HEXADECIMAL.test(token)) return parseWhole(token.replace(/^\+|N$/g, ""));
   if (DOUBLE.test(token)) {
     const double = Number(token);
     return Number.isInteger(double) ? { edn: `${double === 0 ? 0 : double}.0` } : double;
@@ -162,7 +162,8 @@ function readToken(scanner: Scanner): unknown {
   throw scanner.unexpected("EDN", "a value");
 }
 
-function whole(digits: string): number | bigint {
+/** A number, or a bigint beyond 2^53. */
+export function parseWhole(digits: string): number | bigint {
   const number = Number(digits);
   if (!Number.isSafeInteger(number)) return BigInt(digits);
   return number === 0 ? 0 : number;

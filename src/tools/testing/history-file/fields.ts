@@ -1,7 +1,7 @@
 import type { RaftError } from "../../../base/errors.ts";
 import type { ClientId } from "../history.ts";
 import { inspectShort } from "../inspect-short.ts";
-import { isEdnText } from "./edn.ts";
+import { isEdnText, parseWhole } from "./edn.ts";
 import { invalidAt } from "./scanner.ts";
 
 /** The fields of calls, and those of Jepsen's events. */
@@ -67,10 +67,7 @@ export function toClient(value: unknown): ClientId | undefined {
 
 /** Reads an integer. It may be a string, which is how the JSON of Protocol Buffers writes 64-bit numbers. */
 export function toWhole(value: unknown): number | bigint | undefined {
-  if (typeof value === "string" && /^-?\d+$/.test(value)) {
-    const number = Number(value);
-    return Number.isSafeInteger(number) ? number : BigInt(value);
-  }
+  if (typeof value === "string" && /^-?\d+$/.test(value)) return parseWhole(value);
   return typeof value === "bigint" || Number.isSafeInteger(value) ? (value as number | bigint) : undefined;
 }
 

@@ -36,20 +36,6 @@ const OUTCOMES: Readonly<Record<EventType, OperationOutcome>> = {
 };
 
 const OPS = ["get", "put", "cas", "delete"];
-/** The operations of Jepsen's other workloads, with the names of the workloads. */
-const OTHER_WORKLOADS: Readonly<Record<string, string>> = {
-  txn: "a transactional workload, such as list-append or rw-register",
-  transfer: "the workload bank",
-  add: "a workload of sets or counters",
-  enqueue: "a workload of queues",
-  dequeue: "a workload of queues",
-  acquire: "a workload of locks",
-  release: "a workload of locks",
-  send: "the workload kafka",
-  poll: "the workload kafka",
-  broadcast: "the workload broadcast",
-  generate: "the workload unique-ids",
-};
 
 /** What the values of a history consist of. */
 interface Layout {
@@ -136,23 +122,13 @@ export function readEvent({ line, fields }: HistoryItem): Event[] {
   if (op === undefined || !OPS.includes(op)) {
     // The event is purely informational.
     if (type === "info") return [];
-    throw otherWorkload(line, f);
+    throw wrongField(line, "f", "read, write, cas or delete", f);
   }
   const at = toWhole(time);
   if (time !== undefined && time !== null && at === undefined) {
     throw wrongField(line, "time", "a whole number of nanoseconds (without times the order of the lines counts)", time);
   }
   return [{ line, type, op, process: client, key, value, time: at, index: toWhole(index) }];
-}
-
-function otherWorkload(line: number, f: unknown) {
-  const word = toWord(f) ?? "";
-  const what = OTHER_WORKLOADS[word];
-  if (what === undefined) return wrongField(line, "f", "read, write, cas or delete", f);
-  return invalidAt(
-    line,
-    `${word}: ${what}, which is not a key-value map. Supported operations: read, write, cas and delete`,
-  );
 }
 
 function inOrder(events: readonly Event[], isTimed: boolean): readonly Event[] {

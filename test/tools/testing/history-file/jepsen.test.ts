@@ -224,12 +224,12 @@ describe("names the line of", () => {
     [
       "list-append",
       "{:process 1 :type :invoke :f :txn :value [[:append 1 2]]}",
-      /^line 2: txn: a transactional workload, such as list-append/,
+      /^line 2: f: expected read, write, cas or delete, got :txn/,
     ],
     [
       "bank",
       "{:process 2 :type :invoke :f :transfer :value {:from 1}}",
-      /^line 2: transfer: the workload bank, which is not a key-value map\./,
+      /^line 2: f: expected read, write, cas or delete, got :transfer/,
     ],
     [
       "an unknown operation",

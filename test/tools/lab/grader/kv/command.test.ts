@@ -35,10 +35,10 @@ describe("flotilla lab --kv", { timeout: 120_000 }, () => {
 
   test.each([
     [["--kv", "a.ts", "--kv", "b.ts"], '--kv takes one file, but got "a.ts" and "b.ts"'],
-    [["--raft", "raft.ts", "4A"], '"4A" is of lab 4, which needs --kv'],
-    [["--raft", "raft.ts", "3A", "SnapshotRPC4B"], '"SnapshotRPC4B" is of lab 4, which needs --kv'],
-    [["--kv", "kv.ts", "3A"], '"3A" is of lab 3, which needs --raft <file> without --kv'],
-    [["--kv", "kv.ts", "VersionedPut4A"], "tests only flotilla's own service"],
+    [["--raft", "raft.ts", "4A"], "with --kv they are 4A and 4B"],
+    [["--raft", "raft.ts", "3A", "SnapshotRPC4B"], 'no lab test matches "SnapshotRPC4B"'],
+    [["--kv", "kv.ts", "3A"], "With --raft alone the parts are 3A to 3D"],
+    [["--kv", "kv.ts", "VersionedPut4A"], 'no lab test matches "VersionedPut4A"'],
     [["--kv", "kv.ts", "Membership"], 'no lab test matches "Membership"'],
     [["--init-kv", "kv.ts", "--kv", "kv.ts"], "cannot be used with option '--kv <file>'"],
     [["--init-kv", "kv.py"], "--init-kv: expected a file such as kv.ts or kv.js"],
