@@ -1,6 +1,7 @@
 import { html } from "hono/html";
-import { clearTimeout, setTimeout } from "../../../timers.ts";
+import { performance } from "../../../timers.ts";
 import { type App, READ } from "../data/app.ts";
+import { until } from "../data/lists/deadline.ts";
 import { HttpError } from "../http/errors.ts";
 import { required } from "../http/params.ts";
 import { type Content, loadCard, note, table } from "../view/elements.ts";
@@ -34,18 +35,14 @@ function movedOn(): HttpError {
   return new HttpError(409, "The consumer is no longer at this event, so there is nothing to skip.");
 }
 
-async function showEvent(app: App, after: number, position: number): Promise<Content> {
+function showEvent(app: App, after: number, position: number): Promise<Content> {
   // An erased event is passed over, and the loop would then wait for a later one.
-  const late = new AbortController();
-  const timer = setTimeout(() => late.abort(), READ.timeoutMs);
-  try {
-    for await (const event of app.events({ after, signal: late.signal })) {
+  return until(performance.now() + READ.timeoutMs, async (signal) => {
+    for await (const event of app.events({ after, signal })) {
       if (event.position !== position) break;
       const rows = Object.entries(event).map(([name, value]) => [name, showValue(value)]);
       return table([], rows, "pairs");
     }
     return note("It cannot be read. Its object may have been erased.");
-  } finally {
-    clearTimeout(timer);
-  }
+  });
 }

@@ -1,3 +1,4 @@
+import { unlessThrown } from "../../../base/thrown.ts";
 import { typedRange } from "../../../base/typed-range.ts";
 import { elementsOf } from "../../../base/value-at.ts";
 import type { ClassInfo, IndexInfo, IndexValue, RangeOptions } from "../../../index.ts";
@@ -20,14 +21,7 @@ const PARSERS: readonly ((text: string) => unknown)[] = [
 
 /** The keys that a text may mean, beginning with the text itself. */
 function meaningsOf(text: string): IndexValue[] {
-  const meanings: unknown[] = [];
-  for (const parse of PARSERS) {
-    try {
-      meanings.push(parse(text));
-    } catch {
-      // The text has no meaning of this type.
-    }
-  }
+  const meanings = PARSERS.map((parse) => unlessThrown(() => parse(text))).filter((value) => value !== undefined);
   const isKey = (value: unknown) => (typeof value === "object" ? value === null : !Number.isNaN(value));
   return [...new Set(meanings)].filter(isKey) as IndexValue[];
 }

@@ -1,4 +1,5 @@
 import { deflateRawSync, inflateRawSync } from "node:zlib";
+import * as v from "valibot";
 import type { ScheduledWork, WorkCount } from "../../../index.ts";
 import { HttpError } from "../http/errors.ts";
 
@@ -9,24 +10,30 @@ const MAX_SCHEDULED = 50;
 const MAX_MESSAGES = 30;
 const MAX_LINKED_MESSAGES = 10;
 
-/** The work that has been counted so far. It is complete if `next` is undefined. */
-export interface Counted {
-  readonly waiting: number;
+const COUNT = v.number();
+const COUNTS_BY_TEXT = v.array(v.tuple([v.string(), COUNT]));
+const FILTER = v.union([v.object({ queue: v.string() }), v.object({ class: v.string(), method: v.string() })]);
+
+const COUNTED = v.object({
+  waiting: COUNT,
   /** A part of `waiting`. */
-  readonly retrying: number;
-  readonly running: number;
-  readonly failed: number;
+  retrying: COUNT,
+  running: COUNT,
+  failed: COUNT,
   /** The largest groups of errors. */
-  readonly errors: readonly (readonly [group: string, count: number])[];
+  errors: COUNTS_BY_TEXT,
   /** How many items have an error of another group. */
-  readonly otherErrors: number;
+  otherErrors: COUNT,
   /** The most frequent errors as they are written. A count is a lower bound, unless these add up to all errors. */
-  readonly messages: readonly (readonly [message: string, count: number])[];
-  readonly scheduled: readonly ScheduledWork[];
+  messages: COUNTS_BY_TEXT,
+  scheduled: v.array(v.object({ filter: FILTER, count: COUNT, repeating: COUNT, lastDue: v.number() })),
   /** That of the first step. Undefined before it. */
-  readonly asOf?: number | undefined;
-  readonly next?: string | undefined;
-}
+  asOf: v.optional(v.number()),
+  next: v.optional(v.string()),
+});
+
+/** The work that has been counted so far. It is complete if `next` is undefined. */
+export type Counted = Readonly<v.InferOutput<typeof COUNTED>>;
 
 export interface Tally extends Counted {
   readonly total: number;
@@ -110,25 +117,7 @@ export function encodeTally(tally: Tally): string {
 export function decodeTally(text: string): Counted {
   try {
     const json = inflateRawSync(Buffer.from(text, "base64url"), { maxOutputLength: 1 << 16 });
-    const { errors, messages, scheduled, asOf, next, ...counts }: Counted = JSON.parse(json.toString());
-    return {
-      waiting: Number(counts.waiting),
-      retrying: Number(counts.retrying),
-      running: Number(counts.running),
-      failed: Number(counts.failed),
-      errors: errors.map(([group, count]) => [String(group), Number(count)]),
-      otherErrors: Number(counts.otherErrors),
-      messages: messages.map(([message, count]) => [String(message), Number(count)]),
-      scheduled: scheduled.map(({ filter, count, repeating, lastDue }) => ({
-        filter:
-          "queue" in filter ? { queue: `${filter.queue}` } : { class: `${filter.class}`, method: `${filter.method}` },
-        count: Number(count),
-        repeating: Number(repeating),
-        lastDue: Number(lastDue),
-      })),
-      asOf,
-      next,
-    };
+    return v.parse(COUNTED, JSON.parse(json.toString()));
   } catch {
     throw new HttpError(400, "This link to a count is incomplete. Begin the count again.");
   }

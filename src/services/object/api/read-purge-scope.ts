@@ -1,6 +1,5 @@
 import { strictOptions } from "../../../base/option-names.ts";
 import { WAIT_NAMES } from "../../../cluster/client/call-options.ts";
-import type { StateRecord } from "../../../machine/offers.ts";
 import { gated } from "../executor/archive-gate.ts";
 import { ask } from "../executor/store-reads.ts";
 import type { HandleTarget } from "../serving/forwarder.ts";
@@ -31,16 +30,7 @@ export async function readPurgeScope(served: HandleTarget, limits: Limits): Prom
 
 async function lastResultExpiry({ session, backend, idempotencyMs }: Served, limits: Limits) {
   const now = backend.clock.wall();
-  const records = (prefix: string, start = "") =>
-    pagesOf(
-      (query) =>
-        ask<StateRecord[]>(
-          session,
-          query.ask === "records" && query.from === "" ? { ...query, from: start } : query,
-          limits,
-        ),
-      prefix,
-    );
+  const records = (prefix: string, start?: string) => pagesOf((query) => ask(session, query, limits), prefix, start);
   let [last, pages] = [Number.NEGATIVE_INFINITY, 0];
   for await (const page of records(RECEIPT_PREFIX)) {
     for (const [expires, , result] of page.map(([, receipt]) => receipt as Receipt))

@@ -1,4 +1,4 @@
-import { parseExpression, sourceOf } from "./syntax.ts";
+import { parseExpression, prototypesFrom, sourceOf } from "./syntax.ts";
 
 /** The body that tsc and esbuild give an async method for targets before ES2017. */
 const LOWERED = /^[^{]*\{\s*return (\w+\.)?(__awaiter|__async)\(this\b/;
@@ -6,14 +6,13 @@ const LOWERED = /^[^{]*\{\s*return (\w+\.)?(__awaiter|__async)\(this\b/;
 /** The name of an async method that the instances of a class have. Its writes after an `await` would be lost. */
 export function asyncMethodOf(prototype: object): string | undefined {
   const seen = new Set(["constructor"]);
-  for (let owner = prototype; owner !== null && Object.getPrototypeOf(owner) !== null; ) {
+  for (const owner of prototypesFrom(prototype)) {
     for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(owner))) {
       if (!seen.has(name) && typeof value === "function" && isAsync(value)) return name;
       seen.add(name);
     }
     const hidden = privateAsyncMethodOf(sourceOf(owner.constructor ?? Object));
     if (hidden !== undefined) return hidden;
-    owner = Object.getPrototypeOf(owner);
   }
   return undefined;
 }

@@ -1,6 +1,6 @@
 import type { AnyNode } from "acorn";
 import type { ClassFields } from "./class-fields.ts";
-import { childrenOf, functionName, nameOf, parseExpression, sourceOf } from "./syntax.ts";
+import { childrenOf, functionName, nameOf, parseExpression, prototypesFrom, sourceOf } from "./syntax.ts";
 
 /*
  * Finds the fields that a class can have in its source. An instance would not show those that a method adds later, and
@@ -15,7 +15,7 @@ export const SETS_NO_FIELD = /(^|\.)(idOf|schedule|unschedule|deleteObject|erase
 export function readFields(prototype: object): ClassFields {
   const scan = new Scan();
   const members = new Map<string, "getter" | "method">();
-  for (let owner = prototype; owner !== null && Object.getPrototypeOf(owner) !== null; ) {
+  for (const owner of prototypesFrom(prototype)) {
     const body = sourceOf(owner.constructor ?? Object);
     scan.add(body);
     for (const [name, { value, get, set }] of Object.entries(Object.getOwnPropertyDescriptors(owner))) {
@@ -24,7 +24,6 @@ export function readFields(prototype: object): ClassFields {
       // Mixins and decorators add methods that the class's body lacks.
       for (const source of sources) if (!body.includes(source)) scan.add(source);
     }
-    owner = Object.getPrototypeOf(owner);
   }
   const { names, isComplete, words, initializers, defined, deleted } = scan;
   for (const [name, kind] of members) {

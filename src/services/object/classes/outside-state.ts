@@ -1,5 +1,5 @@
 import { readFields } from "./declared-fields.ts";
-import { sourceOf } from "./syntax.ts";
+import { prototypesFrom, sourceOf } from "./syntax.ts";
 
 /** A call with `this` as its first argument: of a WeakMap's method, or of a function that is no compiler's helper. */
 const PASSES_THIS =
@@ -17,7 +17,7 @@ export function keepsStateOutside(prototype: object): "evidently" | "possibly" |
   if (/^Temporal\./.test(Object.getOwnPropertyDescriptor(prototype, Symbol.toStringTag)?.value)) return "evidently";
   const constructors: string[] = [];
   const members: string[] = [];
-  for (let owner = prototype; Object.getPrototypeOf(owner) !== null; owner = Object.getPrototypeOf(owner)) {
+  for (const owner of prototypesFrom(prototype)) {
     for (const key of Reflect.ownKeys(owner)) {
       const parts = Object.values(Object.getOwnPropertyDescriptor(owner, key) as PropertyDescriptor);
       const sources = parts.filter((part) => typeof part === "function").map(sourceOf);

@@ -11,6 +11,12 @@ const OUT_OF_CONTEXT = {
   checkPrivateFields: false,
 } as const;
 
+/** A prototype and those that it inherits from, without the `Object.prototype` of any realm. */
+export function prototypesFrom(prototype: object | null): object[] {
+  const base: object | null = prototype && Object.getPrototypeOf(prototype);
+  return prototype === null || base === null ? [] : [prototype, ...prototypesFrom(base)];
+}
+
 export function sourceOf(code: object): string {
   return Function.prototype.toString.call(code);
 }

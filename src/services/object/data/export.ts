@@ -16,7 +16,7 @@ import { type Gap, positionOf } from "../store/positions.ts";
 import type { Callback, Consumer, EventPage, Head, Receipt, StoredIndex, Task } from "../store/protocol.ts";
 import { ERASED_EVENT, eventsAfter, HEAD, HISTORY_STATUS } from "../store/protocol.ts";
 import type { Handout, StoredRate } from "../store/rates.ts";
-import { splitKey } from "../store/records.ts";
+import { rowsByObject, splitKey } from "../store/records.ts";
 import type { StoredTimer } from "../store/timers.ts";
 import type { Json } from "../values/format.ts";
 import { historyLines, withLatestEntries } from "./history-lines.ts";
@@ -95,20 +95,8 @@ export async function indexesOf(stored: StoredObjects): Promise<StoredIndex[]> {
 
 /** The lines of all objects, or of one. */
 export async function* objectLines(stored: StoredObjects, only?: string): AsyncGenerator<ObjectLine> {
-  let current = "";
-  let rows: [key: string, text: string][] = [];
-  for await (const page of stored.records(prefixOf(ROW_PREFIX, only))) {
-    for (const [key, text] of page) {
-      const [object, row] = splitKey(ROW_PREFIX, key);
-      if (object !== current && rows.length > 0) {
-        yield lineOfRows(current, rows);
-        rows = [];
-      }
-      current = object;
-      rows.push([row, text as string]);
-    }
-  }
-  if (rows.length > 0) yield lineOfRows(current, rows);
+  for await (const { object, rows } of rowsByObject(stored.records(prefixOf(ROW_PREFIX, only))))
+    yield lineOfRows(object, rows);
 }
 
 /** The lines of all timers, or of those of one object. */

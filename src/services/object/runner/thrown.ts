@@ -2,6 +2,7 @@ import { types } from "node:util";
 import { RaftError } from "../../../base/errors.ts";
 import { isObject } from "../../../base/is-object.ts";
 import { isError, messageOf, unlessThrown } from "../../../base/thrown.ts";
+import { prototypesFrom } from "../classes/syntax.ts";
 import { delayOf, isPermanent, PermanentError, RetryLater } from "../schedules/retry.ts";
 
 // What a method throws in its dedicated thread is sent to the app's thread as data. `structuredClone` would drop an
@@ -102,11 +103,7 @@ function copyGraph(root: unknown, special: Special): unknown {
 /** The names of an error's own properties, and of the getters of its classes, such as `code` of a DOMException. */
 function namesOf(error: object): Set<string> {
   const names = new Set(["name", "message", ...Object.getOwnPropertyNames(error)]);
-  for (
-    let owner = Object.getPrototypeOf(error);
-    owner && Object.getPrototypeOf(owner);
-    owner = Object.getPrototypeOf(owner)
-  ) {
+  for (const owner of prototypesFrom(Object.getPrototypeOf(error))) {
     for (const [name, { get }] of Object.entries(Object.getOwnPropertyDescriptors(owner))) if (get) names.add(name);
   }
   return names;

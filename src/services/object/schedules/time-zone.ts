@@ -1,3 +1,4 @@
+import { firstPassing } from "../../../base/binary-search.ts";
 import { quote } from "../common/limits.ts";
 
 /** Returns how far a zone's clocks are ahead of UTC at a time. Both are in milliseconds. */
@@ -41,13 +42,8 @@ export function timeZoneNamed(name: string): TimeZone {
 export function changeBetween(zone: TimeZone, from: number, to: number): ClockChange {
   const [before, after] = [zone(from), zone(to)];
   if (before === after) return { at: from, before, after };
-  let [low, high] = [from, to];
-  while (high - low > 1_000) {
-    const middle = low + Math.floor((high - low) / 2_000) * 1_000;
-    if (zone(middle) === before) low = middle;
-    else high = middle;
-  }
-  return { at: high, before, after };
+  const seconds = firstPassing(1, (to - from) / 1_000, (second) => zone(from + second * 1_000) !== before);
+  return { at: from + seconds * 1_000, before, after };
 }
 
 function formatIn(timeZone: string): Intl.DateTimeFormat {

@@ -1,5 +1,6 @@
 import type { Clock } from "../../../base/clock.ts";
 import { RaftError, type RaftErrorCode } from "../../../base/errors.ts";
+import { processWarning } from "../../../base/process-warning.ts";
 import { counted } from "../../../base/quantities.ts";
 import { printed, STORED_LENGTH, storedStack, withDetails } from "../../../base/thrown.ts";
 import { type Logger, logText, logWarning } from "../../../cluster/monitoring/logger.ts";
@@ -83,7 +84,7 @@ export class FailureLog {
 
   #logInFull(error: RaftError): void {
     if (this.#logger !== undefined) logWarning(this.#logger, error);
-    else emitWarning(error, storedStack(error.cause));
+    else processWarning(error, storedStack(error.cause));
   }
 
   #flush(): void {
@@ -96,13 +97,9 @@ export class FailureLog {
       const { code } = latest;
       const message = `${counted(count, "more failure")} ${label}; the latest: ${latest.message}`;
       if (this.#logger !== undefined) logText(this.#logger, "warn", message, { code, repeats: count });
-      else emitWarning({ code, message });
+      else processWarning({ code, message });
     }
   }
-}
-
-function emitWarning({ code, message }: Repeats["latest"], detail?: string): void {
-  process.emitWarning(message, { type: "FlotillaWarning", code, ...(detail !== undefined && { detail }) });
 }
 
 /** The warning for a timer that has thrown. Only its `cause` has the stack, as with tasks and consumers. */

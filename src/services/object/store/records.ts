@@ -1,5 +1,6 @@
 import type { StateRecord } from "../../../machine/offers.ts";
 import type { StateReader } from "../../../machine/state-machine.ts";
+import { ROW_PREFIX } from "./keys.ts";
 import type { Query } from "./protocol.ts";
 
 /** The limits of one answer: records, and characters of their keys and values. It has at least one record. */
@@ -18,18 +19,35 @@ export function readRecords(state: StateReader, prefix: string, from: string, li
   return records;
 }
 
-/** Reads all records whose keys begin with `prefix`, in order and in pages. */
+/** Reads the records from the key `start` on whose keys begin with `prefix`, in order and in pages. */
 export async function* pagesOf(
   ask: (query: Query) => Promise<StateRecord[]>,
   prefix: string,
+  start = "",
 ): AsyncGenerator<readonly StateRecord[]> {
-  for (let from = ""; ; ) {
+  for (let from = start; ; ) {
     const page = await ask({ ask: "records", prefix, from });
     const last = page.at(-1);
     if (last === undefined) return;
     yield page;
     from = `${last[0]}\0`;
   }
+}
+
+/** Groups the records of rows by their object. */
+export async function* rowsByObject(pages: AsyncIterable<readonly StateRecord[]>) {
+  let current = { object: "", rows: [] as [key: string, text: string][] };
+  for await (const page of pages) {
+    for (const [key, text] of page) {
+      const [object, row] = splitKey(ROW_PREFIX, key);
+      if (object !== current.object) {
+        if (current.rows.length > 0) yield current;
+        current = { object, rows: [] };
+      }
+      current.rows.push([row, text as string]);
+    }
+  }
+  if (current.rows.length > 0) yield current;
 }
 
 export function splitKey(prefix: string, key: string): [object: string, rest: string] {
