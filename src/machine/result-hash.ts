@@ -17,12 +17,21 @@ export interface Reading {
   /** The most values in a result that has a hash, including the result itself. This also ends a cycle. */
   readonly maxValues: number;
   readonly hashText: (text: string) => number;
+  /** Whether a typed array counts by its bytes, rather than by its numbers. */
+  readonly isBytes: (view: ArrayBufferView) => boolean;
   readonly hashBytes: (bytes: Uint8Array) => number;
   /** The keys of the fields that count. */
   readonly keysOf: (record: Record<string, unknown>) => readonly string[];
 }
 
-const IN_FULL: Reading = { maxValues: 100_000, hashText, hashBytes: crc32, keysOf: Object.keys };
+/** Arrays of floats count by their numbers, since the bits of a NaN differ between processors. */
+const IN_FULL: Reading = {
+  maxValues: 100_000,
+  hashText,
+  isBytes: types.isUint8Array,
+  hashBytes: crc32,
+  keysOf: Object.keys,
+};
 
 /** Adds a 32-bit word to a running hash. */
 export function mix(digest: number, word: number): number {
@@ -58,7 +67,7 @@ function hash(value: unknown, reading: Reading, depth: number): number {
   if (typeof value === "string") return reading.hashText(value);
   if (typeof value === "function") return Tag.function;
   if (typeof value !== "object" || value === null) return mix(Tag.primitive, reading.hashText(String(value)));
-  if (ArrayBuffer.isView(value)) return mix(Tag.bytes, reading.hashBytes(bytesOf(value)));
+  if (ArrayBuffer.isView(value) && reading.isBytes(value)) return mix(Tag.bytes, reading.hashBytes(bytesOf(value)));
   if (Array.isArray(value)) {
     let digest: number = Tag.array;
     for (let at = 0; at < value.length && budget >= 0; at++) digest = mix(digest, hash(value[at], reading, depth + 1));

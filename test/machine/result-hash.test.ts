@@ -17,3 +17,9 @@ test("a result that is too deep has no digest", () => {
   expect(digestOf(nested(64))).not.toBe(0);
   expect(digestOf([nested(64), 1])).toBe(0);
 });
+
+test("the bits of a NaN in an array of floats do not count", () => {
+  const [onArm, onIntel] = [0x7fc0_0000, 0xffc0_0000].map((bits) => new Float32Array(Uint32Array.of(bits).buffer));
+  expect(digestOf(onArm)).toBe(digestOf(onIntel));
+  expect(digestOf(onArm)).not.toBe(digestOf(Float32Array.of(1)));
+});
