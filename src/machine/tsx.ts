@@ -1,8 +1,22 @@
+import Module from "node:module";
 import { register as registerCommonJs } from "tsx/cjs/api";
 import { register as registerModules } from "tsx/esm/api";
+import { pauseCommand } from "./command-clock.ts";
 
 // Registers tsx's loader. Import this file by its URL only: most threads do not need tsx, and a bundler must not follow
 // it to esbuild, which does not work inside a bundle.
+//
+// tsx must compile with the real clock. It dates the entries of its cache, and deletes those that have the fixed time
+// that a module sees while it loads. Each thread would then run esbuild for each file, at each start.
+
+type LoadHook = (...args: unknown[]) => unknown;
+type CommonJsModule = { _compile(...args: unknown[]): unknown };
+
+/** The parts of `node:module` in which tsx installs itself. Node.js 20 lacks `registerHooks`. */
+const node = Module as unknown as {
+  registerHooks?: (hooks: { load: LoadHook }) => unknown;
+  readonly _extensions: { ".ts": (module: CommonJsModule, file: string) => unknown };
+};
 
 /** The loader of this thread. Overlapping imports share it, since hooks can only be removed in reverse order. */
 let loader: { readonly hooks: readonly (() => unknown)[]; users: number } | undefined;
@@ -13,12 +27,57 @@ let loader: { readonly hooks: readonly (() => unknown)[]; users: number } | unde
  * @returns a function that removes the loader again, unless another caller still needs it.
  */
 export function registerTsx(): () => Promise<void> {
-  loader ??= { hooks: [registerModules(), registerCommonJs()], users: 0 };
+  loader ??= { hooks: [registerModulesWithRealClock(), registerCommonJs(), compileCommonJsWithRealClock()], users: 0 };
   const current = loader;
   current.users++;
   return async () => {
     if (--current.users > 0) return;
     loader = undefined;
     await Promise.all(current.hooks.toReversed().map((unregister) => unregister()));
+  };
+}
+
+/** tsx decides whether its hooks run in this thread. Otherwise they run in one whose clock is real. */
+function registerModulesWithRealClock(): () => unknown {
+  const { registerHooks } = node;
+  if (registerHooks === undefined) return registerModules();
+  node.registerHooks = (hooks) => registerHooks({ ...hooks, load: withRealClock(hooks.load) });
+  try {
+    return registerModules();
+  } finally {
+    node.registerHooks = registerHooks;
+  }
+}
+
+function withRealClock(load: LoadHook): LoadHook {
+  return (...args) => {
+    const resume = pauseCommand();
+    try {
+      return load(...args);
+    } finally {
+      resume();
+    }
+  };
+}
+
+/** tsx's handler also runs the module, by calling `_compile`. The real clock must end there. */
+function compileCommonJsWithRealClock(): () => void {
+  const handler = node._extensions[".ts"];
+  node._extensions[".ts"] = (module, file) => {
+    const resume = pauseCommand();
+    const run = module._compile;
+    module._compile = (...args) => {
+      resume();
+      return run.apply(module, args);
+    };
+    try {
+      return handler(module, file);
+    } finally {
+      module._compile = run;
+      resume();
+    }
+  };
+  return () => {
+    node._extensions[".ts"] = handler;
   };
 }

@@ -1,6 +1,9 @@
-import { existsSync } from "node:fs";
+import { accessSync, constants, existsSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { sep } from "node:path";
 import { workerData } from "node:worker_threads";
 import { appFlags } from "../base/app-flags.ts";
+import { describeThrown } from "../base/thrown.ts";
 import { isSource, ownModule } from "../home.ts";
 
 // tsx loads a module of the user if that is TypeScript or the app runs under tsx. The choice does not depend on what
@@ -19,6 +22,8 @@ export async function withLoader<T>(href: string, leftOut: readonly string[], lo
   if (!needsTsx(href, leftOut)) return load();
   // Otherwise esbuild keeps a child process, which becomes a zombie when this thread ends. The thread has its own `env`.
   if (isOwnThread) process.env["ESBUILD_WORKER_THREADS"] = "0";
+  // tsx throws if it cannot create the folder of its cache.
+  if (!isWritable(tmpdir())) process.env["TSX_DISABLE_CACHE"] = "1";
   const { registerTsx }: typeof import("./tsx.ts") = await import(/* @vite-ignore */ ownModule("machine/tsx").href);
   const unregister = registerTsx();
   try {
@@ -27,6 +32,26 @@ export async function withLoader<T>(href: string, leftOut: readonly string[], lo
     // The loader changes how all imports of a thread resolve, so it stays only in flotilla's threads.
     if (!isOwnThread) await unregister();
   }
+}
+
+function isWritable(folder: string): boolean {
+  try {
+    accessSync(folder + sep, constants.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** The codes with which Node.js refuses TypeScript, or does not find `cart.ts` for `cart.js`. */
+const OF_TYPESCRIPT = /^ERR_(UNKNOWN_FILE_EXTENSION|MODULE_NOT_FOUND|UNSUPPORTED_(TYPESCRIPT|NODE_MODULES_TYPE))/;
+
+/** Whether a module that Node.js has loaded without tsx may have failed because it imports TypeScript. */
+export function mayImportTypeScript(href: string, leftOut: readonly string[], thrown: unknown): boolean {
+  const { code } = describeThrown(thrown);
+  if (needsTsx(href, leftOut) || !OF_TYPESCRIPT.test(String(code))) return false;
+  const missing = String((thrown as { url?: unknown }).url);
+  return code !== "ERR_MODULE_NOT_FOUND" || withSource(missing) !== missing;
 }
 
 function needsTsx(href: string, leftOut: readonly string[]): boolean {

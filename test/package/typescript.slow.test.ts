@@ -1,6 +1,6 @@
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdir, mkdtemp, readdir, readFile, realpath, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, readFile, realpath, rename, writeFile } from "node:fs/promises";
 import Module, { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -249,6 +249,43 @@ describe("TypeScript in an app that does not run under tsx", () => {
 
   it("leaves a module in JavaScript to Node.js", async () => {
     expect(await run(await appWith(IN_JAVASCRIPT))).toEqual({ loader: false, result: 1 });
+  });
+
+  it.each([
+    ["an enum", "./value.ts"],
+    ["./x.js for x.ts", "./value.js"],
+  ])("gives advice that works if a module in JavaScript imports %s", async (_, path) => {
+    const machine = machineOf("value", `import { value } from "${path}";`).replace(": unknown", "");
+    const files = { "value.ts": `${ENUM} export { value };` };
+    const folder = await appWith({ ...files, ...IN_JAVASCRIPT, "machine.js": machine });
+    const message = expect.stringMatching(/end its own name with \.ts too, or .* --import tsx$/);
+    expect(await run(folder, ["--no-warnings"])).toEqual({ code: "ERR_MACHINE_MODULE", message });
+    expect(await run(folder, UNDER_TSX)).toEqual({ loader: true, result: "found" });
+    await rename(join(folder, "machine.js"), join(folder, "machine.ts"));
+    expect(await run(folder)).toEqual({ loader: true, result: "found" });
+  });
+
+  it.each([
+    ["module", {}],
+    ["commonjs", CJS],
+  ])("is compiled only once in a project of type %s, and sees the fixed clock", async (_, manifest) => {
+    const folder = await appWith({
+      ...manifest,
+      "machine.ts": machineOf("[early, late]", `import { early } from "./early.js"; const late: number = Date.now();`),
+      "early.ts": "export const early: number = Date.now();",
+      "tmp/.keep": "",
+    });
+    const TMPDIR = join(folder, "tmp");
+    const expected = { loader: true, result: [Date.UTC(2000, 0), Date.UTC(2000, 0)] };
+    expect(await run(folder, [], { TMPDIR })).toEqual(expected);
+    // Node.js rejects the arguments of esbuild, so a file that is not in the cache cannot be loaded.
+    expect(await run(folder, [], { TMPDIR, ESBUILD_BINARY_PATH: process.execPath })).toEqual(expected);
+  });
+
+  it("is loaded if nothing can be written to the temporary folder", async () => {
+    const app = APP.replace("peers: 1", `peers: 1, directory: "data"`);
+    const folder = await appWith({ "app.mjs": app, "machine.ts": machineOf("1"), file: "" });
+    expect(await run(folder, [], { TMPDIR: join(folder, "file") })).toEqual({ loader: true, result: 1 });
   });
 
   it("evaluates a module that fails only once", async () => {
