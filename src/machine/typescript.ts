@@ -20,17 +20,26 @@ const isOwnThread = (workerData as Partial<typeof OWN_THREAD> | null | undefined
  */
 export async function withLoader<T>(href: string, leftOut: readonly string[], load: () => Promise<T>): Promise<T> {
   if (!needsTsx(href, leftOut)) return load();
-  // Otherwise esbuild keeps a child process, which becomes a zombie when this thread ends. The thread has its own `env`.
-  if (isOwnThread) process.env["ESBUILD_WORKER_THREADS"] = "0";
   // tsx throws if it cannot create the folder of its cache.
   if (!isWritable(tmpdir())) process.env["TSX_DISABLE_CACHE"] = "1";
-  const { registerTsx }: typeof import("./tsx.ts") = await import(/* @vite-ignore */ ownModule("machine/tsx").href);
+  const { registerTsx } = await importTsx();
   const unregister = registerTsx();
   try {
     return await load();
   } finally {
     // The loader changes how all imports of a thread resolve, so it stays only in flotilla's threads.
     if (!isOwnThread) await unregister();
+  }
+}
+
+async function importTsx(): Promise<typeof import("./tsx.ts")> {
+  // Otherwise esbuild keeps a child process, which becomes a zombie when this thread ends. The thread has its own `env`.
+  if (isOwnThread) process.env["ESBUILD_WORKER_THREADS"] = "0";
+  try {
+    return await import(/* @vite-ignore */ ownModule("machine/tsx").href);
+  } finally {
+    // An esbuild that a preload has imported earlier starts a thread, which would inherit the variable and never answer.
+    if (isOwnThread) delete process.env["ESBUILD_WORKER_THREADS"];
   }
 }
 

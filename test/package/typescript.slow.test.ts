@@ -179,7 +179,9 @@ describe("TypeScript in an app that runs under tsx", () => {
       "preload.mjs": "globalThis.polyfill = () => true;",
     });
     const result = expect.stringContaining("machine.ts:3:38");
-    expect(await run(folder, [...UNDER_TSX, "--import", "./preload.mjs"])).toEqual({ loader: true, result });
+    // Without a cache, the esbuild that the preload of tsx has imported must compile the module.
+    const flags = [...UNDER_TSX, "--import", "./preload.mjs"];
+    expect(await run(folder, flags, { TSX_DISABLE_CACHE: "1" })).toEqual({ loader: true, result });
   });
 
   it("sees the fixed clock while it loads", async () => {
