@@ -1,3 +1,4 @@
+import { append } from "../../base/group.ts";
 import type { ChannelReply } from "../client/protocol.ts";
 
 /** Collects the replies to clients, and sends them as one message per client. */
@@ -45,11 +46,7 @@ export class Replies {
   flush(): void {
     if (this.#ready.length === 0) return;
     const byClient = new Map<number, ChannelReply[]>();
-    for (const { client, reply } of this.#ready) {
-      const queue = byClient.get(client);
-      if (queue === undefined) byClient.set(client, [reply]);
-      else queue.push(reply);
-    }
+    for (const { client, reply } of this.#ready) append(byClient, client, reply);
     this.#ready = [];
     for (const [client, replies] of byClient) this.#send(client, replies);
   }

@@ -1,7 +1,7 @@
+import { groupBy } from "../../../base/group.ts";
 import type { BenchResult, Figure } from "../harness/document.ts";
 import { incidentKinds } from "../harness/incidents.ts";
 import { distributions } from "./distributions.ts";
-import { groupBy } from "./group.ts";
 import type { Axis } from "./scale.ts";
 import { supportedPart } from "./supported.ts";
 import { type Chart, drawChart, type Line } from "./svg.ts";

@@ -1,8 +1,8 @@
+import { groupBy } from "../../../base/group.ts";
 import { foldWords, outputWidth, splitTable, transpose } from "../../table.ts";
 import type { BenchResult, Figure } from "../harness/document.ts";
 import { short } from "../harness/figures.ts";
 import { OVERLOADED } from "../harness/incidents.ts";
-import { groupBy } from "./group.ts";
 
 type Label = readonly [heading: string, cell: (result: BenchResult) => string];
 

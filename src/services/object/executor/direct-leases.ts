@@ -1,3 +1,4 @@
+import { append } from "../../../base/group.ts";
 import { nextAttempt } from "../schedules/retry.ts";
 import { CHANGE_TASK, type Effect, type Exchanged, PAUSE, TASK, type Task } from "../store/protocol.ts";
 
@@ -83,11 +84,7 @@ function leasableTasks(effects: readonly Effect[], now: number): Map<string, Exc
     if (effect[0] !== TASK) continue;
     const [, object, key, task] = effect;
     if (task === null || task.group !== undefined || !hasRetry(key, task, now)) excluded.add(object);
-    else if (isDue(task, now)) {
-      const tasks = queues.get(object) ?? [];
-      tasks.push([key, task]);
-      queues.set(object, tasks);
-    }
+    else if (isDue(task, now)) append(queues, object, [key, task]);
   }
   for (const object of excluded) queues.delete(object);
   return queues;

@@ -1,3 +1,4 @@
+import { append } from "../../../base/group.ts";
 import { DELETE, type Effect, type KeyedTimer, RENEW, TIMER, type Timer } from "../store/protocol.ts";
 import { renewed } from "../store/renewal.ts";
 import { isFullPage } from "../store/timers.ts";
@@ -77,9 +78,7 @@ export class DueTimers {
   }
 
   #renew(name: string, timer: Timer): void {
-    const renewals = this.#renewals.get(name) ?? [];
-    renewals.push(timer);
-    this.#renewals.set(name, renewals);
+    append(this.#renewals, name, timer);
     this.#end = Math.min(this.#end, timer.due as number);
   }
 

@@ -1,4 +1,5 @@
 import { types } from "node:util";
+import { append } from "../../../base/group.ts";
 import { isObject } from "../../../base/is-object.ts";
 import type { Classes } from "../values/classes.ts";
 import { Encoder } from "../values/encoder.ts";
@@ -75,17 +76,11 @@ export class Capture extends Encoder {
       for (const node of row.stored?.refs ?? NO_REFS) unreached.set(node, (unreached.get(node) ?? 0) + 1);
       if (row instanceof Node) unreached.set(row, unreached.get(row) ?? 0);
       else if (row.isDeleted) continue;
-      else if (row instanceof Entry && row.table.isTouched) this.#defer(row);
+      else if (row instanceof Entry && row.table.isTouched) append(this.#waiting, row.table, row);
       else this.#enqueue(row);
     }
     // A row that was not touched still refers to these.
     if (unreached.size > 0) for (const [node, touched] of unreached) if (node.references > touched) this.#reach(node);
-  }
-
-  #defer(entry: Entry): void {
-    const waiting = this.#waiting.get(entry.table);
-    if (waiting === undefined) this.#waiting.set(entry.table, [entry]);
-    else waiting.push(entry);
   }
 
   #enqueue(row: Row): void {

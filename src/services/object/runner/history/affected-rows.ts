@@ -1,3 +1,4 @@
+import { append } from "../../../../base/group.ts";
 import type { LargeState } from "../../state/large-state.ts";
 import { NODE_PREFIX, parseEntryKey, ROOT_KEY, type Shape } from "../../state/rows.ts";
 import type { TouchedRows } from "../../state/state.ts";
@@ -84,10 +85,4 @@ function addedReferences(touched: TouchedRows): Map<number, number> {
     count(after, 1);
   }
   return added;
-}
-
-function append<Key, Item>(lists: Map<Key, Item[]>, key: Key, item: Item): void {
-  const list = lists.get(key);
-  if (list === undefined) lists.set(key, [item]);
-  else list.push(item);
 }

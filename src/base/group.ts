@@ -1,0 +1,13 @@
+/** Adds an item to the list of a key, which it creates if there is none. */
+export function append<Key, Item>(lists: Map<Key, Item[]>, key: Key, item: Item): void {
+  const list = lists.get(key);
+  if (list === undefined) lists.set(key, [item]);
+  else list.push(item);
+}
+
+/** The groups of values with the same key, in the order in which they first appear. */
+export function groupBy<Value>(values: readonly Value[], key: (value: Value) => string): [string, Value[]][] {
+  const groups = new Map<string, Value[]>();
+  for (const value of values) append(groups, key(value), value);
+  return [...groups];
+}
