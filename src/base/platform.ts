@@ -159,24 +159,30 @@ export function readPidNamespace(): string | undefined {
  * The file systems that only one machine can reach, by their numbers in Linux (statfs(2)). Other machines may reach all
  * others: network file systems, folders that a virtual machine shares with its host, and FUSE, which can be anything.
  */
-const LOCAL_FILE_SYSTEMS: ReadonlySet<number> = new Set([
-  0xef53, // ext2, ext3, ext4
-  0x58465342, // xfs
-  0x9123683e, // btrfs
-  0x2fc12fc1, // zfs
-  0xf2f52010, // f2fs
-  0xca451a4e, // bcachefs
-  0x01021994, // tmpfs
-  0x858458f6, // ramfs
-  0x794c7630, // overlayfs
-  0x3153464a, // jfs
-  0x52654973, // reiserfs
-  0x3434, // nilfs
-  0x4d44, // vfat
-  0x2011bab0, // exfat
-  0x7366746e, // ntfs3
-  0x482b, // hfsplus
+const LOCAL_FILE_SYSTEMS: ReadonlyMap<number, string> = new Map([
+  [0xef53, "ext4"],
+  [0x58465342, "xfs"],
+  [0x9123683e, "btrfs"],
+  [0x2fc12fc1, "zfs"],
+  [0xf2f52010, "f2fs"],
+  [0xca451a4e, "bcachefs"],
+  [0x01021994, "tmpfs"],
+  [0x858458f6, "ramfs"],
+  [0x794c7630, "overlay"],
+  [0x3153464a, "jfs"],
+  [0x52654973, "reiserfs"],
+  [0x3434, "nilfs"],
+  [0x4d44, "vfat"],
+  [0x2011bab0, "exfat"],
+  [0x7366746e, "ntfs3"],
+  [0x482b, "hfsplus"],
 ]);
+
+/** The name of the file system that holds a directory, or else its number. @throws file system errors. */
+export function fileSystemOf(directory: string): string {
+  const { type } = statfsSync(directory);
+  return LOCAL_FILE_SYSTEMS.get(type) ?? `file system 0x${type.toString(16)}`;
+}
 
 /**
  * Whether no other machine can reach a directory. Only Linux can tell, so elsewhere every directory counts as local.

@@ -2,9 +2,9 @@ import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { removeTree } from "../../../base/busy-files.ts";
+import { fileSystemOf } from "../../../base/platform.ts";
 import { unlessThrown } from "../../../base/thrown.ts";
 import { UsageError } from "../../usage.ts";
-import { isInMemory } from "./machine.ts";
 
 /** A temporary folder. Disposing of it removes the folder. */
 export interface TemporaryFolder extends AsyncDisposable {
@@ -35,5 +35,5 @@ export async function subfolder({ folder }: { readonly folder: string }, prefix 
 }
 
 function isOnDisk(folder: string): boolean {
-  return unlessThrown(() => !isInMemory(folder)) ?? false;
+  return unlessThrown(() => !["tmpfs", "ramfs"].includes(fileSystemOf(folder))) ?? false;
 }
