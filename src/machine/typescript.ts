@@ -1,8 +1,9 @@
-import { accessSync, constants, existsSync } from "node:fs";
+import { constants, existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { sep } from "node:path";
 import { workerData } from "node:worker_threads";
 import { appFlags } from "../base/app-flags.ts";
+import { isAccessible } from "../base/is-accessible.ts";
 import { describeThrown } from "../base/thrown.ts";
 import { isSource, ownModule } from "../home.ts";
 
@@ -21,7 +22,7 @@ const isOwnThread = (workerData as Partial<typeof OWN_THREAD> | null | undefined
 export async function withLoader<T>(href: string, leftOut: readonly string[], load: () => Promise<T>): Promise<T> {
   if (!needsTsx(href, leftOut)) return load();
   // tsx throws if it cannot create the folder of its cache.
-  if (!isWritable(tmpdir())) process.env["TSX_DISABLE_CACHE"] = "1";
+  if (!isAccessible(tmpdir() + sep, constants.W_OK)) process.env["TSX_DISABLE_CACHE"] = "1";
   const { registerTsx } = await importTsx();
   const unregister = registerTsx();
   try {
@@ -40,15 +41,6 @@ async function importTsx(): Promise<typeof import("./tsx.ts")> {
   } finally {
     // An esbuild that a preload has imported earlier starts a thread, which would inherit the variable and never answer.
     if (isOwnThread) delete process.env["ESBUILD_WORKER_THREADS"];
-  }
-}
-
-function isWritable(folder: string): boolean {
-  try {
-    accessSync(folder + sep, constants.W_OK);
-    return true;
-  } catch {
-    return false;
   }
 }
 
