@@ -25,22 +25,22 @@ export const economy: readonly ScenarioSpec<RaftLab>[] = [
       const [first, second] = [lab.after(leader1, 2), lab.after(leader1, 3)];
       const majority = [first, second, lab.after(leader1, 4)];
       await lab.disconnect(...majority);
-      await beginMany(lab, leader1);
+      await lab.beginMany(leader1, 50);
       await lab.sleep(ELECTION_MS / 2);
       lab.step("swap the sides: 50 commands that are committed");
       await lab.disconnect(...minority);
       await lab.connect(...majority);
-      await commitMany(lab);
+      await lab.commitMany(50);
       lab.step("cut off one of these three, and their leader accepts 50 more that cannot be committed");
       const leader2 = await lab.leader();
       const other = leader2 === first ? second : first;
       await lab.disconnect(other);
-      await beginMany(lab, leader2);
+      await lab.beginMany(leader2, 50);
       await lab.sleep(ELECTION_MS / 2);
       lab.step("join the first minority with the one that was cut off: 50 commands that are committed");
       await lab.disconnect(...lab.ids);
       await lab.connect(...minority, other);
-      await commitMany(lab);
+      await lab.commitMany(50);
       lab.step("reconnect all");
       await lab.connect(...lab.ids);
       await lab.cluster.one(lab.number(), 5, { retry: true });
@@ -80,8 +80,7 @@ async function inOneTerm(lab: RaftLab, attempt: (lab: RaftLab) => Promise<boolea
 
 /** Whether all peers are still in the term. */
 async function isStillIn(lab: RaftLab, term: number): Promise<boolean> {
-  const statuses = await Promise.all(lab.cluster.peers.map((peer) => peer.status()));
-  return statuses.every(({ currentTerm }) => currentTerm === term);
+  return (await lab.statuses()).every(({ currentTerm }) => currentTerm === term);
 }
 
 async function concurrentStarts(lab: RaftLab): Promise<boolean> {
@@ -134,14 +133,4 @@ async function countedStarts(lab: RaftLab): Promise<boolean> {
   const allowed = (iterations + 1 + 3) * 3;
   expect(used <= allowed, () => `${used} requests for ${iterations} commands, but only ${allowed} are allowed.`);
   return true;
-}
-
-/** Proposes 50 commands to a leader at once, without waiting for their outcomes. */
-async function beginMany(lab: RaftLab, leader: string): Promise<void> {
-  await Promise.all(Array.from({ length: 50 }, () => lab.cluster.begin(leader, lab.number())));
-}
-
-/** Proposes 50 commands in sequence. Three peers must apply each of them. */
-async function commitMany(lab: RaftLab): Promise<void> {
-  for (let i = 0; i < 50; i++) await lab.cluster.one(lab.number(), 3, { retry: true });
 }

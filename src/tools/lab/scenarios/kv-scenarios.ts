@@ -1,5 +1,5 @@
 import { genericTest, type KvTest, MAX_LOG_BYTES } from "./kv-generic.ts";
-import type { KvLab } from "./kv-lab.ts";
+import type { KvCaller, KvLab } from "./kv-lab.ts";
 import { ELECTION_MS, expect } from "./lab.ts";
 import type { LabColumns, ScenarioSpec } from "./scenario.ts";
 
@@ -11,7 +11,7 @@ export const MAX_MS_PER_COMMAND = 100 / 3;
 /** The maximum size of a snapshot of a few keys. */
 export const MAX_SNAPSHOT_BYTES = 500;
 
-export const PLAIN: KvTest = {
+const PLAIN: KvTest = {
   clients: 1,
   unreliable: false,
   crash: false,
@@ -256,17 +256,18 @@ async function snapshotRpc(lab: KvLab): Promise<void> {
   const others = await lab.client([one, three]);
   await others.put("c", "C");
   await others.put("d", "D");
-  for (const [key, value] of Object.entries({ a: "A", b: "B", 1: "1", 49: "49" })) {
-    const found = await others.get(key);
-    expect(found === value, () => `"${key}" should be "${value}", but is "${found}".`);
-  }
+  await expectValues(others, { a: "A", b: "B", 1: "1", 49: "49" });
   await lab.partition();
   await all.put("e", "E");
-  for (const [key, value] of Object.entries({ c: "C", e: "E", 1: "1" })) {
-    const found = await all.get(key);
+  await expectValues(all, { c: "C", e: "E", 1: "1" });
+  await lab.check();
+}
+
+async function expectValues(caller: KvCaller, values: Readonly<Record<string, string>>): Promise<void> {
+  for (const [key, value] of Object.entries(values)) {
+    const found = await caller.get(key);
     expect(found === value, () => `"${key}" should be "${value}", but is "${found}".`);
   }
-  await lab.check();
 }
 
 async function snapshotSize(lab: KvLab): Promise<void> {

@@ -1,10 +1,9 @@
 import { RaftError } from "../../../base/errors.ts";
 import { KvClients, type VersionedCaller } from "./kv-clients.ts";
-import type { KvTest } from "./kv-generic.ts";
-import { PLAIN } from "./kv-scenarios.ts";
 import { ELECTION_MS, expect, type Lab } from "./lab.ts";
 import type { ScenarioSpec } from "./scenario.ts";
 
+const CLIENTS = 5;
 const KEYS = 100;
 const ROUNDS = 3;
 /** After this time the outcome of a call counts as unknown, as with the lab's ErrMaybe. */
@@ -20,30 +19,32 @@ interface Puts {
 
 /** The tests of 2025, whose puts have versions. */
 export const versions: readonly ScenarioSpec[] = [
-  versioned("VersionedPutReliable4A", "puts with versions, many clients (2025)", { clients: 5 }),
+  versioned("VersionedPutReliable4A", "puts with versions, many clients (2025)"),
   versioned("VersionedPutUnreliable4A", "puts with versions, unreliable net, many clients (2025)", {
     unreliable: true,
-    clients: 5,
   }),
-  versioned("VersionedPut4A", "puts with versions, restarts, many clients (2025)", { crash: true, clients: 5 }),
+  versioned("VersionedPut4A", "puts with versions, restarts, many clients (2025)", { crash: true }),
 ];
 
-function versioned(name: ScenarioSpec["name"], title: string, varied: Partial<KvTest>): ScenarioSpec {
-  const test = { ...PLAIN, ...varied };
+function versioned(
+  name: ScenarioSpec["name"],
+  title: string,
+  { unreliable = false, crash = false } = {},
+): ScenarioSpec {
   return {
     name,
     title,
     peers: 5,
-    unreliable: test.unreliable,
+    unreliable,
     machine: "key-value",
-    run: (lab) => versionedPuts(lab, test),
+    run: (lab) => versionedPuts(lab, unreliable, crash),
   };
 }
 
 /** Clients make puts that are conditional on the key's version. A key's version must then equal its number of puts. */
-async function versionedPuts(lab: Lab, { clients: count, unreliable, crash }: KvTest): Promise<void> {
+async function versionedPuts(lab: Lab, unreliable: boolean, crash: boolean): Promise<void> {
   const clients = new KvClients(lab, unreliable);
-  const callers = await Promise.all(Array.from({ length: count }, () => clients.make()));
+  const callers = await Promise.all(Array.from({ length: CLIENTS }, () => clients.make()));
   const puts = Array.from({ length: KEYS }, (): Puts => ({ ok: 0, maybe: 0 }));
   for (let round = 1; round <= ROUNDS; round++) {
     const phase = { isOver: false };
@@ -60,21 +61,16 @@ async function versionedPuts(lab: Lab, { clients: count, unreliable, crash }: Kv
     phase.isOver = true;
     await working;
     lab.step(`round ${round} of ${ROUNDS}: count the versions`);
-    await Promise.all(callers.map((caller, me) => expectVersions(caller, puts, me, count)));
+    await Promise.all(callers.map((caller, me) => expectVersions(caller, puts, me)));
     await clients.check();
   }
 }
 
-/** Checks the versions of every key whose number is `from` plus a multiple of `every`. */
-async function expectVersions(
-  caller: VersionedCaller,
-  puts: readonly Puts[],
-  from: number,
-  every: number,
-): Promise<void> {
+/** Checks the versions of every key whose number is `from` plus a multiple of `CLIENTS`. */
+async function expectVersions(caller: VersionedCaller, puts: readonly Puts[], from: number): Promise<void> {
   for (const [key, { ok, maybe }] of puts.entries()) {
     // Keys without puts need no check.
-    if (key % every !== from || ok + maybe === 0) continue;
+    if (key % CLIENTS !== from || ok + maybe === 0) continue;
     const { version } = await caller.entry(`k${key}`);
     expect(
       version >= ok && version <= ok + maybe,

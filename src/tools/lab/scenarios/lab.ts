@@ -128,6 +128,16 @@ export class Lab<Tested extends RaftCluster = Cluster> {
     }
   }
 
+  /** Proposes random commands in sequence. Three peers must apply each of them. */
+  async commitMany(count: number): Promise<void> {
+    for (let i = 0; i < count; i++) await this.cluster.one(this.number(), 3, { retry: true });
+  }
+
+  /** Proposes random commands to a peer at once, without waiting for their outcomes. */
+  async beginMany(id: PeerId, count: number): Promise<void> {
+    await Promise.all(Array.from({ length: count }, () => this.cluster.begin(id, this.number())));
+  }
+
   async disconnect(...ids: readonly PeerId[]): Promise<void> {
     for (const id of ids) await this.cluster.disconnect(id);
   }
@@ -144,6 +154,10 @@ export class Lab<Tested extends RaftCluster = Cluster> {
         await this.cluster.connect(id);
       }),
     );
+  }
+
+  statuses() {
+    return Promise.all(this.cluster.peers.map((peer) => peer.status()));
   }
 
   async isUp(id: PeerId): Promise<boolean> {
@@ -190,8 +204,7 @@ export class Lab<Tested extends RaftCluster = Cluster> {
   async expectShortLogs(maxBytes: number): Promise<void> {
     const limit = performance.now() + MAX_SNAPSHOT_MS;
     for (;;) {
-      const statuses = await Promise.all(this.cluster.peers.map((peer) => peer.status()));
-      const long = statuses.filter(({ logBytes }) => logBytes > maxBytes);
+      const long = (await this.statuses()).filter(({ logBytes }) => logBytes > maxBytes);
       if (long.length === 0) return;
       const sizes = long.map(({ id, logBytes }) => `${id}'s has ${logBytes}`).join(", ");
       expect(
@@ -208,8 +221,7 @@ export class Lab<Tested extends RaftCluster = Cluster> {
   }
 
   async #latestTerm(): Promise<number> {
-    const statuses = await Promise.all(this.cluster.peers.map((peer) => peer.status()));
-    return Math.max(...statuses.map(({ currentTerm }) => currentTerm));
+    return Math.max(...(await this.statuses()).map(({ currentTerm }) => currentTerm));
   }
 
   #at(position: number): PeerId {

@@ -58,11 +58,7 @@ export const rsm: readonly ScenarioSpec[] = [
   }),
   scenario("RsmLeaderPartition4A", "a leader in a minority commits nothing", leaderPartition),
   scenario("RsmRestartReplay4A", "a restart replays each command once", async (lab) => {
-    const counter = new Counter(lab);
-    await counter.countTo(INCREMENTS);
-    await restartAll(lab);
-    await counter.increment();
-    await lab.sleep(ELECTION_MS);
+    const counter = await countAcrossRestart(lab);
     await counter.expectAt(3);
   }),
   scenario("RsmShutdown4A", "pending commands end when all peers crash", async (lab) => {
@@ -88,7 +84,7 @@ async function leaderPartition(lab: Lab): Promise<void> {
   await counter.countTo(1);
   const submitted = await submitToIsolatedLeader(lab, counter);
   lab.step("the majority makes progress, the minority does not");
-  const [early] = await Promise.all([expectNoneSettled(lab, submitted), counter.increment()]);
+  const [early] = await Promise.all([lab.sleep(ELECTION_MS).then(() => submitted.ends.length), counter.increment()]);
   expect(early === 0, () => `In a minority ${early} of ${SUBMITTED_COUNT} commands settled within ${ELECTION_MS} ms.`);
   await counter.expectAt(2);
   lab.step("the partition heals");
@@ -100,12 +96,17 @@ async function leaderPartition(lab: Lab): Promise<void> {
   await lab.expectNowhere("decrement" satisfies CounterCommand);
 }
 
-async function restartSubmit(lab: Lab): Promise<void> {
+async function countAcrossRestart(lab: Lab): Promise<Counter> {
   const counter = new Counter(lab);
   await counter.countTo(INCREMENTS);
   await restartAll(lab);
   await counter.increment();
   await lab.sleep(ELECTION_MS);
+  return counter;
+}
+
+async function restartSubmit(lab: Lab): Promise<void> {
+  const counter = await countAcrossRestart(lab);
   const submitted = await submitToIsolatedLeader(lab, counter);
   await crashAll(lab);
   const ends = await expectAllSettled(submitted, MAX_SHUTDOWN_MS);
@@ -122,8 +123,7 @@ async function snapshot(lab: Lab): Promise<void> {
   const counter = new Counter(lab);
   for (let at = 0; at < INCREMENTS; at++) await counter.increment();
   await counter.expectAt(3);
-  const statuses = await Promise.all(lab.cluster.peers.map((peer) => peer.status()));
-  for (const { id, logBytes } of statuses) {
+  for (const { id, logBytes } of await lab.statuses()) {
     expect(logBytes <= MAX_LOG_BYTES, () => `A log may have ${MAX_LOG_BYTES} bytes, but ${id}'s has ${logBytes}.`);
   }
   await restartAll(lab);
@@ -178,12 +178,6 @@ async function submitToIsolatedLeader(lab: Lab, counter: Counter): Promise<Submi
     await lab.connect(leader);
   }
   throw new LabError(`In each of ${MAX_TRIES} tries the leader had changed by the time it was cut off.`);
-}
-
-/** Waits for the duration of an election. @returns how many commands have settled by then. */
-async function expectNoneSettled(lab: Lab, { ends }: Submitted): Promise<number> {
-  await lab.sleep(ELECTION_MS);
-  return ends.length;
 }
 
 async function expectAllSettled({ ends, all }: Submitted, limitMs: number): Promise<readonly End[]> {

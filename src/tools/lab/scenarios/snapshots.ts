@@ -62,7 +62,7 @@ export const snapshots: readonly ScenarioSpec<RaftLab>[] = [
       await lab.cluster.one(lab.number(), 3, retry);
       for (let round = 1; round <= 5; round++) {
         lab.step(`round ${round} of 5: a few commands`);
-        await commit(lab, aFew(lab));
+        await lab.commitMany(aFew(lab));
         const before = await lab.cluster.one(lab.number(), 3, retry);
         lab.step(`round ${round} of 5: crash and restart all`);
         await crashAndRestartAll(lab);
@@ -78,7 +78,7 @@ export const snapshots: readonly ScenarioSpec<RaftLab>[] = [
     snapshotEvery: SNAPSHOT_EVERY,
     async run(lab) {
       lab.step("enough commands for a snapshot");
-      await commit(lab, 1 + SNAPSHOT_EVERY + 1);
+      await lab.commitMany(1 + SNAPSHOT_EVERY + 1);
       for (const time of ["once", "twice"]) {
         lab.step(`crash and restart all, ${time}, with one command that is written beside the snapshot`);
         await crashAndRestartAll(lab);
@@ -102,7 +102,7 @@ async function manySnapshots(lab: RaftLab, fault: "cut off" | "crash" | undefine
     if (fault === "cut off") await lab.disconnect(victim);
     if (fault === "crash") await lab.cluster.crash(victim);
     if (fault !== undefined) await lab.cluster.one(lab.number(), 2, retry);
-    await Promise.all(Array.from({ length: aFew(lab) }, () => lab.cluster.begin(sender, lab.number())));
+    await lab.beginMany(sender, aFew(lab));
     await lab.cluster.one(lab.number(), fault === undefined ? 3 : 2, retry);
     await lab.expectShortLogs(MAX_LOG_BYTES);
     if (fault === undefined) continue;
@@ -118,11 +118,6 @@ async function manySnapshots(lab: RaftLab, fault: "cut off" | "crash" | undefine
 /** A random number of commands, in half of the cases too few for a snapshot. */
 function aFew(lab: RaftLab): number {
   return SNAPSHOT_EVERY / 2 + lab.below(SNAPSHOT_EVERY);
-}
-
-/** Proposes commands in sequence. All peers must apply each of them. */
-async function commit(lab: RaftLab, count: number): Promise<void> {
-  for (let i = 0; i < count; i++) await lab.cluster.one(lab.number(), 3, retry);
 }
 
 async function crashAndRestartAll(lab: RaftLab): Promise<void> {
