@@ -220,6 +220,11 @@ export class Leadership {
   }
 }
 
+/** The name of a transfer's operation, in its errors. */
+export function transferringTo(to: PeerId | undefined): string {
+  return `transferring the leadership${to === undefined ? "" : ` to ${to}`}`;
+}
+
 /** What a request about a peer has to wait for after this answer. */
 export function describe(answer: AdminAnswer, peer: string): Obstacle {
   if (answer === undefined) return undefined;

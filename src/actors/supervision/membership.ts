@@ -9,8 +9,8 @@ import type { Configuration } from "../../raft/entry.ts";
 import type { MembershipChange } from "../../raft/membership.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { Finisher, type FinisherOptions } from "./finisher.ts";
-import { describe, Leadership, type LeadershipOptions, unknownPeer } from "./leadership.ts";
-import { type Limits, Operation, stallMsOf } from "./operation.ts";
+import { describe, Leadership, type LeadershipOptions, transferringTo, unknownPeer } from "./leadership.ts";
+import { type Limits, Operation, OperationQueue, stallMsOf } from "./operation.ts";
 import type { PeerLifecycle } from "./peer-lifecycle.ts";
 import type { PeerRoster } from "./peer-roster.ts";
 import { ProvisionalPeers } from "./provisional-peers.ts";
@@ -76,8 +76,7 @@ export class Membership {
   readonly #replacer: Replacer;
   readonly #finisher: Finisher;
   readonly #operations = new Set<Operation>();
-  /** Resolve when all queued changes, and all queued transfers, are over. */
-  readonly #queues = { changes: Promise.resolve(), transfers: Promise.resolve() };
+  readonly #queues = { changes: new OperationQueue(), transfers: new OperationQueue() };
   /** The change that may be in a log without being committed, and the name of the operation that has requested it. */
   #unsettled: { readonly name: string; readonly change: MembershipChange } | undefined;
   #stopped: RaftError | undefined;
@@ -189,8 +188,7 @@ export class Membership {
 
   /** Makes another voter the leader. It does not wait for changes of the members. @returns the new leader. */
   transfer(to: PeerId | undefined, limits: Limits = {}): Promise<PeerId> {
-    const name = `transferring the leadership${to === undefined ? "" : ` to ${to}`}`;
-    return this.#run("transfers", name, limits, this.#stallMs, (it) => this.leadership.transfer(it, to));
+    return this.#run("transfers", transferringTo(to), limits, this.#stallMs, (it) => this.leadership.transfer(it, to));
   }
 
   /** Adds a learner and, unless `learner`, promotes it. @returns its id. */
@@ -298,7 +296,7 @@ export class Membership {
     this.#stopped ??= new RaftError("ERR_STOPPED", message, { outcome: "unknown" });
     this.#finisher.stop();
     for (const operation of this.#operations) operation.end(this.#stopped);
-    await withTimeout(this.#queues.changes, UNDO_MS);
+    await withTimeout(this.#queues.changes.idle, UNDO_MS);
   }
 
   get #stallMs(): number {
@@ -314,14 +312,7 @@ export class Membership {
     procedure: (operation: Operation) => Promise<Result>,
   ): Promise<Result> {
     const operation = this.#begin(name, limits, stallMs);
-    const earlier = this.#queues[queue];
-    const result = operation
-      .wait(earlier)
-      .then(() => procedure(operation))
-      .finally(() => this.#finish(operation));
-    const afterEarlier = () => earlier;
-    this.#queues[queue] = result.then(afterEarlier, afterEarlier);
-    return result;
+    return this.#queues[queue].run(operation, () => procedure(operation)).finally(() => this.#finish(operation));
   }
 
   /**

@@ -130,3 +130,22 @@ export class Operation {
     return typeof awaited === "string" ? error : tagged(error, "peer-behind");
   }
 }
+
+/** Runs procedures one after the other. */
+export class OperationQueue {
+  #idle = Promise.resolve();
+
+  /** Resolves when the procedures that are queued now are over. */
+  get idle(): Promise<void> {
+    return this.#idle;
+  }
+
+  /** Runs a procedure when the earlier ones are over. If its operation ends first, the later ones still wait for those. */
+  run<Result>(operation: Operation, procedure: () => Promise<Result>): Promise<Result> {
+    const earlier = this.#idle;
+    const result = operation.wait(earlier).then(procedure);
+    const afterEarlier = () => earlier;
+    this.#idle = result.then(afterEarlier, afterEarlier);
+    return result;
+  }
+}

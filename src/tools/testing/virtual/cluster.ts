@@ -1,6 +1,6 @@
 import type { ScriptedFaults } from "../../../actors/fault-control.ts";
 import { takingHandles } from "../../../actors/fault-options.ts";
-import type { ChangeOptions } from "../../../actors/membership-options.ts";
+import { type ChangeOptions, parseId } from "../../../actors/membership-options.ts";
 import { Peer } from "../../../actors/peer-handle.ts";
 import { collectMetrics } from "../../../actors/peer-metrics.ts";
 import type { Counters } from "../../../actors/transport/network.ts";
@@ -115,6 +115,11 @@ class VirtualCluster extends BaseEngine {
     const { client, awaited } = this.#backend;
     const wait = ({ resolve, reject }: Outcome<PeerId>) => client.leader(options).then(resolve, reject);
     return this.peer(await this.#looks.take("leader", () => awaited.hold(wait)));
+  }
+
+  async transferLeadership(to?: PeerRef, options: ChangeOptions = {}): Promise<Peer> {
+    const id = to === undefined ? undefined : parseId("to", to);
+    return this.peer(await this.#backend.transferLeadership(id, options));
   }
 
   snapshot(options: ChangeOptions = {}): Promise<number> {

@@ -11,8 +11,8 @@ import {
   type SnapshottedCluster,
   snapshotCluster,
 } from "../../../actors/supervision/cluster-snapshot.ts";
-import { Leadership } from "../../../actors/supervision/leadership.ts";
-import { Operation, stallMsOf } from "../../../actors/supervision/operation.ts";
+import { Leadership, transferringTo } from "../../../actors/supervision/leadership.ts";
+import { Operation, OperationQueue, stallMsOf } from "../../../actors/supervision/operation.ts";
 import { changeReach, WAKING_EVENTS } from "../../../actors/supervision/peer-events.ts";
 import { PeerStops } from "../../../actors/supervision/peer-stops.ts";
 import { ClientNetwork } from "../../../actors/transport/client-network.ts";
@@ -89,6 +89,7 @@ export class SimulatedPeers implements Backend, PeerBackend {
   readonly #onViolation: (violation: unknown) => void;
   readonly #statusTable: StatusTable;
   readonly #leadership: Leadership;
+  readonly #transfers = new OperationQueue();
   readonly #stops: PeerStops;
   readonly #holds: Holds;
   readonly #peerFailures = new PeerFailures();
@@ -255,24 +256,48 @@ export class SimulatedPeers implements Backend, PeerBackend {
   }
 
   /** See `Supervisor.snapshot`. */
-  async snapshotCluster(options: ChangeOptions): Promise<number> {
-    const limits = parseChangeOptions(options);
-    if (this.client.isStopped) throw new RaftError("ERR_STOPPED", "the supervisor was stopped");
-    if (limits.signal?.aborted) throw aborted(limits.signal);
-    const { peers, electionMs } = this.#settings;
+  snapshotCluster(options: ChangeOptions): Promise<number> {
     const cluster: SnapshottedCluster = {
-      members: () => peers,
+      members: () => this.#settings.peers,
       statusTable: this.#statusTable,
       leadership: this.#leadership,
       snapshot: (id) => this.#peer(id).snapshot(),
       progressOf: (id) => this.status(id).lastIndex + this.status(id).lastApplied,
     };
-    const operation = new Operation(SNAPSHOTTING, limits, stallMsOf(electionMs), this.time.clock);
+    return this.#operate(SNAPSHOTTING, options, (operation) => {
+      this.#endQuiescence();
+      return snapshotCluster(operation, cluster);
+    });
+  }
+
+  /** See `Supervisor.transferLeadership`. @returns the new leader. */
+  transferLeadership(to: PeerId | undefined, options: ChangeOptions): Promise<PeerId> {
+    return this.#operate(transferringTo(to), options, async (operation) => {
+      const leader = await this.#transfers.run(operation, () => this.#leadership.transfer(operation, to));
+      await this.#learnLeader(leader);
+      return leader;
+    });
+  }
+
+  /** See `OwnPeers.learnLeader`. */
+  async #learnLeader(id: PeerId): Promise<void> {
+    const deadline = this.time.now + this.#settings.electionMs[1];
+    const isKnown = () => this.client.proposer.leader === id || this.status(id).role !== "leader";
+    while (!isKnown() && this.time.now < deadline) await sleep(this.time.clock, 1);
+  }
+
+  /** Runs a procedure of the supervisor's thread, and keeps time moving meanwhile. */
+  async #operate<Result>(
+    name: string,
+    options: ChangeOptions,
+    procedure: (operation: Operation) => Promise<Result>,
+  ): Promise<Result> {
+    const limits = parseChangeOptions(options);
+    if (this.client.isStopped) throw new RaftError("ERR_STOPPED", "the supervisor was stopped");
+    if (limits.signal?.aborted) throw aborted(limits.signal);
+    const operation = new Operation(name, limits, stallMsOf(this.#settings.electionMs), this.time.clock);
     try {
-      return await this.awaited.hold<number>(({ resolve, reject }) => {
-        this.#endQuiescence();
-        snapshotCluster(operation, cluster).then(resolve, reject);
-      });
+      return await this.awaited.hold<Result>(({ resolve, reject }) => procedure(operation).then(resolve, reject));
     } finally {
       // The wait also ends when the world halts, and the procedure must not outlive it.
       operation.end(new RaftError("ERR_STOPPED", "the cluster was stopped"));

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, vi } from "vitest";
 import { LabError, type TestCluster } from "../../../../src/tools/testing/index.ts";
-import { type Cases, IDS, LOCAL, PROBE, RETRY, record, rejects, until } from "./cases.ts";
+import { type Cases, expectEvents, IDS, LOCAL, PROBE, RETRY, record, rejects, until } from "./cases.ts";
 
 export const CLUSTER: Cases<TestCluster> = {
   async cluster({ cluster }) {
@@ -15,6 +15,28 @@ export const CLUSTER: Cases<TestCluster> = {
   },
   async leader({ cluster, leader }) {
     expect(await cluster.leader()).toBe(leader);
+  },
+  async transferLeadership(fixture) {
+    const { cluster, leader, follower } = fixture;
+    expect(await cluster.transferLeadership(leader)).toBe(leader);
+    const [successor] = await Promise.all([cluster.transferLeadership(follower.id), cluster.propose("meanwhile")]);
+    expect(successor).toBe(follower);
+    expect(await cluster.leader()).toBe(follower);
+    await expectEvents(fixture, leader, [{ type: "transfer", to: follower.id }]);
+    // Transfers run in order, so the second starts from the first one's successor.
+    const [first, second] = await Promise.all([cluster.transferLeadership(leader), cluster.transferLeadership()]);
+    expect(first).toBe(leader);
+    expect(second).not.toBe(leader);
+    expect(await cluster.checkOneLeader()).toBe(second);
+
+    await cluster.disconnect(leader.id);
+    const named = { message: expect.stringContaining(`transferring the leadership to ${leader.id}`) };
+    await rejects(cluster.transferLeadership(leader, { timeoutMs: 100 }), "ERR_TIMEOUT", named);
+    await leader.stop();
+    await rejects(cluster.transferLeadership(leader), "ERR_MEMBERSHIP", named);
+    await rejects(cluster.transferLeadership("z"), "ERR_UNKNOWN_PEER");
+    await rejects(cluster.transferLeadership(1 as never), "ERR_INVALID_OPTION");
+    await rejects(cluster.transferLeadership(follower, { signal: AbortSignal.abort() }), "ERR_ABORTED");
   },
   async propose({ cluster }) {
     const command = { at: new Date(5), list: [1, null] };
@@ -233,6 +255,7 @@ export const CLUSTER: Cases<TestCluster> = {
     expect([await events.next(), await events.next()]).toMatchObject([{ value: { type: "down" } }, { done: true }]);
     expect(await peer.status()).toMatchObject({ state: "down", role: "follower", lastApplied });
     const calls = [cluster.propose(1), cluster.query(1), cluster.leader(), cluster.one(1, 1), cluster.snapshot()];
+    calls.push(cluster.transferLeadership());
     await Promise.all(calls.map((call) => rejects(call, "ERR_STOPPED", { outcome: "not-applied" })));
     const controls = [peer.start(), peer.snapshot(), cluster.faults.heal(), cluster.counters(), cluster.metrics()];
     await Promise.all(controls.map((call) => rejects(call, "ERR_STOPPED", { outcome: "unknown" })));
