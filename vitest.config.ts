@@ -30,7 +30,7 @@ const SHARING = sharingTests(ROOT);
 const REPLACED = [
   ["test", "fast-check", "fast-check.ts"],
   ["src", "/thread.ts", "thread.ts"],
-  ...["cluster/threads", "storage/inspection", "cli/bench"].map(
+  ...["cluster/threads", "storage/inspection", "tools/bench"].map(
     (folder) => [`src/${folder}`, "/home.ts", "home.ts"] as const,
   ),
   ["test/storage", "/fixtures/thread.ts", "storage-thread.ts"],

@@ -1,8 +1,8 @@
 import { join } from "node:path";
-import { CannotRun } from "../src/cli/bench/harness/bench.ts";
-import type { ClosedLoop } from "../src/cli/bench/harness/loops.ts";
-import { COUNT, COUNT_OR_ZERO, listOf, option, someOf } from "../src/cli/bench/harness/options.ts";
-import { findProgram } from "../src/cli/bench/harness/process.ts";
+import { CannotRun } from "../src/tools/bench/harness/bench.ts";
+import type { ClosedLoop } from "../src/tools/bench/harness/loops.ts";
+import { COUNT, COUNT_OR_ZERO, listOf, option, someOf } from "../src/tools/bench/harness/options.ts";
+import { findProgram } from "../src/tools/bench/harness/process.ts";
 import { hasMinio, startMinio } from "../test/cluster/archive/fixtures/minio.ts";
 import { measureRecovery } from "./archive/recovery.ts";
 import { type Lab, newArchive, startSite } from "./archive/site.ts";

@@ -1,8 +1,8 @@
 import { join } from "node:path";
-import { subfolder } from "../src/cli/bench/harness/folder.ts";
-import { CLIENT_COUNT, combinations, listOf, option, someOf, TIMES } from "../src/cli/bench/harness/options.ts";
-import { interleave } from "../src/cli/bench/harness/rounds.ts";
-import { UsageError } from "../src/cli/usage.ts";
+import { subfolder } from "../src/tools/bench/harness/folder.ts";
+import { CLIENT_COUNT, combinations, listOf, option, someOf, TIMES } from "../src/tools/bench/harness/options.ts";
+import { interleave } from "../src/tools/bench/harness/rounds.ts";
+import { UsageError } from "../src/tools/text/usage-error.ts";
 import type { Cluster, Setup } from "./compare-builds/cluster-process.ts";
 import { entryPointsOf } from "./helpers/checkouts.mjs";
 import { runScript } from "./helpers/script.ts";

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { forEachIndex } from "../src/cli/bench/harness/clients.ts";
-import { subfolder } from "../src/cli/bench/harness/folder.ts";
-import { COUNT, option, RUNS } from "../src/cli/bench/harness/options.ts";
-import { measure } from "../src/cli/bench/harness/rounds.ts";
 import type * as entry from "../src/services/dashboard/index.ts";
+import { forEachIndex } from "../src/tools/bench/harness/clients.ts";
+import { subfolder } from "../src/tools/bench/harness/folder.ts";
+import { COUNT, option, RUNS } from "../src/tools/bench/harness/options.ts";
+import { measure } from "../src/tools/bench/harness/rounds.ts";
 import { loadBuild } from "./helpers/build.ts";
 import { BUILD, importBuilt } from "./helpers/measured.mjs";
 import { runScript } from "./helpers/script.ts";

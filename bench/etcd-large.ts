@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { COUNT, option, someOf } from "../src/cli/bench/harness/options.ts";
-import { integer } from "../src/cli/values.ts";
+import { COUNT, option, someOf } from "../src/tools/bench/harness/options.ts";
+import { integer } from "../src/tools/text/parsers.ts";
 import { fill, type Row, rowsOf } from "./etcd-large/rows.ts";
 import { Server } from "./etcd-large/server.ts";
 import { checkDist } from "./helpers/checkouts.mjs";

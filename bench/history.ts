@@ -1,10 +1,10 @@
 import { mkdtemp } from "node:fs/promises";
 import { join } from "node:path";
-import type { BenchContext } from "../src/cli/bench/harness/bench.ts";
-import type { Sample } from "../src/cli/bench/harness/figures.ts";
-import { subfolder } from "../src/cli/bench/harness/folder.ts";
-import { CLIENT_COUNT, listOf, option } from "../src/cli/bench/harness/options.ts";
-import { integer } from "../src/cli/values.ts";
+import type { BenchContext } from "../src/tools/bench/harness/bench.ts";
+import type { Sample } from "../src/tools/bench/harness/figures.ts";
+import { subfolder } from "../src/tools/bench/harness/folder.ts";
+import { CLIENT_COUNT, listOf, option } from "../src/tools/bench/harness/options.ts";
+import { integer } from "../src/tools/text/parsers.ts";
 import { buildOf } from "./helpers/checkouts.mjs";
 import { compile } from "./helpers/compile.ts";
 import { BUILD } from "./helpers/measured.mjs";

@@ -1,5 +1,5 @@
-import { measure } from "../src/cli/bench/harness/rounds.ts";
-import { integer, parseFlag } from "../src/cli/values.ts";
+import { measure } from "../src/tools/bench/harness/rounds.ts";
+import { integer, parseFlag } from "../src/tools/text/parsers.ts";
 import { EtcdServers } from "../test/services/hosts/etcd-servers.ts";
 import { BUILD } from "./helpers/measured.mjs";
 import { runScript } from "./helpers/script.ts";

@@ -1,9 +1,9 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { forEachIndex } from "../src/cli/bench/harness/clients.ts";
-import { subfolder } from "../src/cli/bench/harness/folder.ts";
-import { listOf, option } from "../src/cli/bench/harness/options.ts";
-import { integer, parseFlag } from "../src/cli/values.ts";
+import { forEachIndex } from "../src/tools/bench/harness/clients.ts";
+import { subfolder } from "../src/tools/bench/harness/folder.ts";
+import { listOf, option } from "../src/tools/bench/harness/options.ts";
+import { integer, parseFlag } from "../src/tools/text/parsers.ts";
 import { loadBuild } from "./helpers/build.ts";
 import { runBurst } from "./helpers/burst.ts";
 import { BUILD } from "./helpers/measured.mjs";

@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { subfolder } from "../src/cli/bench/harness/folder.ts";
-import { option, someOf } from "../src/cli/bench/harness/options.ts";
-import { UsageError } from "../src/cli/usage.ts";
+import { subfolder } from "../src/tools/bench/harness/folder.ts";
+import { option, someOf } from "../src/tools/bench/harness/options.ts";
+import { UsageError } from "../src/tools/text/usage-error.ts";
 import { buildOf } from "./helpers/checkouts.mjs";
 import { compile } from "./helpers/compile.ts";
 import { BUILD } from "./helpers/measured.mjs";

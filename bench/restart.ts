@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { COUNT, listOf, option, someOf } from "../src/cli/bench/harness/options.ts";
+import { COUNT, listOf, option, someOf } from "../src/tools/bench/harness/options.ts";
 import { compile } from "./helpers/compile.ts";
 import { BUILD } from "./helpers/measured.mjs";
 import { compareWithFirst, ROUNDS, runScript } from "./helpers/script.ts";

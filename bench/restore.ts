@@ -1,7 +1,7 @@
 import { cp, readdir } from "node:fs/promises";
 import { join } from "node:path";
-import { subfolder } from "../src/cli/bench/harness/folder.ts";
-import { COUNT, option } from "../src/cli/bench/harness/options.ts";
+import { subfolder } from "../src/tools/bench/harness/folder.ts";
+import { COUNT, option } from "../src/tools/bench/harness/options.ts";
 import type { Setup, Shop } from "./archive/shop-process.ts";
 import { buildOf } from "./helpers/checkouts.mjs";
 import { compile } from "./helpers/compile.ts";

@@ -1,10 +1,10 @@
-import { forEachIndex } from "../src/cli/bench/harness/clients.ts";
-import { snapshotAll } from "../src/cli/bench/harness/cluster.ts";
-import { subfolder } from "../src/cli/bench/harness/folder.ts";
-import { LONG_TIMEOUT, puts } from "../src/cli/bench/harness/key-value.ts";
-import { cpuSecondsOf, timed } from "../src/cli/bench/harness/meter.ts";
-import { COUNT, option } from "../src/cli/bench/harness/options.ts";
-import { measure } from "../src/cli/bench/harness/rounds.ts";
+import { forEachIndex } from "../src/tools/bench/harness/clients.ts";
+import { snapshotAll } from "../src/tools/bench/harness/cluster.ts";
+import { subfolder } from "../src/tools/bench/harness/folder.ts";
+import { LONG_TIMEOUT, puts } from "../src/tools/bench/harness/key-value.ts";
+import { cpuSecondsOf, timed } from "../src/tools/bench/harness/meter.ts";
+import { COUNT, option } from "../src/tools/bench/harness/options.ts";
+import { measure } from "../src/tools/bench/harness/rounds.ts";
 import { loadBuild } from "./helpers/build.ts";
 import { BUILD } from "./helpers/measured.mjs";
 import { runScript } from "./helpers/script.ts";

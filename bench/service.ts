@@ -1,8 +1,8 @@
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { subfolder } from "../src/cli/bench/harness/folder.ts";
-import { COUNT, listOf, option, someOf } from "../src/cli/bench/harness/options.ts";
-import { integer } from "../src/cli/values.ts";
+import { subfolder } from "../src/tools/bench/harness/folder.ts";
+import { COUNT, listOf, option, someOf } from "../src/tools/bench/harness/options.ts";
+import { integer } from "../src/tools/text/parsers.ts";
 import { buildOf } from "./helpers/checkouts.mjs";
 import { compile } from "./helpers/compile.ts";
 import { BUILD } from "./helpers/measured.mjs";

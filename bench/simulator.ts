@@ -1,5 +1,5 @@
 import { program } from "commander";
-import { median } from "../src/cli/quantiles.ts";
+import { median } from "../src/base/quantiles.ts";
 import { DEFAULT_LIMITS } from "../src/raft/options.ts";
 import type { Plan } from "../src/tools/testing/simulator/plan.ts";
 import { importBuilt } from "./helpers/measured.mjs";

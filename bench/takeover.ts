@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { COUNT, COUNT_OR_ZERO, listOf, option, someOf } from "../src/cli/bench/harness/options.ts";
+import { COUNT, COUNT_OR_ZERO, listOf, option, someOf } from "../src/tools/bench/harness/options.ts";
 import { buildOf } from "./helpers/checkouts.mjs";
 import { compile } from "./helpers/compile.ts";
 import { BUILD } from "./helpers/measured.mjs";

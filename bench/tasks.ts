@@ -1,7 +1,7 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
-import { subfolder } from "../src/cli/bench/harness/folder.ts";
-import { COUNT, COUNT_OR_ZERO, option } from "../src/cli/bench/harness/options.ts";
+import { subfolder } from "../src/tools/bench/harness/folder.ts";
+import { COUNT, COUNT_OR_ZERO, option } from "../src/tools/bench/harness/options.ts";
 import { compile } from "./helpers/compile.ts";
 import { BUILD } from "./helpers/measured.mjs";
 import { compareWithFirst, folderOption, PROFILE, ROUNDS, runScript } from "./helpers/script.ts";

@@ -8,7 +8,7 @@ import { launch, launchFlotilla } from "./launch.mjs";
 
 const DEFAULT = ["throughput", "--quick"];
 
-const { BENCHES } = await importBuilt("cli/bench/benches");
+const { BENCHES } = await importBuilt("tools/bench/benches");
 const isShipped = (name) => name === "machine" || BENCHES.some((bench) => bench.name === name);
 const scripts = readdirSync(join(ROOT, "bench"))
   .map((file) => parse(file))

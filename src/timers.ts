@@ -55,6 +55,9 @@ export function delay<Value = void>(ms: number, value?: Value, options?: timers.
 /** Resolves in the next iteration of the event loop. */
 export const nextIteration = promises.setImmediate;
 
+/** A signal that is aborted after `ms` milliseconds. Its timer keeps no process alive. */
+export const timeoutSignal = AbortSignal.timeout.bind(AbortSignal);
+
 const settled = Promise.resolve();
 
 /** Runs `task` as a microtask. Anything it throws becomes an uncaught exception. */

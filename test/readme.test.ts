@@ -220,12 +220,12 @@ test("all metrics that the pages name exist", async () => {
 
 test("docs/guides/benchmarking.md names every benchmark, and no other", async () => {
   const named = [...(await read("docs/guides/benchmarking.md")).matchAll(/^\| `(\w+)` +\|/gm)].map(([, name]) => name);
-  const { BENCHES } = await import("../src/cli/bench/benches.ts");
+  const { BENCHES } = await import("../src/tools/bench/benches.ts");
   expect(named).toEqual(BENCHES.map(({ name }) => name));
 });
 
 test("every benchmark has a script in bench", async () => {
-  const { BENCHES } = await import("../src/cli/bench/benches.ts");
+  const { BENCHES } = await import("../src/tools/bench/benches.ts");
   for (const { name } of BENCHES) expect(await read(`bench/${name}.ts`)).toContain(`await runAlone("${name}")`);
 });
 

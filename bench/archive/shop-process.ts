@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
-import { forEachIndex } from "../../src/cli/bench/harness/clients.ts";
-import { type ClosedLoop, openLoop } from "../../src/cli/bench/harness/loops.ts";
+import { forEachIndex } from "../../src/tools/bench/harness/clients.ts";
+import { type ClosedLoop, openLoop } from "../../src/tools/bench/harness/loops.ts";
 import { loadBuild } from "../helpers/build.ts";
 import { serveSubject } from "../helpers/subject.ts";
 import { openFlotilla } from "../service/flotilla.ts";

@@ -1,9 +1,9 @@
 import { randomUUID } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { BenchContext } from "../../src/cli/bench/harness/bench.ts";
-import { subfolder } from "../../src/cli/bench/harness/folder.ts";
-import { type Program, startProcess } from "../../src/cli/bench/harness/process.ts";
+import type { BenchContext } from "../../src/tools/bench/harness/bench.ts";
+import { subfolder } from "../../src/tools/bench/harness/folder.ts";
+import { type Program, startProcess } from "../../src/tools/bench/harness/process.ts";
 import { type Minio, s3Env } from "../../test/cluster/archive/fixtures/minio.ts";
 import { BUILD } from "../helpers/measured.mjs";
 import { type Forked, forkSubject } from "../helpers/subject.ts";

@@ -1,8 +1,8 @@
-import type { MakeCall } from "../../src/cli/bench/harness/clients.ts";
-import { watchIncidents } from "../../src/cli/bench/harness/incidents.ts";
-import { KEYS, keyOf, puts } from "../../src/cli/bench/harness/key-value.ts";
-import { Latencies } from "../../src/cli/bench/harness/latencies.ts";
-import { closedLoop } from "../../src/cli/bench/harness/loops.ts";
+import type { MakeCall } from "../../src/tools/bench/harness/clients.ts";
+import { watchIncidents } from "../../src/tools/bench/harness/incidents.ts";
+import { KEYS, keyOf, puts } from "../../src/tools/bench/harness/key-value.ts";
+import { Latencies } from "../../src/tools/bench/harness/latencies.ts";
+import { closedLoop } from "../../src/tools/bench/harness/loops.ts";
 import { loadBuild } from "../helpers/build.ts";
 import { serveSubject } from "../helpers/subject.ts";
 

@@ -1,8 +1,8 @@
 import { randomBytes } from "node:crypto";
-import { forEachIndex } from "../../src/cli/bench/harness/clients.ts";
-import type { Sample } from "../../src/cli/bench/harness/figures.ts";
-import { timed } from "../../src/cli/bench/harness/meter.ts";
 import { encode } from "../../src/services/etcd/proto/protobuf.ts";
+import { forEachIndex } from "../../src/tools/bench/harness/clients.ts";
+import type { Sample } from "../../src/tools/bench/harness/figures.ts";
+import { timed } from "../../src/tools/bench/harness/meter.ts";
 import { runBurst } from "../helpers/burst.ts";
 import { type Client, countFields, KVS } from "./client.ts";
 import type { Server } from "./server.ts";

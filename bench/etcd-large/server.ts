@@ -2,10 +2,10 @@ import { mkdir } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { type EtcdMember, etcdMembers } from "../../src/cli/bench/harness/etcd-members.ts";
-import { cpuSecondsOf } from "../../src/cli/bench/harness/meter.ts";
-import { type Program, startProcess } from "../../src/cli/bench/harness/process.ts";
 import type { StartOptions } from "../../src/services/etcd/index.ts";
+import { type EtcdMember, etcdMembers } from "../../src/tools/bench/harness/etcd-members.ts";
+import { cpuSecondsOf } from "../../src/tools/bench/harness/meter.ts";
+import { type Program, startProcess } from "../../src/tools/bench/harness/process.ts";
 import { Client } from "./client.ts";
 
 type Launch = (verify: StartOptions["verify"]) => Program;

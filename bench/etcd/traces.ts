@@ -1,6 +1,6 @@
 import { randomBytes, randomInt } from "node:crypto";
-import { forEachIndex } from "../../src/cli/bench/harness/clients.ts";
 import { decode, encode } from "../../src/services/etcd/proto/protobuf.ts";
+import { forEachIndex } from "../../src/tools/bench/harness/clients.ts";
 import type { Client } from "../etcd-large/client.ts";
 
 /** Marks what a run writes to an etcd that others may use too, and removes it. */

@@ -1,4 +1,4 @@
-import { type MakeCall, runClients } from "../../src/cli/bench/harness/clients.ts";
+import { type MakeCall, runClients } from "../../src/tools/bench/harness/clients.ts";
 
 // This file also runs in workerd, and so uses no Node APIs.
 
@@ -21,6 +21,7 @@ export async function runBurst(call: MakeCall, { outstanding, seconds }: Burst):
   let longestMs = 0;
   await runClients(call, {
     outstanding,
+    now: () => performance.now(),
     isOver: (now) => now >= began + seconds * 1_000,
     onDone(ms) {
       calls++;

@@ -1,5 +1,5 @@
-import { procNumber } from "../../src/cli/bench/harness/meter.ts";
-import { sum } from "../../src/cli/quantiles.ts";
+import { sum } from "../../src/base/quantiles.ts";
+import { procNumber } from "../../src/tools/bench/harness/meter.ts";
 
 /** The resident memory of processes without mapped files, such as LMDB's. */
 export function anonymousMb(pids: readonly number[]): number {

@@ -1,11 +1,11 @@
 import { resolve } from "node:path";
-import { type BenchContext, type BenchDefinition, defineBench } from "../../src/cli/bench/harness/bench.ts";
-import { ratio } from "../../src/cli/bench/harness/figures.ts";
-import { type Options, option, TIMES } from "../../src/cli/bench/harness/options.ts";
-import { type Contestant, compare, type Rounds } from "../../src/cli/bench/harness/rounds.ts";
 import { runCommand } from "../../src/cli/bench-command.ts";
-import { UsageError } from "../../src/cli/usage.ts";
-import { number } from "../../src/cli/values.ts";
+import { type BenchContext, type BenchDefinition, defineBench } from "../../src/tools/bench/harness/bench.ts";
+import { ratio } from "../../src/tools/bench/harness/figures.ts";
+import { type Options, option, TIMES } from "../../src/tools/bench/harness/options.ts";
+import { type Contestant, compare, type Rounds } from "../../src/tools/bench/harness/rounds.ts";
+import { number } from "../../src/tools/text/parsers.ts";
+import { UsageError } from "../../src/tools/text/usage-error.ts";
 
 // Runs a benchmark that does not ship with the command line, the tables and the reports of `flotilla bench`.
 

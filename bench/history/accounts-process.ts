@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { forEachIndex } from "../../src/cli/bench/harness/clients.ts";
-import { startSpan } from "../../src/cli/bench/harness/meter.ts";
+import { forEachIndex } from "../../src/tools/bench/harness/clients.ts";
+import { startSpan } from "../../src/tools/bench/harness/meter.ts";
 import { type Burst, runBurst } from "../helpers/burst.ts";
 import { diskMb } from "../helpers/disk.ts";
 import { serveSubject } from "../helpers/subject.ts";

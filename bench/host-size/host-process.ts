@@ -1,6 +1,6 @@
-import { forEachIndex } from "../../src/cli/bench/harness/clients.ts";
-import { startSpan } from "../../src/cli/bench/harness/meter.ts";
 import type { EtcdOptions } from "../../src/services/hosts/options.ts";
+import { forEachIndex } from "../../src/tools/bench/harness/clients.ts";
+import { startSpan } from "../../src/tools/bench/harness/meter.ts";
 import { loadBuild } from "../helpers/build.ts";
 import { serveSubject, setupOf } from "../helpers/subject.ts";
 

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
-import { timed } from "../../src/cli/bench/harness/meter.ts";
+import { timed } from "../../src/tools/bench/harness/meter.ts";
 import { type Flotilla, loadBuild } from "../helpers/build.ts";
 import { anonymousMb } from "../helpers/memory.ts";
 import type manyClasses from "./classes/many.ts";

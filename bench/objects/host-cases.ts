@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { sum } from "../../src/cli/quantiles.ts";
+import { sum } from "../../src/base/quantiles.ts";
 import { EtcdServers, hasEtcd } from "../../test/services/hosts/etcd-servers.ts";
 import type { BurstResult } from "../helpers/burst.ts";
 import { type Forked, startEach } from "../helpers/subject.ts";

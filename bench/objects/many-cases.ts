@@ -1,7 +1,7 @@
 import { mkdtemp } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { median, quantile, sum } from "../../src/cli/quantiles.ts";
+import { median, quantile, sum } from "../../src/base/quantiles.ts";
 import { startEach } from "../helpers/subject.ts";
 import { figuresOf, loadAll } from "./host-cases.ts";
 import type { Case, Figures, Trial } from "./trial.ts";

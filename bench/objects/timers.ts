@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { forEachIndex } from "../../src/cli/bench/harness/clients.ts";
+import { forEachIndex } from "../../src/tools/bench/harness/clients.ts";
 import { type Client, FILL_OUTSTANDING } from "./workloads.ts";
 
 /** Timers that are due at even intervals. */

@@ -1,6 +1,6 @@
 import { join } from "node:path";
-import type { Sample } from "../../src/cli/bench/harness/figures.ts";
-import type { LoopTimes } from "../../src/cli/bench/harness/loops.ts";
+import type { Sample } from "../../src/tools/bench/harness/figures.ts";
+import type { LoopTimes } from "../../src/tools/bench/harness/loops.ts";
 import type { BurstResult } from "../helpers/burst.ts";
 import { type Forked, forkSubject } from "../helpers/subject.ts";
 import type { ContestantName, FlotillaSubject, Setup, Subject } from "./subject.ts";

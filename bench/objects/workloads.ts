@@ -1,4 +1,4 @@
-import { forEachIndex } from "../../src/cli/bench/harness/clients.ts";
+import { forEachIndex } from "../../src/tools/bench/harness/clients.ts";
 import { type Burst, type BurstResult, runBurst } from "../helpers/burst.ts";
 
 /** The methods of the classes in `classes/`, as a client calls them. A workload uses those of one class. */

@@ -4,7 +4,7 @@
  *
  * Usage: c-raft <port> <port> <port> <outstanding> <value bytes> <entries per snapshot> <warm-up ms> <measurement ms>
  *
- * Writes the logs and the latencies to the current directory. runProgram in src/cli/bench/versus/program.ts describes
+ * Writes the logs and the latencies to the current directory. runProgram in src/tools/bench/versus/program.ts describes
  * the output.
  */
 #define _GNU_SOURCE

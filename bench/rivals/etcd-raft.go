@@ -3,7 +3,7 @@
 //
 // Usage: etcd-raft put|read <outstanding> <value bytes> <entries per snapshot> <warm-up ms> <measurement ms>
 //
-// Writes the logs and the latencies to the current directory. runProgram in src/cli/bench/versus/program.ts describes
+// Writes the logs and the latencies to the current directory. runProgram in src/tools/bench/versus/program.ts describes
 // the output.
 package main
 

@@ -5,7 +5,7 @@
 %% Arguments: <directory> one|three put|read <writer processes> <outstanding> <value bytes> <entries per snapshot>
 %%            <warm-up ms> <measurement ms>
 %%
-%% runProgram in src/cli/bench/versus/program.ts describes the output.
+%% runProgram in src/tools/bench/versus/program.ts describes the output.
 -module(flotilla_ra).
 -behaviour(ra_machine).
 -export([main/0, start_member/1, load/4, runtime/0, init/1, apply/3]).

@@ -1,8 +1,8 @@
 import { existsSync, readdirSync, realpathSync } from "node:fs";
 import { chmod, chown, mkdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import type { RunContext } from "../../src/cli/bench/harness/bench.ts";
-import { findProgram, startProcess } from "../../src/cli/bench/harness/process.ts";
+import type { RunContext } from "../../src/tools/bench/harness/bench.ts";
+import { findProgram, startProcess } from "../../src/tools/bench/harness/process.ts";
 
 /** A running server. Disposing of it ends it without a checkpoint, since its data is discarded. */
 export interface PostgresServer extends AsyncDisposable {

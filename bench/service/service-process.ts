@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
-import type { ClosedLoop } from "../../src/cli/bench/harness/loops.ts";
-import { cpuSecondsOf } from "../../src/cli/bench/harness/meter.ts";
+import type { ClosedLoop } from "../../src/tools/bench/harness/loops.ts";
+import { cpuSecondsOf } from "../../src/tools/bench/harness/meter.ts";
 import { diskMb } from "../helpers/disk.ts";
 import { anonymousMb } from "../helpers/memory.ts";
 import { serveSubject } from "../helpers/subject.ts";

@@ -1,6 +1,6 @@
 import { randomBytes, randomUUID } from "node:crypto";
-import { forEachIndex } from "../../src/cli/bench/harness/clients.ts";
-import type { ClosedLoop } from "../../src/cli/bench/harness/loops.ts";
+import { forEachIndex } from "../../src/tools/bench/harness/clients.ts";
+import type { ClosedLoop } from "../../src/tools/bench/harness/loops.ts";
 import { runBurst } from "../helpers/burst.ts";
 import type { Line, Service } from "./service.ts";
 

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { forEachIndex } from "../../src/cli/bench/harness/clients.ts";
-import { LONG_TIMEOUT } from "../../src/cli/bench/harness/key-value.ts";
+import { forEachIndex } from "../../src/tools/bench/harness/clients.ts";
+import { LONG_TIMEOUT } from "../../src/tools/bench/harness/key-value.ts";
 import { loadBuild } from "../helpers/build.ts";
 import { serveSubject } from "../helpers/subject.ts";
 

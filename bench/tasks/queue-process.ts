@@ -1,5 +1,5 @@
 import { deferred } from "../../src/base/deferred.ts";
-import { cpuSecondsOf, timed } from "../../src/cli/bench/harness/meter.ts";
+import { cpuSecondsOf, timed } from "../../src/tools/bench/harness/meter.ts";
 import { anonymousMb } from "../helpers/memory.ts";
 import { serveSubject } from "../helpers/subject.ts";
 import { openBullMq, openFlotilla } from "./queues.ts";

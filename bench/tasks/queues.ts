@@ -1,6 +1,6 @@
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { freePorts, startProcess } from "../../src/cli/bench/harness/process.ts";
+import { freePorts, startProcess } from "../../src/tools/bench/harness/process.ts";
 import { loadBuild } from "../helpers/build.ts";
 
 const NAME = "empty";

@@ -5,8 +5,8 @@ import { formatBytes } from "../base/quantities.ts";
 import { archiveUrl, isArchiveSource } from "../cluster/archive/location.ts";
 import { IDENTITY_FILE, SPARE_FILE } from "../cluster/directory/identity-file.ts";
 import { wallNow } from "../timers.ts";
+import { UsageError } from "../tools/text/usage-error.ts";
 import { stderr } from "./output.ts";
-import { UsageError } from "./usage.ts";
 
 const PROGRESS_MS = 2_000;
 /** The folders by which an archive is recognized. The names of their files begin with a segment's number. */

@@ -4,6 +4,7 @@ import { type BackupResult, makeBackup } from "../cluster/backup/make-backup.ts"
 import { shellWord } from "../cluster/directory/etcd-directory.ts";
 import { reach } from "../storage/inspection/hung-disk.ts";
 import { StoreReader } from "../storage/inspection/read-store.ts";
+import { UsageError } from "../tools/text/usage-error.ts";
 import { isUrl, refuseArchives } from "./archives.ts";
 import { declareCommand, runDeclared } from "./declaration.ts";
 import { type EtcdValues, etcdOptionsOf, withEtcdOptions } from "./etcd-client-flags.ts";
@@ -11,7 +12,6 @@ import { interruptible } from "./interrupt.ts";
 import { isDirectory, presentOf } from "./is-directory.ts";
 import { printAll, stderr, stdoutStream } from "./output.ts";
 import { inTemporaryFolder } from "./temporary-folder.ts";
-import { UsageError } from "./usage.ts";
 import { asPath } from "./values.ts";
 
 const DETAILS = `If the cluster has several directories, one is enough, unless they have moved since it last ran.

@@ -1,12 +1,12 @@
 // The command line of benchmarks, for `flotilla bench` and for the scripts in `bench`.
 import { type Command, Option } from "commander";
-import type { Bench } from "./bench/harness/bench.ts";
-import { type BenchPlan, runBenches, warningLines } from "./bench/harness/run.ts";
-import { prepareFile, prepareReport, readDocument, writeDocument, writeReport } from "./bench/report/files.ts";
+import type { Bench } from "../tools/bench/harness/bench.ts";
+import { type BenchPlan, runBenches, warningLines } from "../tools/bench/harness/run.ts";
+import { prepareFile, prepareReport, readDocument, writeDocument, writeReport } from "../tools/bench/report/files.ts";
+import { UsageError } from "../tools/text/usage-error.ts";
 import { declareCommand, runDeclared } from "./declaration.ts";
 import { listenForInterrupt } from "./interrupt.ts";
-import { stderr, stdout } from "./output.ts";
-import { UsageError } from "./usage.ts";
+import { outputWidth, stderr, stdout } from "./output.ts";
 import { asPath } from "./values.ts";
 
 const DETAILS = `Lists are comma-separated: --outstanding 1,64.
@@ -121,6 +121,7 @@ async function measure(
       directory,
       signal: interrupt.signal,
       print: (text) => void stdout.write(text),
+      width: outputWidth(),
       progress: (what) => void stderr.write(`${what}\n`),
     });
     if (json !== undefined) await writeDocument(json, document);

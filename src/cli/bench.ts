@@ -1,9 +1,9 @@
-import { BENCHES } from "./bench/benches.ts";
-import { withRouting } from "./bench/harness/routing.ts";
-import { namesMaps } from "./bench/own-machine/modules.ts";
-import { ownMachine } from "./bench/own-machine.ts";
+import { BENCHES } from "../tools/bench/benches.ts";
+import { withRouting } from "../tools/bench/harness/routing.ts";
+import { namesMaps } from "../tools/bench/own-machine/modules.ts";
+import { ownMachine } from "../tools/bench/own-machine.ts";
+import { UsageError } from "../tools/text/usage-error.ts";
 import { runCommand } from "./bench-command.ts";
-import { UsageError } from "./usage.ts";
 
 const DESCRIPTION = `Measures flotilla and the limits of this machine.
 

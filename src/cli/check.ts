@@ -13,11 +13,12 @@ import { type CheckResult, checkLinearizable } from "../tools/testing/linearizab
 import { explain } from "../tools/testing/linearizability/explain.ts";
 import { beginningWith, keyValueModel } from "../tools/testing/linearizability/key-value.ts";
 import { drawHistory } from "../tools/testing/linearizability/picture.ts";
+import { number } from "../tools/text/parsers.ts";
+import { UsageError } from "../tools/text/usage-error.ts";
 import { declareCommand, runDeclared } from "./declaration.ts";
 import { interruptible } from "./interrupt.ts";
 import { isAllWritten, stderr, stdout } from "./output.ts";
-import { UsageError } from "./usage.ts";
-import { asPath, number } from "./values.ts";
+import { asPath } from "./values.ts";
 
 const SUMMARY = "Checks whether a history of a key-value map is linearizable.";
 const DETAILS = `The file has a JSON object for each call, or is Jepsen's history of registers. docs/guides/checking.md describes the formats.

@@ -1,5 +1,6 @@
+import { UsageError } from "../tools/text/usage-error.ts";
 import { VERSION } from "../version.ts";
-import { printAnswer, UsageError } from "./usage.ts";
+import { printAnswer } from "./usage.ts";
 
 /** The uses of flotilla, with their headings in the help. */
 const USES = {

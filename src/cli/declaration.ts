@@ -1,9 +1,10 @@
 // How a command is declared with commander, and run. Only the modules of commands import this file, so that
 // `flotilla --version` does not load commander.
 import { Command, CommanderError } from "commander";
+import { parseFlag } from "../tools/text/parsers.ts";
+import { UsageError } from "../tools/text/usage-error.ts";
 import { stdout } from "./output.ts";
-import { UsageError } from "./usage.ts";
-import { isFlag, parseFlag, withHome } from "./values.ts";
+import { isFlag, withHome } from "./values.ts";
 
 /** The columns at which a help text wraps. */
 export const HELP_WIDTH = 120;

@@ -3,6 +3,7 @@ import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { removeTree } from "../base/busy-files.ts";
+import { integer, number } from "../tools/text/parsers.ts";
 import { declareCommand, runDeclared } from "./declaration.ts";
 import { withLogs } from "./demo/logs.ts";
 import { report } from "./demo/report.ts";
@@ -11,7 +12,7 @@ import { judge } from "./demo/verdict.ts";
 import { lineView, liveView } from "./demo/view.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { stderr, stdout } from "./output.ts";
-import { asPath, integer, number } from "./values.ts";
+import { asPath } from "./values.ts";
 
 /** npm forwards a signal that its child has also received from the terminal. Within this time, the two count as one. */
 const DUPLICATE_MS = process.env["npm_command"] === undefined ? 0 : 500;

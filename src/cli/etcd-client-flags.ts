@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import type { Command } from "commander";
 import type { EtcdOptions } from "../services/hosts/index.ts";
-import { UsageError } from "./usage.ts";
+import { UsageError } from "../tools/text/usage-error.ts";
 import { asPath } from "./values.ts";
 
 /** The values of the options that {@link withEtcdOptions} declares. */

@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 import { parse } from "yaml";
 import { decodeText } from "../base/decode-text.ts";
+import { UsageError } from "../tools/text/usage-error.ts";
 import { FLAGS } from "./etcd-flag-table.ts";
 import { goBoolean, goInteger } from "./go-syntax.ts";
-import { UsageError } from "./usage.ts";
 
 /** The sections of the file, and the prefixes of their flags. */
 const SECTIONS = new Map([

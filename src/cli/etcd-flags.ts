@@ -1,7 +1,7 @@
+import { UsageError } from "../tools/text/usage-error.ts";
 import { readConfigFile } from "./etcd-config.ts";
 import { COMMAND_LINE_ONLY, FLAGS, type Flag, type HONOURED, type OtherFlags } from "./etcd-flag-table.ts";
 import { goBoolean } from "./go-syntax.ts";
-import { UsageError } from "./usage.ts";
 import { asPath, isFlag, withHome } from "./values.ts";
 
 type Honoured = typeof HONOURED & typeof COMMAND_LINE_ONLY;

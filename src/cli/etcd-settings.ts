@@ -1,8 +1,8 @@
 import type { KeptHistory, LimitOptions } from "../services/etcd/index.ts";
+import { parseFlag, integer as wholeNumber } from "../tools/text/parsers.ts";
+import { UsageError } from "../tools/text/usage-error.ts";
 import type { EtcdFlags } from "./etcd-flags.ts";
 import { goDuration, goInteger } from "./go-syntax.ts";
-import { UsageError } from "./usage.ts";
-import { parseFlag, integer as wholeNumber } from "./values.ts";
 
 type Warn = (message: string) => void;
 

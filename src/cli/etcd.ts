@@ -5,6 +5,8 @@ import { type Address, addressOf } from "../services/etcd/addresses.ts";
 import { startEtcd } from "../services/etcd/index.ts";
 import { ETCD_VERSION } from "../services/etcd/services/cluster.ts";
 import { storedPeers } from "../services/etcd/stored-peers.ts";
+import { integer, parseFlag } from "../tools/text/parsers.ts";
+import { UsageError } from "../tools/text/usage-error.ts";
 import { failureLogger, report, untilNoneIsLeft } from "./etcd-failures.ts";
 import { type EtcdFlags, parseFlags } from "./etcd-flags.ts";
 import { etcdHelp } from "./etcd-help.ts";
@@ -12,8 +14,7 @@ import { settingsOf } from "./etcd-settings.ts";
 import { tlsOf } from "./etcd-tls.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { stdout } from "./output.ts";
-import { printAnswer, UsageError } from "./usage.ts";
-import { integer, parseFlag } from "./values.ts";
+import { printAnswer } from "./usage.ts";
 
 /** The subcommand `etcd`. @returns the exit code. @throws UsageError; what `startEtcd` throws. */
 export async function etcd(args: string[]): Promise<number> {

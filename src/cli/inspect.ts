@@ -6,6 +6,7 @@ import { isSilence } from "../storage/inspection/hung-disk.ts";
 import { hasGone, inspectStore } from "../storage/inspection/inspect-store.ts";
 import { StoreReader } from "../storage/inspection/read-store.ts";
 import { EMPTY_REPORT } from "../storage/inspection/store-report.ts";
+import { UsageError } from "../tools/text/usage-error.ts";
 import { isArchive } from "./archives.ts";
 import { declareCommand, runDeclared } from "./declaration.ts";
 import { archiveInText, archiveToJson, readWholeArchive } from "./inspect/archive.ts";
@@ -17,7 +18,6 @@ import { type FoundStore, findStores } from "./inspect/stores.ts";
 import { verdictInText, verdictOf } from "./inspect/verdict.ts";
 import { isDirectory, isFile, presentOf } from "./is-directory.ts";
 import { stdout } from "./output.ts";
-import { UsageError } from "./usage.ts";
 import { asPath, asSource } from "./values.ts";
 
 const SUMMARY = "Shows what is in the stores of a cluster, in a backup or in an archive, and whether it is sound.";

@@ -7,15 +7,16 @@ import type { Moment } from "../tools/page/frame.ts";
 import { recordMoments } from "../tools/page/record-moments.ts";
 import { recordingHtml } from "../tools/page/recording.ts";
 import { timeline } from "../tools/testing/timeline.ts";
+import { integer } from "../tools/text/parsers.ts";
+import { alignRows } from "../tools/text/table.ts";
+import { UsageError } from "../tools/text/usage-error.ts";
 import { declareCommand, runDeclared } from "./declaration.ts";
 import { interruptible } from "./interrupt.ts";
 import { prepareJsonFile, writeJson } from "./lab/json-file.ts";
 import { select } from "./lab/select.ts";
 import { type LabRun, tableOf } from "./lab/table.ts";
 import { stderr, stdout } from "./output.ts";
-import { alignRows } from "./table.ts";
-import { UsageError } from "./usage.ts";
-import { asPath, integer, repeated } from "./values.ts";
+import { asPath, repeated } from "./values.ts";
 
 const SUMMARY = "Runs the tests of MIT's 6.5840 labs 3 and 4, and prints their figures beside MIT's.";
 const TESTS = alignRows(

@@ -1,9 +1,9 @@
 #!/usr/bin/env node
 import { checkRuntime } from "../base/runtime.ts";
+import { UsageError } from "../tools/text/usage-error.ts";
 import { flotilla } from "./commands.ts";
 import { withFlags } from "./flag-advice.ts";
 import { checkOutput, stderr } from "./output.ts";
-import { UsageError } from "./usage.ts";
 
 try {
   checkRuntime();

@@ -1,4 +1,5 @@
 import { moveFromEtcd, moveToEtcd } from "../services/hosts/index.ts";
+import { UsageError } from "../tools/text/usage-error.ts";
 import { refuseArchives } from "./archives.ts";
 import { declareCommand, runDeclared } from "./declaration.ts";
 import { type EtcdValues, etcdOptionsOf, withEtcdOptions } from "./etcd-client-flags.ts";
@@ -6,7 +7,6 @@ import { interruptible } from "./interrupt.ts";
 import { isDirectory, withoutUnmounted } from "./is-directory.ts";
 import { stdout } from "./output.ts";
 import { resumedInText } from "./restore.ts";
-import { UsageError } from "./usage.ts";
 import { asPath, parsePeers } from "./values.ts";
 
 const DETAILS = `The prefix must be empty. The directory stays as it is, so you can go back to it as long as nothing was written in etcd.

@@ -4,6 +4,7 @@ import { parseOptions } from "../cluster/options/supervisor-options.ts";
 import { CLASS_NAME } from "../services/object/common/limits.ts";
 import { nameOf, SINGLETON } from "../services/object/common/object-names.ts";
 import type { StoredObjects } from "../services/object/data/stored-objects.ts";
+import { UsageError } from "../tools/text/usage-error.ts";
 import { isArchive, needsArchive } from "./archives.ts";
 import { declareCommand, runDeclared } from "./declaration.ts";
 import { interruptible } from "./interrupt.ts";
@@ -16,7 +17,6 @@ import { type Hint, showIds, showObject, showOverview } from "./objects/show.ts"
 import { inArchive, inBackup, inDirectories, type Source } from "./objects/source.ts";
 import { exportTo, importFrom } from "./objects/transfer.ts";
 import { printAll, stderr } from "./output.ts";
-import { UsageError } from "./usage.ts";
 import { asPath, asSource, parsePeers, repeated } from "./values.ts";
 
 const SUMMARY = "Shows the classes, indexes, timers, queues, failures and consumers of open() or replicate().";

@@ -11,6 +11,11 @@ export const stdout: Output = process.stdout;
 /** For messages and progress. A failed write is ignored. */
 export const stderr: Output = process.stderr;
 
+/** How many columns a table on stdout may have: the terminal's, or 120 in a pipe. */
+export function outputWidth(): number {
+  return (stdout.isTTY && stdout.columns) || 120;
+}
+
 const failure = new AbortController();
 /** Aborted by the first failed write to stdout, with the system's error. */
 export const stdoutFailed: AbortSignal = failure.signal;

@@ -1,8 +1,8 @@
 import { rebuildPeers } from "../cluster/backup/rebuild.ts";
+import { UsageError } from "../tools/text/usage-error.ts";
 import { refuseArchives } from "./archives.ts";
 import { declareCommand, runDeclared } from "./declaration.ts";
 import { stdout } from "./output.ts";
-import { UsageError } from "./usage.ts";
 import { asPath } from "./values.ts";
 
 const DETAILS = `The cluster in the directory must be stopped. Fewer than a majority of its voters may be lost, and the others' stores must be

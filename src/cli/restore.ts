@@ -7,12 +7,12 @@ import { isEtcdSnapshot } from "../services/etcd/snapshot/as-backup.ts";
 import { withSource } from "../services/etcd/snapshot/source.ts";
 import type { OpenBackup } from "../storage/backup/read-backup.ts";
 import { storageError } from "../storage/tables/codec.ts";
+import { UsageError } from "../tools/text/usage-error.ts";
 import { isArchive, isUrl, needsArchive, reportingToStderr } from "./archives.ts";
 import { declareCommand, runDeclared } from "./declaration.ts";
 import { interruptible } from "./interrupt.ts";
 import { isDirectory } from "./is-directory.ts";
 import { stderr, stdout } from "./output.ts";
-import { UsageError } from "./usage.ts";
 import { asPath, asSource, parsePeers } from "./values.ts";
 
 const DETAILS = `The directory must be empty or not exist yet. Several directories get one peer each, and must exist.

@@ -9,11 +9,12 @@ import { toJsonText } from "../tools/testing/json-text.ts";
 import { drawFailure } from "../tools/testing/simulator/draw-failure.ts";
 import type { SimulationFailure } from "../tools/testing/simulator/investigate.ts";
 import { type SimulateOptions, type SimulationReport, simulate } from "../tools/testing/simulator/simulate.ts";
+import { integer } from "../tools/text/parsers.ts";
+import { UsageError } from "../tools/text/usage-error.ts";
 import { declareCommand, runDeclared } from "./declaration.ts";
 import { interruptible } from "./interrupt.ts";
 import { type Output, stderr, stdout } from "./output.ts";
-import { UsageError } from "./usage.ts";
-import { asPath, integer } from "./values.ts";
+import { asPath } from "./values.ts";
 
 const SUMMARY = "Runs clusters with faults in virtual time, one for each seed, and checks every property of Raft.";
 const DETAILS = `A time has a unit, as in 500ms, 90s or 10m. --stuck has no effect with --threads 0.

@@ -1,10 +1,5 @@
 import { stdout } from "./output.ts";
 
-/** A mistake in the command line. */
-export class UsageError extends Error {
-  override readonly name = "UsageError";
-}
-
 /** Prints a text that is the whole answer, such as the version. @returns the exit code. */
 export function printAnswer(text: string): number {
   stdout.write(text);

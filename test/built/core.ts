@@ -39,7 +39,7 @@ const REAL_CASES = [
   "cluster/kv/restart", // All peers are killed under load, and restarted.
   "tools/testing/timeline", // `spawnCluster`.
   "tools/testing/contract/simulated", // `simulateCluster`.
-  "cli/bench/own-machine", // A benchmark.
+  "tools/bench/own-machine", // A benchmark.
   "services/object/real-peers", // Objects.
   "services/dashboard/real-peers", // The dashboard.
   "services/etcd/serve", // The etcd server.

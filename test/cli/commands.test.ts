@@ -2,8 +2,8 @@ import { homedir } from "node:os";
 import { expect, test } from "vitest";
 import { flotilla } from "../../src/cli/commands.ts";
 import { declareCommand, runDeclared } from "../../src/cli/declaration.ts";
-import { UsageError } from "../../src/cli/usage.ts";
 import { repeated } from "../../src/cli/values.ts";
+import { UsageError } from "../../src/tools/text/usage-error.ts";
 
 test.each([
   [[], "a command is missing"],

@@ -2,7 +2,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { flotilla } from "../../src/cli/commands.ts";
-import { UsageError } from "../../src/cli/usage.ts";
+import { UsageError } from "../../src/tools/text/usage-error.ts";
 import { allUp, startCluster, temporaryFolder } from "../actors/fixtures/cluster.ts";
 
 async function run(...args: string[]): Promise<{ code: number; out: string }> {

@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
-import { alignRows, outputWidth, splitTable } from "../../src/cli/table.ts";
+import { outputWidth } from "../../src/cli/output.ts";
+import { alignRows, splitTable } from "../../src/tools/text/table.ts";
 
 const ROWS = [
   ["", "a", "b", "c"],

@@ -22,7 +22,7 @@ function installed() {
     cpSync(join(root, tool), join(root, "node_modules", tool), { recursive: true });
   }
   checkout.write("src/cli/main.js", ECHO);
-  checkout.write("src/cli/bench/benches.js", 'export const BENCHES = [{ name: "throughput" }, { name: "reads" }];');
+  checkout.write("src/tools/bench/benches.js", 'export const BENCHES = [{ name: "throughput" }, { name: "reads" }];');
   const script = async (name: string, args: string[] = [], fault = "") => {
     const options = { cwd: root, env: { ...process.env, AFTER_COMPILING: fault } };
     return (await run(process.execPath, [`scripts/${name}.mjs`, ...args], options)).stdout.trim();
@@ -125,7 +125,7 @@ test("`--dist` refuses a missing, partial or stale build, and packing replaces i
     await Promise.all([script("prepare"), script("build")]);
     expect(await script("bench", ["reads", "--dist"])).toBe("bench|reads");
   }
-  expect(readdirSync(join(root, "dist"))).toEqual(["cli", "renamed.js"]);
+  expect(readdirSync(join(root, "dist"))).toEqual(["cli", "renamed.js", "tools"]);
 });
 
 test("the quick build of this repository runs a benchmark", async () => {

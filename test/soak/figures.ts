@@ -1,5 +1,5 @@
 import { readdirSync, readlinkSync } from "node:fs";
-import { quantile } from "../../src/cli/quantiles.ts";
+import { quantile } from "../../src/base/quantiles.ts";
 
 /** The threads, open files and memory of this process. */
 export interface Resources {

@@ -1,6 +1,6 @@
-import { closedLoop } from "../../src/cli/bench/harness/loops.ts";
-import { median } from "../../src/cli/quantiles.ts";
+import { median } from "../../src/base/quantiles.ts";
 import type * as hosts from "../../src/services/hosts/host.ts";
+import { closedLoop } from "../../src/tools/bench/harness/loops.ts";
 import { EtcdServers } from "../services/hosts/etcd-servers.ts";
 import { etcdClients } from "./apps/etcd-client.ts";
 import { runAsScript, type SoakOptions } from "./script.ts";

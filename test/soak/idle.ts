@@ -1,5 +1,5 @@
 import { performance } from "node:perf_hooks";
-import { countWakeUps } from "../../src/cli/bench/harness/meter.ts";
+import { countWakeUps } from "../../src/tools/bench/harness/meter.ts";
 import { sleep } from "./load.ts";
 import { loadFlotilla, runAsScript, type SoakOptions } from "./script.ts";
 

@@ -2,8 +2,8 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Supervisor } from "../../src/actors/supervisor.ts";
-import { openLoop } from "../../src/cli/bench/harness/loops.ts";
-import { median } from "../../src/cli/quantiles.ts";
+import { median } from "../../src/base/quantiles.ts";
+import { openLoop } from "../../src/tools/bench/harness/loops.ts";
 import { openPage } from "../../src/tools/page/index.ts";
 
 // Measures what one viewer of the page costs a busy cluster: npx tsx test/soak/page-cost.ts [commands a second] [rounds]

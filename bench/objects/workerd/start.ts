@@ -1,7 +1,7 @@
 import { copyFile } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { freePorts, startProcess } from "../../../src/cli/bench/harness/process.ts";
+import { freePorts, startProcess } from "../../../src/tools/bench/harness/process.ts";
 import type { BurstResult } from "../../helpers/burst.ts";
 import type { Setup, Subject } from "../subject.ts";
 import type { Job } from "./worker.ts";

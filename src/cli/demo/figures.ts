@@ -1,7 +1,7 @@
 import { performance } from "node:perf_hooks";
+import { median } from "../../base/quantiles.ts";
 import type { ClusterEvent } from "../../cluster/monitoring/cluster-event.ts";
 import { majority } from "../../raft/quorum.ts";
-import { median } from "../quantiles.ts";
 import type { Attempt } from "./attempts.ts";
 
 /** Counts what happens while the demo runs. Times are in milliseconds. */

@@ -1,6 +1,6 @@
 import type { PeerStatus } from "../../actors/shared/status-table.ts";
 import { formatBytes } from "../../base/quantities.ts";
-import { foldWords, splitTable } from "../table.ts";
+import { foldWords, splitTable } from "../../tools/text/table.ts";
 
 /** The cluster and its clients at one moment. */
 export interface Snapshot {

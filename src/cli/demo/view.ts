@@ -1,6 +1,6 @@
 import type { PeerStatus } from "../../actors/shared/status-table.ts";
+import { fold, foldWords } from "../../tools/text/table.ts";
 import type { Output } from "../output.ts";
-import { fold, foldWords } from "../table.ts";
 import { colourOf, type Snapshot, table } from "./table.ts";
 
 /** Shows the progress of the demo. */

@@ -11,9 +11,9 @@ import { copyFiles } from "../../storage/backup/copy-store.ts";
 import { isStore } from "../../storage/inspection/inspect-store.ts";
 import { findHolder, silenceTimeoutOf } from "../../storage/lock/holder.ts";
 import { delay } from "../../timers.ts";
+import { UsageError } from "../../tools/text/usage-error.ts";
 import { listenForInterrupt } from "../interrupt.ts";
 import { inTemporaryFolder } from "../temporary-folder.ts";
-import { UsageError } from "../usage.ts";
 import type { Inspected } from "./report.ts";
 import type { FoundStores } from "./stores.ts";
 

@@ -9,7 +9,7 @@ import { refuseUnfinishedRestore } from "../../cluster/directory/unfinished-rest
 import { HungDisk, isSilence, reach } from "../../storage/inspection/hung-disk.ts";
 import { isStore } from "../../storage/inspection/inspect-store.ts";
 import type { StoreIdentity } from "../../storage/store.ts";
-import { UsageError } from "../usage.ts";
+import { UsageError } from "../../tools/text/usage-error.ts";
 
 /** A store to inspect. */
 export interface FoundStore {

@@ -3,7 +3,8 @@ import { basename, dirname } from "node:path";
 import { describeThrown } from "../../base/thrown.ts";
 import { kvSkeleton } from "../../tools/lab/grader/kv/skeleton.ts";
 import { skeletonFor } from "../../tools/lab/grader/skeleton.ts";
-import { printAnswer, UsageError } from "../usage.ts";
+import { UsageError } from "../../tools/text/usage-error.ts";
+import { printAnswer } from "../usage.ts";
 import { gradeCommand } from "./command-line.ts";
 
 const SKELETONS = {

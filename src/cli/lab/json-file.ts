@@ -1,8 +1,8 @@
 import { writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import { messageOf } from "../../base/thrown.ts";
+import { UsageError } from "../../tools/text/usage-error.ts";
 import { stdout } from "../output.ts";
-import { UsageError } from "../usage.ts";
 
 /** Where the figures go as JSON: `--json` and `--json-file`. */
 export interface JsonTargets {

@@ -1,5 +1,6 @@
-import { foldWords, outputWidth } from "../table.ts";
-import { UsageError } from "../usage.ts";
+import { foldWords } from "../../tools/text/table.ts";
+import { UsageError } from "../../tools/text/usage-error.ts";
+import { outputWidth } from "../output.ts";
 
 interface Named {
   readonly name: string;

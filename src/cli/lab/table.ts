@@ -1,7 +1,8 @@
 import type { Cell } from "cli-table3";
+import { quantile } from "../../base/quantiles.ts";
 import type { LabColumns, Scenario } from "../../tools/lab/scenarios/index.ts";
-import { quantile } from "../quantiles.ts";
-import { alignRows, outputWidth } from "../table.ts";
+import { alignRows } from "../../tools/text/table.ts";
+import { outputWidth } from "../output.ts";
 
 /** A run of a scenario: its figures, or why it failed. */
 export type LabRun = { readonly seed: number } & (

@@ -6,8 +6,8 @@ import { decodeEntry, type FieldChange, type HistoryEntry } from "../../services
 import { continuedAfter, type HistoryQuery, type StoredEntry } from "../../services/object/store/history/format.ts";
 import { serialize } from "../../services/object/values/copy.ts";
 import type { Json } from "../../services/object/values/format.ts";
-import { UsageError } from "../usage.ts";
-import { integer, parseFlag } from "../values.ts";
+import { integer, parseFlag } from "../../tools/text/parsers.ts";
+import { UsageError } from "../../tools/text/usage-error.ts";
 import { jsonOf, printable } from "./printable.ts";
 import type { QueryValues } from "./query.ts";
 import { type Hint, historiesOf, inText, sharedInText } from "./show.ts";

@@ -5,8 +5,8 @@ import { afterAll, expect, test } from "vitest";
 import { isArchive } from "../../../src/cli/archives.ts";
 import { flotilla } from "../../../src/cli/commands.ts";
 import { archiveInText, archiveToJson } from "../../../src/cli/inspect/archive.ts";
-import { UsageError } from "../../../src/cli/usage.ts";
 import type { ArchiveReport } from "../../../src/cluster/archive/inspect-archive.ts";
+import { UsageError } from "../../../src/tools/text/usage-error.ts";
 
 const root = mkdtempSync(join(tmpdir(), "flotilla-archives-test-"));
 afterAll(() => rmSync(root, { recursive: true }));

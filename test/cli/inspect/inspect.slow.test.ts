@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Supervisor } from "../../../src/actors/supervisor.ts";
 import { inspect } from "../../../src/cli/inspect.ts";
-import { UsageError } from "../../../src/cli/usage.ts";
 import { peerOf } from "../../../src/cluster/directory/identity.ts";
 import { readIdentity, SPARE_FILE, writeIdentity } from "../../../src/cluster/directory/identity-file.ts";
+import { UsageError } from "../../../src/tools/text/usage-error.ts";
 import { until } from "../../soak/load.ts";
 
 const PATIENT = { timeoutMs: 60_000 };

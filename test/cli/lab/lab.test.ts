@@ -6,8 +6,8 @@ import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { flotilla } from "../../../src/cli/commands.ts";
 import { tableOf } from "../../../src/cli/lab/table.ts";
-import { UsageError } from "../../../src/cli/usage.ts";
 import { type Scenario, scenarios } from "../../../src/tools/lab/scenarios/index.ts";
+import { UsageError } from "../../../src/tools/text/usage-error.ts";
 import { command } from "../../built/command.ts";
 import { withoutStallWarning } from "../../fixtures/stall-warning.ts";
 

@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { type EtcdMember, etcdMembers } from "../../../src/cli/bench/harness/etcd-members.ts";
-import type { Program } from "../../../src/cli/bench/harness/process.ts";
+import { type EtcdMember, etcdMembers } from "../../../src/tools/bench/harness/etcd-members.ts";
+import type { Program } from "../../../src/tools/bench/harness/process.ts";
 import { isInstalled } from "../../fixtures/programs.ts";
 
 /** Whether etcd is installed here. */

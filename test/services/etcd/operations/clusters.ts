@@ -1,8 +1,8 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Peer } from "../../../../src/actors/peer-handle.ts";
-import { type Program, startProcess } from "../../../../src/cli/bench/harness/process.ts";
 import { startEtcd } from "../../../../src/services/etcd/index.ts";
+import { type Program, startProcess } from "../../../../src/tools/bench/harness/process.ts";
 import type { Reply } from "../client.ts";
 import { retry } from "./calls.ts";
 import { ETCD, ETCD_VARIABLES } from "./etcd-program.ts";

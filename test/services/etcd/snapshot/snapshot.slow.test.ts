@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { Etcd3 } from "etcd3";
 import { expect, onTestFinished, test } from "vitest";
-import { freePorts, startProcess } from "../../../../src/cli/bench/harness/process.ts";
 import { startEtcd } from "../../../../src/services/etcd/index.ts";
+import { freePorts, startProcess } from "../../../../src/tools/bench/harness/process.ts";
 import { temporaryFolder } from "../../../actors/fixtures/cluster.ts";
 import { isInstalled } from "../../../fixtures/programs.ts";
 

@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { flotilla } from "../../../../../src/cli/commands.ts";
-import { UsageError } from "../../../../../src/cli/usage.ts";
+import { UsageError } from "../../../../../src/tools/text/usage-error.ts";
 import { editedKv, editedKvText } from "../fixtures/kv/edited.ts";
 import { DEDUPLICATE, without } from "../fixtures/kv/edits.ts";
 import { project } from "../project.ts";

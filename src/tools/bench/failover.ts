@@ -1,0 +1,205 @@
+import { setMaxListeners } from "node:events";
+import type { Supervisor } from "../../actors/supervisor.ts";
+import { deferred } from "../../base/deferred.ts";
+import { messageOf } from "../../base/thrown.ts";
+import { clearInterval, delay, performance, setInterval } from "../../timers.ts";
+import { integer } from "../text/parsers.ts";
+import { defineBench, type ProgressContext, type RunContext, Unmeasurable } from "./harness/bench.ts";
+import { type BenchCluster, startCluster, until } from "./harness/cluster.ts";
+import { percentilesOf } from "./harness/figures.ts";
+import { type MapKind, mapOptions } from "./harness/key-value.ts";
+import { Latencies, together } from "./harness/latencies.ts";
+import { timed } from "./harness/meter.ts";
+import { combinations, option, PEERS, someOf } from "./harness/options.ts";
+import { type Rounds, repeat, reportRow } from "./harness/rounds.ts";
+import { isMachineError } from "./harness/tally.ts";
+import { type OwnCalls, withOwnCalls } from "./own-machine/calls.ts";
+import { ANY_MACHINE, MODULE_OPTIONS, nameOf, type OwnMachine, ownMachineOf } from "./own-machine/modules.ts";
+
+/** The interval between the probe commands that detect the next commit. */
+const PROBE_MS = 1;
+const MAX_FAILOVER_MS = 20_000;
+/** The trials are split into groups, and the table shows the spread of the groups' medians. */
+const MAX_GROUPS = 5;
+/** The p50 of fewer trials is biased towards the fastest. */
+const MIN_GROUP_SIZE = 10;
+const NOTE =
+  'Times are measured from the call that injects the fault until a client receives the result of a command that a new leader committed. "strike" is the part of that until the fault has taken effect: the thread has exited, its loop is paused, its links are cut, or the transfer is complete. From then on the client sends a command every millisecond; with your own state machine, one command as soon as there is a new leader. With 20 trials or more, each p50 is that of up to five groups of them; all other figures are of all trials.';
+
+/** How a fault is injected into the leader, and how it is undone. */
+interface Fault {
+  inject(supervisor: Supervisor, id: string): Promise<unknown>;
+  undo?(supervisor: Supervisor, id: string): Promise<void>;
+}
+
+const FAULTS = {
+  // Nothing to undo: the restart policy starts the thread again.
+  crash: { inject: (supervisor, id) => supervisor.peer(id).crash() },
+  pause: {
+    inject: (supervisor, id) => supervisor.peer(id).pause(),
+    undo: (supervisor, id) => supervisor.peer(id).resume(),
+  },
+  partition: { inject: ({ faults }, id) => faults.isolate(id), undo: ({ faults }) => faults.heal() },
+  transfer: { inject: (supervisor) => supervisor.transferLeadership() },
+} satisfies Record<string, Fault>;
+
+export const failover = defineBench({
+  name: "failover",
+  summary: "the time from a leader's crash, pause or partition to the next commit",
+  options: {
+    faults: option(
+      someOf(["crash", "pause", "partition", "transfer"]),
+      "the faults of the leader; also transfer, a planned handover",
+      "crash,pause,partition",
+    ),
+    trials: option(integer(1, 1e6), "number of trials for each fault", "300", "10"),
+    peers: { ...PEERS, parse: integer(3, 64) },
+    electionMs: option(integer(20, 60_000), "the shortest election timeout; the longest is twice that", "150"),
+    machine: { ...ANY_MACHINE, default: "memory" },
+    ...MODULE_OPTIONS,
+  },
+  async run(context, { faults, trials, peers, electionMs, machine: named, ...values }, specified) {
+    const machines: Setting["machine"][] = typeof named === "string" ? [ownMachineOf(named, values, specified)] : named;
+    const runs = Math.max(1, Math.min(MAX_GROUPS, Math.floor(trials / MIN_GROUP_SIZE)));
+    for (const { machine, fault } of combinations({ machine: machines, fault: faults })) {
+      const name = specified.has("machine") && { machine: nameOf(machine) };
+      const parameters = { fault, peers, "election ms": `${electionMs}–${electionMs * 2}`, trials, ...name };
+      const setting = { parameters, runs, machine, fault: FAULTS[fault], trials, peers, electionMs };
+      const run = (context: ProgressContext, own?: OwnCalls) => runTrials(context, { ...setting, own });
+      const samples = typeof machine === "string" ? run(context) : withOwnCalls(context, machine, run);
+      await reportRow(context, { parameters, notes: [NOTE] }, samples);
+    }
+  },
+});
+
+interface Setting extends Rounds, Readonly<Record<"trials" | "peers" | "electionMs", number>> {
+  readonly machine: MapKind | OwnMachine;
+  readonly own: OwnCalls | undefined;
+  readonly fault: Fault;
+}
+
+async function runTrials(context: ProgressContext, setting: Setting) {
+  const { machine, own, trials, runs, peers, electionMs } = setting;
+  await using cluster = await startCluster(context, {
+    peers,
+    electionMs: [electionMs, 2 * electionMs],
+    heartbeatMs: Math.min(50, electionMs / 3),
+    restart: { intensity: Number.POSITIVE_INFINITY, periodMs: 100, backoffMs: [10, 10] },
+    ...(typeof machine === "string" ? mapOptions(machine) : { machine: own?.machine }),
+  });
+  await own?.fill(cluster);
+  // Otherwise each restart would apply those commands again. A failure is reported as an incident.
+  if (own) await Promise.allSettled(cluster.supervisor.peers.map((peer) => peer.snapshot()));
+  let splits = 0;
+  const groups = await repeat(context, setting, async (group) => {
+    const [latencies, elections, strikes] = [new Latencies(), new Latencies(), new Latencies()];
+    for (let trial = group; trial <= trials; trial += runs) {
+      const { commitMs, electedMs, strikeMs, terms } = await runTrial(context, cluster, setting);
+      latencies.record(commitMs);
+      elections.record(electedMs);
+      strikes.record(strikeMs);
+      if (terms > 1) splits++;
+    }
+    const parts = { "elected p50 ms": elections.quantile(0.5), "strike p50 ms": strikes.quantile(0.5) };
+    return { latencies, figures: { ...latencies.percentiles(50), ...parts } };
+  }).catch((error: unknown) => {
+    context.signal.throwIfAborted();
+    throw new Unmeasurable(messageOf(error), cluster.incidents.take());
+  });
+  // Computed over all trials: a single group has too few for these percentiles.
+  const all = together(groups.map(({ latencies }) => latencies));
+  const { figures, counts } = percentilesOf({ "p90 ms": all, "p99 ms": all });
+  const tail = { ...figures, ...all.percentiles(100), "took more than one term": splits };
+  return [...groups, { figures: tail, counts, incidents: cluster.incidents.take() }];
+}
+
+/** One fault of the leader. Times are measured from the call that injects it. */
+interface Trial {
+  /** The time until clients see a new leader. */
+  readonly electedMs: number;
+  /** The time from the call that injects the fault until it takes effect. */
+  readonly strikeMs: number;
+  /** The time until a client receives the result of a command that a new leader committed. */
+  readonly commitMs: number;
+  /** How many terms it took to elect that leader. */
+  readonly terms: number;
+}
+
+async function runTrial(context: RunContext, cluster: BenchCluster, setting: Setting): Promise<Trial> {
+  const { supervisor, incidents } = cluster;
+  const { fault, electionMs, own } = setting;
+  await until(context, "all peers are up and have all entries", () => isSettled(supervisor));
+  // A restarted peer grants no vote for the minimum election timeout. The jitter spreads the faults evenly over the
+  // heartbeat interval.
+  await delay(electionMs + Math.random() * 100, undefined, { signal: context.signal });
+  const { id } = await supervisor.leader();
+  const { currentTerm } = await supervisor.peer(id).status();
+  incidents.isElectionPlanned = true;
+  const from = performance.now();
+  const strikeMs = await timed(() => fault.inject(supervisor, id));
+  try {
+    return { ...(await nextCommit(context, cluster, { oldLeader: id, term: currentTerm, from }, own)), strikeMs };
+  } finally {
+    await fault.undo?.(supervisor, id);
+  }
+}
+
+/** Whether all peers are up, follow the same leader, and have applied every committed entry. */
+async function isSettled({ peers }: Supervisor): Promise<boolean> {
+  const statuses = await Promise.all(peers.map((peer) => peer.status()));
+  if (statuses.some(({ state }) => state === "given-up")) throw new Error("a peer is no longer restarted");
+  const leaders = new Set(statuses.map(({ leader }) => leader));
+  const most = Math.max(...statuses.map(({ commitIndex }) => commitIndex));
+  const areCurrent = statuses.every(({ state, lastApplied }) => state === "up" && lastApplied >= most);
+  return areCurrent && leaders.size === 1 && !leaders.has(undefined);
+}
+
+/** The fault of `oldLeader` was injected in `term`, at the time `from`. */
+type Loss = Readonly<{ oldLeader: string; term: number; from: number }>;
+
+/** Proposes commands until one is committed in a later term. */
+function nextCommit({ signal }: RunContext, cluster: BenchCluster, { oldLeader, term, from }: Loss, own?: OwnCalls) {
+  const { supervisor, incidents } = cluster;
+  const { promise, resolve, reject } = deferred<Omit<Trial, "strikeMs">>();
+  const probing = new AbortController();
+  // Every command listens to this signal.
+  setMaxListeners(0, probing.signal);
+  let electedMs: number | undefined;
+  const options = { timeoutMs: MAX_FAILOVER_MS, signal: probing.signal };
+  const onCommit = (newTerm: number) => {
+    const commitMs = performance.now() - from;
+    resolve({ electedMs: electedMs ?? commitMs, commitMs, terms: newTerm - term });
+  };
+  /** A command for which the state machine throws was committed too. */
+  const wasApplied = (error: unknown) => {
+    if (isMachineError(error)) incidents.add({ kind: "failed command", count: 1, detail: messageOf(error) });
+    return isMachineError(error);
+  };
+  // The user's commands may be slow, and a queue of them would delay the first result. Each new leader gets one.
+  let probedTerm = term;
+  const lookForLeader = async () => {
+    for (const peer of supervisor.peers.filter(({ id }) => own || id !== oldLeader)) {
+      const { role, currentTerm } = await peer.status();
+      if (role !== "leader" || currentTerm <= probedTerm) continue;
+      electedMs ??= performance.now() - from;
+      probedTerm = currentTerm;
+      if (await own?.propose(peer, options).then(() => true, wasApplied)) onCommit(currentTerm);
+    }
+  };
+  const probe = async () => {
+    if (own || electedMs === undefined) lookForLeader().catch(reject);
+    if (signal.aborted) reject(signal.reason);
+    if (performance.now() - from > MAX_FAILOVER_MS)
+      reject(new Error(`nothing was committed for ${MAX_FAILOVER_MS} ms`));
+    if (own) return;
+    const done = await supervisor.propose({ op: "put", key: "failover", value: 1 }, options).catch(() => undefined);
+    // Results of commands that the old leader committed may arrive late.
+    if (done !== undefined && done.term > term) onCommit(done.term);
+  };
+  const timer = setInterval(probe, PROBE_MS);
+  void probe();
+  return promise.finally(() => {
+    clearInterval(timer);
+    probing.abort();
+  });
+}

@@ -1,0 +1,71 @@
+import { readdirSync, readFileSync } from "node:fs";
+import { sum } from "../../../base/quantiles.ts";
+import { unlessThrown } from "../../../base/thrown.ts";
+import { performance } from "../../../timers.ts";
+
+// Time, CPU and memory. What is read from /proc is NaN except on Linux.
+
+/** The resources that this process used during a span of time. */
+export interface Span {
+  readonly seconds: number;
+  /** The CPU time of all threads of this process. */
+  readonly cpuSeconds: number;
+  /**
+   * The part of `cpuSeconds` that the measuring thread used. The clients run in this thread, and with them the
+   * supervisor of a cluster. NaN except on Linux.
+   */
+  readonly clientCpuSeconds: number;
+  /** The memory of the whole process at the end of the span. */
+  readonly rssMb: number;
+}
+
+/** Starts a span. The returned function ends it, and must be called on the same thread. */
+export function startSpan(): () => Span {
+  const threadCpuSeconds = () => procNumber("thread-self/schedstat", /^(\d+)/) / 1e9;
+  const [from, cpu, client] = [performance.now(), process.cpuUsage(), threadCpuSeconds()];
+  return () => {
+    const { user, system } = process.cpuUsage(cpu);
+    return {
+      seconds: (performance.now() - from) / 1e3,
+      cpuSeconds: (user + system) / 1e6,
+      clientCpuSeconds: threadCpuSeconds() - client,
+      rssMb: process.memoryUsage.rss() / 2 ** 20,
+    };
+  };
+}
+
+/** @returns the milliseconds that `act` takes. */
+export async function timed(act: () => Promise<unknown>): Promise<number> {
+  const from = performance.now();
+  await act();
+  return performance.now() - from;
+}
+
+/** Linux counts the CPU time of processes in clock ticks. */
+const TICKS_A_SECOND = 100;
+
+/** The CPU time that processes have used so far, in seconds, optionally with that of their children that have exited. */
+export function cpuSecondsOf(pids: readonly number[], { withChildren = false } = {}): number {
+  const ticks = pids.flatMap((pid) => {
+    // The program's name, in parentheses, may contain spaces. The fields after it do not.
+    const fields = readProc(`${pid}/stat`).split(") ").at(-1)?.split(" ");
+    return (withChildren ? [11, 12, 13, 14] : [11, 12]).map((at) => Number(fields?.[at]));
+  });
+  return sum(ticks) / TICKS_A_SECOND;
+}
+
+/** The voluntary context switches of all threads of this process so far. */
+export function countWakeUps(): number {
+  const threads = unlessThrown(() => readdirSync("/proc/self/task"));
+  const switchesOf = (thread: string) => procNumber(`self/task/${thread}/status`, /^voluntary_ctxt_switches:\s+(\d+)/m);
+  return threads === undefined ? Number.NaN : sum(threads.map(switchesOf));
+}
+
+/** The first group of a pattern in a file below `/proc`, or NaN. */
+export function procNumber(file: string, pattern: RegExp): number {
+  return Number(pattern.exec(readProc(file))?.[1]);
+}
+
+function readProc(file: string): string {
+  return unlessThrown(() => readFileSync(`/proc/${file}`, "utf8")) ?? "";
+}

@@ -1,0 +1,145 @@
+import type { Durability } from "../../storage/store.ts";
+import { delay } from "../../timers.ts";
+import { integer, number } from "../text/parsers.ts";
+import { UsageError } from "../text/usage-error.ts";
+import { defineBench, type ProgressContext, Unmeasurable } from "./harness/bench.ts";
+import { type BenchCluster, startCluster } from "./harness/cluster.ts";
+import { percentilesOf, type Sample } from "./harness/figures.ts";
+import { isolated } from "./harness/isolated.ts";
+import { fill, keysIn, LONG_TIMEOUT, type MapKind, mapOptions, puts } from "./harness/key-value.ts";
+import { checkSuccess, type Load, sampleOf } from "./harness/load.ts";
+import { type LoopTimes, type OpenLoopRun, openLoop, openLoopMicros } from "./harness/loops.ts";
+import { BYTES, combinations, DURABILITIES, listOf, option, PEERS, TIMES } from "./harness/options.ts";
+import { measure } from "./harness/rounds.ts";
+import { withOwnCalls } from "./own-machine/calls.ts";
+import { ANY_MACHINE, MODULE_OPTIONS, nameOf, type OwnMachine, ownMachineOf } from "./own-machine/modules.ts";
+
+/** How long a cluster idles after it was filled, so that the resulting garbage collection does not affect the figures. */
+const REST_MS = 1_000;
+/** The default rates for a state machine of unknown speed. */
+const OWN_RATES = [10, 100, 1_000];
+const NOTE =
+  'Latencies count from when a command was due. They include how late the loop itself was ("loop late"), since the clients are in the app\'s thread, which also encodes the commands and receives the results. The loop sends the commands that are due once a millisecond, which alone adds half a millisecond on average.';
+
+export const latency = defineBench({
+  name: "latency",
+  summary: "latencies in an open loop at fixed rates, while all peers take snapshots and while they do not",
+  options: {
+    rate: option(
+      listOf(integer(1, 1e6)),
+      `commands a second; with a module ${OWN_RATES}`,
+      "1000,10000,50000",
+      "1000,10000",
+    ),
+    peers: PEERS,
+    bytes: BYTES,
+    durability: DURABILITIES,
+    stateMb: option(number(0.001, 10_000), "size of the state that snapshots are taken of", "100", "10"),
+    machine: ANY_MACHINE,
+    ...MODULE_OPTIONS,
+    ...TIMES,
+  },
+  async run(context, { peers, bytes, stateMb, runs, seconds, warmUpSeconds, machine: named, ...values }, specified) {
+    const isOwn = typeof named === "string";
+    const stray = ["bytes", "state-mb"].find((flag) => isOwn && specified.has(flag));
+    if (stray) throw new UsageError(`--${stray} is for the built-in maps: with a module, use --commands and --fill`);
+    const lists = {
+      durability: values.durability,
+      machine: isOwn ? [ownMachineOf(named, values, specified)] : named,
+      rate: isOwn && !specified.has("rate") ? OWN_RATES : values.rate,
+      snapshots: ["none", "all the time"] as const,
+    };
+    for (const varied of combinations<Pick<Setting, keyof typeof lists>>(lists)) {
+      const { durability, rate, snapshots } = varied;
+      const machine = nameOf(varied.machine);
+      const subject = isOwn ? { durability, machine, fill: values.fill } : { bytes, durability, machine, stateMb };
+      const setting = { ...varied, peers, bytes, stateMb, seconds, warmUpSeconds };
+      const rounds = { parameters: { rate, peers, ...subject, snapshots }, notes: [NOTE], runs };
+      await measure(context, rounds, () => isolated(context, "latency", runLatency, setting));
+    }
+  },
+});
+
+interface Setting extends LoopTimes, Readonly<Record<"rate" | "peers" | "bytes" | "stateMb", number>> {
+  readonly machine: MapKind | OwnMachine;
+  readonly durability: Durability;
+  readonly snapshots: "none" | "all the time";
+}
+
+/** @public Imported by name in the process that `isolated` starts. */
+export function runLatency(context: ProgressContext, setting: Setting): Promise<Sample> {
+  const { machine, stateMb, bytes } = setting;
+  if (typeof machine !== "string") {
+    return withOwnCalls(context, machine, (context, calls) =>
+      runAtRate(context, setting, {
+        cluster: { machine: calls.machine },
+        prepare: (cluster) => calls.fill(cluster).then(() => () => calls.propose(cluster.supervisor)),
+      }),
+    );
+  }
+  const keys = keysIn(stateMb, bytes);
+  return runAtRate(context, setting, {
+    cluster: mapOptions(machine),
+    async prepare({ supervisor }) {
+      await fill(context, supervisor, { keys, bytes });
+      const put = puts(supervisor, bytes, { keys, options: LONG_TIMEOUT });
+      return () => put(0, Math.floor(Math.random() * keys));
+    },
+  });
+}
+
+async function runAtRate(context: ProgressContext, setting: Setting, load: Load): Promise<Sample> {
+  const { signal } = context;
+  const { rate, peers, durability, snapshots } = setting;
+  const generatorMicros = await openLoopMicros(rate, signal);
+  await using cluster = await startCluster(context, { peers, durability, snapshotEvery: 0, ...load.cluster });
+  const call = await load.prepare(cluster);
+  await delay(REST_MS, undefined, { signal });
+  const phase = async () => {
+    const measured = await openLoop(call, { ...setting, signal });
+    const run = { ...measured, incidents: cluster.incidents.take(measured.incidents) };
+    if (typeof setting.machine !== "string") checkSuccess(run, "commands");
+    return openLoopSample(run, generatorMicros);
+  };
+  return await (snapshots === "none" ? phase() : whileSnapshotting(cluster, phase));
+}
+
+function openLoopSample(run: OpenLoopRun, generatorMicros: number): Sample {
+  const { figures, counts } = percentilesOf({ "loop late p50 ms": run.lateness, "loop late p99 ms": run.lateness });
+  const lag = { ...figures, "unanswered at the end": run.unanswered };
+  const sample = sampleOf({ ...run, generatorMicros }, lag, { rate: "done/s", call: "a command" });
+  return {
+    ...sample,
+    counts,
+    figures: { ...run.latencies.percentiles(50, 90, 99, 99.9, 99.99, 100), ...sample.figures },
+  };
+}
+
+/** Measures a phase while each peer takes one snapshot after the other. */
+async function whileSnapshotting(cluster: BenchCluster, phase: () => Promise<Sample>): Promise<Sample> {
+  const { peers } = cluster.supervisor;
+  let isOver = false;
+  let taken = 0;
+  let failure: unknown;
+  const takers = peers.map(async (peer) => {
+    for (let last = 0; !isOver; ) {
+      const index = await peer.snapshot().catch((error: unknown) => {
+        failure ??= error;
+        return last;
+      });
+      if (index > last) taken++;
+      last = index;
+      // A peer takes another snapshot only after it has applied something.
+      await delay(10);
+    }
+  });
+  const sample = await phase().finally(() => {
+    isOver = true;
+    return Promise.all(takers);
+  });
+  const incidents = cluster.incidents.take(sample.incidents);
+  // The run has not measured what it claims, so either its row says why, or it fails.
+  const isReported = incidents.some(({ kind }) => kind === "failed snapshot" || kind === "crash");
+  if (failure && !isReported) throw new Unmeasurable(`a snapshot failed with ${failure}`, incidents);
+  return { ...sample, incidents, figures: { ...sample.figures, snapshots: taken / peers.length } };
+}
