@@ -21,7 +21,7 @@ await runScript({
     idleSeconds: option(COUNT, "traffic: how long it is idle afterwards", "130", "3"),
     outstanding: option(COUNT, "rate: how many requests are in flight", "64"),
     ...SCRIPT_TIMES,
-    warmUpSeconds: { ...SCRIPT_TIMES.warmUpSeconds, default: "10" },
+    warmUp: { ...SCRIPT_TIMES.warmUp, default: "10" },
     seconds: { ...SCRIPT_TIMES.seconds, default: "20" },
     megabytes: option(listOf(COUNT), "recovery: the sizes of the state", "10,1000", "1"),
     textBytes: option(COUNT_OR_ZERO, "random text in each line of an order, for a large state of fewer orders", "0"),

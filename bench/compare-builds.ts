@@ -21,10 +21,10 @@ await runScript({
   options: {
     load: option(someOf(["put", "session", "get", "mixed"]), "put, session, get, or mixed: nine gets for a put", "put"),
     outstanding: option(listOf(CLIENT_COUNT), "numbers of clients", "1,64,1000,4000"),
-    warmUpSeconds: { ...TIMES.warmUpSeconds, default: "3" },
+    warmUp: { ...TIMES.warmUp, default: "3" },
     seconds: TIMES.seconds,
   },
-  async run(context, { warmUpSeconds, seconds, ...lists }) {
+  async run(context, { warmUp: warmUpSeconds, seconds, ...lists }) {
     const { positionals: clones, signal } = context;
     if (clones.length < 2) throw new UsageError(`expected the folders of two clones or more, got "${clones}"`);
     const builds = await entryPointsOf(clones);

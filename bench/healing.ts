@@ -19,7 +19,7 @@ const OPTIONS = {
   parts: option(someOf(["replace", "scrub"]), "what is measured", "replace,scrub"),
   megabytes: option(number(0, 100_000), "size of the state of the peer that is replaced", "200", "1"),
   runs: { ...RUNS, default: "3" },
-  warmUpSeconds: SCRIPT_TIMES.warmUpSeconds,
+  warmUp: SCRIPT_TIMES.warmUp,
   seconds: { ...SCRIPT_TIMES.seconds, default: "4", help: "seconds of the baseline before a replacement" },
 };
 type Setting = Values<typeof OPTIONS>;
@@ -43,7 +43,7 @@ await runScript({
 
 /** Latencies before and while a follower with a large state is replaced, at 1,000 commands a second without a session. */
 async function replace(context: BenchContext, supervisor: Supervisor, setting: Setting): Promise<void> {
-  const { megabytes, runs, seconds, warmUpSeconds } = setting;
+  const { megabytes, runs, seconds, warmUp } = setting;
   const [session, value] = [supervisor.session(), "x".repeat(10_000)];
   await forEachIndex(100 * megabytes, 100, (at) =>
     session.propose({ op: "put", key: `large ${at}`, value }, LONG_TIMEOUT),
@@ -51,13 +51,13 @@ async function replace(context: BenchContext, supervisor: Supervisor, setting: S
   await snapshotAll(supervisor.peers);
   const incidents = await watchIncidents(supervisor);
   const sample = async (length: number, during?: () => Promise<unknown>) => {
-    const loop = { rate: 1_000, warmUpSeconds: 0, seconds: length, during, signal: context.signal };
-    const run = await openLoop(puts(supervisor, 256, { keys: KEYS }), loop);
+    const loop = { rate: 1_000, warmUp: 0, seconds: length, during, signal: context.signal };
+    const run = await openLoop(supervisor, puts(supervisor, 256, { keys: KEYS }), loop);
     const { latencies, lateness, failures, failure } = run;
     const figures = { ...latencies.percentiles(50, 99, 100), calls: lateness.count, failed: failures };
     return { figures, latencies, failure, incidents: incidents.take(run.incidents) };
   };
-  await sample(warmUpSeconds);
+  await sample(warmUp);
   const parameters = { part: "replace", megabytes };
   const all = await repeat(context, { parameters, runs }, async () => {
     const before = await sample(seconds);
@@ -71,17 +71,17 @@ async function replace(context: BenchContext, supervisor: Supervisor, setting: S
 }
 
 /** Throughput during a pass of scrubbing, and then for as long without one. */
-async function scrub(context: BenchContext, supervisor: Supervisor, { runs, warmUpSeconds }: Setting): Promise<void> {
+async function scrub(context: BenchContext, supervisor: Supervisor, { runs, warmUp }: Setting): Promise<void> {
   const put = puts(supervisor.session(), 256, { keys: KEYS });
   const incidents = await watchIncidents(supervisor);
   let made = 0;
   const rateOf = async (seconds: number, during?: () => Promise<unknown>) => {
-    const loop = { outstanding: 64, warmUpSeconds: 0, seconds, during, signal: context.signal };
-    const { done, span, failure } = await closedLoop(() => put(0, made++), loop);
+    const loop = { outstanding: 64, warmUp: 0, seconds, during, signal: context.signal };
+    const { done, span, failure } = await closedLoop(supervisor, () => put(made++), loop);
     if (failure !== undefined) throw new Error(failure);
     return { rate: done / span.seconds, seconds: span.seconds };
   };
-  await rateOf(warmUpSeconds);
+  await rateOf(warmUp);
   await measure(context, { parameters: { part: "scrub" }, runs }, async () => {
     const { rate, seconds } = await rateOf(0, () => scrubOrThrow(supervisor));
     const figures = { "commits/s meanwhile": rate, "commits/s without": (await rateOf(seconds)).rate, seconds };

@@ -32,7 +32,7 @@ await runScript({
     ...SCRIPT_TIMES,
     profile: PROFILE,
   },
-  async run(context, { rivals, before, runs, seconds, warmUpSeconds, profile, ...sizes }) {
+  async run(context, { rivals, before, runs, seconds, warmUp, profile, ...sizes }) {
     await compile(context.folder, ["history/accounts-process.ts"]);
     const program = join(context.folder, "accounts-process.mjs");
     const compareAll = async (
@@ -40,7 +40,7 @@ await runScript({
       subjects: readonly Subject[],
       load: (subject: Subject, seconds: number) => Promise<Sample["figures"]>,
     ) => {
-      for (const subject of subjects) await load(subject, warmUpSeconds);
+      for (const subject of subjects) await load(subject, warmUp);
       const contestants = subjects.map((subject) => ({
         series: subject.series,
         run: async () => ({ figures: await load(subject, seconds) }),

@@ -66,11 +66,11 @@ await runScript({
   positionals: "[folder in which `npm install better-sqlite3` was run (@12 for Node.js 20)] [objects...]",
   options: {
     ...SCRIPT_TIMES,
-    warmUpSeconds: { ...SCRIPT_TIMES.warmUpSeconds, quick: "0.2" },
+    warmUp: { ...SCRIPT_TIMES.warmUp, quick: "0.2" },
     seconds: { ...SCRIPT_TIMES.seconds, quick: "0.3" },
     objects: option(listOf(integer(1, 1e9)), "numbers of objects, unless arguments give them", "10000,500000", "10000"),
   },
-  async run(context, { runs, seconds, warmUpSeconds, objects: usualSizes }) {
+  async run(context, { runs, seconds, warmUp, objects: usualSizes }) {
     const [rivals, ...texts] = context.positionals;
     const sizes = texts.map((text) => parseFlag("objects", text, integer(1, 1e9)));
     const module = resolve(rivals ?? ".", "node_modules/better-sqlite3");
@@ -104,7 +104,7 @@ await runScript({
           });
           return { figures: { "calls/s": rate } };
         };
-        for (const [, subject] of subjects) await burst(subject, warmUpSeconds);
+        for (const [, subject] of subjects) await burst(subject, warmUp);
         const contestants = subjects.map(([series, subject]) => ({ series, run: () => burst(subject, seconds) }));
         await compareWithFirst(context, { parameters: { objects, load }, runs }, contestants);
       }

@@ -27,7 +27,7 @@ await runScript({
         await using folder = await subfolder(context);
         await using supervisor = await Supervisor.start({ machine, snapshotEvery: 0, directory: folder.path });
         const put = puts(supervisor.session(), 256, { keys, options: LONG_TIMEOUT });
-        await forEachIndex(keys, 2_000, (at) => put(0, at));
+        await forEachIndex(keys, 2_000, put);
         await snapshotAll(supervisor.peers);
         const before = cpuSeconds();
         const seconds = (await timed(() => scrubOrThrow(supervisor))) / 1_000;

@@ -26,7 +26,7 @@ await runScript({
     outstanding: option(listOf(COUNT), "how many requests are in flight", "1,64"),
     connections: option(integer(1, 90), "the size of PostgreSQL's pool", "16"),
     ...SCRIPT_TIMES,
-    warmUpSeconds: { ...SCRIPT_TIMES.warmUpSeconds, default: "20" },
+    warmUp: { ...SCRIPT_TIMES.warmUp, default: "20" },
     seconds: { ...SCRIPT_TIMES.seconds, default: "10" },
     profile: PROFILE,
   },

@@ -58,7 +58,7 @@ async function openSubject({ series, path, directory, orders, textBytes, env }: 
     async writeAt(pace: { readonly rate: number; readonly seconds: number }) {
       let writes = 0;
       const write = () => workload.request(WRITES).then(() => writes++);
-      const { failure } = await openLoop(write, { ...pace, warmUpSeconds: 0 });
+      const { failure } = await openLoop(undefined, write, { ...pace, warmUp: 0 });
       if (failure !== undefined) throw new Error(failure);
       return writes;
     },

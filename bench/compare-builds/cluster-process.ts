@@ -1,4 +1,3 @@
-import type { MakeCall } from "../../src/tools/bench/harness/clients.ts";
 import { watchIncidents } from "../../src/tools/bench/harness/incidents.ts";
 import { KEYS, keyOf, puts } from "../../src/tools/bench/harness/key-value.ts";
 import { Latencies } from "../../src/tools/bench/harness/latencies.ts";
@@ -23,13 +22,13 @@ async function openCluster({ build, directory, load, ...round }: Setup) {
   await Promise.all(supervisor.peers.map((peer) => peer.start()));
   const incidents = await watchIncidents(supervisor);
   const put = puts(load === "session" ? supervisor.session() : supervisor, 256);
-  const get: MakeCall = (client, at) => supervisor.query({ op: "get", key: keyOf(client, at) });
-  const mixed: MakeCall = (client, at) => (at % 10 === 0 ? put : get)(client, at);
+  const get = (at: number) => supervisor.query({ op: "get", key: keyOf(at) });
+  const mixed = (at: number) => (at % 10 === 0 ? put : get)(at);
   const call = { put, session: put, get, mixed }[load];
-  if (call !== put) await Promise.all(Array.from({ length: KEYS }, (_, at) => put(0, at)));
+  if (call !== put) await Promise.all(Array.from({ length: KEYS }, (_, at) => put(at)));
   const latencies = new Latencies();
   let [made, seconds, failed] = [0, 0, 0];
-  const runRound = () => closedLoop(() => call(0, made++), { ...round, warmUpSeconds: 0 });
+  const runRound = () => closedLoop(supervisor, () => call(made++), { ...round, warmUp: 0 });
   return {
     warmUp: async () => void (await runRound()),
     async measure() {

@@ -12,7 +12,7 @@ import { UsageError } from "../../src/tools/text/usage-error.ts";
 export const ROUNDS = { ...TIMES.runs, flag: "rounds", default: "3", help: "number of interleaved rounds" };
 export const SCRIPT_TIMES = {
   runs: ROUNDS,
-  warmUpSeconds: { ...TIMES.warmUpSeconds, default: "4" },
+  warmUp: { ...TIMES.warmUp, default: "4" },
   seconds: { ...TIMES.seconds, parse: number(0.001, 3_600), default: "2" },
 };
 

@@ -101,7 +101,7 @@ function push(workload: WorkloadName): Case {
     contestants: BUILDS,
     async run(trial) {
       await using subject = await trial.openFilled({ workload, size: ARRAY_LENGTH, options: { snapshotEvery: 0 } });
-      await subject.load({ outstanding: 1, seconds: trial.warmUpSeconds });
+      await subject.load({ outstanding: 1, seconds: trial.warmUp });
       const before = await subject.logBytes();
       const { calls, rate } = await subject.load({ outstanding: 1, seconds: trial.seconds });
       const bytes = (await subject.logBytes()) - before;

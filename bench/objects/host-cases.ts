@@ -63,7 +63,7 @@ async function withHosts<Result>(
   } as const;
   await using first = await trial.openFilled(data);
   await using others = await startEach(Array(count - 1).fill(data), trial.open);
-  await loadAll([first, ...others], outstanding, trial.warmUpSeconds);
+  await loadAll([first, ...others], outstanding, trial.warmUp);
   return await use([first, ...others]);
 }
 

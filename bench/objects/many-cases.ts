@@ -21,8 +21,8 @@ const ALTERNATIONS = 4;
 export function transfers(outstanding: number): Case {
   return ofOpen(async (trial) => {
     await using subject = await trial.openFilled({ workload: "accounts", size: ACCOUNTS });
-    await subject.load({ outstanding, seconds: trial.warmUpSeconds / 2 });
-    await subject.load({ workload: "transfers", outstanding, seconds: trial.warmUpSeconds / 2 });
+    await subject.load({ outstanding, seconds: trial.warmUp / 2 });
+    await subject.load({ workload: "transfers", outstanding, seconds: trial.warmUp / 2 });
     const load = { outstanding, seconds: trial.seconds / ALTERNATIONS };
     let [one, two] = [0, 0];
     for (let at = 0; at < ALTERNATIONS; at++) {
@@ -64,7 +64,7 @@ export const millionObjects: Case = ofOpen(async (trial) => {
   const started = await subject.memory();
   const cold = await subject.load({ outstanding: 1, seconds: trial.seconds });
   // Long enough to fill the cache several times.
-  const { rate } = await subject.load({ outstanding: 64, seconds: trial.warmUpSeconds + trial.seconds });
+  const { rate } = await subject.load({ outstanding: 64, seconds: trial.warmUp + trial.seconds });
   const loaded = await subject.memory();
   return {
     "start with one object, ms": median(empty.startsMs),
@@ -95,14 +95,14 @@ export function timers(size: number): Case {
  */
 export function attached(size: number, outstanding: number): Case {
   return ofOpen(async (trial) => {
-    const { warmUpSeconds, seconds } = trial;
+    const { warmUp, seconds } = trial;
     const data = { workload: "accounts", size, options: { attach: true } } as const;
     await (await trial.openFilled(data))[Symbol.asyncDispose]();
     await using owner = await trial.open(data);
     const startMs = await owner.timeOfStart();
     await using others = await startEach(Array(ATTACHED - 1).fill(data), trial.open);
     const all = [owner, ...others];
-    await loadAll(all, outstanding, warmUpSeconds);
+    await loadAll(all, outstanding, warmUp);
     const together = await loadAll(all, outstanding, seconds);
     const alone = await owner.load({ outstanding, seconds });
     const killing = sleep(100).then(owner.kill);

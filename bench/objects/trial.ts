@@ -30,7 +30,7 @@ interface TrialSetting extends LoopTimes, Pick<Setup, "contestant" | "compiled" 
 type Data = Pick<Setup, "workload" | "size" | "options"> & { readonly directory?: string };
 
 export function createTrial(setting: TrialSetting) {
-  const { contestant, compiled, directory, warmUpSeconds, seconds } = setting;
+  const { contestant, compiled, directory, warmUp, seconds } = setting;
   /** Opens flotilla or SQLite in a fresh process. */
   const open = (data: Data): Promise<Forked<FlotillaSubject>> =>
     forkSubject(join(compiled, "subject-process.mjs"), { contestant, compiled, directory, ...data }, setting);
@@ -45,7 +45,7 @@ export function createTrial(setting: TrialSetting) {
     },
     /** Runs a load for the warm-up, and then for the measurement. */
     async measure(subject: Subject, load: Omit<Load, "seconds">): Promise<BurstResult> {
-      await subject.load({ ...load, seconds: warmUpSeconds });
+      await subject.load({ ...load, seconds: warmUp });
       return subject.load({ ...load, seconds });
     },
   };

@@ -41,9 +41,9 @@ export function workloadOf(service: () => Service, orders: number, textBytes = 0
     request,
     fill: () => forEachIndex(orders, textBytes === 0 ? 1_000 : 100, () => create("fill")),
     /** @param serverCpuSeconds the CPU time that the service has used outside this process so far. */
-    async measure(kinds: Kinds, { outstanding, warmUpSeconds, seconds }: ClosedLoop, serverCpuSeconds = () => 0) {
+    async measure(kinds: Kinds, { outstanding, warmUp, seconds }: ClosedLoop, serverCpuSeconds = () => 0) {
       // Bursts need no timers, which SQLite's reads would starve.
-      await runBurst(() => request(kinds), { outstanding, seconds: warmUpSeconds });
+      await runBurst(() => request(kinds), { outstanding, seconds: warmUp });
       const [before, serverBefore] = [process.cpuUsage(), serverCpuSeconds()];
       const { calls, rate } = await runBurst(() => request(kinds), { outstanding, seconds });
       const { user, system } = process.cpuUsage(before);

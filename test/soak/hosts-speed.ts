@@ -57,9 +57,8 @@ interface Run {
 }
 
 async function measure(call: Call, outstanding: number): Promise<Run> {
-  let count = 0;
-  const loop = { outstanding, warmUpSeconds: 0, seconds: RUN_SECONDS };
-  const { done, span, latencies, failure } = await closedLoop(() => call(count++), loop);
+  const loop = { outstanding, warmUp: 0, seconds: RUN_SECONDS };
+  const { done, span, latencies, failure } = await closedLoop(undefined, (count) => call(count), loop);
   if (failure !== undefined) throw new Error(failure);
   return { rate: done / span.seconds, p50: latencies.quantile(0.5) };
 }

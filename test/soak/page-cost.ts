@@ -19,8 +19,8 @@ let done = 0;
 
 /** Sends the commands of a round at an even pace, and waits for all. @returns the CPU time of the round, as a part of one core. */
 async function round(): Promise<number> {
-  const put = (_: number, at: number) => supervisor.propose({ op: "put", key: `k${at % 1_000}`, value });
-  const { span, latencies, failure } = await openLoop(put, { rate, warmUpSeconds: 0, seconds: ROUND_SECONDS });
+  const put = (at: number) => supervisor.propose({ op: "put", key: `k${at % 1_000}`, value });
+  const { span, latencies, failure } = await openLoop(supervisor, put, { rate, warmUp: 0, seconds: ROUND_SECONDS });
   if (failure !== undefined) throw new Error(failure);
   done += latencies.count;
   return span.cpuSeconds / span.seconds;

@@ -95,7 +95,7 @@ function cost(context: BenchContext, setting: Setting, point: Point, smallest = 
 
 /** @public Imported by name in the process that `isolated` starts. */
 export async function runCost(context: ProgressContext, setting: Setting, point: Point, smallest: number, row: Rounds) {
-  const { durability, bytes, snapshotEvery, outstanding, seconds, warmUpSeconds } = setting;
+  const { durability, bytes, snapshotEvery, outstanding, seconds, warmUp } = setting;
   const { part, size, machine } = point;
   const { signal } = context;
   const options = { peers: part === "peers" ? size : 3, durability, snapshotEvery, ...mapOptions(machine) };
@@ -107,7 +107,12 @@ export async function runCost(context: ProgressContext, setting: Setting, point:
     }
     const generatorMicros = await closedLoopMicros(outstanding, signal);
     return async () => {
-      const run = await closedLoop(puts(supervisor, bytes, { keys }), { outstanding, seconds, warmUpSeconds, signal });
+      const run = await closedLoop(supervisor, puts(supervisor, bytes, { keys }), {
+        outstanding,
+        seconds,
+        warmUp,
+        signal,
+      });
       const { lastIndex } = await (await supervisor.leader()).status();
       const sizes = { "disk MB": diskMb(), "last index": lastIndex };
       return sampleOf({ ...run, generatorMicros, incidents: incidents.take(run.incidents) }, sizes);

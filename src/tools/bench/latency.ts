@@ -39,7 +39,7 @@ export const latency = defineBench({
     ...MODULE_OPTIONS,
     ...TIMES,
   },
-  async run(context, { peers, bytes, stateMb, runs, seconds, warmUpSeconds, machine: named, ...values }, specified) {
+  async run(context, { peers, bytes, stateMb, runs, seconds, warmUp, machine: named, ...values }, specified) {
     const isOwn = typeof named === "string";
     const stray = ["bytes", "state-mb"].find((flag) => isOwn && specified.has(flag));
     if (stray) throw new UsageError(`--${stray} is for the built-in maps: with a module, use --commands and --fill`);
@@ -53,7 +53,7 @@ export const latency = defineBench({
       const { durability, rate, snapshots } = varied;
       const machine = nameOf(varied.machine);
       const subject = isOwn ? { durability, machine, fill: values.fill } : { bytes, durability, machine, stateMb };
-      const setting = { ...varied, peers, bytes, stateMb, seconds, warmUpSeconds };
+      const setting = { ...varied, peers, bytes, stateMb, seconds, warmUp };
       const rounds = { parameters: { rate, peers, ...subject, snapshots }, notes: [NOTE], runs };
       await measure(context, rounds, () => isolated(context, "latency", runLatency, setting));
     }
@@ -83,20 +83,20 @@ export function runLatency(context: ProgressContext, setting: Setting): Promise<
     async prepare({ supervisor }) {
       await fill(context, supervisor, { keys, bytes });
       const put = puts(supervisor, bytes, { keys, options: LONG_TIMEOUT });
-      return () => put(0, Math.floor(Math.random() * keys));
+      return () => put(Math.floor(Math.random() * keys));
     },
   });
 }
 
 async function runAtRate(context: ProgressContext, setting: Setting, load: Load): Promise<Sample> {
   const { signal } = context;
-  const { rate, peers, durability, snapshots } = setting;
+  const { rate, peers, durability, snapshots, seconds, warmUp } = setting;
   const generatorMicros = await openLoopMicros(rate, signal);
   await using cluster = await startCluster(context, { peers, durability, snapshotEvery: 0, ...load.cluster });
   const call = await load.prepare(cluster);
   await delay(REST_MS, undefined, { signal });
   const phase = async () => {
-    const measured = await openLoop(call, { ...setting, signal });
+    const measured = await openLoop(cluster.supervisor, (count) => call(count, 0), { rate, seconds, warmUp, signal });
     const run = { ...measured, incidents: cluster.incidents.take(measured.incidents) };
     if (typeof setting.machine !== "string") checkSuccess(run, "commands");
     return openLoopSample(run, generatorMicros);

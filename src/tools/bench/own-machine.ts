@@ -27,13 +27,13 @@ export const ownMachine = defineBench({
     durability: DURABILITIES,
     ...TIMES,
   },
-  async run(context, { machine, peers, durability, outstanding, runs, seconds, warmUpSeconds, ...values }, specified) {
+  async run(context, { machine, peers, durability, outstanding, runs, seconds, warmUp, ...values }, specified) {
     if (machine === undefined) throw new UsageError("--machine is missing, which names the state machine's module");
     const own = ownMachineOf(machine, values, specified);
     const workload = await loadWorkload(own);
     const kinds: Calls[] = workload.query === undefined ? ["commands"] : ["commands", "queries"];
     for (const parameters of combinations({ calls: kinds, peers, durability, outstanding })) {
-      const once = () => isolated(context, "own-machine", runWorkload, own, parameters, { seconds, warmUpSeconds });
+      const once = () => isolated(context, "own-machine", runWorkload, own, parameters, { seconds, warmUp });
       await measure(context, { parameters, runs }, once);
     }
   },

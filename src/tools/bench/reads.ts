@@ -68,15 +68,14 @@ export async function readCalls(
   const { peers } = supervisor;
   const leader = await supervisor.leader();
   const followers = peers.filter(({ id }) => id !== leader.id);
-  const get = (client: number, round: number) => ({ op: "get", key: keyOf(client, round) });
+  const get = (count: number) => ({ op: "get", key: keyOf(count) });
   const put = puts(supervisor, bytes);
-  const read: MakeCall = (client, round) => leader.query(get(client, round));
+  const read: MakeCall = (count) => leader.query(get(count));
   return {
     leader: read,
-    followers: (client, round) => (followers[client % followers.length] ?? leader).query(get(client, round)),
-    lease: (client, round) => supervisor.query(get(client, round), { consistency: "lease" }),
-    local: (client, round) =>
-      (peers[client % peers.length] ?? leader).query(get(client, round), { consistency: "local" }),
-    mixed: (client, round) => ((client + round) % (READS_PER_WRITE + 1) === 0 ? put : read)(client, round),
+    followers: (count, client) => (followers[client % followers.length] ?? leader).query(get(count)),
+    lease: (count) => supervisor.query(get(count), { consistency: "lease" }),
+    local: (count, client) => (peers[client % peers.length] ?? leader).query(get(count), { consistency: "local" }),
+    mixed: (count, client) => (count % (READS_PER_WRITE + 1) === 0 ? put : read)(count, client),
   };
 }

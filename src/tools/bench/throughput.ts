@@ -39,14 +39,14 @@ export const throughput = defineBench({
     routing: ROUTINGS,
     ...TIMES,
   },
-  async run(context, { runs, seconds, warmUpSeconds, routing: routings, ...lists }, specified) {
+  async run(context, { runs, seconds, warmUp, routing: routings, ...lists }, specified) {
     for (const load of loads(lists, specified)) {
       const { by, peers, bytes, outstanding, durability } = load;
       const series = by === "supervisor" ? "flotilla" : `flotilla, by ${by}`;
       const parameters = { peers, bytes, outstanding, durability };
       const contestants = routings.map((routing) => ({
         series: routedSeries(series, routing),
-        run: () => isolated({ ...context, routing }, "throughput/put-load", runPuts, load, { seconds, warmUpSeconds }),
+        run: () => isolated({ ...context, routing }, "throughput/put-load", runPuts, load, { seconds, warmUp }),
       }));
       const [only, ...others] = contestants;
       if (only !== undefined && others.length === 0) {

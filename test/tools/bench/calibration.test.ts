@@ -10,14 +10,14 @@ import { delay } from "../../actors/fixtures/global-timers.ts";
 vi.mock("../../../src/timers.ts", async (original) => ({
   ...(await original<object>()),
   ...(await import("../../actors/fixtures/global-timers.ts")),
-  nextIteration: () => new Promise((resolve) => setImmediate(resolve)),
+  setImmediate: (task: () => void) => setImmediate(task),
 }));
 
 beforeEach(() => void vi.useFakeTimers({ loopLimit: 1e6 }));
 afterEach(() => void vi.useRealTimers());
 
 type Call = () => Promise<unknown>;
-const TIMES = { warmUpSeconds: 1, seconds: 1 };
+const TIMES = { warmUp: 1, seconds: 1 };
 const TIMEOUT = new RaftError("ERR_UNKNOWN_OUTCOME", "late", { cause: new RaftError("ERR_TIMEOUT", "late") });
 const at = (time: number) => delay(time - performance.now());
 
@@ -52,8 +52,9 @@ async function resultOf(running: Promise<LoopRun>) {
   return { run, rate, p50, p99, max, cpu, notes, kinds: incidents?.map(({ kind }) => kind) ?? [] };
 }
 
-const closed = (call: Call, outstanding: number) => resultOf(closedLoop(call, { ...TIMES, outstanding }));
-const open = (call: Call, rate: number, seconds = 1) => resultOf(openLoop(call, { ...TIMES, rate, seconds }));
+const closed = (call: Call, outstanding: number) => resultOf(closedLoop(undefined, call, { ...TIMES, outstanding }));
+const open = (call: Call, rate: number, seconds = 1) =>
+  resultOf(openLoop(undefined, call, { ...TIMES, rate, seconds }));
 /** Matches within 2 %. */
 const near = (value: number) => expect.closeTo(value, -Math.log10(0.04 * value));
 const LEFT_OUT = { rate: undefined, p50: undefined, p99: undefined, cpu: undefined, kinds: ["overloaded"] };

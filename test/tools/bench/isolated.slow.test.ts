@@ -7,7 +7,7 @@ import { isolated } from "../../../src/tools/bench/harness/isolated.ts";
 import { type PutLoad, runPuts, WAYS } from "../../../src/tools/bench/throughput/put-load.ts";
 
 const LOAD: PutLoad = { peers: 1, bytes: 16, outstanding: 2, durability: "process" };
-const BRIEFLY = { warmUpSeconds: 0.05, seconds: 0.05 };
+const BRIEFLY = { warmUp: 0.05, seconds: 0.05 };
 
 function context(signal = new AbortController().signal): ProgressContext {
   const folder = mkdtempSync(join(tmpdir(), "flotilla-load-test-"));
@@ -47,7 +47,7 @@ test("a run that fails says why, and the next one still runs", async () => {
 test("a run can be ended early, and leaves no files", async () => {
   const controller = new AbortController();
   const where = context(controller.signal);
-  const running = run(where, LOAD, { warmUpSeconds: 3_600, seconds: 1 });
+  const running = run(where, LOAD, { warmUp: 3_600, seconds: 1 });
   const settled = running.catch(() => {});
   await vi.waitFor(() => expect(readdirSync(where.folder)).not.toEqual([]), { timeout: 60_000 });
   controller.abort(new Error("enough"));

@@ -36,17 +36,19 @@ describe("latencies", () => {
 });
 
 describe("the closed loop", () => {
-  test("has one call outstanding for each client, and counts the rounds of each", async () => {
-    const active = new Map<number, number>();
+  test("has one call outstanding for each client, and numbers the calls of all", async () => {
+    const active = new Set<number>();
+    let made = 0;
     let most = 0;
-    const call = async (client: number, round: number) => {
+    const call = async (count: number, client: number) => {
       expect(active.has(client)).toBe(false);
-      active.set(client, round);
+      expect(count).toBe(made++);
+      active.add(client);
       most = Math.max(most, active.size);
       await sleep(1);
       active.delete(client);
     };
-    const { done, failures } = await closedLoop(call, { outstanding: 5, seconds: 0.1, warmUpSeconds: 0.1, signal });
+    const { done, failures } = await closedLoop(undefined, call, { outstanding: 5, seconds: 0.1, warmUp: 0.1, signal });
     expect(most).toBe(5);
     expect(failures).toBe(0);
     expect(done).toBeGreaterThan(0);
@@ -55,7 +57,7 @@ describe("the closed loop", () => {
 
   test("counts failed calls separately", async () => {
     const call = () => Promise.reject(new Error("no"));
-    const run = await closedLoop(call, { outstanding: 1, seconds: 0.1, warmUpSeconds: 0.1, signal });
+    const run = await closedLoop(undefined, call, { outstanding: 1, seconds: 0.1, warmUp: 0.1, signal });
     expect(run.done).toBe(0);
     expect(run.latencies.count).toBe(0);
     expect(run.failures).toBeGreaterThan(0);
@@ -65,10 +67,10 @@ describe("the closed loop", () => {
 
   test("ends when its signal is aborted", async () => {
     const controller = new AbortController();
-    const loop = closedLoop(() => sleep(1), {
+    const loop = closedLoop(undefined, () => sleep(1), {
       outstanding: 1,
       seconds: 60,
-      warmUpSeconds: 60,
+      warmUp: 60,
       signal: controller.signal,
     });
     controller.abort();
@@ -81,7 +83,7 @@ describe("the open loop", () => {
     // All answers wait for the end of a stall, as with a server that hangs.
     const stallEnds = performance.now() + 400;
     const call = () => sleep(Math.max(0, stallEnds - performance.now()));
-    const { latencies } = await openLoop(call, { rate: 1_000, seconds: 0.3, warmUpSeconds: 0, signal });
+    const { latencies } = await openLoop(undefined, call, { rate: 1_000, seconds: 0.3, warmUp: 0, signal });
     // A closed loop would have made only one call.
     expect(latencies.count).toBeGreaterThanOrEqual(299);
     expect(latencies.quantile(1)).toBeGreaterThan(300);
@@ -96,7 +98,7 @@ describe("the open loop", () => {
       delayMs = 0;
       await sleep(100);
     };
-    const run = await openLoop(() => sleep(delayMs), { rate: 500, seconds: 9, warmUpSeconds: 0, during, signal });
+    const run = await openLoop(undefined, () => sleep(delayMs), { rate: 500, seconds: 9, warmUp: 0, during, signal });
     const [slow, quick, ...others] = run.phases;
     expect(others).toEqual([]);
     expect(slow?.latencies.count).toBeGreaterThanOrEqual(99);
@@ -109,7 +111,7 @@ describe("the open loop", () => {
 
   test("also counts calls that fail long after they were due", async () => {
     const call = () => sleep(400).then(() => Promise.reject(new Error("no")));
-    const run = await openLoop(call, { rate: 100, seconds: 0.2, warmUpSeconds: 0, signal });
+    const run = await openLoop(undefined, call, { rate: 100, seconds: 0.2, warmUp: 0, signal });
     expect(run.latencies.count).toBe(0);
     expect(run.failures).toBeGreaterThanOrEqual(19);
     expect(run.failures).toBe(run.lateness.count);
@@ -135,17 +137,17 @@ describe("the open loop", () => {
       await sleep(1_000);
       isOver = true;
     };
-    await openLoop(call, { rate: 50_000, seconds: 1, warmUpSeconds: 0, during, signal });
+    await openLoop(undefined, call, { rate: 50_000, seconds: 1, warmUp: 0, during, signal });
     expect(made).toBeGreaterThanOrEqual(49_999);
     // 10,000 calls were due after the stall.
     expect(mostBetween).toBeLessThan(10_000);
   });
 
   test("makes the requested number of calls, even if timers are late", async () => {
-    const { latencies, lateness, failures } = await openLoop(async () => {}, {
+    const { latencies, lateness, failures } = await openLoop(undefined, async () => {}, {
       rate: 2_000,
       seconds: 0.3,
-      warmUpSeconds: 0,
+      warmUp: 0,
       signal,
     });
     expect(failures).toBe(0);

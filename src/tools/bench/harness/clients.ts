@@ -1,8 +1,8 @@
 // The clients of every closed loop. This file uses no timers and no Node APIs: it also runs in workerd, and calls without
 // I/O can starve timers.
 
-/** Makes one call for a client. `round` counts the calls of this client from 0. */
-export type MakeCall = (client: number, round: number) => Promise<unknown>;
+/** Makes one call. `count` numbers the calls of all clients from 0. */
+export type MakeCall = (count: number, client: number) => Promise<unknown>;
 
 export interface Clients {
   readonly outstanding: number;
@@ -13,16 +13,19 @@ export interface Clients {
   onDone(latencyMs: number, client: number): void;
   /** The client continues when this resolves. Without it, the first failure rejects the run. */
   onFailure?(error: unknown, client: number): Promise<void>;
+  /** Asked after each call, with its start and end. The client waits for a promise that this returns. */
+  pause?(from: number, now: number): Promise<void> | undefined;
 }
 
 /** Runs `outstanding` clients, each making one call at a time. Resolves when the last call has completed. */
-export async function runClients(call: MakeCall, clients: Clients): Promise<void> {
-  const { outstanding, isOver, onDone, onFailure } = clients;
+export async function runClients(call: (...args: Parameters<MakeCall>) => unknown, clients: Clients): Promise<void> {
+  const { outstanding, isOver, onDone, onFailure, pause } = clients;
+  let count = 0;
   const client = async (id: number): Promise<void> => {
-    for (let round = 0, now = clients.now(); !isOver(now); round++) {
+    for (let now = clients.now(); !isOver(now); ) {
       const from = now;
       try {
-        await call(id, round);
+        await call(count++, id);
         now = clients.now();
         onDone(now - from, id);
       } catch (error) {
@@ -30,6 +33,10 @@ export async function runClients(call: MakeCall, clients: Clients): Promise<void
         await onFailure(error, id);
         now = clients.now();
       }
+      const paused = pause?.(from, now);
+      if (paused === undefined) continue;
+      await paused;
+      now = clients.now();
     }
   };
   await Promise.all(Array.from({ length: outstanding }, (_, id) => client(id)));

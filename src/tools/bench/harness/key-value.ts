@@ -3,7 +3,7 @@ import { durableKeyValueMap } from "../../../cluster/kv/map/durable-key-value.ts
 import type { SupervisorOptions } from "../../../cluster/options/supervisor-options.ts";
 import { delay } from "../../../timers.ts";
 import type { RunContext } from "./bench.ts";
-import { forEachIndex, type MakeCall } from "./clients.ts";
+import { forEachIndex } from "./clients.ts";
 import { option, someOf } from "./options.ts";
 
 // The calls and the states of the benchmarks that use the built-in key-value map.
@@ -39,9 +39,9 @@ export function keysIn(stateMb: number, bytes: number): number {
   return Math.ceil((stateMb * 1e6) / (bytes + MAP_ENTRY_BYTES));
 }
 
-/** The key of a call. Each client goes through the keys in order, from a starting point of its own. */
-export function keyOf(client: number, round: number, keys = KEYS): string {
-  return `key${(client * 7_919 + round) % keys}`;
+/** The key of a call. Consecutive calls have keys far apart, and since the step is a prime, they reach every key. */
+export function keyOf(count: number, keys = KEYS): string {
+  return `key${(count * 7_919) % keys}`;
 }
 
 /** Puts values of `bytes` bytes, through a supervisor or a session. */
@@ -49,9 +49,9 @@ export function puts(
   proposer: { propose(command: unknown, options?: typeof LONG_TIMEOUT): Promise<unknown> },
   bytes: number,
   { keys = KEYS, options }: { keys?: number; options?: typeof LONG_TIMEOUT } = {},
-): MakeCall {
+): (count: number) => Promise<unknown> {
   const value = "x".repeat(bytes);
-  return (client, round) => proposer.propose({ op: "put", key: keyOf(client, round, keys), value }, options);
+  return (count) => proposer.propose({ op: "put", key: keyOf(count, keys), value }, options);
 }
 
 /** Limits on the bytes and the commands in flight. */

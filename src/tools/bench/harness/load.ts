@@ -22,11 +22,12 @@ export interface LoadRun extends LoopRun {
 /** Starts a cluster, runs a load on it in a closed loop, and stops it. The clients run in the calling thread. */
 export async function runLoad(context: RunContext, load: Load, loop: ClosedLoop): Promise<LoadRun> {
   const { signal } = context;
-  const generatorMicros = await closedLoopMicros(loop.outstanding, signal);
+  const { outstanding, seconds, warmUp } = loop;
+  const generatorMicros = await closedLoopMicros(outstanding, signal);
   await using cluster = await startCluster(context, load.cluster);
   const call = await load.prepare(cluster);
   const counter = () => load.counter?.(cluster) ?? Number.NaN;
-  const run = await closedLoop(call, { ...loop, signal, counter });
+  const run = await closedLoop(cluster.supervisor, call, { outstanding, seconds, warmUp, signal, counter });
   return { ...run, generatorMicros, incidents: cluster.incidents.take(run.incidents) };
 }
 
@@ -54,7 +55,7 @@ export function sampleOf(
     failure,
     incidents,
     generatorMicros = Number.NaN,
-  }: Omit<LoadRun, "counted">,
+  }: Omit<LoadRun, "counted" | "figures" | "isVirtual">,
   more: Sample["figures"] = {},
   names = { rate: "commits/s", call: "a command" },
 ): Sample {

@@ -1,45 +1,87 @@
 import { EventEmitter, once } from "node:events";
+import { type Clock, sleep } from "../../../base/clock.ts";
 import { sum } from "../../../base/quantiles.ts";
-import { clearInterval, delay, nextIteration, performance, setImmediate, setInterval } from "../../../timers.ts";
-import { type MakeCall, runClients } from "./clients.ts";
+import { clearInterval, setImmediate, setInterval } from "../../../timers.ts";
+import { runClients } from "./clients.ts";
+import { clockOf, isVirtual, wait } from "./clock.ts";
 import type { Incident } from "./document.ts";
 import { OVERLOADED } from "./incidents.ts";
-import { together } from "./latencies.ts";
+import { type Latencies, together } from "./latencies.ts";
+import { checkLoop } from "./loop-checks.ts";
+import { pausesOn } from "./loop-pauses.ts";
 import { type Span, startSpan } from "./meter.ts";
 import { isMachineError, Tally } from "./tally.ts";
 
-export interface LoopRun extends Readonly<Pick<Tally, "latencies" | "failures" | "failure">> {
+/** The outcomes of the calls in a period of time. */
+export interface LoopPhase {
+  /** The latencies of the calls that succeeded. Empty if any call timed out, since all percentiles would be too low. */
+  readonly latencies: Latencies;
+  /** The number of calls that failed. */
+  readonly failures: number;
+  /** The error of the first call that failed, as text. */
+  readonly failure: string | undefined;
+}
+
+/** What a loop has measured. The `run` of `benchmark` can return it. */
+export interface LoopRun extends LoopPhase {
+  /**
+   * The columns of a table, by name: "p50 ms", "p90 ms", "p99 ms", "max ms" and "failed". In real time also "calls/s",
+   * and "CPU µs a call" for all threads of this process. A figure that could not be measured is left out.
+   */
+  readonly figures: Readonly<Record<string, number>>;
+  /** Whether the loop ran on the clock of a simulated cluster. */
+  readonly isVirtual: boolean;
+  /** How long the measurement took, and what the process used meanwhile. */
   readonly span: Span;
-  /** The number of calls that succeeded during the measurement. NaN if any timed out. */
+  /** The number of calls that succeeded during the measurement. NaN if any timed out, since it may yet be applied. */
   readonly done: number;
   /** Like `done`, with the calls for which the state machine threw. */
   readonly applied: number;
+  /** Has the incident "overloaded" if calls timed out, were refused, or were due faster than they completed. */
   readonly incidents: readonly Incident[];
   /** By how much `counter` grew during the measurement; NaN without one. */
   readonly counted: number;
 }
 
-export interface LoopTimes {
-  /** How long the loop runs before it is measured: V8 optimizes a cluster's code during its first seconds. */
-  readonly warmUpSeconds: number;
-  /** How long the loop is measured after that, at least. */
-  readonly seconds: number;
+/** The options of both loops. With a simulated cluster all times are virtual. */
+export interface LoopOptions {
+  /**
+   * For how many seconds the loop runs before it is measured. Default 1. V8 optimizes a cluster's code during its first
+   * seconds, so the highest rate needs about 8.
+   */
+  readonly warmUp?: number | undefined;
+  /** For how many seconds the loop is measured after that, at least. Default 2. */
+  readonly seconds?: number | undefined;
+  /**
+   * Runs while the loop is measured, for example to inject a fault. The measurement then lasts until this resolves, and
+   * `seconds` is ignored. In an open loop each call to `nextPhase` starts a phase that is measured separately.
+   */
+  readonly during?: ((nextPhase: () => void) => Promise<unknown>) | undefined;
+  /** Ends the loop, which rejects with the signal's reason once its calls have settled. */
+  readonly signal?: AbortSignal | undefined;
+  /** Reads a counter, such as that of messages, before and after the measurement. See {@link LoopRun.counted}. */
+  readonly counter?: (() => Promise<number> | number) | undefined;
 }
+
+/** Options of {@link closedLoop}. */
+export interface ClosedLoopOptions extends LoopOptions {
+  /** The number of clients, each of which makes one call at a time. */
+  readonly outstanding: number;
+}
+
+/** Options of {@link openLoop}. */
+export interface OpenLoopOptions extends LoopOptions {
+  /** The number of calls a second. */
+  readonly rate: number;
+}
+
+export type LoopTimes = Readonly<Record<"warmUp" | "seconds", number>>;
 
 export interface ClosedLoop extends LoopTimes {
   readonly outstanding: number;
 }
 
-interface LoopOptions extends LoopTimes {
-  /**
-   * Runs while the loop is measured. The measurement then lasts until this resolves, and `seconds` is ignored. In an
-   * open loop each call to `nextPhase` starts a phase that is measured separately.
-   */
-  readonly during?: ((nextPhase: () => void) => Promise<unknown>) | undefined;
-  readonly signal?: AbortSignal;
-  /** Read before and after the measurement. */
-  readonly counter?: () => Promise<number> | number;
-}
+const DEFAULT_TIMES: LoopTimes = { warmUp: 1, seconds: 2 };
 
 /** How long a client backs off after a failed call, so that a flood of calls does not slow down an election. */
 const BACKOFF_MS = 10;
@@ -53,10 +95,23 @@ const BACKOFF_MS = 10;
  *
  * The measurement consists of whole laps. A lap ends when every client has completed a call in it, so a stall is never
  * cut short, and the first calls, which meet an empty queue, are never measured.
+ *
+ * @param cluster the cluster or app that is called. A simulated cluster's clock is used, and otherwise real time, as it
+ * is with undefined.
+ * @param call makes one call. `count` numbers all calls from 0, and `client` the clients. If it throws or rejects, that
+ * counts as a failure, and the client waits for 10 ms unless the state machine threw. The loop waits for every call.
+ * @throws RaftError `ERR_INVALID_OPTION`; whatever `during` or `counter` throws; the reason of `signal`.
  */
-export async function closedLoop(call: MakeCall, options: LoopOptions & ClosedLoop): Promise<LoopRun> {
+export async function closedLoop(
+  cluster: object | undefined,
+  call: (count: number, client: number) => unknown,
+  options: ClosedLoopOptions,
+): Promise<LoopRun> {
+  checkLoop("closedLoop", cluster, call, options);
+  const clock = clockOf(cluster);
+  using pauses = pausesOn(clock);
   let isOver = false;
-  const loop: RunningLoop = { tally: new Tally(), events: new EventEmitter() };
+  const loop: RunningLoop = { clock, tally: new Tally(), events: new EventEmitter() };
   const laps = new Uint32Array(options.outstanding);
   let [lap, arrived] = [1, 0];
   const arrive = (client: number) => {
@@ -68,7 +123,8 @@ export async function closedLoop(call: MakeCall, options: LoopOptions & ClosedLo
   };
   const clients = runClients(call, {
     outstanding: options.outstanding,
-    now: performance.now,
+    now: clock.now,
+    pause: pauses.pause,
     isOver: () => isOver,
     onDone(ms, client) {
       loop.tally.succeed(ms);
@@ -77,13 +133,13 @@ export async function closedLoop(call: MakeCall, options: LoopOptions & ClosedLo
     async onFailure(error, client) {
       loop.tally.fail(error);
       arrive(client);
-      if (!isMachineError(error)) await delay(BACKOFF_MS);
+      if (!isMachineError(error)) await sleep(clock, BACKOFF_MS);
     },
   });
   try {
-    await delay(options.warmUpSeconds * 1_000, undefined, { signal: options.signal });
+    await warmUp(clock, options);
     const { completed, ...run } = await measure(options, loop);
-    return { ...run, ...outcomeOf(completed, [completed], "Use fewer clients.") };
+    return withFigures({ ...run, ...outcomeOf(completed, [completed], "Use fewer clients.") });
   } finally {
     isOver = true;
     await clients;
@@ -96,36 +152,55 @@ export async function closedLoop(call: MakeCall, options: LoopOptions & ClosedLo
  */
 const MAX_CALLS_PER_ITERATION = 1_000;
 
+/** A virtual timer fires exactly when a call is due, but for a rounding error. */
+const TOLERANCE_MS = 1e-6;
+
 /** What an open loop measured, including its own lag. */
-export interface OpenLoopRun extends LoopRun, Pick<Tally, "lateness"> {
+export interface OpenLoopRun extends LoopRun {
+  /** The time from when each call was due until it was made. It is included in the latencies. */
+  readonly lateness: Latencies;
   /** The number of calls still in flight when the measurement ended. The loop waited for them afterwards. */
   readonly unanswered: number;
   /** The figures of each phase. There is one phase, unless `during` started more. */
-  readonly phases: readonly Tally[];
+  readonly phases: readonly (LoopPhase & Pick<OpenLoopRun, "lateness">)[];
 }
 
 /**
  * Measures how long users wait, by making calls at a fixed rate whether or not earlier ones have completed. Latency is
  * measured from when a call was due, so a stall counts in full (no coordinated omission).
+ *
+ * In real time the loop makes the calls that are due once a millisecond, which adds half a millisecond on average.
+ *
+ * @param cluster the cluster or app that is called. A simulated cluster's clock is used, and otherwise real time, as it
+ * is with undefined.
+ * @param call makes one call. `count` numbers the calls from 0, and each is due `count / rate` seconds after the start.
+ * If it throws or rejects, that counts as a failure. The loop waits for every call.
+ * @throws RaftError `ERR_INVALID_OPTION`; whatever `during` or `counter` throws; the reason of `signal`.
  */
-export async function openLoop(call: MakeCall, options: LoopOptions & { readonly rate: number }): Promise<OpenLoopRun> {
+export async function openLoop(
+  cluster: object | undefined,
+  call: (count: number) => unknown,
+  options: OpenLoopOptions,
+): Promise<OpenLoopRun> {
+  checkLoop("openLoop", cluster, call, options);
+  const clock = clockOf(cluster);
   // A call belongs to the phase in which it was due, however late it is made or completes.
   let phase = new Tally();
   const phases: Tally[] = [];
-  const loop: RunningLoop = { tally: new Tally(), events: new EventEmitter() };
+  const loop: RunningLoop = { clock, tally: new Tally(), events: new EventEmitter() };
   let made = 0;
   const waiting = new Set<Promise<void>>();
-  const begunAt = performance.now();
+  const begunAt = clock.now();
   const dueAt = (at: number) => begunAt + (at * 1_000) / options.rate;
   const makeDueCalls = (max: number) => {
-    const now = performance.now();
+    const now = clock.now() + TOLERANCE_MS;
     const end = made + max;
     for (let due = dueAt(made); due <= now && made < end; due = dueAt(++made)) {
       const ownPhase = phase;
-      ownPhase.lateness.record(performance.now() - due);
-      const answered = call(0, made).then(
+      ownPhase.lateness.record(clock.now() - due);
+      const answered = attempt(call, made).then(
         () => {
-          ownPhase.succeed(performance.now() - due);
+          ownPhase.succeed(clock.now() - due);
           loop.tally.done++;
         },
         (error: unknown) => {
@@ -140,7 +215,10 @@ export async function openLoop(call: MakeCall, options: LoopOptions & { readonly
       });
     }
   };
-  const timer = setInterval(() => makeDueCalls(MAX_CALLS_PER_ITERATION), 1);
+  const stopTicks = startTicks(clock, () => {
+    makeDueCalls(MAX_CALLS_PER_ITERATION);
+    return dueAt(made);
+  });
   /** First makes all calls that are due, so that they count towards the phase that is ending. */
   const beginPhase = () => {
     makeDueCalls(Number.POSITIVE_INFINITY);
@@ -151,23 +229,49 @@ export async function openLoop(call: MakeCall, options: LoopOptions & { readonly
     phases.push(phase);
   };
   try {
-    await delay(options.warmUpSeconds * 1_000, undefined, { signal: options.signal });
+    await warmUp(clock, options);
     nextPhase();
-    const period = waitOut(options, nextPhase).then(() => {
+    const period = waitOut(clock, options, nextPhase).then(() => {
       // The loop keeps running briefly. Calls that are due from now on belong to a phase that is not reported.
       beginPhase();
       return waiting.size;
     });
     const measuring = measure({ ...options, during: options.during && (() => period) }, loop);
     await Promise.allSettled([period, measuring]);
-    clearInterval(timer);
+    stopTicks();
     const [unanswered, { completed, ...run }] = await Promise.all([period, measuring, Promise.all(waiting)]);
     const lateness = together(phases.map((one) => one.lateness));
     const outcome = outcomeOf(completed, phases, "Use a lower rate.", options.rate * run.span.seconds);
-    return { ...run, ...outcome, unanswered, phases, lateness };
+    return { ...withFigures({ ...run, ...outcome }), unanswered, phases, lateness };
   } finally {
-    clearInterval(timer);
+    stopTicks();
     await Promise.all(waiting);
+  }
+}
+
+/**
+ * Calls `tick` once a millisecond, or in virtual time whenever a call is due.
+ * @param tick returns the time at which the next call is due. @returns a function that ends the ticks.
+ */
+function startTicks(clock: Clock, tick: () => number): () => void {
+  if (!isVirtual(clock)) {
+    const timer = setInterval(tick, 1);
+    return () => clearInterval(timer);
+  }
+  let cancel: () => void;
+  const next = () => {
+    cancel = clock.after(tick() - clock.now(), next);
+  };
+  next();
+  return () => cancel();
+}
+
+/** Turns a call that throws into one that rejects. */
+function attempt(call: (count: number) => unknown, count: number): Promise<unknown> {
+  try {
+    return Promise.resolve(call(count));
+  } catch (error) {
+    return Promise.reject(error);
   }
 }
 
@@ -199,7 +303,20 @@ function outcomeOf(completed: Tally, phases: readonly Tally[], advice: string, d
   };
 }
 
+function withFigures(run: Omit<LoopRun, "figures">): LoopRun {
+  const { span, done, applied, latencies, failures } = run;
+  const all = {
+    ...latencies.percentiles(50, 90, 99, 100),
+    // Steps cost no virtual time, so a rate would say nothing about any machine.
+    "calls/s": run.isVirtual ? Number.NaN : done / span.seconds,
+    "CPU µs a call": (span.cpuSeconds * 1e6) / applied,
+    failed: failures,
+  };
+  return { ...run, figures: Object.fromEntries(Object.entries(all).filter(([, value]) => Number.isFinite(value))) };
+}
+
 interface RunningLoop {
+  readonly clock: Clock;
   /** Counts calls as they complete. */
   tally: Tally;
   /** Emits "boundary" with each result after which a measurement may begin or end. */
@@ -212,41 +329,47 @@ interface RunningLoop {
  */
 async function measure(options: LoopOptions, loop: RunningLoop) {
   const { signal, counter = () => Number.NaN } = options;
+  const { clock } = loop;
   const switchAtBoundary = async (next: Tally) => {
-    await once(loop.events, "boundary", { signal });
+    await once(loop.events, "boundary", { signal }).finally(() => signal?.throwIfAborted());
     // The rest of the burst.
-    await nextIteration();
+    await sleep(clock, 0);
     loop.tally = next;
   };
   const completed = new Tally();
   await switchAtBoundary(completed);
-  const [counting, stop] = [counter(), startSpan()];
-  const [before] = await Promise.all([counting, waitOut(options)]);
+  const [counting, stop] = [counter(), startSpan(clock)];
+  const [before] = await Promise.all([counting, waitOut(clock, options)]);
   await switchAtBoundary(new Tally());
-  return { completed, span: stop(), counted: (await counter()) - before };
+  return { completed, isVirtual: isVirtual(clock), span: stop(), counted: (await counter()) - before };
 }
 
-function waitOut({ seconds, during, signal }: LoopOptions, nextPhase = () => {}): Promise<unknown> {
-  return during === undefined ? delay(seconds * 1_000, undefined, { signal }) : during(nextPhase);
+function warmUp(clock: Clock, options: LoopOptions): Promise<void> {
+  return wait(clock, (options.warmUp ?? DEFAULT_TIMES.warmUp) * 1_000, options.signal);
+}
+
+async function waitOut(clock: Clock, options: LoopOptions, nextPhase = () => {}): Promise<void> {
+  const { seconds = DEFAULT_TIMES.seconds, during, signal } = options;
+  await (during === undefined ? wait(clock, seconds * 1_000, signal) : during(nextPhase));
 }
 
 /** How long a loop runs to measure the load generator's own cost. */
-const OWN_COST_TIMES: LoopTimes = { warmUpSeconds: 0.2, seconds: 0.2 };
+const OWN_COST_TIMES: LoopTimes = { warmUp: 0.2, seconds: 0.2 };
 
 /**
  * The load generator's overhead in a closed loop, in microseconds of CPU time per call. It is measured with no-op calls
  * that complete in the next event loop iteration.
  */
 export function closedLoopMicros(outstanding: number, signal: AbortSignal): Promise<number> {
-  return ownMicros((call) => closedLoop(call, { outstanding, ...OWN_COST_TIMES, signal }));
+  return ownMicros((call) => closedLoop(undefined, call, { outstanding, ...OWN_COST_TIMES, signal }));
 }
 
 /** Like {@link closedLoopMicros}, for the open loop. */
 export function openLoopMicros(rate: number, signal: AbortSignal): Promise<number> {
-  return ownMicros((call) => openLoop(call, { rate, ...OWN_COST_TIMES, signal }));
+  return ownMicros((call) => openLoop(undefined, call, { rate, ...OWN_COST_TIMES, signal }));
 }
 
-async function ownMicros(loop: (call: MakeCall) => Promise<LoopRun>): Promise<number> {
+async function ownMicros(loop: (call: () => Promise<void>) => Promise<LoopRun>): Promise<number> {
   let waiting: (() => void)[] = [];
   const answer = () => {
     const answered = waiting;

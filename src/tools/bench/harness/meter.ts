@@ -1,12 +1,14 @@
 import { readdirSync, readFileSync } from "node:fs";
+import { type Clock, NODE_CLOCK } from "../../../base/clock.ts";
 import { sum } from "../../../base/quantiles.ts";
 import { unlessThrown } from "../../../base/thrown.ts";
-import { performance } from "../../../timers.ts";
+import { isVirtual } from "./clock.ts";
 
 // Time, CPU and memory. What is read from /proc is NaN except on Linux.
 
-/** The resources that this process used during a span of time. */
+/** The resources that this process used during a span of time. In virtual time all but `seconds` are NaN. */
 export interface Span {
+  /** The length of the span. */
   readonly seconds: number;
   /** The CPU time of all threads of this process. */
   readonly cpuSeconds: number;
@@ -15,18 +17,23 @@ export interface Span {
    * supervisor of a cluster. NaN except on Linux.
    */
   readonly clientCpuSeconds: number;
-  /** The memory of the whole process at the end of the span. */
+  /** The memory of the whole process at the end of the span, in MiB. */
   readonly rssMb: number;
 }
 
+const UNMEASURED = { cpuSeconds: Number.NaN, clientCpuSeconds: Number.NaN, rssMb: Number.NaN };
+
 /** Starts a span. The returned function ends it, and must be called on the same thread. */
-export function startSpan(): () => Span {
+export function startSpan(clock: Clock = NODE_CLOCK): () => Span {
+  const from = clock.now();
+  const seconds = () => (clock.now() - from) / 1e3;
+  if (isVirtual(clock)) return () => ({ seconds: seconds(), ...UNMEASURED });
   const threadCpuSeconds = () => procNumber("thread-self/schedstat", /^(\d+)/) / 1e9;
-  const [from, cpu, client] = [performance.now(), process.cpuUsage(), threadCpuSeconds()];
+  const [cpu, client] = [process.cpuUsage(), threadCpuSeconds()];
   return () => {
     const { user, system } = process.cpuUsage(cpu);
     return {
-      seconds: (performance.now() - from) / 1e3,
+      seconds: seconds(),
       cpuSeconds: (user + system) / 1e6,
       clientCpuSeconds: threadCpuSeconds() - client,
       rssMb: process.memoryUsage.rss() / 2 ** 20,
@@ -35,10 +42,10 @@ export function startSpan(): () => Span {
 }
 
 /** @returns the milliseconds that `act` takes. */
-export async function timed(act: () => Promise<unknown>): Promise<number> {
-  const from = performance.now();
+export async function timed(act: () => Promise<unknown>, clock: Clock = NODE_CLOCK): Promise<number> {
+  const from = clock.now();
   await act();
-  return performance.now() - from;
+  return clock.now() - from;
 }
 
 /** Linux counts the CPU time of processes in clock ticks. */

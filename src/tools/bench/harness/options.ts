@@ -73,10 +73,7 @@ export const RUNS = option(COUNT, "number of runs; the table shows their median 
 /** The options of benchmarks that run for a fixed time. */
 export const TIMES = {
   seconds: option(number(0.05, 3_600), "seconds for which each run is measured, after its warm-up", "4", "1"),
-  warmUpSeconds: {
-    ...option(number(0, 3_600), "seconds of load before that, while V8 optimizes the code", "8", "1"),
-    flag: "warm-up",
-  },
+  warmUp: option(number(0, 3_600), "seconds of load before that, while V8 optimizes the code", "8", "1"),
   runs: { ...RUNS, parse: integer(1, 1_000) },
 };
 

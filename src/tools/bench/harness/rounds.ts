@@ -7,9 +7,45 @@ export interface Rounds extends Row {
   readonly runs: number;
 }
 
+/** Where the rows of a benchmark go. */
+export type RowContext = Pick<BenchContext, "signal" | "progress" | "report" | "fail">;
+
+/**
+ * Measures rows in interleaved rounds, in the order of {@link interleave}, and reports each. An unmeasurable row fails,
+ * and is left out of the remaining rounds. After any other error, the runs that have finished are still reported.
+ * @param once makes one run of a row. `round` counts from 1.
+ */
+export async function sweep<One extends Row>(
+  context: RowContext,
+  rows: readonly One[],
+  runs: number,
+  once: (row: One, round: number) => Promise<Sample>,
+): Promise<void> {
+  const samples = new Map(rows.map((row) => [row, [] as Sample[]]));
+  try {
+    for (let round = 1; round <= runs; round++) {
+      for (const [row, own] of orderIn(round, [...samples])) {
+        context.signal.throwIfAborted();
+        context.progress(runTitleOf({ parameters: row.parameters, runs }, round));
+        try {
+          const sample = await once(row, round);
+          // A run that was interrupted may have been cut short.
+          context.signal.throwIfAborted();
+          own.push(sample);
+        } catch (error) {
+          failRow(context, row, error);
+          samples.delete(row);
+        }
+      }
+    }
+  } finally {
+    for (const [row, own] of samples) if (own.length > 0) context.report(row, own);
+  }
+}
+
 /** Measures one row: calls `once` for each run, and reports the samples. */
-export function measure(context: BenchContext, rounds: Rounds, once: () => Promise<Sample>): Promise<void> {
-  return reportRow(context, rounds, repeat(context, rounds, once));
+export function measure(context: RowContext, rounds: Rounds, once: () => Promise<Sample>): Promise<void> {
+  return sweep(context, [rounds], rounds.runs, () => once());
 }
 
 /** Reports the samples of a row, or why it is unmeasurable. */
@@ -17,9 +53,14 @@ export async function reportRow(context: BenchContext, row: Row, samples: Promis
   try {
     context.report(row, await samples);
   } catch (error) {
-    if (!(error instanceof Unmeasurable)) throw error;
-    context.fail(`${titleOf(row.parameters)}: ${error.message}`);
+    failRow(context, row, error);
   }
+}
+
+/** Reports why a row is unmeasurable. @throws any other error. */
+function failRow(context: RowContext, row: Row, error: unknown): void {
+  if (!(error instanceof Unmeasurable)) throw error;
+  context.fail(`${titleOf(row.parameters)}: ${error.message}`);
 }
 
 /** Calls `once` for each run, sequentially, and reports progress. `run` counts from 1. */
@@ -31,7 +72,7 @@ export async function repeat<Run>(
   const done: Run[] = [];
   for (let run = 1; run <= runs; run++) {
     signal.throwIfAborted();
-    progress(titleOf(parameters) + (runs === 1 ? "" : `, run ${run} of ${runs}`));
+    progress(runTitleOf({ parameters, runs }, run));
     done.push(await once(run));
   }
   signal.throwIfAborted();
@@ -51,9 +92,13 @@ export function interleave<Run>(
   const order = [...contestants.entries()];
   return repeat(context, rounds, async (round) => {
     const results: Run[] = [];
-    for (const [at, run] of round % 2 === 1 ? order : order.toReversed()) results[at] = await run();
+    for (const [at, run] of orderIn(round, order)) results[at] = await run();
     return results;
   });
+}
+
+function orderIn<Item>(round: number, items: readonly Item[]): readonly Item[] {
+  return round % 2 === 1 ? items : items.toReversed();
 }
 
 export interface Contestant extends Pick<Row, "notes"> {
@@ -96,6 +141,10 @@ export async function compare(
 
 /** Enough for the output of a program that has failed. */
 const MAX_MESSAGE_LENGTH = 8_000;
+
+function runTitleOf({ parameters, runs }: Rounds, run: number): string {
+  return [titleOf(parameters), runs > 1 && `run ${run} of ${runs}`].filter(Boolean).join(", ");
+}
 
 function titleOf(parameters: Row["parameters"]): string {
   return Object.entries(parameters)

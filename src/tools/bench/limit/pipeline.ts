@@ -74,17 +74,17 @@ class Client {
     this.#outstanding = outstanding;
     const value = "x".repeat(bytes);
     this.#commands = Array.from({ length: Math.min(KEYS, Math.ceil(MAX_PREPARED_BYTES / bytes)) }, (_, at) =>
-      encode({ op: "put", key: keyOf(0, at), value }, "command", Number.MAX_SAFE_INTEGER),
+      encode({ op: "put", key: keyOf(at), value }, "command", Number.MAX_SAFE_INTEGER),
     );
   }
 
-  async run(interrupt: AbortSignal, { warmUpSeconds, seconds }: LoopTimes): Promise<Sample> {
+  async run(interrupt: AbortSignal, { warmUp, seconds }: LoopTimes): Promise<Sample> {
     const signal = AbortSignal.any([interrupt, this.#stopping.signal]);
     this.#port.on("message", (reply: PipelineReply) => {
       if (reply === "ready") this.#send(this.#outstanding);
       else this.#onCommitted(reply);
     });
-    await delay(warmUpSeconds * 1_000, undefined, { signal });
+    await delay(warmUp * 1_000, undefined, { signal });
     // As in the closed loop, the measurement begins and ends with a burst of results.
     do await once(this.#port, "message", { signal });
     while (this.#latencies.count === 0);

@@ -18,7 +18,7 @@ const NOTE =
 
 /** Measures how long a backup and a restore take, and how much the backup slows down clients. */
 export function measureBackup(context: BenchContext, setting: Setting): Promise<void> {
-  const { machine, durability, bytes, stateMb, seconds, warmUpSeconds, runs } = setting;
+  const { machine, durability, bytes, stateMb, seconds, warmUp, runs } = setting;
   const { signal } = context;
   const parameters = { part: "backup", "state MB": stateMb, machine, durability, bytes };
   return measure(context, { parameters, notes: [NOTE], runs }, async () => {
@@ -27,9 +27,9 @@ export function measureBackup(context: BenchContext, setting: Setting): Promise<
     const { supervisor } = cluster;
     await fill(context, supervisor, { keys: Math.max(KEYS, keysIn(stateMb, bytes)), bytes });
     await snapshotAll(supervisor.peers);
-    const loop = { outstanding: FULL_LOAD, seconds, warmUpSeconds, signal };
+    const loop = { outstanding: FULL_LOAD, seconds, warmUp, signal };
     const put = puts(supervisor, bytes);
-    const alone = await closedLoop(put, loop);
+    const alone = await closedLoop(supervisor, put, loop);
     const file = join(folder.path, "backup");
     let [mb, backupMs] = [0, 0];
     const during = async () => {
@@ -37,7 +37,7 @@ export function measureBackup(context: BenchContext, setting: Setting): Promise<
       mb = (await supervisor.backup(file, { signal })).bytes / 1e6;
       backupMs = performance.now() - from;
     };
-    const meanwhile = await closedLoop(put, { ...loop, during });
+    const meanwhile = await closedLoop(supervisor, put, { ...loop, during });
     const tails = percentilesOf({ "p99 alone ms": alone.latencies, "p99 meanwhile ms": meanwhile.latencies });
     const figures = {
       "backup s": backupMs / 1_000,

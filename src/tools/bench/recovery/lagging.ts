@@ -66,8 +66,8 @@ interface Return extends Row {
 }
 
 function measureReturn(context: BenchContext, setting: Setting, away: Away, scenario: Return): Promise<void> {
-  const { machine, durability, bytes, seconds, warmUpSeconds, runs } = setting;
-  const times = { seconds, warmUpSeconds, signal: context.signal };
+  const { machine, durability, bytes, seconds, warmUp, runs } = setting;
+  const times = { seconds, warmUp, signal: context.signal };
   const parameters = { ...scenario.parameters, away, machine, durability, bytes };
   return measure(context, { parameters, notes: [NOTE], runs }, async () => {
     await using cluster = await startRecoverable(context, setting);
@@ -75,15 +75,16 @@ function measureReturn(context: BenchContext, setting: Setting, away: Away, scen
     const put = puts(supervisor, bytes, { options: LONG_TIMEOUT });
     // The default is half of the full cluster's maximum throughput. Two peers alone could sustain more, and the third
     // would never catch up.
-    const full = setting.rate === 0 ? await closedLoop(put, { ...times, outstanding: FULL_LOAD }) : undefined;
+    const full =
+      setting.rate === 0 ? await closedLoop(supervisor, put, { ...times, outstanding: FULL_LOAD }) : undefined;
     const rate = full === undefined ? setting.rate : Math.max(1, Math.round(full.done / full.span.seconds / 2));
     if (Number.isNaN(rate)) throw new Unmeasurable("calls timed out under full load: choose a load with --rate");
     await delay(100, undefined, { signal: context.signal });
-    const all = await openLoop(put, { ...times, rate });
+    const all = await openLoop(supervisor, put, { ...times, rate });
     const follower = await anyFollower(supervisor);
     await (away === "stopped" ? follower.stop() : supervisor.faults.isolate(follower.id));
     await scenario.write(supervisor, follower);
-    const without = await openLoop(put, { ...times, rate });
+    const without = await openLoop(supervisor, put, { ...times, rate });
     let seen: Sample["figures"] = {};
     const during = async (nextPhase: () => void) => {
       const from = performance.now();
@@ -96,10 +97,10 @@ function measureReturn(context: BenchContext, setting: Setting, away: Away, scen
       };
       seen = { ...(await scenario.comeBack(supervisor, follower, bringBack)), "takes part ms": at - from };
     };
-    const returning = await openLoop(put, { ...times, rate, during });
+    const returning = await openLoop(supervisor, put, { ...times, rate, during });
     // A large state makes commands slower by itself, so the cluster is measured with all peers once more.
     await untilCaughtUp(context, supervisor, follower);
-    const afterwards = await openLoop(put, { ...times, rate });
+    const afterwards = await openLoop(supervisor, put, { ...times, rate });
     const clients = clientSample({ all, without, returning, afterwards });
     const incidents = cluster.incidents.take([all, without, returning, afterwards].flatMap((run) => run.incidents));
     return { ...clients, incidents, figures: { ...seen, "others/s": rate, ...clients.figures } };

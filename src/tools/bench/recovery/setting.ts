@@ -18,7 +18,7 @@ export const OPTIONS = {
   rate: option(number(0, 1e6), "commands a second of the other clients; 0: half of what the cluster can do", "0"),
   durability: DURABILITY,
   seconds: { ...TIMES.seconds, help: "seconds for which the other clients are measured before" },
-  warmUpSeconds: { ...TIMES.warmUpSeconds, default: "4", help: "seconds of their load before that" },
+  warmUp: { ...TIMES.warmUp, default: "4", help: "seconds of their load before that" },
   runs: { ...TIMES.runs, default: "3" },
 };
 

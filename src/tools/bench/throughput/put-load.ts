@@ -38,5 +38,5 @@ export async function runPuts(context: RunContext, putLoad: PutLoad, times: Loop
 function callOf(supervisor: Supervisor, { by, bytes }: PutLoad): MakeCall {
   if (by !== "kv") return puts(by === "session" ? supervisor.session() : supervisor, bytes);
   const [kv, value] = [new KvClient(supervisor), "x".repeat(bytes)];
-  return (client, round) => kv.put(keyOf(client, round), value);
+  return (count) => kv.put(keyOf(count), value);
 }

@@ -41,17 +41,17 @@ export function findH2load(): string {
 
 /** Repeats a call in a closed loop. */
 export async function runH2load(context: RunContext, contest: Contest, call: GrpcCall): Promise<GrpcRun> {
-  const { warmUpSeconds, seconds, outstanding } = contest;
+  const { warmUp, seconds, outstanding } = contest;
   await using folder = await subfolder(context);
   const [body, log] = [join(folder.path, "body"), join(folder.path, "log")];
   await writeFile(body, grpcFrame(call.message));
   const connections = connectionsFor(outstanding);
-  const durationMs = Math.round((warmUpSeconds + seconds) * 1_000) + TAIL_MS;
+  const durationMs = Math.round((warmUp + seconds) * 1_000) + TAIL_MS;
   await using client = startProcess(findH2load(), [
     ...[`-c${connections}`, `-m${outstanding / connections}`, `-D${durationMs}ms`, `--log-file=${log}`],
     ...["-H", "content-type: application/grpc", "-H", "te: trailers", "-d", body, call.url],
   ]);
-  const begin = await sampleAfter(warmUpSeconds, context.signal, client.pid, call.pids);
+  const begin = await sampleAfter(warmUp, context.signal, client.pid, call.pids);
   const end = await sampleAfter(seconds, context.signal, client.pid, call.pids);
   const output = await client.finish(context.signal);
   const [, responseBytes] = /\((\d+)\) data/.exec(output) ?? [];

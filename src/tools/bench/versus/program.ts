@@ -22,8 +22,8 @@ function snapshotEvery(bytes: number): number {
 }
 
 /** The numbers that all of these programs take as their last arguments, in this order. */
-export function loopArguments({ outstanding, bytes, warmUpSeconds, seconds }: Contest): string[] {
-  const times = [warmUpSeconds, seconds].map((time) => Math.round(time * 1_000));
+export function loopArguments({ outstanding, bytes, warmUp, seconds }: Contest): string[] {
+  const times = [warmUp, seconds].map((time) => Math.round(time * 1_000));
   return [outstanding, bytes, snapshotEvery(bytes), ...times].map(String);
 }
 
@@ -38,7 +38,7 @@ export async function runProgram(
   start: (folder: string) => Program,
 ): Promise<ContestRun> {
   await using folder = await subfolder(context);
-  const timeoutMs = MAX_OVERHEAD_MS + (contest.warmUpSeconds + contest.seconds) * 1_000;
+  const timeoutMs = MAX_OVERHEAD_MS + (contest.warmUp + contest.seconds) * 1_000;
   const output = await start(folder.path).finish(context.signal, timeoutMs);
   const [, count, micros, cpu] = /^done (\d+) (\d+) (\d+)$/m.exec(output) ?? [];
   if (count === undefined) throw new Error(`the program printed no result: ${output}`);
