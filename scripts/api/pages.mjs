@@ -73,6 +73,11 @@ export const PAGES = [
     "RecordedRaft MemoryRecord readRecords replay ReplayError checkConformance explainRejection",
   ),
 
+  entryPoint(
+    "flotilla/bench",
+    "`benchmark` and its loops, for benchmarks of your own",
+    "benchmark openLoop closedLoop",
+  ),
   entryPoint("flotilla/kv", "`KvClient`, a client of the key-value map", "KvClient"),
   entryPoint("flotilla/hosts", "`Host`, for several hosts that share an etcd cluster", "Host moveToEtcd moveFromEtcd"),
   entryPoint("flotilla/etcd", "`startEtcd`, a cluster that serves etcd's API", "startEtcd serveEtcd Etcd"),

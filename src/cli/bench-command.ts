@@ -97,7 +97,7 @@ async function redraw(from: string, report: string | undefined, [ignored]: reado
     throw new UsageError(`--from runs nothing: it can only be combined with --report, not ${ignored}`);
   }
   const document = await readDocument(from);
-  await prepareReport(report);
+  await prepareReport("--report", report);
   stdout.write(warningLines(document.machine));
   stdout.write(`${await writeReport(report, document)}\n`);
   return 0;
@@ -112,7 +112,7 @@ async function measure(
     throw new UsageError(`--${flag} is not an option of ${chosen.benches.map(({ name }) => name).join(", ")}`);
   }
   if (json !== undefined) await prepareFile("--json", json);
-  if (report !== undefined) await prepareReport(report);
+  if (report !== undefined) await prepareReport("--report", report);
   const interrupt = listenForInterrupt();
   try {
     const { document, failed } = await runBenches({

@@ -71,7 +71,7 @@ const LARGE_PACKAGES = [
   "yaml",
 ];
 const FOR_OBJECTS = ["acorn", "croner"];
-const TOOLS = ["cli/", "services/dashboard/", "tools/lab/", "tools/page/", "tools/testing/"];
+const TOOLS = ["cli/", "services/dashboard/", "tools/bench/", "tools/lab/", "tools/page/", "tools/testing/"];
 const NOT_IN_THREADS = [...TOOLS, "services/etcd/", "services/hosts/", "cluster/client/client"];
 const PEER = "actors/peer/peer";
 const SUPERVISOR = "actors/supervision/supervisor-thread";
@@ -111,6 +111,13 @@ test("the live page loads nothing of the dashboard", async () => {
   const { threads } = await run(`import "flotilla/page";`);
   expect(threads[0]?.modules).toContain("base/secret-url");
   expect(threads[0]?.packages).not.toContain("hono");
+});
+
+test("the harness of benchmarks loads neither the built-in ones nor what replaces the global clocks", async () => {
+  const { threads } = await run(`import "flotilla/bench";`);
+  expect(threads).toHaveLength(1);
+  const unwanted = ["cli/", "services/", "tools/bench/latency", "tools/testing/globals/", "tools/testing/simulator/"];
+  for (const thread of threads) expectLean(thread, 60, unwanted, ["hono"]);
 });
 
 test("a simulated cluster starts no thread, and loads no objects", async () => {

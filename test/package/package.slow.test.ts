@@ -195,6 +195,7 @@ describe("the package", { timeout: LONG_MS }, () => {
       "./hosts",
       "./page",
       "./testing",
+      "./bench",
       "./dashboard",
     ]);
     const imports = names.map(
@@ -202,9 +203,10 @@ describe("the package", { timeout: LONG_MS }, () => {
     );
     const prints = names.map((_, at) => `console.log(Object.keys(m${at}).join(" "));`);
     await writeFile(join(project, "imports.js"), [...imports, ...prints].join("\n"));
-    const [main, raft, storage, kv, etcd, hosts, page, testing, dashboard] = (await node("imports.js"))
+    const [main, raft, storage, kv, etcd, hosts, page, testing, bench, dashboard] = (await node("imports.js"))
       .trim()
       .split("\n");
+    expect(bench).toBe("benchmark closedLoop openLoop");
     expect(main?.split(" ")).toEqual([
       "DecodeError",
       "KeyValueMap",

@@ -20,6 +20,7 @@ import { dashboard } from "../../../src/services/dashboard/index.ts";
 import { serveEtcd, startEtcd } from "../../../src/services/etcd/index.ts";
 import { Host, moveFromEtcd, moveToEtcd } from "../../../src/services/hosts/index.ts";
 import { LmdbStore, MemoryStore } from "../../../src/storage/index.ts";
+import { benchmark, closedLoop, openLoop } from "../../../src/tools/bench/index.ts";
 import { openPage } from "../../../src/tools/page/index.ts";
 import * as testing from "../../../src/tools/testing/index.ts";
 import { type DeclaredOptions, declaredOptions } from "./declared.ts";
@@ -231,6 +232,9 @@ beforeAll(async () => {
     "serveEtcd(options)": (options) => serveEtcd(etcd.supervisor, options),
     "moveFromEtcd(options)": (options) => moveFromEtcd(UNUSED, target, options),
     "moveToEtcd(options)": (options) => moveToEtcd(cluster.directory, UNUSED, options),
+    "benchmark(options)": (options) => benchmark(options),
+    "openLoop(options)": (options) => openLoop(cluster, () => {}, options),
+    "closedLoop(options)": (options) => closedLoop(cluster, () => {}, options),
     "openPage(options)": (options) => openPage(cluster, options),
     "RecordedRaft(options)": (options) => new testing.RecordedRaft(options, UNUSED, UNUSED, UNUSED, UNUSED),
     "RecordedRaft(targets)": (options) => new testing.RecordedRaft(RAFT, UNUSED, UNUSED, UNUSED, options),

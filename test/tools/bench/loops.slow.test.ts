@@ -4,6 +4,7 @@ import { summarize } from "../../../src/tools/bench/harness/figures.ts";
 import { Latencies, together } from "../../../src/tools/bench/harness/latencies.ts";
 import { closedLoop, closedLoopMicros, openLoop, openLoopMicros } from "../../../src/tools/bench/harness/loops.ts";
 import { startSpan } from "../../../src/tools/bench/harness/meter.ts";
+import { openInMemory } from "../../../src/tools/testing/index.ts";
 
 const { signal } = new AbortController();
 
@@ -63,6 +64,33 @@ describe("the closed loop", () => {
     expect(run.failures).toBeGreaterThan(0);
     expect(summarize([{ figures: {} }, { ...run, figures: {} }]).notes).toEqual([expect.stringContaining("Error: no")]);
     expect(summarize([{ figures: {} }]).notes).toEqual([]);
+  });
+
+  test("ends although its calls need no I/O", async () => {
+    let made = 0;
+    const controller = new AbortController();
+    // Without pauses no timer would fire. The failures make the clients back off, which lets the test end.
+    const call = () => {
+      if (++made < 2e7) return;
+      controller.abort(new Error("the timers are starved"));
+      throw controller.signal.reason;
+    };
+    const options = { outstanding: 2, seconds: 0.01, warmUp: 0.01, signal: controller.signal };
+    expect((await closedLoop(undefined, call, options)).done).toBeGreaterThan(0);
+  });
+
+  test("runs on an app, in real time", async () => {
+    class Counter {
+      count = 0;
+      add() {
+        return ++this.count;
+      }
+    }
+    await using app = await openInMemory({ Counter });
+    const run = await closedLoop(app, () => app.Counter.get("a").add(), { outstanding: 2, seconds: 0.05, warmUp: 0 });
+    expect(run).toMatchObject({ isVirtual: false, failures: 0 });
+    expect(run.figures["calls/s"]).toBeGreaterThan(0);
+    expect(await app.Counter.get("a").add()).toBeGreaterThan(run.done);
   });
 
   test("ends when its signal is aborted", async () => {

@@ -1,6 +1,7 @@
 import { expect, test, vi } from "vitest";
+import { Unmeasurable } from "../../../src/tools/bench/harness/bench.ts";
 import { ratio, type Sample } from "../../../src/tools/bench/harness/figures.ts";
-import { compare, interleave } from "../../../src/tools/bench/harness/rounds.ts";
+import { compare, interleave, sweep } from "../../../src/tools/bench/harness/rounds.ts";
 
 const ROUNDS = { parameters: { size: 1 }, runs: 3 };
 
@@ -48,4 +49,15 @@ test("a failure of the first contestant fails the benchmark, and the others are 
   await compare(context, ROUNDS, [contestant("ours", []), contestant("rival", [1, 2, 3])], relate);
   expect(context.fail.mock.calls).toEqual([["size 1: ours: broken"]]);
   expect(context.report.mock.calls.map(([{ series }, samples]) => [series, samples.length])).toEqual([["rival", 3]]);
+});
+
+test("an unmeasurable row fails alone, and is left out of the remaining rounds", async () => {
+  const context = createContext();
+  const rows = [1, 2].map((size) => ({ parameters: { size } }));
+  await sweep(context, rows, 3, async (row, round) => {
+    if (row === rows[0] && round >= 2) throw new Unmeasurable("broken");
+    return { figures: { round } };
+  });
+  expect(context.fail.mock.calls).toEqual([["size 1: broken"]]);
+  expect(context.report.mock.calls).toEqual([[rows[1], [1, 2, 3].map((round) => ({ figures: { round } }))]]);
 });

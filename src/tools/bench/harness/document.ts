@@ -1,7 +1,10 @@
 /** A value measured once per run: the median of the runs, and their spread. With one run, all are its value. */
 export interface Figure {
+  /** The middle value of the runs, or the mean of the two in the middle. */
   readonly median: number;
+  /** The lowest value of a run. */
   readonly low: number;
+  /** The highest value of a run. */
   readonly high: number;
   /** The value of each run, in order. */
   readonly runs: readonly number[];
@@ -11,8 +14,11 @@ export interface Figure {
 
 /** A distribution of measured values, as ascending quantiles: the fraction `part` of the values are at most `value`. */
 export interface Distribution {
+  /** The unit of the values: milliseconds. */
   readonly unit: "ms";
+  /** How many values were measured. */
   readonly count: number;
+  /** From the lowest value, at 0, to the highest, at 1. Empty if there are no values. */
   readonly quantiles: readonly (readonly [part: number, value: number])[];
 }
 
@@ -20,6 +26,7 @@ export interface Distribution {
 export interface Incident {
   /** Its name in a table: "overloaded", "crash", "election", ... */
   readonly kind: string;
+  /** How often it occurred. */
   readonly count: number;
   /** Describes the first occurrence. */
   readonly detail: string;
@@ -27,6 +34,7 @@ export interface Incident {
 
 /** One line of a benchmark's table. */
 export interface BenchResult {
+  /** The name of the benchmark. */
   readonly bench: string;
   /** What was measured: "flotilla", "bare pipeline", "etcd 3.4.23", ... */
   readonly series: string;

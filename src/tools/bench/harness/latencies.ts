@@ -12,18 +12,20 @@ const PERCENTS = [
 ];
 
 /**
- * Latencies in a log histogram: three significant digits at any size, in a fixed amount of memory. To avoid
- * coordinated omission, the caller must count each latency from when the command was due.
+ * Latencies in a log histogram: three significant digits at any size, in a fixed amount of memory.
  */
 export class Latencies {
-  // Plain data, since Node's histograms cannot be sent to another process.
+  /** The histogram as plain data, which can be sent to another process. Its layout may change between releases. */
   readonly buckets = new Uint32Array(bucketOf(MAX_NANOS) + 1);
+  /** The number of latencies. */
   count = 0;
 
+  /** Adds a latency, in milliseconds. One above an hour counts as an hour. */
   record(ms: number): void {
     this.#put(bucketOf(ms * NANOS_PER_MS), 1);
   }
 
+  /** Adds all latencies of another histogram. */
   add({ buckets }: Pick<Latencies, "buckets">): void {
     for (let at = 0; at < buckets.length; at++) this.#put(at, buckets[at] ?? 0);
   }
@@ -49,6 +51,7 @@ export class Latencies {
     return Object.fromEntries(percents.map((percent) => [nameOf(percent), this.quantile(percent / 100)]));
   }
 
+  /** The quantiles that a result keeps, and that the report draws. */
   distribution(): Distribution {
     const parts = this.count === 0 ? [] : [...PERCENTS.map((percent) => percent / 100), 1];
     return { unit: "ms", count: this.count, quantiles: parts.map((part) => [part, this.quantile(part)]) };

@@ -14,12 +14,8 @@ const COMMON = { seconds: SECONDS, warmUp: SECONDS, signal: SIGNAL, during: FUNC
 const RATE = numberThat((rate) => rate > 0 && rate <= 1e7, "a number of calls a second, above 0 and up to 10 million");
 
 const OPTIONS = {
-  openLoop: strictOptions("openLoop: ", { rate: required(RATE), ...COMMON }, { outstanding: "rate" }),
-  closedLoop: strictOptions(
-    "closedLoop: ",
-    { outstanding: required(integerIn(1, 1e6)), ...COMMON },
-    { rate: "outstanding", clients: "outstanding" },
-  ),
+  openLoop: strictOptions("openLoop: ", { rate: required(RATE), ...COMMON }),
+  closedLoop: strictOptions("closedLoop: ", { outstanding: required(integerIn(1, 1e6)), ...COMMON }),
 };
 
 /** @throws RaftError `ERR_INVALID_OPTION` */

@@ -2,13 +2,14 @@ import { readFileSync } from "node:fs";
 import { cpus, loadavg, release, totalmem, type } from "node:os";
 import { classifyFlags, wordsOf } from "../../../base/app-flags.ts";
 import { fileSystemOf } from "../../../base/platform.ts";
+import { ownModule } from "../../../home.ts";
 import type { Machine } from "./document.ts";
 
 /** Describes this machine. `folder` is where the stores are. */
 export function describeMachine(folder: string): Machine {
   const all = cpus();
   const { version, dependencies = {} } = JSON.parse(
-    readFileSync(new URL("../../../../package.json", import.meta.url), "utf8"),
+    readFileSync(new URL("../package.json", ownModule("index")), "utf8"),
   );
   return {
     cpu: all[0]?.model.trim() ?? "unknown",

@@ -3,14 +3,14 @@ import { wallNow } from "../../../timers.ts";
 import { UsageError } from "../../text/usage-error.ts";
 import { isSingleRun, SINGLE_RUN, supportedPart } from "../report/supported.ts";
 import { resultTables } from "../report/table.ts";
-import { type Bench, type BenchContext, CannotRun } from "./bench.ts";
+import { type Bench, type BenchContext, CannotRun, type Row } from "./bench.ts";
 import { measureBusy, warningsAbout } from "./busy.ts";
 import type { BenchDocument, BenchResult, Machine, Skipped } from "./document.ts";
-import { summarize } from "./figures.ts";
+import { type Sample, summarize } from "./figures.ts";
 import { temporaryFolder } from "./folder.ts";
 import { describeMachine, machineLine } from "./machine.ts";
 
-const ENDED = "ended early";
+export const ENDED = "ended early";
 
 export interface BenchPlan {
   readonly benches: readonly Bench[];
@@ -60,10 +60,7 @@ export async function runBenches(
       signal,
       positionals: plan.script?.positionals ?? [],
       progress: (what) => progress(`${bench.name}: ${what}`),
-      report({ series = "flotilla", parameters, notes = [] }, samples) {
-        const summary = summarize(samples);
-        found.push({ bench: bench.name, series, parameters, ...summary, notes: [...summary.notes, ...notes] });
-      },
+      report: (row, samples) => void found.push(resultOf(bench.name, row, samples)),
       skip,
       fail(reason) {
         skip(reason);
@@ -78,7 +75,7 @@ export async function runBenches(
     });
     results.push(...found);
     skipped.push(...missing);
-    print(section(bench, found.map(supportedPart), missing, plan.width));
+    print(section(`${bench.name}: ${bench.summary}`, found, missing, plan.width));
     if (found.length > 0 && !signal.aborted) machine = await withBusy(machine);
   }
   const warnings = warningsAbout(machine);
@@ -87,8 +84,14 @@ export async function runBenches(
   return { document, failed };
 }
 
+export function resultOf(bench: string, row: Row, samples: readonly Sample[]): BenchResult {
+  const { series = "flotilla", parameters, notes = [] } = row;
+  const summary = summarize(samples);
+  return { bench, series, parameters, ...summary, notes: [...summary.notes, ...notes] };
+}
+
 /** Measures the machine's other work once more, and keeps the most. */
-async function withBusy(machine: Machine): Promise<Machine> {
+export async function withBusy(machine: Machine): Promise<Machine> {
   const busy = await measureBusy();
   return busy === undefined ? machine : { ...machine, busy: Math.max(busy, machine.busy ?? 0) };
 }
@@ -109,8 +112,15 @@ function prepare(bench: Bench, { quick, flags }: BenchPlan) {
   }
 }
 
-function section(bench: Bench, results: readonly BenchResult[], missing: readonly Skipped[], width?: number): string {
-  const lines = [`\n${bench.name}: ${bench.summary}`];
+/** The table of a benchmark, with its notes and what was not run. */
+export function section(
+  title: string,
+  all: readonly BenchResult[],
+  missing: readonly Skipped[],
+  width?: number,
+): string {
+  const results = all.map(supportedPart);
+  const lines = [`\n${title}`];
   if (results.length > 0) lines.push("", resultTables(results, width));
   if (results.length > 0 && isSingleRun(results)) lines.push("", SINGLE_RUN);
   for (const note of new Set(results.flatMap((result) => result.notes ?? []))) lines.push("", note);

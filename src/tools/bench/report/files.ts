@@ -8,13 +8,13 @@ import { drawCharts } from "./charts.ts";
 import { drawReport } from "./page.ts";
 
 /** Checks that the report can be written before hours are spent measuring. @throws UsageError */
-export async function prepareReport(folder: string): Promise<void> {
+export async function prepareReport(option: string, folder: string): Promise<void> {
   try {
     await mkdir(folder, { recursive: true });
   } catch (error) {
-    throw new UsageError(`--report: "${folder}" cannot be a folder: ${messageOf(error)}`);
+    throw new UsageError(`${option}: "${folder}" cannot be a folder: ${messageOf(error)}`);
   }
-  await prepareFile("--report", join(folder, "results.json"));
+  await prepareFile(option, join(folder, "results.json"));
 }
 
 /** Checks that a file can be written, without changing its content. @throws UsageError */
