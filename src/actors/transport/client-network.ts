@@ -1,7 +1,7 @@
 import { RaftError, type Warn } from "../../base/errors.ts";
 import type { Random } from "../../base/random.ts";
 import type { PeerId } from "../../raft/message.ts";
-import { DRAWN_RULES, type FaultTable, type LinkRule, REORDER_MS } from "./faults.ts";
+import { type CheckedRule, DRAWN_RULES, type FaultTable, REORDER_MS } from "./faults.ts";
 
 /**
  * The faults between clients and peers. Clients reach peers directly and not over the peers' network, so these faults are applied
@@ -50,7 +50,7 @@ export class ClientNetwork {
     return undefined;
   }
 
-  #drawDelay({ delayMs, reorder }: LinkRule): number {
+  #drawDelay({ delayMs, reorder }: CheckedRule): number {
     const ms = delayMs === undefined ? 0 : this.#between(delayMs);
     return reorder && this.#random() < reorder ? ms + this.#between(REORDER_MS) : ms;
   }

@@ -11,8 +11,11 @@ import { checkLabrpcProfile, type LabrpcProfile } from "./labrpc.ts";
 export interface LinkRule {
   /** Probability, 0 to 1, that a message is lost. */
   readonly drop?: number;
-  /** The delay of a message in milliseconds, drawn uniformly from `[min, max]`. Messages may overtake each other. */
-  readonly delayMs?: readonly [min: number, max: number];
+  /**
+   * The delay of a message in milliseconds. From a range it is drawn uniformly, so messages may overtake each other.
+   * A number is a fixed delay: `2` means `[2, 2]`.
+   */
+  readonly delayMs?: number | readonly [min: number, max: number];
   /** Probability that a message arrives twice. With `delayMs`, the copy's delay is drawn separately. */
   readonly duplicate?: number;
   /** Probability that a message is held back for 1 to 20 ms, so that later ones overtake it. */
@@ -21,26 +24,31 @@ export interface LinkRule {
   readonly blocked?: boolean;
 }
 
+/** A rule as the table keeps it: valid, and with a range as its delay. */
+export interface CheckedRule extends LinkRule {
+  readonly delayMs?: readonly [min: number, max: number];
+}
+
 /** For how many milliseconds `reorder` holds a message back. */
 export const REORDER_MS: readonly [min: number, max: number] = [1, 20];
 
 const PROBABILITY = numberIn("a probability from 0 to 1", 0, 1);
 const RULE = strictOptions<LinkRule>("rule.", {
   drop: PROBABILITY,
-  delayMs: optionType(`[min, max] in milliseconds, 0 <= min <= max <= ${MAX_TIMER_MS}`, isDelay),
+  delayMs: optionType(`milliseconds or [min, max], 0 <= min <= max <= ${MAX_TIMER_MS}`, isDelay),
   duplicate: PROBABILITY,
   reorder: PROBABILITY,
   blocked: BOOLEAN,
 });
 /** The rules of `drawNemesis`. Nobody chose their faults, so one that cannot apply to a call causes no warning. */
 export const DRAWN_RULES = new WeakSet<LinkRule>();
-const BLOCKED: LinkRule = { blocked: true };
+const BLOCKED: CheckedRule = { blocked: true };
 
 /** A fault that is in force, as the call of `faults` that has injected it. */
 export type FaultCall = readonly [method: string, ...args: unknown[]];
 
 /** The faults between a client and the peers: either the only peers it can reach, or a rule for all of them. */
-type Reach = { readonly peers: ReadonlySet<PeerId> } | { readonly rule: LinkRule };
+type Reach = { readonly peers: ReadonlySet<PeerId> } | { readonly rule: CheckedRule };
 
 /**
  * The faults that were injected between peers, and between clients and peers. The networks look them up for each message.
@@ -53,8 +61,8 @@ export class FaultTable {
   /** Two peers reach each other if some group contains both. The last has those that were not named. Undefined if there is no partition. */
   #groups: readonly Set<PeerId>[] | undefined;
   readonly #connected: Set<PeerId>;
-  #all: LinkRule | undefined;
-  readonly #links = new Map<PeerId, Map<PeerId, LinkRule>>();
+  #all: CheckedRule | undefined;
+  readonly #links = new Map<PeerId, Map<PeerId, CheckedRule>>();
   readonly #clients = new Map<string, Reach>();
   #profile: LabrpcProfile | undefined;
 
@@ -83,7 +91,7 @@ export class FaultTable {
   }
 
   /** The rule that `all` has set. Empty if there is none. */
-  get ruleOfAllLinks(): LinkRule {
+  get ruleOfAllLinks(): CheckedRule {
     return this.#all ?? {};
   }
 
@@ -148,7 +156,7 @@ export class FaultTable {
     this.#checkPeer(to);
     if (from === to) throw new RaftError("ERR_INVALID_OPTION", `A link joins two peers, got "${from}" twice.`);
     const checked = checkRule(rule);
-    const links = this.#links.get(from) ?? new Map<PeerId, LinkRule>();
+    const links = this.#links.get(from) ?? new Map<PeerId, CheckedRule>();
     if (isEmpty(checked)) links.delete(to);
     else links.set(to, checked);
     if (links.size === 0) this.#links.delete(from);
@@ -192,7 +200,7 @@ export class FaultTable {
   }
 
   /** The rule that applies from one peer to another. Undefined if there is none. */
-  rule(from: PeerId, to: PeerId): LinkRule | undefined {
+  rule(from: PeerId, to: PeerId): CheckedRule | undefined {
     const all = this.#all;
     const link = this.#links.get(from)?.get(to);
     if (all?.blocked || link?.blocked || this.#isCut(from, to)) return BLOCKED;
@@ -201,7 +209,7 @@ export class FaultTable {
   }
 
   /** The rule that applies between a client and a peer, in both directions. Undefined if there is none. */
-  clientRule(name: string, peer: PeerId): LinkRule | undefined {
+  clientRule(name: string, peer: PeerId): CheckedRule | undefined {
     const reach = this.#clients.get(name);
     if (reach === undefined) return undefined;
     if ("rule" in reach) return reach.rule;
@@ -237,14 +245,20 @@ function isEmpty(rule: LinkRule): boolean {
 }
 
 /** Copies a rule without its undefined fields. @throws RaftError `ERR_INVALID_OPTION` that quotes the invalid field. */
-function checkRule(rule: LinkRule): LinkRule {
+function checkRule(rule: LinkRule): CheckedRule {
   RULE.check(rule);
   const fields = Object.entries(rule).filter(([, value]) => value !== undefined);
-  return Object.fromEntries(fields.map(([name, value]) => [name, name === "delayMs" ? [...value] : value]));
+  return Object.fromEntries(fields.map(([name, value]) => [name, name === "delayMs" ? rangeOf(value) : value]));
+}
+
+/** A copy of a range, or the range of a fixed delay. */
+function rangeOf(delay: unknown): unknown[] {
+  return Array.isArray(delay) ? [...delay] : [delay, delay];
 }
 
 function isDelay(value: unknown): boolean {
-  if (!Array.isArray(value) || value.length !== 2) return false;
-  const [min, max]: unknown[] = value;
+  const range = rangeOf(value);
+  if (range.length !== 2) return false;
+  const [min, max] = range;
   return typeof min === "number" && typeof max === "number" && min >= 0 && min <= max && max <= MAX_TIMER_MS;
 }

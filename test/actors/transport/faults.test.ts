@@ -136,6 +136,16 @@ describe("the rule of a link", () => {
     expect(faults.rule("a", "b")).toEqual({ drop: 0.5 });
   });
 
+  test("takes a number as a fixed delay", () => {
+    const faults = new FaultTable(PEERS);
+    faults.all({ delayMs: 2 });
+    faults.link("a", "b", { delayMs: 0 });
+    faults.client("app", { delayMs: 7.5 });
+    expect(faults.rule("b", "a")).toEqual({ delayMs: [2, 2] });
+    expect(faults.rule("a", "b")).toEqual({ delayMs: [0, 0] });
+    expect(faults.clientRule("app", "a")).toEqual({ delayMs: [7.5, 7.5] });
+  });
+
   test("is copied, so that later changes of the object have no effect", () => {
     const faults = new FaultTable(PEERS);
     const rule = { delayMs: [1, 2] as [number, number] };
@@ -199,7 +209,9 @@ describe("an error", () => {
     ["drop", { drop: "0.5" }, "got '0.5'"],
     ["duplicate", { duplicate: -0.1 }, "got -0.1"],
     ["reorder", { reorder: true }, "got true"],
-    ["delayMs", { delayMs: 5 }, "got 5"],
+    ["delayMs", { delayMs: -5 }, "got -5"],
+    ["delayMs", { delayMs: Number.NaN }, "got NaN"],
+    ["delayMs", { delayMs: "5" }, "got '5'"],
     ["delayMs", { delayMs: [5] }, "got [ 5 ]"],
     ["delayMs", { delayMs: [9, 3] }, "got [ 9, 3 ]"],
     ["delayMs", { delayMs: [-1, 3] }, "got [ -1, 3 ]"],
