@@ -2,7 +2,7 @@
 
 export { benchmark } from "./benchmark.ts";
 export type { BenchmarkOptions, BenchmarkRun, Combination, ParameterLists } from "./benchmark-options.ts";
-export type { BenchResult, Distribution, Figure, Incident } from "./harness/document.ts";
+export type { BenchResult, Distribution, Figure, Incident, Timeline, TimelinePoint } from "./harness/document.ts";
 export type { Latencies } from "./harness/latencies.ts";
 export {
   type ClosedLoopOptions,

@@ -32,6 +32,36 @@ export interface Incident {
   readonly detail: string;
 }
 
+/** What the clients saw over the time of a run. Times are in milliseconds since the end of its warm-up. */
+export interface Timeline {
+  /** The time that each point covers. */
+  readonly sliceMs: number;
+  /** Ascending in time. A slice has a point for each outcome that its calls had. */
+  readonly points: readonly TimelinePoint[];
+  /** The faults, in order. */
+  readonly faults: readonly {
+    /** "crash", "pause", "partition" or "transfer". */
+    readonly kind: string;
+    /** The role and the id of the peer, as in "leader p1". */
+    readonly target: string;
+    readonly fromMs: number;
+    readonly toMs: number;
+    /** The longest time in which no call succeeded, from this fault to the next. */
+    readonly withoutServiceMs: number;
+  }[];
+}
+
+/** The calls with one outcome that were due in one slice of a {@link Timeline}. */
+export interface TimelinePoint {
+  /** When the slice begins. */
+  readonly atMs: number;
+  /** A call that has `failed` was not applied. One that is `unknown` has failed too, but may have been applied. */
+  readonly outcome: "ok" | "failed" | "unknown";
+  readonly count: number;
+  /** The longest time from when one of them was due until it ended. */
+  readonly maxMs: number;
+}
+
 /** One line of a benchmark's table. */
 export interface BenchResult {
   /** The name of the benchmark. */
@@ -44,6 +74,8 @@ export interface BenchResult {
   readonly figures: Readonly<Record<string, Figure>>;
   /** The latencies of all runs. */
   readonly distribution?: Distribution;
+  /** The timeline of the first run. Only `nemesis` has one. */
+  readonly timeline?: Timeline;
   /** The incidents of all runs, one of each kind. Absent if there were none. */
   readonly incidents?: readonly Incident[];
   /** What a reader must know to understand the figures. */

@@ -1,5 +1,5 @@
 import { median, quantile } from "../../../base/quantiles.ts";
-import type { BenchResult, Figure, Incident } from "./document.ts";
+import type { BenchResult, Figure, Incident, Timeline } from "./document.ts";
 import { describeIncident, Incidents } from "./incidents.ts";
 import { type Latencies, together } from "./latencies.ts";
 import { partIn } from "./percentiles.ts";
@@ -14,12 +14,13 @@ export interface Sample {
   /** The error of the first call that failed. */
   readonly failure?: string | undefined;
   readonly incidents?: readonly Incident[];
+  readonly timeline?: Timeline;
 }
 
 /** Summarizes the runs of one row: their figures, all of their latencies, and what has gone wrong. */
 export function summarize(
   samples: readonly Sample[],
-): Pick<BenchResult, "figures" | "distribution" | "incidents"> & { notes: string[] } {
+): Pick<BenchResult, "figures" | "distribution" | "timeline" | "incidents"> & { notes: string[] } {
   const latencies = samples.flatMap((sample) => sample.latencies ?? []);
   const failure = samples.find((sample) => sample.failure !== undefined)?.failure;
   const incidents = new Incidents().take(samples.flatMap((sample) => sample.incidents ?? []));
@@ -28,6 +29,7 @@ export function summarize(
   return {
     figures: withCounts(figures(samples.map((sample) => sample.figures)), samples),
     ...(latencies.length > 0 && { distribution: together(latencies).distribution() }),
+    ...(samples[0]?.timeline && { timeline: samples[0].timeline }),
     ...(incidents.length > 0 && { incidents }),
     notes,
   };

@@ -5,6 +5,7 @@ import { distributions } from "./distributions.ts";
 import type { Axis } from "./scale.ts";
 import { supportedPart } from "./supported.ts";
 import { type Chart, drawChart, type Line } from "./svg.ts";
+import { timelines } from "./timeline.ts";
 
 export interface DrawnChart {
   /** Usable as a file name. */
@@ -26,6 +27,7 @@ export function drawCharts(all: readonly BenchResult[]): DrawnChart[] {
     ...ownMachine(of("machine")),
     ...distributions(of("latency"), "Latencies in an open loop, from when a command was due", "commands"),
     ...distributions(of("failover"), "From the leader's loss to the next commit, all trials", "trials"),
+    ...timelines(results),
     ...ways(results),
     ...growthCurves(results),
     ...restarts(results),

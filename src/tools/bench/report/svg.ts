@@ -11,6 +11,10 @@ export interface Line {
   readonly points: readonly Point[];
   /** Dashed lines show a baseline: a limit, or a rival. */
   readonly isDashed?: boolean;
+  /** Draws each point with this marker, and does not connect them. */
+  readonly marker?: "dot" | "cross";
+  /** Default: the next one of the palette. */
+  readonly color?: string;
 }
 
 interface Point {
@@ -28,6 +32,15 @@ export interface Chart {
   readonly x: Axis;
   readonly y: Axis;
   readonly lines: readonly Line[];
+  /** Shaded ranges of x, and their name in the legend. */
+  readonly bands?: { readonly name: string; readonly spans: readonly Band[] };
+}
+
+interface Band {
+  readonly from: number;
+  readonly to: number;
+  /** The rows of text above the band. The first is bold. */
+  readonly label: readonly string[];
 }
 
 const WIDTH = 720;
@@ -37,6 +50,8 @@ const RIGHT = 24;
 const TOP = 14;
 const BOTTOM = 46;
 const LEGEND_ROW = 18;
+const LABEL_ROW = 14;
+const BAND_COLOR = "#ece7dc";
 const DASHES = html` stroke-dasharray="6 4"`;
 /** A palette that is safe for colour blindness (after Okabe and Ito). */
 const COLORS = ["#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#7a5195", "#555555"];
@@ -49,7 +64,10 @@ const STYLE = "text{font:12px system-ui,sans-serif;fill:#333}.label{font-weight:
  * @param contestants those of the whole report. Each has the same colour in every chart.
  * @returns undefined when there is nothing to draw.
  */
-export function drawChart({ title, x, y, lines }: Chart, contestants: readonly string[] = []): string | undefined {
+export function drawChart(chart: Chart, contestants: readonly string[] = []): string | undefined {
+  const { title, x, y, lines, bands } = chart;
+  const spans = bands?.spans ?? [];
+  const top = TOP + LABEL_ROW * Math.max(0, ...spans.map(({ label }) => label.length));
   const drawn = lines
     .map((line) => ({ ...line, points: line.points.filter((point) => [point.x, point.y].every(Number.isFinite)) }))
     .filter(({ points }) => points.length > 0);
@@ -58,27 +76,29 @@ export function drawChart({ title, x, y, lines }: Chart, contestants: readonly s
   const positions = all.map((point) => point.x);
   const heights = all.flatMap(({ y: value, low = value, high = value }) => [value, low, high]).filter(Number.isFinite);
   const across = scaleOf(x, positions, LEFT, WIDTH - RIGHT);
-  const up = scaleOf(y, heights, HEIGHT - BOTTOM, TOP);
-  const reserved = drawn.map(({ contestant = "" }) => COLORS[contestants.indexOf(contestant)]);
+  const up = scaleOf(y, heights, HEIGHT - BOTTOM, top);
+  const reserved = drawn.map(({ color, contestant = "" }) => color ?? COLORS[contestants.indexOf(contestant)]);
   const free = COLORS.filter((color) => !reserved.includes(color));
   const colors = reserved.map((color, at) => color ?? free.shift() ?? COLORS[at % COLORS.length]);
   const body = [
-    ...across.ticks.map(({ at, text }) => verticalTick(across.at(at), text)),
+    ...spans.map((band) => drawBand(band, across.at, top)),
+    ...across.ticks.map(({ at, text }) => verticalTick(across.at(at), top, text)),
     ...up.ticks.map(({ at, text }) => horizontalTick(up.at(at), text)),
     html`<text class="label" x="${(LEFT + WIDTH - RIGHT) / 2}" y="${HEIGHT - 8}" text-anchor="middle">${x.label}</text>`,
-    html`<text class="label" transform="translate(14 ${(HEIGHT - BOTTOM + TOP) / 2}) rotate(-90)" text-anchor="middle">${y.label}</text>`,
+    html`<text class="label" transform="translate(14 ${(HEIGHT - BOTTOM + top) / 2}) rotate(-90)" text-anchor="middle">${y.label}</text>`,
     ...drawn.map((line, at) => drawLine(line, colors[at] ?? "#000", across.at, up.at)),
     ...drawn.map((line, at) => legend(line, colors[at] ?? "#000", HEIGHT + at * LEGEND_ROW)),
+    ...(bands ? [bandLegend(bands.name, HEIGHT + drawn.length * LEGEND_ROW)] : []),
   ];
-  const height = HEIGHT + drawn.length * LEGEND_ROW + 6;
+  const height = HEIGHT + (drawn.length + (bands ? 1 : 0)) * LEGEND_ROW + 6;
   return String(html`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${height}" role="img" aria-label="${title}">
 <style>${STYLE}</style><rect width="${WIDTH}" height="${height}" fill="#fff"/>
 ${body.map((element) => [element, "\n"])}</svg>
 `);
 }
 
-function verticalTick(x: number, text: string) {
-  return html`<line class="grid" x1="${x}" x2="${x}" y1="${TOP}" y2="${HEIGHT - BOTTOM}"/><text x="${x}" y="${HEIGHT - BOTTOM + 16}" text-anchor="middle">${text}</text>`;
+function verticalTick(x: number, top: number, text: string) {
+  return html`<line class="grid" x1="${x}" x2="${x}" y1="${top}" y2="${HEIGHT - BOTTOM}"/><text x="${x}" y="${HEIGHT - BOTTOM + 16}" text-anchor="middle">${text}</text>`;
 }
 
 function horizontalTick(y: number, text: string) {
@@ -88,7 +108,25 @@ function horizontalTick(y: number, text: string) {
 /** Converts a value to a coordinate. */
 type Projection = (value: number) => number;
 
-function drawLine({ name, points, isDashed }: Line, color: string, across: Projection, up: Projection) {
+function drawBand({ from, to, label }: Band, across: Projection, top: number) {
+  // An instant is still visible.
+  const width = Math.max(2, across(to) - across(from)).toFixed(1);
+  const rows = label.map((text, at) => {
+    const y = top - 6 - (label.length - 1 - at) * LABEL_ROW;
+    return html`<text${at === 0 && html` class="label"`} x="${across((from + to) / 2)}" y="${y}" text-anchor="middle">${text}</text>`;
+  });
+  return html`<rect fill="${BAND_COLOR}" x="${across(from)}" y="${top}" width="${width}" height="${HEIGHT - BOTTOM - top}"/>${rows}`;
+}
+
+function drawMarker(marker: Line["marker"], color: string, x: number, y: number, tooltip: string) {
+  const title = html`<title>${tooltip}</title>`;
+  if (marker === "cross") {
+    return html`<path stroke="${color}" stroke-width="1.5" d="M${x} ${y}m-3-3l6 6m0-6l-6 6">${title}</path>`;
+  }
+  return html`<circle fill="${color}" cx="${x}" cy="${y}" r="${marker === "dot" ? 1.8 : 3}">${title}</circle>`;
+}
+
+function drawLine({ name, points, isDashed, marker }: Line, color: string, across: Projection, up: Projection) {
   const path = points.map(({ x, y }) => `${across(x)},${up(y)}`).join(" ");
   const spreads = points.flatMap(({ x, low, high }) =>
     low === undefined || high === undefined || low === high
@@ -97,11 +135,23 @@ function drawLine({ name, points, isDashed }: Line, color: string, across: Proje
   );
   const dots = points.map(({ x, y, title }) => {
     const tooltip = title ?? `${name}: ${tickText(x)}, ${tickText(y)}`;
-    return html`<circle fill="${color}" cx="${across(x)}" cy="${up(y)}" r="3"><title>${tooltip}</title></circle>`;
+    return drawMarker(marker, color, across(x), up(y), tooltip);
   });
+  if (marker !== undefined) return html`${dots}`;
   return html`<polyline fill="none" stroke="${color}" stroke-width="2"${isDashed && DASHES} points="${path}"/>${spreads}${dots}`;
 }
 
-function legend({ name, remark, isDashed }: Line, color: string, y: number) {
-  return html`<line stroke="${color}" stroke-width="2"${isDashed && DASHES} x1="${LEFT}" x2="${LEFT + 26}" y1="${y}" y2="${y}"/><text x="${LEFT + 34}" y="${y + 4}">${remark ? `${name} (${remark})` : name}</text>`;
+function legend({ name, remark, isDashed, marker }: Line, color: string, y: number) {
+  const sample = marker
+    ? drawMarker(marker, color, LEFT + 13, y, name)
+    : html`<line stroke="${color}" stroke-width="2"${isDashed && DASHES} x1="${LEFT}" x2="${LEFT + 26}" y1="${y}" y2="${y}"/>`;
+  return html`${sample}${legendText(remark ? `${name} (${remark})` : name, y)}`;
+}
+
+function bandLegend(name: string, y: number) {
+  return html`<rect fill="${BAND_COLOR}" x="${LEFT}" y="${y - 6}" width="26" height="12"/>${legendText(name, y)}`;
+}
+
+function legendText(text: string, y: number) {
+  return html`<text x="${LEFT + 34}" y="${y + 4}">${text}</text>`;
 }
