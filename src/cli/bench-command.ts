@@ -1,6 +1,7 @@
 // The command line of benchmarks, for `flotilla bench` and for the scripts in `bench`.
 import { type Command, Option } from "commander";
 import type { Bench } from "../tools/bench/harness/bench.ts";
+import { warningsOf } from "../tools/bench/harness/busy.ts";
 import { type BenchPlan, runBenches, warningLines } from "../tools/bench/harness/run.ts";
 import { prepareFile, prepareReport, readDocument, writeDocument, writeReport } from "../tools/bench/report/files.ts";
 import { UsageError } from "../tools/text/usage-error.ts";
@@ -76,11 +77,12 @@ function addOptionsOf(benches: readonly Bench[], command: Command): Option[] {
 }
 
 function optionsOf({ name, summary, options }: Bench): Option[] {
-  return Object.entries(options).map(([flag, { help, default: usual, quick }]) =>
-    new Option(`--${flag} <value>`, help)
-      .default(usual || undefined, usual === quick ? usual : `${usual}; with --quick: ${quick}`)
-      .helpGroup(`${name}: ${summary}`),
-  );
+  return Object.entries(options).map(([flag, { help, default: usual, quick, virtual, isSwitch }]) => {
+    const defaults = [usual, usual !== quick && `with --quick: ${quick}`, virtual && `with --virtual: ${virtual}`];
+    return new Option(isSwitch ? `--${flag}` : `--${flag} <value>`, help)
+      .default(usual || undefined, defaults.filter(Boolean).join("; "))
+      .helpGroup(`${name}: ${summary}`);
+  });
 }
 
 /** The flags and values of those options that are on the command line. */
@@ -98,7 +100,7 @@ async function redraw(from: string, report: string | undefined, [ignored]: reado
   }
   const document = await readDocument(from);
   await prepareReport("--report", report);
-  stdout.write(warningLines(document.machine));
+  stdout.write(warningLines(warningsOf(document)));
   stdout.write(`${await writeReport(report, document)}\n`);
   return 0;
 }

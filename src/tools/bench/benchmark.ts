@@ -45,8 +45,8 @@ export async function benchmark<const Lists extends ParameterLists = Record<neve
     const machine = isRealTime ? await withBusy(described) : described;
     const skipped = isComplete ? [] : [{ bench: name, reason: ENDED }];
     const table = section(name, results, skipped, (process.stdout.isTTY && process.stdout.columns) || undefined);
-    print(isRealTime ? `${machineLine(machine)}\n${table}${warningLines(machine)}` : table);
     const warnings = isRealTime ? warningsAbout(machine) : [];
+    print(isRealTime ? `${machineLine(machine)}\n${table}${warningLines(warnings)}` : table);
     const document: BenchDocument = { format: 1, at, command: commandLine(), machine, results, skipped, warnings };
     if (json !== undefined) await writeDocument(json, document);
     if (report !== undefined) print(`${await writeReport(report, document)}\n`);

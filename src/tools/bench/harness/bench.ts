@@ -3,7 +3,7 @@ import { parseFlag } from "../../text/parsers.ts";
 import type { BenchResult, Incident } from "./document.ts";
 import type { Sample } from "./figures.ts";
 import { describeIncident } from "./incidents.ts";
-import { flagOf, type Options, type Values } from "./options.ts";
+import { flagOf, type Options, textOf, type Values } from "./options.ts";
 
 /** Names a line of a benchmark's table. */
 export interface Row extends Pick<BenchResult, "parameters" | "notes"> {
@@ -75,7 +75,7 @@ export function defineBench<Declared extends Options>({ run, ...bench }: BenchDe
     prepare(flags, quick) {
       const values: Record<string, unknown> = {};
       for (const { key, option, flag } of declared) {
-        values[key] = parseFlag(flag, flags[flag] ?? (quick ? option.quick : option.default), option.parse);
+        values[key] = parseFlag(flag, textOf(flag, option, flags, quick), option.parse);
       }
       return (context) => run(context, values as Values<Declared>, new Set(Object.keys(flags)));
     },

@@ -3,7 +3,7 @@ import { cpus } from "node:os";
 import { sum } from "../../../base/quantiles.ts";
 import { unlessThrown } from "../../../base/thrown.ts";
 import { delay, performance } from "../../../timers.ts";
-import type { Machine } from "./document.ts";
+import type { BenchDocument, Machine } from "./document.ts";
 
 // How busy the machine is with other work. The load average cannot tell: it includes the last minute's benchmarks, a
 // container shows its host's, and Windows has none.
@@ -49,6 +49,11 @@ export function warningsAbout({ busy, load, cores }: Machine): string[] {
       ? `its load average was ${load.toFixed(1)} at the start`
       : `other programs used up to ${Math.round(100 * busy)} % of its CPU`;
   return [`The machine was busy: ${evidence}. That distorts the figures, so measure again when it is idle.`];
+}
+
+/** The warnings of a document. One without any list, as from another program, gets those about its machine. */
+export function warningsOf({ warnings, machine }: BenchDocument): readonly string[] {
+  return warnings ?? warningsAbout(machine);
 }
 
 /** The cores on which this process may run. */

@@ -29,7 +29,7 @@ export class Incidents {
 }
 
 /** Collects the incidents of a cluster from its present leader on, until it stops. */
-export async function watchIncidents(supervisor: Supervisor): Promise<Incidents> {
+export async function watchIncidents(supervisor: Pick<Supervisor, "leader" | "events">): Promise<Incidents> {
   const incidents = new Incidents();
   const { currentTerm } = await (await supervisor.leader()).status();
   const collect = async () => {

@@ -8,6 +8,10 @@ export interface Option<Value = unknown> {
   readonly default: string;
   /** The default with `--quick`. */
   readonly quick: string;
+  /** The default with `--virtual`, if it has one of its own. False refuses the flag in virtual time. */
+  readonly virtual?: string | false;
+  /** Whether the flag takes no value. Its text is then "true" if it is on the command line. */
+  readonly isSwitch?: boolean;
   /** Its name on the command line. Default: its key in kebab case. */
   readonly flag?: string;
 }
@@ -20,6 +24,20 @@ export type Values<Declared extends Options> = { readonly [Key in keyof Declared
 /** Declares an option. Its defaults are written as on the command line. */
 export function option<Value>(parse: Parser<Value>, help: string, usual = "", quick = usual): Option<Value> {
   return { parse, help, default: usual, quick };
+}
+
+/** Declares a flag without a value. */
+export function switchOption(help: string): Option<boolean> {
+  return { ...option((text) => text === "true", help), isSwitch: true };
+}
+
+/** The text of an option: that on the command line, or else its default. @throws UsageError if `--virtual` refuses it. */
+export function textOf(flag: string, option: Option, flags: Readonly<Record<string, string>>, quick: boolean): string {
+  const virtual = "virtual" in flags ? option.virtual : undefined;
+  if (virtual === false && flag in flags) {
+    throw new UsageError(`--${flag} ${flags[flag]} has no effect in virtual time: leave out either it or --virtual`);
+  }
+  return flags[flag] ?? (virtual || (quick ? option.quick : option.default));
 }
 
 export function flagOf(key: string, { flag }: Option): string {

@@ -41,9 +41,13 @@ export async function runBenches(
   const { benches, signal, print, progress } = plan;
   const runs = new Map(benches.map((bench) => [bench, prepare(bench, plan)]));
   await using folder = await temporaryFolder(plan.directory);
-  let machine = await withBusy(describeMachine(folder.path));
+  // Other programs cannot distort figures in virtual time.
+  const isRealTime = !("virtual" in plan.flags);
+  let machine = describeMachine(folder.path);
+  if (isRealTime) machine = await withBusy(machine);
+  const warningsNow = () => (isRealTime ? warningsAbout(machine) : []);
   const at = new Date(wallNow()).toISOString();
-  print(`${machineLine(machine)}\n${warningLines(machine)}`);
+  print(`${machineLine(machine)}\n${warningLines(warningsNow())}`);
   const results: BenchResult[] = [];
   const skipped: Skipped[] = [];
   let failed = 0;
@@ -76,10 +80,10 @@ export async function runBenches(
     results.push(...found);
     skipped.push(...missing);
     print(section(`${bench.name}: ${bench.summary}`, found, missing, plan.width));
-    if (found.length > 0 && !signal.aborted) machine = await withBusy(machine);
+    if (isRealTime && found.length > 0 && !signal.aborted) machine = await withBusy(machine);
   }
-  const warnings = warningsAbout(machine);
-  if (warnings.length > 0) print(warningLines(machine));
+  const warnings = warningsNow();
+  if (warnings.length > 0) print(warningLines(warnings));
   const document: BenchDocument = { format: 1, at, command: commandLine(plan), machine, results, skipped, warnings };
   return { document, failed };
 }
@@ -96,11 +100,9 @@ export async function withBusy(machine: Machine): Promise<Machine> {
   return busy === undefined ? machine : { ...machine, busy: Math.max(busy, machine.busy ?? 0) };
 }
 
-/** The warnings about the machine, for the terminal. */
-export function warningLines(machine: Machine): string {
-  return warningsAbout(machine)
-    .map((text) => `\nWarning: ${text}\n`)
-    .join("");
+/** Formats warnings for the terminal. */
+export function warningLines(warnings: readonly string[]): string {
+  return warnings.map((text) => `\nWarning: ${text}\n`).join("");
 }
 
 /** Reads a benchmark's options. @throws UsageError that names the benchmark, since others may accept the value. */
@@ -133,6 +135,7 @@ function commandLine({ benches, quick, flags, script, directory }: BenchPlan): s
     ? [script.command, ...script.positionals]
     : ["flotilla bench", ...benches.map(({ name }) => name)];
   const all = { ...flags, ...(directory !== undefined && { directory }) };
-  const options = Object.entries(all).map(([name, value]) => `--${name} ${value}`);
+  const isSwitch = (name: string) => benches.some(({ options }) => options[name]?.isSwitch);
+  const options = Object.entries(all).map(([name, value]) => (isSwitch(name) ? `--${name}` : `--${name} ${value}`));
   return [...words, ...(quick ? ["--quick"] : []), ...options].join(" ");
 }

@@ -4,12 +4,13 @@ import { RaftError } from "../../../base/errors.ts";
 import { seededRandom } from "../../../base/random.ts";
 import { headlineOf, messageOf, printed } from "../../../base/thrown.ts";
 import type { MachineOptions } from "../../../cluster/options/supervisor-options.ts";
-import { clearInterval, performance, setInterval } from "../../../timers.ts";
+import { clearInterval, setInterval } from "../../../timers.ts";
 import type { CompletedCommand } from "../../testing/simulator/workload.ts";
 import { UsageError } from "../../text/usage-error.ts";
+import type { AnyCluster } from "../harness/any-cluster.ts";
 import { type ProgressContext, Unmeasurable } from "../harness/bench.ts";
 import { runClients } from "../harness/clients.ts";
-import type { BenchCluster } from "../harness/cluster.ts";
+import { clockOf } from "../harness/clock.ts";
 import { LONG_TIMEOUT } from "../harness/key-value.ts";
 import { isMachineError } from "../harness/tally.ts";
 import { loadWorkload, type OwnMachine } from "./modules.ts";
@@ -24,7 +25,7 @@ export interface OwnCalls {
   readonly machine: MachineOptions<unknown>;
   propose(to: Pick<Peer, "propose">, options?: Parameters<Peer["propose"]>[1]): Promise<void>;
   query(supervisor: Supervisor): Promise<void>;
-  fill(cluster: BenchCluster): Promise<void>;
+  fill(cluster: AnyCluster): Promise<void>;
 }
 
 /**
@@ -78,13 +79,14 @@ export async function withOwnCalls<Result>(
     query: (supervisor) => call("query(random)", nextQuery, (query) => supervisor.query(query)),
     async fill({ supervisor, incidents }) {
       const unfilled = (why: string) => new Unmeasurable(`the state cannot be filled: ${why}`, incidents.take());
-      const deadline = performance.now() + own.maxFillMs;
+      const clock = clockOf(supervisor);
+      const deadline = clock.now() + own.maxFillMs;
       // Without enough peers, the commands would wait for their long timeout.
       const checkPeers = () => incidents.has("failed peer") && broken.abort(unfilled("a peer has failed"));
       const timer = setInterval(checkPeers, 100);
       await runClients(() => calls.propose(supervisor, { ...LONG_TIMEOUT, signal }), {
         outstanding: FILLING,
-        now: performance.now,
+        now: clock.now,
         isOver: (now) => count >= own.fill || now > deadline,
         onDone() {},
         async onFailure(error) {

@@ -1,5 +1,5 @@
 import { html, raw } from "hono/html";
-import { warningsAbout } from "../harness/busy.ts";
+import { warningsOf } from "../harness/busy.ts";
 import type { BenchDocument, BenchResult, Figure } from "../harness/document.ts";
 import { machineLine } from "../harness/machine.ts";
 import { drawCharts } from "./charts.ts";
@@ -23,7 +23,7 @@ export function drawReport(document: BenchDocument): string {
   const notes = [...new Set(results.flatMap((result) => result.notes ?? []))];
   const missing = skipped.map(({ bench, reason }) => `${bench} was not run: ${reason.split("\n")[0] ?? ""}`);
   const versions = Object.entries(machine.versions).map(([name, version]) => `${name} ${version}`);
-  const warnings = [...warningsAbout(machine), ...(results.some(({ incidents }) => incidents) ? [SPOILED] : [])];
+  const warnings = [...warningsOf(document), ...(results.some(({ incidents }) => incidents) ? [SPOILED] : [])];
   return String(html`<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width">
 <title>flotilla bench</title><style>${raw(STYLE)}</style></head><body>
