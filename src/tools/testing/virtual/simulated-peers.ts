@@ -21,6 +21,7 @@ import { FaultTable } from "../../../actors/transport/faults.ts";
 import { type Counters, Network } from "../../../actors/transport/network.ts";
 import { firstRoster } from "../../../actors/transport/roster.ts";
 import type { Packet } from "../../../actors/transport/wire.ts";
+import { sleep } from "../../../base/clock.ts";
 import { errorData } from "../../../base/error-data.ts";
 import { RaftError } from "../../../base/errors.ts";
 import { unlessThrown } from "../../../base/thrown.ts";
