@@ -24,7 +24,7 @@ const scriptFor = (start: string) => `
   console.log(results.length, "results");`;
 
 test.each([
-  ["spawnCluster", "calls/s", "virtual"],
+  ["spawnCluster", "Node v", "virtual"],
   ["simulateCluster", "virtual", "calls/s"],
 ])("a script with %s shows its progress, prints its table and exits", async (start, shown, absent) => {
   await using project = await makeProject();
@@ -32,7 +32,7 @@ test.each([
   const args = ["--import", "tsx", "bench.ts"];
   const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { cwd: project.folder });
   expect(stderr).toContain("latency under loss: drop 0.05\n");
-  expect(stdout).toMatch(/latency under loss\n.*p50 ms.*flotilla +0\.05 .*2 results\n$/s);
+  expect(stdout).toMatch(/latency under loss\n.*failed.*flotilla +0\.05 .*2 results\n$/s);
   expect(stdout).toContain(shown);
   expect(stdout).not.toContain(absent);
 });

@@ -1,4 +1,4 @@
-/** `flotilla/bench`: the harness of `flotilla bench`, for benchmarks of your own. */
+// `flotilla/bench`: the harness of `flotilla bench`, for benchmarks of your own.
 
 export { benchmark } from "./benchmark.ts";
 export type { BenchmarkOptions, BenchmarkRun, Combination, ParameterLists } from "./benchmark-options.ts";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { expect, test, vi } from "vitest";
 import { type BenchmarkOptions, benchmark, openLoop } from "../../../src/tools/bench/index.ts";
-import { readDocument } from "../../../src/tools/bench/report/files.ts";
+import { readDocument } from "../../../src/tools/bench/report/read-document.ts";
 import { simulateCluster } from "../../../src/tools/testing/index.ts";
 import { folder } from "./run-benches.ts";
 
