@@ -20,3 +20,14 @@ export function seededRandom(seed: number): Random {
     return ((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32;
   };
 }
+
+/** One of the keys, each with a probability in proportion to its weight. */
+export function drawWeighted<Key extends string>(random: Random, weights: Readonly<Record<Key, number>>): Key {
+  const keys = Object.keys(weights) as Key[];
+  let ticket = random() * keys.reduce((sum, key) => sum + weights[key], 0);
+  for (const key of keys) {
+    ticket -= weights[key];
+    if (ticket < 0) return key;
+  }
+  return keys[0] as Key;
+}

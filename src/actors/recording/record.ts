@@ -1,4 +1,5 @@
 import { crc32 } from "../../base/crc32.ts";
+import { getOrInsert } from "../../base/group.ts";
 import { markIn } from "../../machine/versions.ts";
 import type { Effects, Outgoing, Save } from "../../raft/effects.ts";
 import {
@@ -196,21 +197,11 @@ export class Digests {
   }
 
   of(data: Uint8Array): Digest {
-    let digest = this.#bytes.get(data);
-    if (digest === undefined) {
-      digest = { bytes: data.byteLength, crc: crc32(data) };
-      this.#bytes.set(data, digest);
-    }
-    return digest;
+    return getOrInsert(this.#bytes, data, () => ({ bytes: data.byteLength, crc: crc32(data) }));
   }
 
   ofEntries(batch: Batch): Uint8Array {
-    let digests = this.#entries.get(batch);
-    if (digests === undefined) {
-      digests = digestEntries(batch);
-      this.#entries.set(batch, digests);
-    }
-    return digests;
+    return getOrInsert(this.#entries, batch, () => digestEntries(batch));
   }
 
   /** @param whole whether to copy the bytes, too. */

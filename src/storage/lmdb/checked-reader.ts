@@ -1,4 +1,5 @@
 import { invariant } from "../../base/errors.ts";
+import { getOrInsert } from "../../base/group.ts";
 import { BATCH_HEADER_BYTES, batchHeader } from "../../raft/entry.ts";
 import { placeKey, type ValueLocation } from "../journal/value-locations.ts";
 import { isIntact, isIntactInPlace } from "../tables/codec.ts";
@@ -147,13 +148,10 @@ export class CheckedReader implements ReadableRecords {
 
   #tree(table: TableName): CheckedTree {
     invariant(this.#file.version === this.#version, outdated);
-    let tree = this.#trees.get(table);
-    if (tree === undefined) {
+    return getOrInsert(this.#trees, table, () => {
       const check: RecordCheck = table === "log" ? (record, log) => this.#isBatch(record, log) : CHECKS[table];
-      tree = new CheckedTree(this.#file, treeIn(this.#file, table), check);
-      this.#trees.set(table, tree);
-    }
-    return tree;
+      return new CheckedTree(this.#file, treeIn(this.#file, table), check);
+    });
   }
 
   #keys<Key>(

@@ -1,3 +1,4 @@
+import { getOrInsert } from "../../base/group.ts";
 import { isEqual } from "../../base/is-equal.ts";
 import type { AppliedEntry } from "../../cluster/monitoring/trace.ts";
 import type { PeerId } from "../../raft/message.ts";
@@ -148,11 +149,8 @@ export class AppliedLog {
   }
 
   #peer(peer: PeerId): Reached {
-    const known = this.#reached.get(peer);
-    if (known !== undefined) return known;
-    const reached = { incarnation: 0, lastApplied: 0, highest: 0, installed: new Set<number>() };
-    this.#reached.set(peer, reached);
-    return reached;
+    const fresh = () => ({ incarnation: 0, lastApplied: 0, highest: 0, installed: new Set<number>() });
+    return getOrInsert(this.#reached, peer, fresh);
   }
 }
 

@@ -30,11 +30,14 @@ export function replay(record: RaftRecord): void {
   const environment = new ReplayedEnvironment(digests);
   const sink = new MemoryRecord();
   environment.answer(start.asked);
-  const raft = orReplayError(-1, "the start", () => {
+  let raft: RecordedRaft;
+  try {
     const options = { ...start.options, random: environment.random };
     const targets = { sink, digests, cluster: start.cluster };
-    return new RecordedRaft(options, start.stored, environment, { now: () => start.now }, targets);
-  });
+    raft = new RecordedRaft(options, start.stored, environment, { now: () => start.now }, targets);
+  } catch (error) {
+    throw new ReplayError(-1, "the start", String(error));
+  }
   compare(-1, "the start", start, sink.record.start);
   steps.forEach((step, at) => {
     const name = describeCall(step.call);
@@ -66,14 +69,6 @@ function withConfigurations(start: RecordStart): RecordStart {
 function compare(at: number, name: string, expected: unknown, actual: unknown): void {
   const found = findDifference(expected, actual);
   if (found !== undefined) throw new ReplayError(at, name, describeDifference(found));
-}
-
-function orReplayError<Value>(at: number, name: string, work: () => Value): Value {
-  try {
-    return work();
-  } catch (error) {
-    throw new ReplayError(at, name, String(error));
-  }
 }
 
 function call(raft: RecordedRaft, recorded: RecordedCall, digests: Digests): void {

@@ -159,6 +159,7 @@ function describe(event: ClusterEvent, members: readonly { readonly id: PeerId }
   }
 }
 
-function range(first: number, last: number): string {
+/** Such as "3..7", or "3" for one entry. */
+export function range(first: number, last: number): string {
   return first === last ? String(first) : `${first}..${last}`;
 }

@@ -53,3 +53,14 @@ export class Failure extends Error {
     this.operations = operations;
   }
 }
+
+/** A solution's file cannot be loaded, or lacks the class. */
+export class LoadError extends Error {
+  override readonly name = "LoadError";
+  readonly file: SolutionFile;
+
+  constructor(message: string, file: SolutionFile) {
+    super(message);
+    this.file = file;
+  }
+}

@@ -7,11 +7,10 @@ import { Failure } from "./failure.ts";
 import { Network } from "./network.ts";
 import { seconds } from "./rows.ts";
 import type { Sandbox } from "./sandbox.ts";
-import { diagnose, ELECTION, NO_WAITING } from "./stall.ts";
+import { AGREEMENT, diagnose, ELECTION, NO_WAITING } from "./stall.ts";
 
 const HEARTBEATS = "§5.1, §5.2: a leader keeps sending heartbeats, and steps down when a message shows a later term";
 const TERMS = "§5.1, §5.2: a server adopts any later term that it sees, and heartbeats prevent new elections";
-const AGREEMENT = "§5.3: a leader brings its followers' logs up to date, and every server applies what is committed";
 
 /** How often the lab's tester looks for a leader. */
 const LOOKS = 10;

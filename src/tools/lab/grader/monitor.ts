@@ -1,3 +1,4 @@
+import { getOrInsert } from "../../../base/group.ts";
 import { isEqual } from "../../../base/is-equal.ts";
 import { inspectShort } from "../../testing/inspect-short.ts";
 import type { AppendEntriesArgs, InstallSnapshotArgs, RequestVoteArgs } from "../../testing/lab-solution.ts";
@@ -305,11 +306,8 @@ export class Monitor {
   }
 
   #promisesOf(peer: number): Promises {
-    const known = this.#promises.get(peer);
-    if (known !== undefined) return known;
-    const promises = { term: 0, votes: new Map(), granted: [], kept: this.#logs.origin, keptSince: 0, heard: 0 };
-    this.#promises.set(peer, promises);
-    return promises;
+    const fresh = () => ({ term: 0, votes: new Map(), granted: [], kept: this.#logs.origin, keptSince: 0, heard: 0 });
+    return getOrInsert(this.#promises, peer, fresh);
   }
 }
 

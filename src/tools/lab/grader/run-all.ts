@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { BroadcastChannel } from "node:worker_threads";
 import { type Pool, startPool } from "../../../cluster/threads/pool.ts";
-import type { SolutionFile } from "./failure.ts";
+import { LoadError } from "./failure.ts";
 import {
   ENTRIES,
   EXITING,
@@ -17,6 +17,7 @@ import {
   type Unloadable,
 } from "./task.ts";
 
+export { LoadError } from "./failure.ts";
 export type { Failed, Files, Outcome } from "./task.ts";
 
 /** After this long without progress, a thread is in an endless loop. Loading may take longer than a step. */
@@ -25,17 +26,6 @@ const STALL_MS = { loading: 10_000, running: 2_500 };
 const RUNS_PER_POOL = 2_000;
 /** The threads that a solution starts end only with their parent. So that is replaced when it has more than these. */
 const MAX_STARTED_THREADS = 6;
-
-/** A solution's file cannot be loaded, or lacks the class. */
-export class LoadError extends Error {
-  override readonly name = "LoadError";
-  readonly file: SolutionFile;
-
-  constructor(message: string, file: SolutionFile) {
-    super(message);
-    this.file = file;
-  }
-}
 
 type Threads = Pool<Task, Outcome | Unloadable>;
 

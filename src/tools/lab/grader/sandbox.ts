@@ -248,9 +248,7 @@ export class Sandbox {
 
   /** Runs a task of the tester after a delay. @returns a function that cancels it. */
   after(ms: number, task: () => void): () => void {
-    let isCancelled = false;
-    this.#queue.add(this.now + ms, () => isCancelled || task());
-    return () => (isCancelled = true);
+    return this.#queue.after(ms, task);
   }
 
   sleep(ms: number): Promise<void> {

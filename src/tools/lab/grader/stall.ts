@@ -5,6 +5,8 @@ import { type RoleInTerm, revealedRoles } from "./revealed-roles.ts";
 import { entry, type Row, rowsOf } from "./rows.ts";
 
 export const ELECTION = "§5.2: a connected majority elects a leader, and the lab gives it five seconds";
+export const AGREEMENT =
+  "§5.3: a leader brings its followers' logs up to date, and every server applies what is committed";
 export const NO_WAITING =
   "§5.1, §5.2: requests go out in parallel, and neither a heartbeat nor an election waits for a reply";
 const CONSISTENCY =

@@ -2,7 +2,7 @@ import { createHook } from "node:async_hooks";
 import { BroadcastChannel, threadId } from "node:worker_threads";
 import { messageOf } from "../../../base/thrown.ts";
 import type { SolutionClass } from "../../testing/lab-solution.ts";
-import { endlessLoop, raftOf, type SolutionFile } from "./failure.ts";
+import { endlessLoop, LoadError, raftOf, type SolutionFile } from "./failure.ts";
 import { serviceTests } from "./kv/tests.ts";
 import { serviceTimelineOf } from "./kv/timeline.ts";
 import { loadService, loadSolution } from "./load.ts";
@@ -35,15 +35,6 @@ process.setSourceMapsEnabled(true);
 let startedThreads = 0;
 process.on("worker", () => startedThreads++);
 
-class LoadFailure extends Error {
-  readonly result: Unloadable;
-
-  constructor(result: Unloadable) {
-    super(result.unloadable);
-    this.result = result;
-  }
-}
-
 /** Runs one test with one seed, in a thread of the pool. */
 export default async function runTask(task: Task): Promise<Outcome | Unloadable> {
   const { name, seed } = task;
@@ -53,7 +44,7 @@ export default async function runTask(task: Task): Promise<Outcome | Unloadable>
     const trial = await test.grade(seed, playerOf(task));
     return outcomeOf(task, trial, LAST_EVENTS[test.kind]);
   } catch (error) {
-    if (error instanceof LoadFailure) return error.result;
+    if (error instanceof LoadError) return { unloadable: error.message, file: error.file };
     throw error;
   }
 }
@@ -77,7 +68,7 @@ function playerOf(task: Task): Play {
       Atomics.store(pulse, LOADING, LOADS[file]);
       Atomics.store(pulse, MICROTASKS, 0);
       const result = await loader(href, sandbox).catch((error: unknown) => {
-        throw new LoadFailure({ unloadable: messageOf(error), file });
+        throw new LoadError(messageOf(error), file);
       });
       Atomics.store(pulse, LOADING, 0);
       return result;

@@ -1,6 +1,7 @@
 import { availableParallelism } from "node:os";
 import { fromErrorData } from "../../../base/error-data.ts";
 import { RaftError } from "../../../base/errors.ts";
+import { append } from "../../../base/group.ts";
 import { strictOptions } from "../../../base/option-names.ts";
 import { integerIn, numberIn, optionType, SIGNAL } from "../../../base/option-types.ts";
 import { processWarning } from "../../../base/process-warning.ts";
@@ -177,7 +178,7 @@ function split<State, Input, Output>(
   history: Iterable<Operation<Input, Output>>,
   model: Model<State, Input, Output>,
 ): readonly Partition<Input, Output>[] {
-  const partitions = new Map<string | undefined, Partition<Input, Output>>();
+  const partitions = new Map<string | undefined, Operation<Input, Output>[]>();
   const tried = new Set<unknown>();
   let at = 0;
   for (const operation of history) {
@@ -186,13 +187,9 @@ function split<State, Input, Output>(
     const op = (input as { readonly op?: unknown } | undefined)?.op;
     if (!tried.has(op)) checkSupported(model, input);
     tried.add(op);
-    if (operation.outcome === "failed") continue;
-    const name = model.partition?.(input);
-    const known = partitions.get(name);
-    if (known === undefined) partitions.set(name, { name, operations: [operation] });
-    else known.operations.push(operation);
+    if (operation.outcome !== "failed") append(partitions, model.partition?.(input), operation);
   }
-  return [...partitions.values()];
+  return Array.from(partitions, ([name, operations]) => ({ name, operations }));
 }
 
 function checkOperation({ call, return: end, outcome }: Operation<unknown, unknown>, at: number): void {

@@ -1,4 +1,4 @@
-import { hashSeed, seededRandom } from "../../../base/random.ts";
+import { drawWeighted, hashSeed, seededRandom } from "../../../base/random.ts";
 
 /** Draws values from one random sequence. Uses only functions whose results are the same in all versions of Node.js. */
 export class Draw {
@@ -38,15 +38,8 @@ export class Draw {
     return items[Math.floor(this.random() * items.length)] ?? items[0];
   }
 
-  /** One of the keys, each with a probability in proportion to its weight. */
   weighted<Key extends string>(weights: Readonly<Record<Key, number>>): Key {
-    const keys = Object.keys(weights) as Key[];
-    let ticket = this.random() * keys.reduce((sum, key) => sum + weights[key], 0);
-    for (const key of keys) {
-      ticket -= weights[key];
-      if (ticket < 0) return key;
-    }
-    return keys[0] as Key;
+    return drawWeighted(this.random, weights);
   }
 
   shuffled<Item>(items: readonly Item[]): Item[] {

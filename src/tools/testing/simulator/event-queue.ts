@@ -31,6 +31,13 @@ export class EventQueue {
     this.#events.push({ at: Math.max(at, this.#now), tie: this.#random(), run });
   }
 
+  /** Adds an event after a delay. @returns a function that cancels it. */
+  after(ms: number, run: () => void): () => void {
+    let isCancelled = false;
+    this.add(this.#now + ms, () => isCancelled || run());
+    return () => (isCancelled = true);
+  }
+
   /** Runs the next event that is due by `end`, or else advances the time to `end`. @returns whether an event ran. */
   step(end: number): boolean {
     const next = this.#events.peek();

@@ -11,11 +11,9 @@
  * - `mute`: the other peers receive nothing from the first.
  * - `star`: the first peer reaches all others, and these reach only the first.
  */
-export const SHAPES = [
-  ...["halves", "one", "third", "bridge", "ring", "chain", "one-way", "deaf", "mute", "star"],
-] as unknown as readonly [CutShape, ...CutShape[]];
+export const SHAPES = ["halves", "one", "third", "bridge", "ring", "chain", "one-way", "deaf", "mute", "star"] as const;
 
-export type CutShape = "halves" | "one" | "third" | "bridge" | "ring" | "chain" | "one-way" | "deaf" | "mute" | "star";
+export type CutShape = (typeof SHAPES)[number];
 
 /** Whether a cut blocks packets from the peer at position `from` to the peer at position `to`, among `count` peers. */
 export function isCut(shape: CutShape, from: number, to: number, count: number): boolean {

@@ -28,7 +28,7 @@ export interface AppEnvironment {
   /** Adds a client to a process. `receive` gets its replies, with the time at which they were sent. @returns its number. */
   readonly attach: (process: Process, receive: (replies: readonly ChannelReply[], at: number) => void) => number;
   /** Delivers a request to a process now. It is lost if the process has died. */
-  readonly deliver: (client: number, process: Process, request: ChannelRequest) => void;
+  readonly deliverRequest: (client: number, process: Process, request: ChannelRequest) => void;
 }
 
 /** The retry interval and the network faults of an app. */
@@ -78,7 +78,7 @@ export class SimApp {
       const { id, process } = this.#world.peers[position] as SimPeer;
       if (connection.process === process) continue;
       connection.process = process;
-      const port = process && this.#connect(process, connection.inbound);
+      const port = process && portTo(this.#world, process, this.#stream(), connection.inbound);
       connection.inbound(this.#world.queue.now, () => {
         this.#proposer.endChannel(id);
         if (port !== undefined) this.#proposer.addChannel(id, port);
@@ -95,27 +95,6 @@ export class SimApp {
   kill(): void {
     this.#isKilled = true;
     this.#proposer.end(new RaftError("ERR_STOPPED", "the app was killed"));
-  }
-
-  #connect(process: Process, inbound: Stream): Port {
-    const { attach, deliver, queue } = this.#world;
-    const outbound = this.#stream();
-    let onReply: ((reply: ChannelReply) => void) | undefined;
-    const client = attach(process, (replies, at) =>
-      inbound(at, () => {
-        for (const reply of replies) onReply?.(reply);
-      }),
-    );
-    return {
-      listen: (listener) => {
-        onReply = listener;
-      },
-      send: (request) => outbound(queue.now, () => deliver(client, process, request)),
-      drain: () => {},
-      close: () => {
-        onReply = undefined;
-      },
-    };
   }
 
   #stream(): Stream {
@@ -136,19 +115,33 @@ export function orderedStream(queue: EventQueue, delayMs: () => number): Stream 
   };
 }
 
+/** Adds a client to a process. @returns the client's end of its channel, whose directions are the two streams. */
+export function portTo(world: AppEnvironment, process: Process, outbound: Stream, inbound: Stream): Port {
+  let onReply: ((reply: ChannelReply) => void) | undefined;
+  const client = world.attach(process, (replies, at) =>
+    inbound(at, () => {
+      for (const reply of replies) onReply?.(reply);
+    }),
+  );
+  return {
+    listen: (listener) => {
+      onReply = listener;
+    },
+    send: (request) => outbound(world.queue.now, () => world.deliverRequest(client, process, request)),
+    drain: () => {},
+    close: () => {
+      onReply = undefined;
+    },
+  };
+}
+
 /** A client's clocks and timers, driven by the queue. */
 export function virtualTime(queue: EventQueue): Clock {
   const soon = (task: () => void) => queue.add(queue.now, task);
   return {
     now: () => queue.now,
     wall: () => BEGIN_MS + queue.now,
-    after(ms, task) {
-      let isCancelled = false;
-      queue.add(queue.now + ms, () => isCancelled || task());
-      return () => {
-        isCancelled = true;
-      };
-    },
+    after: (ms, task) => queue.after(ms, task),
     immediate: soon,
     microtask: soon,
   };

@@ -155,7 +155,11 @@ export class Clients {
     this.#probes.delete(id);
     if (reply.kind !== "answers" || reply.index >= floor) return;
     const message = `a peer answers a query with the state at entry ${reply.index}; a client had seen entry ${floor} before`;
-    const violation = new Violation("real-time order", message);
+    this.violate("real-time order", message);
+  }
+
+  violate(check: CheckName, message: string): never {
+    const violation = new Violation(check, message);
     this.#options.report(violation);
     throw violation;
   }
@@ -214,7 +218,7 @@ class Client {
       end({ outcome: "ok", output });
     };
     const fail = ({ outcome, code, message, cause }: RaftError) => {
-      if (code === "ERR_SESSION_CONFLICT") this.#violate("replies are true", `client ${this.#id}: ${message}`);
+      if (code === "ERR_SESSION_CONFLICT") this.#shared.violate("replies are true", `client ${this.#id}: ${message}`);
       if (code === "ERR_MACHINE_THREW") countCall(counts, headlineOf(cause));
       end({ outcome: outcome === "not-applied" ? "failed" : "unknown" });
     };
@@ -232,12 +236,6 @@ class Client {
   #checkOrder(what: string, index: number, floor: number, isInOrder: boolean): void {
     if (isInOrder) return;
     const message = `client ${this.#id}: ${what} reflects entry ${index}, and began when another had seen entry ${floor}`;
-    this.#violate("real-time order", message);
-  }
-
-  #violate(check: CheckName, message: string): never {
-    const violation = new Violation(check, message);
-    this.#options.report(violation);
-    throw violation;
+    this.#shared.violate("real-time order", message);
   }
 }

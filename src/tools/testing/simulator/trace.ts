@@ -1,5 +1,6 @@
+import Denque from "denque";
 import type { TracedMessage, TraceStep } from "../../../cluster/monitoring/trace.ts";
-import { describeStep } from "../timeline.ts";
+import { describeStep, range } from "../timeline.ts";
 import { headingOf, type Layout, linesOf } from "../timeline-layout.ts";
 import type { Watcher } from "./world.ts";
 
@@ -8,18 +9,18 @@ const LAYOUT: Layout = { timeWidth: 10, columnWidth: 30 };
 /** The last events of a run as text, with a line for each event and a column for each peer. */
 export class Trace implements Watcher {
   readonly #peers: number;
-  readonly #keptLines: number;
-  #lines: string[] = [];
-  #dropped = 0;
+  readonly #lines: Denque<string>;
+  /** How many lines were added, including those that were dropped. */
+  #added = 0;
 
   /** @param keptLines how many of the last lines to keep. */
   constructor(peers: number, keptLines: number) {
     this.#peers = peers;
-    this.#keptLines = keptLines;
+    this.#lines = new Denque([], { capacity: keptLines });
   }
 
   step(peer: string, step: TraceStep): void {
-    const text = describe(step);
+    const text = isHeartbeat(step) ? undefined : describe(step);
     if (text !== undefined) this.#add(peer, step.at, text);
   }
 
@@ -30,29 +31,28 @@ export class Trace implements Watcher {
   /** The lines, below a header, and below a note on how many were dropped. */
   get lines(): readonly string[] {
     const names = Array.from({ length: this.#peers }, (_, at) => `p${at + 1}`);
-    const kept = this.#lines.slice(-this.#keptLines);
-    const dropped = this.#dropped + this.#lines.length - kept.length;
+    const kept = this.#lines.toArray();
+    const dropped = this.#added - kept.length;
     return [headingOf(LAYOUT, names), ...(dropped > 0 ? [`(${dropped} earlier lines omitted)`] : []), ...kept];
   }
 
   #add(peer: string | undefined, at: number, text: string): void {
     const column = peer === undefined ? 0 : Number(peer.slice(1)) - 1;
     const time = (at / 1_000).toFixed(4);
-    this.#lines.push(...linesOf(LAYOUT, time, column, peer === undefined ? `-- ${text}` : text));
-    if (this.#lines.length < 2 * this.#keptLines) return;
-    this.#dropped += this.#keptLines;
-    this.#lines = this.#lines.slice(this.#keptLines);
+    const lines = linesOf(LAYOUT, time, column, peer === undefined ? `-- ${text}` : text);
+    for (const line of lines) this.#lines.push(line);
+    this.#added += lines.length;
   }
 }
 
 function describe(step: TraceStep): string | undefined {
   switch (step.kind) {
     case "receive":
-      return isEmptyHeartbeat(step.message) ? undefined : `${step.from}> ${describeMessage(step.message)}`;
+      return `${step.from}> ${describeMessage(step.message)}`;
     case "send":
-      return isEmptyHeartbeat(step.message) ? undefined : `>${step.to} ${describeMessage(step.message)}`;
+      return `>${step.to} ${describeMessage(step.message)}`;
     case "propose":
-      return `accepts ${step.firstIndex === step.lastIndex ? step.firstIndex : `${step.firstIndex}..${step.lastIndex}`}`;
+      return `accepts ${range(step.firstIndex, step.lastIndex)}`;
     case "snapshot":
       return step.installed ? `installs snapshot ${step.index}` : `snapshot ${step.index}`;
     default:
@@ -60,9 +60,9 @@ function describe(step: TraceStep): string | undefined {
   }
 }
 
-/** Whether a message is a heartbeat that carries nothing new. Traces omit these. */
-function isEmptyHeartbeat(message: TracedMessage): boolean {
-  return message.type === "AppendEntries" && message.isQuiet;
+/** Whether a step only sends or receives a heartbeat that carries nothing new. Traces and pages omit these. */
+export function isHeartbeat(step: TraceStep): boolean {
+  return "message" in step && step.message.type === "AppendEntries" && step.message.isQuiet;
 }
 
 /** A message in a few characters: its type, `t` with its term, and its main fields. */

@@ -180,10 +180,7 @@ export class World {
 
   /** Starts the client side of an app, with a channel to each peer. */
   startApp(options: AppOptions): SimApp {
-    const app = new SimApp(
-      { queue: this.queue, peers: this.peers, attach: this.attach.bind(this), deliver: this.deliverRequest.bind(this) },
-      options,
-    );
+    const app = new SimApp(this, options);
     this.#apps.push(app);
     return app;
   }
@@ -204,7 +201,7 @@ export class World {
     });
   }
 
-  /** See `AppEnvironment.deliver`. */
+  /** See `AppEnvironment.deliverRequest`. */
   deliverRequest(client: number, process: Process, request: ChannelRequest): void {
     const peer = this.#peerOf(process);
     if (peer === undefined) return;

@@ -17,14 +17,12 @@ import { sleep } from "../../../base/clock.ts";
 import { deferred, type Outcome } from "../../../base/deferred.ts";
 import { errorData, errorTagOf, fromErrorData } from "../../../base/error-data.ts";
 import { RaftError } from "../../../base/errors.ts";
-import type { Port } from "../../../cluster/client/channel.ts";
 import type { Client } from "../../../cluster/client/client.ts";
-import type { ChannelReply } from "../../../cluster/client/protocol.ts";
 import type { EventData } from "../../../cluster/monitoring/cluster-event.ts";
 import { Restarter } from "../../../cluster/threads/restarter.ts";
 import { Draw } from "../simulator/draw.ts";
 import type { Process } from "../simulator/process.ts";
-import { orderedStream, type Stream } from "../simulator/sim-app.ts";
+import { orderedStream, portTo, type Stream } from "../simulator/sim-app.ts";
 import type { SimPeer } from "../simulator/sim-peer.ts";
 import type { World } from "../simulator/world.ts";
 import type { ClusterSettings } from "./settings.ts";
@@ -250,14 +248,16 @@ export class SimulatedPeer {
 
   #open(): void {
     const peer = this.#peer;
-    const { network, client, time } = this.#environment;
+    const { world, network, client, time } = this.#environment;
     peer.isCold = peer.starts === 0;
     peer.start();
     const { process, id } = peer;
     if (process === undefined) return;
     this.#step({ kind: "progress", phase: "opened" });
     network.up(id, process.incarnation);
-    this.#connect(process, (port) => client.proposer.addChannel(id, port));
+    const port = portTo(world, process, this.#fromClient, (at, arrive) => this.tell(arrive, at));
+    // The client gets its end before any reply arrives.
+    this.tell(() => client.proposer.addChannel(id, port));
     process.driver.watch(this.#isWatched);
     // A peer is up after its first loop iteration.
     this.#order(() => time.emit(() => process.isDead || this.#onUp(process)));
@@ -299,28 +299,6 @@ export class SimulatedPeer {
 
   #setStatus(state: PeerState): void {
     this.#environment.statusTable.setState(this.#peer.id, state);
-  }
-
-  /** Opens the client's channel to a process. `add` gets the client's end before any reply arrives. */
-  #connect(process: Process, add: (port: Port) => void): void {
-    const { world } = this.#environment;
-    let onReply: ((reply: ChannelReply) => void) | undefined;
-    const client = world.attach(process, (replies, at) => {
-      this.tell(() => {
-        for (const reply of replies) onReply?.(reply);
-      }, at);
-    });
-    const port: Port = {
-      listen: (listener) => {
-        onReply = listener;
-      },
-      send: (request) => this.#fromClient(world.queue.now, () => world.deliverRequest(client, process, request)),
-      drain: () => {},
-      close: () => {
-        onReply = undefined;
-      },
-    };
-    this.tell(() => add(port));
   }
 
   /** Calls `order` in the next loop iteration of the running process. */

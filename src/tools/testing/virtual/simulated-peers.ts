@@ -24,6 +24,7 @@ import type { Packet } from "../../../actors/transport/wire.ts";
 import { sleep } from "../../../base/clock.ts";
 import { errorData } from "../../../base/error-data.ts";
 import { RaftError } from "../../../base/errors.ts";
+import { getOrInsert } from "../../../base/group.ts";
 import { unlessThrown } from "../../../base/thrown.ts";
 import type { Call } from "../../../cluster/client/call.ts";
 import { aborted } from "../../../cluster/client/call-errors.ts";
@@ -497,11 +498,8 @@ export class SimulatedPeers implements Backend, PeerBackend {
   }
 
   #stream(name: string): Stream {
-    let stream = this.#streams.get(name);
-    if (stream === undefined) {
-      stream = orderedStream(this.#world.queue, () => this.#draw.between(LATENCY_MS));
-      this.#streams.set(name, stream);
-    }
-    return stream;
+    return getOrInsert(this.#streams, name, () =>
+      orderedStream(this.#world.queue, () => this.#draw.between(LATENCY_MS)),
+    );
   }
 }

@@ -3,7 +3,7 @@ import type { LabEvent } from "../events.ts";
 import { Failure } from "../failure.ts";
 import type { Network } from "../network.ts";
 import type { Sandbox } from "../sandbox.ts";
-import { diagnose, ELECTION } from "../stall.ts";
+import { AGREEMENT, diagnose, ELECTION } from "../stall.ts";
 import { HOP_MS } from "./clerks.ts";
 import { failureOf, type Operation } from "./operation.ts";
 import { RULES } from "./rules.ts";
@@ -11,7 +11,6 @@ import { handledOf } from "./stalled.ts";
 
 // Whether a lack of progress is the fault of the student's Raft. Its other faults break a check of lab 3.
 
-const AGREEMENT = "§5.3: a leader brings its followers' logs up to date, and every server applies what is committed";
 const PROMPT = "The lab: a leader sends a new entry at once, and applies it as soon as it is committed";
 /** A Raft that needs longer to elect a leader or to commit a command has stalled. */
 const STALLED_MS = 3_000;

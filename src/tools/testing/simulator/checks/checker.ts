@@ -26,7 +26,7 @@ import { type CheckedMachines, States, type WatchedMachine } from "./states.ts";
 import { Stickiness } from "./stickiness.ts";
 import { nameOf, type Subject } from "./subject.ts";
 import { Transfers } from "./transfers.ts";
-import { Violation } from "./violation.ts";
+import { reportingTo, Violation } from "./violation.ts";
 
 /** All checks that run during a simulation. They report each violation before they throw it, since it may be caught. */
 export class Checker {
@@ -43,7 +43,7 @@ export class Checker {
   readonly #acknowledged = new Acknowledged();
   readonly #terms = new TermsOnDisk();
   readonly #monotone = new Map<Subject, Monotone>();
-  readonly #report: (violation: unknown) => void;
+  readonly #try: (check: () => void) => void;
   readonly #snapshotEvery: number;
 
   constructor(
@@ -58,7 +58,7 @@ export class Checker {
     report: (violation: unknown) => void,
   ) {
     const record = new EntryRecord();
-    this.#report = report;
+    this.#try = reportingTo(report);
     this.#snapshotEvery = snapshotEvery;
     const first = { voters: peers.slice(0, voters) };
     this.#stickiness = new Stickiness(electionMs[0]);
@@ -210,14 +210,5 @@ export class Checker {
         `${nameOf(subject)}: ${error instanceof Error ? error.stack : String(error)}`,
       );
     });
-  }
-
-  #try(check: () => void): void {
-    try {
-      check();
-    } catch (violation) {
-      this.#report(violation);
-      throw violation;
-    }
   }
 }

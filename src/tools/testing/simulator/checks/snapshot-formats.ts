@@ -1,7 +1,9 @@
 import { inspect, types } from "node:util";
 import { DefaultDeserializer } from "node:v8";
 import * as zlib from "node:zlib";
+import { append } from "../../../../base/group.ts";
 import { isObject } from "../../../../base/is-object.ts";
+import { unlessThrown } from "../../../../base/thrown.ts";
 import { decode } from "../../../../machine/codec.ts";
 
 // The formats that snapshots are commonly written in. Each reader throws if the bytes are in another.
@@ -52,10 +54,7 @@ export function alignedTo(pattern: unknown, value: unknown): unknown {
   const placed = new Map<number, unknown>();
   for (const identify of [withoutOrder, keyOf, () => ""]) {
     const candidates = new Map<string, number[]>();
-    for (const [at, item] of [...left].reverse()) {
-      const identity = identify(item);
-      if (!candidates.get(identity)?.push(at)) candidates.set(identity, [at]);
-    }
+    for (const [at, item] of [...left].reverse()) append(candidates, identify(item), at);
     for (const [at, item] of pattern.entries()) {
       const from = placed.has(at) ? undefined : candidates.get(identify(item))?.pop();
       if (from === undefined) continue;
@@ -68,11 +67,8 @@ export function alignedTo(pattern: unknown, value: unknown): unknown {
 
 function firstSuccess<In, Out>(readers: readonly ((input: In) => Out)[], input: In): { value: Out } | undefined {
   for (const read of readers) {
-    try {
-      return { value: read(input) };
-    } catch {
-      // It is not in this format.
-    }
+    const found = unlessThrown(() => ({ value: read(input) }));
+    if (found !== undefined) return found;
   }
   return undefined;
 }

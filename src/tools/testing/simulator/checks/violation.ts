@@ -79,3 +79,15 @@ export function unhandledError(error: unknown): Violation {
 export function expectThat(condition: boolean, check: CheckName, message: () => string): asserts condition {
   if (!condition) throw new Violation(check, message());
 }
+
+/** Makes a function that runs a check, and reports what that throws before it throws it too. */
+export function reportingTo(report: (violation: unknown) => void): (check: () => void) => void {
+  return (check) => {
+    try {
+      check();
+    } catch (violation) {
+      report(violation);
+      throw violation;
+    }
+  };
+}
