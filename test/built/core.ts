@@ -15,7 +15,7 @@ const UNITS = {
   "actors/shared": "status-table",
   "tools/testing": "verdicts scripted/simulated",
   "actors/supervision": `backoff-warning first-election first-start leadership lifecycle-state membership
-    peer-lifecycle scrubber shortage stop-snapshot verdict verify-once`,
+    peer-lifecycle scrubber shortage stop-snapshot verdict`,
   "cluster/client": `alarm channel leaders numbered proposer watch`,
   machine: `apply contract msgpack overlay rows sessions snapshot-content`,
   "cluster/replica": `durable-state incoming-state snapshotter unusable-snapshots`,

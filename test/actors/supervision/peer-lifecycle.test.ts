@@ -1,4 +1,4 @@
-import { EventEmitter } from "node:events";
+import { EventEmitter, once } from "node:events";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { createGates } from "../../../src/actors/shared/gates.ts";
 import { createStatusTable, StatusTable } from "../../../src/actors/shared/status-table.ts";
@@ -41,13 +41,17 @@ vi.mock("../../built/thread.ts", () => ({
   },
 }));
 
-function lifecycle(emit: (event: EventData) => void, restart: PeerLifecycleOptions["restart"] = false): PeerLifecycle {
+function lifecycle(
+  emit: (event: EventData) => void,
+  restart: PeerLifecycleOptions["restart"] = false,
+  verify?: PeerLifecycleOptions["verify"],
+): PeerLifecycle {
   const words = () => new Int32Array(new SharedArrayBuffer(4));
   return new PeerLifecycle({
     id: "p1",
     position: 0,
     restart,
-    verify: undefined,
+    verify,
     stuckMs: 0,
     channel() {},
     emit,
@@ -126,3 +130,31 @@ it.each([
     await peer.stop();
   },
 );
+
+it("verifies the store until that has succeeded, once for concurrent starts", async () => {
+  const verify = vi.fn(async () => {}).mockRejectedValueOnce(new Error("unreadable"));
+  const peer = lifecycle(() => {}, false, verify);
+  await expect(peer.start()).rejects.toThrow("unreadable");
+  await Promise.all([peer.start(), peer.start()]);
+  lastThread?.emit("exit", 1);
+  lastThread?.removeAllListeners();
+  await peer.start();
+  expect(verify).toHaveBeenCalledTimes(2);
+});
+
+it("a stop aborts the verification, and waits for its end", async () => {
+  const order: string[] = [];
+  const verify = async (signal: AbortSignal) => {
+    order.push("begun");
+    await once(signal, "abort");
+    await new Promise((resolve) => setImmediate(resolve));
+    order.push("ended");
+    signal.throwIfAborted();
+  };
+  const peer = lifecycle(() => {}, false, verify);
+  const start = raftError(peer.start());
+  await vi.waitFor(() => expect(order).toEqual(["begun"]));
+  await peer.stop();
+  expect(order).toEqual(["begun", "ended"]);
+  expect(await start).toMatchObject({ code: "ERR_PEER_DOWN" });
+});
