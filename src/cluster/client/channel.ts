@@ -1,5 +1,6 @@
 import { firstPassing } from "../../base/binary-search.ts";
 import type { Clock } from "../../base/clock.ts";
+import { deferred } from "../../base/deferred.ts";
 import { fromErrorData } from "../../base/error-data.ts";
 import type { RaftError } from "../../base/errors.ts";
 import { withoutStack } from "../../base/without-stack.ts";
@@ -69,8 +70,9 @@ interface Batch {
 /** Batches the calls of one loop iteration for one incarnation of a peer, and matches its replies to them. */
 export class Channel {
   readonly peer: PeerId;
+  readonly #closed = deferred();
   /** Resolves after {@link ChannelOwner.onClosed}. */
-  readonly closed: Promise<void>;
+  readonly closed = this.#closed.promise;
   /** That of the latest reply `answers`. */
   aheadMs = 0;
   /** That of the reply `failed`. */
@@ -93,16 +95,12 @@ export class Channel {
   #isFlushScheduled = false;
   #hasAnswered = false;
   #isClosed = false;
-  #resolveClosed = () => {};
 
   constructor(peer: PeerId, port: Port, clock: Clock, owner: ChannelOwner) {
     this.peer = peer;
     this.#port = port;
     this.#clock = clock;
     this.#owner = owner;
-    this.closed = new Promise((resolve) => {
-      this.#resolveClosed = resolve;
-    });
     port.listen(
       (reply) => this.#onReply(reply),
       () => this.end(),
@@ -164,7 +162,7 @@ export class Channel {
     this.#port.close();
     this.#isClosed = true;
     this.#owner.onClosed(this);
-    this.#resolveClosed();
+    this.#closed.resolve();
   }
 
   #scheduleFlush(): void {

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { RaftError } from "../../base/errors.ts";
+import { readRange } from "../../base/sorted-records.ts";
 import { withoutSecret } from "../../machine/secret.ts";
 import { type Batch, batchPosition, type ConfigurationEntry, configurationIn, forEachEntry } from "../../raft/entry.ts";
 import { decodeRecord, unsealBatch, unsealChunk, unsealMachineRecord } from "../tables/codec.ts";
@@ -14,7 +15,7 @@ import {
 import { termAt } from "../tables/log-records.ts";
 import { rangeOf, SIDES } from "../tables/machine-records.ts";
 import { describeLaterFormat, openLog } from "../tables/opening.ts";
-import type { KeyedRecord, NumberedTable, Table } from "../tables/records.ts";
+import type { NumberedTable, Table } from "../tables/records.ts";
 import { chunkAt, describeLack, lacksState } from "../tables/snapshot-records.ts";
 import type { RecordReader } from "./lmdb-reader.ts";
 import { EMPTY_REPORT, type EntryReport, type ReadingDepth, type StoreReport } from "./store-report.ts";
@@ -317,31 +318,16 @@ class Inspection {
   }
 
   *#walkMachine(pointer: MachinePointer | null): Generator<number, void> {
-    for (const side of SIDES) {
-      let range = rangeOf(side, KEYS_PER_READ);
-      for (;;) {
-        let records: readonly KeyedRecord[];
-        try {
-          records = this.#records.page(range);
-        } catch (error) {
-          this.#problem(error);
-          return;
+    try {
+      for (const side of SIDES) {
+        for (const { key, value } of readRange(this.#records, rangeOf(side, KEYS_PER_READ))) {
+          const read = () => unsealMachineRecord(key, value) ?? fail(unreadable("machine", key));
+          this.#check("machine", key, read, side === pointer?.side);
+          if (++this.#read % PAUSE_EVERY === 0) yield this.#read / this.#total;
         }
-        for (const { key, value } of records) {
-          this.#check(
-            "machine",
-            key,
-            () => unsealMachineRecord(key, value) ?? fail(unreadable("machine", key)),
-            side === pointer?.side,
-          );
-          this.#read++;
-        }
-        const last = records.at(-1);
-        if (last === undefined) break;
-        // The smallest string that is greater than the last key.
-        range = { ...range, from: `${last.key}\0` };
-        yield this.#read / this.#total;
       }
+    } catch (error) {
+      this.#problem(error);
     }
   }
 

@@ -1,4 +1,4 @@
-import { fstatSync, write } from "node:fs";
+import { fstatSync, writeFile } from "node:fs";
 import { promisify } from "node:util";
 import { platform } from "../../base/platform.ts";
 
@@ -21,13 +21,8 @@ export async function writeOut(parts: readonly Uint8Array[]): Promise<void> {
   isFile ??= platform.hasNamedPipes || fstatSync(STDOUT).isFile();
   try {
     for (const part of parts) {
-      if (isFile) {
-        let at = 0;
-        while (at < part.byteLength) {
-          const { bytesWritten } = await promisify(write)(STDOUT, part, at);
-          at += bytesWritten;
-        }
-      } else if (part.byteLength > 0) await writeToStream(part);
+      if (isFile) await promisify(writeFile)(STDOUT, part);
+      else if (part.byteLength > 0) await writeToStream(part);
     }
   } catch (cause) {
     throw new StdoutError((cause as Error).message, { cause });
