@@ -7,6 +7,7 @@ import { flotilla } from "../../../src/cli/commands.ts";
 import type { BenchDocument, BenchResult, Figure } from "../../../src/tools/bench/harness/document.ts";
 import { summarize } from "../../../src/tools/bench/harness/figures.ts";
 import { Latencies } from "../../../src/tools/bench/harness/latencies.ts";
+import { combinations } from "../../../src/tools/bench/harness/options.ts";
 import { drawCharts } from "../../../src/tools/bench/report/charts.ts";
 import { drawReport } from "../../../src/tools/bench/report/page.ts";
 import { drawChart } from "../../../src/tools/bench/report/svg.ts";
@@ -118,7 +119,7 @@ function oneRun(bench: string, count: number, parameters: BenchResult["parameter
 }
 
 test.each([1, 2, 10, 19, 50])("the chart of %i failovers ends with the worst", (trials) => {
-  const [chart] = drawCharts([oneRun("failover", trials)]);
+  const [chart] = drawCharts([oneRun("failover", trials, { fault: "crash" })]);
   expect(chart?.svg).toContain(`the slowest of ${trials}: ${trials.toPrecision(3)} ms`);
   expect(chart?.svg).toContain(">100 %<");
   expect(chart?.svg).not.toMatch(/>99[.\d]* %|NaN/);
@@ -168,6 +169,72 @@ test.each([[[64]], [[1, 64]]])("a state machine has charts, with %j outstanding"
   );
   expect(new Set(drawCharts(results).map(({ name }) => name)).size).toBe(6);
 });
+
+/** The lines of a chart: their names in the legend, and the horizontal coordinates of their points. */
+function linesIn(svg: string): { name: string; xs: string[] }[] {
+  const names = Array.from(svg.matchAll(/<line stroke=[^>]*><text[^>]*>([^<]*)/g), ([, name = ""]) => name);
+  return Array.from(svg.matchAll(/<polyline[^>]* points="([^"]*)"/g), ([, points = ""], at) => ({
+    name: names[at] ?? "",
+    xs: points.split(" ").map((point) => point.split(",")[0] ?? ""),
+  }));
+}
+
+const CURVE_FIGURES = Object.fromEntries(
+  ["commits/s", "reads/s", "operations/s", "CPU µs a command", "RSS MB", "applied all ms"].map((name) => [
+    name,
+    figure(10),
+  ]),
+);
+
+/** Two results of a benchmark for each combination of `lists`, which differ in the parameters `axis`. */
+function curves(bench: string, fixed: object, axis: string[], lists: Record<string, (string | number)[]>) {
+  return combinations({ ...lists, x: [1, 64] } as typeof lists).map(
+    ({ x, series = "flotilla", ...others }): BenchResult => ({
+      bench,
+      series: String(series),
+      parameters: { ...fixed, ...others, ...Object.fromEntries(axis.map((name) => [name, Number(x)])) },
+      figures: CURVE_FIGURES,
+    }),
+  );
+}
+
+test.each([
+  ["throughput", LOAD, ["outstanding"]],
+  ["machine", { ...LOAD, calls: "commands" }, ["outstanding"]],
+  ["reads", { ...LOAD, way: "leader" }, ["outstanding"]],
+  ["versus", { bytes: 256, operation: "read" }, ["outstanding"]],
+  ["growth", { part: "log", outstanding: 64 }, ["size"]],
+  ["growth", { part: "clients" }, ["size", "outstanding"]],
+  ["recovery", { part: "log", machine: "memory" }, ["entries"]],
+])("%s %j has a line for each series and each value that is not on the axis", (bench, fixed, axis) => {
+  const lists = { series: ["flotilla", "flotilla, routed"], drop: [0, 0.05], diskMs: [0, 5] };
+  const charts = drawCharts(curves(bench, fixed, axis, lists));
+  expect(charts).not.toEqual([]);
+  for (const { svg } of charts) {
+    const lines = linesIn(svg);
+    expect(lines.map(({ xs }) => [xs.length, new Set(xs).size])).toEqual(Array(8).fill([2, 2]));
+    expect(new Set(lines.map(({ name }) => name)).size).toBe(8);
+    expect(lines.at(-1)?.name).toMatch(/routed.*, drop 0.05, diskMs 5$/);
+  }
+});
+
+test("a chart with more lines than colours is divided, and each part has the rivals", () => {
+  const own = curves("reads", LOAD, ["outstanding"], { way: ["leader", "lease", "local"], peers: [1, 3, 5] });
+  const rival = curves("versus", { bytes: 256, operation: "read" }, ["outstanding"], { series: ["etcd"] });
+  const charts = drawCharts([...own, ...rival]);
+  expect(charts.map(({ name }) => name)).toEqual([1, 2].map((at) => `reads-over-outstanding-reads-${at}-of-2`));
+  const [first, second] = charts.map(({ svg }) => linesIn(svg).map(({ name }) => name));
+  expect(first).toHaveLength(9);
+  expect(second).toEqual(["local, peers 5", "etcd, linearizable (versus)"]);
+});
+
+test.each(["throughput", "latency", "reads", "machine", "growth", "constructor"])(
+  "a user's benchmark with the name %j gets the chart of its latencies",
+  (name) => {
+    const charts = drawCharts([1, 64].map((outstanding) => oneRun(name, 20, { outstanding })));
+    expect(charts.map(({ title }) => title)).toEqual([`Latencies of ${name}`]);
+  },
+);
 
 test("a single point is drawn, and so are the latencies of any other benchmark", () => {
   expect(drawCharts(over("limit", "bare pipeline", "commits/s", [1_700]))).toHaveLength(2);

@@ -1,10 +1,10 @@
 import { groupBy } from "../../../base/group.ts";
-import type { BenchResult, Figure } from "../harness/document.ts";
-import { incidentKinds } from "../harness/incidents.ts";
+import type { BenchResult } from "../harness/document.ts";
 import { distributions } from "./distributions.ts";
+import { divide, linesOf } from "./lines.ts";
 import type { Axis } from "./scale.ts";
 import { supportedPart } from "./supported.ts";
-import { type Chart, drawChart, type Line } from "./svg.ts";
+import { type Chart, drawChart } from "./svg.ts";
 import { timelines } from "./timeline.ts";
 
 export interface DrawnChart {
@@ -14,23 +14,45 @@ export interface DrawnChart {
   readonly svg: string;
 }
 
-/** The benchmarks with charts of their own. Any other gets the distribution of its latencies. */
-const CHARTED = ["throughput", "limit", "versus", "latency", "failover", "reads", "growth", "recovery", "machine"];
+/**
+ * The benchmarks with charts of their own. Any other gets the distribution of its latencies. So does a user's benchmark
+ * with one of these names, which is recognized by its lack of the parameter that is given here.
+ */
+const CHARTED = new Map([
+  ["throughput", "bytes"],
+  ["limit", "bytes"],
+  ["versus", "bytes"],
+  ["latency", "rate"],
+  ["failover", "fault"],
+  ["reads", "way"],
+  ["growth", "part"],
+  ["recovery", "part"],
+  ["machine", "calls"],
+]);
+
+function isCharted({ bench, parameters }: BenchResult): boolean {
+  const parameter = CHARTED.get(bench);
+  return parameter !== undefined && parameter in parameters;
+}
 
 /** Draws the charts for which there are results. */
 export function drawCharts(all: readonly BenchResult[]): DrawnChart[] {
-  const results = all.map(supportedPart);
+  const supported = all.map(supportedPart);
+  const results = supported.filter(isCharted);
   const of = (name: string) => results.filter(({ bench }) => bench === name);
-  const others = groupBy(results, ({ bench }) => bench).filter(([bench]) => !CHARTED.includes(bench));
+  const others = groupBy(
+    supported.filter((result) => !isCharted(result)),
+    ({ bench }) => bench,
+  );
   const charts = [
-    ...overOutstanding(results),
-    ...ownMachine(of("machine")),
+    ...overOutstanding(results).flatMap(divide),
+    ...ownMachine(of("machine")).flatMap(divide),
     ...distributions(of("latency"), "Latencies in an open loop, from when a command was due", "commands"),
     ...distributions(of("failover"), "From the leader's loss to the next commit, all trials", "trials"),
-    ...timelines(results),
-    ...ways(results),
-    ...growthCurves(results),
-    ...restarts(results),
+    ...timelines(supported),
+    ...ways(results).flatMap(divide),
+    ...growthCurves(results).flatMap(divide),
+    ...restarts(results).flatMap(divide),
     ...distributions(of("throughput"), "Latencies in a closed loop", "commands"),
     ...others.flatMap(([bench, own]) => distributions(own, `Latencies of ${bench}`)),
   ];
@@ -64,12 +86,17 @@ function overOutstanding(results: readonly BenchResult[]): Chart[] {
   // Beside curves, a chart of single points would only clutter the report.
   const curves = groups.filter(([, members]) => new Set(members.map((one) => one.parameters["outstanding"])).size > 1);
   return (curves.length > 0 ? curves : groups).flatMap(([group, members]) => {
+    const plot = {
+      over: "outstanding",
+      // flotilla is measured by several benchmarks and gets a line for each.
+      nameOf: ({ bench, series }: BenchResult) => `${series} (${bench})`,
+      known: ["series", "operation", "peers", "bytes", "durability"],
+    };
     const chart = (title: string, unit: string, figures: readonly string[]): Chart => ({
       title: `${title}: ${group}`,
       x: logAxis("commands outstanding"),
       y: logAxis(unit),
-      // flotilla is measured by several benchmarks and gets a line for each.
-      lines: linesOf(members, ({ bench, series }) => `${series} (${bench})`, "outstanding", figures).map((line) => ({
+      lines: linesOf(members, { ...plot, figures }).map((line) => ({
         ...line,
         isDashed: !line.name.startsWith("flotilla"),
       })),
@@ -90,7 +117,7 @@ function ownMachine(results: readonly BenchResult[]): Chart[] {
       title: `${what} of your state machine over outstanding ${calls}`,
       x: logAxis(`${calls} outstanding`),
       y: logAxis(unit),
-      lines: linesOf(own, nameOf, "outstanding", figures),
+      lines: linesOf(own, { over: "outstanding", figures, nameOf, known: ["peers", "durability"] }),
     });
     return [
       chart("Throughput", `${calls} a second`, ["commits/s", "reads/s"]),
@@ -105,8 +132,19 @@ function ways(results: readonly BenchResult[]): Chart[] {
   const own = results.filter(({ bench }) => bench === "reads");
   const compared = results.filter(({ bench, parameters }) => bench === "versus" && parameters["operation"] === "read");
   const lines = [
-    ...linesOf(own, ({ parameters }) => String(parameters["way"]), "outstanding", ["reads/s", "calls/s"]),
-    ...linesOf(compared, ({ series }) => `${series}, linearizable (versus)`, "outstanding", ["operations/s"], true),
+    ...linesOf(own, {
+      over: "outstanding",
+      figures: ["reads/s", "calls/s"],
+      nameOf: ({ parameters }) => String(parameters["way"]),
+      known: ["way"],
+    }),
+    ...linesOf(compared, {
+      over: "outstanding",
+      figures: ["operations/s"],
+      nameOf: ({ series }) => `${series}, linearizable (versus)`,
+      known: ["series"],
+      isDashed: true,
+    }),
   ];
   return [
     { title: "Reads over outstanding reads", x: logAxis("reads outstanding"), y: logAxis("reads a second"), lines },
@@ -123,9 +161,15 @@ function growthCurves(results: readonly BenchResult[]): Chart[] {
   const found = results.filter(({ bench, parameters }) => bench === "growth" && parameters["size"] !== undefined);
   return groupBy(found, ({ parameters }) => String(parameters["part"])).flatMap(([part, members]) => {
     const x: Axis = { label: units[part] ?? part, scale: part === "peers" ? "linear" : "log" };
-    const cpu = linesOf(members, ({ series }) => series, "size", ["CPU µs a command"]);
+    const plot = { over: "size", known: part === "clients" ? ["series", "outstanding"] : ["series"] };
+    const cpu = linesOf(members, { ...plot, figures: ["CPU µs a command"], nameOf: ({ series }) => series });
     const space = ["RSS MB", "disk MB"].flatMap((figure) =>
-      linesOf(members, ({ series }) => `${series}: ${figure}`, "size", [figure], figure === "disk MB"),
+      linesOf(members, {
+        ...plot,
+        figures: [figure],
+        nameOf: ({ series }) => `${series}: ${figure}`,
+        isDashed: figure === "disk MB",
+      }),
     );
     return [
       { title: `CPU a command over ${x.label}`, x, y: { label: "µs", scale: "linear" }, lines: cpu },
@@ -144,39 +188,15 @@ function restarts(results: readonly BenchResult[]): Chart[] {
       title: `Restart of a peer over ${label}`,
       x: logAxis(label),
       y: logAxis("ms"),
-      lines: groupBy(found, ({ parameters }) => `${parameters["machine"]} map`).flatMap(([name, own]) =>
-        ["takes part", "applied all"].flatMap((stage) =>
-          linesOf(own, () => `${name}: ${stage}`, by, [`${stage} ms`], stage === "takes part"),
-        ),
+      lines: ["takes part", "applied all"].flatMap((stage) =>
+        linesOf(found, {
+          over: by,
+          figures: [`${stage} ms`],
+          nameOf: ({ parameters }) => `${parameters["machine"]} map: ${stage}`,
+          known: ["machine"],
+          isDashed: stage === "takes part",
+        }),
       ),
     };
   });
-}
-
-/** A line for each name that `nameOf` gives to the results. See {@link pointsOf} for `parameter` and `figures`. */
-function linesOf(
-  results: readonly BenchResult[],
-  nameOf: (result: BenchResult) => string,
-  parameter: string,
-  figures: readonly string[],
-  isDashed = false,
-): Line[] {
-  return groupBy(results, nameOf).map(([name, own]) => ({
-    name,
-    remark: incidentKinds(own),
-    contestant: own.find(({ bench }) => bench === "versus")?.series,
-    isDashed,
-    points: pointsOf(own, parameter, figures),
-  }));
-}
-
-/** The first figure of `names` that a result has, over one of its parameters. */
-function pointsOf(results: readonly BenchResult[], parameter: string, names: readonly string[]): Line["points"] {
-  return results
-    .flatMap((result) => {
-      const figure = names.map((name): Figure | undefined => result.figures[name]).find((one) => one !== undefined);
-      if (figure === undefined) return [];
-      return [{ x: Number(result.parameters[parameter]), y: figure.median, low: figure.low, high: figure.high }];
-    })
-    .sort((one, other) => one.x - other.x);
 }

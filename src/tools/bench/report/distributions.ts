@@ -1,11 +1,11 @@
 import type { BenchResult, Distribution } from "../harness/document.ts";
 import { incidentKinds } from "../harness/incidents.ts";
 import { samplesNeededFor } from "../harness/percentiles.ts";
+import { numberedParts } from "./lines.ts";
+import { distinctionsAmong } from "./names.ts";
 import type { Axis } from "./scale.ts";
 import type { Chart, Line } from "./svg.ts";
 
-/** The maximum number of lines in a chart. */
-const MAX_LINES = 8;
 const TICKS = [0, 50, 90, 99, 99.9, 99.99, 99.999].map((percent) => ({
   at: stretched(percent / 100),
   text: `${percent} %`,
@@ -23,18 +23,18 @@ function stretched(part: number): number {
  */
 export function distributions(results: readonly BenchResult[], title: string, samples = "calls"): Chart[] {
   const found = results.flatMap(({ distribution, ...row }) => (distribution?.count ? { ...row, distribution } : []));
-  const nameOf = namesAmong(found);
-  return chunks(found, MAX_LINES).map((some, at, all) => {
+  const distinctionsOf = distinctionsAmong(found);
+  return numberedParts(found, title).map(({ title, part: some }) => {
     const last = Math.max(1, ...some.flatMap(({ distribution }) => percentilesOf(distribution).map(({ x }) => x)));
     const end = { at: 4 * last, text: "100 %" };
     const ticks = [...TICKS.filter((tick) => tick.at <= last * 1.001), end];
     const x: Axis = { label: `part of the ${samples} that is not slower`, scale: "log", ticks };
     return {
-      title: all.length > 1 ? `${title} (${at + 1} of ${all.length})` : title,
+      title,
       x,
       y: { label: "ms", scale: "log" },
       lines: some.map((result) => ({
-        name: nameOf(result),
+        name: distinctionsOf(result).join(", ") || result.series,
         remark: incidentKinds([result]),
         points: [...percentilesOf(result.distribution), ...slowestOf(result.distribution, end.at)],
       })),
@@ -56,18 +56,4 @@ function slowestOf({ count, quantiles }: Distribution, x: number): Line["points"
 
 function milliseconds(value: number): string {
   return `${value >= 100 ? Math.round(value) : value.toPrecision(3)} ms`;
-}
-
-/** Names a result by what distinguishes it from the others. */
-function namesAmong(results: readonly BenchResult[]): (result: BenchResult) => string {
-  const differs = (read: (result: BenchResult) => unknown) => new Set(results.map(read)).size > 1;
-  const names = [...new Set(results.flatMap(({ parameters }) => Object.keys(parameters)))];
-  const differing = names.filter((name) => differs(({ parameters }) => parameters[name]));
-  const hasSeries = differing.length === 0 || differs(({ series }) => series);
-  return ({ series, parameters }) =>
-    [...(hasSeries ? [series] : []), ...differing.map((name) => `${name} ${parameters[name] ?? "-"}`)].join(", ");
-}
-
-function chunks<Value>(values: readonly Value[], size: number): Value[][] {
-  return Array.from({ length: Math.ceil(values.length / size) }, (_, at) => values.slice(at * size, (at + 1) * size));
 }
