@@ -1,14 +1,10 @@
-import { program } from "commander";
+import { startSpan } from "../src/tools/bench/harness/meter.ts";
+import { COUNT_OR_ZERO, combinations, listOf, option, RUNS } from "../src/tools/bench/harness/options.ts";
+import { sweep } from "../src/tools/bench/harness/rounds.ts";
+import { number } from "../src/tools/text/parsers.ts";
 import { generateHistory, type Workload } from "../test/tools/testing/history-workload.ts";
 import { importBuilt } from "./helpers/measured.mjs";
-
-program
-  .name("npx tsx bench/checker.ts")
-  .description(
-    "Measures how long checkLinearizable takes for linearizable histories of a map, and for the same histories with " +
-      "one stale read. It takes several minutes.",
-  )
-  .parse();
+import { runScript } from "./helpers/script.ts";
 
 const { checkLinearizable } = await importBuilt<typeof import("../src/tools/testing/linearizability/check.ts")>(
   "tools/testing/linearizability/check",
@@ -31,37 +27,37 @@ const WORKLOADS: readonly (Omit<Workload, "seed"> & { readonly title: string })[
   { title: "20 clients, 5 keys, 3 % unknown", operations: 20_000, keys: 5, clients: 20, unknown: 0.03 },
   { title: "5 clients, 1 key, 1 % unknown", operations: 10_000, keys: 1, clients: 5, unknown: 0.01 },
 ];
-const SEEDS = [1, 2, 3];
 const TIMEOUT_MS = 60_000;
+const NOTE = "Each run has its own seed. A verdict is listed under incidents if it is not the expected one.";
 
-console.log(`${"history".padEnd(42)}operations  threads  verdict      steps     seconds (seeds ${SEEDS.join(", ")})`);
-for (const { title, ...workload } of WORKLOADS) {
-  for (const threads of [0, 2]) {
-    for (const isStale of [false, true]) {
-      const seconds: string[] = [];
-      const verdicts = new Set<string>();
-      let steps = 0;
-      for (const seed of SEEDS) {
-        const history = generateHistory({ ...workload, seed });
-        if (isStale) makeStale(history);
-        const began = performance.now();
-        const result = await checkLinearizable(history, keyValueModel, { threads, timeoutMs: TIMEOUT_MS });
-        seconds.push(((performance.now() - began) / 1_000).toFixed(2));
-        verdicts.add(result.verdict);
-        steps += result.steps;
-      }
-      const name = (isStale ? `${title}, stale` : title).padEnd(42);
-      const columns = [
-        String(workload.operations).padStart(10),
-        String(threads).padStart(7),
-        [...verdicts].join().padEnd(9),
-      ];
-      console.log(
-        `${name}${columns.join("  ")}  ${String(Math.round(steps / SEEDS.length)).padStart(8)}  ${seconds.join("  ")}`,
-      );
-    }
-  }
-}
+await runScript({
+  name: "checker",
+  summary: "how long checkLinearizable takes for histories of a map, without and with one stale read",
+  options: {
+    scale: option(number(0.02, 100), "multiplies the lengths of the histories", "1", "0.02"),
+    threads: option(listOf(COUNT_OR_ZERO), "numbers of threads that check", "0,2", "0"),
+    runs: { ...RUNS, default: "3" },
+  },
+  async run(context, { scale, threads, runs }) {
+    const rows = WORKLOADS.flatMap(({ title, ...workload }) =>
+      combinations({ threads, staleReads: [0, 1] }).map((setting) => {
+        const parameters = { operations: Math.round(workload.operations * scale), ...setting };
+        return { series: title, parameters, notes: [NOTE], workload };
+      }),
+    );
+    await sweep(context, rows, runs, async ({ workload, parameters: { operations, threads, staleReads } }, seed) => {
+      const history = generateHistory({ ...workload, operations, seed });
+      if (staleReads > 0) makeStale(history);
+      const endSpan = startSpan();
+      const { verdict, steps } = await checkLinearizable(history, keyValueModel, { threads, timeoutMs: TIMEOUT_MS });
+      const { seconds } = endSpan();
+      const expected = staleReads > 0 ? "illegal" : "ok";
+      const incidents =
+        verdict === expected ? [] : [{ kind: verdict, count: 1, detail: `the verdict of seed ${seed}` }];
+      return { figures: { seconds, steps }, incidents };
+    });
+  },
+});
 
 /** Makes a read in the second half of the history return the result of a much earlier read of the same key. */
 function makeStale(history: ReturnType<typeof generateHistory>): void {

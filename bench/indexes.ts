@@ -5,9 +5,9 @@ import { subfolder } from "../src/tools/bench/harness/folder.ts";
 import { listOf, option } from "../src/tools/bench/harness/options.ts";
 import { integer, parseFlag } from "../src/tools/text/parsers.ts";
 import { loadBuild } from "./helpers/build.ts";
-import { runBurst } from "./helpers/burst.ts";
 import { BUILD } from "./helpers/measured.mjs";
 import { compareWithFirst, runScript, SCRIPT_TIMES } from "./helpers/script.ts";
+import { rateOf, strictLoop } from "./helpers/strict-loop.ts";
 import { openDatabase } from "./objects/database.ts";
 
 const STATUSES = ["new", "paid", "sent", "done"];
@@ -97,15 +97,16 @@ await runScript({
         await forEachIndex(objects, 1_000, subject["write of two keys"]);
       }
       for (const load of Object.keys(ours) as (keyof Subject)[]) {
-        const burst = async (subject: Subject, length: number) => {
-          const { rate } = await runBurst(() => subject[load](random(objects)), {
+        const measure = async (subject: Subject, length: number) => {
+          const run = await strictLoop(() => subject[load](random(objects)), {
             outstanding: load === "sum" ? 1 : OUTSTANDING,
+            warmUp: 0,
             seconds: length,
           });
-          return { figures: { "calls/s": rate } };
+          return { figures: { "calls/s": rateOf(run) } };
         };
-        for (const [, subject] of subjects) await burst(subject, warmUp);
-        const contestants = subjects.map(([series, subject]) => ({ series, run: () => burst(subject, seconds) }));
+        for (const [, subject] of subjects) await measure(subject, warmUp);
+        const contestants = subjects.map(([series, subject]) => ({ series, run: () => measure(subject, seconds) }));
         await compareWithFirst(context, { parameters: { objects, load }, runs }, contestants);
       }
     }

@@ -3,7 +3,7 @@ import { encode } from "../../src/services/etcd/proto/protobuf.ts";
 import { forEachIndex } from "../../src/tools/bench/harness/clients.ts";
 import type { Sample } from "../../src/tools/bench/harness/figures.ts";
 import { timed } from "../../src/tools/bench/harness/meter.ts";
-import { runBurst } from "../helpers/burst.ts";
+import { rateOf, strictLoop } from "../helpers/strict-loop.ts";
 import { type Client, countFields, KVS } from "./client.ts";
 import type { Server } from "./server.ts";
 
@@ -90,10 +90,9 @@ function largeRange(keys: number): Row {
  */
 function smallCalls(name: string, method: string, request: Uint8Array, ms: number): Row {
   const load = async (server: Server) => {
-    const before = server.cpuSeconds();
-    const call = () => server.client.call(method, request);
-    const { calls, rate } = await runBurst(call, { outstanding: OUTSTANDING, seconds: ms / 1_000 });
-    return { "calls/s": rate, "CPU µs a call": ((server.cpuSeconds() - before) * 1e6) / calls };
+    const loop = { outstanding: OUTSTANDING, warmUp: 0, seconds: ms / 1_000, counter: () => server.cpuSeconds() };
+    const run = await strictLoop(() => server.client.call(method, request), loop);
+    return { "calls/s": rateOf(run), "CPU µs a call": (run.counted * 1e6) / run.done };
   };
   return { name, label: `small ${name}, ${OUTSTANDING} outstanding`, prepare: load, measure: load };
 }

@@ -1,6 +1,6 @@
 import { type MakeCall, runClients } from "../../src/tools/bench/harness/clients.ts";
 
-// This file also runs in workerd, and so uses no Node APIs.
+// The clients of `closedLoop` without its timers and Node APIs, for loads that also run in workerd.
 
 export interface Burst {
   readonly outstanding: number;

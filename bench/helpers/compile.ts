@@ -15,6 +15,7 @@ export async function compile(folder: string, entryPoints: string[]): Promise<vo
     bundle: true,
     format: "esm",
     platform: "node",
+    target: "node20",
     external: ["cloudflare:workers"],
   });
 }

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { forEachIndex } from "../../src/tools/bench/harness/clients.ts";
+import type { ClosedLoop } from "../../src/tools/bench/harness/loops.ts";
 import { startSpan } from "../../src/tools/bench/harness/meter.ts";
-import { type Burst, runBurst } from "../helpers/burst.ts";
 import { diskMb } from "../helpers/disk.ts";
+import { rateOf, strictLoop } from "../helpers/strict-loop.ts";
 import { serveSubject } from "../helpers/subject.ts";
 import { FILL_OUTSTANDING } from "../objects/workloads.ts";
 import { openFlotilla, openSqlite, type Setup } from "./accounts.ts";
@@ -25,15 +26,19 @@ async function openSubject(setup: Setup) {
   });
   await accounts.upToDate();
   return {
-    async deposits(burst: Burst) {
-      const endSpan = startSpan();
-      const { calls, rate } = await runBurst(() => deposit(`item ${Math.floor(Math.random() * objects)}`), burst);
+    async deposits(load: Omit<ClosedLoop, "warmUp">) {
+      // The CPU time includes the work that is left after the loop, so it is divided by all calls.
+      const [before, endSpan] = [changes, startSpan()];
+      const run = await strictLoop(() => deposit(`item ${Math.floor(Math.random() * objects)}`), {
+        ...load,
+        warmUp: 0,
+      });
       await accounts.upToDate();
-      return { "calls/s": rate, "CPU µs a call": (endSpan().cpuSeconds * 1e6) / calls };
+      return { "calls/s": rateOf(run), "CPU µs a call": (endSpan().cpuSeconds * 1e6) / (changes - before) };
     },
-    async reads({ seconds }: Pick<Burst, "seconds">) {
+    async reads({ seconds }: Pick<ClosedLoop, "seconds">) {
       const read = async () => assert.equal((await accounts.history(WATCHED)).length, ENTRIES);
-      return { "ms a read": 1_000 / (await runBurst(read, { outstanding: 1, seconds })).rate };
+      return { "ms a read": 1_000 / rateOf(await strictLoop(read, { outstanding: 1, warmUp: 0, seconds })) };
     },
     size: async () => ({ changes, mb: diskMb(setup.directory) }),
     stop: accounts.stop,

@@ -1,7 +1,7 @@
 import { randomBytes, randomUUID } from "node:crypto";
 import { forEachIndex } from "../../src/tools/bench/harness/clients.ts";
 import type { ClosedLoop } from "../../src/tools/bench/harness/loops.ts";
-import { runBurst } from "../helpers/burst.ts";
+import { rateOf, strictLoop } from "../helpers/strict-loop.ts";
 import type { Line, Service } from "./service.ts";
 
 /** The kinds of requests, from which one is drawn at a time. */
@@ -42,13 +42,8 @@ export function workloadOf(service: () => Service, orders: number, textBytes = 0
     fill: () => forEachIndex(orders, textBytes === 0 ? 1_000 : 100, () => create("fill")),
     /** @param serverCpuSeconds the CPU time that the service has used outside this process so far. */
     async measure(kinds: Kinds, { outstanding, warmUp, seconds }: ClosedLoop, serverCpuSeconds = () => 0) {
-      // Bursts need no timers, which SQLite's reads would starve.
-      await runBurst(() => request(kinds), { outstanding, seconds: warmUp });
-      const [before, serverBefore] = [process.cpuUsage(), serverCpuSeconds()];
-      const { calls, rate } = await runBurst(() => request(kinds), { outstanding, seconds });
-      const { user, system } = process.cpuUsage(before);
-      const server = (serverCpuSeconds() - serverBefore) * 1e6;
-      return { "requests/s": rate, "CPU µs a request": (user + system + server) / calls };
+      const run = await strictLoop(() => request(kinds), { outstanding, warmUp, seconds, counter: serverCpuSeconds });
+      return { "requests/s": rateOf(run), "CPU µs a request": ((run.span.cpuSeconds + run.counted) * 1e6) / run.done };
     },
   };
 }

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { forEachIndex } from "../../src/tools/bench/harness/clients.ts";
+import { forEachIndex, runClients } from "../../src/tools/bench/harness/clients.ts";
 import { LONG_TIMEOUT } from "../../src/tools/bench/harness/key-value.ts";
 import { loadBuild } from "../helpers/build.ts";
 import { serveSubject } from "../helpers/subject.ts";
@@ -38,12 +38,16 @@ async function openApp({ build, directory, objects, attach }: Setup) {
   const writeAny = () => write(Math.floor(Math.random() * objects));
   async function longestCallMs(): Promise<number> {
     let longest = 0;
-    for (let left = CALLS_AFTER; left > 0; ) {
-      const began = performance.now();
-      await writeAny();
-      longest = Math.max(longest, performance.now() - began);
-      if (shared?.cluster.supervisor !== undefined) left--;
-    }
+    let left = CALLS_AFTER;
+    await runClients(writeAny, {
+      outstanding: 1,
+      now: () => performance.now(),
+      isOver: () => left === 0,
+      onDone(ms) {
+        longest = Math.max(longest, ms);
+        if (shared?.cluster.supervisor !== undefined) left--;
+      },
+    });
     return longest;
   }
   let measured: Promise<number> | undefined;

@@ -11,8 +11,8 @@ const SCRIPT = ["--import", "tsx", fileURLToPath(new URL("../../../bench/etcd.ts
 
 test("the help names the default address", async () => {
   const { stdout } = await promisify(execFile)(process.execPath, [...SCRIPT, "--help"]);
-  expect(stdout).toContain('(default: "http://127.0.0.1:2379")');
-  expect(stdout).not.toContain("Measuring");
+  expect(stdout).toContain("by default http://127.0.0.1:2379");
+  expect(stdout).not.toContain("measuring");
 });
 
 /** Runs the script on an etcd that another client uses before and during the run, and checks what is left there. */
@@ -25,13 +25,13 @@ async function runBesideOthers({ env = process.env, isInterrupted = false }): Pr
   await other.put("bench-other/key", "kept");
   await other.call("Lease", "LeaseGrant", { ID: 1, TTL: 600 });
 
-  const child = spawn(process.execPath, [...SCRIPT, "--quick", url], { env, stdio: ["ignore", "pipe", "ignore"] });
+  const child = spawn(process.execPath, [...SCRIPT, "--quick", url], { env, stdio: ["ignore", "ignore", "pipe"] });
   onTestFinished(() => void child.kill("SIGKILL"));
   const closed = once(child, "close");
   let printed = "";
-  child.stdout.on("data", (text) => {
+  child.stderr.on("data", (text) => {
     printed += text;
-    if (isInterrupted && printed.includes("grant a lease:")) child.kill("SIGINT");
+    if (isInterrupted && printed.includes("renew a lease")) child.kill("SIGINT");
   });
   await expect.poll(() => printed, { timeout: 60_000 }).toContain("TTL");
   await other.call("Lease", "LeaseGrant", { ID: 2, TTL: 600 });

@@ -4,9 +4,10 @@ import { delay, wallNow } from "../../../timers.ts";
 import { CannotRun, type RunContext } from "../harness/bench.ts";
 import { subfolder } from "../harness/folder.ts";
 import { Latencies } from "../harness/latencies.ts";
+import type { ClosedLoop } from "../harness/loops.ts";
 import { cpuSecondsOf } from "../harness/meter.ts";
 import { findProgram, startProcess } from "../harness/process.ts";
-import type { Contest, ContestRun } from "./rival.ts";
+import type { ContestRun } from "./rival.ts";
 
 // The load generator for gRPC servers. h2load is written in C++ and leaves nearly all of the CPU to the server, while
 // a gRPC client in Node.js spends more time on a call than etcd does.
@@ -40,8 +41,8 @@ export function findH2load(): string {
 }
 
 /** Repeats a call in a closed loop. */
-export async function runH2load(context: RunContext, contest: Contest, call: GrpcCall): Promise<GrpcRun> {
-  const { warmUp, seconds, outstanding } = contest;
+export async function runH2load(context: RunContext, loop: ClosedLoop, call: GrpcCall): Promise<GrpcRun> {
+  const { warmUp, seconds, outstanding } = loop;
   await using folder = await subfolder(context);
   const [body, log] = [join(folder.path, "body"), join(folder.path, "log")];
   await writeFile(body, grpcFrame(call.message));

@@ -1,0 +1,33 @@
+import { execFile } from "node:child_process";
+import { readFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { expect, test } from "vitest";
+import type { BenchDocument } from "../../../src/tools/bench/harness/document.ts";
+import { subfolder } from "../../../src/tools/bench/harness/folder.ts";
+
+const SHORT = "--warm-up 0 --seconds 0.1 --rounds 1";
+
+test.for([
+  { name: "watches", flags: `--watches 10 --outstanding 4 ${SHORT}`, figure: "calls/s" },
+  { name: "indexes", flags: `--objects 100 ${SHORT}`, figure: "calls/s" },
+  { name: "test-clusters", flags: "--rounds 1", figure: "CPU ms" },
+  { name: "reused-threads", flags: "--quick --cases map --skipped 0", figure: "CPU ms", needsLinux: true },
+  { name: "simulator", flags: "--seeds 1 --warm 0 --for 1000", figure: "virtual s a CPU s" },
+  { name: "checker", flags: "--quick", figure: "steps" },
+])(
+  "the script $name writes its figures",
+  { timeout: 300_000 },
+  async ({ name, flags, figure, needsLinux }, { skip }) => {
+    skip(needsLinux === true && process.platform !== "linux");
+    await using folder = await subfolder({ folder: tmpdir() }, "flotilla-script-test-");
+    const json = join(folder.path, "results.json");
+    const script = fileURLToPath(new URL(`../../../bench/${name}.ts`, import.meta.url));
+    await promisify(execFile)(process.execPath, ["--import", "tsx", script, ...flags.split(" "), "--json", json]);
+    const { results }: BenchDocument = JSON.parse(await readFile(json, "utf8"));
+    expect(results.length).toBeGreaterThan(1);
+    for (const result of results) expect(result.figures[figure]?.median, result.series).toBeGreaterThan(0);
+  },
+);
