@@ -31,3 +31,8 @@ export function drawWeighted<Key extends string>(random: Random, weights: Readon
   }
   return keys[0] as Key;
 }
+
+/** A whole number from 0 up to, but not including, `limit`. */
+export function below(random: Random, limit: number): number {
+  return Math.floor(random() * limit);
+}

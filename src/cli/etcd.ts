@@ -12,6 +12,7 @@ import { type EtcdFlags, parseFlags } from "./etcd-flags.ts";
 import { etcdHelp } from "./etcd-help.ts";
 import { settingsOf } from "./etcd-settings.ts";
 import { tlsOf } from "./etcd-tls.ts";
+import { goList } from "./go-syntax.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { stdout } from "./output.ts";
 import { printAnswer } from "./usage.ts";
@@ -32,7 +33,7 @@ export async function etcd(args: string[]): Promise<number> {
 async function serve(values: EtcdFlags): Promise<number> {
   const { "advertise-client-urls": advertised } = values;
   const { isTls, hosts, port } = parseClientUrls(values["listen-client-urls"]);
-  const metricsUrls = listOf(values["listen-metrics-urls"]);
+  const metricsUrls = goList(values["listen-metrics-urls"]);
   if (metricsUrls?.some((url) => parseUrl("listen-metrics-urls", url).isTls && !isTls)) {
     throw new UsageError("--listen-metrics-urls: https needs --listen-client-urls with https, and its certificate");
   }
@@ -49,11 +50,11 @@ async function serve(values: EtcdFlags): Promise<number> {
     host: hosts,
     port,
     ...tls,
-    advertise: listOf(advertised),
+    advertise: goList(advertised),
     metricsUrls,
     gateway: values["enable-grpc-gateway"],
-    hostWhitelist: listOf(values["host-whitelist"]),
-    cors: listOf(values.cors),
+    hostWhitelist: goList(values["host-whitelist"]),
+    cors: goList(values.cors),
     verify: values.verify === undefined ? undefined : parseVerify(values.verify),
     logger: failureLogger,
   });
@@ -72,7 +73,7 @@ async function serve(values: EtcdFlags): Promise<number> {
 function placeOf(values: EtcdFlags) {
   const { name, "data-dir": dataDir } = values;
   const peers = parseFlag("peers", values.peers, integer(1, 64));
-  const directories = listOf(values.directories);
+  const directories = goList(values.directories);
   if (values.directories !== undefined) {
     if (directories === undefined) throw new UsageError(`--directories: expected paths, got "${values.directories}"`);
     if (dataDir !== undefined || peers !== 1) throw new UsageError("--directories: leave out --data-dir and --peers");
@@ -108,12 +109,6 @@ function namesOf(name: string, count: number): string[] {
   throw new UsageError(`--name: expected ${issue.message}, got "${name}"${numbered}`);
 }
 
-/** Splits a comma-separated list; undefined if it is empty. */
-function listOf(text = ""): string[] | undefined {
-  const items = text.split(",").flatMap((item) => item.trim() || []);
-  return items.length === 0 ? undefined : items;
-}
-
 function parseUrl(option: string, url: string): Address {
   const address = addressOf(url);
   if (address !== undefined) return address;
@@ -122,7 +117,7 @@ function parseUrl(option: string, url: string): Address {
 
 /** @param text comma-separated URLs. */
 function parseClientUrls(text: string): Address {
-  const addresses = (listOf(text) ?? [text]).map((url) => parseUrl("listen-client-urls", url));
+  const addresses = (goList(text) ?? [text]).map((url) => parseUrl("listen-client-urls", url));
   const { port, isTls } = addresses[0] as Address;
   if (addresses.some((other) => other.port !== port || other.isTls !== isTls)) {
     throw new UsageError(`--listen-client-urls: all URLs must have the same port, and TLS or not, got "${text}"`);

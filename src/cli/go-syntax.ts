@@ -37,3 +37,9 @@ export function goBoolean(text: string): boolean | undefined {
   if (/^(?:1|t|true)$/i.test(text.trim())) return true;
   return /^(?:0|f|false)$/i.test(text.trim()) ? false : undefined;
 }
+
+/** Splits a comma-separated list. @returns undefined if it is empty. */
+export function goList(text = ""): string[] | undefined {
+  const items = text.split(",").flatMap((item) => item.trim() || []);
+  return items.length === 0 ? undefined : items;
+}

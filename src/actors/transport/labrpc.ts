@@ -1,6 +1,6 @@
 import { strictOptions } from "../../base/option-names.ts";
 import { BOOLEAN } from "../../base/option-types.ts";
-import type { Random } from "../../base/random.ts";
+import { below, type Random } from "../../base/random.ts";
 
 /**
  * The network of the 6.5840 lab, with the lab's parameters. Every request is a call, and the caller is notified if it
@@ -28,26 +28,22 @@ const PROFILE = strictOptions<LabrpcProfile>("labrpc: ", {
 });
 const AT_ONCE: LabrpcPlan = { delayMs: 0, drop: false };
 
-function below(limit: number, random: Random): number {
-  return Math.floor(random() * limit);
-}
-
 /** Draws what happens to a request or a reply between peers that reach each other. */
 export function labrpcPlan(kind: "request" | "reply", random: Random, profile: LabrpcProfile): LabrpcPlan {
   if (kind === "request") {
     if (!profile.unreliable) return AT_ONCE;
-    return { delayMs: below(27, random), drop: below(1000, random) < 100 };
+    return { delayMs: below(random, 27), drop: below(random, 1000) < 100 };
   }
-  if (profile.unreliable && below(1000, random) < 100) return { delayMs: 0, drop: true };
-  if (profile.longReordering && below(900, random) < 600) {
-    return { delayMs: 200 + below(1 + below(2000, random), random), drop: false };
+  if (profile.unreliable && below(random, 1000) < 100) return { delayMs: 0, drop: true };
+  if (profile.longReordering && below(random, 900) < 600) {
+    return { delayMs: 200 + below(random, 1 + below(random, 2000)), drop: false };
   }
   return AT_ONCE;
 }
 
 /** Draws the time in milliseconds after which an undeliverable call fails. */
 export function labrpcFailureMs(random: Random, profile: LabrpcProfile): number {
-  return below(profile.longDelays ? 7000 : 100, random);
+  return below(random, profile.longDelays ? 7000 : 100);
 }
 
 /**

@@ -81,13 +81,14 @@ const peerNames = v.pipe(
 );
 
 const EXPECTED_MODULE = "the file: or data: URL, or the path, of a module that exports a class by default";
+const EXPECTED_LOCATION = `${EXPECTED_MODULE}, such as new URL("./machine.ts", import.meta.url) (simulateCluster also takes the class)`;
 
 const EXPECTED_INSTEAD_OF_HTTP =
   `${EXPECTED_MODULE} (in a test, the environments jsdom and happy-dom turn new URL("./machine.ts", import.meta.url) ` +
   'into an http: URL: pass a path, or begin the file with "// @vitest-environment node")';
 
 export const machineModule = v.pipe(
-  v.custom<URL | string>(isLocation, EXPECTED_MODULE),
+  v.custom<URL | string>(isLocation, EXPECTED_LOCATION),
   v.transform((module) => {
     if (isUrl(module)) return module.href;
     // A single letter before the colon is a Windows drive, not a scheme.
@@ -124,7 +125,7 @@ const machineWithOptions = optionsObject(
     module: machineModule,
     options: v.optional(cloneable("machine.options")),
   },
-  EXPECTED_MODULE,
+  EXPECTED_LOCATION,
 );
 
 const EXPECTED_INTENSITY = "a whole number of crashes or Infinity";

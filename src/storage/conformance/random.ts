@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { type Random, seededRandom } from "../../base/random.ts";
+import { below, type Random, seededRandom } from "../../base/random.ts";
 import type { Save } from "../../raft/effects.ts";
 import {
   begin,
@@ -132,8 +132,4 @@ function checkSomeRead(subject: Subject, random: Random): void {
   }
   const read = subject.store.read(from, maxBytes).map(({ firstIndex, lastIndex }) => [firstIndex, lastIndex]);
   assert.deepEqual(read, expected, `reading ${maxBytes} bytes from ${from} on`);
-}
-
-function below(random: Random, limit: number): number {
-  return Math.floor(random() * limit);
 }

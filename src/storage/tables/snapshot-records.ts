@@ -81,6 +81,11 @@ export function planSnapshot(writes: RecordWrite[], bounds: SnapshotBounds, info
   return { pointer, stagedFrom: nextKey, stagedBytes: 0, nextKey };
 }
 
+/** Reads the chunks of the current snapshot, each when it is needed. */
+export function* chunksOf(records: ReadableRecords, pointer: SnapshotPointer): Generator<Uint8Array> {
+  for (let chunk = 0; chunk < pointer.info.chunks; chunk++) yield chunkAt(records, pointer, chunk);
+}
+
 /** Reads a chunk of the current snapshot. @param chunk its number, from 0. */
 export function chunkAt(records: ReadableRecords, { info, firstKey }: SnapshotPointer, chunk: number): Uint8Array {
   invariant(

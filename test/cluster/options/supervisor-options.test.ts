@@ -167,7 +167,7 @@ describe("parseOptions", () => {
     "refuses %o as a machine",
     (machine) => {
       expect(refusalOf({ machine })).toMatch(
-        /^machine(\.module)?: expected the file: or data: URL, or the path, of a module that exports a class by default, got /,
+        /^machine(\.module)?: expected the file: or data: URL, or the path, of a module that exports a class by default(, such as .*)?, got /,
       );
     },
   );

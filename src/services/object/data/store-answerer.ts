@@ -17,7 +17,7 @@ import { readBatches } from "../../../storage/tables/log-records.ts";
 import { pageOf, recordAt, sideOf, viewOf } from "../../../storage/tables/machine-records.ts";
 import { openLog } from "../../../storage/tables/opening.ts";
 import type { ReadableRecords } from "../../../storage/tables/records.ts";
-import { chunkAt } from "../../../storage/tables/snapshot-records.ts";
+import { chunksOf } from "../../../storage/tables/snapshot-records.ts";
 import ObjectStore from "../store/object-store.ts";
 
 // Runs in the process that reads a store; see storage/inspection/answering.ts.
@@ -54,7 +54,7 @@ export default async function openAnswerer(records: ReadableRecords, options: An
   const state = new DurableState(new ObjectStore(), scratch?.machine ?? onDiskTable(records, sideOf(machine)));
   const replica = new Replica(options.peer, state, { enter() {}, leave() {} });
   try {
-    replica.start({ applied, snapshot }, () => chunksOf(records, pointer));
+    replica.start({ applied, snapshot }, () => (pointer === null ? [] : chunksOf(records, pointer)));
     applyLog(replica, records, pointer);
   } catch (error) {
     const tag = errorTagOf(error);
@@ -83,11 +83,6 @@ function openScratch({ peer, scratch: path }: AnswererOptions): Promise<PeerStor
   const identity = { cluster: "scratch", peer, store: "scratch" };
   const configuration = { voters: [peer] };
   return LmdbStore.open({ path, identity, configuration, born: false, durability: "process", gate: noGate });
-}
-
-function* chunksOf(records: ReadableRecords, pointer: SnapshotPointer | null): Generator<Uint8Array> {
-  if (pointer === null) return;
-  for (let chunk = 0; chunk < pointer.info.chunks; chunk++) yield chunkAt(records, pointer, chunk);
 }
 
 function applyLog(replica: Replica, records: ReadableRecords, pointer: SnapshotPointer | null): void {
