@@ -110,6 +110,24 @@ describe("the example", () => {
     expect(stdout).toMatch(/ pass 1\n.* fail 0\n/);
   });
 
+  test("latency-under-loss.ts prints a row for each combination, here in the guide's virtual form", async () => {
+    const onThreads = pathOf("latency-under-loss.ts");
+    const simulated = onThreads.replace("latency-under-loss", "latency-under-loss-simulated");
+    const code = await readFile(onThreads, "utf8");
+    await writeFile(
+      simulated,
+      code.replaceAll("spawnCluster", "simulateCluster").replaceAll("({ peers", "({ seed, peers"),
+    );
+    onTestFinished(() => rm(simulated));
+    const { stdout } = await promisify(execFile)(process.execPath, [simulated]);
+    const rows = Array.from(
+      stdout.matchAll(/^ *flotilla +(\d) +([\d.]+) +\d/gm),
+      ([, peers, drop]) => `${peers} ${drop}`,
+    );
+    expect(rows).toEqual(["3 0", "3 0.05", "5 0", "5 0.05"]);
+    expect(stdout).toContain("These times are virtual");
+  });
+
   test("metrics.ts serves metrics in the format of Prometheus, and ends after SIGTERM", async () => {
     const { child, exited, line: url } = await serve("metrics.ts", ["0"]);
     const scrape = async () => {

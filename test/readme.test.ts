@@ -218,8 +218,14 @@ test("all metrics that the pages name exist", async () => {
   }
 });
 
-test("docs/guides/benchmarking.md names every benchmark, and no other", async () => {
-  const named = [...(await read("docs/guides/benchmarking.md")).matchAll(/^\| `(\w+)` +\|/gm)].map(([, name]) => name);
+test("docs/guides/benchmarking.md begins with examples/latency-under-loss.ts, which another test runs", async () => {
+  const [first] = codeBlocks(await read("docs/guides/benchmarking.md"));
+  expect(first).toBe(await read("examples/latency-under-loss.ts"));
+});
+
+test("docs/reference/bench-command.md names every benchmark, and no other", async () => {
+  const page = await read("docs/reference/bench-command.md");
+  const named = [...page.matchAll(/^\| `(\w+)` +\|/gm)].map(([, name]) => name);
   const { BENCHES } = await import("../src/tools/bench/benches.ts");
   expect(named).toEqual(BENCHES.map(({ name }) => name));
 });
