@@ -6,11 +6,12 @@ import { clearInterval, delay, performance, setInterval } from "../../timers.ts"
 import { integer } from "../text/parsers.ts";
 import { defineBench, type ProgressContext, type RunContext, Unmeasurable } from "./harness/bench.ts";
 import { type BenchCluster, startCluster, until } from "./harness/cluster.ts";
+import { applyConditions, CONDITION_OPTIONS, type Conditions, conditionsOf, rowUnder } from "./harness/conditions.ts";
 import { percentilesOf } from "./harness/figures.ts";
 import { type MapKind, mapOptions } from "./harness/key-value.ts";
 import { Latencies, together } from "./harness/latencies.ts";
 import { timed } from "./harness/meter.ts";
-import { combinations, option, PEERS, someOf } from "./harness/options.ts";
+import { combinations, listOf, option, PEER_COUNTS, someOf } from "./harness/options.ts";
 import { type Rounds, repeat, reportRow } from "./harness/rounds.ts";
 import { isMachineError } from "./harness/tally.ts";
 import { type OwnCalls, withOwnCalls } from "./own-machine/calls.ts";
@@ -23,6 +24,8 @@ const MAX_FAILOVER_MS = 20_000;
 const MAX_GROUPS = 5;
 /** The p50 of fewer trials is biased towards the fastest. */
 const MIN_GROUP_SIZE = 10;
+/** A majority must be left without the leader. */
+const CLUSTER_SIZES = listOf(integer(3, 64));
 const NOTE =
   'Times are measured from the call that injects the fault until a client receives the result of a command that a new leader committed. "strike" is the part of that until the fault has taken effect: the thread has exited, its loop is paused, its links are cut, or the transfer is complete. From then on the client sends a command every millisecond; with your own state machine, one command as soon as there is a new leader. With 20 trials or more, each p50 is that of up to five groups of them; all other figures are of all trials.';
 
@@ -39,7 +42,8 @@ const FAULTS = {
     inject: (supervisor, id) => supervisor.peer(id).pause(),
     undo: (supervisor, id) => supervisor.peer(id).resume(),
   },
-  partition: { inject: ({ faults }, id) => faults.isolate(id), undo: ({ faults }) => faults.heal() },
+  // `heal` would also end the conditions of the links.
+  partition: { inject: ({ faults }, id) => faults.isolate(id), undo: ({ faults }, id) => faults.connect(id) },
   transfer: { inject: (supervisor) => supervisor.transferLeadership() },
 } satisfies Record<string, Fault>;
 
@@ -53,21 +57,38 @@ export const failover = defineBench({
       "crash,pause,partition",
     ),
     trials: option(integer(1, 1e6), "number of trials for each fault", "300", "10"),
-    peers: { ...PEERS, parse: integer(3, 64) },
+    peers: { ...PEER_COUNTS, parse: CLUSTER_SIZES },
     electionMs: option(integer(20, 60_000), "the shortest election timeout; the longest is twice that", "150"),
     machine: { ...ANY_MACHINE, default: "memory" },
     ...MODULE_OPTIONS,
+    ...CONDITION_OPTIONS,
   },
-  async run(context, { faults, trials, peers, electionMs, machine: named, ...values }, specified) {
+  async run(context, { faults, trials, electionMs, machine: named, ...values }, specified) {
     const machines: Setting["machine"][] = typeof named === "string" ? [ownMachineOf(named, values, specified)] : named;
     const runs = Math.max(1, Math.min(MAX_GROUPS, Math.floor(trials / MIN_GROUP_SIZE)));
-    for (const { machine, fault } of combinations({ machine: machines, fault: faults })) {
+    const lists = {
+      machine: machines,
+      fault: faults,
+      peers: values.peers,
+      conditions: conditionsOf(values, specified),
+    };
+    for (const { machine, fault, peers, conditions } of combinations(lists)) {
       const name = specified.has("machine") && { machine: nameOf(machine) };
       const parameters = { fault, peers, "election ms": `${electionMs}–${electionMs * 2}`, trials, ...name };
-      const setting = { parameters, runs, machine, fault: FAULTS[fault], trials, peers, electionMs };
+      const row = rowUnder(conditions, { parameters, notes: [NOTE] });
+      const setting = {
+        parameters: row.parameters,
+        conditions,
+        runs,
+        machine,
+        fault: FAULTS[fault],
+        trials,
+        peers,
+        electionMs,
+      };
       const run = (context: ProgressContext, own?: OwnCalls) => runTrials(context, { ...setting, own });
       const samples = typeof machine === "string" ? run(context) : withOwnCalls(context, machine, run);
-      await reportRow(context, { parameters, notes: [NOTE] }, samples);
+      await reportRow(context, row, samples);
     }
   },
 });
@@ -75,6 +96,7 @@ export const failover = defineBench({
 interface Setting extends Rounds, Readonly<Record<"trials" | "peers" | "electionMs", number>> {
   readonly machine: MapKind | OwnMachine;
   readonly own: OwnCalls | undefined;
+  readonly conditions: Conditions;
   readonly fault: Fault;
 }
 
@@ -90,6 +112,7 @@ async function runTrials(context: ProgressContext, setting: Setting) {
   await own?.fill(cluster);
   // Otherwise each restart would apply those commands again. A failure is reported as an incident.
   if (own) await Promise.allSettled(cluster.supervisor.peers.map((peer) => peer.snapshot()));
+  await applyConditions(cluster.supervisor, setting.conditions);
   let splits = 0;
   const groups = await repeat(context, setting, async (group) => {
     const [latencies, elections, strikes] = [new Latencies(), new Latencies(), new Latencies()];

@@ -4,13 +4,14 @@ import { integer, number } from "../text/parsers.ts";
 import { UsageError } from "../text/usage-error.ts";
 import { defineBench, type ProgressContext, Unmeasurable } from "./harness/bench.ts";
 import { type BenchCluster, startCluster } from "./harness/cluster.ts";
+import { applyConditions, CONDITION_OPTIONS, type Conditions, conditionsOf, rowUnder } from "./harness/conditions.ts";
 import { percentilesOf, type Sample } from "./harness/figures.ts";
 import { isolated } from "./harness/isolated.ts";
 import { fill, keysIn, LONG_TIMEOUT, type MapKind, mapOptions, puts } from "./harness/key-value.ts";
 import { checkSuccess, type Load, sampleOf } from "./harness/load.ts";
 import { type LoopTimes, type OpenLoopRun, openLoop, openLoopMicros } from "./harness/loops.ts";
-import { BYTES, combinations, DURABILITIES, listOf, option, PEERS, TIMES } from "./harness/options.ts";
-import { measure } from "./harness/rounds.ts";
+import { BYTES, combinations, DURABILITIES, listOf, option, PEER_COUNTS, TIMES } from "./harness/options.ts";
+import { sweep } from "./harness/rounds.ts";
 import { withOwnCalls } from "./own-machine/calls.ts";
 import { ANY_MACHINE, MODULE_OPTIONS, nameOf, type OwnMachine, ownMachineOf } from "./own-machine/modules.ts";
 
@@ -31,12 +32,13 @@ export const latency = defineBench({
       "1000,10000,50000",
       "1000,10000",
     ),
-    peers: PEERS,
+    peers: PEER_COUNTS,
     bytes: BYTES,
     durability: DURABILITIES,
     stateMb: option(number(0.001, 10_000), "size of the state that snapshots are taken of", "100", "10"),
     machine: ANY_MACHINE,
     ...MODULE_OPTIONS,
+    ...CONDITION_OPTIONS,
     ...TIMES,
   },
   async run(context, { peers, bytes, stateMb, runs, seconds, warmUp, machine: named, ...values }, specified) {
@@ -48,21 +50,24 @@ export const latency = defineBench({
       machine: isOwn ? [ownMachineOf(named, values, specified)] : named,
       rate: isOwn && !specified.has("rate") ? OWN_RATES : values.rate,
       snapshots: ["none", "all the time"] as const,
+      peers,
+      conditions: conditionsOf(values, specified),
     };
-    for (const varied of combinations<Pick<Setting, keyof typeof lists>>(lists)) {
-      const { durability, rate, snapshots } = varied;
+    const rows = combinations<Pick<Setting, keyof typeof lists>>(lists).map((varied) => {
+      const { durability, rate, snapshots, peers, conditions } = varied;
       const machine = nameOf(varied.machine);
       const subject = isOwn ? { durability, machine, fill: values.fill } : { bytes, durability, machine, stateMb };
-      const setting = { ...varied, peers, bytes, stateMb, seconds, warmUp };
-      const rounds = { parameters: { rate, peers, ...subject, snapshots }, notes: [NOTE], runs };
-      await measure(context, rounds, () => isolated(context, "latency", runLatency, setting));
-    }
+      const setting = { ...varied, bytes, stateMb, seconds, warmUp };
+      return rowUnder(conditions, { parameters: { rate, peers, ...subject, snapshots }, notes: [NOTE], setting });
+    });
+    await sweep(context, rows, runs, ({ setting }) => isolated(context, "latency", runLatency, setting));
   },
 });
 
 interface Setting extends LoopTimes, Readonly<Record<"rate" | "peers" | "bytes" | "stateMb", number>> {
   readonly machine: MapKind | OwnMachine;
   readonly durability: Durability;
+  readonly conditions: Conditions;
   readonly snapshots: "none" | "all the time";
 }
 
@@ -94,6 +99,7 @@ async function runAtRate(context: ProgressContext, setting: Setting, load: Load)
   const generatorMicros = await openLoopMicros(rate, signal);
   await using cluster = await startCluster(context, { peers, durability, snapshotEvery: 0, ...load.cluster });
   const call = await load.prepare(cluster);
+  await applyConditions(cluster.supervisor, setting.conditions);
   await delay(REST_MS, undefined, { signal });
   const phase = async () => {
     const measured = await openLoop(cluster.supervisor, (count) => call(count, 0), { rate, seconds, warmUp, signal });

@@ -1,10 +1,11 @@
 import { UsageError } from "../text/usage-error.ts";
 import { defineBench, type ProgressContext } from "./harness/bench.ts";
+import { CONDITION_OPTIONS, conditionsOf, rowUnder } from "./harness/conditions.ts";
 import { isolated } from "./harness/isolated.ts";
 import { checkSuccess, type Load, runLoad, sampleOf } from "./harness/load.ts";
 import type { LoopTimes } from "./harness/loops.ts";
-import { CLIENT_COUNT, combinations, DURABILITIES, listOf, option, PEER_COUNT, TIMES } from "./harness/options.ts";
-import { measure } from "./harness/rounds.ts";
+import { CLIENT_COUNT, combinations, DURABILITIES, listOf, option, PEER_COUNTS, TIMES } from "./harness/options.ts";
+import { sweep } from "./harness/rounds.ts";
 import { withOwnCalls } from "./own-machine/calls.ts";
 import { loadWorkload, MODULE_OPTIONS, moduleFile, type OwnMachine, ownMachineOf } from "./own-machine/modules.ts";
 import type { PutLoad } from "./throughput/put-load.ts";
@@ -22,9 +23,10 @@ export const ownMachine = defineBench({
   options: {
     machine: option(moduleFile, "the module of the state machine"),
     ...MODULE_OPTIONS,
-    peers: option(listOf(PEER_COUNT), "numbers of peers", "3"),
+    peers: PEER_COUNTS,
     outstanding: option(listOf(CLIENT_COUNT), "numbers of clients, each with one call", "1,64,1000", "1,64"),
     durability: DURABILITIES,
+    ...CONDITION_OPTIONS,
     ...TIMES,
   },
   async run(context, { machine, peers, durability, outstanding, runs, seconds, warmUp, ...values }, specified) {
@@ -32,10 +34,11 @@ export const ownMachine = defineBench({
     const own = ownMachineOf(machine, values, specified);
     const workload = await loadWorkload(own);
     const kinds: Calls[] = workload.query === undefined ? ["commands"] : ["commands", "queries"];
-    for (const parameters of combinations({ calls: kinds, peers, durability, outstanding })) {
-      const once = () => isolated(context, "own-machine", runWorkload, own, parameters, { seconds, warmUp });
-      await measure(context, { parameters, runs }, once);
-    }
+    const lists = { calls: kinds, peers, durability, outstanding, conditions: conditionsOf(values, specified) };
+    const rows = combinations(lists).map(({ conditions, ...parameters }) => rowUnder(conditions, { parameters }));
+    await sweep(context, rows, runs, ({ parameters }) =>
+      isolated(context, "own-machine", runWorkload, own, parameters, { seconds, warmUp }),
+    );
   },
 });
 
@@ -47,6 +50,7 @@ export function runWorkload(context: ProgressContext, own: OwnMachine, row: OwnL
   return withOwnCalls(context, own, async (context, { machine, propose, query, fill }) => {
     const load: Load = {
       cluster: { peers, durability, machine },
+      conditions: row,
       async prepare(cluster) {
         if (calls === "commands") return () => propose(cluster.supervisor);
         await fill(cluster);

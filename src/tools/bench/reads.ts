@@ -1,12 +1,23 @@
 import type { Supervisor } from "../../actors/supervisor.ts";
 import { defineBench, type RunContext } from "./harness/bench.ts";
 import type { MakeCall } from "./harness/clients.ts";
+import { CONDITION_OPTIONS, conditionsOf, rowUnder } from "./harness/conditions.ts";
 import { isolated } from "./harness/isolated.ts";
 import { fill, KEYS, keyOf, puts } from "./harness/key-value.ts";
 import { type Load, runLoad, sampleOf } from "./harness/load.ts";
 import type { LoopTimes } from "./harness/loops.ts";
-import { BYTES, CLIENT_COUNT, DURABILITY, listOf, option, PEERS, someOf, TIMES } from "./harness/options.ts";
-import { measure } from "./harness/rounds.ts";
+import {
+  BYTES,
+  CLIENT_COUNT,
+  combinations,
+  DURABILITY,
+  listOf,
+  option,
+  PEER_COUNTS,
+  someOf,
+  TIMES,
+} from "./harness/options.ts";
+import { sweep } from "./harness/rounds.ts";
 import type { PutLoad } from "./throughput/put-load.ts";
 
 const WAYS = ["leader", "followers", "lease", "local", "mixed"] as const;
@@ -21,23 +32,22 @@ export const reads = defineBench({
   options: {
     ways: option(someOf(WAYS), "ways to read", WAYS.join()),
     outstanding: option(listOf(CLIENT_COUNT), "numbers of clients, each with one read", "1,64,1000"),
-    peers: PEERS,
+    peers: PEER_COUNTS,
     bytes: BYTES,
     durability: { ...DURABILITY, help: "durability of the commands in the mixed load: disk or process" },
+    ...CONDITION_OPTIONS,
     ...TIMES,
   },
-  async run(context, { ways, outstanding: clientCounts, peers, bytes, durability, runs, ...times }) {
-    for (const way of ways) {
-      if (way === "followers" && peers === 1) {
-        context.skip("followers: one peer has none");
-        continue;
-      }
-      for (const outstanding of clientCounts) {
-        const parameters = { way, outstanding, peers, bytes, durability };
-        const once = () => isolated(context, "reads", runReads, parameters, times);
-        await measure(context, { parameters, notes: [NOTE], runs }, once);
-      }
-    }
+  async run(context, { ways, outstanding, peers, bytes, durability, runs, seconds, warmUp, ...values }, specified) {
+    if (ways.includes("followers") && peers.includes(1)) context.skip("followers: one peer has none");
+    const rows = combinations({ way: ways, outstanding, peers, conditions: conditionsOf(values, specified) })
+      .filter(({ way, peers }) => way !== "followers" || peers > 1)
+      .map(({ conditions, ...varied }) =>
+        rowUnder(conditions, { parameters: { ...varied, bytes, durability }, notes: [NOTE] }),
+      );
+    await sweep(context, rows, runs, (row) =>
+      isolated(context, "reads", runReads, row.parameters, { seconds, warmUp }),
+    );
   },
 });
 
@@ -46,6 +56,7 @@ export async function runReads(context: RunContext, row: PutLoad & { way: (typeo
   const { way, outstanding, peers, bytes, durability } = row;
   const load: Load = {
     cluster: { peers, durability },
+    conditions: row,
     async prepare({ supervisor }) {
       await fill(context, supervisor, { keys: KEYS, bytes });
       return (await readCalls(supervisor, bytes))[way];

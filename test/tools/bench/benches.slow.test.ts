@@ -242,7 +242,7 @@ describe("the command", { timeout: LONG_MS }, () => {
       for (const option of Object.keys(options)) expect(sectionOf(name)).toContain(`--${option} `);
     }
     expect(sectionOf("throughput")).toContain("numbers of peers (default: 1,3,5,7; with --quick: 1,3)");
-    expect(sectionOf("failover")).toContain("number of peers (default: 3)");
+    expect(sectionOf("failover")).toContain("numbers of peers (default: 3)");
   });
 });
 

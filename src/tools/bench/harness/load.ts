@@ -2,12 +2,15 @@ import type { SupervisorOptions } from "../../../cluster/options/supervisor-opti
 import { type RunContext, Unmeasurable } from "./bench.ts";
 import type { MakeCall } from "./clients.ts";
 import { type BenchCluster, startCluster } from "./cluster.ts";
+import { applyConditions, type Conditions } from "./conditions.ts";
 import type { Sample } from "./figures.ts";
 import { type ClosedLoop, closedLoop, closedLoopMicros, type LoopRun } from "./loops.ts";
 
 /** A cluster with any state machine, and the calls that clients make on it. */
 export interface Load {
   readonly cluster: SupervisorOptions;
+  /** The faults from the end of `prepare` on. Default: none. */
+  readonly conditions?: Conditions;
   /** Writes the initial state, if there is one. @returns the call that the clients repeat. */
   prepare(cluster: BenchCluster): MakeCall | Promise<MakeCall>;
   /** Reads a counter. The run reports by how much it grew during the measurement. */
@@ -26,6 +29,7 @@ export async function runLoad(context: RunContext, load: Load, loop: ClosedLoop)
   const generatorMicros = await closedLoopMicros(outstanding, signal);
   await using cluster = await startCluster(context, load.cluster);
   const call = await load.prepare(cluster);
+  await applyConditions(cluster.supervisor, load.conditions ?? {});
   const counter = () => load.counter?.(cluster) ?? Number.NaN;
   const run = await closedLoop(cluster.supervisor, call, { outstanding, seconds, warmUp, signal, counter });
   return { ...run, generatorMicros, incidents: cluster.incidents.take(run.incidents) };

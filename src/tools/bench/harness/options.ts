@@ -83,6 +83,7 @@ export const VALUE_SIZE = integer(1, 512 * 1024);
 export const CLIENT_COUNT = integer(1, 100_000);
 
 export const PEERS = option(PEER_COUNT, "number of peers", "3");
+export const PEER_COUNTS = option(listOf(PEER_COUNT), "numbers of peers", "3");
 export const BYTES = option(VALUE_SIZE, "size of the values", "256");
 export const DURABILITY = option(oneOf(["disk", "process"]), "disk or process", "disk");
 export const DURABILITIES = option(someOf(["disk", "process"]), "disk, process or both", "disk");

@@ -3,6 +3,7 @@ import { KvClient } from "../../../cluster/kv/client.ts";
 import type { Durability } from "../../../storage/store.ts";
 import type { RunContext } from "../harness/bench.ts";
 import type { MakeCall } from "../harness/clients.ts";
+import type { Conditions } from "../harness/conditions.ts";
 import type { Sample } from "../harness/figures.ts";
 import { keyOf, puts, roomFor } from "../harness/key-value.ts";
 import { type Load, runLoad, sampleOf } from "../harness/load.ts";
@@ -13,7 +14,7 @@ export const WAYS = ["supervisor", "session", "kv"] as const;
 export type Way = (typeof WAYS)[number];
 
 /** Puts in a closed loop. This is plain data, so that it can be sent to a thread. */
-export interface PutLoad {
+export interface PutLoad extends Conditions {
   readonly peers: number;
   readonly bytes: number;
   readonly outstanding: number;
@@ -27,6 +28,7 @@ export async function runPuts(context: RunContext, putLoad: PutLoad, times: Loop
   const { peers, outstanding, durability } = putLoad;
   const load: Load = {
     cluster: { peers, durability, ...roomFor(putLoad) },
+    conditions: putLoad,
     prepare: ({ supervisor }) => callOf(supervisor, putLoad),
     counter: (cluster) => cluster.writes(),
   };
