@@ -1,4 +1,5 @@
 import type { Supervisor } from "../../actors/supervisor.ts";
+import { virtualClockOf } from "../../base/cluster-clocks.ts";
 import { monotonicNow } from "../../base/monotonic.ts";
 import { FUNCTION } from "../../base/option-types.ts";
 import type { ClusterEvent } from "../../cluster/monitoring/cluster-event.ts";
@@ -6,7 +7,6 @@ import type { TraceStep } from "../../cluster/monitoring/trace.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { clearInterval, setInterval } from "../../timers.ts";
 import { CLUSTER, checkArgument } from "./arguments.ts";
-import { virtualClockOf } from "./cluster-clocks.ts";
 import { headingOf, type Layout, linesOf } from "./timeline-layout.ts";
 
 /**

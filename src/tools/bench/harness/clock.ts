@@ -1,5 +1,5 @@
 import { type Clock, NODE_CLOCK, sleep } from "../../../base/clock.ts";
-import { virtualClockOf } from "../../testing/cluster-clocks.ts";
+import { virtualClockOf } from "../../../base/cluster-clocks.ts";
 
 /** The clock on which a cluster or an app runs. Only that of a simulated cluster is virtual. */
 export function clockOf(cluster: object | undefined): Clock {
