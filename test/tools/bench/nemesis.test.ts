@@ -46,7 +46,7 @@ describe("the effects of a fault", () => {
     ]);
     const [chart] = drawCharts([{ bench: "nemesis", series: "flotilla", parameters: {}, figures: {}, timeline }]);
     const svg = chart?.svg ?? "";
-    expect(svg).toMatch(/>pause<\/text><text[^>]*>leader p2<\/text><text[^>]*>160 ms</);
+    expect(svg).toMatch(/>pause<\/text><text[^>]*>leader<\/text><text[^>]*>160 ms</);
     expect(svg).toContain("succeeded (4 calls)");
     expect(svg).toContain("failed, and may have been applied (1 call)");
     // The legend has one more for each outcome.

@@ -42,8 +42,10 @@ export interface Timeline {
   readonly faults: readonly {
     /** "crash", "pause", "partition" or "transfer". */
     readonly kind: string;
-    /** The role and the id of the peer, as in "leader p1". */
-    readonly target: string;
+    /** The role that the peer had. */
+    readonly of: "leader" | "follower";
+    /** The peer's id. */
+    readonly peer: string;
     readonly fromMs: number;
     readonly toMs: number;
     /** The longest time in which no call succeeded, from this fault to the next. */

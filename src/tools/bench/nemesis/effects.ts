@@ -51,7 +51,8 @@ export function timelineOf(origin: number, episodes: readonly Episode[], calls: 
   }
   const faults = episodes.map((episode) => ({
     kind: episode.faultCase.fault,
-    target: `${episode.faultCase.of} ${episode.peer}`,
+    of: episode.faultCase.of,
+    peer: episode.peer,
     fromMs: episode.from - origin,
     toMs: episode.to - origin,
     withoutServiceMs: withoutServiceMs(episode, calls),

@@ -61,6 +61,8 @@ export async function runSchedule(
     }
     await peer.start();
     const to = clock.now();
+    // Each kind is observed for as long, however soon it is over.
+    if (fault === "transfer") await wait(clock, FAULT_MS, signal);
     await rest();
     episodes.push({ faultCase, peer: peer.id, from, to, until: clock.now() });
   }

@@ -39,7 +39,7 @@ export interface Chart {
 interface Band {
   readonly from: number;
   readonly to: number;
-  /** The rows of text above the band. The first is bold. */
+  /** The rows of text above the band, from its left edge on. The first is bold. */
   readonly label: readonly string[];
 }
 
@@ -113,7 +113,7 @@ function drawBand({ from, to, label }: Band, across: Projection, top: number) {
   const width = Math.max(2, across(to) - across(from)).toFixed(1);
   const rows = label.map((text, at) => {
     const y = top - 6 - (label.length - 1 - at) * LABEL_ROW;
-    return html`<text${at === 0 && html` class="label"`} x="${across((from + to) / 2)}" y="${y}" text-anchor="middle">${text}</text>`;
+    return html`<text${at === 0 && html` class="label"`} x="${across(from)}" y="${y}">${text}</text>`;
   });
   return html`<rect fill="${BAND_COLOR}" x="${across(from)}" y="${top}" width="${width}" height="${HEIGHT - BOTTOM - top}"/>${rows}`;
 }

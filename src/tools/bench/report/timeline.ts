@@ -7,8 +7,8 @@ import type { Chart, Line } from "./svg.ts";
 const MIN_MS = 0.01;
 const OUTCOMES: Readonly<Record<TimelinePoint["outcome"], Pick<Line, "name" | "marker" | "color">>> = {
   ok: { name: "succeeded", marker: "dot", color: "#0072b2" },
-  unknown: { name: "failed, and may have been applied", marker: "cross", color: "#d55e00" },
-  failed: { name: "failed, and was not applied", marker: "cross", color: "#7a5195" },
+  unknown: { name: "failed, and may have been applied", marker: "cross", color: "#7a5195" },
+  failed: { name: "failed, and was not applied", marker: "cross", color: "#d55e00" },
 };
 
 /** For each result with a timeline, the latencies and the failures over time, with a band for each fault. */
@@ -23,10 +23,10 @@ export function timelines(results: readonly BenchResult[]): Chart[] {
       lines: Object.entries(OUTCOMES).map(([outcome, line]) => ({ ...line, ...callsWith(outcome, timeline) })),
       bands: {
         name: "a fault, with the longest time in which no call succeeded",
-        spans: timeline.faults.map(({ kind, target, fromMs, toMs, withoutServiceMs }) => ({
+        spans: timeline.faults.map(({ kind, of, fromMs, toMs, withoutServiceMs }) => ({
           from: fromMs / 1_000,
           to: toMs / 1_000,
-          label: [kind, target, `${short(withoutServiceMs)} ms`],
+          label: [kind, of, `${short(withoutServiceMs)} ms`],
         })),
       },
     };
