@@ -48,6 +48,11 @@ test("the README shows four examples, which other tests run", async () => {
   expect(codeBlocks(await read("README.md"))).toEqual(shown);
 });
 
+test("the README shows the first command of the guide to benchmarks", async () => {
+  const [first] = codeBlocks(await read("docs/guides/benchmarking.md"), /^sh$/);
+  expect(codeBlocks(await read("README.md"), /^sh$/)).toContain(first);
+});
+
 test("the README says how many checks the grader runs", async () => {
   const { tests } = await import("../src/tools/lab/grader/tests.ts");
   expect(await read("README.md")).toContain(`runs ${tests.length} checks on a Raft`);

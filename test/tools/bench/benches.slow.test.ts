@@ -15,6 +15,7 @@ const SMALLEST: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   reads: { seconds: "0.05", "warm-up": "0.05", outstanding: "2", ways: "followers,mixed" },
   sequential: { appends: "5", "snapshot-every": "0", durability: "process" },
   failover: { faults: "crash,pause,partition,transfer", trials: "1", "election-ms": "50" },
+  nemesis: { faults: "crash", rate: "50" },
   recovery: {
     entries: "100",
     keys: "10",
@@ -43,6 +44,7 @@ const LINES: Readonly<Record<string, number>> = {
   reads: 2,
   sequential: 1,
   failover: 4,
+  nemesis: 3,
   recovery: 7,
   growth: 5,
 };
