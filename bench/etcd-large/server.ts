@@ -1,5 +1,5 @@
+import { readFileSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
-import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { StartOptions } from "../../src/services/etcd/index.ts";
@@ -19,6 +19,15 @@ const etcd = await startEtcd(JSON.parse(process.argv[2]));
 process.once("SIGTERM", () => etcd.stop());
 `;
 
+/**
+ * The URL of a checkout's `flotilla/etcd`, which its package.json gives. Resolving that name would find this source
+ * instead, since tsx applies the paths of tsconfig.json.
+ */
+function etcdEntryOf(checkout: string): string {
+  const entry = JSON.parse(readFileSync(resolve(checkout, "package.json"), "utf8")).exports["./etcd"];
+  return pathToFileURL(resolve(checkout, entry.default ?? entry)).href;
+}
+
 /** One member in a separate process. Its data survives a restart. */
 export class Server implements AsyncDisposable {
   readonly name: string;
@@ -34,9 +43,7 @@ export class Server implements AsyncDisposable {
     const [etcd] = (await etcdMembers(directory, 1, ["--quota-backend-bytes", `${ETCD_QUOTA_BYTES}`])) as [EtcdMember];
     return new Server(name, etcd.url, (verify) => {
       if (checkout === undefined) return etcd.start();
-      // The checkout's package.json says where its version has the entry point.
-      const entryPoint = createRequire(resolve(checkout, "package.json")).resolve("flotilla/etcd");
-      const url = pathToFileURL(entryPoint).href;
+      const url = etcdEntryOf(checkout);
       const options = JSON.stringify({ peers: 1, port: Number(new URL(etcd.url).port), directory, verify });
       return startProcess(process.execPath, ["--input-type=module", "--eval", FLOTILLA, url, options]);
     });

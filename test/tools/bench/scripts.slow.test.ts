@@ -7,21 +7,29 @@ import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import type { BenchDocument } from "../../../src/tools/bench/harness/document.ts";
 import { subfolder } from "../../../src/tools/bench/harness/folder.ts";
+import { isInstalled } from "../../fixtures/programs.ts";
 
+const isLinux = process.platform === "linux";
 const SHORT = "--warm-up 0 --seconds 0.1 --rounds 1";
 
 test.for([
   { name: "watches", flags: `--watches 10 --outstanding 4 ${SHORT}`, figure: "calls/s" },
   { name: "indexes", flags: `--objects 100 ${SHORT}`, figure: "calls/s" },
   { name: "test-clusters", flags: "--rounds 1", figure: "CPU ms" },
-  { name: "reused-threads", flags: "--quick --cases map --skipped 0", figure: "CPU ms", needsLinux: true },
+  { name: "reused-threads", flags: "--quick --cases map --skipped 0", figure: "CPU ms", isSkipped: !isLinux },
+  {
+    name: "etcd-large",
+    flags: "--keys 100 --rows puts --rounds 1",
+    figure: "calls/s",
+    isSkipped: !isLinux || !isInstalled("etcd"),
+  },
   { name: "simulator", flags: "--seeds 1 --warm 0 --for 1000", figure: "virtual s a CPU s" },
   { name: "checker", flags: "--quick", figure: "steps" },
 ])(
   "the script $name writes its figures",
   { timeout: 300_000 },
-  async ({ name, flags, figure, needsLinux }, { skip }) => {
-    skip(needsLinux === true && process.platform !== "linux");
+  async ({ name, flags, figure, isSkipped }, { skip }) => {
+    skip(isSkipped === true);
     await using folder = await subfolder({ folder: tmpdir() }, "flotilla-script-test-");
     const json = join(folder.path, "results.json");
     const script = fileURLToPath(new URL(`../../../bench/${name}.ts`, import.meta.url));
