@@ -1,19 +1,24 @@
 import { setMaxListeners } from "node:events";
-import type { Supervisor } from "../../actors/supervisor.ts";
 import { deferred } from "../../base/deferred.ts";
+import { type Random, seededRandom } from "../../base/random.ts";
 import { messageOf } from "../../base/thrown.ts";
-import { clearInterval, delay, performance, setInterval } from "../../timers.ts";
+import type { ClusterEvent } from "../../cluster/monitoring/cluster-event.ts";
+import type { SupervisorOptions } from "../../cluster/options/supervisor-options.ts";
 import { integer } from "../text/parsers.ts";
+import { type AnyCluster, type AnySupervisor, startAnyCluster } from "./harness/any-cluster.ts";
 import { defineBench, type ProgressContext, type RunContext, Unmeasurable } from "./harness/bench.ts";
-import { type BenchCluster, startCluster, until } from "./harness/cluster.ts";
+import { clockOf, wait } from "./harness/clock.ts";
+import { until } from "./harness/cluster.ts";
 import { applyConditions, CONDITION_OPTIONS, type Conditions, conditionsOf, rowUnder } from "./harness/conditions.ts";
 import { percentilesOf } from "./harness/figures.ts";
 import { type MapKind, mapOptions } from "./harness/key-value.ts";
 import { Latencies, together } from "./harness/latencies.ts";
 import { timed } from "./harness/meter.ts";
 import { combinations, listOf, option, PEER_COUNTS, someOf } from "./harness/options.ts";
+import { PEER_FAULTS, type PeerFault } from "./harness/peer-faults.ts";
 import { type Rounds, repeat, reportRow } from "./harness/rounds.ts";
 import { isMachineError } from "./harness/tally.ts";
+import { VIRTUAL_OPTIONS, type VirtualValues, virtualRow } from "./harness/virtual.ts";
 import { type OwnCalls, withOwnCalls } from "./own-machine/calls.ts";
 import { ANY_MACHINE, MODULE_OPTIONS, nameOf, type OwnMachine, ownMachineOf } from "./own-machine/modules.ts";
 
@@ -28,24 +33,6 @@ const MIN_GROUP_SIZE = 10;
 const CLUSTER_SIZES = listOf(integer(3, 64));
 const NOTE =
   'Times are measured from the call that injects the fault until a client receives the result of a command that a new leader committed. "strike" is the part of that until the fault has taken effect: the thread has exited, its loop is paused, its links are cut, or the transfer is complete. From then on the client sends a command every millisecond; with your own state machine, one command as soon as there is a new leader. With 20 trials or more, each p50 is that of up to five groups of them; all other figures are of all trials.';
-
-/** How a fault is injected into the leader, and how it is undone. */
-interface Fault {
-  inject(supervisor: Supervisor, id: string): Promise<unknown>;
-  undo?(supervisor: Supervisor, id: string): Promise<void>;
-}
-
-const FAULTS = {
-  // Nothing to undo: the restart policy starts the thread again.
-  crash: { inject: (supervisor, id) => supervisor.peer(id).crash() },
-  pause: {
-    inject: (supervisor, id) => supervisor.peer(id).pause(),
-    undo: (supervisor, id) => supervisor.peer(id).resume(),
-  },
-  // `heal` would also end the conditions of the links.
-  partition: { inject: ({ faults }, id) => faults.isolate(id), undo: ({ faults }, id) => faults.connect(id) },
-  transfer: { inject: (supervisor) => supervisor.transferLeadership() },
-} satisfies Record<string, Fault>;
 
 export const failover = defineBench({
   name: "failover",
@@ -62,6 +49,7 @@ export const failover = defineBench({
     machine: { ...ANY_MACHINE, default: "memory" },
     ...MODULE_OPTIONS,
     ...CONDITION_OPTIONS,
+    ...VIRTUAL_OPTIONS,
   },
   async run(context, { faults, trials, electionMs, machine: named, ...values }, specified) {
     const machines: Setting["machine"][] = typeof named === "string" ? [ownMachineOf(named, values, specified)] : named;
@@ -75,16 +63,18 @@ export const failover = defineBench({
     for (const { machine, fault, peers, conditions } of combinations(lists)) {
       const name = specified.has("machine") && { machine: nameOf(machine) };
       const parameters = { fault, peers, "election ms": `${electionMs}–${electionMs * 2}`, trials, ...name };
-      const row = rowUnder(conditions, { parameters, notes: [NOTE] });
+      const row = virtualRow(values, rowUnder(conditions, { parameters, notes: [NOTE] }));
       const setting = {
         parameters: row.parameters,
         conditions,
         runs,
         machine,
-        fault: FAULTS[fault],
+        fault: PEER_FAULTS[fault],
         trials,
         peers,
         electionMs,
+        virtual: values.virtual,
+        seed: values.seed,
       };
       const run = (context: ProgressContext, own?: OwnCalls) => runTrials(context, { ...setting, own });
       const samples = typeof machine === "string" ? run(context) : withOwnCalls(context, machine, run);
@@ -93,31 +83,33 @@ export const failover = defineBench({
   },
 });
 
-interface Setting extends Rounds, Readonly<Record<"trials" | "peers" | "electionMs", number>> {
+interface Setting extends Rounds, VirtualValues, Readonly<Record<"trials" | "peers" | "electionMs", number>> {
   readonly machine: MapKind | OwnMachine;
   readonly own: OwnCalls | undefined;
   readonly conditions: Conditions;
-  readonly fault: Fault;
+  readonly fault: PeerFault;
 }
 
 async function runTrials(context: ProgressContext, setting: Setting) {
   const { machine, own, trials, runs, peers, electionMs } = setting;
-  await using cluster = await startCluster(context, {
+  const options: SupervisorOptions = {
     peers,
     electionMs: [electionMs, 2 * electionMs],
     heartbeatMs: Math.min(50, electionMs / 3),
     restart: { intensity: Number.POSITIVE_INFINITY, periodMs: 100, backoffMs: [10, 10] },
     ...(typeof machine === "string" ? mapOptions(machine) : { machine: own?.machine }),
-  });
+  };
+  await using cluster = await startAnyCluster(context, options, setting);
   await own?.fill(cluster);
   // Otherwise each restart would apply those commands again. A failure is reported as an incident.
   if (own) await Promise.allSettled(cluster.supervisor.peers.map((peer) => peer.snapshot()));
   await applyConditions(cluster.supervisor, setting.conditions);
+  const random = seededRandom(setting.seed);
   let splits = 0;
   const groups = await repeat(context, setting, async (group) => {
     const [latencies, elections, strikes] = [new Latencies(), new Latencies(), new Latencies()];
     for (let trial = group; trial <= trials; trial += runs) {
-      const { commitMs, electedMs, strikeMs, terms } = await runTrial(context, cluster, setting);
+      const { commitMs, electedMs, strikeMs, terms } = await runTrial(context, cluster, setting, random);
       latencies.record(commitMs);
       elections.record(electedMs);
       strikes.record(strikeMs);
@@ -148,27 +140,31 @@ interface Trial {
   readonly terms: number;
 }
 
-async function runTrial(context: RunContext, cluster: BenchCluster, setting: Setting): Promise<Trial> {
+async function runTrial(context: RunContext, cluster: AnyCluster, setting: Setting, random: Random): Promise<Trial> {
+  const { signal } = context;
   const { supervisor, incidents } = cluster;
   const { fault, electionMs, own } = setting;
-  await until(context, "all peers are up and have all entries", () => isSettled(supervisor));
+  const clock = clockOf(supervisor);
+  await until({ signal, clock }, "all peers are up and have all entries", () => isSettled(supervisor));
   // A restarted peer grants no vote for the minimum election timeout. The jitter spreads the faults evenly over the
   // heartbeat interval.
-  await delay(electionMs + Math.random() * 100, undefined, { signal: context.signal });
+  await wait(clock, electionMs + random() * 100, signal);
   const { id } = await supervisor.leader();
   const { currentTerm } = await supervisor.peer(id).status();
   incidents.isElectionPlanned = true;
-  const from = performance.now();
-  const strikeMs = await timed(() => fault.inject(supervisor, id));
+  const events = supervisor.events();
+  const from = clock.now();
+  const strikeMs = await timed(() => fault.inject(supervisor, id), clock);
   try {
-    return { ...(await nextCommit(context, cluster, { oldLeader: id, term: currentTerm, from }, own)), strikeMs };
+    return { ...(await nextCommit(context, cluster, { term: currentTerm, from, events }, own)), strikeMs };
   } finally {
+    await events.return?.();
     await fault.undo?.(supervisor, id);
   }
 }
 
 /** Whether all peers are up, follow the same leader, and have applied every committed entry. */
-async function isSettled({ peers }: Supervisor): Promise<boolean> {
+async function isSettled({ peers }: AnySupervisor): Promise<boolean> {
   const statuses = await Promise.all(peers.map((peer) => peer.status()));
   if (statuses.some(({ state }) => state === "given-up")) throw new Error("a peer is no longer restarted");
   const leaders = new Set(statuses.map(({ leader }) => leader));
@@ -177,12 +173,13 @@ async function isSettled({ peers }: Supervisor): Promise<boolean> {
   return areCurrent && leaders.size === 1 && !leaders.has(undefined);
 }
 
-/** The fault of `oldLeader` was injected in `term`, at the time `from`. */
-type Loss = Readonly<{ oldLeader: string; term: number; from: number }>;
+/** The leader's fault was injected in `term`, at the time `from`. `events` are those since then. */
+type Loss = Readonly<{ term: number; from: number; events: AsyncIterable<ClusterEvent> }>;
 
 /** Proposes commands until one is committed in a later term. */
-function nextCommit({ signal }: RunContext, cluster: BenchCluster, { oldLeader, term, from }: Loss, own?: OwnCalls) {
+function nextCommit({ signal }: RunContext, cluster: AnyCluster, { term, from, events }: Loss, own?: OwnCalls) {
   const { supervisor, incidents } = cluster;
+  const clock = clockOf(supervisor);
   const { promise, resolve, reject } = deferred<Omit<Trial, "strikeMs">>();
   const probing = new AbortController();
   // Every command listens to this signal.
@@ -190,7 +187,7 @@ function nextCommit({ signal }: RunContext, cluster: BenchCluster, { oldLeader, 
   let electedMs: number | undefined;
   const options = { timeoutMs: MAX_FAILOVER_MS, signal: probing.signal };
   const onCommit = (newTerm: number) => {
-    const commitMs = performance.now() - from;
+    const commitMs = clock.now() - from;
     resolve({ electedMs: electedMs ?? commitMs, commitMs, terms: newTerm - term });
   };
   /** A command for which the state machine throws was committed too. */
@@ -199,30 +196,29 @@ function nextCommit({ signal }: RunContext, cluster: BenchCluster, { oldLeader, 
     return isMachineError(error);
   };
   // The user's commands may be slow, and a queue of them would delay the first result. Each new leader gets one.
-  let probedTerm = term;
-  const lookForLeader = async () => {
-    for (const peer of supervisor.peers.filter(({ id }) => own || id !== oldLeader)) {
-      const { role, currentTerm } = await peer.status();
-      if (role !== "leader" || currentTerm <= probedTerm) continue;
-      electedMs ??= performance.now() - from;
-      probedTerm = currentTerm;
-      if (await own?.propose(peer, options).then(() => true, wasApplied)) onCommit(currentTerm);
+  const onLeader = async (id: string, newTerm: number) => {
+    electedMs ??= clock.now() - from;
+    if (await own?.propose(supervisor.peer(id), options).then(() => true, wasApplied)) onCommit(newTerm);
+  };
+  const followLeaders = async () => {
+    for await (const event of events) {
+      if (event.type === "leader" && event.term > term) onLeader(event.peer, event.term).catch(reject);
     }
   };
+  let cancelProbe = () => {};
   const probe = async () => {
-    if (own || electedMs === undefined) lookForLeader().catch(reject);
+    cancelProbe = clock.after(PROBE_MS, probe);
     if (signal.aborted) reject(signal.reason);
-    if (performance.now() - from > MAX_FAILOVER_MS)
-      reject(new Error(`nothing was committed for ${MAX_FAILOVER_MS} ms`));
+    if (clock.now() - from > MAX_FAILOVER_MS) reject(new Error(`nothing was committed for ${MAX_FAILOVER_MS} ms`));
     if (own) return;
     const done = await supervisor.propose({ op: "put", key: "failover", value: 1 }, options).catch(() => undefined);
     // Results of commands that the old leader committed may arrive late.
     if (done !== undefined && done.term > term) onCommit(done.term);
   };
-  const timer = setInterval(probe, PROBE_MS);
+  followLeaders().catch(reject);
   void probe();
   return promise.finally(() => {
-    clearInterval(timer);
+    cancelProbe();
     probing.abort();
   });
 }

@@ -2,6 +2,7 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 import type { Peer } from "../../../actors/peer-handle.ts";
 import { Supervisor } from "../../../actors/supervisor.ts";
+import { type Clock, NODE_CLOCK } from "../../../base/clock.ts";
 import { sum } from "../../../base/quantiles.ts";
 import type { SupervisorOptions } from "../../../cluster/options/supervisor-options.ts";
 import { checkPages } from "../../../storage/inspection/pages.ts";
@@ -9,8 +10,8 @@ import { journalBytes, journalFile } from "../../../storage/journal/journal-file
 import { recordsIn } from "../../../storage/journal/journal-format.ts";
 import { valueFile, valueFileBytes, valueFilesIn } from "../../../storage/journal/value-files.ts";
 import { dataFile } from "../../../storage/lmdb/lmdb-file.ts";
-import { delay, performance } from "../../../timers.ts";
 import type { RunContext } from "./bench.ts";
+import { wait } from "./clock.ts";
 import { subfolder } from "./folder.ts";
 import { type Incidents, watchIncidents } from "./incidents.ts";
 
@@ -84,15 +85,15 @@ const POLL_MS = 1;
 
 /** Polls until `holds` returns true. @throws Error that names `what` after `timeoutMs`. */
 export async function until(
-  { signal }: RunContext,
+  { signal, clock = NODE_CLOCK }: { readonly signal: AbortSignal; readonly clock?: Clock },
   what: string,
   holds: () => Promise<boolean>,
   timeoutMs = 120_000,
 ): Promise<void> {
-  const deadline = performance.now() + timeoutMs;
+  const deadline = clock.now() + timeoutMs;
   while (!(await holds())) {
-    if (performance.now() > deadline) throw new Error(`${what}: timed out after ${timeoutMs / 1_000} s`);
-    await delay(POLL_MS, undefined, { signal });
+    if (clock.now() > deadline) throw new Error(`${what}: timed out after ${timeoutMs / 1_000} s`);
+    await wait(clock, POLL_MS, signal);
   }
 }
 

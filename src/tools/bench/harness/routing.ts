@@ -3,7 +3,7 @@ import { parseFlag } from "../../text/parsers.ts";
 import { UsageError } from "../../text/usage-error.ts";
 import type { Bench, BenchContext } from "./bench.ts";
 import { LINK_FLAGS } from "./conditions.ts";
-import { option, someOf } from "./options.ts";
+import { option, someOf, textOf } from "./options.ts";
 
 export const ROUTINGS = option(someOf(["direct", "supervisor"]), "routing: direct, supervisor or both", "direct");
 
@@ -28,12 +28,14 @@ export function routedSeries(series: string, routing: Routing): string {
 
 /** Gives a benchmark the option `--routing`, and runs it once for each value. */
 export function withRouting(bench: Bench): Bench {
-  const options = { ...bench.options, routing: ROUTINGS };
+  const options = { ...bench.options, routing: { ...ROUTINGS, virtual: false as const } };
   return {
     ...bench,
     options,
     prepare(flags, quick) {
-      const listed = parseFlag("routing", flags["routing"] ?? ROUTINGS.default, ROUTINGS.parse);
+      const listed = parseFlag("routing", textOf("routing", options.routing, flags, quick), ROUTINGS.parse);
+      // A simulated cluster has only one route.
+      if ("virtual" in flags) return bench.prepare(flags, quick);
       // The other flags are for other benchmarks of the same command.
       const routings = routingsOf(listed, new Set(Object.keys(flags).filter((flag) => flag in options)));
       const run = bench.prepare(flags, quick);
