@@ -112,6 +112,7 @@ beforeAll(async () => {
     "Supervisor.resize(options)": (options) => cluster.resize(1, options),
     "Supervisor.snapshot(options)": (options) => cluster.snapshot(options),
     "TestClusterOf.snapshot(options)": (options) => simulated.snapshot(options),
+    "TestClusterOf.transferLeadership(options)": (options) => simulated.transferLeadership(undefined, options),
     "TestClusterOf.health(options)": (options) => simulated.health(options),
     "Supervisor.health(options)": (options) => cluster.health(options),
     "SharedCluster.health(options)": (options) => shared.health(options),
