@@ -1,6 +1,6 @@
 import { UsageError } from "../text/usage-error.ts";
 import { defineBench, type ProgressContext } from "./harness/bench.ts";
-import { CONDITION_OPTIONS, conditionsOf, rowUnder } from "./harness/conditions.ts";
+import { CONDITION_OPTIONS, conditionsOf, notesOnReads, rowUnder } from "./harness/conditions.ts";
 import { isolated } from "./harness/isolated.ts";
 import { checkSuccess, type Load, runLoad, sampleOf } from "./harness/load.ts";
 import type { LoopTimes } from "./harness/loops.ts";
@@ -35,7 +35,9 @@ export const ownMachine = defineBench({
     const workload = await loadWorkload(own);
     const kinds: Calls[] = workload.query === undefined ? ["commands"] : ["commands", "queries"];
     const lists = { calls: kinds, peers, durability, outstanding, conditions: conditionsOf(values, specified) };
-    const rows = combinations(lists).map(({ conditions, ...parameters }) => rowUnder(conditions, { parameters }));
+    const rows = combinations(lists).map(({ conditions, ...parameters }) =>
+      rowUnder(conditions, { parameters, notes: parameters.calls === "queries" ? notesOnReads(conditions) : [] }),
+    );
     await sweep(context, rows, runs, ({ parameters }) =>
       isolated(context, "own-machine", runWorkload, own, parameters, { seconds, warmUp }),
     );

@@ -1,7 +1,7 @@
 import type { Supervisor } from "../../actors/supervisor.ts";
 import { defineBench, type RunContext } from "./harness/bench.ts";
 import type { MakeCall } from "./harness/clients.ts";
-import { CONDITION_OPTIONS, conditionsOf, rowUnder } from "./harness/conditions.ts";
+import { CONDITION_OPTIONS, conditionsOf, notesOnReads, rowUnder } from "./harness/conditions.ts";
 import { isolated } from "./harness/isolated.ts";
 import { fill, KEYS, keyOf, puts } from "./harness/key-value.ts";
 import { type Load, runLoad, sampleOf } from "./harness/load.ts";
@@ -43,7 +43,10 @@ export const reads = defineBench({
     const rows = combinations({ way: ways, outstanding, peers, conditions: conditionsOf(values, specified) })
       .filter(({ way, peers }) => way !== "followers" || peers > 1)
       .map(({ conditions, ...varied }) =>
-        rowUnder(conditions, { parameters: { ...varied, bytes, durability }, notes: [NOTE] }),
+        rowUnder(conditions, {
+          parameters: { ...varied, bytes, durability },
+          notes: [NOTE, ...notesOnReads(conditions)],
+        }),
       );
     await sweep(context, rows, runs, (row) =>
       isolated(context, "reads", runReads, row.parameters, { seconds, warmUp }),

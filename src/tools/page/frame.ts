@@ -1,7 +1,6 @@
-import type { HeldFields, ScriptedFaults } from "../../actors/fault-control.ts";
+import type { Faults, HeldFields, ScriptedFaults } from "../../actors/fault-control.ts";
 import type { LinkStatus } from "../../actors/link-status.ts";
 import type { PeerStatus } from "../../actors/shared/status-table.ts";
-import type { CheckedRule } from "../../actors/transport/faults.ts";
 import type { ClusterEvent } from "../../cluster/monitoring/cluster-event.ts";
 import type { PeerDebugState } from "../../cluster/monitoring/debug-state.ts";
 import type { TraceStep } from "../../cluster/monitoring/trace.ts";
@@ -53,7 +52,7 @@ export interface HoldView {
 /** The faults that the page's controls show. They are sent to a new browser, and whenever they change. */
 export interface ActiveFaults {
   /** The rule of all links, whoever has set it. Its delay includes that of slow motion. */
-  readonly rule: CheckedRule;
+  readonly rule: Parameters<Faults["all"]>[0] & { readonly delayMs?: readonly [min: number, max: number] };
   readonly hold: HoldView | undefined;
   /** The disk faults that were set on the page. */
   readonly disks: readonly Parameters<ScriptedFaults<string>["disk"]>[];

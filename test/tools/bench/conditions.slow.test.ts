@@ -29,6 +29,7 @@ describe("on threads", { timeout: LONG_MS }, () => {
     const rows = await resultsOf("reads", { ...BRIEFLY, outstanding: "1", ways: "leader", "delay-ms": "0,10" });
     expect(rows).toMatchObject([0, 10].map((delayMs) => ({ series: "flotilla, routed", parameters: { delayMs } })));
     expect(rows[1]?.figures["p50 ms"]?.median).toBeGreaterThan(17);
+    expect(rows.map(({ notes }) => notes?.join().includes("no lease"))).toEqual([false, true]);
   });
 
   test("latency includes a round trip", async () => {

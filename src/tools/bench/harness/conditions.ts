@@ -54,6 +54,13 @@ export function rowUnder<One extends Row>(conditions: Conditions, row: One) {
   return { ...row, parameters, notes: [...(row.notes ?? []), ...notes] };
 }
 
+/** The notes for a row of reads. Without its lease a leader pays for more than the fault alone. */
+export function notesOnReads({ drop = 0, delayMs = 0 }: Conditions): string[] {
+  const note =
+    "The leader uses no lease while its links lose or delay messages, so each read that is not local then waits for a round of messages.";
+  return drop > 0 || delayMs > 0 ? [note] : [];
+}
+
 /**
  * Injects the faults. Call it once the state is filled, which they would only slow down. A value of 0 sets no rule, so
  * that its row is that of a healthy cluster. `faults.heal()` ends the faults of the links.
