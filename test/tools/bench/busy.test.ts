@@ -1,4 +1,5 @@
 import { beforeEach, expect, test, vi } from "vitest";
+import { performance } from "../../../src/timers.ts";
 import { defineBench } from "../../../src/tools/bench/harness/bench.ts";
 import { measureBusy } from "../../../src/tools/bench/harness/busy.ts";
 import { Latencies } from "../../../src/tools/bench/harness/latencies.ts";
