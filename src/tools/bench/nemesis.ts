@@ -1,13 +1,13 @@
 import { Draw } from "../testing/simulator/draw.ts";
 import { integer } from "../text/parsers.ts";
 import { startAnyCluster } from "./harness/any-cluster.ts";
-import { defineBench, type RunContext } from "./harness/bench.ts";
+import { defineBench, type Row, type RunContext } from "./harness/bench.ts";
 import { clockOf } from "./harness/clock.ts";
 import type { Sample } from "./harness/figures.ts";
 import { checkSuccess } from "./harness/load.ts";
 import { openLoop } from "./harness/loops.ts";
 import { combinations, listOf, option, someOf, TIMES } from "./harness/options.ts";
-import { repeat, reportRow } from "./harness/rounds.ts";
+import { sweep } from "./harness/rounds.ts";
 import { VIRTUAL_OPTIONS, virtualRow } from "./harness/virtual.ts";
 import { checkHistory, recordCalls } from "./nemesis/calls.ts";
 import { figuresOf, timelineOf } from "./nemesis/effects.ts";
@@ -35,22 +35,22 @@ export const nemesis = defineBench({
   },
   async run(context, { faults, peers, rate, runs, virtual, seed }) {
     const cases = casesOf(faults);
-    for (const parameters of combinations({ peers, rate })) {
-      const done = repeat(context, { parameters, runs }, (round) =>
-        runOnce(context, { ...parameters, cases, virtual, seed: seed + round - 1 }),
-      );
-      const rows = done.then((all) => {
-        for (const one of cases) {
-          const row = virtualRow({ virtual, seed }, { parameters: { ...one, ...parameters }, notes: [NOTE] });
-          context.report(
-            row,
-            all.flatMap(({ effects }) => effects.get(one) ?? []),
-          );
-        }
-        return all.map(({ whole }) => whole);
-      });
-      await reportRow(context, virtualRow({ virtual, seed }, { parameters, notes: [WHOLE_NOTE] }), rows);
-    }
+    const rowOf = (parameters: Row["parameters"], note: string) =>
+      virtualRow({ virtual, seed }, { parameters, notes: [note] });
+    const rows = combinations({ peers, rate }).map((load) => ({ ...rowOf(load, WHOLE_NOTE), load }));
+    const effectsOf = new Map<Sample, Run["effects"]>();
+    const report = (row: Row, samples: readonly Sample[]) => {
+      for (const one of cases) {
+        const effects = samples.flatMap((whole) => effectsOf.get(whole)?.get(one) ?? []);
+        context.report(rowOf({ ...one, ...row.parameters }, NOTE), effects);
+      }
+      context.report(row, samples);
+    };
+    await sweep({ ...context, report }, rows, runs, async ({ load }, round) => {
+      const { whole, effects } = await runOnce(context, { ...load, cases, virtual, seed: (seed + round - 1) >>> 0 });
+      effectsOf.set(whole, effects);
+      return whole;
+    });
   },
 });
 

@@ -1,5 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { BaseEngine } from "../../../src/cluster/client/base-engine.ts";
+import type { Bench } from "../../../src/tools/bench/harness/bench.ts";
 import type { BenchResult } from "../../../src/tools/bench/harness/document.ts";
 import type { EndedCall } from "../../../src/tools/bench/nemesis/calls.ts";
 import { figuresOf, timelineOf } from "../../../src/tools/bench/nemesis/effects.ts";
@@ -98,6 +99,18 @@ describe("in virtual time", { timeout: LONG_MS }, () => {
     expect(faultsOf(second)).not.toEqual(faultsOf(first));
     const outages = ([leader]: readonly BenchResult[]) => leader?.figures["without service ms"]?.runs;
     expect(outages(second)).toEqual(outages(first)?.slice(1));
+  });
+
+  test("an interruption keeps the runs that have finished", async () => {
+    const controller = new AbortController();
+    const progress = (what: string) => void (what.includes("run 2") && controller.abort());
+    const interrupted: Bench = {
+      ...nemesis,
+      prepare: (flags, quick) => (context) => nemesis.prepare(flags, quick)({ ...context, progress }),
+    };
+    const { document } = await run([interrupted], { ...VIRTUAL, faults: "crash", runs: "3" }, controller.signal);
+    expect(document.results.map(({ figures }) => figures["failed"]?.runs.length)).toEqual([1, 1, 1]);
+    expect(document.skipped).toEqual([{ bench: "nemesis", reason: "ended early" }]);
   });
 
   test("stale reads fail the benchmark, which explains them and reports no figures", async () => {
