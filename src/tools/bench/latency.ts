@@ -25,11 +25,11 @@ const REST_MS = 1_000;
 const OWN_RATES = [10, 100, 1_000];
 const NOTE =
   'Latencies count from when a command was due. They include how late the loop itself was ("loop late"), since the clients are in the app\'s thread, which also encodes the commands and receives the results. The loop sends the commands that are due once a millisecond, which alone adds half a millisecond on average.';
-const VIRTUAL_NOTE = "Latencies count from when a command was due. The loop sends at most once a millisecond.";
+const VIRTUAL_NOTE = "Latencies count from when a command was due.";
 
 export const latency = defineBench({
   name: "latency",
-  summary: "latencies in an open loop at fixed rates, while all peers take snapshots and while they do not",
+  summary: "latencies in an open loop at fixed rates; on threads also while all peers take snapshots",
   options: {
     rate: {
       virtual: "1000",

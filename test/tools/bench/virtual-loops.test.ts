@@ -110,3 +110,10 @@ test("an open loop makes each call when it is due, and a stall counts for all ca
   expect(run.figures["p50 ms"]).toBeCloseTo(500, -2);
   expect(run.figures["max ms"]).toBeCloseTo(1_000, -2);
 });
+
+test.each([1_500, 5_000])("an open loop adds no virtual time of its own at %i calls a second", async (rate) => {
+  await using cluster = await simulateCluster({ peers: 1, seed: 1 });
+  const run = await openLoop(cluster, () => {}, { rate, warmUp: 0, seconds: 0.02 });
+  expect(run.latencies.count).toBeGreaterThanOrEqual(rate * 0.02 - 1);
+  expect(run.figures["max ms"]).toBeCloseTo(0, 4);
+});

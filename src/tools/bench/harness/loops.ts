@@ -215,10 +215,7 @@ export async function openLoop(
       });
     }
   };
-  const stopTicks = startTicks(clock, () => {
-    makeDueCalls(MAX_CALLS_PER_ITERATION);
-    return dueAt(made);
-  });
+  const stopTicks = startTicks(clock, options.rate, dueAt, () => makeDueCalls(MAX_CALLS_PER_ITERATION));
   /** First makes all calls that are due, so that they count towards the phase that is ending. */
   const beginPhase = () => {
     makeDueCalls(Number.POSITIVE_INFINITY);
@@ -230,6 +227,8 @@ export async function openLoop(
   };
   try {
     await warmUp(clock, options);
+    // No timer can make the calls of the first millisecond in time, so they always belong to the warm-up.
+    if (isVirtual(clock) && dueAt(made) < begunAt + 1) await sleep(clock, 1);
     nextPhase();
     const period = waitOut(clock, options, nextPhase).then(() => {
       // The loop keeps running briefly. Calls that are due from now on belong to a phase that is not reported.
@@ -250,20 +249,28 @@ export async function openLoop(
 }
 
 /**
- * Calls `tick` once a millisecond, or in virtual time whenever a call is due.
- * @param tick returns the time at which the next call is due. @returns a function that ends the ticks.
+ * Calls `tick` once a millisecond, or in virtual time whenever a call is due. A timer takes at least a millisecond, so at
+ * higher rates several virtual timers take turns.
+ * @returns a function that ends the ticks.
  */
-function startTicks(clock: Clock, tick: () => number): () => void {
+function startTicks(clock: Clock, rate: number, dueAt: (count: number) => number, tick: () => void): () => void {
   if (!isVirtual(clock)) {
     const timer = setInterval(tick, 1);
     return () => clearInterval(timer);
   }
-  let cancel: () => void;
-  const next = () => {
-    cancel = clock.after(tick() - clock.now(), next);
+  const timers = Math.ceil(rate / 1_000);
+  const cancels: (() => void)[] = [];
+  const setTimerFor = (count: number) => {
+    cancels[count % timers] = clock.after(dueAt(count) - clock.now(), () => {
+      tick();
+      setTimerFor(count + timers);
+    });
   };
-  next();
-  return () => cancel();
+  tick();
+  for (let count = timers; count < 2 * timers; count++) setTimerFor(count);
+  return () => {
+    for (const cancel of cancels) cancel();
+  };
 }
 
 /** Turns a call that throws into one that rejects. */
