@@ -14,7 +14,8 @@ export type Combination<Lists extends ParameterLists> = { readonly [Name in keyo
 
 /**
  * What one run has measured: the result of a loop, or figures of your own by name, or both in one object, as in
- * `{ ...result, elections: 2 }`. A name should include the unit. A figure that is undefined or not finite is left out.
+ * `{ ...result, elections: 2 }`. A name should include the unit. A figure that is undefined or not finite is left out,
+ * and so is one that has the name of a property of the loop's result, such as `done`.
  */
 export type BenchmarkRun = LoopRun | Readonly<Record<string, number | undefined>>;
 

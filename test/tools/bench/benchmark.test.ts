@@ -145,3 +145,19 @@ test.each([
     message: expect.stringContaining(message),
   });
 });
+
+test("keeps a row in which every call fails in the table of the others", async () => {
+  const { options, text } = output();
+  await benchmark({
+    name: "mine",
+    over: { call: ["first", "failing", "last"] },
+    runs: 1,
+    async run({ call }) {
+      await using cluster = await simulateCluster({ peers: 1, seed: 1 });
+      const once = () => (call === "failing" ? Promise.reject(new Error("no")) : undefined);
+      return await openLoop(cluster, once, { rate: 100, warmUp: 0, seconds: 0.1 });
+    },
+    ...options,
+  });
+  expect(text()).toMatch(/flotilla +first .*\nflotilla +failing +10\nflotilla +last /);
+});

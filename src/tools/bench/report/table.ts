@@ -28,9 +28,8 @@ export interface ResultTable {
 export function tablesOf(all: readonly BenchResult[]): ResultTable[] {
   const shapeOf = ({ bench, parameters }: BenchResult) => [bench, Object.keys(parameters)].join("\n");
   const kindOf = (result: BenchResult) => {
-    const isModel = (other: BenchResult) =>
-      shapeOf(other) === shapeOf(result) && !other.incidents?.some(({ kind }) => kind === OVERLOADED);
-    // An overloaded row may lack its first figure, and joins the table of the row above, or else of the one below.
+    const isModel = (other: BenchResult) => shapeOf(other) === shapeOf(result) && !mayLackFigures(other);
+    // A row that may lack its first figure joins the table of the row above, or else of the one below.
     const model = all.slice(0, all.indexOf(result) + 1).findLast(isModel) ?? all.find(isModel);
     return `${shapeOf(result)}\n${Object.keys(model?.figures ?? {})[0]}`;
   };
@@ -40,6 +39,11 @@ export function tablesOf(all: readonly BenchResult[]): ResultTable[] {
     labels: labelsOf(results),
     figures: figureNames(results).map((name) => figureColumn(name, results)),
   }));
+}
+
+/** Whether a row is overloaded, or none of its calls has succeeded. */
+function mayLackFigures({ incidents = [], distribution }: BenchResult): boolean {
+  return distribution?.count === 0 || incidents.some(({ kind }) => kind === OVERLOADED);
 }
 
 /** A figure that is whole in every run is a count, and has no decimals. */
