@@ -42,8 +42,9 @@ export interface Page extends AsyncDisposable {
  * if the port cannot be bound.
  */
 export async function openPage(supervisor: Supervisor, options: PageOptions = {}): Promise<Page> {
-  if (typeof supervisor?.links !== "function") {
-    const expected = "a Supervisor, such as app.supervisor or, with attach, app.cluster.supervisor in the owner";
+  if (typeof supervisor?.ruleOfAllLinks !== "function") {
+    const expected =
+      "a Supervisor, such as that of spawnCluster, app.supervisor or, with attach, app.cluster.supervisor in the owner";
     throw invalidOption("openPage: supervisor", expected, supervisor?.constructor.name);
   }
   PAGE_OPTIONS.check(options);

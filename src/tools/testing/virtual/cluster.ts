@@ -26,6 +26,7 @@ import type { ClusterClock, SimulatedCluster, SimulatedClusterOptions } from "..
 import { Violation } from "../simulator/checks/violation.ts";
 import { ClusterWatch } from "../watch.ts";
 import { ClockRuns } from "./clock-runs.ts";
+import { LACKING_METHODS } from "./lacking-methods.ts";
 import { Looks } from "./looks.ts";
 import { type ClusterSettings, settingsOf } from "./settings.ts";
 import { SimulatedPeers } from "./simulated-peers.ts";
@@ -42,7 +43,7 @@ export async function startCluster(options: SimulatedClusterOptions): Promise<Si
     await cluster.stop().catch(() => {});
     throw error;
   }
-  return Object.assign(cluster, cluster.helpers());
+  return Object.assign(cluster, cluster.helpers(), LACKING_METHODS);
 }
 
 /** The calls of a simulated cluster, but for the lab's helpers. */
