@@ -57,7 +57,7 @@ export const PAGES = [
   entryPoint(
     "flotilla/testing",
     "`openInMemory`, `spawnCluster` and random faults",
-    "openInMemory spawnCluster runNemesis drawNemesis timeline",
+    "openInMemory spawnCluster MemoryState runNemesis drawNemesis timeline",
   ),
   page("flotilla/testing", "The cluster that `spawnCluster` starts", "Cluster LabHelpers LabError"),
   page(

@@ -69,6 +69,7 @@ export {
   registerModel,
   registerModelWith,
 } from "./linearizability/register.ts";
+export { MemoryState } from "./memory/memory-state.ts";
 export { openInMemory } from "./memory/open-in-memory.ts";
 export type { InMemoryOptions, TestClock } from "./memory/serve-in-memory.ts";
 export { MemoryRecord } from "./memory-record.ts";

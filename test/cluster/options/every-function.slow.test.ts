@@ -32,7 +32,7 @@ const NOT_OPTIONS = [
   // Interfaces, whose classes are tested or are the user's.
   /^(Engine|SupervisorOf|SharedClusterOf|HostOf|PeerOf|SessionOf|TypedCalls|TypedWatches|ClusterFor|TestCluster|SimulatedCluster|StoreFixture|RecordSink|Model)\./,
   // Data. The ranges are also read while a command is applied, whose result must never change.
-  /^(KeyValueMap|MemoryRecord)\.|^(StateReader|MemoryDisk|MachineTable|FrozenTable)\.\w+\(range\)/,
+  /^(KeyValueMap|MemoryRecord)\.|^(StateReader|MemoryState|MemoryDisk|MachineTable|FrozenTable)\.\w+\(range\)/,
   /\((info|timer|source|configuration|stored|message|completion|model|context|applied|failure)\)/,
   /^runNemesis\(supervisor\)/,
   // The app's own objects, which may have any other properties.
