@@ -63,7 +63,7 @@ export class MemoryDisk implements Records {
   /** Called before a commit that takes time, with its duration in milliseconds. A simulator advances its clock here. */
   onDelay: (ms: number) => void = () => {};
   readonly #tables = { meta: emptyTable(), log: emptyTable(), terms: emptyTable(), snapshot: emptyTable() };
-  readonly #machine = new PackedTable();
+  #machine = new PackedTable();
   /** The writes that undo all unsynced commits, oldest first. */
   #undo: RecordWrite[] = [];
   readonly #failures: { readonly error: Error; readonly when: "before" | "after" }[] = [];
@@ -142,6 +142,16 @@ export class MemoryDisk implements Records {
     }
     if (this.autoSync) this.sync();
     if (failure !== undefined) throw failure.error;
+  }
+
+  /** @internal A disk with the same content, and without faults. */
+  copy(): MemoryDisk {
+    const copy = new MemoryDisk();
+    copy.#machine = this.#machine.copy();
+    for (const table of ["meta", "log", "terms", "snapshot"] as const) {
+      for (const [key, value] of this.#tables[table].values) copy.#apply({ table, key, value });
+    }
+    return copy;
   }
 
   /** Does nothing. The disk keeps its content. */

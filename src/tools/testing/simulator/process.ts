@@ -5,6 +5,7 @@ import { arrived, type Delivery, type Packet, packetOf } from "../../../actors/t
 import type { RaftError } from "../../../base/errors.ts";
 import { hashSeed, seededRandom } from "../../../base/random.ts";
 import type { ChannelReply, ChannelRequest } from "../../../cluster/client/protocol.ts";
+import { setCommandSecret } from "../../../machine/command-clock.ts";
 import { secretOfSeed } from "../../../machine/secret.ts";
 import type { Role } from "../../../raft/state.ts";
 import type { PeerStore } from "../../../storage/store.ts";
@@ -18,6 +19,7 @@ import { type CrashPoint, Killed } from "./crash-points.ts";
 import { Draw } from "./draw.ts";
 import type { Plan } from "./plan.ts";
 import type { RareCrashes } from "./rare-crashes.ts";
+import type { Deployed } from "./release.ts";
 import type { SimClock } from "./sim-clock.ts";
 import { withSnapshotPrefix } from "./snapshot-prefix.ts";
 
@@ -38,7 +40,7 @@ export interface Reports extends Pick<DriverOptions, "trace" | "onSnapshot" | "o
 }
 
 /** The environment of a process. */
-export interface ProcessOptions extends Pick<DriverOptions, "onWarning" | "beforeSave"> {
+export interface ProcessOptions extends Pick<DriverOptions, "onWarning" | "beforeSave" | "intake"> {
   readonly id: string;
   readonly plan: Plan;
   /** See `RaftOptions.coldStart`. */
@@ -47,6 +49,8 @@ export interface ProcessOptions extends Pick<DriverOptions, "onWarning" | "befor
   readonly machine: WatchedMachine;
   /** Creates the instance for a snapshot from the leader. Default: the machine is treated like a built-in one. */
   readonly createMachine?: () => WatchedMachine;
+  /** Omitted for the first release. */
+  readonly deployed?: Deployed | undefined;
   readonly clock: SimClock;
   readonly image: DiskImage;
   readonly checker: Checker;
@@ -102,7 +106,7 @@ export class Process implements Subject {
   constructor(options: ProcessOptions, arm: ArmedCrash | undefined) {
     this.#options = options;
     this.#armed = arm;
-    const { id, plan, coldStart, store, machine, createMachine, clock, image, createRaft, reports } = options;
+    const { id, plan, coldStart, store, machine, createMachine, clock, image, createRaft, reports, deployed } = options;
     const { incarnation } = store.state;
     this.id = id;
     this.image = image;
@@ -110,6 +114,7 @@ export class Process implements Subject {
     const timing = timingOf(plan);
     const share = new Draw(plan.seed, "own bytes", id).random();
     const withOwnBytes = (inner: WatchedMachine) => (plan.ownBytes ? withSnapshotPrefix(inner, share) : inner);
+    const secret = secretOfSeed(plan.seed);
     this.machine = machine;
     this.driver = new Driver({
       raft: {
@@ -126,8 +131,10 @@ export class Process implements Subject {
       store,
       machine: withOwnBytes(machine),
       createMachine: createMachine && (() => withOwnBytes(this.#replaceMachine(createMachine()))),
-      previousVersion: machine.appliesSince,
-      secret: secretOfSeed(plan.seed),
+      previousVersion: deployed === undefined ? machine.appliesSince : deployed.previousVersion,
+      acceptsOtherCode: deployed?.acceptsOtherCode === true,
+      secret,
+      ...(options.intake && { intake: options.intake }),
       clock,
       links: { send: (bundles) => this.#send(bundles.map(packetOf)) },
       // A thread frees this memory. Here it is overwritten, to expose code that still reads from it.
@@ -139,6 +146,8 @@ export class Process implements Subject {
       },
       calls: {
         enter: (call) => {
+          // The commands of the first release have no mark from which the replica could read their secret.
+          if (deployed !== undefined) setCommandSecret(secret);
           // Later steps of a command are not crash points: the machine would treat `Killed` as the command's error.
           if (call === "apply" && this.#call === "apply") return;
           this.#call = call;

@@ -5,7 +5,6 @@ import type { Packet } from "../../../actors/transport/wire.ts";
 import { errorTagOf } from "../../../base/error-data.ts";
 import { InvariantError, RaftError } from "../../../base/errors.ts";
 import type { ChannelReply } from "../../../cluster/client/protocol.ts";
-import type { AnyStateMachine } from "../../../machine/state-machine.ts";
 import type { Role } from "../../../raft/state.ts";
 import { MemoryDisk, MemoryStore } from "../../../storage/memory.ts";
 import type { Checker } from "./checks/checker.ts";
@@ -20,6 +19,7 @@ import { warningsAbout } from "./machine-warnings.ts";
 import type { Plan } from "./plan.ts";
 import { type ArmedCrash, Process, type Reports } from "./process.ts";
 import type { RareCrashes } from "./rare-crashes.ts";
+import type { StoppedStore, Tenure } from "./release.ts";
 import { SimClock } from "./sim-clock.ts";
 import { SimStore } from "./sim-store.ts";
 import { type Taken, watchLog } from "./stall.ts";
@@ -49,7 +49,8 @@ export interface PeerOptions {
   readonly queue: EventQueue;
   readonly draw: Draw;
   readonly checker: Checker;
-  readonly createMachine: () => AnyStateMachine;
+  /** The release that a start runs now. */
+  readonly tenure: () => Tenure;
   readonly createRaft: RaftFactory | undefined;
   readonly reports: Reports | undefined;
   readonly ambush: RareCrashes;
@@ -101,6 +102,8 @@ export class SimPeer {
   starts = 0;
   /** That of the latest start that has opened the store. */
   incarnation = 0;
+  /** The last incarnation before all peers were stopped. 0 if they never were. */
+  stoppedIncarnation = 0;
   /** Whether, at some time since the last start, no process of any peer was running. */
   isCold = true;
   /** Whether the store was ever opened. It was not if the disk failed at the first attempt. */
@@ -130,10 +133,12 @@ export class SimPeer {
     return this.process !== undefined;
   }
 
-  /** Starts a process, unless one is running. An error during startup counts as a death. */
+  /** Starts a process, unless one is running or all peers are stopped. An error during startup counts as a death. */
   start(): void {
-    const { plan, ids, checker, createMachine, createRaft, ambush, queue } = this.#options;
-    if (this.process !== undefined) return;
+    const { plan, checker, createRaft, ambush, queue } = this.#options;
+    const { release, deployed, intake, isOver } = this.#options.tenure();
+    const { createMachine } = release;
+    if (this.process !== undefined || isOver) return;
     this.#elapsed = 0;
     const coldStart = this.isCold;
     this.isCold = false;
@@ -159,18 +164,13 @@ export class SimPeer {
       };
       Object.assign(this.disk, { latencyMs: () => 1, onDelay });
       this.#beginWrite();
-      const identity = { cluster: "simulated", peer: this.id, store: `store of ${this.id}` };
-      const store = MemoryStore.open({
-        disk: this.disk,
-        identity,
-        configuration: { voters: ids.slice(0, plan.voters) },
-        born: this.#wasOpened,
-        replaceBytes: plan.replaceBytes,
-      });
+      const store = this.#openStore(this.disk);
       this.#wasOpened = true;
       this.incarnation = store.state.incarnation;
       this.image.checkFound(store.state);
       at("after opening");
+      const refusal = deployed?.leftOut.get(this.id);
+      if (refusal !== undefined) throw refusal;
       const wall = () => this.clock.wallAt(queue.now + this.#elapsed);
       const inner = createMachine();
       const who = `${this.id} (incarnation ${store.state.incarnation})`;
@@ -199,6 +199,8 @@ export class SimPeer {
           store: simulated,
           machine,
           createMachine: () => checker.watch(createMachine(), who, wall),
+          deployed,
+          intake,
           clock: this.clock,
           image: this.image,
           checker,
@@ -230,6 +232,41 @@ export class SimPeer {
     } catch (error) {
       this.#onError(process, error);
     }
+  }
+
+  #openStore(disk: MemoryDisk): MemoryStore {
+    const { plan, ids } = this.#options;
+    return MemoryStore.open({
+      disk,
+      identity: { cluster: "simulated", peer: this.id, store: `store of ${this.id}` },
+      configuration: { voters: ids.slice(0, plan.voters) },
+      born: this.#wasOpened,
+      replaceBytes: plan.replaceBytes,
+    });
+  }
+
+  /** The store as it is now. Its copy has no faults, so a deploy is checked also against a peer that starts late. */
+  copyStore(): StoppedStore {
+    const disk = this.disk.copy();
+    return { id: this.id, open: () => this.#openStore(disk) };
+  }
+
+  /** Writes a durable state back, as a clean stop does. If the disk fails, the next start replays these changes. */
+  writeBack(): void {
+    const { process } = this;
+    if (process === undefined || this.isPaused) return;
+    try {
+      process.driver.writeBack();
+    } catch (error) {
+      this.#onError(process, error);
+    }
+  }
+
+  /** Ends all processes of this peer, also one that has lost its disk. */
+  stop(): void {
+    this.#endLingering(this.lingering);
+    this.kill();
+    this.stoppedIncarnation = this.incarnation;
   }
 
   /** Schedules a loop iteration at the time `at`, or when the process's last iteration ends. */
@@ -387,7 +424,7 @@ export class SimPeer {
     const isReported =
       reports !== undefined &&
       cause instanceof RaftError &&
-      (cause.code.startsWith("ERR_MACHINE_") || errorTagOf(cause) === "injected");
+      (cause.code.startsWith("ERR_MACHINE_") || cause.code === "ERR_DIVERGED" || errorTagOf(cause) === "injected");
     if (!isKilled(cause) && !isReported && !this.#isExpected(cause)) {
       checker.broken(process ?? { id: this.id, incarnation: this.starts }, cause);
     }

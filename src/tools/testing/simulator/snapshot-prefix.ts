@@ -8,6 +8,7 @@ import {
   restoresGradually,
 } from "../../../machine/offers.ts";
 import type { AnyStateMachine, Restoration, StateMachine } from "../../../machine/state-machine.ts";
+import { withDeclarationsOf } from "./wrapped-declarations.ts";
 
 /** The maximum length of the prefix, in bytes. It is less than the smallest chunk size. */
 const MAX_PREFIX_BYTES = 100;
@@ -20,7 +21,8 @@ const MAX_PREFIX_BYTES = 100;
  * @param share the length of the prefix, as a fraction of {@link MAX_PREFIX_BYTES}.
  */
 export function withSnapshotPrefix(machine: AnyStateMachine, share: number): AnyStateMachine {
-  return isDurable(machine) ? machine : new PrefixedMachine(machine, Math.floor(share * MAX_PREFIX_BYTES));
+  if (isDurable(machine)) return machine;
+  return withDeclarationsOf(machine, new PrefixedMachine(machine, Math.floor(share * MAX_PREFIX_BYTES)));
 }
 
 class PrefixedMachine implements StateMachine {

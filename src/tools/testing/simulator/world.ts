@@ -1,8 +1,10 @@
 import { createRaft as createTraced, type RaftFactory } from "../../../actors/recording/traced-raft.ts";
 import type { Delivery, Packet } from "../../../actors/transport/wire.ts";
 import { crc32 } from "../../../base/crc32.ts";
+import { invariant } from "../../../base/errors.ts";
 import type { ChannelReply, ChannelRequest } from "../../../cluster/client/protocol.ts";
 import type { TraceStep } from "../../../cluster/monitoring/trace.ts";
+import { secretOfSeed } from "../../../machine/secret.ts";
 import { membersOf } from "../../../raft/configurations.ts";
 import type { PeerId } from "../../../raft/message.ts";
 import { majority } from "../../../raft/quorum.ts";
@@ -11,7 +13,6 @@ import type { Violation as Illegal } from "../linearizability/check.ts";
 import type { KeyValueInput } from "../linearizability/key-value.ts";
 import { Checker } from "./checks/checker.ts";
 import { Leases } from "./checks/leases.ts";
-import type { CheckedMachines } from "./checks/states.ts";
 import type { FaultEnvironment } from "./compound-faults.ts";
 import { Draw } from "./draw.ts";
 import { EventQueue } from "./event-queue.ts";
@@ -22,6 +23,7 @@ import type { Plan } from "./plan.ts";
 import type { Process, Reports } from "./process.ts";
 import { Pulse } from "./pulse.ts";
 import { RareCrashes } from "./rare-crashes.ts";
+import { type Release, Tenure } from "./release.ts";
 import { type AppOptions, CHANNEL_MS, SimApp } from "./sim-app.ts";
 import { Clients, PROBER } from "./sim-client.ts";
 import { copyOf, SimNetwork } from "./sim-network.ts";
@@ -48,7 +50,8 @@ interface Supervision {
   reportsOf(id: PeerId): Reports;
 }
 
-export interface WorldOptions extends CheckedMachines {
+/** The options include the first release. */
+export interface WorldOptions extends Release {
   /** With it, the world has no clients of its own, and nothing happens until a peer is started. */
   readonly supervision?: Supervision | undefined;
   readonly plan: Plan;
@@ -89,14 +92,16 @@ export class World {
   readonly #receivers: ((replies: readonly ChannelReply[], at: number) => void)[] = [];
   /** The processes that have run a loop iteration. */
   readonly #started = new WeakSet<Process>();
+  #tenure: Tenure;
   #iterations = 0;
   #violation: unknown;
   readonly #draw: Draw;
   readonly #options: WorldOptions;
 
   constructor(options: WorldOptions) {
-    const { plan, createMachine, next, createRaft, watcher, rareCrashes: ambush, supervision } = options;
+    const { plan, next, createRaft, watcher, rareCrashes: ambush, supervision } = options;
     this.#options = options;
+    this.#tenure = new Tenure(options);
     this.plan = plan;
     this.queue = new EventQueue(new Draw(plan.seed, "ties").random);
     this.#draw = new Draw(plan.seed, "world");
@@ -127,7 +132,7 @@ export class World {
         ids,
         queue: this.queue,
         checker: this.checker,
-        createMachine,
+        tenure: () => this.#tenure,
         ambush: this.#rareCrashes,
         draw: new Draw(plan.seed, "peer", id),
         createRaft: watcher === undefined ? createRaft : this.#watched(id, watcher, createRaft),
@@ -178,6 +183,41 @@ export class World {
     }
   }
 
+  /** The release that runs, or that ran until the peers were stopped. */
+  get tenure(): Tenure {
+    return this.#tenure;
+  }
+
+  /** Whether a process has applied the first entry of the deployed release, and so has migrated its state. */
+  get isMigrated(): boolean {
+    return this.peers.some(({ process }) => process !== undefined && process.lastApplied >= this.checker.takenOverAt);
+  }
+
+  /** Kills all processes. None starts until `deploy`, and no packet or probe that is in flight arrives. Other faults go on. */
+  stopPeers(): void {
+    this.#tenure.isOver = true;
+    for (const peer of this.peers) peer.stop();
+    for (const peer of this.peers) peer.isCold = true;
+  }
+
+  /**
+   * Lets the stopped peers start with a release, under the rules of a real start. Without supervision they start at once,
+   * except those whose disks are damaged or that the rules leave out, which are marked as failed.
+   * @throws RaftError `ERR_MACHINE_MODULE` if the release is refused. Nothing has changed then.
+   */
+  deploy(release: Release): void {
+    invariant(this.#tenure.isOver, () => "a release is deployed while peers run");
+    const stores = this.peers.filter(({ isDamaged }) => !isDamaged).map((peer) => peer.copyStore());
+    const { seed, ownBytes } = this.plan;
+    const deployed = this.#tenure.admit(release, stores, this.checker.commits.configurationAt().voters);
+    const { newest, previousVersion, leftOut } = deployed;
+    this.#tenure = new Tenure(release, deployed);
+    this.checker.deploy(release, { ...newest, previousVersion, ownBytes, secret: secretOfSeed(seed) });
+    if (this.#options.supervision !== undefined) return;
+    for (const peer of this.peers) peer.isDamaged ||= leftOut.has(peer.id);
+    for (const peer of this.failDamaged()) this.#restart(peer, this.#draw.between([0, 5]));
+  }
+
   /** Starts the client side of an app, with a channel to each peer. */
   startApp(options: AppOptions): SimApp {
     const app = new SimApp(this, options);
@@ -193,11 +233,12 @@ export class World {
     return client;
   }
 
-  /** Sends a request outside any channel. It is lost if the peer is down when it arrives. */
+  /** Sends a request outside any channel. It is lost if the peer is down when it arrives, or after a deploy. */
   #request(client: number, to: number, request: ChannelRequest): void {
+    const tenure = this.#tenure;
     this.queue.add(this.queue.now + this.#draw.between(CHANNEL_MS), () => {
       const process = this.peers[to]?.process;
-      if (process !== undefined) this.deliverRequest(client, process, request);
+      if (process !== undefined && !tenure.isOver) this.deliverRequest(client, process, request);
     });
   }
 
@@ -308,6 +349,7 @@ export class World {
   deliver(to: number, delivery: Delivery): void {
     const peer = this.peers[to];
     if (peer === undefined) return;
+    if (delivery.kind === "packet" && this.#isFromBeforeStop(delivery)) return;
     const { process, lingering } = peer;
     if (delivery.kind === "packet" && this.plan.fenced) {
       const { from, fromIncarnation, toIncarnation } = delivery;
@@ -323,6 +365,11 @@ export class World {
     const copy = lingering === undefined || this.plan.fenced ? undefined : copyOf(delivery);
     if (process?.take(delivery)) peer.notify(process);
     if (copy !== undefined && lingering?.take(copy)) peer.notify(lingering);
+  }
+
+  /** Such a packet could carry commands that the start of the next release has not seen. */
+  #isFromBeforeStop({ from, fromIncarnation }: Packet): boolean {
+    return fromIncarnation <= (this.peers[this.#positions.get(from) ?? -1]?.stoppedIncarnation ?? 0);
   }
 
   /**
@@ -406,7 +453,7 @@ export class World {
   #restart(peer: SimPeer, delayMs: number): void {
     if (peer.isGivenUp || peer.isUp) return;
     this.queue.add(this.queue.now + delayMs, () => {
-      if (this.#frozen.has(peer.position) || peer.isGivenUp || peer.isUp) return;
+      if (this.#tenure.isOver || this.#frozen.has(peer.position) || peer.isGivenUp || peer.isUp) return;
       this.#note(peer, "** starts");
       peer.start();
     });

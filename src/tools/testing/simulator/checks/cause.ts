@@ -1,4 +1,5 @@
 import { inspectShort } from "../../inspect-short.ts";
+import type { Origin } from "./origin.ts";
 import type { AskedQuery, Replay } from "./replay.ts";
 
 /** How many replays are tried. A machine that goes wrong in half of its runs passes all with a chance of 1 in 256. */
@@ -45,6 +46,8 @@ export interface Difference<Seen> {
 /** How to reproduce a difference in new replays. */
 interface Experiment<Seen> extends Difference<Seen> {
   readonly newReplay: () => Replay;
+  /** Where those replays begin, if the machine was deployed. */
+  readonly origin: Origin | undefined;
   /** Whether the commands up to `index` are known to have had equal results on all replicas. */
   readonly hasEqualResults: boolean;
   /** The queries that any replica has answered. A snapshot may have passed their effects on to the suspect. */
@@ -84,6 +87,8 @@ export function findCause<Seen>(suspect: Suspect, experiment: Experiment<Seen>):
   const invariant = blameInvariant(suspect, experiment, deviates);
   if (invariant !== undefined) return invariant;
   const { who, began, isDurable } = suspect;
+  if (experiment.origin !== undefined && began <= experiment.origin.index)
+    return blameDeploy(suspect, experiment.origin);
   if (began === 0) {
     return `The cause is probably rare nondeterminism: ${who} used no snapshot, and further replays agree.`;
   }
@@ -91,6 +96,14 @@ export function findCause<Seen>(suspect: Suspect, experiment: Experiment<Seen>):
     ? "A durable machine's snapshot is its stored state: it must rebuild its fields from that in opened()."
     : "Either snapshot() omits part of the state or changes despite frozenView, or restore() does not rebuild all of it.";
   return `The cause is the snapshot: ${who} was restored from that of entry ${began}, and replays without one agree. ${advice}`;
+}
+
+function blameDeploy({ who }: Suspect, { restoredAt }: Origin): string {
+  return (
+    `The cause is probably the deploy: the full replay has begun with the previous machine's state after entry ${restoredAt}, and ` +
+    `${who} with an earlier one. So the new machine gives an old command another meaning, or does not restore or migrate all of ` +
+    "the old state. Keep the old rules for the commands of an older context.version, or leave appliesSince out."
+  );
 }
 
 /** The cause, if a replay that calls the invariant deviates from one that does not. */

@@ -20,9 +20,11 @@ import {
 } from "./configurations.ts";
 import { DiskImage, EntryRecord } from "./disk-image.ts";
 import { ElectionSafety, GrantedPreVotes, Votes } from "./elections.ts";
+import { type DeployedMachines, FullReplay } from "./full-replay.ts";
 import { Monotone, TermsOnDisk } from "./monotone.ts";
-import { startWithoutStore } from "./replay.ts";
-import { type CheckedMachines, States, type WatchedMachine } from "./states.ts";
+import type { FoundStore } from "./origin.ts";
+import type { LoggedCommand } from "./replay.ts";
+import type { CheckedMachines, States, WatchedMachine } from "./states.ts";
 import { Stickiness } from "./stickiness.ts";
 import { nameOf, type Subject } from "./subject.ts";
 import { Transfers } from "./transfers.ts";
@@ -33,8 +35,7 @@ export class Checker {
   readonly images: ReadonlyMap<PeerId, DiskImage>;
   readonly commits: Commits;
   readonly #calls: Calls;
-  readonly #states: States;
-  readonly #reference: WatchedMachine;
+  readonly #fullReplay: FullReplay;
   readonly #elections = new ElectionSafety();
   readonly #grantedPreVotes = new GrantedPreVotes();
   readonly #votes = new Votes();
@@ -64,17 +65,34 @@ export class Checker {
     this.#stickiness = new Stickiness(electionMs[0]);
     this.#transfers = new Transfers(heartbeatMs);
     this.images = new Map(peers.map((id) => [id, new DiskImage(id, record, first)]));
-    this.#states = new States(machines, report);
-    const name = "the full replay";
-    // The full replay decodes all commands. Machines that accept some of them as bytes must produce the same results.
-    this.#reference = this.#states.watch(machines.reference ?? machines.createMachine(), name, { decodes: true });
-    this.commits = new Commits(this.images, startWithoutStore(name, this.#reference).replica, first);
+    this.#fullReplay = new FullReplay(machines, report);
+    this.commits = new Commits(this.images, (batch) => this.#fullReplay.apply(batch), first);
     this.#calls = new Calls(this.commits);
   }
 
   /** See `States.warnings`. */
   get warnings(): string[] {
-    return this.#states.warnings;
+    return this.#fullReplay.warnings;
+  }
+
+  /** The commands of the latest release so far. */
+  get commands(): readonly LoggedCommand[] {
+    return this.#states.commands;
+  }
+
+  /** See `States.firstIndex`. */
+  get takenOverAt(): number {
+    return this.#states.firstIndex;
+  }
+
+  get #states(): States {
+    return this.#fullReplay.states;
+  }
+
+  /** All processes have ended, and the next ones run these machines. @param store the one with the newest state. */
+  deploy(machines: DeployedMachines, store: FoundStore): void {
+    const lastTerm = Math.max(...Array.from(this.images.values(), (image) => image.lastTerm));
+    this.#fullReplay.deploy(machines, store, lastTerm);
   }
 
   /** Wraps a replica's machine, to compare it with all others. @param wall see `WatchOptions`. */
@@ -152,12 +170,15 @@ export class Checker {
 
   snapshot(subject: Subject, index: number, term: number): void {
     this.#try(() => this.commits.checkSnapshot(subject, index, term));
+    this.#fullReplay.compact(Math.min(...Array.from(this.images.values(), (image) => image.snapshotIndex)));
   }
 
   /** Compares a machine with the full replay, when both have applied all entries, and runs the checks that have waited. */
   compareAtEnd(machine: WatchedMachine): void {
+    const reference = this.#fullReplay.machine;
+    if (reference === undefined) return;
     const end = this.commits.lastIndex + 1;
-    this.#states.compare(this.#reference, end);
+    this.#states.compare(reference, end);
     this.#states.compare(machine, end);
     this.#states.finish(end - 1);
   }

@@ -1,7 +1,6 @@
 import { RaftError } from "../../../../base/errors.ts";
-import type { Replica } from "../../../../cluster/replica/replica.ts";
 import { membersOf } from "../../../../raft/configurations.ts";
-import { type Configuration, type ConfigurationEntry, configurationIn, EntryReader } from "../../../../raft/entry.ts";
+import { type Batch, type Configuration, type ConfigurationEntry, configurationIn } from "../../../../raft/entry.ts";
 import type { PeerId } from "../../../../raft/message.ts";
 import { isMajorityOf } from "../../reference/configuration.ts";
 import { Killed } from "../crash-points.ts";
@@ -19,15 +18,15 @@ export class Commits {
   /** The committed membership changes. */
   readonly #changes: ConfigurationEntry[] = [];
   readonly #images: ReadonlyMap<PeerId, DiskImage>;
-  readonly #reference: Replica;
+  readonly #onCommitted: (batch: Batch) => void;
   /** The processes that lead, or led when they were last checked. */
   readonly #leaders = new Set<Subject>();
 
-  /** @param reference the full replay. It applies each entry as soon as it is committed, and uses no snapshots. */
-  constructor(images: ReadonlyMap<PeerId, DiskImage>, reference: Replica, first: Configuration) {
+  /** @param onCommitted gets each entry once, in order, as soon as it is committed. */
+  constructor(images: ReadonlyMap<PeerId, DiskImage>, onCommitted: (batch: Batch) => void, first: Configuration) {
     this.#first = first;
     this.#images = images;
-    this.#reference = reference;
+    this.#onCommitted = onCommitted;
   }
 
   get lastIndex(): number {
@@ -111,7 +110,7 @@ export class Commits {
         }
         const change = configurationIn(batch);
         if (change !== undefined) this.#changes.push(change);
-        this.#reference.apply(new EntryReader(batch, batch.firstIndex), batch.lastIndex, () => {});
+        this.#onCommitted(batch);
       }
     }
     // §5.4.2, Figure 8: a leader commits by counting replicas only if the entry is from its own term.

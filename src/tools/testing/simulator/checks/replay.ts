@@ -13,9 +13,17 @@ import {
 } from "../../../../machine/command-clock.ts";
 import { isDurable } from "../../../../machine/load.ts";
 import { acceptsEncoded, preparesQueries } from "../../../../machine/offers.ts";
-import type { AnyStateMachine, ApplyContext, StateMachine, StateReader } from "../../../../machine/state-machine.ts";
+import type {
+  AnyStateMachine,
+  ApplyContext,
+  DurableStateMachine,
+  StateMachine,
+  StateReader,
+} from "../../../../machine/state-machine.ts";
 import type { GradualTable } from "../../../../storage/store.ts";
 import { Pulse } from "../pulse.ts";
+import { withDeclarationsOf } from "../wrapped-declarations.ts";
+import type { Origin } from "./origin.ts";
 import { mismatchOf, type Outcome, outcomeOf } from "./outcome.ts";
 import { chunksOf, type StateImage, snapshotOf } from "./state-image.ts";
 
@@ -78,10 +86,12 @@ export class Replay {
   #count = 0;
   #using: OptionalMethod | undefined;
 
-  constructor(machine: AnyStateMachine, log: readonly LoggedCommand[]) {
+  /** @param origin the state before the log's first command. Default: that of a new machine. */
+  constructor(machine: AnyStateMachine, log: readonly LoggedCommand[], origin?: Origin) {
     this.inner = machine;
     this.#log = log;
-    this.#machine = startWithoutStore(this.who, this.#keepingState(machine)).machine;
+    const keeping = this.#keepingState(machine, origin !== undefined);
+    this.#machine = origin?.start(this.who, keeping) ?? startWithoutStore(this.who, keeping).machine;
   }
 
   /** The entry of the last command that was applied. */
@@ -187,9 +197,9 @@ export class Replay {
     }
   }
 
-  #keepingState(machine: AnyStateMachine): AnyStateMachine {
+  #keepingState(machine: AnyStateMachine, isDeployed: boolean): AnyStateMachine {
     if (!isDurable(machine)) return machine;
-    return {
+    const keeping: DurableStateMachine = {
       durable: true,
       version: machine.version ?? 0,
       apply: (command, context, state) => machine.apply(command, context, state),
@@ -199,5 +209,8 @@ export class Replay {
         construct(() => machine.opened?.(state, index));
       },
     };
+    if (!isDeployed) return keeping;
+    const migration = typeof machine.migrate === "function" && { migrate: machine.migrate.bind(machine) };
+    return withDeclarationsOf(machine, { ...keeping, ...migration });
   }
 }

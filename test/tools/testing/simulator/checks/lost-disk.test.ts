@@ -1,6 +1,4 @@
 import { expect, it } from "vitest";
-import { KeyValueMap } from "../../../../../src/cluster/kv/map/key-value.ts";
-import { Replica } from "../../../../../src/cluster/replica/replica.ts";
 import type { AppendEntriesReply, PreVote } from "../../../../../src/raft/message.ts";
 import { Commits } from "../../../../../src/tools/testing/simulator/checks/commits.ts";
 import { Stickiness } from "../../../../../src/tools/testing/simulator/checks/stickiness.ts";
@@ -42,8 +40,7 @@ it("a promise to a leader whose death was reported binds nobody, even if that pr
 });
 
 it("the checks skip commits of a process that has lost its disk if the entries can no longer be read", () => {
-  const replica = new Replica("the full replay", new KeyValueMap(), { enter: () => {}, leave: () => {} });
-  const commits = new Commits(new Map(), replica, CONFIGURATION);
+  const commits = new Commits(new Map(), () => {}, CONFIGURATION);
   const { log } = subject(1).raft;
   const read = () => {
     throw new Killed("idle");

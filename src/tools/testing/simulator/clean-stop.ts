@@ -1,0 +1,106 @@
+import { statusReport } from "../../../actors/peer/status-report.ts";
+import { createStatusTable, StatusTable } from "../../../actors/shared/status-table.ts";
+import { SNAPSHOTTING } from "../../../actors/supervision/cluster-snapshot.ts";
+import { Operation, stallMsOf } from "../../../actors/supervision/operation.ts";
+import {
+  type StoppingCluster,
+  StopSnapshot,
+  stoppedWithoutSnapshot,
+} from "../../../actors/supervision/stop-snapshot.ts";
+import { firstRoster } from "../../../actors/transport/roster.ts";
+import { RaftError } from "../../../base/errors.ts";
+import { findPeer } from "../../../cluster/client/client.ts";
+import type { PeerId } from "../../../raft/message.ts";
+import { Scheduler } from "./objects/scheduler.ts";
+import type { World } from "./world.ts";
+
+/** How often a request for a snapshot looks whether its process has died, in milliseconds. */
+const POLL_MS = 20;
+
+/**
+ * Stops the peers of a world without supervision as `Supervisor.stop` does. Faults go on meanwhile.
+ * @returns the warning of the stop, if its snapshot has failed.
+ * @throws Violation
+ */
+export async function stopCleanly(world: World): Promise<RaftError | undefined> {
+  const warning = world.tenure.closeIntake(world.plan.snapshotEvery) ? await takeSnapshots(world) : undefined;
+  for (const peer of world.peers) peer.writeBack();
+  world.stopPeers();
+  return warning;
+}
+
+async function takeSnapshots(world: World): Promise<RaftError | undefined> {
+  const scheduler = new Scheduler(world);
+  const clock = scheduler.clock((event) => {
+    event();
+    scheduler.wake();
+  });
+  const operation = new Operation(SNAPSHOTTING, {}, stallMsOf(world.plan.electionMs), clock);
+  for (const { position } of world.peers) world.deliver(position, { kind: "wake" });
+  let isOver = false;
+  const taken = new StopSnapshot(stoppingCluster(scheduler))
+    .run(operation)
+    .then(() => undefined, stoppedWithoutSnapshot)
+    .finally(() => {
+      isOver = true;
+    });
+  scheduler.wake();
+  await scheduler.run(Number.POSITIVE_INFINITY, () => isOver);
+  return taken;
+}
+
+/** The world as a supervisor would see it. A paused peer counts as up, since that fault stands for a hang. */
+function stoppingCluster(scheduler: Scheduler): StoppingCluster {
+  const { world } = scheduler;
+  const peerOf = (id: PeerId) => findPeer(world.peers, id);
+  const roster = firstRoster(world.peers.map(({ id }) => id));
+  const table = new StatusTable(createStatusTable(roster), roster);
+  const status = (id: PeerId) => {
+    const { process } = peerOf(id);
+    table.setState(id, process === undefined ? "down" : "up");
+    if (process !== undefined) table.publish(id, statusReport(process.driver, process.incarnation));
+    return table.status(id);
+  };
+  return {
+    members: () => world.members.map(({ id }) => id),
+    voters: () => world.checker.commits.configurationAt().voters,
+    reaches: (from, to) => !world.network.isBlocked(peerOf(from).position, peerOf(to).position),
+    statusTable: { status },
+    leadership: {
+      get leader() {
+        return world.leader?.id;
+      },
+      isAvailable: (id) => peerOf(id).isUp,
+      // The next heartbeat carries what the leader has deferred.
+      catchUpFollowers: async () => {},
+    },
+    snapshot: (id) => requestSnapshot(scheduler, id),
+    progressOf: (id) => status(id).lastIndex + status(id).lastApplied,
+  };
+}
+
+/** See `Peer.snapshot`. */
+function requestSnapshot(scheduler: Scheduler, id: PeerId): Promise<number> {
+  const peer = findPeer(scheduler.world.peers, id);
+  const { process } = peer;
+  return new Promise((resolve, reject) => {
+    let isAnswered = false;
+    const answering =
+      <Value>(settle: (value: Value) => void) =>
+      (value: Value) => {
+        isAnswered = true;
+        settle(value);
+        scheduler.wake();
+      };
+    const outcome = { resolve: answering(resolve), reject: answering(reject) };
+    const poll = () => {
+      if (isAnswered) return;
+      if (process !== undefined && peer.process === process) scheduler.after(POLL_MS, poll);
+      else outcome.reject(new RaftError("ERR_PEER_DOWN", `${id} exited before its snapshot was complete`));
+    };
+    poll();
+    if (process === undefined) return;
+    process.takeOrder(() => process.driver.requestSnapshot(outcome));
+    peer.notify(process);
+  });
+}

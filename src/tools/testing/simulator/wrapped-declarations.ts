@@ -1,0 +1,11 @@
+import { codeOf, withCode } from "../../../machine/code-hash.ts";
+import { BUILT_IN_VERSION } from "../../../machine/offers.ts";
+import type { AnyStateMachine } from "../../../machine/state-machine.ts";
+
+/** Gives a wrapper what a replica reads from the wrapped machine to tell which commands it may apply, and how to mark its own. */
+export function withDeclarationsOf<Wrapper extends object>(inner: AnyStateMachine, wrapper: Wrapper): Wrapper {
+  const { appliesSince } = inner;
+  if (appliesSince !== undefined) Object.assign(wrapper, { appliesSince });
+  if (BUILT_IN_VERSION in inner) Object.assign(wrapper, { [BUILT_IN_VERSION]: inner[BUILT_IN_VERSION] });
+  return withCode(wrapper, codeOf(inner));
+}
