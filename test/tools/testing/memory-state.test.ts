@@ -88,7 +88,9 @@ test.each<[string, (state: MemoryState) => unknown]>([
   ["returned a promise", (state) => state.change(async (writer) => writer.put("a", 1))],
   ["after apply had returned", (state) => state.change((writer) => writer).put("a", 1)],
   ["within another change", (state) => state.change((writer) => [writer.put("a", 1), state.change(() => 1)])],
+  // @ts-expect-error The state is no writer.
   ["state.change((writer)", (state) => new Table().apply({ put: [["a", 1]] }, CONTEXT, state)],
+  // @ts-expect-error The state is no writer.
   ["is read-only", (state) => new Table().apply({ remove: ["a"] }, CONTEXT, state)],
   ["change: write: expected", (state) => state.change(new Table() as never)],
   ["entries: range.", (state) => state.entries({ prefx: "a" } as never)],

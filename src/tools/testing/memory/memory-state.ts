@@ -45,10 +45,10 @@ export class MemoryState implements StateReader {
   }
 
   /** @internal For code without types that passes this state to `apply`, where nothing could undo its writes. */
-  readonly put = refuseWrite;
+  protected readonly put = refuseWrite;
 
   /** @internal See `put`. */
-  readonly delete = refuseWrite;
+  protected readonly delete = refuseWrite;
 }
 
 function refuseWrite(): never {
