@@ -31,6 +31,7 @@ interface Values
   > {
   readonly seeds: readonly [number, number];
   readonly machine?: string;
+  readonly from?: string;
   readonly for: number;
   readonly stuck?: number;
   readonly trace?: number;
@@ -39,13 +40,18 @@ interface Values
   readonly keep?: readonly number[];
   readonly quiet?: true;
   readonly until?: number;
+  readonly deployAt?: number;
 }
+
+/** The modules, as they were typed. */
+type Modules = Pick<Values, "machine" | "from">;
 
 /** The subcommand `simulate`. @returns the exit code. @throws UsageError */
 export function simulateSeeds(args: string[]): Promise<number> {
   const command = declareCommand("flotilla simulate", SUMMARY, DETAILS)
     .addOption(new Option("--seeds <a..b>", "the seeds to run").argParser(parseSeeds).default([1, 100], "1..100"))
     .option("--machine <module>", 'a state machine that exports a workload as "simulation" (default: the map)', asPath)
+    .option("--from <module>", "the previous release: each run begins with it, and then deploys --machine", asPath)
     .addOption(
       new Option("--for <time>", "how long each seed's faults last").argParser(parseTime).default(60_000, "60s"),
     )
@@ -68,17 +74,24 @@ export function simulateSeeds(args: string[]): Promise<number> {
     .optionsGroup("The printed command that replays a failure leaves out what the failure does not need:")
     .option("--keep <indexes>", "injects only these of the seed's faults, such as 0,4, or none", parseIndexes)
     .option("--quiet", "runs without noise on the links")
-    .option("--until <time>", "ends the faults earlier than --for", parseTime);
+    .option("--until <time>", "ends the faults earlier than --for", parseTime)
+    .option("--deploy-at <time>", "with --from, deploys at this time instead of the seed's", parseTime);
   return runDeclared(command, args, (values: Values) => interruptible("", (signal) => runSeeds(values, signal)));
 }
 
 function optionsOf(values: Values): SimulateOptions {
-  const { for: forMs, machine, stuck, trace, page, json, keep, quiet, until, ...unchanged } = values;
-  const reduction = { ...(quiet && { quiet }), ...(keep && { keep }), ...(until !== undefined && { untilMs: until }) };
+  const { for: forMs, machine, from, stuck, trace, page, json, keep, quiet, until, deployAt, ...unchanged } = values;
+  const reduction = {
+    ...(quiet && { quiet }),
+    ...(keep && { keep }),
+    ...(until !== undefined && { untilMs: until }),
+    ...(deployAt !== undefined && { deployAtMs: deployAt }),
+  };
   return {
     ...unchanged,
     forMs,
-    machine: machine === undefined ? undefined : moduleUrl(machine),
+    machine: machine === undefined ? undefined : moduleUrl("--machine", machine),
+    from: from === undefined ? undefined : moduleUrl("--from", from),
     stuckMs: stuck === undefined ? undefined : Math.round(stuck),
     traceLines: trace,
     reduction: Object.keys(reduction).length > 0 ? reduction : undefined,
@@ -96,12 +109,10 @@ async function runSeeds(values: Values, signal: AbortSignal): Promise<number> {
     const [failure] = report.failures;
     if (values.page !== undefined && failure !== undefined) {
       const drawing = { ...options, threads: options.threads ?? 1 };
-      await writeFile(values.page, await drawFailure(failure, drawing, commandOf(failure, values.machine)));
+      await writeFile(values.page, await drawFailure(failure, drawing, commandOf(failure, values)));
     }
     stdout.write(
-      values.json
-        ? `${toJsonText({ ...report, wallSeconds }, 2)}\n`
-        : formatReport(report, wallSeconds, values.machine),
+      values.json ? `${toJsonText({ ...report, wallSeconds }, 2)}\n` : formatReport(report, wallSeconds, values),
     );
     return report.failures.length > 0 ? 1 : 0;
   } catch (error) {
@@ -111,22 +122,23 @@ async function runSeeds(values: Values, signal: AbortSignal): Promise<number> {
   }
 }
 
-function formatReport(report: SimulationReport, wallSeconds: number, machine: string | undefined): string {
+function formatReport(report: SimulationReport, wallSeconds: number, modules: Modules): string {
   const lines: string[] = [];
   const [failure, ...others] = report.failures;
   if (failure !== undefined) {
-    const { seed, result, faults, trace, steps } = failure;
+    const { seed, result, faults, trace, steps, commands = [] } = failure;
     const { check, message, atMs } = result.violation ?? { check: "", message: "", atMs: 0 };
     lines.push(`seed ${seed}: ${check}, after ${formatSeconds(atMs, 3)}`, `  ${message}`, "");
     if (faults.length > 0) lines.push("the faults that are left:", ...faults.map((fault) => `  ${fault}`), "");
+    if (commands.length > 0) lines.push("the last commands before and after the deploy:", ...commands, "");
     const part =
       steps?.length === trace.length ? "all steps" : `the last of ${steps?.length} steps (--trace <n> shows more)`;
     const title = steps ? `the machine fails without a cluster; ${part}:` : "the last events (--trace <n> shows more):";
     if (trace.length > 0) lines.push(title, trace.join("\n"), "");
-    lines.push("to replay it:", `  ${commandOf(failure, machine)}`, "");
+    lines.push("to replay it:", `  ${commandOf(failure, modules)}`, "");
   }
   for (const other of others)
-    lines.push(`seed ${other.seed} fails ${other.result.violation?.check}: ${commandOf(other, machine)}`);
+    lines.push(`seed ${other.seed} fails ${other.result.violation?.check}: ${commandOf(other, modules)}`);
   lines.push(...report.warnings.map((warning) => `warning: ${warning}`));
   const speed = Math.round(report.seconds / wallSeconds);
   const played = `${counted(report.seeds, "seed")}, ${Math.round(report.seconds)} simulated seconds`;
@@ -135,6 +147,9 @@ function formatReport(report: SimulationReport, wallSeconds: number, machine: st
   for (const kind of ["commands", "queries"] as const) {
     lines.push(`  ${kind}: ${report[kind].succeeded} succeeded, ${report[kind].threw} threw`);
   }
+  if (report.deploys !== undefined) {
+    lines.push(`  deploys: ${report.deploys.started} started, ${report.deploys.refused} refused at first`);
+  }
   if (report.soloCalls > 0) {
     lines.push(`  calls in solo runs: ${report.soloCalls}`, `  longest solo run: ${report.longestSoloRun} commands`);
   }
@@ -142,8 +157,11 @@ function formatReport(report: SimulationReport, wallSeconds: number, machine: st
 }
 
 /** The command that replays a failure. */
-function commandOf({ replay }: SimulationFailure, machine: string | undefined): string {
-  return `flotilla simulate ${replay}${machine === undefined ? "" : ` --machine ${machine}`}`;
+function commandOf({ replay }: SimulationFailure, { machine, from }: Modules): string {
+  const parts = ["flotilla simulate", replay];
+  if (machine !== undefined) parts.push(`--machine ${machine}`);
+  if (from !== undefined) parts.push(`--from ${from}`);
+  return parts.join(" ");
 }
 
 /** Shows progress on a single line. Prints nothing if `stream` is not a terminal. */
@@ -185,8 +203,8 @@ function parseIndexes(text: string): readonly number[] {
   return text.split(",").map(Number);
 }
 
-function moduleUrl(path: string): URL {
+function moduleUrl(flag: string, path: string): URL {
   const file = resolve(path);
-  if (!existsSync(file)) throw new UsageError(`--machine: there is no file "${path}"`);
+  if (!existsSync(file)) throw new UsageError(`${flag}: there is no file "${path}"`);
   return pathToFileURL(file);
 }

@@ -90,6 +90,7 @@ export { simulateCluster } from "./simulate-cluster.ts";
 export type { ClusterClock, SimulatedCluster, SimulatedClusterOptions } from "./simulated-cluster.ts";
 export type { CallCounts } from "./simulator/call-counts.ts";
 export type { CheckName } from "./simulator/checks/violation.ts";
+export type { DeployCounts } from "./simulator/deploy/plan.ts";
 export { drawFailure } from "./simulator/draw-failure.ts";
 export type { SimulationFailure } from "./simulator/investigate.ts";
 export type { ObjectCall, ObjectOutput, ObjectWorkload } from "./simulator/object-workload.ts";

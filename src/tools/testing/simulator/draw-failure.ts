@@ -15,7 +15,7 @@ export async function drawFailure(
   failure: SimulationFailure,
   options: Pick<
     SimulateOptions,
-    "machine" | "forMs" | "peers" | "conformance" | "compareResults" | "quiesce" | "threads" | "stuckMs"
+    "machine" | "from" | "forMs" | "peers" | "conformance" | "compareResults" | "quiesce" | "threads" | "stuckMs"
   > = {},
   command = `flotilla simulate ${failure.replay}`,
 ): Promise<string> {

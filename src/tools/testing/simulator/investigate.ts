@@ -1,11 +1,13 @@
 import type { CheckName } from "./checks/violation.ts";
+import { lastSteps } from "./deploy/steps.ts";
 import { describeFault } from "./faults.ts";
 import { drawPlan, type Plan } from "./plan.ts";
 import type { RunResult } from "./run.ts";
 import { createRunner } from "./runner.ts";
 import { type Reduction, reducePlan, shrink } from "./shrink.ts";
+import { describeStep } from "./solo/describe-step.ts";
 import type { SoloStep } from "./solo/steps.ts";
-import type { Setup } from "./worker.ts";
+import type { RunOutput, Setup } from "./worker.ts";
 
 /** How many events a trace has by default. */
 const TRACE_LINES = 20;
@@ -27,6 +29,11 @@ export interface SimulationFailure {
    * last of its `steps`.
    */
   readonly trace: readonly string[];
+  /**
+   * The last `traceLines` commands before the deploy, the deploy, and as many after it, one per line. Present for a cluster
+   * with `from`. A solo run has these lines in `trace`.
+   */
+  readonly commands?: readonly string[];
   /** All steps of this part, if it is a solo run. */
   readonly steps?: readonly SoloStep[];
 }
@@ -66,10 +73,10 @@ export async function investigate(
   const reduction = canShrink && how.earlierResult !== undefined ? await shrink(plan, how.earlierResult, rerun) : all;
   const record = how.traceLines ?? TRACE_LINES;
   const traceUpTo = (stopAt?: number) => run({ seed, reduction, conformance, record, stopAt });
-  const traced = failed?.fatalStep === undefined ? await traceUpTo() : { result: failed, trace: undefined };
+  const traced: RunOutput = failed?.fatalStep === undefined ? await traceUpTo() : { result: failed };
   // A run that has lost its thread has no trace, so it is repeated up to that step.
   const step = traced.result.fatalStep;
-  const { trace = [] } = step ? await traceUpTo(step) : traced;
+  const { trace = [], steps } = step ? await traceUpTo(step) : traced;
   // A non-deterministic machine may not fail again. In that case, report the earlier result.
   const result = traced.result.violation === undefined ? (failed ?? traced.result) : traced.result;
   const faults = reducePlan(plan, reduction).faults.filter(({ atMs }) => atMs <= (result.violation?.atMs ?? atMs));
@@ -81,12 +88,13 @@ export async function investigate(
     trace,
     replay: replayOf(plan, reduction, setup, result.violation?.check),
     faults: faults.map(describeFault),
+    ...(steps && { commands: lastSteps(steps, record).map(describeStep) }),
   };
 }
 
 function replayOf(
   { seed, faults, forMs, quiesce }: Plan,
-  { keep, quiet, untilMs }: Reduction,
+  { keep, quiet, untilMs, deployAtMs }: Reduction,
   setup: Setup,
   check: CheckName | undefined,
 ): string {
@@ -96,6 +104,7 @@ function replayOf(
   if (keep.length < faults.length) parts.push(`--keep ${keep.length === 0 ? "none" : keep.join(",")}`);
   if (quiet) parts.push("--quiet");
   if (untilMs < forMs) parts.push(`--until ${untilMs}ms`);
+  if (deployAtMs !== undefined) parts.push(`--deploy-at ${deployAtMs}ms`);
   if (check === "conformance") parts.push("--conformance");
   if (setup.machine.module !== undefined) parts.push("--no-solo");
   return [...parts, ...flagsOf(setup)].join(" ");

@@ -1,4 +1,5 @@
 import { DEFAULT_LIMITS } from "../../../raft/options.ts";
+import { drawDeploy, type PlannedDeploy } from "./deploy/plan.ts";
 import { Draw } from "./draw.ts";
 import { drawFaults, drawLastFault, type PlannedFault } from "./faults.ts";
 import { drawOperations } from "./operations.ts";
@@ -85,6 +86,7 @@ export interface Plan {
   /** How long a client waits before it abandons an operation. */
   readonly giveUpMs: number;
   readonly faults: readonly PlannedFault[];
+  readonly deploy?: PlannedDeploy;
 }
 
 /** What a user may choose. Everything else is drawn. */
@@ -95,6 +97,8 @@ export interface PlanOptions {
   readonly mayChange?: boolean | undefined;
   /** See `SimulateOptions.quiesce`. With "drawn", the seed decides. Default false. */
   readonly quiesce?: boolean | "drawn" | undefined;
+  /** Whether another machine is deployed in the course of the run. Default false. */
+  readonly deploys?: boolean | undefined;
 }
 
 /** The fraction of seeds that do so. */
@@ -103,7 +107,7 @@ const CHANGING_SHARE = 0.4;
 /** Draws a plan. Each kind of fault is enabled or not, and has its own rate (swarm testing, Groce et al., 2012). */
 export function drawPlan(
   seed: number,
-  { peers: wanted, forMs, mayChange = false, quiesce: choice = false }: PlanOptions,
+  { peers: wanted, forMs, mayChange = false, quiesce: choice = false, deploys = false }: PlanOptions,
 ): Plan {
   const draw = new Draw(seed, "plan");
   const quiesce = choice === "drawn" ? new Draw(seed, "quiesce").chance(0.5) : choice;
@@ -125,6 +129,7 @@ export function drawPlan(
   const leases = draw.chance(0.5);
   const snapshotEvery = draw.pick([10, 10, 30, 30, 100, 300, 1_000]);
   const options = { peers, forMs, electionMs: timing.electionMs, mayJump: !leases };
+  const planned = deploys ? drawDeploy(seed, options) : undefined;
   return {
     seed,
     peers,
@@ -182,7 +187,9 @@ export function drawPlan(
       ...drawLastFault(new Draw(seed, "last"), options),
       ...drawRareCrashes(new Draw(seed, "ambush"), options),
       ...(isChanging ? drawOperations(changes, options) : []),
+      ...(planned?.faults ?? []),
     ],
+    ...(planned && { deploy: planned.deploy }),
   };
 }
 

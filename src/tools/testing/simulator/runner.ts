@@ -26,7 +26,7 @@ export function createRunner(setup: Setup, threads: number, signal?: AbortSignal
   async function runHere(run: Run): Promise<RunOutput> {
     signal?.throwIfAborted();
     const { loadSimulated, execute } = await import("./worker.ts");
-    simulated ??= await loadSimulated(setup.machine);
+    simulated ??= await loadSimulated(setup.machine, undefined, setup.from);
     return execute(setup, simulated, run);
   }
   async function runInPool(run: Run, at = pools.length > 1 ? 1 : 0): Promise<RunOutput> {
@@ -50,7 +50,7 @@ export function createRunner(setup: Setup, threads: number, signal?: AbortSignal
 
 /** Runs a task. If its thread hangs or exits, the result has that as its violation, and the pool replaces the thread. */
 async function runWatched(pool: Threads, task: Omit<Task, "pulse">, signal: AbortSignal | undefined) {
-  const { stuckMs = 10_000, machine } = task.setup;
+  const { stuckMs = 10_000, machine, from } = task.setup;
   const pulse = new Pulse();
   const { state } = pulse;
   state[Field.stopAt] = task.run.stopAt ?? 0;
@@ -76,7 +76,8 @@ async function runWatched(pool: Threads, task: Omit<Task, "pulse">, signal: Abor
     const message = isStuck
       ? `the thread was stuck for ${limitMs()} ms ${where}. Look for an endless loop or a full heap, or raise stuckMs (--stuck)`
       : `the thread ${exitCode === undefined ? "ran out of memory" : `exited with code ${exitCode}`} ${where}`;
-    if (current.call === "load") throw new RaftError("ERR_MACHINE_MODULE", `${machine.module}: ${message}`);
+    const modules = from === undefined ? machine.module : `${from.module} or ${machine.module}`;
+    if (current.call === "load") throw new RaftError("ERR_MACHINE_MODULE", `${modules}: ${message}`);
     const check = exitCode === undefined ? "every call returns" : "no crash of the code";
     const violation = { check, message, atMs: state[Field.time] ?? 0 } as const;
     const fatalStep = state[Field.steps] ?? 0;

@@ -6,9 +6,11 @@ import { type KeyValueInput, keyValueModel } from "../linearizability/key-value.
 import { checkHistory } from "./checks/linearizability.ts";
 import { Violation } from "./checks/violation.ts";
 import { checkReplica } from "./checks/workload-check.ts";
+import type { DeployCounts } from "./deploy/plan.ts";
 import { Draw } from "./draw.ts";
 import type { LocalTimeWatch } from "./local-time.ts";
 import type { Plan } from "./plan.ts";
+import type { SoloStep } from "./solo/steps.ts";
 import { customSteps, keyValueSteps, type NextStep, type Workload } from "./workload.ts";
 import { World, type WorldOptions } from "./world.ts";
 
@@ -19,6 +21,10 @@ const LAST_QUERIES = 8;
 export interface Scenario {
   readonly world: World;
   readonly counts: World["clients"]["counts"];
+  /** Present if the run is to deploy. */
+  readonly deploys?: DeployCounts;
+  /** The committed commands of such a run, with the deploy between them once it has begun. */
+  steps?(): SoloStep[];
   /** Like `World.run`. */
   run(until: number, isDone?: () => boolean): void | Promise<void>;
   /** Ends the work in flight, when the clients have stopped and all peers are healed. @throws Violation */
@@ -30,6 +36,8 @@ export interface Scenario {
 export type ScenarioOptions = Pick<WorldOptions, "compareResults" | "createRaft" | "watcher" | "rareCrashes"> & {
   /** Watches the commands of a state machine. The methods of objects are never replayed, and may read any zone. */
   readonly localTime?: LocalTimeWatch;
+  /** Called with `Scenario.steps` if the run fails. */
+  readonly onFailedSteps?: (steps: readonly SoloStep[]) => void;
 };
 
 /** A state machine to simulate, with its workload. */
@@ -58,16 +66,23 @@ export function machineScenario(
       else more.localTime.during(() => world.run(until, isDone));
     },
     async check() {
-      if (workload?.query !== undefined) askAllReplicas(world, next);
-      for (const { id, process } of world.peers) if (workload && process) checkReplica(workload, id, process.machine);
-      if (workload?.model !== undefined) world.checker.checkModel(workload.model);
-      if (workload !== undefined) return;
+      if (workload !== undefined) {
+        checkWorkload(world, workload, next);
+        if (workload.model !== undefined) world.checker.checkModel(workload.model);
+        return;
+      }
       const operations = world.history.operations as readonly Operation<KeyValueInput, unknown>[];
       await checkHistory<unknown, KeyValueInput, unknown>(operations, keyValueModel, (violations) =>
         more.watcher?.illegal?.(violations),
       );
     },
   };
+}
+
+/** Runs a workload's queries and its `check` on all replicas, at the end of a run. @throws Violation */
+export function checkWorkload(world: World, workload: Workload, next: NextStep): void {
+  if (workload.query !== undefined) askAllReplicas(world, next);
+  for (const { id, process } of world.peers) if (process !== undefined) checkReplica(workload, id, process.machine);
 }
 
 /** Lets the checker see answers of every replica. The clients may have asked none that was restored from a snapshot. */

@@ -13,6 +13,8 @@ export interface Reduction {
    * draws.
    */
   readonly untilMs: number;
+  /** With `from`, when a cluster deploys, in milliseconds of virtual time. Default: the seed decides. */
+  readonly deployAtMs?: number;
   /**
    * Names a solo run of the seed, by the number of commands that it draws. `keep` then has the positions of its steps.
    */
@@ -26,17 +28,22 @@ export interface Reduction {
 
 /** The maximum number of runs that {@link shrink} tries. */
 const MAX_RUNS = 120;
+/** The step between the earliest deploys that {@link shrink} tries. It doubles with each. */
+const DEPLOY_STEP_MS = 250;
+/** The least time that such a run has left, since its deploy may have to wait for an election and a command. */
+const MIN_AFTER_DEPLOY_MS = 2_000;
 /** Links without noise. Their delays stay as they are. */
 const QUIET = { loss: 0, duplicate: 0, hold: 0, ghost: 0 } as const;
 
 /** The part of a plan that `reduction` names. */
-export function reducePlan(plan: Plan, { keep, quiet, untilMs }: Reduction): Plan {
+export function reducePlan(plan: Plan, { keep, quiet, untilMs, deployAtMs }: Reduction): Plan {
   return {
     ...plan,
     forMs: untilMs,
     idle: plan.idle.flatMap(([from, until]) => (from < untilMs ? [[from, Math.min(until, untilMs)] as const] : [])),
     noise: quiet ? { ...plan.noise, ...QUIET } : plan.noise,
     faults: plan.faults.filter((fault, at) => keep.includes(at) && fault.atMs < untilMs),
+    ...(plan.deploy && { deploy: { ...plan.deploy, atMs: deployAtMs ?? plan.deploy.atMs } }),
   };
 }
 
@@ -70,6 +77,13 @@ export async function shrink(
   // durations.
   if (atMs < plan.forMs) await endAfterFailure();
   else while (best.untilMs > 500 && (await attempt({ ...best, untilMs: Math.ceil(best.untilMs / 2) }))) {}
+  // An earlier deploy has fewer commands before it. The run keeps its length after the deploy.
+  const plannedMs = plan.deploy?.atMs ?? 0;
+  const afterMs = Math.ceil(best.untilMs - plannedMs);
+  for (let deployAtMs = 0; afterMs > 0 && deployAtMs < plannedMs; deployAtMs = 2 * deployAtMs + DEPLOY_STEP_MS) {
+    const untilMs = Math.min(plan.forMs, deployAtMs + Math.max(afterMs, MIN_AFTER_DEPLOY_MS));
+    if (await attempt({ ...best, deployAtMs, untilMs })) break;
+  }
   await attempt({ ...best, keep: best.keep.filter((at) => (plan.faults[at]?.atMs ?? 0) < best.untilMs) });
   await attempt({ ...best, quiet: true });
   await removeChunks(best.keep, async (keep) => {

@@ -1,4 +1,4 @@
-import type { RaftError } from "../../../base/errors.ts";
+import { invariant, type RaftError } from "../../../base/errors.ts";
 import { headlineOf } from "../../../base/thrown.ts";
 import type { ChannelReply, ChannelRequest } from "../../../cluster/client/protocol.ts";
 import type { Session } from "../../../cluster/client/session.ts";
@@ -51,7 +51,8 @@ export class Clients {
    * linearizability demands this real-time order.
    */
   reflected = 0;
-  readonly counts = noCalls();
+  /** The calls since the clients last started. */
+  counts = noCalls();
   /** Until this time clients begin only queries. */
   onlyQueriesUntil = 0;
   /** The value of `reflected` when each unanswered probe was sent. */
@@ -60,22 +61,45 @@ export class Clients {
   #nextUnrecorded = 1;
   #count = 0;
   #isStopped = false;
+  /** The current workload. Undefined while the clients are suspended. */
+  #next: NextStep | undefined;
+  #apps: SimApp[] = [];
 
   constructor(options: ClientsOptions) {
     this.#options = options;
+    this.#next = options.next;
   }
 
   /** Starts the clients. Some share an app, so that a session has several commands in flight. */
-  start(): void {
+  start(next = this.#options.next): void {
     const { plan, draw, startApp } = this.#options;
-    const sessions = Array.from({ length: draw.integer(1, plan.clients) }, () => {
+    this.#next = next;
+    this.#apps = Array.from({ length: draw.integer(1, plan.clients) }, () => {
       const drop = draw.pick([0, 0, 0, 0.02, 0.2]);
       const retryMs = drop > 0 ? Math.min(plan.retryMs, LOSSY_RETRY_MS) : plan.retryMs;
-      return startApp({ draw, retryMs, drop, stalls: draw.pick([0, 0.02, 0.1]) }).session;
+      return startApp({ draw, retryMs, drop, stalls: draw.pick([0, 0.02, 0.1]) });
     });
     for (let at = 0; at < plan.clients; at++) {
-      new Client(at + 1, sessions[at % sessions.length] as Session, this.#options, this).scheduleNext();
+      const { session } = this.#apps[at % this.#apps.length] as SimApp;
+      new Client(at + 1, session, { ...this.#options, next }, this).scheduleNext();
     }
+  }
+
+  /** Ends the apps and their calls in flight, so that nothing is resent. No call is made until {@link resume}. */
+  suspend(): void {
+    this.#next = undefined;
+    for (const app of this.#apps.splice(0)) app.kill();
+  }
+
+  /** Starts new apps, with another workload. */
+  resume(next: NextStep): void {
+    this.counts = noCalls();
+    this.start(next);
+  }
+
+  /** Whether the clients of this workload may begin operations. */
+  mayBegin(next: NextStep): boolean {
+    return !this.#isStopped && next === this.#next;
   }
 
   /** Stops clients from starting new operations. Those in flight continue. */
@@ -93,7 +117,9 @@ export class Clients {
    * @param together whether all go in one message.
    */
   sendUnrecorded(count: number, bytes: number, together: boolean): void {
-    const { next, draw, send, plan } = this.#options;
+    const { draw, send, plan } = this.#options;
+    const next = this.#next;
+    if (next === undefined) return;
     const commands = Array.from({ length: count }, () => pack(next(draw, { bytes }, this.nextCount()).command));
     for (const data of together ? [commands] : commands.map((command) => [command])) {
       const packed = packEntries(EntryKind.command, data);
@@ -108,7 +134,9 @@ export class Clients {
 
   /** Makes one call outside the history. `onAnswer` is not called if it times out. */
   callOnce(session: Session, kind: "command" | "query", timeoutMs: number, onAnswer: () => void): void {
-    const { next, draw } = this.#options;
+    const { draw } = this.#options;
+    const next = this.#next;
+    invariant(next !== undefined, () => "a call is made while the clients are suspended");
     const { command, query } = next(draw, kind === "query" ? kind : { bytes: 1 }, this.nextCount());
     const onError = ({ code }: RaftError) => code === "ERR_MACHINE_THREW" && onAnswer();
     if (query === undefined) session.submit(command, { timeoutMs }, onAnswer, onError);
@@ -123,8 +151,8 @@ export class Clients {
 
   /** Sends queries to a peer. If it answers them, the answers must reflect everything that has finished by now. */
   probe(to: number): void {
-    const { next, draw, send } = this.#options;
-    const { query } = next(draw, "query", 0);
+    const { draw, send } = this.#options;
+    const query = this.#next?.(draw, "query", 0).query;
     if (query === undefined) return;
     for (const consistency of ["lease", "linearizable"] as const) {
       const firstId = this.#nextProbe++;
@@ -142,7 +170,9 @@ export class Clients {
 
   /** Sends a command to a peer, which appends it if it leads. */
   proposeTo(to: number): void {
-    const { next, draw, send } = this.#options;
+    const { draw, send } = this.#options;
+    const next = this.#next;
+    if (next === undefined) return;
     const packed = packEntries(EntryKind.command, [pack(next(draw, { bytes: 1 }, this.nextCount()).command)]);
     send(PROBER, to, { kind: "propose", firstId: this.#nextProbe++, count: 1, packed, notifyAppended: false });
   }
@@ -191,8 +221,8 @@ class Client {
   }
 
   #begin(): void {
-    if (this.#shared.isStopped) return;
     const { plan, draw, next, history, queue } = this.#options;
+    if (!this.#shared.mayBegin(next)) return;
     const idle = plan.idle.find(([from, until]) => from <= queue.now && queue.now < until);
     if (idle !== undefined) {
       queue.add(idle[1], () => this.scheduleNext());

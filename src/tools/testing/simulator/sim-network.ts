@@ -88,9 +88,14 @@ export class SimNetwork {
     };
   }
 
-  /** Permanently removes all faults from the links between these peers. */
+  /** Removes all faults from the links between these peers, until {@link resumeFaults}. */
   heal(peers: readonly number[]): void {
     for (const peer of peers) this.#healed[peer] = true;
+  }
+
+  /** Undoes {@link heal}. */
+  resumeFaults(): void {
+    this.#healed.fill(false);
   }
 
   isBlocked(from: number, to: number): boolean {

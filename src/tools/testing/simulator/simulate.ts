@@ -9,6 +9,7 @@ import { periodOf } from "../../../base/parse-time.ts";
 import { optionsSchema } from "../../../cluster/options/schema.ts";
 import { checkArgument, LIST } from "../arguments.ts";
 import { addCounts, type CallCounts, describeAllThrown, noCalls } from "./call-counts.ts";
+import type { DeployCounts } from "./deploy/plan.ts";
 import type { SimulationFailure } from "./investigate.ts";
 import type { RunResult } from "./run.ts";
 import { createRunner } from "./runner.ts";
@@ -24,6 +25,7 @@ const MAX_DATE = Date.UTC(9_999, 0);
 const SIMULATE = strictOptions<SimulateOptions>("simulate: ", {
   seeds: optionType("[first, last]", LIST.check),
   machine: true,
+  from: true,
   forMs: numberIn(`a number of milliseconds from 1 to ${MAX_MS}`, 1, MAX_MS),
   peers: integerIn(1, 7),
   conformance: BOOLEAN,
@@ -45,6 +47,7 @@ const REDUCTION = strictOptions<Reduction>("simulate: reduction.", {
   keep: LIST,
   quiet: BOOLEAN,
   untilMs: true,
+  deployAtMs: true,
   solo: integerIn(1, 10_000),
   times: true,
 });
@@ -58,6 +61,13 @@ export interface SimulateOptions {
    * named `simulation`. Default: the key-value map, whose client history is then checked for linearizability.
    */
   readonly machine?: string | URL | { readonly module: string | URL; readonly options?: unknown } | undefined;
+  /**
+   * The previous release of `machine`, in the same form and with a {@link Workload} of its own. Each run begins with it,
+   * and deploys `machine` at a drawn moment, after a clean stop or a kill. The run fails if replaying the old commands
+   * gives another state than restoring or migrating the old state, if the new machine throws while it takes over, or if
+   * the deploy is refused even after a clean stop. Default: no run deploys.
+   */
+  readonly from?: SimulateOptions["machine"];
   /** How long each seed injects faults, in milliseconds of virtual time, from 1 to a day. Default: one minute. */
   readonly forMs?: number;
   /** How many peers the cluster has, from 1 to 7. Default: each seed draws a number, and without a `machine` some seeds also change the members. */
@@ -126,10 +136,12 @@ export interface SimulationReport {
   readonly seconds: number;
   /** How often processes crashed, by crash point and role: for example `before sweep / leader`. */
   readonly deaths: Readonly<Record<string, number>>;
-  /** The outcomes of the clients' commands. */
+  /** The outcomes of the clients' commands. A run that deploys counts only those after its deploy. */
   readonly commands: CallCounts;
-  /** The outcomes of the clients' queries. */
+  /** The outcomes of the clients' queries, counted in the same way. */
   readonly queries: CallCounts;
+  /** The deploys of all runs. Present only with `from`. */
+  readonly deploys?: DeployCounts;
   /** How many commands and queries the solo runs have made. */
   readonly soloCalls: number;
   /** How many commands the longest solo run has made. Costly runs end early, and later with a longer `forMs`. */
@@ -145,6 +157,8 @@ export interface SimulationReport {
 
 const CHECK_NOT_CALLED =
   "simulation.check was never called, since only clusters call it. Solo runs call simulation.invariant";
+const NO_DEPLOY =
+  "no run has deployed, since none had committed a command before its faults ended. Raise forMs (--for)";
 const NO_SOLO = "false, since solo runs need a machine whose workload has `command`, and replay no cluster";
 
 /**
@@ -234,10 +248,29 @@ function reportOf(search: SeedSearch, failures: readonly SimulationFailure[]): S
   const causes = all.map((warning) => warning.slice(warning.indexOf("\n") + 1));
   const warnings = all.filter((_, at) => causes.indexOf(causes[at] as string) === at);
   if (search.hasUncalledCheck && failures.length === 0) warnings.push(CHECK_NOT_CALLED);
+  const deploys = deploysOf(results);
+  if (deploys?.started === 0 && failures.length === 0) warnings.push(NO_DEPLOY);
   const seeds = new Set(results.map(({ seed }) => seed)).size;
   const soloCalls = solo.reduce((sum, { completed }) => sum + completed, 0);
   const longestSoloRun = solo.reduce((most, { commands }) => Math.max(most, commands.succeeded + commands.threw), 0);
-  return { seeds, seconds, commands, queries, soloCalls, longestSoloRun, deaths, failures, warnings };
+  return {
+    seeds,
+    seconds,
+    commands,
+    queries,
+    ...(deploys && { deploys }),
+    soloCalls,
+    longestSoloRun,
+    deaths,
+    failures,
+    warnings,
+  };
+}
+
+function deploysOf(results: readonly RunResult[]): DeployCounts | undefined {
+  const all = results.flatMap(({ deploys }) => deploys ?? []);
+  const sumOf = (name: keyof DeployCounts) => all.reduce((sum, counts) => sum + counts[name], 0);
+  return all.length === 0 ? undefined : { started: sumOf("started"), refused: sumOf("refused") };
 }
 
 /** Checks the options, and fills in the defaults. @throws RaftError `ERR_INVALID_OPTION` */
@@ -268,10 +301,22 @@ export function checkOptions(options: SimulateOptions) {
   }
   if (quiesce && conformance) throw invalidOption("quiesce", "false, since conformance is true", quiesce);
   const spec = parseStrictly(optionsSchema.entries.machine, machine, "machine") ?? { module: undefined };
+  const from = parseStrictly(optionsSchema.entries.machine, options.from, "from");
+  if (from !== undefined && spec.module === undefined) {
+    throw invalidOption("machine", "the module to deploy, since from is given", machine);
+  }
+  checkDeployTime(options.reduction?.deployAtMs, from !== undefined, forMs);
   // Membership changes test the algorithm. For a user's own module, they would only make failures harder to read.
-  const plan = { forMs, peers, quiesce, mayChange: spec.module === undefined };
-  const task = { machine: spec, plan, conformance, compareResults, stuckMs, soloDate: dateOf(options.soloDate) };
+  const plan = { forMs, peers, quiesce, mayChange: spec.module === undefined, deploys: from !== undefined };
+  const task = { machine: spec, from, plan, conformance, compareResults, stuckMs, soloDate: dateOf(options.soloDate) };
   return { seeds, task, threads, maxFailures };
+}
+
+function checkDeployTime(atMs: number | undefined, hasFrom: boolean, forMs: number): void {
+  if (atMs === undefined) return;
+  if (!hasFrom) throw invalidOption("reduction.deployAtMs", "none, since from is not given", atMs);
+  const expected = `a number of milliseconds from 0 to forMs, which is ${forMs}`;
+  checkArgument("reduction.deployAtMs", atMs, numberIn(expected, 0, forMs));
 }
 
 function dateOf(date: SimulateOptions["soloDate"]): number | undefined {

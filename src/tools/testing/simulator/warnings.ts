@@ -1,16 +1,30 @@
 import { isDurable } from "../../../machine/load.ts";
+import { declarationOf } from "../../../machine/versions.ts";
+import type { SimulatedDeploy } from "./deploy/check.ts";
 import type { SimulatedObject } from "./objects/load.ts";
 import type { SimulatedMachine } from "./scenario.ts";
 
-type Simulated = SimulatedMachine | { readonly object: SimulatedObject };
+type Undeployed = SimulatedMachine | { readonly object: SimulatedObject };
+
+const UNCHECKED_MODEL =
+  "simulation.model of the new machine was never checked, since it cannot begin from the old machine's state. To check it, simulate without from";
 
 /** The warnings of a cluster's run or a solo run, once it has ended. @param found those of its checks. */
-export function warningsOfRun(simulated: Simulated, found: readonly string[]): string[] {
-  return [...untestedMigrations(simulated), ...found];
+export function warningsOfRun(simulated: Undeployed | SimulatedDeploy, found: readonly string[]): string[] {
+  return [...("old" in simulated ? untestedInDeploy(simulated) : untestedMigrations(simulated)), ...found];
 }
 
-/** Warns of each `migrate` in the simulated code. A run has one release from start to end, so it calls none of them. */
-function untestedMigrations(simulated: Simulated): string[] {
+function untestedInDeploy({ old, next }: SimulatedDeploy): string[] {
+  const { version, canMigrate } = declarationOf(next.createMachine());
+  const warnings = next.workload.model === undefined ? [] : [UNCHECKED_MODEL];
+  if (canMigrate && version === declarationOf(old.createMachine()).version) {
+    warnings.push(`migrate() of the new machine was never called, since the old machine has version ${version} too`);
+  }
+  return warnings;
+}
+
+/** Warns of each `migrate` in the simulated code. A run without a deploy calls none of them. */
+function untestedMigrations(simulated: Undeployed): string[] {
   if ("object" in simulated) {
     return [...simulated.object.catalog.values()]
       .filter(({ Class, version }) => version > 0 && "migrate" in Class.prototype)
@@ -18,10 +32,10 @@ function untestedMigrations(simulated: Simulated): string[] {
   }
   const machine = simulated.createMachine();
   if (!isDurable(machine) || typeof machine.migrate !== "function") return [];
-  return [neverCalled("the state machine", '"Testing a deploy" in docs/guides/testing.md')];
+  return [neverCalled("the state machine", '"Simulating a deploy" in docs/guides/simulating.md')];
 }
 
 function neverCalled(owner: string, guide: string): string {
-  const problem = `migrate() of ${owner} was never called, since a simulation runs only one version`;
+  const problem = `migrate() of ${owner} was never called, since the simulation ran only one version`;
   return `${problem}. To test it, see ${guide} in the package`;
 }

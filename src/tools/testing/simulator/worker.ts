@@ -1,5 +1,6 @@
 import { threadId } from "node:worker_threads";
 import { type ErrorData, errorData } from "../../../base/error-data.ts";
+import { RaftError } from "../../../base/errors.ts";
 import { everyTick } from "../../../base/ticks.ts";
 import { loadFactory } from "../../../cluster/replica/load-machine.ts";
 import { setCommandSecret } from "../../../machine/command-clock.ts";
@@ -9,6 +10,7 @@ import { delay, nextIteration } from "../../../timers.ts";
 import type { Moment } from "../../page/frame.ts";
 import { emptyResult } from "./call-counts.ts";
 import { unhandledError, type Violation } from "./checks/violation.ts";
+import type { SimulatedRelease } from "./deploy/check.ts";
 import { loadWorkload } from "./load-workload.ts";
 import { LocalTimeWatch, markLocalFormats } from "./local-time.ts";
 import { isObjectWorkload } from "./object-workload.ts";
@@ -27,6 +29,8 @@ const BEAT_MS = 50;
 /** What all runs of a simulation have in common. */
 export interface Setup {
   readonly machine: MachineSpec;
+  /** The machine with which each run begins, before it deploys `machine`. */
+  readonly from?: MachineSpec | undefined;
   readonly plan: PlanOptions;
   /** Whether to check records of all peers against the reference. */
   readonly conformance: boolean;
@@ -59,7 +63,7 @@ export interface RunOutput {
   /** Whether a second run must have the same hash. The methods of an object need not be deterministic. */
   readonly mustRepeat?: boolean;
   readonly trace?: readonly string[] | undefined;
-  /** The steps of a solo run that has failed or is recorded. */
+  /** The steps of a solo run that has failed or is recorded; or `Scenario.steps` of a cluster that has done both. */
   readonly steps?: readonly SoloStep[] | undefined;
   /** Whether a solo run's workload has a `check`, which only clusters call. */
   readonly hasCheck?: boolean;
@@ -80,14 +84,35 @@ export interface Task {
 /** What a thread returns. The error of a module that does not load is data, since a clone would lose its class and code. */
 export type TaskResult = RunOutput | { readonly unloadable: ErrorData } | undefined;
 
-/** Loads the state machine and its workload in this thread. */
-export async function loadSimulated(machine: MachineSpec, leftOut?: readonly string[]): Promise<Simulated> {
+/** Loads the state machine and its workload in this thread. @param from see {@link Setup}. */
+export async function loadSimulated(
+  machine: MachineSpec,
+  leftOut?: readonly string[],
+  from?: MachineSpec,
+): Promise<Simulated> {
+  if (from !== undefined) {
+    const old = releaseOf(from, await loadSimulated(from, leftOut));
+    return { old, next: releaseOf(machine, await loadSimulated(machine, leftOut)) };
+  }
   markLocalFormats();
   const isMany = await exportsClasses(machine, leftOut ?? []);
   const createMachine = isMany ? undefined : await loadFactory(machine, leftOut);
   const workload = await loadWorkload(machine);
   if (isObjectWorkload(workload)) return { object: await loadSimulatedObject(machine, workload, leftOut ?? []) };
   return { createMachine: createMachine ?? (await loadFactory(machine, leftOut)), workload };
+}
+
+/** The state machine with its workload. Undefined for objects and the built-in maps. */
+function asRelease(simulated: Simulated): SimulatedRelease | undefined {
+  return "workload" in simulated && simulated.workload ? { ...simulated, workload: simulated.workload } : undefined;
+}
+
+/** @throws RaftError `ERR_MACHINE_MODULE` unless the module can be one side of a deploy. */
+function releaseOf({ module }: MachineSpec, simulated: Simulated): SimulatedRelease {
+  const release = asRelease(simulated);
+  if (release !== undefined) return release;
+  const message = `${module}: with from, each module must be a state machine whose simulation has command(). Objects and the built-in maps cannot be deployed in a simulation`;
+  throw new RaftError("ERR_MACHINE_MODULE", message);
 }
 
 /** Executes a run in this thread. */
@@ -98,12 +123,13 @@ export async function execute(setup: Setup, simulated: Simulated, run: Run): Pro
   setCommandSecret(secretOfSeed(seed));
   const localTime = new LocalTimeWatch();
   if (reduction?.solo !== undefined) {
-    if ("object" in simulated || !simulated.workload) return { result: emptyResult(seed), hasNoSolo: true };
-    const { createMachine, workload } = simulated;
+    const machines = "old" in simulated ? simulated : asRelease(simulated);
+    if (machines === undefined) return { result: emptyResult(seed), hasNoSolo: true };
+    const { workload } = "old" in machines ? machines.next : machines;
     const { solo: length, keep, times } = reduction;
     const { soloDate: date = setup.soloDate, invariant } = run;
     const plan = { seed, length, forMs: setup.plan.forMs, keep, times, date, compareResults, invariant };
-    const { result, steps } = localTime.during(() => new SoloRun(createMachine, workload, plan).play());
+    const { result, steps } = localTime.during(() => new SoloRun(machines, plan).play());
     const needsSteps = record !== undefined || result.violation !== undefined;
     const hasCheck = typeof workload.check === "function";
     return { result: localTime.addWarning(result), steps: needsSteps ? steps : undefined, hasCheck };
@@ -112,12 +138,18 @@ export async function execute(setup: Setup, simulated: Simulated, run: Run): Pro
   const plan = reduction?.keep === undefined ? whole : reducePlan(whole, reduction);
   const trace = typeof record === "number" ? new Trace(plan.peers, record) : undefined;
   const page = record === "page" ? new (await import("./failure-page.ts")).MomentWatcher() : undefined;
-  const result = await runChecked(plan, simulated, { conformance, compareResults, localTime, watcher: trace ?? page });
+  let steps: RunOutput["steps"];
+  const onFailedSteps = (failed: readonly SoloStep[]) => {
+    if (trace !== undefined) steps = failed;
+  };
+  const watcher = trace ?? page;
+  const result = await runChecked(plan, simulated, { conformance, compareResults, localTime, watcher, onFailedSteps });
   return {
     result: localTime.addWarning(result),
     // The hash of a run covers its results.
     mustRepeat: compareResults !== false && !("object" in simulated),
     trace: trace?.lines,
+    steps,
     page: page && { moments: page.latest, history: page.history },
   };
 }
@@ -133,7 +165,7 @@ export default async function work({ setup, run, pulse, leftOut }: Task): Promis
   Pulse.current = new Pulse(pulse);
   Pulse.current.state[Field.thread] = threadId;
   try {
-    loaded ??= await loadSimulated(setup.machine, leftOut);
+    loaded ??= await loadSimulated(setup.machine, leftOut, setup.from);
   } catch (error) {
     return mayLoadOnRetry(error, leftOut) ? undefined : { unloadable: errorData(error, "ERR_MACHINE_MODULE") };
   }

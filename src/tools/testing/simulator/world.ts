@@ -87,6 +87,8 @@ export class World {
   readonly #rareCrashes: RareCrashes;
   /** The peers outside the healed part, by position. Their faults are permanent. */
   #frozen: ReadonlySet<number> = new Set();
+  /** The events of faults that have fallen due during `pauseFaults`. Undefined at any other time. */
+  #postponed: (() => void)[] | undefined;
   readonly #apps: SimApp[] = [];
   /** The receivers of the apps' channels, whose client numbers follow the prober's. */
   readonly #receivers: ((replies: readonly ChannelReply[], at: number) => void)[] = [];
@@ -158,7 +160,7 @@ export class World {
     if (supervision !== undefined) return;
     for (const peer of this.peers) this.queue.add(this.#draw.between([0, 5]), () => peer.start());
     for (const fault of plan.faults)
-      this.queue.add(fault.atMs, () => {
+      this.#addFaultEvent(fault.atMs, () => {
         if (watcher !== undefined) this.#note(undefined, describeFault(fault));
         inflict({ ...this.#environment, operator: this.#operator }, fault);
       });
@@ -284,6 +286,20 @@ export class World {
       this.#restart(peer, this.#draw.between([5, 100]));
     }
     this.#note(undefined, `only ${healed.map(({ id }) => id).join(" ")} are healthy from here on`);
+  }
+
+  /** Like {@link heal}, but only for a while, in which no fault begins. @returns a function that lets the faults go on. */
+  pauseFaults(healed: readonly SimPeer[]): () => void {
+    const postponed: (() => void)[] = [];
+    this.#postponed = postponed;
+    this.heal(healed);
+    return () => {
+      this.#postponed = undefined;
+      this.#frozen = new Set();
+      this.network.resumeFaults();
+      this.note("the faults go on");
+      for (const event of postponed) this.queue.add(this.queue.now, event);
+    };
   }
 
   /** Fails all peers with damaged disks, whether they have detected the damage or not. @returns the others. */
@@ -489,8 +505,16 @@ export class World {
 
   /** Calls `then` after `ms`, mostly to end a fault. Does nothing if the fault has become permanent by then. */
   #later(ms: number, then: () => void, peer?: SimPeer): void {
-    this.queue.add(this.queue.now + ms, () => {
+    this.#addFaultEvent(this.queue.now + ms, () => {
       if (peer === undefined ? this.#frozen.size === 0 : !this.#frozen.has(peer.position)) then();
+    });
+  }
+
+  /** Adds an event that begins, continues or ends a fault. It waits while the faults are paused. */
+  #addFaultEvent(at: number, event: () => void): void {
+    this.queue.add(at, () => {
+      if (this.#postponed === undefined) event();
+      else this.#postponed.push(event);
     });
   }
 

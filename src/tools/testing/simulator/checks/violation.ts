@@ -30,6 +30,8 @@ export type CheckName =
   | "handlers do not overlap"
   | "each callback once"
   | "equal state"
+  | "equal state after a deploy"
+  | "the deploy starts"
   | "equal results"
   | "equal answers"
   | "bounded memory"

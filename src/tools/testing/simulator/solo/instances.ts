@@ -3,17 +3,14 @@ import { DurableState } from "../../../../cluster/replica/durable-state.ts";
 import { restoresGradually } from "../../../../machine/offers.ts";
 import { Sessions } from "../../../../machine/sessions.ts";
 import type { AnyStateMachine, StateMachine } from "../../../../machine/state-machine.ts";
-import { MemoryDisk, MemoryStore } from "../../../../storage/memory.ts";
+import type { Origin } from "../checks/origin.ts";
 import type { States, WatchedMachine } from "../checks/states.ts";
 import { Violation } from "../checks/violation.ts";
 import { WatchedDurable } from "../checks/watched.ts";
+import { emptyTable } from "../empty-table.ts";
 import { warningsAbout } from "../machine-warnings.ts";
 
-const STORE = {
-  identity: { cluster: "solo", peer: "p1", store: "p1" },
-  configuration: { voters: ["p1"] },
-  born: false,
-};
+type Origins = Readonly<Record<"fullReplay" | "replica", Origin>>;
 
 interface Instance {
   readonly watched: WatchedMachine;
@@ -33,12 +30,13 @@ export class Instances {
   readonly #states: States;
   readonly #wall: () => number;
 
-  constructor(createMachine: () => AnyStateMachine, states: States, wall: () => number) {
+  /** @param origins where the two instances begin after a deploy. Default: with an empty state. */
+  constructor(createMachine: () => AnyStateMachine, states: States, wall: () => number, origins?: Origins) {
     this.#createMachine = createMachine;
     this.#states = states;
     this.#wall = wall;
-    this.fullReplay = this.#start("the full replay");
-    this.replica = this.#start("the replica");
+    this.fullReplay = this.#start("the full replay", origins?.fullReplay);
+    this.replica = this.#start("the replica", origins?.replica);
     this.#retired = this.#start("the replica");
   }
 
@@ -87,8 +85,14 @@ export class Instances {
     }
   }
 
-  /** An instance with an empty state. */
-  #start(who: string): Instance {
+  /** An instance with the state of its origin, or else an empty one. */
+  #start(who: string, origin?: Origin): Instance {
+    if (origin !== undefined) {
+      const watched = this.#watch(who);
+      const machine = origin.start(who, watched);
+      watched.beginsAt(origin.index);
+      return { watched, machine };
+    }
     const instance = this.#create(who);
     const { machine } = instance;
     if (machine instanceof DurableState) machine.open({ index: 0, version: machine.version });
@@ -97,10 +101,13 @@ export class Instances {
 
   /** An instance that is not open yet, if its machine is durable. */
   #create(who: string): Instance {
+    const watched = this.#watch(who);
+    return { watched, machine: watched instanceof WatchedDurable ? new DurableState(watched, emptyTable()) : watched };
+  }
+
+  #watch(who: string): WatchedMachine {
     const watched = this.#states.watch(this.#createMachine(), who, { wall: this.#wall });
     warningsAbout(this.#createMachine, watched.inner);
-    if (!(watched instanceof WatchedDurable)) return { watched, machine: watched };
-    const store = MemoryStore.open({ ...STORE, disk: new MemoryDisk() });
-    return { watched, machine: new DurableState(watched, store.machine) };
+    return watched;
   }
 }

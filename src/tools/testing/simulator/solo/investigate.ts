@@ -1,5 +1,6 @@
 import { isEqual } from "../../../../base/is-equal.ts";
 import { removeChunks } from "../../remove-chunks.ts";
+import { lastSteps } from "../deploy/steps.ts";
 import { flagsOf, type InvestigateOptions, type SimulationFailure } from "../investigate.ts";
 import type { RunResult } from "../run.ts";
 import type { createRunner } from "../runner.ts";
@@ -65,8 +66,8 @@ export async function investigateSolo(
 
   const reduction = { ...whole, ...partOf(played.steps) };
   const { result, steps: all } = played.result.violation === undefined ? played : await explain(played, record, setup);
-  const steps = all.filter((step) => "input" in step || step.kind.startsWith("restore"));
-  const trace = steps.slice(-traceLines).map(describeStep);
+  const steps = all.filter((step) => "input" in step || (step.kind !== "command" && step.kind !== "query"));
+  const trace = lastSteps(steps, traceLines).map(describeStep);
   return { seed, result, reduction, quiesce: false, replay: replayOf(seed, setup), faults: [], trace, steps };
 }
 
@@ -80,7 +81,8 @@ async function shrinkSteps(failed: Played, play: Play): Promise<Played> {
     const next = await play({ ...partOf(best.steps), keep });
     budget -= costOf(next);
     hasHung = hangs(next);
-    if (!failsAlike(next, failed)) return undefined;
+    // A deploy takes place even if it is left out.
+    if (!failsAlike(next, failed) || next.steps.length >= best.steps.length) return undefined;
     best = next;
     return partOf(best.steps).keep;
   };

@@ -2,18 +2,22 @@ import { crc32 } from "../../../../base/crc32.ts";
 import { unlessThrown } from "../../../../base/thrown.ts";
 import { type Applied, answerQuery, applyCommand } from "../../../../machine/apply.ts";
 import { decode, encode } from "../../../../machine/codec.ts";
-import type { AnyStateMachine } from "../../../../machine/state-machine.ts";
 import { countCall, emptyResult, noCalls } from "../call-counts.ts";
+import type { Origin } from "../checks/origin.ts";
 import { decodeOutcome, outcomeFrom } from "../checks/outcome.ts";
 import { States } from "../checks/states.ts";
 import { Violation } from "../checks/violation.ts";
 import { checkInvariant } from "../checks/workload-check.ts";
+import { checkDeploy, type SimulatedDeploy, type SimulatedRelease } from "../deploy/check.ts";
+import { originOf } from "../deploy/handover.ts";
+import type { DeployCounts } from "../deploy/plan.ts";
+import { blameOldMachine, drawDeployStep } from "../deploy/steps.ts";
 import { Draw } from "../draw.ts";
 import { Pulse } from "../pulse.ts";
 import type { RunResult } from "../run.ts";
 import { TraceHash } from "../trace-hash.ts";
 import { warningsOfRun } from "../warnings.ts";
-import type { CompletedCommand, Workload } from "../workload.ts";
+import type { CompletedCommand } from "../workload.ts";
 import { atTime } from "../workload-clock.ts";
 import { Budget } from "./budget.ts";
 import { SoloClock } from "./clock.ts";
@@ -41,35 +45,36 @@ export interface SoloPlan {
   readonly invariant?: "listed" | "last" | undefined;
 }
 
+/** The part of a run that one machine plays: all of it, or that before or after the deploy. */
+interface Phase extends SimulatedRelease {
+  readonly states: States;
+  readonly budget: Budget;
+  readonly earlier: CompletedCommand[];
+  readonly counts: ReturnType<typeof noCalls>;
+}
+
 /** One solo run: draws its commands and queries from the workload, makes them, and checks their outcomes. */
 export class SoloRun {
-  readonly #createMachine: () => AnyStateMachine;
-  readonly #workload: Workload;
+  readonly #simulated: SimulatedRelease | SimulatedDeploy;
   readonly #plan: SoloPlan;
-  readonly #planned: readonly SoloStep[];
+  readonly #all: readonly SoloStep[];
   readonly #clock: SoloClock;
-  readonly #budget: Budget;
-  readonly #states: States;
   readonly #steps: SoloStep[] = [];
-  readonly #earlier: CompletedCommand[] = [];
-  readonly #counts = noCalls();
   readonly #hash = new TraceHash();
+  readonly #deploys: DeployCounts = { started: 0, refused: 0 };
+  /** The warnings of the old machine, once it is replaced. */
+  #oldWarnings: readonly string[] = [];
+  #phase: Phase;
   /** The first violation. It may be thrown within `apply`, where it counts as the command's result. */
   #reported: unknown;
 
-  constructor(createMachine: () => AnyStateMachine, workload: Workload, plan: SoloPlan) {
-    const { seed, length, forMs, keep, date, compareResults, invariant } = plan;
-    const all = drawSteps(seed, length);
-    this.#createMachine = createMachine;
-    this.#workload = workload;
+  constructor(simulated: SimulatedRelease | SimulatedDeploy, plan: SoloPlan) {
+    const { seed, length, date } = plan;
+    this.#simulated = simulated;
     this.#plan = plan;
-    this.#planned = keep?.flatMap((at) => all[at] ?? []) ?? all;
-    this.#clock = new SoloClock(seed, length, all.at(-1)?.atMs ?? 0, date);
-    this.#budget = new Budget(length, forMs);
-    const machines = { createMachine, compareResults, samplesLargeStates: true };
-    this.#states = new States(invariant === "last" ? machines : { ...machines, workload }, (found) => {
-      this.#reported ??= found;
-    });
+    this.#all = drawSteps(seed, length);
+    this.#clock = new SoloClock(seed, length, this.#all.at(-1)?.atMs ?? 0, date);
+    this.#phase = this.#phaseOf("old" in simulated ? simulated.old : simulated);
   }
 
   /** @throws what the workload throws, and RaftError `ERR_INVALID_COMMAND` if it draws what cannot be encoded. */
@@ -77,7 +82,7 @@ export class SoloRun {
     let steps = this.#steps;
     let failed: Violation | undefined;
     try {
-      this.#takeSteps();
+      this.#playPhases();
     } catch (thrown) {
       const error = this.#reported ?? thrown;
       if (!(error instanceof Violation)) throw error;
@@ -86,26 +91,78 @@ export class SoloRun {
     }
     const own = steps.filter(({ byInvariant }) => !byInvariant);
     const atMs = own.at(-1)?.atMs ?? 0;
-    const simulated = { createMachine: this.#createMachine, workload: this.#workload };
-    const warnings = warningsOfRun(simulated, this.#states.warnings);
+    const deploys = "old" in this.#simulated;
+    const warnings = warningsOfRun(this.#simulated, [...this.#oldWarnings, ...this.#phase.states.warnings]);
+    const messageOf = ({ message }: Violation) => (deploys ? blameOldMachine(message, steps) : message);
     const result = {
       ...emptyResult(this.#plan.seed),
       hash: this.#hash.hex,
       seconds: atMs / 1_000,
       turns: own.length,
       completed: own.filter((step) => "input" in step).length,
-      violation: failed && { check: failed.check, message: failed.message, atMs },
-      ...this.#counts,
+      violation: failed && { check: failed.check, message: messageOf(failed), atMs },
+      ...this.#phase.counts,
+      ...(deploys && { deploys: this.#deploys }),
       ...(warnings.length > 0 && { warnings }),
     };
     return { result, steps };
   }
 
-  #takeSteps(): void {
-    const instances = new Instances(this.#createMachine, this.#states, () => this.#clock.now);
-    const lastCommand = this.#planned.findLast(({ kind }) => kind === "command");
-    for (const planned of this.#planned) {
-      if (this.#budget.isSpent) break;
+  #playPhases(): void {
+    const simulated = this.#simulated;
+    const planned = this.#plan.keep?.flatMap((at) => this.#all[at] ?? []) ?? this.#all;
+    if (!("old" in simulated)) {
+      this.#playFromStart(planned);
+      return;
+    }
+    const deploy = drawDeployStep(this.#plan.seed, this.#all);
+    this.#playFromStart(planned.filter(({ index }) => index < deploy.index));
+    const instances = this.#deploy(simulated, this.#begin(deploy));
+    this.#takeSteps(
+      planned.filter(({ index }) => index > deploy.index),
+      instances,
+    );
+  }
+
+  /** Plays a machine from its initial state, which is where a model begins too. */
+  #playFromStart(planned: readonly SoloStep[]): void {
+    const { createMachine, states, workload } = this.#phase;
+    this.#takeSteps(planned, new Instances(createMachine, states, () => this.#clock.now));
+    if (workload.model !== undefined) states.checkModel(workload.model);
+  }
+
+  /**
+   * Plays both kinds of deploy at once. The full replay takes over after a clean stop. The replica does after a kill,
+   * unless that start is refused.
+   */
+  #deploy(simulated: SimulatedDeploy, { index, atMs }: SoloStep): Instances {
+    Pulse.current.step(atMs);
+    const { commands, warnings } = this.#phase.states;
+    const mark = { index, time: this.#clock.now };
+    const handovers = checkDeploy({ ...simulated, commands, mark }, this.#plan.length <= MAX_FINISHED);
+    const { afterStop, afterKill = afterStop } = handovers;
+    if (handovers.afterKill === undefined) this.#deploys.refused++;
+    this.#deploys.started++;
+    this.#oldWarnings = warnings;
+    const origins = { fullReplay: originOf(afterStop), replica: originOf(afterKill) };
+    this.#phase = this.#phaseOf(simulated.next, origins.fullReplay);
+    return new Instances(simulated.next.createMachine, this.#phase.states, () => this.#clock.now, origins);
+  }
+
+  #phaseOf({ createMachine, workload }: SimulatedRelease, origin?: Origin): Phase {
+    const { length, forMs, compareResults, invariant } = this.#plan;
+    const machines = { createMachine, compareResults, samplesLargeStates: true };
+    const report = (found: unknown) => {
+      this.#reported ??= found;
+    };
+    const states = new States(invariant === "last" ? machines : { ...machines, workload }, report, origin);
+    return { createMachine, workload, states, budget: new Budget(length, forMs), earlier: [], counts: noCalls() };
+  }
+
+  #takeSteps(all: readonly SoloStep[], instances: Instances): void {
+    const lastCommand = all.findLast(({ kind }) => kind === "command");
+    for (const planned of all) {
+      if (this.#phase.budget.isSpent) break;
       const isAfresh = planned.kind === "restore over an earlier state" && !instances.restoresInPlace;
       const step = this.#begin(isAfresh ? { ...planned, kind: "restore" } : planned);
       if (step.kind === "command" || step.kind === "query") this.#call(step, step.kind, instances);
@@ -117,8 +174,7 @@ export class SoloRun {
     const { lastIndex } = instances.fullReplay.watched;
     // Otherwise a shrunk run would need a further step, only to have the states compared.
     instances.compare((this.#steps.at(-1)?.index ?? 0) + 1);
-    if (this.#plan.length <= MAX_FINISHED) this.#states.finish(lastIndex);
-    if (this.#workload.model !== undefined) this.#states.checkModel(this.#workload.model);
+    if (this.#plan.length <= MAX_FINISHED) this.#phase.states.finish(lastIndex);
   }
 
   /** Advances the clock to a step, and lists it. */
@@ -136,12 +192,12 @@ export class SoloRun {
     Pulse.current.step(atMs);
     if (instances.fullReplay.watched.lastIndex === 0) return;
     const bytes = instances.restore(kind === "restore" ? "a new instance" : "an earlier state", index);
-    this.#budget.restored(bytes);
+    this.#phase.budget.restored(bytes);
   }
 
   #call(step: SoloStep, kind: "command" | "query", { fullReplay, replica }: Instances): void {
     const { index } = step;
-    if (kind === "query" && this.#workload.query === undefined) {
+    if (kind === "query" && this.#phase.workload.query === undefined) {
       Pulse.current.step(step.atMs);
       return;
     }
@@ -160,7 +216,7 @@ export class SoloRun {
     this.#record(step, kind, encoded, applied);
     if (kind === "query") return;
 
-    if ("output" in step) this.#earlier.push(this.#budget.metered({ command: drawn, result: step.output }));
+    if ("output" in step) this.#phase.earlier.push(this.#phase.budget.metered({ command: drawn, result: step.output }));
     applyCommand(replica.machine, decode(encoded), { ...context });
   }
 
@@ -169,8 +225,8 @@ export class SoloRun {
     const { random } = new Draw(this.#plan.seed, this.#plan.length, index);
     return atTime(this.#clock.now, () =>
       kind === "command"
-        ? this.#workload.command(random, index, this.#earlier)
-        : this.#workload.query?.(random, this.#earlier),
+        ? this.#phase.workload.command(random, index, this.#phase.earlier)
+        : this.#phase.workload.query?.(random, this.#phase.earlier),
     );
   }
 
@@ -179,10 +235,10 @@ export class SoloRun {
     const { result, threw } = decodeOutcome(outcome);
     if (threw === undefined) step.output = result;
     else step.threw = `${threw.name}: ${threw.message}`;
-    countCall(kind === "command" ? this.#counts.commands : this.#counts.queries, step.threw);
+    countCall(kind === "command" ? this.#phase.counts.commands : this.#phase.counts.queries, step.threw);
     this.#hash.add(crc32(encoded));
     this.#hash.add(crc32(outcome));
-    this.#budget.called(kind, encoded.length + outcome.length);
+    this.#phase.budget.called(kind, encoded.length + outcome.length);
     this.#clock.note(step.input, result);
   }
 
@@ -192,6 +248,6 @@ export class SoloRun {
       const input = unlessThrown(() => structuredClone(query));
       this.#steps.push({ kind: "query", index, atMs, time: this.#clock.now, byInvariant: true, input });
     };
-    checkInvariant(this.#workload, replica.watched, this.#plan.invariant === "listed" ? list : undefined);
+    checkInvariant(this.#phase.workload, replica.watched, this.#plan.invariant === "listed" ? list : undefined);
   }
 }

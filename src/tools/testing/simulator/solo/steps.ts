@@ -14,9 +14,10 @@ export const MAX_SPAN_MS = 4 * 86_400_000;
 export interface SoloStep {
   /**
    * One instance takes all steps, and another only the commands. A restore replaces the first from its own snapshot.
-   * Only a machine that is durable or has `beginRestore` is restored over an earlier state.
+   * Only a machine that is durable or has `beginRestore` is restored over an earlier state. With `from`, a deploy
+   * replaces both instances with new machines.
    */
-  readonly kind: "command" | "query" | "restore" | "restore over an earlier state";
+  readonly kind: "command" | "query" | "restore" | "restore over an earlier state" | "deploy";
   /** The log index of a command. Other steps have one too, and so indexes ascend with gaps. */
   readonly index: number;
   /** The virtual time since the start of the run, in milliseconds. */

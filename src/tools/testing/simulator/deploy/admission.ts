@@ -1,0 +1,45 @@
+import { RaftError } from "../../../../base/errors.ts";
+import { checkCode } from "../../../../cluster/replica/code-check.ts";
+import { checkVersions, type StoredVersions } from "../../../../cluster/replica/version-check.ts";
+import type { Declaration } from "../../../../machine/versions.ts";
+import { Violation } from "../checks/violation.ts";
+
+/** The store that an old machine has left. */
+export interface OldStore {
+  readonly machine: Declaration;
+  /** The last entry of its snapshot or durable state. 0 if it has none. */
+  readonly stateIndex: number;
+  /** The entry of its last command. 0 if it has none. */
+  readonly lastCommand: number;
+}
+
+/** The error with which a real start would refuse to run a machine on this store. Undefined if it would not. */
+export function refusalOn({ machine, stateIndex, lastCommand }: OldStore, next: Declaration): RaftError | undefined {
+  const { version, code } = machine;
+  const store: StoredVersions = {
+    name: "the replica",
+    state: stateIndex > 0 ? { index: stateIndex, version, commandVersion: version, commandCode: code } : undefined,
+    runs: [{ index: 1, mark: { version, previous: version, code }, lastCommand }],
+    catchesUp: true,
+  };
+  return refusalOf(() => {
+    checkVersions(next, [store]);
+    checkCode(next, [store], 1);
+  });
+}
+
+/** Runs a start. @returns the error with which it is refused, if it is. */
+export function refusalOf(start: () => void): RaftError | undefined {
+  try {
+    start();
+    return undefined;
+  } catch (error) {
+    if (error instanceof RaftError && error.code === "ERR_MACHINE_MODULE") return error;
+    throw error;
+  }
+}
+
+/** The violation for a deploy that has no way on. */
+export function refusedAfterStop({ message }: RaftError): Violation {
+  return new Violation("the deploy starts", `the deploy is refused even after a clean stop: ${message}`);
+}

@@ -1,0 +1,141 @@
+import type { RaftError } from "../../../../base/errors.ts";
+import type { Entry } from "../../../../machine/command-clock.ts";
+import type { LoggedCommand } from "../checks/replay.ts";
+import { stopCleanly } from "../clean-stop.ts";
+import type { Plan } from "../plan.ts";
+import { awaitCommit, awaitEqualLogs } from "../recovery.ts";
+import type { Release } from "../release.ts";
+import { checkWorkload, machineScenario, type Scenario, type ScenarioOptions } from "../scenario.ts";
+import { BEGIN_MS } from "../sim-clock.ts";
+import type { SoloStep } from "../solo/steps.ts";
+import { customSteps, type NextStep } from "../workload.ts";
+import type { World } from "../world.ts";
+import { refusalOf, refusedAfterStop } from "./admission.ts";
+import { checkDeploy, type SimulatedRelease } from "./check.ts";
+import type { DeployCounts, PlannedDeploy } from "./plan.ts";
+import { stepOfCommand } from "./steps.ts";
+
+/** A cluster that begins with an old machine and its workload, and deploys a new one while the faults go on. */
+export class DeployScenario implements Scenario {
+  readonly world: World;
+  readonly deploys: DeployCounts = { started: 0, refused: 0 };
+  readonly #old: SimulatedRelease;
+  readonly #next: SimulatedRelease;
+  readonly #options: ScenarioOptions;
+  readonly #oldScenario: Scenario;
+  readonly #nextSteps: NextStep;
+  /** While the new machine is `starting`, its first entry is not applied yet, and there are no clients. */
+  #phase: "old" | "starting" | "new" = "old";
+  /** The old machine's commands. Some are committed only while the new one is starting. */
+  readonly #oldCommands: readonly LoggedCommand[];
+  /** The new machine's first entry, or a guess at it until it is committed. */
+  #mark: Entry | undefined;
+
+  constructor(plan: Plan, old: SimulatedRelease, next: SimulatedRelease, options: ScenarioOptions) {
+    this.#old = old;
+    this.#next = next;
+    this.#options = options;
+    this.#oldScenario = machineScenario(plan, old, options);
+    this.world = this.#oldScenario.world;
+    this.#oldCommands = this.world.checker.commands;
+    this.#nextSteps = customSteps(next.workload, () => this.world.queue.now);
+  }
+
+  get counts(): Scenario["counts"] {
+    return this.world.clients.counts;
+  }
+
+  steps(): SoloStep[] {
+    const before = this.#oldCommands.map(stepOfCommand);
+    if (this.#mark === undefined) return before;
+    const { index, time } = this.#mark;
+    const { commands } = this.world.checker;
+    const after = commands === this.#oldCommands ? [] : commands.map(stepOfCommand);
+    return [...before, { kind: "deploy", index, time, atMs: time - BEGIN_MS }, ...after];
+  }
+
+  readonly run = async (until: number, isDone?: () => boolean): Promise<void> => {
+    const { plan, queue } = this.world;
+    if (this.#phase === "old" && plan.deploy !== undefined && queue.now < plan.forMs) {
+      // Without a command, some peers might have a snapshot of the old initial state, and others begin with the new one.
+      const hasCommand = () => this.#oldCommands.length > 0;
+      await this.#oldScenario.run(Math.min(plan.deploy.atMs, until));
+      if (!hasCommand()) await this.#oldScenario.run(until, hasCommand);
+      if (queue.now < until) await this.#deploy(plan.deploy);
+    }
+    if (this.#phase === "starting") {
+      await this.#oldScenario.run(until, () => this.world.isMigrated || isDone?.() === true);
+      if (this.world.isMigrated) this.#startClients();
+      if (isDone?.()) return;
+    }
+    await this.#oldScenario.run(until, isDone);
+  };
+
+  async check(): Promise<void> {
+    if (this.#phase === "old") await this.#oldScenario.check();
+    else checkWorkload(this.world, this.#next.workload, this.#nextSteps);
+  }
+
+  async #deploy({ kill }: PlannedDeploy): Promise<void> {
+    this.world.clients.suspend();
+    await this.#stop(kill);
+    if (this.#startNext() !== undefined) {
+      this.deploys.refused++;
+      const refusal = await this.#retry();
+      if (refusal !== undefined) throw refusedAfterStop(refusal);
+    }
+    this.deploys.started++;
+    this.#phase = "starting";
+  }
+
+  /** Does what a refusal advises. An operator would wait until the cluster is healthy, so the faults pause. */
+  async #retry(): Promise<RaftError | undefined> {
+    const { world } = this;
+    world.note("the deploy is refused, and the old machine starts again");
+    this.#mark = undefined;
+    const sound = world.failDamaged();
+    world.deploy(this.#releaseOf(this.#old));
+    const resumeFaults = world.pauseFaults(sound);
+    await awaitCommit(this.#oldScenario, sound);
+    await awaitEqualLogs(this.#oldScenario, sound);
+    await this.#stop(false);
+    resumeFaults();
+    return this.#startNext();
+  }
+
+  async #stop(kill: boolean): Promise<void> {
+    const { world } = this;
+    world.note(kill ? "all peers are killed for the deploy" : "all peers stop for the deploy");
+    if (kill) world.stopPeers();
+    else await stopCleanly(world);
+    const { model } = this.#old.workload;
+    if (model !== undefined) world.checker.checkModel(model);
+  }
+
+  /** @returns the error if the start is refused. */
+  #startNext(): RaftError | undefined {
+    const { world } = this;
+    const lastTime = this.#oldCommands.at(-1)?.context.time ?? 0;
+    const time = Math.max(lastTime, Math.floor(BEGIN_MS + world.queue.now));
+    // The peers restore before the first entry is committed, and could not explain a failure as well.
+    this.#check({ index: world.checker.commits.lastIndex + 1, time }, false);
+    const onTakeover = ({ index, time }: Entry) => this.#check({ index, time }, true);
+    const refusal = refusalOf(() => world.deploy({ ...this.#releaseOf(this.#next), onTakeover }));
+    if (refusal === undefined) world.note("the new machine starts");
+    return refusal;
+  }
+
+  #check(mark: Entry, checksRestores: boolean): void {
+    this.#mark = mark;
+    checkDeploy({ old: this.#old, next: this.#next, commands: this.#oldCommands, mark }, checksRestores);
+  }
+
+  #releaseOf({ createMachine, workload }: SimulatedRelease): Release {
+    return { createMachine, workload, samplesLargeStates: true, compareResults: this.#options.compareResults };
+  }
+
+  #startClients(): void {
+    this.#phase = "new";
+    this.world.clients.resume(this.#nextSteps);
+  }
+}
