@@ -31,6 +31,7 @@ import {
   WAIT_NAMES,
   type WatchOptions,
 } from "./call-options.ts";
+import { observed } from "./command-observer.ts";
 import { type ClientFaults, InjectedFaults } from "./injected-faults.ts";
 import { CLIENT_CLOCK, Proposer, type ProposerEvents } from "./proposer.ts";
 import type { Restarts } from "./restarts.ts";
@@ -188,7 +189,7 @@ export class Client implements SessionHost {
       const data = encodeRange(command, "command", this.maxCommandBytes);
       this.checkCommand(command);
       const options = input === undefined && to === undefined ? DEFAULT_OPTIONS : commandOptions(input ?? {}, to);
-      this.proposer.submit(new Call(data, options, this.proposer.clock.now(), resolve, reject));
+      this.proposer.submit(observed(new Call(data, options, this.proposer.clock.now(), resolve, reject)));
     }).catch(withCallersStack);
   }
 

@@ -1,12 +1,14 @@
 import { Supervisor } from "../../actors/supervisor.ts";
 import { RaftError } from "../../base/errors.ts";
+import { observeCommands } from "../../cluster/client/command-observer.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { destroyDisk } from "./destroy-disk.ts";
-import { codeOf } from "./fault-code.ts";
 import type { ActiveFaults, Setup } from "./frame.ts";
 import type { HoldAction, ManualFault } from "./manual-fault.ts";
 import { ManualHold } from "./manual-hold.ts";
 import type { PageOptions } from "./options.ts";
+import { literalOf } from "./test-code/literal.ts";
+import { Recorder } from "./test-code/recorder.ts";
 
 /** Executes the requests of the page's buttons on a cluster. */
 export class Controls {
@@ -15,6 +17,7 @@ export class Controls {
   readonly destroyed = new Set<PeerId>();
   readonly #supervisor: Supervisor;
   readonly #options: PageOptions;
+  readonly #recorder: Recorder;
   readonly #inProgress = new Set<Promise<unknown>>();
   readonly #disks = new Map<PeerId, ActiveFaults["disks"][number][1]>();
   /** Aborted by the first request. */
@@ -34,18 +37,24 @@ export class Controls {
       canSendCommands: options.sendCommand !== undefined,
       canDestroyDisks: options.destroyDisks ?? Supervisor.isTemporary(supervisor),
     };
+    this.#recorder = new Recorder(supervisor, this.setup.delayMs > 0);
+  }
+
+  /** A test file that repeats the requests so far. Empty before the first. */
+  get testFile(): string {
+    return this.#recorder.testFile;
   }
 
   /**
-   * Injects a fault. Resolves with the equivalent code once it is in effect.
+   * Injects a fault. Resolves once it is in effect.
    * @throws RaftError as the supervisor's methods do, and `ERR_INVALID_OPTION` for what the options do not allow.
    */
-  async inflict(fault: ManualFault): Promise<string> {
+  async inflict(fault: ManualFault): Promise<void> {
     this.#untouched.abort();
     // The script undoes its faults as it ends, which must not undo this one.
     if (this.#script !== undefined) await this.#script;
     if (this.#isLocked) throw new RaftError("ERR_STOPPED", "the run is over, and the page only shows its end");
-    const done = fault.kind === "hold" ? this.#actOnHold(fault) : this.#inflict(fault).then(() => codeOf(fault));
+    const done = this.#execute(fault);
     this.#inProgress.add(done);
     return done.finally(() => this.#inProgress.delete(done));
   }
@@ -69,6 +78,7 @@ export class Controls {
   /** Refuses all further requests, and releases the hold. Never rejects. */
   async close(): Promise<void> {
     this.#isLocked = true;
+    this.#recorder.close();
     await this.#hold?.end("release").catch(() => {});
   }
 
@@ -78,26 +88,43 @@ export class Controls {
     await Promise.allSettled([this.close(), ...repairs, ...this.#inProgress]);
   }
 
-  async #actOnHold(fault: HoldAction): Promise<string> {
-    if (fault.action !== "start") {
-      if (this.#hold === undefined) throw new RaftError("ERR_INVALID_OPTION", "the hold has ended");
-      return "message" in fault ? this.#hold.decide(fault) : this.#hold.end(fault.action);
-    }
-    if (this.#hold !== undefined) throw new RaftError("ERR_INVALID_OPTION", "the page has a hold: end that first");
-    this.#hold = new ManualHold(this.#supervisor.faults, fault.match, ++this.#holdCount, () => {
-      this.#hold = undefined;
+  async #execute(fault: ManualFault): Promise<void> {
+    if (fault.kind === "hold") return this.#actOnHold(fault);
+    if (fault.kind === "command") return this.#sendCommand();
+    await this.#recorder.record(fault, async (step) => {
+      if (fault.kind === "add") step.added = (await this.#supervisor.addPeer({ learner: fault.learner })).id;
+      else await this.#inflict(fault);
     });
-    return this.#hold.started;
+    if (fault.kind === "link" && !fault.blocked) await this.#checkRestored(fault.from, fault.to);
   }
 
-  async #inflict(fault: Exclude<ManualFault, HoldAction>): Promise<void> {
+  async #actOnHold(fault: HoldAction): Promise<void> {
+    const hold = this.#hold;
+    if (fault.action === "start") return this.#startHold(fault);
+    if (hold === undefined) throw new RaftError("ERR_INVALID_OPTION", "the hold has ended");
+    if (!("message" in fault)) return this.#recorder.record(fault, () => hold.end(fault.action));
+    const message = hold.take(fault);
+    const { from, to, type } = message;
+    const { action } = fault;
+    return this.#recorder.record({ kind: "decision", action, hold: hold.step, from, to, type }, message[action]);
+  }
+
+  async #startHold(fault: Extract<HoldAction, { action: "start" }>): Promise<void> {
+    if (this.#hold !== undefined) throw new RaftError("ERR_INVALID_OPTION", "the page has a hold: end that first");
+    await this.#recorder.record(fault, (step) => {
+      this.#hold = new ManualHold(this.#supervisor.faults, fault.match, ++this.#holdCount, step, () => {
+        this.#hold = undefined;
+      });
+      return this.#hold.started;
+    });
+  }
+
+  async #inflict(fault: Exclude<ManualFault, { kind: "hold" | "command" | "add" }>): Promise<void> {
     const supervisor = this.#supervisor;
     const { faults } = supervisor;
     switch (fault.kind) {
       case "link":
-        return fault.blocked
-          ? faults.link(fault.from, fault.to, { blocked: true })
-          : this.#restore(fault.from, fault.to);
+        return faults.link(fault.from, fault.to, fault.blocked ? { blocked: true } : {});
       case "partition":
         return faults.partition(...fault.groups);
       case "all":
@@ -107,11 +134,6 @@ export class Controls {
       case "heal":
         await faults.heal();
         return this.slowDown();
-      case "command":
-        return this.#sendCommand();
-      case "add":
-        await supervisor.addPeer({ learner: fault.learner });
-        return;
       case "promote":
         return supervisor.promotePeer(fault.peer);
       case "remove":
@@ -126,10 +148,9 @@ export class Controls {
     }
   }
 
-  /** Removes the rule of a link. @throws RaftError `ERR_INVALID_OPTION` if something else still blocks it. */
-  async #restore(from: PeerId, to: PeerId): Promise<void> {
+  /** @throws RaftError `ERR_INVALID_OPTION` if a link is still blocked after its rule was removed. */
+  async #checkRestored(from: PeerId, to: PeerId): Promise<void> {
     const supervisor = this.#supervisor;
-    await supervisor.faults.link(from, to, {});
     if (supervisor.links().find((link) => link.from === from && link.to === to)?.fault !== "blocked") return;
     const cause = (await supervisor.ruleOfAllLinks()).blocked ? "the rule of all links" : "a partition or an isolation";
     const message = `The link from ${from} to ${to} stays cut by ${cause}. "Heal the network" ends that.`;
@@ -171,6 +192,9 @@ export class Controls {
         "this page has no command to send: open it with the option sendCommand",
       );
     }
-    await sendCommand();
+    await observeCommands((command, result) => {
+      // `sendCommand` reports a failure, if it wants to.
+      this.#recorder.record({ kind: "command", literal: literalOf(command) }, () => result).catch(() => {});
+    }, sendCommand);
   }
 }

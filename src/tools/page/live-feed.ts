@@ -32,8 +32,8 @@ export class LiveFeed {
   readonly #supervisor: Supervisor;
   readonly #controls: Controls;
   readonly #viewers = new Set<ServerResponse>();
-  /** The last message about the active faults that each browser was sent. */
-  readonly #sentFaults = new WeakMap<ServerResponse, string>();
+  /** The last messages about the active faults and the test file that each browser was sent. */
+  readonly #sent = new WeakMap<ServerResponse, readonly string[]>();
   readonly #over = new AbortController();
   #recent: Moment[] = [];
   /** What happened since the last frame. */
@@ -112,18 +112,23 @@ export class LiveFeed {
         const frame = await sampler.sample({ ...news, repairing: [...this.#repairing] }).catch(() => undefined);
         const faults = await this.#controls.activeFaults().catch(() => undefined);
         if (frame === undefined || faults === undefined || this.#over.signal.aborted) return;
-        this.#send(messageOf("frame", frame), messageOf("faults", faults));
+        this.#send(messageOf("frame", frame), [
+          messageOf("faults", faults),
+          messageOf("test", this.#controls.testFile),
+        ]);
         next();
       }, FRAME_MS);
     };
     next();
   }
 
-  #send(frame: string, faults: string): void {
+  /** @param states the messages that a browser gets only when they change. */
+  #send(frame: string, states: readonly string[]): void {
     for (const viewer of this.#viewers) {
       if (viewer.writableLength >= MAX_UNSENT_BYTES) continue;
-      viewer.write(this.#sentFaults.get(viewer) === faults ? frame : faults + frame);
-      this.#sentFaults.set(viewer, faults);
+      const changed = states.filter((state, at) => state !== this.#sent.get(viewer)?.[at]);
+      viewer.write(changed.join("") + frame);
+      this.#sent.set(viewer, states);
     }
   }
 

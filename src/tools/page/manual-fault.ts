@@ -9,7 +9,8 @@ const disk = v.strictObject({ delayMs: v.optional(v.number()), fail: v.optional(
 
 const schema = v.variant("kind", [
   v.strictObject({ kind: v.picklist(["crash", "stop", "start", "pause", "resume"]), peer }),
-  v.strictObject({ kind: v.picklist(["promote", "remove", "transfer", "destroy"]), peer }),
+  v.strictObject({ kind: v.picklist(["promote", "remove", "transfer"]), peer }),
+  v.strictObject({ kind: v.literal("destroy"), peer }),
   v.strictObject({ kind: v.literal("disk"), peer, disk }),
   v.strictObject({ kind: v.literal("add"), learner: v.boolean() }),
   v.strictObject({ kind: v.literal("link"), from: peer, to: peer, blocked: v.boolean() }),
@@ -23,7 +24,8 @@ const schema = v.variant("kind", [
       delayMs: v.optional(v.tuple([v.number(), v.number()])),
     }),
   }),
-  v.strictObject({ kind: v.picklist(["heal", "command"]) }),
+  v.strictObject({ kind: v.literal("heal") }),
+  v.strictObject({ kind: v.literal("command") }),
   v.strictObject({ kind: hold, action: v.literal("start"), match }),
   v.strictObject({ kind: hold, action: v.picklist(["release", "discard"]) }),
   v.strictObject({ kind: hold, action: v.picklist(["deliver", "drop"]), hold: v.number(), message: v.number() }),
@@ -32,7 +34,7 @@ const schema = v.variant("kind", [
 /** A request from the page to inject or remove a fault, to change the members, or to send a command. */
 export type ManualFault = v.InferOutput<typeof schema>;
 
-/** Starts or ends the page's hold, or decides on a message. Its code depends on the earlier actions. */
+/** Starts or ends the page's hold, or decides on a message. */
 export type HoldAction = Extract<ManualFault, { kind: "hold" }>;
 
 /** Reads a fault from JSON. @throws RaftError `ERR_INVALID_OPTION` */

@@ -120,7 +120,7 @@ async function serve(served: Served, request: IncomingMessage, response: ServerR
       feed.add(response);
       return;
     case "POST /faults": {
-      const result = controls.inflict(parseFault(await textOf(request))).then((code) => ({ code }));
+      const result = controls.inflict(parseFault(await textOf(request))).then(() => ({}));
       const id = request.headers["action-id"];
       if (id === undefined) return respond(response, 200, await result);
       // A browser has six connections, so an action that may wait must not keep one.

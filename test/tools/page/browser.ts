@@ -184,6 +184,15 @@ export class Tab {
     await this.drag([place]);
   }
 
+  /** Chooses the option with this text in a list. */
+  async choose(selector: string, text: string): Promise<void> {
+    await this.evaluate(`{
+      const select = document.querySelector(${JSON.stringify(selector)});
+      [...select.options].find(({ text }) => text === ${JSON.stringify(text)}).selected = true;
+      select.dispatchEvent(new Event("change"));
+    }`);
+  }
+
   /** Presses the mouse at the first place, moves it over the others, and releases it at the last. In px. */
   async drag(places: readonly { readonly x: number; readonly y: number }[]): Promise<void> {
     const [first, last] = [places[0], places.at(-1)];

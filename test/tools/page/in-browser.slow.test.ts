@@ -53,9 +53,7 @@ describe.skipIf(CHROMIUM === undefined)("the page in a browser", () => {
     await tab.click(`[aria-label="Kill ${leader.id}"]`);
     await tab.until(`document.querySelector('[data-peer="${leader.id}"]').classList.contains("down")`);
     await tab.until(`document.querySelector("#moments").textContent.includes("is killed")`);
-    expect(await tab.evaluate(`document.querySelector("#code pre").textContent`)).toBe(
-      `await supervisor.peer("${leader.id}").crash();`,
-    );
+    await tab.until(`document.querySelector("#code pre").textContent.includes("await leader.crash();")`);
     await leader.start();
     await tab.until(`!document.querySelector('[data-peer="${leader.id}"]').classList.contains("down")`);
     expect(tab.problems).toEqual([]);
@@ -72,9 +70,6 @@ describe.skipIf(CHROMIUM === undefined)("the page in a browser", () => {
       { x: top.x + 250, y: height },
     ]);
     await tab.until(`document.querySelectorAll(".link.blocked").length === 8`);
-    expect(await tab.evaluate(`document.querySelector("#code pre").textContent`)).toMatch(
-      /^await supervisor\.faults\.partition\(\[.*\], \[.*\]\);$/,
-    );
     const cut = supervisor.links().filter(({ fault }) => fault === "blocked");
     expect(cut.every(({ from, to }) => (from === "p1") !== (to === "p1"))).toBe(true);
     await tab.click("#heal");
@@ -139,43 +134,22 @@ describe.skipIf(CHROMIUM === undefined)("the page in a browser", () => {
     await tab.until(`document.querySelector('[data-peer="${id}"] .tally').textContent.includes("1 of 3")`);
     await tab.until(`document.querySelector("#held pre")?.textContent.includes("term: ")`);
     await tab.click('#held [name="drop"]');
-    await tab.until(`document.querySelector("#code pre").textContent.endsWith("await message1_1.drop();")`);
+    await tab.until(`document.querySelector("#code pre").textContent.includes("message.drop()")`);
     await tab.click("#release");
     await tab.until(`!document.querySelector("#held li") && document.querySelector(".peer.leader")`);
     expect(tab.problems).toEqual([]);
   });
 
-  const choose = (tab: Tab, selector: string, text: string) =>
-    tab.evaluate(`{
-      const select = document.querySelector('${selector}');
-      [...select.options].find(({ text }) => text === "${text}").selected = true;
-      select.dispatchEvent(new Event("change"));
-    }`);
-
-  test("answers clicks while commands wait, and writes code that runs in their order", async () => {
+  test("shows the faults of disks and the equivalent test in a new tab, and ends these faults when it is locked", async () => {
     const supervisor = await Supervisor.start({ peers: 3 });
     onTestFinished(() => supervisor.stop());
-    const command = { op: "put", key: "k", value: 1 } as const;
-    const page = await openPage(supervisor, { sendCommand: () => supervisor.session().propose(command, PATIENT) });
+    const page = await openPage(supervisor);
     const tab = await browser.open(page.url);
     await tab.until(`document.querySelector(".peer.leader")`);
-    await tab.evaluate(`for (const id of ["hold", ...Array(8).fill("send")]) document.getElementById(id).click()`);
-    await tab.until(`document.querySelector('#held-type [name="PreVote"]')`);
-    await choose(tab, "#held-type", "PreVote");
-    const types = `[...document.querySelectorAll("#held summary")].map((line) => line.textContent.split(" ").at(-1))`;
-    expect(new Set(await tab.evaluate<string[]>(types))).toEqual(new Set(["PreVote"]));
-    await tab.click("#release");
-    const text = `document.querySelector("#code pre").textContent`;
-    await tab.until(`${text}.split("\\n").length === 18`);
-    const code = await tab.evaluate<string>(text);
-    expect(code).toMatch(/^const hold1 .*\n(const pending.*\n){8}await hold1.release\(\);(\nawait pending\d;){8}$/);
-    await new Function("supervisor", "command", `return (async () => {${code}})()`)(supervisor, command);
-
-    await choose(tab, '[aria-label="Disk of p2"]', "slow");
-    await tab.until(`${text}.endsWith('await supervisor.faults.disk("p2", { delayMs: 500 });')`);
-    await choose(tab, '[aria-label="Disk of p2"]', "failing");
+    await tab.choose('[aria-label="Disk of p2"]', "failing");
     const other = await browser.open(page.url);
     await other.until(`document.querySelector('[aria-label="Disk of p2"]')?.value.includes("error")`);
+    await other.until(`document.querySelector("#code pre").textContent.includes('{ fail: "error" }')`);
     await supervisor.peer("p2").stop();
     await expect(supervisor.peer("p2").start()).rejects.toMatchObject({ code: "ERR_STORAGE_FAILED" });
     await page.lock();

@@ -8,6 +8,7 @@ import { Supervisor } from "../../../src/actors/supervisor.ts";
 import type { SupervisorOptions } from "../../../src/cluster/options/supervisor-options.ts";
 import { openPage, type Page } from "../../../src/tools/page/index.ts";
 import { STEADY, startCluster } from "../../actors/fixtures/cluster.ts";
+import { followTestFile } from "./equivalent-test.ts";
 
 async function startPage(
   options: SupervisorOptions = {},
@@ -62,8 +63,7 @@ test("answers on this machine only, to same-origin requests that have the token"
 test("injects the faults that it is sent, and refuses others", async () => {
   const { page, supervisor } = await startPage();
   const send = (fault: unknown) => ask(`${page.url}faults`, {}, "POST", JSON.stringify(fault));
-  const pause = await send({ kind: "pause", peer: "p2" });
-  expect(JSON.parse(pause.text)).toEqual({ code: 'await supervisor.peer("p2").pause();' });
+  expect((await send({ kind: "pause", peer: "p2" })).status).toBe(200);
   expect((await supervisor.peer("p2").status()).state).toBe("paused");
   await send({ kind: "resume", peer: "p2" });
 
@@ -152,10 +152,13 @@ function send(page: Page, fault: unknown): Promise<Answer> {
 test("says why a link stays cut", async () => {
   const { page, supervisor } = await startPage();
   const restore = () => send(page, { kind: "link", from: "p1", to: "p2", blocked: false });
-  await supervisor.faults.link("p1", "p2", { blocked: true });
-  expect((await restore()).status).toBe(200);
   await supervisor.faults.partition(["p1"]);
   expect((await restore()).text).toContain("stays cut by a partition");
+  // The link's own rule is gone all the same.
+  await (await followTestFile(page))("faults.link(");
+  await supervisor.faults.partition();
+  await supervisor.faults.link("p1", "p2", { blocked: true });
+  expect((await restore()).status).toBe(200);
   await supervisor.faults.all({ blocked: true });
   expect((await restore()).text).toContain("stays cut by the rule of all links");
 });
@@ -166,14 +169,9 @@ test.each(["close", "lock"] as const)("holds messages, and leaves no hold behind
   const held = () => supervisor.links().filter(({ fault }) => fault === "disturbed").length;
   const { id } = await supervisor.leader();
   expect((await act({ action: "start", match: { to: "p9" } })).error).toContain("p9");
-  expect(await act({ action: "start", match: { from: id } })).toEqual({
-    code: `const hold2 = await supervisor.faults.hold({ from: "${id}" });`,
-  });
+  expect(await act({ action: "start", match: { from: id } })).toEqual({});
   expect(held()).toBe(2);
-  const codeOf = async (action: string, message: number) => (await act({ action, hold: 2, message })).code;
-  await expect
-    .poll(() => codeOf("deliver", 2), { timeout: 20_000 })
-    .toMatch(/^const message2_1 = await hold2\.next\(\);.*\nconst message2_2 = .*\nawait message2_2\.deliver\(\);$/);
+  await expect.poll(() => act({ action: "deliver", hold: 2, message: 2 }), { timeout: 20_000 }).toEqual({});
   for (const [action, error] of [
     [{ action: "deliver", hold: 2, message: 2 }, "is not in hold 2"],
     [{ action: "deliver", hold: 1, message: 1 }, "is not in hold 1"],
@@ -182,7 +180,7 @@ test.each(["close", "lock"] as const)("holds messages, and leaves no hold behind
   ] as const) {
     expect((await act(action)).error).toContain(error);
   }
-  expect(await codeOf("drop", 1)).toBe("await message2_1.drop();");
+  expect(await act({ action: "drop", hold: 2, message: 1 })).toEqual({});
   await supervisor.faults.heal();
   expect((await act({ action: "discard" })).error).toContain("has ended");
   await act({ action: "start", match: {} });
@@ -193,13 +191,12 @@ test.each(["close", "lock"] as const)("holds messages, and leaves no hold behind
 
 test("changes the members, and transfers the leadership", async () => {
   const { page, supervisor } = await startPage(STEADY);
-  const codeOf = async (fault: unknown) => JSON.parse((await send(page, fault)).text).code;
-  expect(await codeOf({ kind: "add", learner: true })).toBe("await supervisor.addPeer({ learner: true });");
+  await send(page, { kind: "add", learner: true });
   expect((await send(page, { kind: "transfer", peer: "p4" })).text).toContain("p4 is a learner");
-  expect(await codeOf({ kind: "promote", peer: "p4" })).toBe('await supervisor.promotePeer("p4");');
-  expect(await codeOf({ kind: "transfer", peer: "p4" })).toBe('await supervisor.transferLeadership("p4");');
+  await send(page, { kind: "promote", peer: "p4" });
+  await send(page, { kind: "transfer", peer: "p4" });
   expect((await supervisor.leader()).id).toBe("p4");
-  expect(await codeOf({ kind: "remove", peer: "p1" })).toBe('await supervisor.removePeer("p1");');
+  await send(page, { kind: "remove", peer: "p1" });
   expect(supervisor.configuration).toEqual({ voters: ["p2", "p3", "p4"], learners: [], removed: ["p1"] });
   await page.lock();
   expect((await send(page, { kind: "remove", peer: "p2" })).status).toBe(400);

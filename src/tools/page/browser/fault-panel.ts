@@ -1,5 +1,4 @@
 import type { PeerStatus } from "../../../actors/shared/status-table.ts";
-import { codeOf } from "../fault-code.ts";
 import type { ActiveFaults } from "../frame.ts";
 import type { ManualFault } from "../manual-fault.ts";
 import { byId, html, set, write } from "./dom.ts";
@@ -20,13 +19,11 @@ interface Row {
   readonly side: HTMLInputElement;
 }
 
-/** The buttons and sliders that inject faults, and the equivalent code in the order of the clicks. */
+/** The buttons and sliders that inject faults. */
 export class FaultPanel {
   disks = new Map<string, object>();
   readonly #rows = new Map<string, Row>();
   readonly #stream: EventSource;
-  /** The code of each action. Empty if it was refused, or is not known yet. */
-  readonly #lines: string[] = [];
   /** Resolves when the next request may be sent. The first waits for the stream, on which its result may arrive. */
   #ready: Promise<unknown>;
   /** The timer of a slider's move. Undefined once the cluster has answered it. */
@@ -35,7 +32,6 @@ export class FaultPanel {
   constructor(stream: EventSource) {
     this.#stream = stream;
     this.#ready = new Promise((resolve) => stream.addEventListener("open", resolve));
-    byId("copy").addEventListener("click", () => this.#copy());
     byId("heal").addEventListener("click", () => {
       for (const input of sliders()) input.value = "0";
       showSliders();
@@ -69,20 +65,12 @@ export class FaultPanel {
   /** Resolves when the action has taken effect, or its error is shown. */
   async inject(fault: ManualFault): Promise<void> {
     write(byId("problem"), "");
-    const at = this.#lines.length;
-    const call = fault.kind !== "hold" && NEED_MAJORITY.includes(fault.kind) ? codeOf(fault) : "";
-    this.#write(at, call.replace(/^await (.*);$/, `const pending${at} = $1.catch(() => {});`));
-    const { code = "", error } = await this.#send(fault);
-    const wasOvertaken = call !== "" && this.#lines.length > at + 1;
+    const { error } = await this.#send(fault);
     if (error !== undefined) write(byId("problem"), error);
-    // A command that has failed may be in a log all the same, so its line stays.
-    if (error !== undefined && (wasOvertaken || fault.kind === "command")) return;
-    if (wasOvertaken) this.#write(this.#lines.length, `await pending${at};`);
-    else this.#write(at, fault.kind === "hold" && code !== "" ? this.#runnable(code) : code);
   }
 
   /** An action that may wait gets its result on the stream, so that it does not delay the next. */
-  #send(fault: ManualFault): Promise<{ readonly code?: string; readonly error?: string }> {
+  #send(fault: ManualFault): Promise<{ readonly error?: string }> {
     return new Promise((resolve) => {
       const id = "peer" in fault || NEED_MAJORITY.includes(fault.kind) ? crypto.randomUUID() : undefined;
       if (id) this.#stream.addEventListener(`result-${id}`, ({ data }) => resolve(JSON.parse(data)), { once: true });
@@ -92,12 +80,6 @@ export class FaultPanel {
         .then(async (response) => response.status === 202 || resolve(await response.json()))
         .catch(() => resolve({ error: "The cluster is no longer responding." }));
     });
-  }
-
-  /** Comments out the code for a hold whose variable is not in the box, as after a reload. */
-  #runnable(code: string): string {
-    const declaration = `const hold${/(?:hold|message)(\d+)/.exec(code)?.[1]} =`;
-    return [code, ...this.#lines].some((line) => line.startsWith(declaration)) ? code : code.replace(/^/gm, "// ");
   }
 
   /** Updates the buttons to match the current state of the peers. */
@@ -166,20 +148,6 @@ export class FaultPanel {
     const others = [...this.#rows.keys()].filter((id) => !ticked.includes(id));
     if (ticked.length === 0 || others.length === 0) write(byId("problem"), "Select the peers on one side first.");
     else this.inject({ kind: "partition", groups: [ticked, others] });
-  }
-
-  #write(at: number, code: string): void {
-    this.#lines[at] = code;
-    const box = byId("lines");
-    write(box, this.#lines.filter((line) => line !== "").join("\n"));
-    byId("code").hidden = box.textContent === "";
-    box.scrollTop = box.scrollHeight;
-  }
-
-  async #copy(): Promise<void> {
-    await navigator.clipboard.writeText(`${byId("lines").textContent}\n`);
-    write(byId("copy"), "Copied");
-    setTimeout(() => write(byId("copy"), "Copy"), 1_500);
   }
 }
 

@@ -8,6 +8,7 @@ import { MemberPanel } from "./member-panel.ts";
 import { Moments } from "./moments.ts";
 import { Ring } from "./ring.ts";
 import { summary } from "./summary.ts";
+import { TestPanel } from "./test-panel.ts";
 import { Timeline } from "./timeline.ts";
 
 const CHARTS = [
@@ -47,6 +48,7 @@ export function showLive(): void {
   const panel = new FaultPanel(stream);
   const members = new MemberPanel((fault) => panel.inject(fault));
   const holds = new HoldPanel((action) => panel.inject(action));
+  const test = new TestPanel();
   const ring = new Ring(byId("ring"), (fault) => panel.inject(fault));
   const grid = new LogGrid(byId("grid"));
   let delayMs = 0;
@@ -118,6 +120,7 @@ export function showLive(): void {
     byId("script").hidden = !faults.isScripted;
     ring.held = faults.hold?.match;
   });
+  stream.addEventListener("test", (event) => test.show(read<string>(event)));
   stream.addEventListener("frame", (event) => {
     const frame = read<Frame>(event);
     ahead ||= Date.now() - frame.at;
