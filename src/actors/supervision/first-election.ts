@@ -76,8 +76,14 @@ export class FirstElection {
 
   take({ type, peer }: EventData): void {
     if (!SETBACKS.has(type)) return;
+    this.withdraw(peer);
+    // A fault of the network keeps no store from opening.
+    if (type !== "reach") this.#settle(peer);
+  }
+
+  /** The others need not reach this peer's log, since it may not be able to win. */
+  withdraw(peer: PeerId): void {
     if (this.#ends.delete(peer) && this.#awaited.size === 0) this.#onLowered();
-    this.#settle(peer);
   }
 
   cancel(): void {

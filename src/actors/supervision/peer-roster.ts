@@ -1,5 +1,5 @@
 import { dirname } from "node:path";
-import { RaftError } from "../../base/errors.ts";
+import { invariant, RaftError } from "../../base/errors.ts";
 import type { ClusterDirectories } from "../../cluster/directory/cluster-directories.ts";
 import type { Predecessor } from "../../cluster/directory/intents.ts";
 import type { PeerDirectory } from "../../cluster/directory/stored-cluster.ts";
@@ -21,7 +21,7 @@ import { KnownWatermarks } from "./known-watermarks.ts";
 import { unknownPeer } from "./leadership.ts";
 import { PeerLifecycle, type PeerLifecycleOptions, type PeerNotice } from "./peer-lifecycle.ts";
 
-interface RosterHost extends Pick<PeerLifecycleOptions, "firstElection" | "versions" | "emit"> {
+export interface RosterHost extends Pick<PeerLifecycleOptions, "firstElection" | "versions" | "emit"> {
   readonly verifierOf: (peer: PeerDirectory) => PeerLifecycleOptions["verify"];
   readonly onNotice: (id: PeerId, notice: PeerNotice) => void;
   /** Called when a peer has been created or retired. */
@@ -42,10 +42,10 @@ export class PeerRoster {
   #sampledChunks = new Map<PeerId, number>();
   readonly network: Network;
   readonly watermarks: KnownWatermarks;
-  readonly #data: SupervisorData;
+  #data: SupervisorData;
   readonly #directories: ClusterDirectories;
-  readonly #host: RosterHost;
-  readonly #preloads: Preloads;
+  #host: RosterHost;
+  #preloads: Preloads;
   #slots: Roster;
   /** Has ring buffers between the positions of all slots. */
   #linkMemory: LinkMemory;
@@ -82,8 +82,27 @@ export class PeerRoster {
       onHold: (report) => data.control.postMessage({ kind: "hold", report } satisfies HoldNotice),
     });
     this.statusTable = new StatusTable(shared.statusTable, this.#slots);
-    this.#preloads = new Preloads(data.preloads, settings.reuseThreads ? settings.machine.module : undefined);
+    this.#preloads = preloadsOf(data);
     for (const [at, peer] of data.peers.entries()) this.#manage(peer, this.#slots[at] as Slot, true);
+  }
+
+  /** Gives each of the stopped peers a new life cycle, for a deploy. Their slots, the network and its faults go on. */
+  renew(data: SupervisorData, host: RosterHost): void {
+    invariant(data.peers.length === this.peers.size, () => "a deploy starts other peers than it has stopped");
+    this.#data = data;
+    this.#host = host;
+    this.#preloads = preloadsOf(data);
+    for (const peer of data.peers) {
+      invariant(!this.peer(peer.id).hasThread, () => `${peer.id} is running at a deploy`);
+      this.statusTable.setState(peer.id, "down");
+      this.#manage(peer, this.#slots.find(({ id }) => id === peer.id) as Slot, true);
+    }
+  }
+
+  /** Whether an injected fault or a hold affects the messages between a peer and any of the others. */
+  hasFaultyLink(id: PeerId, others: readonly PeerId[] = this.ids): boolean {
+    const isFaulty = (from: PeerId, to: PeerId) => this.links.fault(this.links.link(from, to)) !== "none";
+    return others.some((other) => isFaulty(id, other) || isFaulty(other, id));
   }
 
   get ids(): PeerId[] {
@@ -235,4 +254,8 @@ export class PeerRoster {
     if (slot !== undefined && hasExited) this.#taken.delete(slot.position);
     this.#slots = this.#slots.filter((other) => other !== slot);
   }
+}
+
+function preloadsOf({ preloads, settings }: SupervisorData): Preloads {
+  return new Preloads(preloads, settings.reuseThreads ? settings.machine.module : undefined);
 }

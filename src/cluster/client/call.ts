@@ -59,6 +59,8 @@ export interface Pipeline {
   onRefused(call: Call, error: RaftError): boolean;
   /** The command has left the proposer. @param index its entry; 0 if it has no result. */
   onDone(call: Call, index: number): void;
+  /** All its commands have failed, and those that were not delivered never will be. Omitted if they have no order. */
+  onInterrupted?(): void;
 }
 
 /** Receives a `Proposed` for a command, and the bare answer for a query. `index` is the last entry that it reflects. */

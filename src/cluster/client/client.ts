@@ -116,7 +116,7 @@ export class Client implements SessionHost {
   readonly watches: WatchRounds;
   readonly #alarms = new Set<Alarm>();
   readonly #backend: Backend;
-  readonly #isForMap: boolean;
+  #isForMap: boolean;
   readonly #logger: Logger | undefined;
   readonly #closed = deferred<RaftError | undefined>();
   #stopped: Promise<void> | undefined;
@@ -137,8 +137,7 @@ export class Client implements SessionHost {
     this.watches = new WatchRounds(this.proposer, options.retryMs, options.maxPendingBytes);
     this.proposer.onDisconnect = () => this.watches.onDisconnect();
     this.#backend = backend;
-    const kind = options.machine && kindOfModule(options.machine.module);
-    this.#isForMap = kind === "map" || kind === "durable-map";
+    this.#isForMap = isMap(options.machine);
     this.#logger = options.logger;
   }
 
@@ -247,7 +246,7 @@ export class Client implements SessionHost {
       clock,
       warn: this.warn,
       timer: this.#backend.alarmTimer,
-      isStopped: () => this.proposer.stopReason !== undefined,
+      isStopped: () => (watch.generation.endReason ?? this.proposer.stopReason) !== undefined,
       hasMore,
       propose: () =>
         new Promise<Proposed>((...ends) => this.proposer.submit(new Call(data, sending, clock.now(), ...ends))),
@@ -300,6 +299,28 @@ export class Client implements SessionHost {
     if (this.#logger !== undefined) logEvent(this.#logger, event);
   }
 
+  /** Ends the present calls, watches and alarms as a stop does. Later calls are not sent, and wait for {@link resume}. */
+  suspend(reason: RaftError): void {
+    this.proposer.isSuspended = true;
+    this.#interrupt(reason);
+  }
+
+  /**
+   * Ends all that has begun since {@link suspend}, and serves later calls. If those calls had been refused at once, a caller
+   * that retries without a pause would have kept the event loop from running.
+   * @param machine the state machine from now on.
+   */
+  resume(reason: RaftError, machine: ClientOptions["machine"]): void {
+    this.#interrupt(reason);
+    this.proposer.isSuspended = false;
+    this.#isForMap = isMap(machine);
+  }
+
+  #interrupt(reason: RaftError): void {
+    this.watches.interrupt(reason);
+    this.proposer.interrupt(reason);
+  }
+
   /** Rejects all calls, now and later, and closes the backend. Further calls return the same promise. */
   stop(reason: RaftError): Promise<void> {
     this.proposer.end(reason, this.#backend.tracesStop);
@@ -322,6 +343,11 @@ export class Client implements SessionHost {
   #checkRoute(options: Pick<QueryInput, "via">): void {
     if (options.via !== undefined) for (const peer of options.via) this.#backend.checkPeer(peerIdOf(peer));
   }
+}
+
+function isMap(machine: ClientOptions["machine"]): boolean {
+  const kind = machine && kindOfModule(machine.module);
+  return kind === "map" || kind === "durable-map";
 }
 
 /** Only the error of a failure has the property `cause`. A cause that is no RaftError stays wrapped. */

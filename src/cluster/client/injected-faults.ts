@@ -103,9 +103,11 @@ export class InjectedFaults {
     else if (isLatest) this.#owner.onLost(call);
   }
 
-  /** Drops the delayed messages. The owner must have its `stopReason` by now. */
-  stop(): void {
+  /** Drops the delayed messages. The owner must fail their calls. */
+  dropDelayed(): void {
     for (const cancel of this.#delays) cancel();
+    this.#delays.clear();
+    this.#expected.clear();
   }
 
   /** Delays a request. It is on its way, so it arrives whatever becomes of its call. */

@@ -78,6 +78,11 @@ export class Leaders<Route extends Pick<Channel, "peer">> {
   /** Rejects all callers that wait for a leader, now and later, with this error. */
   end(error: RaftError): void {
     this.#ended = error;
+    this.interrupt(error);
+  }
+
+  /** Rejects the callers that wait for a leader now. */
+  interrupt(error: RaftError): void {
     for (const { reject } of this.#waiters) reject(error);
   }
 

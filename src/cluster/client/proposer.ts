@@ -132,6 +132,8 @@ export class Proposer implements ChannelOwner, FaultsOwner {
   commandObstacle: RaftError | undefined = undefined;
   /** Set by test clusters: describes the cluster in the error of a call that has timed out. */
   explainTimeout: (() => string) | undefined = undefined;
+  /** While this is set, calls are admitted, but not sent. Only {@link interrupt} ends their wait early. */
+  isSuspended = false;
   readonly #channels = new Map<PeerId, Channel>();
   readonly #leaders = new Leaders<Channel>();
   readonly #sleepers: Sleepers;
@@ -258,7 +260,7 @@ export class Proposer implements ChannelOwner, FaultsOwner {
 
   /** Makes an attempt. Without a suitable peer, the call waits for {@link reroute}. */
   send(call: Call): void {
-    if (this.#ended !== undefined) return;
+    if (this.#ended !== undefined || this.isSuspended) return;
     invariant(call.state !== "done", () => "a call that is done is sent");
     const { route } = call.options;
     const channel = this.channelFor(call);
@@ -303,11 +305,24 @@ export class Proposer implements ChannelOwner, FaultsOwner {
     this.#ended = error;
     this.#timer.stop();
     this.writes.stop();
-    this.faults?.stop();
-    for (const call of this.pending.all()) this.fail(call, abandoned(call, error));
+    this.#failAll(error);
     this.#leaders.end(error);
     if (!keepsChannels) this.endChannels();
     this.onDisconnect?.();
+  }
+
+  /** Rejects the present calls as {@link end} does, but no later ones. */
+  interrupt(error: RaftError): void {
+    invariant(this.isSuspended, () => "a session would send its next command while the others fail");
+    const pipelines = new Set(this.pending.all().map(({ options }) => options.pipeline));
+    this.#failAll(error);
+    for (const pipeline of pipelines) pipeline?.onInterrupted?.();
+    this.#leaders.interrupt(error);
+  }
+
+  #failAll(error: RaftError): void {
+    this.faults?.dropDelayed();
+    for (const call of this.pending.all()) this.fail(call, abandoned(call, error));
   }
 
   endChannels(): void {

@@ -120,6 +120,11 @@ export class SessionPipeline implements Pipeline {
     } else this.#advance();
   }
 
+  /** The sequence numbers may have a gap, so the next command registers another session. */
+  onInterrupted(): void {
+    this.#current = undefined;
+  }
+
   #isHeld(call: Call): boolean {
     return this.#held.get(call.sequence) === call;
   }

@@ -11,8 +11,14 @@ const PAUSE = { factor: 6, longestMs: 500 } as const;
 const RETRY_MS = 50;
 const WITHDRAWN = callError("ERR_ABORTED", "nobody waits for the answer");
 
+/** The watches that were created between two interruptions. They end together, also those that nobody is reading. */
+export interface Generation {
+  endReason: RaftError | undefined;
+}
+
 /** A query whose answers someone waits for. */
 export interface Watched {
+  readonly generation: Generation;
   readonly query: ByteRange;
   /** The epoch in which its latest answer was requested. Undefined: it needs an answer at once. */
   epoch: number | undefined;
@@ -36,6 +42,8 @@ export interface Watched {
 export class WatchRounds {
   /** Called when a reader or an alarm begins to wait. */
   onWait: (() => void) | undefined;
+  /** That of a new watch. */
+  generation: Generation = { endReason: undefined };
   readonly #proposer: Proposer;
   readonly #options: CallOptions;
   /** The least recently answered comes first, so an overloaded peer refuses none of them forever. */
@@ -71,9 +79,9 @@ export class WatchRounds {
   /** Reports the answers to a query until {@link remove}. The first does not wait for a round. */
   add(watched: Watched): void {
     invariant(!this.waiting.has(watched), () => "a watch waits twice");
-    const { stopReason } = this.#proposer;
-    if (stopReason !== undefined) {
-      watched.onError(stopReason);
+    const endReason = watched.generation.endReason ?? this.#proposer.stopReason;
+    if (endReason !== undefined) {
+      watched.onError(endReason);
       return;
     }
     this.waiting.add(watched);
@@ -99,6 +107,14 @@ export class WatchRounds {
     this.#cancelPause?.();
     this.#cancelPause = undefined;
     for (const watched of [...this.waiting]) watched.onError(stopReason);
+  }
+
+  /** Ends the present watches with this error, but no later ones. */
+  interrupt(error: RaftError): void {
+    this.generation.endReason = error;
+    this.generation = { endReason: undefined };
+    for (const watched of [...this.waiting]) watched.onError(error);
+    this.#endEpoch();
   }
 
   readonly #scheduleStep = (): void => {

@@ -7,7 +7,7 @@ import { decode, pack } from "../../machine/codec.ts";
 import { type ByteRange, wholeOf } from "../../raft/entry.ts";
 import type { Call } from "./call.ts";
 import { withCallersStack } from "./call-errors.ts";
-import type { Watched, WatchRounds } from "./watch-rounds.ts";
+import type { Generation, Watched, WatchRounds } from "./watch-rounds.ts";
 
 /** An answer, which may itself be undefined. */
 export interface Found {
@@ -16,6 +16,7 @@ export interface Found {
 
 /** The distinct answers to one query. It is repeated only while a reader waits, so an unread watch costs nothing. */
 export class Watch implements Watched {
+  readonly generation: Generation;
   readonly query: ByteRange;
   epoch: number | undefined;
   call: Call | undefined;
@@ -31,6 +32,7 @@ export class Watch implements Watched {
   /** @param query encoded. It is copied, since it shares a large buffer with other values. */
   constructor(rounds: WatchRounds, query: Uint8Array, signal: AbortSignal | undefined) {
     this.query = wholeOf(new Uint8Array(query));
+    this.generation = rounds.generation;
     this.#rounds = rounds;
     this.#signal = signal;
   }

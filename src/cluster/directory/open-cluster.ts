@@ -5,7 +5,7 @@ import { hasChanged, initialOf } from "./identity.ts";
 import { type Succession, successionsOf } from "./intents.ts";
 import type { DirectoryOptions, LockedCluster } from "./locked-cluster.ts";
 import { openOnlyDirectory } from "./open-only-directory.ts";
-import { type PeerDirectory, storedPeersOf } from "./stored-cluster.ts";
+import { type PeerDirectory, type StoredCluster, storedPeersOf } from "./stored-cluster.ts";
 
 /** A cluster whose directories this process has locked. */
 export interface OpenedCluster extends Omit<LockedCluster, "found" | "peers"> {
@@ -30,6 +30,22 @@ export interface OpenedCluster extends Omit<LockedCluster, "found" | "peers"> {
   readonly hasChanged: boolean;
   /** Set when the start has failed. It is the default of that option of `release`. */
   isRefused?: boolean;
+}
+
+/** What `cluster.json` tells a start about the members. */
+export type RecordedMembers = Pick<OpenedCluster, "peers" | "initial" | "retired" | "successions" | "hasChanged">;
+
+/** @param ids the peers, in the order in which they start. */
+export function recordedMembers(stored: StoredCluster, ids: readonly string[]): RecordedMembers {
+  const { identity } = stored;
+  const folders = storedPeersOf(stored).map(({ absence: _, ...folder }) => folder);
+  return {
+    peers: ids.flatMap((id) => folders.filter((folder) => folder.id === id)),
+    initial: initialOf(identity),
+    retired: identity.retired ?? [],
+    successions: successionsOf(identity),
+    hasChanged: hasChanged(identity),
+  };
 }
 
 /**
@@ -60,18 +76,13 @@ export async function openCluster(options: DirectoryOptions): Promise<OpenedClus
     ? openDiskSet(directories, options)
     : openOnlyDirectory(options));
   const { identity, present } = found;
-  const folders = storedPeersOf(found).map(({ absence: _, ...folder }) => folder);
   let released: Promise<void> | undefined;
   return {
     ...locked,
     path: Object.values(present)[0] as string,
     cluster: identity.cluster,
     former: identity.former ?? [],
-    peers: peers.flatMap((id) => folders.filter((folder) => folder.id === id)),
-    initial: initialOf(identity),
-    retired: identity.retired ?? [],
-    successions: successionsOf(identity),
-    hasChanged: hasChanged(identity),
+    ...recordedMembers(found, peers),
     release(this: OpenedCluster, how) {
       released ??= locked.release({ isRefused: this.isRefused === true, ...how });
       return released;

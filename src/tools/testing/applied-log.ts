@@ -49,7 +49,7 @@ export class AppliedLog {
   /** The lowest index reported. Earlier entries may have been applied before reporting began. */
   #begin = Number.POSITIVE_INFINITY;
   #commands = 0;
-  readonly #results: AppliedResults | undefined;
+  #results: AppliedResults | undefined;
 
   constructor(comparesResults = true) {
     this.#results = comparesResults ? new AppliedResults() : undefined;
@@ -81,6 +81,11 @@ export class AppliedLog {
       }
       if (outcome !== undefined) this.#results?.take(entry, { peer, outcome });
     }
+  }
+
+  /** From now on, results are not compared with those that were reported so far. */
+  forgetResults(): void {
+    this.#results &&= new AppliedResults();
   }
 
   /** Records that a peer has installed a snapshot, which counts as applying all entries up to `index`. */

@@ -19,7 +19,7 @@ export type {
 } from "../../actors/recording/record.ts";
 export { RecordedRaft, type RecordTargets } from "../../actors/recording/recorded-raft.ts";
 export type { Supervisor } from "../../actors/supervisor.ts";
-export { type Cluster, type ClusterFor, type ClusterOptions, spawnCluster } from "./cluster.ts";
+export { type Cluster, type ClusterFor, type ClusterOptions, type Redeployable, spawnCluster } from "./cluster.ts";
 export { checkConformance } from "./conformance.ts";
 export {
   type ClientId,
@@ -82,6 +82,7 @@ export {
   runNemesis,
 } from "./nemesis.ts";
 export { readRecords } from "./read-records.ts";
+export type { RedeployOptions } from "./redeploy.ts";
 export { type Conformance, explainRejection, type Rejection } from "./reference/check.ts";
 export type { Rule } from "./reference/rules.ts";
 export { replay } from "./replay.ts";

@@ -19,6 +19,12 @@ interface WatchOptions {
   readonly postscript?: string;
 }
 
+/** What the start of a deploy has found. */
+export interface Deployed {
+  /** Whether a replayed command must have the result that it had before. */
+  readonly isSameCode: boolean;
+}
+
 /**
  * Monitors a cluster's events, and checks what its peers apply. After a violation the cluster has failed, and `check`
  * and `until` throw that failure.
@@ -28,6 +34,8 @@ export class ClusterWatch {
   readonly clock: Clock;
   /** Called with each event, before it is checked. */
   onEvent: ((event: ClusterEvent) => void) | undefined;
+  /** How many deploys have begun. */
+  deploys = 0;
   readonly #options: WatchOptions;
   readonly #mayCrash: boolean;
   readonly #leaders = new Map<number, PeerId>();
@@ -35,6 +43,8 @@ export class ClusterWatch {
   #failure: LabError | undefined;
   /** How many of the test's calls have thrown the failure. */
   #throws = 0;
+  /** The events of a deploy's start, whose outcome decides how they are checked. */
+  #postponed: ClusterEvent[] | undefined;
 
   /** @param mayCrash whether unexpected crashes are allowed. */
   constructor(mayCrash: boolean, comparesResults = true, options: WatchOptions = {}) {
@@ -47,15 +57,35 @@ export class ClusterWatch {
   /** Consumes events until the cluster stops. */
   async follow(events: AsyncIterable<ClusterEvent>): Promise<void> {
     for await (const event of events) {
-      try {
-        this.onEvent?.(event);
-        this.#take(event);
-      } catch (error) {
-        this.fail(error instanceof LabError ? error : new LabError(String(error), { cause: error }));
-      }
-      this.#wake();
+      if (this.#postponed === undefined) this.#see(event);
+      else this.#postponed.push(event);
     }
     this.#wake();
+  }
+
+  /**
+   * Runs the start of a deploy, once all peers have stopped. The crashes of a start that rejects are no failure of the
+   * cluster, and other code may give the old commands other results.
+   */
+  async duringStart(start: () => Promise<Deployed>): Promise<void> {
+    await this.#drain();
+    const events: ClusterEvent[] = [];
+    let deployed: Deployed | undefined;
+    this.#postponed = events;
+    try {
+      deployed = await start();
+    } finally {
+      await this.#drain();
+      this.#postponed = undefined;
+      if (!deployed?.isSameCode) this.log.forgetResults();
+      for (const event of events) if (deployed !== undefined || event.type !== "crash") this.#see(event);
+      if (deployed === undefined) this.log.forgetResults();
+    }
+  }
+
+  /** Resolves once `follow` has read the events that were published so far, for which it needs only microtasks. */
+  #drain(): Promise<void> {
+    return new Promise((resolve) => this.clock.immediate(resolve));
   }
 
   /** Records a failure. Only the first is kept, since it usually causes the others. @returns that one. */
@@ -155,6 +185,16 @@ export class ClusterWatch {
     });
   }
 
+  #see(event: ClusterEvent): void {
+    try {
+      this.onEvent?.(event);
+      this.#take(event);
+    } catch (error) {
+      this.fail(error instanceof LabError ? error : new LabError(String(error), { cause: error }));
+    }
+    this.#wake();
+  }
+
   #take(event: ClusterEvent): void {
     switch (event.type) {
       case "applied":
@@ -168,6 +208,8 @@ export class ClusterWatch {
         break;
       case "crash":
         if (event.requested || this.#mayCrash || errorTagOf(event.error) === "injected") break;
+        // A deploy leaves out a minority that would replay commands of other code.
+        if (this.deploys > 0 && event.error?.code === "ERR_DIVERGED") break;
         throw new LabError(`${event.peer} crashed unexpectedly: ${event.error?.message ?? "unknown reason"}`, {
           cause: event.error,
         });
