@@ -72,11 +72,14 @@ export async function shrink(
     return true;
   };
   const endAfterFailure = () => attempt({ ...best, untilMs: Math.min(best.untilMs, Math.ceil(atMs) + 1) });
+  const halveDownTo = async (leastMs: number) => {
+    while (best.untilMs > leastMs && (await attempt({ ...best, untilMs: Math.ceil(best.untilMs / 2) }))) {}
+  };
 
   // If the check failed during the faults, end them right after the failure. If it failed later, try ever shorter
   // durations.
   if (atMs < plan.forMs) await endAfterFailure();
-  else while (best.untilMs > 500 && (await attempt({ ...best, untilMs: Math.ceil(best.untilMs / 2) }))) {}
+  else await halveDownTo(500);
   // An earlier deploy has fewer commands before it. The run keeps its length after the deploy.
   const plannedMs = plan.deploy?.atMs ?? 0;
   const afterMs = Math.ceil(best.untilMs - plannedMs);
@@ -92,5 +95,7 @@ export async function shrink(
   });
   // With fewer faults the check may fail earlier.
   if (atMs < best.untilMs - 1) await endAfterFailure();
+  // A shorter run has fewer commands after its deploy.
+  if (best.deployAtMs !== undefined) await halveDownTo(DEPLOY_STEP_MS);
   return best;
 }

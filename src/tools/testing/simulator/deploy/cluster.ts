@@ -54,15 +54,9 @@ export class DeployScenario implements Scenario {
     return [...before, { kind: "deploy", index, time, atMs: time - BEGIN_MS }, ...after];
   }
 
-  readonly run = async (until: number, isDone?: () => boolean): Promise<void> => {
-    const { plan, queue } = this.world;
-    if (this.#phase === "old" && plan.deploy !== undefined && queue.now < plan.forMs) {
-      // Without a command, some peers might have a snapshot of the old initial state, and others begin with the new one.
-      const hasCommand = () => this.#oldCommands.length > 0;
-      await this.#oldScenario.run(Math.min(plan.deploy.atMs, until));
-      if (!hasCommand()) await this.#oldScenario.run(until, hasCommand);
-      if (queue.now < until) await this.#deploy(plan.deploy);
-    }
+  /** The call in which the deploy falls due lasts longer by the time that it takes, which the new machine would lose. */
+  readonly run = async (planned: number, isDone?: () => boolean): Promise<void> => {
+    const until = planned + (await this.#deployBy(planned));
     if (this.#phase === "starting") {
       await this.#oldScenario.run(until, () => this.world.isMigrated || isDone?.() === true);
       if (this.world.isMigrated) this.#startClients();
@@ -74,6 +68,19 @@ export class DeployScenario implements Scenario {
   async check(): Promise<void> {
     if (this.#phase === "old") await this.#oldScenario.check();
     else checkWorkload(this.world, this.#next.workload, this.#nextSteps);
+  }
+
+  /** Runs the old machine up to the deploy, and deploys if that is before `until`. @returns by how much it has overrun its plan. */
+  async #deployBy(until: number): Promise<number> {
+    const { queue, plan } = this.world;
+    if (plan.deploy === undefined || queue.now >= plan.forMs || this.#phase !== "old") return 0;
+    await this.#oldScenario.run(Math.min(plan.deploy.atMs, until));
+    // Without a command, some peers might have a snapshot of the old initial state, and others begin with the new one.
+    const hasCommand = () => this.#oldCommands.length > 0;
+    if (!hasCommand()) await this.#oldScenario.run(until, hasCommand);
+    if (queue.now >= until) return 0;
+    await this.#deploy(plan.deploy);
+    return queue.now - plan.deploy.atMs;
   }
 
   async #deploy({ kill }: PlannedDeploy): Promise<void> {
