@@ -1,6 +1,7 @@
 import type { Known, OptionsOf } from "../../machine/class-types.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
 import type { ClusterOptions } from "./cluster.ts";
+import type { RedeployOptions } from "./redeploy.ts";
 import type { MachineClass, MachineOf, TestClusterOf } from "./test-cluster.ts";
 
 /**
@@ -67,4 +68,13 @@ export interface SimulatedCluster<Machine extends AnyStateMachine = AnyStateMach
   readonly seed: number;
   /** The clock of the peers and the clients. */
   readonly clock: ClusterClock;
+  /**
+   * See {@link TestClusterOf.redeploy}. It also takes a class, which is hashed by its source and that of its base classes.
+   * @typeParam Next inferred if `machine` is a class. With a module, write `redeploy<typeof Locks>`.
+   * @typeParam Options the argument of its constructor, which follows from the class.
+   */
+  redeploy<Next extends AnyStateMachine | MachineClass = AnyStateMachine, Options = OptionsOf<Next>>(
+    machine: SimulatedClusterOptions<Next, Options>["machine"],
+    options?: RedeployOptions,
+  ): Promise<SimulatedCluster<MachineOf<Next>>>;
 }

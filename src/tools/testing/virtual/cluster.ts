@@ -22,12 +22,14 @@ import { inspectShort } from "../inspect-short.ts";
 import { LabError } from "../lab-error.ts";
 import { labHelpers } from "../lab-helpers.ts";
 import { describeOutage } from "../outage.ts";
+import { type RedeployOptions, redeployer } from "../redeploy.ts";
 import type { ClusterClock, SimulatedCluster, SimulatedClusterOptions } from "../simulated-cluster.ts";
 import { Violation } from "../simulator/checks/violation.ts";
 import { ClusterWatch } from "../watch.ts";
 import { ClockRuns } from "./clock-runs.ts";
 import { LACKING_METHODS } from "./lacking-methods.ts";
 import { Looks } from "./looks.ts";
+import { parseMachine } from "./machine.ts";
 import { type ClusterSettings, settingsOf } from "./settings.ts";
 import { SimulatedPeers } from "./simulated-peers.ts";
 
@@ -57,6 +59,7 @@ class VirtualCluster extends BaseEngine {
   readonly #watch: ClusterWatch;
   readonly #ending: ReturnType<typeof clusterEnding>;
   readonly #looks: Looks;
+  readonly #redeploy: ReturnType<typeof redeployer>;
 
   constructor(settings: ClusterSettings) {
     const { seed } = settings;
@@ -100,6 +103,13 @@ class VirtualCluster extends BaseEngine {
       clock: time.clock,
       postscript: `The seed is ${seed}. To repeat the run, set FLOTILLA_SEED=${seed}, or pass it as the option seed.`,
     });
+    this.#redeploy = redeployer(this.#watch, {
+      client: backend.client,
+      parse: parseMachine,
+      stopPeers: (kill) => backend.deploys.stopPeers(kill),
+      // The world's checker compares the results.
+      startPeers: (choice) => backend.deploys.startPeers(choice).then(() => ({ isSameCode: false })),
+    });
     const following = this.#watch.follow(this.events({ maxUnread: Number.POSITIVE_INFINITY }));
     this.#ending = clusterEnding(this.#watch, this, async () => {
       backend.checkAtEnd();
@@ -125,6 +135,12 @@ class VirtualCluster extends BaseEngine {
 
   snapshot(options: ChangeOptions = {}): Promise<number> {
     return this.#backend.snapshotCluster(options);
+  }
+
+  /** @returns this cluster, which has the lab's helpers by now. */
+  async redeploy<Next>(machine: unknown, options?: RedeployOptions): Promise<Next> {
+    await this.#redeploy(machine, options);
+    return this as unknown as Next;
   }
 
   counters(): Promise<Counters> {

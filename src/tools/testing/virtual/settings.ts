@@ -1,15 +1,13 @@
 import { invalidOption } from "../../../base/invalid-option.ts";
 import { isObject } from "../../../base/is-object.ts";
-import { KeyValueMap } from "../../../cluster/kv/map/key-value.ts";
 import { type ParsedOptions, parseOptions } from "../../../cluster/options/supervisor-options.ts";
 import { refuseUnsetDirectory } from "../../../cluster/options/unset-directory.ts";
-import { factoryOf, importDefaultClass } from "../../../machine/load.ts";
-import type { AnyStateMachine, StateMachineClass } from "../../../machine/state-machine.ts";
+import type { AnyStateMachine } from "../../../machine/state-machine.ts";
 import { DEFAULT_LIMITS } from "../../../raft/options.ts";
 import { checkCompareResults, traceFor } from "../compare-results-option.ts";
-import { withVirtualDate } from "../globals/readings.ts";
 import type { SimulatedClusterOptions } from "../simulated-cluster.ts";
 import type { Plan } from "../simulator/plan.ts";
+import { loadChoice, parseMachine } from "./machine.ts";
 
 /** The options that need threads or files, each with the value that needs neither. */
 const NEED_THREADS = {
@@ -27,9 +25,8 @@ const NEED_THREADS = {
 
 /** The options of a simulated cluster, validated and with all defaults. */
 export interface ClusterSettings extends ParsedOptions {
+  /** Creates the machine with which the cluster starts. */
   readonly createMachine: () => AnyStateMachine;
-  /** Whether the machine is the user's, which may read clocks and random numbers. */
-  readonly isCustom: boolean;
   readonly compareResults: boolean;
 }
 
@@ -47,23 +44,17 @@ export async function settingsOf(given: SimulatedClusterOptions): Promise<Cluste
   const { compareResults = true, ...options } = given;
   checkCompareResults(compareResults, options);
   const { machine, seed = seedOfEnvironment(), restart = false, quiesce = false, trace = "applied" } = options;
-  const spec = typeof machine === "function" ? { module: machine } : machine;
-  const isClass = isObject(spec) && "module" in spec && typeof spec.module === "function";
-  // The schema knows only modules, so it checks a class's options beside a placeholder.
-  const checked = isClass ? { ...spec, module: "data:," } : spec;
-  const parsed = parseOptions({ ...options, repair: false, machine: checked, seed, restart, quiesce, trace });
+  const { Class, ...spec } = parseMachine(machine);
+  const parsed = parseOptions({ ...options, repair: false, machine: undefined, seed, restart, quiesce, trace });
   if (parsed.trace === false) throw invalidOption("trace", 'true or "applied"', false);
-  const { module, options: argument } = parsed.machine;
-  const settings = {
+  return {
     ...parsed,
+    machine: spec,
     trace: traceFor(parsed.trace, compareResults),
     compareResults,
-    isCustom: module !== undefined,
+    ...(!compareResults && { checkReplay: false }),
+    createMachine: await loadChoice({ ...spec, Class }),
   };
-  if (module === undefined) return { ...settings, createMachine: () => new KeyValueMap() };
-  const Machine = isClass ? (spec.module as StateMachineClass) : await importDefaultClass(module, [], withVirtualDate);
-  const name = isClass ? `the class ${Machine.name || "without a name"}` : module;
-  return { ...settings, createMachine: await factoryOf(Machine, name, argument, []) };
 }
 
 function seedOfEnvironment(): number | undefined {

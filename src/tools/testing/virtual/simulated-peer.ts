@@ -62,6 +62,10 @@ export class SimulatedPeer {
   #up = deferred();
   #cancelSpawn = () => {};
   #isWatched = false;
+  /** Whether a deploy has started this peer, and it has not been up since. */
+  #isDeploying = false;
+  /** The process that is up once it has migrated its state. */
+  #migrating: Process | undefined;
   #wanted: WantedState = "down";
   /** The calls of `snapshot` that the current process has not answered. */
   readonly #snapshots = new Set<Outcome<number>>();
@@ -96,6 +100,17 @@ export class SimulatedPeer {
     return this.#peer.process?.raft.electionMs[1];
   }
 
+  /** Whether its process runs, but has not reached the entry at which its state is migrated. */
+  get awaitsMigration(): boolean {
+    return this.#migrating?.isDead === false;
+  }
+
+  /** Like `start`, after a deploy: all peers start together, and each is up only once it has migrated its state. */
+  startDeployed(): Promise<void> {
+    this.#isDeploying = true;
+    return this.start();
+  }
+
   start(): Promise<void> {
     if (this.#state.kind === "stopping") this.#terminate("stop");
     if (this.#state.kind !== "running") {
@@ -108,6 +123,13 @@ export class SimulatedPeer {
 
   crash(): void {
     this.#terminate("crash");
+  }
+
+  /** Like `stop`, but writes nothing back. */
+  kill(): void {
+    this.#want("stop");
+    this.#restarter.cancel();
+    this.#terminate("stop");
   }
 
   async stop(): Promise<void> {
@@ -218,6 +240,13 @@ export class SimulatedPeer {
       this.tell(() => reject(this.#down("exited before its snapshot was complete")));
   }
 
+  /** The process has published its status. */
+  onProgress(process: Process): void {
+    if (process !== this.#migrating || !process.driver.isMigrated) return;
+    this.#migrating = undefined;
+    this.#reportUp();
+  }
+
   /** Runs a task between slices, after all that the client has been told so far. */
   tell(task: () => void, at = this.#environment.world.queue.now): void {
     this.#toClient(at, () => this.#environment.time.emit(task));
@@ -248,8 +277,8 @@ export class SimulatedPeer {
 
   #open(): void {
     const peer = this.#peer;
-    const { world, network, client, time } = this.#environment;
-    peer.isCold = peer.starts === 0;
+    const { world, network, client } = this.#environment;
+    peer.isCold = peer.starts === 0 || this.#isDeploying;
     peer.start();
     const { process, id } = peer;
     if (process === undefined) return;
@@ -259,11 +288,17 @@ export class SimulatedPeer {
     // The client gets its end before any reply arrives.
     this.tell(() => client.proposer.addChannel(id, port));
     process.driver.watch(this.#isWatched);
-    // A peer is up after its first loop iteration.
-    this.#order(() => time.emit(() => process.isDead || this.#onUp(process)));
+    if (this.#isDeploying && !process.driver.isMigrated) this.#migrating = process;
+    else this.#reportUp();
+  }
+
+  /** A peer is up after its next loop iteration. */
+  #reportUp(): void {
+    this.#order((process) => this.#environment.time.emit(() => process.isDead || this.#onUp(process)));
   }
 
   #onUp({ id, incarnation }: Process): void {
+    this.#isDeploying = false;
     this.#step({ kind: "progress", phase: "up" });
     this.#restarter.onUp();
     this.#setStatus("up");

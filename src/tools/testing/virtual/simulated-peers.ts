@@ -35,14 +35,19 @@ import { type EventData, eventOf } from "../../../cluster/monitoring/cluster-eve
 import { LagTracker } from "../../../cluster/monitoring/lag-tracker.ts";
 import type { AppliedEntry, TraceStep } from "../../../cluster/monitoring/trace.ts";
 import { seedCommands, setCommandSecret, setCommandSeed } from "../../../machine/command-clock.ts";
+import type { MachineSpec } from "../../../machine/load.ts";
 import { secretOfSeed } from "../../../machine/secret.ts";
+import type { AnyStateMachine } from "../../../machine/state-machine.ts";
 import type { PeerId } from "../../../raft/message.ts";
 import { COMMAND_READINGS, withReadings } from "../globals/readings.ts";
 import { Draw } from "../simulator/draw.ts";
 import type { Reports } from "../simulator/process.ts";
+import type { Release } from "../simulator/release.ts";
 import { orderedStream, type Stream } from "../simulator/sim-app.ts";
 import { World } from "../simulator/world.ts";
 import { AwaitedCalls } from "./awaited-calls.ts";
+import { Deploys } from "./deploys.ts";
+import { isSameCode, kindsOf } from "./machine.ts";
 import { type ClusterSettings, planOf } from "./settings.ts";
 import { LATENCY_MS, SimulatedPeer } from "./simulated-peer.ts";
 import { VirtualTime } from "./virtual-time.ts";
@@ -72,6 +77,7 @@ export class SimulatedPeers implements Backend, PeerBackend {
   readonly client: Client;
   readonly time: VirtualTime;
   readonly awaited: AwaitedCalls;
+  readonly deploys: Deploys;
   readonly lag = new LagTracker(
     () => this.time.now,
     () =>
@@ -95,11 +101,15 @@ export class SimulatedPeers implements Backend, PeerBackend {
   readonly #stops: PeerStops;
   readonly #holds: Holds;
   readonly #peerFailures = new PeerFailures();
+  readonly #operations = new Set<Operation>();
+  /** Whether a machine of the user's has run, which may read clocks and random numbers. */
+  #isCustom: boolean;
   #isHalted = false;
 
   constructor(settings: ClusterSettings, { onViolation, onThrown }: FailureListener) {
-    const { seed, peers: ids, electionMs, createMachine, compareResults } = settings;
+    const { seed, peers: ids, electionMs, machine, createMachine } = settings;
     this.#settings = settings;
+    this.#isCustom = machine.module !== undefined;
     this.#onViolation = (violation) => this.#halt(onViolation(violation));
     this.#draw = new Draw(seed, "cluster");
     this.#secret = secretOfSeed(seed);
@@ -112,7 +122,7 @@ export class SimulatedPeers implements Backend, PeerBackend {
     };
     const plan = planOf(settings);
     const world = this.#asMachine(
-      () => new World({ plan, createMachine, compareResults, next: () => ({}), supervision }),
+      () => new World({ ...this.#releaseOf(machine, createMachine), plan, next: () => ({}), supervision }),
     );
     this.#world = world;
     const time = new VirtualTime({
@@ -170,8 +180,9 @@ export class SimulatedPeers implements Backend, PeerBackend {
       inWorld,
     };
     this.#peers = world.peers.map((peer) => ({ id: peer.id, peer: new SimulatedPeer(peer, environment) }));
+    const peers = new Map(this.#peers.map(({ id, peer }) => [id, peer]));
     this.#leadership = new Leadership({
-      peers: new Map(this.#peers.map(({ id, peer }) => [id, peer])),
+      peers,
       statusTable,
       settings,
       configuration: () => ({ voters: ids }),
@@ -179,6 +190,31 @@ export class SimulatedPeers implements Backend, PeerBackend {
       clock: time.background,
     });
     this.#stops = new PeerStops(this.#leadership, (id) => this.#peer(id));
+    this.deploys = new Deploys({
+      ...{ settings, world, time, peers },
+      leadership: this.#leadership,
+      snapshotted: this.#snapshotted,
+      warn: this.client.warn,
+      reaches: (from, to) => !this.isBlocked(from, to),
+      endQuiescence: () => this.#endQuiescence(),
+      operate: (name, procedure) => this.#operate(name, {}, procedure),
+      endOperations: (reason) => {
+        for (const operation of this.#operations) operation.end(reason);
+      },
+      deploy: (spec, create) => {
+        this.#isCustom ||= spec.module !== undefined;
+        this.#asMachine(() => {
+          const repeatsResults = isSameCode(world.tenure.release.createMachine(), create());
+          world.deploy({ ...this.#releaseOf(spec, create), repeatsResults });
+        });
+      },
+    });
+  }
+
+  #releaseOf(spec: MachineSpec, createMachine: () => AnyStateMachine): Release {
+    const { compareResults, checkReplay: checksCode } = this.#settings;
+    const kinds = () => kindsOf(spec, createMachine());
+    return { createMachine, compareResults, checksCode, kinds, warn: (warning) => this.client.warn(warning) };
   }
 
   readonly alarmTimer = (ms: number, task: () => void) => this.time.setAlarmTimer(ms, task);
@@ -257,18 +293,21 @@ export class SimulatedPeers implements Backend, PeerBackend {
     return this.#links.counters();
   }
 
-  /** See `Supervisor.snapshot`. */
-  snapshotCluster(options: ChangeOptions): Promise<number> {
-    const cluster: SnapshottedCluster = {
+  get #snapshotted(): SnapshottedCluster {
+    return {
       members: () => this.#settings.peers,
       statusTable: this.#statusTable,
       leadership: this.#leadership,
       snapshot: (id) => this.#peer(id).snapshot(),
       progressOf: (id) => this.status(id).lastIndex + this.status(id).lastApplied,
     };
+  }
+
+  /** See `Supervisor.snapshot`. */
+  snapshotCluster(options: ChangeOptions): Promise<number> {
     return this.#operate(SNAPSHOTTING, options, (operation) => {
       this.#endQuiescence();
-      return snapshotCluster(operation, cluster);
+      return snapshotCluster(operation, this.#snapshotted);
     });
   }
 
@@ -298,9 +337,11 @@ export class SimulatedPeers implements Backend, PeerBackend {
     if (this.client.isStopped) throw new RaftError("ERR_STOPPED", "the supervisor was stopped");
     if (limits.signal?.aborted) throw aborted(limits.signal);
     const operation = new Operation(name, limits, stallMsOf(this.#settings.electionMs), this.time.clock);
+    this.#operations.add(operation);
     try {
       return await this.awaited.hold<Result>(({ resolve, reject }) => procedure(operation).then(resolve, reject));
     } finally {
+      this.#operations.delete(operation);
       // The wait also ends when the world halts, and the procedure must not outlive it.
       operation.end(new RaftError("ERR_STOPPED", "the cluster was stopped"));
     }
@@ -362,10 +403,15 @@ export class SimulatedPeers implements Backend, PeerBackend {
   control(action: PeerAction, id: PeerId): Promise<void> {
     return this.#request(id, async (peer) => {
       if (action === "stopPeer") await this.#stops.stop(id);
-      else if (action === "startPeer") await this.#stops.after(id, () => peer.start());
+      else if (action === "startPeer") await this.#stops.after(id, () => this.#start(id));
       else if (action === "crash") await this.#stops.crash(id);
       else await this.#stops.after(id, () => peer[action]());
     });
+  }
+
+  #start(id: PeerId): Promise<void> {
+    this.deploys.checkMayStart(id);
+    return this.#peer(id).start();
   }
 
   snapshot(id: PeerId): Promise<number> {
@@ -422,7 +468,10 @@ export class SimulatedPeers implements Backend, PeerBackend {
   #reportsOf(peer: PeerId): Reports {
     return {
       trace: this.#settings.trace,
-      publish: ({ driver, incarnation }) => this.#statusTable.publish(peer, statusReport(driver, incarnation)),
+      publish: (process) => {
+        this.#statusTable.publish(peer, statusReport(process.driver, process.incarnation));
+        this.#peer(peer).onProgress(process);
+      },
       onSnapshot: ({ index, bytes }, installed) => this.#emit({ type: "snapshot", peer, index, bytes, installed }),
       onSnapshotFailed: (error) => this.#emit({ type: "snapshot-failed", peer, error: errorData(error, error.code) }),
       onFailed: (error) => this.#peer(peer).onExit(error),
@@ -437,6 +486,7 @@ export class SimulatedPeers implements Backend, PeerBackend {
       this.client.publish(published);
       this.#peerFailures.note(published);
     });
+    this.deploys.take(event);
     if (WAKING_EVENTS.has(event.type)) this.#endQuiescence();
   }
 
@@ -486,7 +536,7 @@ export class SimulatedPeers implements Backend, PeerBackend {
 
   /** Runs code that may call the machine, with the clocks and random numbers that the machine must see. */
   #asMachine<Result>(run: () => Result): Result {
-    if (!this.#settings.isCustom) return run();
+    if (!this.#isCustom) return run();
     seedCommands(this.id);
     setCommandSecret(this.#secret);
     try {

@@ -78,6 +78,7 @@ export class VirtualTime {
   /** When the awaited calls are next examined. */
   #examineAt = 0;
   #isRunning = false;
+  #standsStill = false;
   #hasHung = false;
   #grace: NodeJS.Timeout | undefined;
 
@@ -134,6 +135,17 @@ export class VirtualTime {
     });
   }
 
+  /** Stops time during real work, such as loading a module, whose duration must not decide anything. Calls must not overlap. */
+  async standStill<Result>(work: () => Promise<Result>): Promise<Result> {
+    this.#standsStill = true;
+    try {
+      return await hosts.run(undefined, work);
+    } finally {
+      this.#standsStill = false;
+      this.wake();
+    }
+  }
+
   /** Ends the slice after the current event, and then runs the task. Tasks run in order. */
   emit(task: () => void): void {
     this.#due.push(task);
@@ -141,6 +153,10 @@ export class VirtualTime {
 
   readonly #turn = (): void => {
     const { queue, settleMs, run, isAwaited } = this.#options;
+    if (this.#standsStill) {
+      this.#isRunning = false;
+      return;
+    }
     if (this.#timers.size > 0) this.#skipTowardsTimer();
     else if (this.#userTimers.size > 0) this.#skipTowardsUserTimer();
     else if (!isAwaited() || !this.#examine()) {

@@ -22,6 +22,8 @@ export interface Takeover {
 
 /** The machine that a deploy brings. */
 export interface DeployedMachines extends CheckedMachines {
+  /** Whether it must give the previous release's commands the results that they had. Default: false. */
+  readonly repeatsResults?: boolean | undefined;
   /** Called once, when the release's first entry is committed, and before a replica applies it. @throws Violation */
   readonly onTakeover?: ((takeover: Takeover) => void) | undefined;
 }
@@ -98,7 +100,7 @@ export class FullReplay {
     this.#pending = { origin, lastTerm, previous: this.states };
     this.#earlier.push(this.states);
     this.#machines = machines;
-    this.states = new States(machines, this.#report, origin);
+    this.states = new States(machines, this.#report, origin, machines.repeatsResults ? this.states : undefined);
   }
 
   #takeOver({ origin, previous }: PendingDeploy, { firstIndex: index, time }: Batch): void {

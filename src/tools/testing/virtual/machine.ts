@@ -1,0 +1,47 @@
+import { isObject } from "../../../base/is-object.ts";
+import { KeyValueMap } from "../../../cluster/kv/map/key-value.ts";
+import { parseOptions } from "../../../cluster/options/supervisor-options.ts";
+import { codeOf, hashOfCode, sourceOfClass, sourceOfModule, withCode } from "../../../machine/code-hash.ts";
+import type { Kinds } from "../../../machine/kind-rules.ts";
+import { kindOfModule } from "../../../machine/kinds.ts";
+import { factoryOf, importDefaultClass, isDurable, type MachineSpec } from "../../../machine/load.ts";
+import { BUILT_IN_VERSION } from "../../../machine/offers.ts";
+import type { AnyStateMachine, StateMachineClass } from "../../../machine/state-machine.ts";
+import { withVirtualDate } from "../globals/readings.ts";
+
+/** The option `machine` of a simulated cluster, validated. */
+export interface MachineChoice extends MachineSpec {
+  /** If a class was given, `module` is a placeholder. */
+  readonly Class: StateMachineClass | undefined;
+}
+
+/** @throws RaftError `ERR_INVALID_OPTION` */
+export function parseMachine(machine: unknown): MachineChoice {
+  const spec = typeof machine === "function" ? { module: machine } : machine;
+  const isClass = isObject(spec) && "module" in spec && typeof spec.module === "function";
+  // The schema knows only modules, so it checks a class's options beside a placeholder.
+  const parsed = parseOptions({ machine: isClass ? { ...spec, module: "data:," } : spec });
+  return { ...parsed.machine, Class: isClass ? (spec.module as StateMachineClass) : undefined };
+}
+
+/** Loads a machine into this thread. @returns its factory. @throws RaftError `ERR_MACHINE_MODULE` */
+export async function loadChoice({ module, options, Class }: MachineChoice): Promise<() => AnyStateMachine> {
+  if (module === undefined) return () => new KeyValueMap();
+  const Machine = Class ?? (await importDefaultClass(module, [], withVirtualDate));
+  const name = Class === undefined ? module : `the class ${Class.name || "without a name"}`;
+  const code = hashOfCode(Class === undefined ? sourceOfModule(module) : sourceOfClass(Class), options);
+  const create = await factoryOf(Machine, name, options, []);
+  return () => withCode(create(), code);
+}
+
+/** See `Deployed.isSameCode` in watch.ts. */
+export function isSameCode(one: AnyStateMachine, other: AnyStateMachine): boolean {
+  return one.version === other.version && codeOf(one) === codeOf(other);
+}
+
+/** Like `loadedKinds`, for a thread that has loaded several machines. A subclass of a built-in map has that kind too. */
+export function kindsOf({ module }: MachineSpec, machine: AnyStateMachine): Kinds {
+  const kind = kindOfModule(module);
+  if (kind !== "own" || !(BUILT_IN_VERSION in machine)) return [kind];
+  return [kind, isDurable(machine) ? "durable-map" : "map"];
+}
