@@ -44,3 +44,10 @@ test("only two of the best logs may campaign at first, so that the vote is not s
   await lowered;
   expect(mayCampaign()).toEqual(["a", "b", "c"]);
 });
+
+test("a fault of the network does not end the wait for a store", async () => {
+  const election = new FirstElection(["a", "b"], () => {});
+  election.opened("a", end(1, 3));
+  election.take({ type: "reach", peer: "b", peers: [] });
+  expect(await isSettled(election.ready)).toBe(false);
+});

@@ -42,6 +42,16 @@ declare function exercise(cluster: Promise<t.TestCluster>): void;
 exercise(t.simulateCluster({ peers: 2, machine }));
 const start: (options: t.ClusterOptions) => Promise<t.TestCluster> = (options) => t.simulateCluster({ ...options, seed: 1 });
 
+// case: redeploy-gives-the-types-of-the-next-machine
+const threads = await (await t.spawnCluster<typeof Stock>({ machine })).redeploy<typeof Counter>(machine, { kill: true });
+is<number>()(await threads.query("total"));
+await threads.addPeer();
+const simulated = await (await t.simulateCluster({ machine: Stock })).redeploy(Counter);
+is<number>()(await simulated.query("total"));
+await simulated.clock.advance(1);
+is<number>()(await (await untyped.redeploy<typeof Counter>(machine)).query("total"));
+export const both: t.TestCluster<typeof Counter>[] = [threads, simulated];
+
 // case: exported-methods-have-nameable-types
 export const [propose, query, alarm] = [stock.propose.bind(stock), seats.query.bind(seats), stock.alarm.bind(stock)];
 export const [ask, remove, watch] = [s.query.bind(s), s.removePeer.bind(s), untyped.watch.bind(untyped)];

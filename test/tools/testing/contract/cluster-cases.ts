@@ -16,6 +16,12 @@ export const CLUSTER: Cases<TestCluster> = {
   async leader({ cluster, leader }) {
     expect(await cluster.leader()).toBe(leader);
   },
+  async redeploy({ start }) {
+    const cluster = await start({ peers: 1 });
+    await cluster.one({ op: "put", key: "k", value: 1 }, 1, RETRY);
+    expect(await cluster.redeploy(undefined, { kill: true })).toBe(cluster);
+    expect(await cluster.query({ op: "get", key: "k" }, { timeoutMs: 60_000 })).toBe(1);
+  },
   async transferLeadership(fixture) {
     const { cluster, leader, follower } = fixture;
     expect(await cluster.transferLeadership(leader)).toBe(leader);

@@ -1,0 +1,220 @@
+import { describe, expect, it } from "vitest";
+import { KvClient } from "../../../../src/cluster/kv/client.ts";
+import type { RaftError } from "../../../../src/index.ts";
+import type { ClusterOptions, TestCluster } from "../../../../src/tools/testing/index.ts";
+import type { TillOptions } from "./fixtures/till.ts";
+import type { WalletOptions } from "./fixtures/wallet.ts";
+
+// `redeploy`, with one body of tests for both kinds of cluster.
+
+/** The releases of the fixtures. @param locate finds a module in the folder `fixtures`. */
+export function machinesOf(locate: (file: string) => URL | string) {
+  return {
+    wallet: (options: WalletOptions = {}) => ({ module: locate("wallet.ts"), options }),
+    till: (options: TillOptions = {}) => ({ module: locate("till.ts"), options }),
+  };
+}
+
+export const PATIENT = { timeoutMs: 60_000 };
+const KILL = { kill: true };
+const STOPPED = { code: "ERR_STOPPED" };
+
+const refusal = (message: RegExp) => ({ code: "ERR_MACHINE_MODULE", message: expect.stringMatching(message) });
+const errorOf = (call: Promise<unknown>) => call.catch((error: RaftError) => error);
+const deposit = (cluster: TestCluster, amount: number) => cluster.session().propose(amount, PATIENT);
+const totalOf = (cluster: TestCluster) => cluster.query("total", PATIENT);
+
+async function statesOf(cluster: TestCluster): Promise<string[]> {
+  const statuses = await Promise.all(cluster.peers.map((peer) => peer.status()));
+  return statuses.map(({ state }) => state);
+}
+
+/** Deposits, and waits until all three peers have applied that. */
+async function depositOnAll(cluster: TestCluster, amount: number): Promise<void> {
+  await cluster.wait((await deposit(cluster, amount)).index, 3);
+}
+
+export function redeploys(
+  start: (options: ClusterOptions) => Promise<TestCluster>,
+  { wallet, till }: ReturnType<typeof machinesOf>,
+): void {
+  describe("the rules of a deploy", () => {
+    it("a clean stop leaves nothing to replay, so any code may follow", async () => {
+      await using cluster = await start({ machine: wallet() });
+      await deposit(cluster, 10);
+      expect(await cluster.redeploy(wallet({ fee: 1 }))).toBe(cluster);
+      expect(await statesOf(cluster)).toEqual(["up", "up", "up"]);
+      await deposit(cluster, 10);
+      await cluster.redeploy(wallet({ version: 2, fee: 2 }));
+      expect((await deposit(cluster, 10)).result).toBe(27);
+    });
+
+    it("after a kill only a machine that keeps the old rules starts, and the previous one still does", async () => {
+      await using cluster = await start({ machine: wallet() });
+      await depositOnAll(cluster, 10);
+      await expect(cluster.redeploy(wallet({ fee: 1 }), KILL)).rejects.toMatchObject(refusal(/options .* changed/));
+      expect(await statesOf(cluster)).not.toContain("up");
+      await expect(cluster.peer("p1").start()).rejects.toMatchObject(STOPPED);
+      await expect(cluster.redeploy(wallet({ version: 2 }))).rejects.toMatchObject(refusal(/appliesSince = 2/));
+      await cluster.redeploy(wallet());
+      expect(await totalOf(cluster)).toBe(10);
+      // The replayed command has a result of another shape.
+      await cluster.redeploy(wallet({ version: 2, appliesSince: 1, fee: 1, isVerbose: true }), KILL);
+      expect((await deposit(cluster, 10)).result).toEqual({ total: 19 });
+      await expect(cluster.redeploy(wallet())).rejects.toMatchObject(refusal(/version 2/));
+      await cluster.stop();
+    });
+
+    it("the way out of a refusal works: the previous machine, and a clean stop", async () => {
+      await using cluster = await start({ machine: wallet() });
+      await depositOnAll(cluster, 10);
+      await expect(cluster.redeploy(wallet({ version: 2 }), KILL)).rejects.toMatchObject(refusal(/appliesSince/));
+      await cluster.redeploy(wallet());
+      await cluster.redeploy(wallet({ version: 2 }));
+      expect(await totalOf(cluster)).toBe(10);
+    });
+
+    it("with snapshotEvery: 0 a clean stop takes no snapshot, and checkReplay: false accepts other code", async () => {
+      await using cluster = await start({ machine: wallet(), snapshotEvery: 0, checkReplay: false });
+      await deposit(cluster, 10);
+      await cluster.redeploy(wallet({ fee: 1 }));
+      expect(await totalOf(cluster)).toBe(9);
+    });
+
+    it("a peer that has missed the stop's snapshot is left out", async () => {
+      await using cluster = await start({ machine: wallet() });
+      await depositOnAll(cluster, 10);
+      await cluster.peer("p3").stop();
+      await cluster.redeploy(wallet({ fee: 1 }));
+      expect((await deposit(cluster, 10)).result).toBe(19);
+      expect(await statesOf(cluster)).toEqual(["up", "up", "given-up"]);
+    });
+
+    it.for([false, true])("migrates a durable state, with kill: %s", async (kill) => {
+      await using cluster = await start({ machine: till() });
+      await deposit(cluster, 5);
+      await cluster.redeploy(till({ version: 2 }), { kill });
+      expect(await statesOf(cluster)).toEqual(["up", "up", "up"]);
+      await deposit(cluster, 5);
+      expect(await totalOf(cluster)).toBe(505);
+    });
+
+    it("rejects if migrate throws, and the previous machine starts again", async () => {
+      await using cluster = await start({ machine: till() });
+      await deposit(cluster, 5);
+      await expect(cluster.redeploy(till({ version: 2, cannotMigrate: true }))).rejects.toThrow("no such column");
+      await cluster.redeploy(till());
+      expect(await totalOf(cluster)).toBe(5);
+    });
+
+    it("rejects a machine that cannot restore, cannot be loaded, or is of another kind", async () => {
+      await using cluster = await start({ machine: wallet() });
+      await deposit(cluster, 10);
+      await expect(cluster.redeploy(wallet({ cannotRestore: true }))).rejects.toThrow("unknown format");
+      await expect(cluster.redeploy(new URL("fixtures/missing.js", import.meta.url))).rejects.toMatchObject(
+        refusal(/cannot be loaded/),
+      );
+      await expect(cluster.redeploy(undefined)).rejects.toMatchObject({ code: "ERR_MACHINE_MODULE" });
+      await cluster.redeploy(wallet());
+      expect(await totalOf(cluster)).toBe(10);
+    });
+  });
+
+  describe("the clients of a deploy", () => {
+    it("calls in flight end, nothing is resent, and their session goes on", async () => {
+      await using cluster = await start({ machine: wallet() });
+      const session = cluster.session({ client: "shop" });
+      await session.propose(1, PATIENT);
+      await cluster.faults.client("shop", { drop: 1 });
+      const lost = errorOf(session.propose(10, PATIENT));
+      await cluster.faults.client("shop", []);
+      const waiting = [session.propose(100, PATIENT), session.query("total", PATIENT)].map(errorOf);
+      const deploy = cluster.redeploy(wallet({ version: 2 }));
+      const meanwhile = [cluster.propose(1_000, PATIENT), session.propose(1_000, PATIENT)].map(errorOf);
+      await deploy;
+      expect(await lost).toMatchObject({ code: "ERR_UNKNOWN_OUTCOME", cause: STOPPED });
+      for (const call of [...waiting, ...meanwhile])
+        expect(await call).toMatchObject({ ...STOPPED, outcome: "not-applied" });
+      await cluster.faults.heal();
+      expect((await session.propose(2, PATIENT)).result).toBe(3);
+    });
+
+    it("a caller that retries without a pause does not hold the deploy up", async () => {
+      await using cluster = await start({ machine: wallet() });
+      const deploy = cluster.redeploy(wallet({ version: 2 }));
+      let total: unknown;
+      while (total === undefined) total = await totalOf(cluster).catch(() => undefined);
+      await deploy;
+      expect(total).toBe(0);
+    });
+
+    it("watches and alarms end, and new ones work", async () => {
+      await using cluster = await start({ machine: wallet() });
+      const [read, unread] = [cluster.watch("total"), cluster.watch("total")];
+      await Promise.all([read.next(), unread.next(), cluster.alarm("due", -1_000)]);
+      const next = errorOf(read.next());
+      await cluster.redeploy(wallet({ version: 2 }));
+      expect(await next).toMatchObject(STOPPED);
+      await expect(unread.next()).rejects.toMatchObject(STOPPED);
+      await deposit(cluster, 100);
+      const totals = cluster.watch("total");
+      expect((await totals.next()).value).toBe(100);
+      const changed = totals.next();
+      await cluster.alarm("due", -60);
+      await cluster.wait((await deposit(cluster, 0)).index, 3);
+      expect((await changed).value).toBe(40);
+      expect(await cluster.appliedBy(-1_000)).toEqual([]);
+    });
+
+    it("the map and its client survive a kill, and another machine's commands are not checked as the map's", async () => {
+      await using cluster = await start({});
+      await cluster.redeploy(wallet());
+      await expect(cluster.query("total", PATIENT)).resolves.toBe(0);
+      await cluster.redeploy(undefined);
+      const client = new KvClient(cluster);
+      await client.put("k", 1, PATIENT);
+      await cluster.redeploy(undefined, KILL);
+      await client.put("l", 2, PATIENT);
+      expect(await client.get("k", PATIENT)).toMatchObject({ value: 1 });
+    });
+  });
+
+  describe("the faults of a deploy", () => {
+    it("starts every peer, and an isolated one migrates when it is connected again", async () => {
+      await using cluster = await start({ machine: till() });
+      await depositOnAll(cluster, 5);
+      await cluster.peer("p1").pause();
+      await cluster.peer("p2").crash();
+      await cluster.disconnect("p3");
+      await cluster.redeploy(till({ version: 2 }), KILL);
+      expect([...cluster.connected]).toEqual(["p1", "p2"]);
+      const { index } = await deposit(cluster, 5);
+      expect((await cluster.wait(index, 2))?.count).toBe(2);
+      await cluster.connect("p3");
+      expect(await cluster.peer("p3").query("total", { ...PATIENT, consistency: "local", minIndex: index })).toBe(505);
+    });
+
+    it("the longest log does not keep the others from an election, if its peer is cut off", async () => {
+      await using cluster = await start({ machine: wallet() });
+      await depositOnAll(cluster, 10);
+      const leader = await cluster.checkOneLeader();
+      await using _hold = await cluster.faults.hold({ from: leader.id });
+      await cluster.begin(leader, 1);
+      await cluster.redeploy(wallet(), KILL);
+      expect((await deposit(cluster, 10)).result).toBe(20);
+    });
+  });
+
+  it("refuses wrong arguments, a second deploy and a stopped cluster", async () => {
+    await using cluster = await start({ machine: wallet() });
+    const invalid = { code: "ERR_INVALID_OPTION" };
+    await expect(cluster.redeploy(5 as never)).rejects.toMatchObject(invalid);
+    await expect(cluster.redeploy(wallet(), { kil: true } as never)).rejects.toThrow("kill");
+    expect(await statesOf(cluster)).toEqual(["up", "up", "up"]);
+    const interrupted = errorOf(cluster.redeploy(wallet()));
+    await expect(cluster.redeploy(wallet())).rejects.toMatchObject(invalid);
+    await cluster.stop();
+    expect(await interrupted).toMatchObject(STOPPED);
+    await expect(cluster.redeploy(wallet())).rejects.toMatchObject(STOPPED);
+  });
+}

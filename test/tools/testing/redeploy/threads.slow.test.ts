@@ -1,0 +1,52 @@
+import { expect, it, onTestFinished, vi } from "vitest";
+import { spawnCluster } from "../../../../src/tools/testing/index.ts";
+import { compiled } from "../../../built/compiled.ts";
+import { useReusedThreads } from "../../../built/thread.ts";
+import { machinesOf, PATIENT, redeploys } from "./cases.ts";
+
+// Otherwise only a cluster's first machine would be replaced by its compiled module, which has another hash.
+const machines = machinesOf((file) => compiled(`test/tools/testing/redeploy/fixtures/${file}`));
+const { wallet, till } = machines;
+
+useReusedThreads();
+redeploys(spawnCluster, machines);
+
+it("keeps the members that have changed, and ends a procedure that is in progress", async () => {
+  await using cluster = await spawnCluster({ machine: till() });
+  await cluster.session().propose(5, PATIENT);
+  await cluster.replacePeer("p1");
+  await cluster.addPeer({ id: "spare", learner: true });
+  await cluster.disconnect("spare");
+  await cluster.session().propose(5, PATIENT);
+  // It waits for the isolated learner.
+  const snapshot = cluster.snapshot().catch((error: unknown) => error);
+  const { configuration } = cluster;
+  await cluster.redeploy(till({ version: 2 }), { kill: true });
+  expect(await snapshot).toMatchObject({ code: "ERR_STOPPED" });
+  expect(cluster.configuration).toEqual(configuration);
+  await cluster.connect("spare");
+  await cluster.promotePeer("spare");
+  const added = await cluster.addPeer();
+  expect(await added.query("total", PATIENT)).toBe(1_000);
+});
+
+it("starts a thread for each peer, but none for the supervisor", async () => {
+  await using cluster = await spawnCluster({ machine: wallet(), reuseThreads: false });
+  // The event reports only the threads that this thread starts.
+  const onWorker = vi.fn();
+  process.on("worker", onWorker);
+  onTestFinished(() => void process.off("worker", onWorker));
+  await cluster.redeploy(wallet({ version: 2 }));
+  expect(onWorker).not.toHaveBeenCalled();
+  expect((await cluster.peer("p1").status()).incarnation).toBe(2);
+});
+
+it("ends with ERR_STOPPED if the cluster is stopped while the new peers wait for a leader", async () => {
+  await using cluster = await spawnCluster({ machine: till() });
+  await cluster.session().propose(5, PATIENT);
+  await cluster.faults.partition(["p1"], ["p2"], ["p3"]);
+  const deploy = cluster.redeploy(till({ version: 2 }), { kill: true }).catch((error: unknown) => error);
+  await expect.poll(async () => (await cluster.peer("p1").status()).incarnation).toBe(2);
+  await cluster.stop();
+  expect(await deploy).toMatchObject({ code: "ERR_STOPPED" });
+});
