@@ -1,6 +1,7 @@
 import { Supervisor } from "../../actors/supervisor.ts";
 import { RaftError } from "../../base/errors.ts";
-import { observeCommands } from "../../cluster/client/command-observer.ts";
+import { type CommandObserver, observeCommands } from "../../cluster/client/command-observer.ts";
+import { kindOfModule } from "../../machine/kinds.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { destroyDisk } from "./destroy-disk.ts";
 import type { ActiveFaults, Setup } from "./frame.ts";
@@ -192,9 +193,15 @@ export class Controls {
         "this page has no command to send: open it with the option sendCommand",
       );
     }
-    await observeCommands((command, result) => {
+    let isKnown = false;
+    const record: CommandObserver = (command, result) => {
+      isKnown = true;
       // `sendCommand` reports a failure, if it wants to.
       this.#recorder.record({ kind: "command", literal: literalOf(command) }, () => result).catch(() => {});
-    }, sendCommand);
+    };
+    // The commands of objects are internal, and mean nothing without the state that they were computed from.
+    const hasObjects = kindOfModule(Supervisor.optionsOf(this.#supervisor).machine.module) === "objects";
+    await (hasObjects ? sendCommand() : observeCommands(record, sendCommand));
+    if (!isKnown) await this.#recorder.record({ kind: "unknown-command" }, async () => {});
   }
 }

@@ -145,6 +145,14 @@ test("keeps the delay of slow motion when the network is healed, and sends comma
   expect(await supervisor.query({ op: "get", key: "k" })).toBe(1);
 });
 
+test("says in the equivalent test that a click has proposed no command", async () => {
+  const supervisor = await startCluster({ peers: 1 });
+  const page = await openPage(supervisor, { sendCommand: async () => {} });
+  await send(page, { kind: "command" });
+  const testFileWith = await followTestFile(page);
+  expect(await testFileWith("// Left out: sendCommand")).not.toContain("propose(");
+});
+
 function send(page: Page, fault: unknown): Promise<Answer> {
   return ask(`${page.url}faults`, {}, "POST", JSON.stringify(fault));
 }

@@ -68,6 +68,23 @@ test("starts a killed peer before a pause that has waited for its restart, and n
   expect(pause("failed", down)).toEqual(["await follower1.crash();"]);
 });
 
+test("starts a killed peer before a change that has counted on its restart, but not one that the user starts", () => {
+  const down = seen("p2", 1, { p1: "down" });
+  const marks = [
+    ...marksOf({ kind: "crash", peer: "p1" }, seen(), down),
+    ...marksOf({ kind: "transfer", peer: "p2" }, down),
+  ];
+  const [crash, start, transfer] = ["follower1.crash()", "follower1.start()", "cluster.transferLeadership(leader)"].map(
+    (call) => `await ${call};`,
+  );
+  expect(stepsOf(marks, seen())).toEqual([crash, start, transfer]);
+  expect(stepsOf([...marks, ...marksOf({ kind: "start", peer: "p1" }, down, seen())])).toEqual([
+    crash,
+    transfer,
+    start,
+  ]);
+});
+
 test("does not restart a peer whose stop is in progress", () => {
   const [begin, end] = marksOf({ kind: "stop", peer: "p1" }, seen(), seen("p2", 1, { p1: "down" }));
   expect(stepsOf([begin, ...marksOf({ kind: "heal" }, seen()), end])).toEqual([

@@ -19,6 +19,7 @@ export interface Decision {
 export type Action =
   | Exclude<ManualFault, { kind: "command" } | { message: number }>
   | { readonly kind: "command"; readonly literal: string }
+  | { readonly kind: "unknown-command" }
   | Decision;
 
 /** An action, and what has become of it. */
@@ -52,6 +53,28 @@ export function leaderOf({ peers }: Observation): PeerStatus | undefined {
 /** Whether a majority of the voters is up. */
 export function hasMajority({ peers, configuration }: Observation): boolean {
   return isQuorum(configuration.voters, (id) => peers.some((peer) => peer.id === id && peer.state === "up"));
+}
+
+/**
+ * The peers that are running or being restarted: they are seen running before the user starts them or changes their disks.
+ * @param later the marks from the time in question.
+ * @param now the cluster after them.
+ */
+export function availablePeers(later: readonly Mark[], now: Observation): Set<PeerId> {
+  const available = new Set<PeerId>();
+  const touched = new Set<PeerId>();
+  const look = ({ peers }: Observation) => {
+    for (const { id, state } of peers)
+      if (!touched.has(id) && (state === "up" || state === "paused")) available.add(id);
+  };
+  for (const { edge, step, seen } of later) {
+    const { action } = step;
+    if (edge === "begin") look(seen);
+    if (action.kind === "start" || action.kind === "disk") touched.add(action.peer);
+    if (edge === "end") look(seen);
+  }
+  look(now);
+  return available;
 }
 
 /** The peers that an action names. */

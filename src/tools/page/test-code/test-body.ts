@@ -1,6 +1,6 @@
 import type { PeerId } from "../../../raft/message.ts";
 import { literalOf } from "./literal.ts";
-import { type Action, leaderOf, type Mark, type Observation, peersOf, type Step } from "./steps.ts";
+import { type Action, availablePeers, leaderOf, type Mark, type Observation, peersOf, type Step } from "./steps.ts";
 import { TestHolds } from "./test-holds.ts";
 import { addition, TestPeers } from "./test-peers.ts";
 
@@ -41,8 +41,9 @@ export class TestBody {
   /** Returns all lines. Call it once. @param now the page's cluster after the last mark. */
   write(now: Observation): readonly string[] {
     for (const [at, mark] of this.#marks.entries()) {
-      if (mark.edge === "begin") this.#begin(mark, this.#marks.slice(at + 1));
-      else this.#end(mark);
+      const later = this.#marks.slice(at + 1);
+      if (mark.edge === "begin") this.#begin(mark, later, now);
+      else this.#end(mark, later, now);
     }
     this.#catchUp(now);
     return this.#lines;
@@ -68,11 +69,19 @@ export class TestBody {
     this.#peers.halt(seen, this.#busy);
   }
 
-  #begin({ step, seen }: Mark, later: readonly Mark[]): void {
+  /** A change counts on the peers that are being restarted, whereas the test's cluster would refuse it without them. */
+  #finishRestarts(later: readonly Mark[], now: Observation): void {
+    for (const id of availablePeers(later, now)) {
+      if (this.#peers.has(id) && !this.#busy.has(id)) this.#peers.restart(id);
+    }
+  }
+
+  #begin({ step, seen }: Mark, later: readonly Mark[], now: Observation): void {
     const { action, outcome } = step;
     const isWritten = action.kind === "command" || outcome === "done" || (outcome === "pending" && isChange(action));
     if (isWritten) {
       this.#catchUp(seen);
+      if (isChange(action)) this.#finishRestarts(later, now);
       if (!this.#isChanging) this.#peers.followLeader(seen, this.#isUpToChance || this.#busy.size > 0);
     }
     this.#running.set(step, undefined);
@@ -87,11 +96,12 @@ export class TestBody {
     else this.#inject(step, later);
   }
 
-  #end({ step, seen }: Mark): void {
+  #end({ step, seen }: Mark, later: readonly Mark[], now: Observation): void {
     const promise = this.#running.get(step);
     this.#running.delete(step);
     if (promise === undefined) return;
     this.#peers.revive(seen, this.#busy);
+    if (isChange(step.action)) this.#finishRestarts(later, now);
     // The steps in between may have made the call fail in the test, so a change is repeated.
     if (step.action.kind !== "add") this.#write(`await ${promise};`);
     if (isChange(step.action)) this.#change(step, step.action, seen, promise);
@@ -200,6 +210,9 @@ export class TestBody {
         break;
       case "decision":
         this.#holds.decide(action);
+        break;
+      case "unknown-command":
+        this.#write("// Left out: sendCommand has called an object, or has proposed nothing in the page's thread.");
         break;
       case "destroy":
         this.#destroy(action.peer);
