@@ -27,7 +27,8 @@ const CARD_BUGS: Record<keyof typeof cards.BUGS, RegExp> = {
   "a restore that reads only the new format": RESTORE,
   "a renamed field that restore does not find in an old snapshot": CARD,
   "a beginRestore that reads only the new format": /beginRestore/,
-  "a new order of the cards that only a replay gives to old ones": /has different answers/,
+  "a new order of the cards that only a replay gives to old ones":
+    /has different answers.*The cause is [\w ]*the deploy/s,
   "a switch to a durable state": RESTORE,
 };
 

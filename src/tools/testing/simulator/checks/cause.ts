@@ -22,6 +22,9 @@ const ENCODED =
   "result and effect. It must copy the bytes that it keeps, and change nothing if it returns undefined.";
 const PREPARATION =
   "The cause is prepareQuery: a replay that calls it differs from one that calls only query. It must not change any answer.";
+const PASSED_ON =
+  "Or the snapshot has passed on a difference from the deploy: replaying old commands gives another state than " +
+  "restoring the old one, if only in the order of its items.";
 
 /** A machine that differs from the full replay. */
 export interface Suspect {
@@ -95,7 +98,9 @@ export function findCause<Seen>(suspect: Suspect, experiment: Experiment<Seen>):
   const advice = isDurable
     ? "A durable machine's snapshot is its stored state: it must rebuild its fields from that in opened()."
     : "Either snapshot() omits part of the state or changes despite frozenView, or restore() does not rebuild all of it.";
-  return `The cause is the snapshot: ${who} was restored from that of entry ${began}, and replays without one agree. ${advice}`;
+  const restored = `${who} was restored from that of entry ${began}, and replays without one agree. ${advice}`;
+  if (experiment.origin === undefined) return `The cause is the snapshot: ${restored}`;
+  return `The cause is the snapshot or the deploy: ${restored} ${PASSED_ON}`;
 }
 
 function blameDeploy({ who }: Suspect, { restoredAt }: Origin): string {
