@@ -27,7 +27,7 @@ export default class Cards {
   apply(command: Command, context: ApplyContext): unknown {
     if (command.op === "issue") return this.issue(command.owner, command.amount, context);
     const card = this.cards.get(command.id);
-    if (card === undefined) throw new RangeError(`no card ${command.id}`);
+    if (card === undefined) return null;
     if (command.op === "spend") return this.spend(card, command.amount, context);
     if (command.op === "close") return this.close(card);
     throw new RangeError(`unknown op ${command.op}`);

@@ -39,7 +39,7 @@ export default class Stock {
       state.put(key, { item: command.item, count: command.count, at: context.time });
       return this.add(state, command.item, -command.count, context);
     }
-    if (hold === undefined) throw new RangeError(`${command.customer} has no hold`);
+    if (hold === undefined) return null;
     state.delete(key);
     if (command.op === "release") this.add(state, hold.item, hold.count, context);
     else this.count(state, -hold.count);
