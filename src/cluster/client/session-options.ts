@@ -3,6 +3,7 @@ import type { Call, CallOptions, Reject, Resolve } from "./call.ts";
 import type { QueryInput } from "./call-options.ts";
 import type { Proposer } from "./proposer.ts";
 import type { Restarts } from "./restarts.ts";
+import type { WatchRounds } from "./watch-rounds.ts";
 
 /** The options of a session; see `Session`. */
 export interface SessionOptions {
@@ -20,6 +21,7 @@ export interface SessionOptions {
 /** What a session needs from its client. */
 export interface SessionHost {
   readonly proposer: Proposer;
+  readonly watches: Pick<WatchRounds, "generation">;
   readonly maxCommandBytes: number;
   /** Milliseconds after which a session's call is resent if a fault has dropped it or its reply. */
   readonly retryMs: number;

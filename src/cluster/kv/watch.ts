@@ -69,7 +69,7 @@ export interface KvWatchOptions {
 
 /** What a watch needs from its client. */
 export interface Watcher {
-  readonly session: Pick<Session, "read" | "lastSeen" | "writes" | "reachesLeader">;
+  readonly session: Pick<Session, "read" | "lastSeen" | "writes" | "reachesLeader" | "generation">;
   /** The restarts of a host's replica. */
   readonly restarts?: Restarts | undefined;
   /** The peers that the watch may query now. */
@@ -99,6 +99,8 @@ export function watchChanges(watcher: Watcher, options: KvWatchOptions): AsyncGe
 class Watch {
   readonly #watcher: Watcher;
   readonly #options: KvWatchOptions;
+  /** A deploy of a test cluster ends the watch, also between two of its queries. */
+  readonly #generation: Session["generation"];
   /** Identifies the watched keys in {@link StoppedWatches}. */
   readonly #keys: string;
   /** Aborted when the reader stops, or when the options' `signal` is aborted during a query. */
@@ -109,6 +111,7 @@ class Watch {
   constructor(watcher: Watcher, options: KvWatchOptions) {
     this.#watcher = watcher;
     this.#options = options;
+    this.#generation = watcher.session.generation;
     this.#keys = options.key === undefined ? `all ${options.prefix ?? ""}` : `one ${options.key}`;
   }
 
@@ -281,6 +284,7 @@ class Watch {
     const end = () => this.end();
     whenAborted(signal, end);
     try {
+      if (this.#generation.endReason !== undefined) throw this.#generation.endReason;
       return await this.#watcher.session.read<Answer>(query, { ...options, signal: cancel });
     } catch (error) {
       if (!(error instanceof RaftError) || (!this.#isOver && FATAL_CODES.includes(error.code))) throw error;

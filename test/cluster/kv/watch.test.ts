@@ -16,7 +16,7 @@ const VIA = ["p1", "p2", "p3"];
 
 type Reply = { readonly answer: unknown; readonly index: number } | RaftErrorCode;
 
-const NO_LEADER = { reachesLeader: false, writes: new LaterWrites(undefined) };
+const NO_LEADER = { reachesLeader: false, writes: new LaterWrites(undefined), generation: { endReason: undefined } };
 
 const positions = new Positions("a cluster");
 

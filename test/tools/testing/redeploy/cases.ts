@@ -166,6 +166,17 @@ export function redeploys(
       expect(await cluster.appliedBy(-1_000)).toEqual([]);
     });
 
+    it("a watch of the map ends, although its reader is busy during the deploy", async () => {
+      await using cluster = await start({});
+      const client = new KvClient(cluster);
+      const watch = client.watch();
+      const [first] = await Promise.all([watch.next(), client.put("k", 1, PATIENT)]);
+      await cluster.redeploy(undefined);
+      await client.put("k", 2, PATIENT);
+      await expect(watch.next()).rejects.toMatchObject(STOPPED);
+      expect((await client.watch({ after: first.value?.position }).next()).value).toMatchObject({ value: 2 });
+    });
+
     it("the map and its client survive a kill, and another machine's commands are not checked as the map's", async () => {
       await using cluster = await start({});
       await cluster.redeploy(wallet());
