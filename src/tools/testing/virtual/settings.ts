@@ -52,7 +52,6 @@ export async function settingsOf(given: SimulatedClusterOptions): Promise<Cluste
     machine: spec,
     trace: traceFor(parsed.trace, compareResults),
     compareResults,
-    ...(!compareResults && { checkReplay: false }),
     createMachine: await loadChoice({ ...spec, Class }),
   };
 }

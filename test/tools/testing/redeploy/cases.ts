@@ -81,6 +81,12 @@ export function redeploys(
       expect(await totalOf(cluster)).toBe(9);
     });
 
+    it("compareResults: false does not relax them", async () => {
+      await using cluster = await start({ machine: wallet(), compareResults: false });
+      await depositOnAll(cluster, 10);
+      await expect(cluster.redeploy(wallet({ fee: 1 }), KILL)).rejects.toMatchObject(refusal(/options .* changed/));
+    });
+
     it("a peer that has missed the stop's snapshot is left out", async () => {
       await using cluster = await start({ machine: wallet() });
       await depositOnAll(cluster, 10);
