@@ -38,8 +38,8 @@ export function addCounts(sum: CallCounts, { succeeded, threw, errors }: CallCou
   }
 }
 
-/** Names the commonest error if every call threw. Undefined otherwise. */
-export function describeAllThrown(kind: "command" | "query", { succeeded, errors }: CallCounts): string | undefined {
+/** Names the commonest error if every call threw. Undefined otherwise. @param kind what to call one, such as "query". */
+export function describeAllThrown(kind: string, { succeeded, errors }: CallCounts): string | undefined {
   const [commonest] = errors.toSorted((one, other) => other.count - one.count);
   return commonest && succeeded === 0 ? `every ${kind} threw, most often ${commonest.error}` : undefined;
 }

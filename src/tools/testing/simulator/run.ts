@@ -31,6 +31,8 @@ export interface RunResult {
   readonly queries: CallCounts;
   /** Whether the run has deployed. Present only with `from`. */
   readonly deploys?: DeployCounts;
+  /** The outcomes of the old machine's commands. Present once the run has begun its deploy. */
+  readonly commandsBeforeDeploy?: CallCounts;
   /** The index of the last committed entry. */
   readonly committed: number;
   /** How often processes crashed, by crash point and role: for example `before sweep / leader`. */
@@ -67,7 +69,7 @@ export async function runPlan(plan: Plan, simulated: Simulated, more: ScenarioOp
     if (steps !== undefined) more.onFailedSteps?.(steps);
     more.watcher?.note(undefined, world.queue.now, `!! ${violation.message.replace(/:?\n.*/s, "")}`);
   }
-  const warnings = warningsOfRun(simulated, world.checker.warnings);
+  const warnings = warningsOfRun(simulated, [...world.checker.warnings, ...(scenario.warnings ?? [])]);
   return {
     seed: plan.seed,
     hash: world.hash.hex,
@@ -77,6 +79,7 @@ export async function runPlan(plan: Plan, simulated: Simulated, more: ScenarioOp
     completed: Object.values(scenario.counts).reduce((sum, { succeeded, threw }) => sum + succeeded + threw, 0),
     ...scenario.counts,
     ...(scenario.deploys && { deploys: scenario.deploys }),
+    ...(scenario.commandsBeforeDeploy && { commandsBeforeDeploy: scenario.commandsBeforeDeploy }),
     committed: world.checker.commits.lastIndex,
     deaths: Object.fromEntries(world.deaths),
     ...(warnings.length > 0 && { warnings }),

@@ -3,6 +3,7 @@ import { decode, pack } from "../../../machine/codec.ts";
 import type { AnyStateMachine } from "../../../machine/state-machine.ts";
 import type { Operation } from "../history.ts";
 import { type KeyValueInput, keyValueModel } from "../linearizability/key-value.ts";
+import type { CallCounts } from "./call-counts.ts";
 import { checkHistory } from "./checks/linearizability.ts";
 import { Violation } from "./checks/violation.ts";
 import { checkReplica } from "./checks/workload-check.ts";
@@ -23,6 +24,10 @@ export interface Scenario {
   readonly counts: World["clients"]["counts"];
   /** Present if the run is to deploy. */
   readonly deploys?: DeployCounts;
+  /** See `RunResult.commandsBeforeDeploy`. */
+  readonly commandsBeforeDeploy?: CallCounts | undefined;
+  /** Those that the world's checker does not have. */
+  readonly warnings?: readonly string[];
   /** The committed commands of such a run, with the deploy between them once it has begun. */
   steps?(): SoloStep[];
   /** Like `World.run`. */

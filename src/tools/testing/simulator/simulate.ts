@@ -218,13 +218,19 @@ export async function simulate(options: SimulateOptions = {}): Promise<Simulatio
   }
   const report = reportOf(search, failures);
   // A reduced run may consist of the one call that used to fail.
-  if (failures.length === 0 && reduction === undefined) refuseUnchecked(report);
+  if (failures.length === 0 && reduction === undefined)
+    refuseUnchecked(report, [...search.soloResults, ...search.results]);
   return report;
 }
 
 /** Replicas that only throw agree, whatever their code does. @throws RaftError `ERR_MACHINE_MODULE` */
-function refuseUnchecked({ commands, queries, warnings }: SimulationReport): void {
-  const thrown = describeAllThrown("command", commands) ?? describeAllThrown("query", queries);
+function refuseUnchecked({ commands, queries, warnings }: SimulationReport, results: readonly RunResult[]): void {
+  const old = noCalls().commands;
+  for (const { commandsBeforeDeploy } of results) if (commandsBeforeDeploy) addCounts(old, commandsBeforeDeploy);
+  const thrown =
+    describeAllThrown("command before the deploy", old) ??
+    describeAllThrown("command", commands) ??
+    describeAllThrown("query", queries);
   if (thrown === undefined) return;
   const message = `the simulation has no verdict, since ${thrown}. Correct the machine, or the calls of its workload`;
   throw new RaftError("ERR_MACHINE_MODULE", [message, ...warnings].join("\n"));

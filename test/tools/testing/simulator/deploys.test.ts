@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { withCode } from "../../../../src/machine/code-hash.ts";
-import { commandBytes, setCommandSecret } from "../../../../src/machine/command-clock.ts";
+import { commandBytes, type Entry, setCommandSecret } from "../../../../src/machine/command-clock.ts";
 import { secretOfSeed } from "../../../../src/machine/secret.ts";
 import type { AnyStateMachine, ApplyContext, StateReader, StateWriter } from "../../../../src/machine/state-machine.ts";
-import type { Takeover } from "../../../../src/tools/testing/simulator/checks/full-replay.ts";
+import { Replay } from "../../../../src/tools/testing/simulator/checks/replay.ts";
 import { stopCleanly } from "../../../../src/tools/testing/simulator/clean-stop.ts";
 import { drawPlan, type Plan } from "../../../../src/tools/testing/simulator/plan.ts";
 import { World } from "../../../../src/tools/testing/simulator/world.ts";
@@ -109,15 +109,16 @@ test.each([
 ])("a machine that is %s replays the old commands after a kill, under faults", (_, Old, New) => {
   for (const seed of SEEDS) {
     const world = runningWorld(seed, releaseOf(Old));
-    const takeovers: Takeover[] = [];
+    const { commands } = world.checker;
+    const takeovers: Entry[] = [];
     world.stopPeers();
     world.deploy({ ...releaseOf(New), onTakeover: (takeover) => takeovers.push(takeover) });
     const answers = finish(world);
     expect(takeovers).toHaveLength(1);
-    const [{ index, commands, newOldReplay }] = takeovers as [Takeover];
+    const [{ index }] = takeovers as [Entry];
     expect(commands.every(({ context }) => context.version === 1 && context.index < index)).toBe(true);
     expect(world.checker.commands.every(({ context }) => context.version === 2 && context.index > index)).toBe(true);
-    const before = Number(newOldReplay().advanceTo(index).query(0));
+    const before = Number(new Replay(new Old(), commands).advanceTo(index).query(0));
     expect(new Set(answers).size).toBe(1);
     expect(answers[0]).toBeGreaterThan(before);
     // A command that has lost its secret would have added more.

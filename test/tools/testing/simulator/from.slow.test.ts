@@ -90,6 +90,15 @@ describe.each([
       /^the new machine cannot restore the old machine's snapshot of entry \d+: TypeError/,
     ],
     [
+      "a snapshot that throws for a restored old state",
+      WALLET,
+      wallet(`version = 2; appliesSince = 1; tags = [];
+        load({ total, tags }) { Object.assign(this, { total, tags }); }
+        snapshot() { this.tags.sort(); return super.snapshot(); }`),
+      "no crash of the code",
+      /^the new machine cannot take a snapshot after it has taken over the old machine's state of entry \d+: TypeError/,
+    ],
+    [
       "a migration that throws",
       LEDGER,
       ledger("version = 2; migrate() { throw new Error('no euros'); }"),
@@ -120,6 +129,13 @@ describe.each([
   ])("%s fails", async (_, from, machine, check, message) => {
     const { failures } = await deploy(from, machine, { ...options, shrink: false });
     expect(failures[0]?.result.violation).toMatchObject({ check, message: expect.stringMatching(message) });
+  });
+
+  test("a deploy after commands that all threw has no verdict", async () => {
+    const broken = wallet("version = 1; note() { throw new Error('closed'); }");
+    await expect(deploy(broken, wallet("version = 2;"), options)).rejects.toThrow(
+      "no verdict, since every command before the deploy threw, most often Error: closed",
+    );
   });
 
   test("the new workload begins with an empty earlier, and the new machine gets no old command as a new one", async () => {
@@ -166,6 +182,16 @@ test("the report says what a deploy has left untested", async () => {
   expect(await warningsOf(WALLET, wallet("version = 2;", model), SOLO)).toContain("model of the new machine was never");
   expect(await warningsOf(LEDGER, ledger("version = 1; migrate() {}"), SOLO)).toContain("has version 1 too");
   expect(await warningsOf(WALLET, WALLET, { ...CLUSTERS, forMs: 1 })).toContain("no run has deployed");
+});
+
+test("the report warns if the snapshots cannot be compared", async () => {
+  const salted = `snapshot() {
+    return Buffer.from(JSON.stringify({ total: this.total, salt: randomBytes(8).toString("hex") }));
+  }`;
+  const machine = `import { randomBytes } from "node:crypto"; ${wallet(`version = 2; appliesSince = 1; ${salted}`)}`;
+  const { failures, warnings } = await deploy(WALLET, machine, SOLO);
+  expect(failures).toEqual([]);
+  expect(warnings).toEqual([expect.stringContaining("the states after the deploy were never compared")]);
 });
 
 test("from needs two state machines with workloads", async () => {

@@ -142,6 +142,25 @@ test("a migration that throws is refused, and the previous machine goes on under
   expect(await cluster.query("balance")).toBe(300);
 });
 
+test.each(["a command", "the stop"])("a migration that throws in only one instance fails %s", async (next) => {
+  let calls = 0;
+  class Flaky extends InCents {
+    override migrate(from: number, state: StateWriter) {
+      // The full replay migrates first.
+      if (calls++ === 0) throw new Error("not ready");
+      super.migrate(from, state);
+    }
+  }
+  const cluster = await simulateCluster({ machine: Stored });
+  await cluster.propose(1);
+  await cluster.redeploy(Flaky);
+  const failure = /another instance fails to start.*not ready/s;
+  if (next === "a command") {
+    await expect(cluster.propose(2)).rejects.toThrow(failure);
+    await cluster.stop().catch(() => {});
+  } else await expect(cluster.stop()).rejects.toThrow(failure);
+});
+
 test("a seed repeats a run with deploys", async () => {
   const run = async () => {
     await using cluster = await simulateCluster({ machine: Wallet, seed: 7 });

@@ -175,6 +175,7 @@ export class Checker {
 
   /** Compares a machine with the full replay, when both have applied all entries, and runs the checks that have waited. */
   compareAtEnd(machine: WatchedMachine): void {
+    this.#fullReplay.checkStarted();
     const reference = this.#fullReplay.machine;
     if (reference === undefined) return;
     const end = this.commits.lastIndex + 1;

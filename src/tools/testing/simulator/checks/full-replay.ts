@@ -1,31 +1,26 @@
 import { RaftError } from "../../../../base/errors.ts";
 import type { Replica } from "../../../../cluster/replica/replica.ts";
-import { type Batch, EntryReader } from "../../../../raft/entry.ts";
+import type { Entry } from "../../../../machine/command-clock.ts";
+import { type Batch, EntryKind, EntryReader } from "../../../../raft/entry.ts";
 import { type FoundStore, StoredOrigin } from "./origin.ts";
-import { type LoggedCommand, type Replay, startWithoutStore } from "./replay.ts";
+import { startWithoutStore } from "./replay.ts";
 import { type CheckedMachines, States, type WatchedMachine } from "./states.ts";
+import { Violation } from "./violation.ts";
 
 const NAME = "the full replay";
 /** The full replay decodes all commands. Machines that accept some of them as bytes must produce the same results. */
 const DECODING = { decodes: true };
 
-/** The point in the log at which a deployed machine takes over. */
-export interface Takeover {
-  /** The first entry of the new release, which is its version mark. A migration sees this index and `time`. */
-  readonly index: number;
-  readonly time: number;
-  /** The commands of the previous release with its outcomes, including those that were committed after the deploy. */
-  readonly commands: readonly LoggedCommand[];
-  /** Creates the previous machine at the beginning of those commands. */
-  readonly newOldReplay: () => Replay;
-}
-
 /** The machine that a deploy brings. */
 export interface DeployedMachines extends CheckedMachines {
   /** Whether it must give the previous release's commands the results that they had. Default: false. */
   readonly repeatsResults?: boolean | undefined;
-  /** Called once, when the release's first entry is committed, and before a replica applies it. @throws Violation */
-  readonly onTakeover?: ((takeover: Takeover) => void) | undefined;
+  /**
+   * Called once, with the release's first entry, when that is committed and before a replica applies it. A migration
+   * sees its index and time.
+   * @throws Violation
+   */
+  readonly onTakeover?: ((mark: Entry) => void) | undefined;
 }
 
 /** A deploy whose first entry is not committed yet. */
@@ -33,7 +28,6 @@ interface PendingDeploy {
   readonly origin: StoredOrigin;
   /** The term of the latest old entry. A leader of the new release is elected in a later one (§5.2). */
   readonly lastTerm: number;
-  readonly previous: States;
 }
 
 /**
@@ -44,8 +38,10 @@ export class FullReplay {
   /** The comparisons of the latest release. */
   states: States;
   #machines: DeployedMachines;
-  /** Undefined if the deployed machine has failed to start. Its peers then report why. */
+  /** Undefined if the deployed machine has failed to start. */
   #reference: { readonly machine: WatchedMachine; readonly replica: Replica } | undefined;
+  /** Why it has failed. That is no violation if the peers fail too, since the deploy is then refused. */
+  #startError: RaftError | undefined;
   #pending: PendingDeploy | undefined;
   /** The committed entries that a deploy may have to replay. */
   #batches: Batch[] = [];
@@ -71,8 +67,17 @@ export class FullReplay {
     return [...new Set([...this.#earlier, this.states].flatMap(({ warnings }) => warnings))];
   }
 
-  /** Takes the next committed entries. */
+  /** Call it when peers run the latest release. @throws Violation if there is nothing to compare them with. */
+  checkStarted(): void {
+    if (this.#startError === undefined) return;
+    const advice = "restore(), migrate() and opened() must succeed for every old state, and on every peer.";
+    const problem = `some peers run the new machine, but another instance fails to start: ${this.#startError.message}`;
+    throw new Violation("the deploy starts", `${problem}\n  ${advice}`);
+  }
+
+  /** Takes the next committed entries. @throws Violation */
   apply(batch: Batch): void {
+    if (this.#startError !== undefined && hasCommand(batch)) this.checkStarted();
     // A peer overwrites the bytes when its log no longer needs them.
     const kept = { ...batch, bytes: new Uint8Array(batch.bytes) };
     this.#batches.push(kept);
@@ -97,23 +102,30 @@ export class FullReplay {
     // The entries of a release that never took over may still be committed, and are not for the one before it.
     if (this.#pending !== undefined) this.#reference = undefined;
     const origin = new StoredOrigin(store, this.#batches);
-    this.#pending = { origin, lastTerm, previous: this.states };
+    this.#pending = { origin, lastTerm };
+    this.#startError = undefined;
     this.#earlier.push(this.states);
     this.#machines = machines;
     this.states = new States(machines, this.#report, origin, machines.repeatsResults ? this.states : undefined);
   }
 
-  #takeOver({ origin, previous }: PendingDeploy, { firstIndex: index, time }: Batch): void {
+  #takeOver({ origin }: PendingDeploy, { firstIndex: index, time }: Batch): void {
     this.#pending = undefined;
     this.#reference = undefined;
-    this.#machines.onTakeover?.({ index, time, commands: previous.commands, newOldReplay: previous.newReplay });
+    this.#machines.onTakeover?.({ index, time });
     try {
       const machine = this.states.watch(this.#machines.createMachine(), NAME, DECODING);
       this.#reference = { machine, replica: origin.startReplica(NAME, machine).replica };
       origin.index = index;
     } catch (error) {
-      // The peer that has this store fails in the same way, which refuses the deploy.
       if (!(error instanceof RaftError && error.code.startsWith("ERR_MACHINE_"))) throw error;
+      this.#startError = error;
     }
   }
+}
+
+function hasCommand(batch: Batch): boolean {
+  const reader = new EntryReader(batch, batch.firstIndex);
+  while (reader.next()) if (reader.kind === EntryKind.command || reader.kind === EntryKind.sessionCommand) return true;
+  return false;
 }

@@ -1,4 +1,4 @@
-import { unlessThrown } from "../../../../base/thrown.ts";
+import { headlineOf } from "../../../../base/thrown.ts";
 import type { Applied } from "../../../../machine/apply.ts";
 import { type Entry, runAt, watchSteps } from "../../../../machine/command-clock.ts";
 import type { AnyStateMachine, StateMachine } from "../../../../machine/state-machine.ts";
@@ -30,6 +30,9 @@ import { NO_STATE, type OldState, oldStatesOf } from "./old-states.ts";
 const LATER_MS = 1_234;
 
 const PEERS_DIFFER = "After a kill, or if it lags, a peer replays old commands, and then differs from the others.";
+const UNCOMPARED =
+  "the states after the deploy were never compared, since two snapshots of one state differ, as encrypted ones do. " +
+  "Only results and answers were. To compare the states, simulate with options under which snapshot() repeats";
 const NONDETERMINISM = {
   durable:
     "migrate() may depend only on the state, and on its own clock and random numbers. Neither module variables nor " +
@@ -64,6 +67,8 @@ export interface Handovers {
   readonly afterStop: Handover;
   /** After a kill that leaves all commands to replay. Undefined if such a start is refused. */
   readonly afterKill: Handover | undefined;
+  /** What the check has had to leave out. */
+  readonly warnings: readonly string[];
 }
 
 /**
@@ -90,11 +95,23 @@ export function checkDeploy({ old, next, commands, mark }: Deploy, checksRestore
     checkFirstInvariant(next, afterStop);
     if (checksRestores && !to.isDurable) checkOldSnapshot(next, afterStop, earlier.at(-2) ?? last);
   }
-  return { afterStop, afterKill: replays ? { ...afterStop, state: NO_STATE } : undefined };
+  const afterKill = replays ? { ...afterStop, state: NO_STATE } : undefined;
+  return { afterStop, afterKill, warnings: comparison.warnings };
 }
 
 function takeOver({ createMachine }: SimulatedRelease, handover: Handover): Replay {
   return new Replay(createMachine(), [], originOf(handover));
+}
+
+/** @throws Violation if the snapshot fails. */
+function imageOf(taken: Replay, { state }: Handover): StateImage {
+  try {
+    return taken.image();
+  } catch (error) {
+    const old = state === NO_STATE ? "commands" : `state of entry ${state.index}`;
+    const problem = `the new machine cannot take a snapshot after it has taken over the old machine's ${old}`;
+    throw new Violation("no crash of the code", `${problem}: ${headlineOf(error)}`);
+  }
 }
 
 /** Compares the state after other handovers with that after a clean stop. */
@@ -102,7 +119,7 @@ class Comparison {
   readonly #next: SimulatedRelease;
   readonly #declaration: Declaration;
   readonly #afterStop: Handover;
-  /** Undefined if snapshots tell nothing: they fail, which a later one reports, or differ each time, as encrypted ones do. */
+  /** Undefined if snapshots tell nothing: they differ each time, as encrypted ones do. */
   readonly #expected: StateImage | undefined;
 
   constructor(next: SimulatedRelease, declaration: Declaration, afterStop: Handover) {
@@ -110,8 +127,12 @@ class Comparison {
     this.#declaration = declaration;
     this.#afterStop = afterStop;
     const taken = takeOver(next, afterStop);
-    const [image, again] = [unlessThrown(() => taken.image()), unlessThrown(() => taken.image())];
-    this.#expected = image && again && this.#compare(image, again) === undefined ? image : undefined;
+    const image = imageOf(taken, afterStop);
+    this.#expected = this.#compare(image, imageOf(taken, afterStop)) === undefined ? image : undefined;
+  }
+
+  get warnings(): string[] {
+    return this.#expected === undefined ? [UNCOMPARED] : [];
   }
 
   /** @throws Violation unless a peer that starts later gets the same state from the same store. */
@@ -160,9 +181,8 @@ class Comparison {
 
   #mismatchAfter(handover: Handover): Mismatch | undefined {
     // The handover must not throw, even if there is nothing to compare.
-    const taken = takeOver(this.#next, handover);
-    const image = unlessThrown(() => taken.image());
-    return image && this.#expected && this.#compare(image, this.#expected);
+    const image = imageOf(takeOver(this.#next, handover), handover);
+    return this.#expected && this.#compare(image, this.#expected);
   }
 
   #compare(one: StateImage, other: StateImage): Mismatch | undefined {

@@ -1,5 +1,6 @@
 import type { RaftError } from "../../../../base/errors.ts";
 import type { Entry } from "../../../../machine/command-clock.ts";
+import type { CallCounts } from "../call-counts.ts";
 import type { LoggedCommand } from "../checks/replay.ts";
 import { stopCleanly } from "../clean-stop.ts";
 import type { Plan } from "../plan.ts";
@@ -19,6 +20,8 @@ import { stepOfCommand } from "./steps.ts";
 export class DeployScenario implements Scenario {
   readonly world: World;
   readonly deploys: DeployCounts = { started: 0, refused: 0 };
+  commandsBeforeDeploy: CallCounts | undefined;
+  warnings: readonly string[] = [];
   readonly #old: SimulatedRelease;
   readonly #next: SimulatedRelease;
   readonly #options: ScenarioOptions;
@@ -85,6 +88,7 @@ export class DeployScenario implements Scenario {
 
   async #deploy({ kill }: PlannedDeploy): Promise<void> {
     this.world.clients.suspend();
+    this.commandsBeforeDeploy = this.counts.commands;
     await this.#stop(kill);
     if (this.#startNext() !== undefined) {
       this.deploys.refused++;
@@ -126,7 +130,7 @@ export class DeployScenario implements Scenario {
     const time = Math.max(lastTime, Math.floor(BEGIN_MS + world.queue.now));
     // The peers restore before the first entry is committed, and could not explain a failure as well.
     this.#check({ index: world.checker.commits.lastIndex + 1, time }, false);
-    const onTakeover = ({ index, time }: Entry) => this.#check({ index, time }, true);
+    const onTakeover = (mark: Entry) => this.#check(mark, true);
     const refusal = refusalOf(() => world.deploy({ ...this.#releaseOf(this.#next), onTakeover }));
     if (refusal === undefined) world.note("the new machine starts");
     return refusal;
@@ -134,7 +138,8 @@ export class DeployScenario implements Scenario {
 
   #check(mark: Entry, checksRestores: boolean): void {
     this.#mark = mark;
-    checkDeploy({ old: this.#old, next: this.#next, commands: this.#oldCommands, mark }, checksRestores);
+    const deploy = { old: this.#old, next: this.#next, commands: this.#oldCommands, mark };
+    this.warnings = checkDeploy(deploy, checksRestores).warnings;
   }
 
   #releaseOf({ createMachine, workload }: SimulatedRelease): Release {

@@ -2,7 +2,7 @@ import { crc32 } from "../../../../base/crc32.ts";
 import { unlessThrown } from "../../../../base/thrown.ts";
 import { type Applied, answerQuery, applyCommand } from "../../../../machine/apply.ts";
 import { decode, encode } from "../../../../machine/codec.ts";
-import { countCall, emptyResult, noCalls } from "../call-counts.ts";
+import { type CallCounts, countCall, emptyResult, noCalls } from "../call-counts.ts";
 import type { Origin } from "../checks/origin.ts";
 import { decodeOutcome, outcomeFrom } from "../checks/outcome.ts";
 import { States } from "../checks/states.ts";
@@ -62,7 +62,8 @@ export class SoloRun {
   readonly #steps: SoloStep[] = [];
   readonly #hash = new TraceHash();
   readonly #deploys: DeployCounts = { started: 0, refused: 0 };
-  /** The warnings of the old machine, once it is replaced. */
+  #commandsBeforeDeploy: CallCounts | undefined;
+  /** The warnings of the old machine and of its deploy, once it is replaced. */
   #oldWarnings: readonly string[] = [];
   #phase: Phase;
   /** The first violation. It may be thrown within `apply`, where it counts as the command's result. */
@@ -103,6 +104,7 @@ export class SoloRun {
       violation: failed && { check: failed.check, message: messageOf(failed), atMs },
       ...this.#phase.counts,
       ...(deploys && { deploys: this.#deploys }),
+      ...(this.#commandsBeforeDeploy && { commandsBeforeDeploy: this.#commandsBeforeDeploy }),
       ...(warnings.length > 0 && { warnings }),
     };
     return { result, steps };
@@ -138,12 +140,13 @@ export class SoloRun {
   #deploy(simulated: SimulatedDeploy, { index, atMs }: SoloStep): Instances {
     Pulse.current.step(atMs);
     const { commands, warnings } = this.#phase.states;
+    this.#commandsBeforeDeploy = this.#phase.counts.commands;
     const mark = { index, time: this.#clock.now };
     const handovers = checkDeploy({ ...simulated, commands, mark }, this.#plan.length <= MAX_FINISHED);
     const { afterStop, afterKill = afterStop } = handovers;
     if (handovers.afterKill === undefined) this.#deploys.refused++;
     this.#deploys.started++;
-    this.#oldWarnings = warnings;
+    this.#oldWarnings = [...warnings, ...handovers.warnings];
     const origins = { fullReplay: originOf(afterStop), replica: originOf(afterKill) };
     this.#phase = this.#phaseOf(simulated.next, origins.fullReplay);
     return new Instances(simulated.next.createMachine, this.#phase.states, () => this.#clock.now, origins);
