@@ -42,6 +42,7 @@ beforeAll(async () => {
   await run("tar", ["-xzf", join(temporary, tarball), "-C", join(modules, "flotilla"), "--strip-components=1"]);
   const { dependencies } = JSON.parse(await readFile(join(ROOT, "package.json"), "utf8"));
   for (const name of [...Object.keys(dependencies), "@types"]) {
+    await mkdir(dirname(join(modules, name)), { recursive: true });
     await symlink(join(ROOT, "node_modules", name), join(modules, name));
   }
   await writeFile(join(project, "package.json"), JSON.stringify({ type: "module" }));
