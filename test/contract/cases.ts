@@ -241,7 +241,11 @@ export const MISTAKES: Record<string, readonly Case[]> = {
     },
   ],
   "`entries` gets a string, or a range with an unknown property or a wrong type": [
-    { machine: "a string as range", script: call, outcome: { query: error("ERR_MACHINE_THREW", '{ prefix: "z" }') } },
+    {
+      machine: "a string as range",
+      script: call,
+      outcome: { query: error("ERR_MACHINE_THREW", "an object with prefix") },
+    },
     { machine: "a misspelt range", script: call, outcome: { query: error("ERR_MACHINE_THREW", "mean prefix?") } },
   ],
 };
