@@ -145,7 +145,9 @@ function checkUsage(values: Values, [className, id]: readonly string[]): void {
   if (className === undefined) return;
   if (has("export") || has("import")) refuse("an export holds all classes; filter its lines to get some");
   if (className === SINGLETON ? id : !CLASS_NAME.test(className)) {
-    refuse(`expected the name of a class, and then the id as another argument, got ${jsonOf(className)}`);
+    refuse(
+      `expected the name of a class and then an id, got ${jsonOf(className)}; a further directory needs --directory`,
+    );
   }
 }
 
