@@ -19,7 +19,7 @@ export interface Totals {
   readonly inHouse: number;
 }
 
-export const ITEMS = ["bolt", "nut", "pin", "rod"];
+const ITEMS = ["bolt", "nut", "pin", "rod"];
 const CUSTOMERS = ["ada", "bob", "cy", "di", "ed"];
 
 /** A warehouse: the running release of a durable machine. Its keys are `stock/<item>`, `hold/<customer>` and `inHouse`. */
