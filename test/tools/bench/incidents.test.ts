@@ -61,6 +61,7 @@ test("the legend of each chart names the incidents of its lines", () => {
   for (const ms of [1, 2, 3]) latencies.record(ms);
   const incidents = [{ kind: "crash", count: 1, detail: "" }];
   const summary = summarize([{ figures: { "commits/s": 100, "p50 ms": 2 }, latencies, incidents }]);
-  const charts = drawCharts([{ bench: "machine", series: "s", parameters: { outstanding: 1 }, ...summary }]);
+  const parameters = { calls: "commands", outstanding: 1 };
+  const charts = drawCharts([{ bench: "machine", series: "s", parameters, ...summary }]);
   expect(charts.map(({ svg }) => svg.includes("(crash)</text>"))).toEqual([true, true, true]);
 });

@@ -253,7 +253,7 @@ export function scriptedFaults(start: (options?: ClusterOptions) => Promise<Clus
       [faults.disk("p9", {}), "p9"],
       [faults.disk("p1", { fail: true }), '"full" or "error"'],
       [faults.disk("p1", { delayMs: [0, 5] }), "delayMs"],
-      [faults.disk("p1", "full"), "{} to end"],
+      [faults.disk("p1", "full"), "an object with delayMs, fail"],
       [faults.clock({ offset: 1 }), "offset"],
       [faults.clock({ offsetMs: Number.NaN }), "NaN"],
       [faults.clock(5), "an object"],
