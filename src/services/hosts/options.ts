@@ -115,7 +115,6 @@ const schema = optionsObject(
     etcd: etcdSchema,
     directory: NO_DIRECTORY,
     directories: NO_DIRECTORY,
-    archive: v.optional(v.undefined("no value on hosts, since etcd has their data (back up the etcd cluster)")),
   },
   "an object with the option etcd",
 );
@@ -125,8 +124,7 @@ const schema = optionsObject(
  * @throws RaftError `ERR_INVALID_OPTION`
  */
 export function parseHostOptions(options: unknown) {
-  const parsed = parseStrictly(schema, options);
-  const { machine, trace, etcd, directory: _one, directories: _many, archive: _archive, ...rest } = parsed;
+  const { machine, trace, etcd, directory: _one, directories: _many, ...rest } = parseStrictly(schema, options);
   return {
     ...rest,
     maxPendingBytes: pendingBytesOf(rest),

@@ -103,7 +103,8 @@ test("hosts refuse the option and the call", async () => {
   const { hosts } = await started(startEtcd({ peers: 1 }));
   const etcd = { hosts, prefix: "a/" };
   const refusal = { code: "ERR_INVALID_OPTION", message: expect.stringMatching(/etcd has their data/) };
-  expect(await raftError(open({ Order }, { etcd, archive: newPlace().url } as never))).toMatchObject(refusal);
+  const unknown = { code: "ERR_INVALID_OPTION", message: expect.stringContaining("archive: no such option") };
+  expect(await raftError(open({ Order }, { etcd, archive: newPlace().url } as never))).toMatchObject(unknown);
   await using app = await open({ Order }, { etcd });
   expect(await raftError(app.archived())).toMatchObject(refusal);
 });
