@@ -21,7 +21,7 @@ export class Recorder {
     return this.#testFile;
   }
 
-  /** Records an action while `perform` carries it out, and settles as that does. */
+  /** Records an action and its outcome. Resolves or rejects as `perform` does. */
   async record(action: Action, perform: (step: Step) => Promise<unknown>): Promise<void> {
     const step: Step = { action, outcome: "pending" };
     this.#marks.push({ edge: "begin", step, seen: this.#observe() });

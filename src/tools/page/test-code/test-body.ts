@@ -172,7 +172,7 @@ export class TestBody {
   /** Writes a step that needs no majority. */
   #inject(step: Step, later: readonly Mark[]): void {
     const { action } = step;
-    // The test's cluster may have finished a removal that the page's has not.
+    // A peer that is still being removed on the page may already be gone in the test.
     const mayFail = [...this.#running.keys()].some(
       ({ action: other }) => other.kind === "remove" && peersOf(action).includes(other.peer),
     );
