@@ -55,7 +55,10 @@ export class Exchange {
       listen: (onReply, onClose) =>
         port.listen((reply) => {
           if ("firstId" in reply && reply.firstId < 0) return shared.route(reply);
-          if (reply.kind === "failed") this.#broadcast({ kind: "reply", channel, reply });
+          if (reply.kind === "failed") {
+            shared.failure = reply;
+            this.#broadcast({ kind: "reply", channel, reply });
+          }
           if (reply.kind === "leader" && !this.#isSealed) {
             if (!reply.isRepeat) shared.view = reply;
             for (const guest of this.#guests) {
@@ -77,13 +80,14 @@ export class Exchange {
     };
   }
 
-  /** Adds a guest, which at once receives the open channels and the leaders that their peers know. */
+  /** Adds a guest, which at once receives the open channels, the leaders that their peers know, and their failures. */
   join(guest: Guest): void {
     this.#guests.add(guest);
-    for (const [channel, { peer, view }] of this.#channels) {
+    for (const [channel, { peer, view, failure }] of this.#channels) {
       guest.receive({ kind: "opened", channel, peer });
       if (view !== undefined)
         guest.receive({ kind: "reply", channel, reply: { ...view, applied: this.#appliedBy(peer) } });
+      if (failure !== undefined) guest.receive({ kind: "reply", channel, reply: failure });
     }
   }
 
@@ -140,6 +144,8 @@ class SharedChannel {
   readonly peer: PeerId;
   /** The peer's latest report of its leader. */
   view: Extract<ChannelReply, { kind: "leader" }> | undefined;
+  /** Why the peer's thread is ending. A guest may join between this report and the end. */
+  failure: Extract<ChannelReply, { kind: "failed" }> | undefined;
   readonly #channel: number;
   readonly port: Port;
   /** The request of each unanswered call, by the call's id at the peer. */
