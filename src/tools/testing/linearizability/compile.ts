@@ -66,7 +66,7 @@ export function compile<Input, Output>(
   return {
     definite,
     optional,
-    earlier: optional.map(({ kind }, at) => optional.findLastIndex((step, other) => other < at && step.kind === kind)),
+    earlier: earlierOfKind(optional),
     initial: states.add(narrow.init()),
     next(state, kind) {
       const transition = state * kinds.length + kind;
@@ -79,6 +79,16 @@ export function compile<Input, Output>(
       return next;
     },
   };
+}
+
+/** See {@link Problem.earlier}. */
+function earlierOfKind(steps: readonly Step[]): number[] {
+  const lastOfKind = new Map<number, number>();
+  return steps.map(({ kind }, at) => {
+    const earlier = lastOfKind.get(kind) ?? -1;
+    lastOfKind.set(kind, at);
+    return earlier;
+  });
 }
 
 function keyOf(at: number, input: unknown, output: unknown): string {

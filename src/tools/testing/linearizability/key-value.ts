@@ -1,4 +1,3 @@
-import { lowerBound } from "../../../base/binary-search.ts";
 import { RaftError } from "../../../base/errors.ts";
 import { isObject } from "../../../base/is-object.ts";
 import type { KeyValueWrite } from "../../../cluster/kv/map/key-value-types.ts";
@@ -14,6 +13,7 @@ import {
 } from "./key-state.ts";
 import { MissingOperation } from "./missing-operation.ts";
 import { type Model, type ModelOperation, type NarrowModel, type OrUnknown, UNKNOWN } from "./model.ts";
+import { Prefix } from "./prefix.ts";
 import { valueKey } from "./value-key.ts";
 
 /** An operation on one key: a command of the key-value map, or an `entry`, which reads value and version. */
@@ -59,12 +59,14 @@ export function beginningWith<State, Input, Output>(model: Model<State, Input, O
 
 function cellKey(cell: KeyState): string {
   const { value } = cell;
+  if (value instanceof Prefix) return `${versionsKey(cell)} prefix ${value.key}`;
   return `${versionsKey(cell)} ${value instanceof Unseen ? `unseen ${value.isText}` : valueKey(value)}`;
 }
 
 /** Whether the value of a key equals a value in the history. An {@link Unseen} value never does. */
 function isSame(one: unknown, other: unknown): boolean {
   if (one instanceof Unseen) return false;
+  if (one instanceof Prefix) return one.standsFor(other);
   return one === other || valueKey(one ?? null) === valueKey(other ?? null);
 }
 
@@ -136,6 +138,7 @@ function stepCell(
     case "append":
       if (value === null) return put(input.value);
       if (typeof value === "string") return put(value + input.value);
+      if (value instanceof Prefix) return put(value.followedBy(String(input.value)) ?? UNSEEN_TEXT);
       if (value instanceof Unseen && value.isText) return put(value);
       return output === UNKNOWN ? cell : undefined;
     case "delete":
@@ -179,13 +182,16 @@ class Unseen {
   }
 }
 
+const UNSEEN_TEXT = new Unseen(true);
+const UNSEEN_OTHER = new Unseen(false);
+
 /**
  * Merges states that the operations of a partition cannot distinguish, so that the search has fewer to try.
  *
  * A string only grows at its end, or is replaced. So if a key's value is not a prefix of any string that the history
  * reads or expects, the exact value does not matter: the same operations will succeed and fail. All such values form
  * one state. Of the many orders in which appends of unknown outcome may have run, the search then tries only those that
- * can explain what was read.
+ * can explain what was read. Every other string is a {@link Prefix}, since the search keeps each state that it reaches.
  *
  * A version only grows, also across a deletion. So all versions above the highest that the history reads or expects
  * are equivalent. If the history mentions no version, all versions are.
@@ -193,13 +199,14 @@ class Unseen {
 function narrowKeyValue(operations: readonly Operation[]): NarrowModel<KeyValueInput, KeyValueOutput> {
   const { texts, others, highestVersion, needsUnseen } = survey(operations);
   const cap = highestVersion + 1;
-  const unseenText = new Unseen(true);
-  const unseenOther = new Unseen(false);
+  const empty = Prefix.empty(texts);
+  // A text with which the next one begins contains nothing that the next one lacks.
+  const longest = texts.filter((text, at) => texts[at + 1]?.slice(0, text.length) !== text);
 
   const fold = (value: unknown): unknown => {
-    if (value === null || value === undefined || value instanceof Unseen) return value;
-    if (typeof value === "string") return beginsOneOf(texts, value) ? value : unseenText;
-    return others.has(valueKey(value)) ? value : unseenOther;
+    if (value === null || value === undefined || value instanceof Unseen || value instanceof Prefix) return value;
+    if (typeof value === "string") return empty.followedBy(value) ?? UNSEEN_TEXT;
+    return others.has(valueKey(value)) ? value : UNSEEN_OTHER;
   };
   return {
     ...keyValueModel,
@@ -217,7 +224,7 @@ function narrowKeyValue(operations: readonly Operation[]): NarrowModel<KeyValueI
       if (op === "get" || op === "entry") return undefined;
       if (op === "delete") return op;
       if (op === "append") {
-        if (texts.some((text) => text.includes(input.value))) return `append ${valueKey(input.value)}`;
+        if (longest.some((text) => text.includes(input.value))) return `append ${valueKey(input.value)}`;
         return needsUnseen ? "append unseen" : undefined;
       }
       const value = fold(input.value);
@@ -295,11 +302,6 @@ function survey(operations: readonly Operation[]): Survey {
   // succeeded, since that needs a string and not, say, a number.
   const needsUnseen = hasVersions || hasSilentCas || (hasAppends && writesNonStrings);
   return { texts: [...texts].sort(), others, highestVersion, needsUnseen };
-}
-
-/** Whether a string of `sorted` begins with `text`. If any does, so does the first one that is not less than `text`. */
-function beginsOneOf(sorted: readonly string[], text: string): boolean {
-  return sorted[lowerBound(sorted, text)]?.startsWith(text) === true;
 }
 
 function describeKeyValue(input: KeyValueInput, output: OrUnknown<KeyValueOutput>): string {
