@@ -4,6 +4,8 @@ import type { StateWriter } from "./state-machine.ts";
 export const BLIND_DELETE: unique symbol = Symbol.for("flotilla.erase");
 export const INSERT: unique symbol = Symbol.for("flotilla.insert");
 export const PUT_TEXT: unique symbol = Symbol.for("flotilla.putText");
+export const PUT_DECODED: unique symbol = Symbol.for("flotilla.putDecoded");
+export const GET_STORED: unique symbol = Symbol.for("flotilla.getStored");
 export const DEFER: unique symbol = Symbol.for("flotilla.defer");
 
 /**
@@ -15,6 +17,20 @@ export interface BuiltInWriter extends StateWriter {
   [INSERT](key: string, value: unknown): void;
   [PUT_TEXT](key: string, text: string): void;
   [DEFER](write: (state: StateWriter) => void): void;
+}
+
+/** The overlay's own writer. Only it knows how a value is held, so a wrapper of it lacks these methods. */
+export interface OverlayWriter extends BuiltInWriter {
+  [PUT_DECODED](key: string, value: unknown, bytes: number): void;
+  [GET_STORED](key: string): StoredValue | undefined;
+}
+
+/** A value of the state that has been found, but not decoded. Later writes do not change it. */
+export interface StoredValue {
+  /** Its encoding, which must not be modified. Undefined if it has not been encoded yet. */
+  readonly bytes: Uint8Array | undefined;
+  /** What `get` would have returned. */
+  decode(): unknown;
 }
 
 /** Deletes a key without a read. `delete` reads the store to report whether the key existed. */
@@ -37,6 +53,20 @@ export function insert(state: StateWriter, key: string, value: unknown): void {
  */
 export function putText(state: StateWriter, key: string, text: string): void {
   (state as BuiltInWriter)[PUT_TEXT](key, text);
+}
+
+/**
+ * Like `putText`, for any value. Until the next write-back, reads return the value itself.
+ * @param value must be encodable and within the size limit of values. Nobody may modify it.
+ * @param bytes its approximate size.
+ */
+export function putDecoded(state: StateWriter, key: string, value: unknown, bytes: number): void {
+  (state as OverlayWriter)[PUT_DECODED](key, value, bytes);
+}
+
+/** Like `get`, for a command that may need only a part of the value. */
+export function getStored(state: StateWriter, key: string): StoredValue | undefined {
+  return (state as OverlayWriter)[GET_STORED](key);
 }
 
 /**

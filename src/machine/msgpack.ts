@@ -66,6 +66,26 @@ export function endOfPlain(bytes: Uint8Array, at: number): number {
   }
 }
 
+/** The end of the value that starts at `at`, with all that it contains; 0 if a part of it is not supported. */
+export function endOfValue(bytes: Uint8Array, at: number): number {
+  let end = at;
+  for (let left = 1; left > 0; left--) {
+    const type = bytes[end] as number;
+    if (type >= 0x80 && type < 0xa0) {
+      left += (type & 0x0f) * (type < 0x90 ? 2 : 1);
+      end++;
+    } else if (type >= 0xdc && type <= 0xdf) {
+      const size = type & 1 ? 4 : 2;
+      left += bigEndian(bytes, end + 1, size) * (type >= 0xde ? 2 : 1);
+      end += 1 + size;
+    } else if (type >= 0xd4 && type <= 0xd8) end += 2 + (1 << (type - 0xd4));
+    else if (type === 0xc7) end += 3 + bigEndian(bytes, end + 1, 1);
+    else end = endOfPlain(bytes, end);
+    if (!(end > at)) return 0;
+  }
+  return end;
+}
+
 /*
  * Integers are read and written through lookup tables, so that all sizes take the same code path. Versions grow slowly,
  * and V8 would deoptimize the whole put path each time one of them took a new branch.

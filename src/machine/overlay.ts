@@ -1,11 +1,20 @@
 import { inspect } from "node:util";
 import { mergeChanges } from "../base/merge-changes.ts";
 import { type SortedKeys, sortedKeysOf } from "../base/sorted-keys.ts";
-import { type PagedTable, readRange } from "../base/sorted-records.ts";
-import { BLIND_DELETE, type BuiltInWriter, DEFER, INSERT, PUT_TEXT } from "./built-in-writer.ts";
+import { type KeyRange, type PagedTable, readRange } from "../base/sorted-records.ts";
+import {
+  BLIND_DELETE,
+  DEFER,
+  GET_STORED,
+  INSERT,
+  type OverlayWriter,
+  PUT_DECODED,
+  PUT_TEXT,
+} from "./built-in-writer.ts";
 import { decodeWithin, encode } from "./codec.ts";
 import { checkRange } from "./contract/ranges.ts";
 import type { StateRange, StateReader, StateWriter } from "./state-machine.ts";
+import { UncoveredRecords } from "./uncovered-records.ts";
 import { isWellFormed } from "./well-formed.ts";
 
 /** The maximum key size, in UTF-8 bytes. Such a key fits into LMDB even if every character takes more bytes there. */
@@ -30,11 +39,23 @@ export interface StateTable extends PagedTable {
   onUndecodable?(key: string, error: unknown): void;
 }
 
+/** A value from `putDecoded`. It is a change like any other, so the next write to its key or an undo replaces it. */
+class Decoded {
+  readonly value: unknown;
+  /** Its approximate size in bytes. */
+  readonly length: number;
+
+  constructor(value: unknown, length: number) {
+    this.value = value;
+    this.length = length;
+  }
+}
+
 /**
- * The new value of a key, which the table does not have yet: encoded, or a string from `putText`. Undefined removes the
- * key.
+ * The new value of a key, which the table does not have yet: encoded, a string from `putText`, or a value from
+ * `putDecoded`. Undefined removes the key.
  */
-type Change = Uint8Array | string | undefined;
+type Change = Uint8Array | string | Decoded | undefined;
 
 /**
  * A durable state as its state machine sees it: a table of the store, overlaid with the changes that commands have made
@@ -52,6 +73,12 @@ export class Overlay {
   #inserted = new Set<string>();
   /** See `sortedKeys`. */
   #sorted: SortedKeys | undefined;
+  /** The keys of the changes that have a value, from the first read of a range until `clear`. */
+  #sortedPuts: SortedKeys | undefined;
+  /** The table as ranges read it, for the same time. */
+  #uncovered: UncoveredRecords | undefined;
+  /** The key of the value that `bytes` leaves out, as long as that is decoded. */
+  #uncountedKey: string | undefined;
   /** The writes of the current command, in order: their keys, and each key's previous change, or null. */
   #undoKeys: string[] = [];
   #undoChanges: (Change | null)[] = [];
@@ -69,9 +96,18 @@ export class Overlay {
     this.#isBorrowed = isBorrowed;
   }
 
-  /** The approximate memory that the changes take, in bytes, without deferred ones. */
+  /**
+   * The approximate memory that the changes take, in bytes, without deferred ones and without the largest value from
+   * `putDecoded`. Writing that back sooner would not make its write-back shorter, and if it filled the overlay by
+   * itself, each change to it would cause one.
+   */
   get bytes(): number {
-    return this.#bytes;
+    return this.#bytes - this.#uncountedBytes;
+  }
+
+  get #uncountedBytes(): number {
+    const change = this.#uncountedKey === undefined ? undefined : this.#changes.get(this.#uncountedKey);
+    return change instanceof Decoded ? change.length : 0;
   }
 
   /** The encoded changes that the table does not have yet, valid until the next command. Their bytes never change. */
@@ -79,6 +115,7 @@ export class Overlay {
     this.settle();
     this.#changes.forEach((change, key) => {
       if (typeof change === "string") this.#place(key, encodeValue(change));
+      else if (change instanceof Decoded) this.#place(key, encodeValue(change.value));
     });
     return this.#changes as Map<string, Uint8Array | undefined>;
   }
@@ -102,6 +139,9 @@ export class Overlay {
     this.#changes = new Map();
     if (this.#inserted.size > 0) this.#inserted = new Set();
     this.#sorted = undefined;
+    this.#sortedPuts = undefined;
+    this.#uncovered = undefined;
+    this.#uncountedKey = undefined;
     this.#deferred = undefined;
     this.#bytes = 0;
   }
@@ -124,7 +164,7 @@ export class Overlay {
   };
 
   /** Reads the state, and changes it while a command is running. */
-  readonly #writer: BuiltInWriter = {
+  readonly #writer: OverlayWriter = {
     ...this.reader,
     put: (key, value) => {
       this.#check(key);
@@ -148,6 +188,18 @@ export class Overlay {
     [PUT_TEXT]: (key, text) => {
       this.#check(key);
       this.#set(key, text);
+    },
+    [PUT_DECODED]: (key, value, bytes) => {
+      this.#check(key);
+      this.#set(key, new Decoded(value, bytes));
+      if (bytes > this.#uncountedBytes) this.#uncountedKey = key;
+    },
+    [GET_STORED]: (key) => {
+      checkKey(key);
+      const value = this.#valueAt(key);
+      if (value === undefined) return undefined;
+      const isEncoded = typeof value !== "string" && !(value instanceof Decoded);
+      return { bytes: isEncoded ? value : undefined, decode: () => this.#decode(key, value) };
     },
     [DEFER]: (write) => {
       this.#deferred = write;
@@ -186,8 +238,9 @@ export class Overlay {
     return value === undefined ? undefined : this.#decode(key, value);
   }
 
-  #decode(key: string, value: Uint8Array | string): unknown {
+  #decode(key: string, value: NonNullable<Change>): unknown {
     if (typeof value === "string") return value;
+    if (value instanceof Decoded) return value.value;
     try {
       return decodeWithin(value, 0, value.length, this.#isBorrowed);
     } catch (error) {
@@ -218,6 +271,9 @@ export class Overlay {
     if (change !== null) this.#bytes += sizeOf(key, change);
     if (change === null) this.#sorted?.delete(key);
     else if (before === null) this.#sorted?.set(key, undefined);
+    if (change === null) this.#uncovered?.uncover(key);
+    if (hasValue(change) && !hasValue(before)) this.#sortedPuts?.set(key, undefined);
+    else if (hasValue(before) && !hasValue(change)) this.#sortedPuts?.delete(key);
     return before;
   }
 
@@ -233,11 +289,31 @@ export class Overlay {
     const end = shortened(smaller(to ?? AFTER_ALL_KEYS, endOf(prefix)));
     const range = { from: shortened(from > prefix ? from : prefix), to: end, limit: MIN_PAGE, reverse };
     // The reader may write between two steps.
-    const changes = { keys: () => this.sortedKeys, value: (key: string) => this.#changes.get(key), isLive: true };
-    for (const { key, value } of mergeChanges(readRange(this.#table, range, MAX_PAGE), changes, range)) {
-      yield [key, this.#decode(key, value)];
+    const puts = { keys: () => this.#keysOfPuts(), value: (key: string) => this.#changes.get(key), isLive: true };
+    const table = { page: (part: KeyRange) => this.#uncoveredRecords().page(part) };
+    for (const { key, value } of mergeChanges(readRange(table, range, MAX_PAGE), puts, range)) {
+      if (!this.#isDeleted(key)) yield [key, this.#decode(key, value)];
     }
   }
+
+  #keysOfPuts(): SortedKeys {
+    this.settle();
+    this.#sortedPuts ??= sortedKeysOf([...this.#changes.keys()].filter((key) => !this.#isDeleted(key)));
+    return this.#sortedPuts;
+  }
+
+  #uncoveredRecords(): UncoveredRecords {
+    this.#uncovered ??= new UncoveredRecords(this.#table, (key) => this.#isDeleted(key), MAX_PAGE);
+    return this.#uncovered;
+  }
+
+  #isDeleted(key: string): boolean {
+    return this.#changes.has(key) && this.#changes.get(key) === undefined;
+  }
+}
+
+function hasValue(change: Change | null): boolean {
+  return change !== undefined && change !== null;
 }
 
 /** A string that sorts after every key. It exceeds the maximum key size. */

@@ -1,9 +1,10 @@
 import fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
 import { WriteBackSchedule } from "../../src/actors/peer/write-back-schedule.ts";
-import { blindDelete, defer, putText } from "../../src/machine/built-in-writer.ts";
+import { blindDelete, defer, getStored, putDecoded, putText } from "../../src/machine/built-in-writer.ts";
 import { encode } from "../../src/machine/codec.ts";
 import { Overlay, type StateTable } from "../../src/machine/overlay.ts";
+import type { StateWriter } from "../../src/machine/state-machine.ts";
 
 /** A table in memory. */
 function tableOf(content: Map<string, Uint8Array>): StateTable {
@@ -99,6 +100,94 @@ describe("an overlay", () => {
       ),
       { numRuns: 300 },
     );
+  });
+
+  it("reads ranges like a map while their records are deleted, put again, restored and saved", () => {
+    const keyOf = (at: number) => String(at).padStart(2, "0");
+    const anyKey = fc.nat(59).map(keyOf);
+    const action = fc.oneof(
+      fc.record({ kind: fc.constantFrom("put", "putDecoded", "delete"), key: anyKey }),
+      fc.record({
+        kind: fc.constant("take"),
+        range: fc.record({ from: anyKey, to: anyKey, reverse: fc.boolean() }, { requiredKeys: [] }),
+        skipped: fc.nat(2),
+        count: fc.nat(20),
+      }),
+    );
+    const outcome = fc.constantFrom("kept", "kept", "kept", "undone", "undone", "saved");
+    fc.assert(
+      fc.property(fc.array(fc.tuple(fc.array(action, { maxLength: 6 }), outcome), { maxLength: 10 }), (commands) => {
+        let kept = new Map(Array.from({ length: 50 }, (_, at) => [keyOf(at + 5), 0]));
+        const content = new Map([...kept].map(([key, value]) => [key, encode(value, "value", 100)]));
+        const overlay = new Overlay(tableOf(content));
+        let value = 0;
+        for (const [actions, end] of commands) {
+          const twin = new Map(kept);
+          const write = (state: StateWriter) => {
+            for (const one of actions) {
+              if (one.kind === "take") {
+                const { from = "", to = "z", reverse } = one.range;
+                const inRange = sorted(twin).filter(([key]) => key >= from && key < to);
+                for (const entry of (reverse ? inRange.toReversed() : inRange).slice(one.skipped).slice(0, one.count)) {
+                  expect(entryAt(state.entries(one.range), one.skipped)).toEqual(entry);
+                  state.delete(entry[0]);
+                  twin.delete(entry[0]);
+                }
+                continue;
+              }
+              if (one.kind === "delete") expect(state.delete(one.key)).toBe(twin.delete(one.key));
+              else twin.set(one.key, ++value);
+              if (one.kind === "put") state.put(one.key, value);
+              if (one.kind === "putDecoded") putDecoded(state, one.key, value, value);
+              expect(getStored(state, one.key)?.decode()).toBe(twin.get(one.key));
+            }
+          };
+          overlay.change(write, () => end !== "undone");
+          if (end !== "undone") kept = twin;
+          if (end === "saved") flush(overlay, content);
+          expect(read(overlay.reader.entries())).toEqual(sorted(kept));
+          expect(read(overlay.reader.entries({ reverse: true }))).toEqual(sorted(kept).toReversed());
+          expect(overlay.bytes).toBeGreaterThanOrEqual(0);
+        }
+      }),
+      { numRuns: 300 },
+    );
+  });
+
+  it.each([
+    { reverse: false, skipped: 0 },
+    { reverse: true, skipped: 0 },
+    { reverse: false, skipped: 1 },
+  ])("takes keys from two queues in turn without stepping over the deleted ones: %o", ({ reverse, skipped }) => {
+    const all = Array.from({ length: 600 }, (_, at) => `${at % 2}/${1_000 + at}`);
+    const table = tableOf(new Map(all.map((key) => [key, encode(1, "value", 100)])));
+    const page = vi.spyOn(table, "page");
+    const overlay = new Overlay(table);
+    for (const [queue] of all.slice(2 * skipped)) {
+      const take = (state: StateWriter) => {
+        const entry = entryAt(state.entries({ prefix: `${queue}/`, reverse }), skipped);
+        return entry !== undefined && state.delete(entry[0]);
+      };
+      expect(overlay.change(take, () => true)).toBe(true);
+    }
+    const records = page.mock.results.reduce((sum, { value }) => sum + value.length, 0);
+    expect(records).toBeLessThan(25 * all.length);
+  });
+
+  it("is not filled by one long decoded value, but by two, and saves the same bytes as for `put`", () => {
+    const overlay = new Overlay(tableOf(new Map()));
+    const value = ["é".repeat(1_000_000), 1];
+    const isFullAfter = (key: string) => {
+      overlay.change(
+        (state) => putDecoded(state, key, value, 1_000_000),
+        () => true,
+      );
+      return new WriteBackSchedule(150).isFull(overlay.bytes);
+    };
+    expect(["a", "a", "b"].map(isFullAfter)).toEqual([false, false, true]);
+    expect(overlay.reader.get("a")).toBe(value);
+    expect(Buffer.compare(overlay.changes.get("a") as Uint8Array, encode(value, "value", 3_000_000))).toBe(0);
+    expect(overlay.bytes).toBeGreaterThan(4_000_000);
   });
 
   it("frees the memory of writes that are undone or saved", () => {
@@ -286,6 +375,13 @@ describe("an overlay", () => {
 
 function read(entries: Iterable<readonly [string, unknown]>): [string, unknown][] {
   return Array.from(entries, ([key, value]) => [key, value]);
+}
+
+/** Reads no further than the entry at this position. */
+function entryAt<Entry>(entries: Iterable<Entry>, position: number): Entry | undefined {
+  let at = 0;
+  for (const entry of entries) if (at++ === position) return entry;
+  return undefined;
 }
 
 function sorted(entries: Iterable<[string, unknown]>): [string, unknown][] {

@@ -78,10 +78,11 @@ export class WriteBacks {
   /** Writes back the changes now, if there are any. */
   flush(): void {
     const { replica, store, schedule, now } = this.#options;
-    const bytes = replica.dirtyBytes;
-    if (bytes === undefined) return;
+    if (replica.dirtyBytes === undefined) return;
     const began = now();
     const { change, stepsMs } = this.#prepared ?? { change: replica.change(), stepsMs: [] };
+    // All changes are encoded now, and count in full.
+    const bytes = replica.dirtyBytes;
     this.#prepared = undefined;
     store.save(EMPTY_SAVE, change);
     schedule.writtenBack(bytes, ...stepsMs, now() - began);

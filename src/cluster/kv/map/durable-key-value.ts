@@ -1,12 +1,20 @@
 import { ownModule } from "../../../home.ts";
+import { blindDelete, getStored, putDecoded, type StoredValue } from "../../../machine/built-in-writer.ts";
 import { noteBuiltIn } from "../../../machine/kinds.ts";
+import { endOfValue, uintAt } from "../../../machine/msgpack.ts";
 import { BUILT_IN_VERSION } from "../../../machine/offers.ts";
 import type { ApplyContext, DurableStateMachine, StateReader, StateWriter } from "../../../machine/state-machine.ts";
 import type { Cell, Cells, WritableCells } from "./cells.ts";
 import { ChangeHistory } from "./change-history.ts";
 import { type KeyValueMapOptions, MAP_OPTIONS } from "./key-value.ts";
 import { answer, execute } from "./key-value-rules.ts";
-import type { KeyValueAnswer, KeyValueCommand, KeyValueQuery, KeyValueResult } from "./key-value-types.ts";
+import {
+  type KeyValueAnswer,
+  type KeyValueCommand,
+  type KeyValueQuery,
+  type KeyValueResult,
+  MAX_STRING_LENGTH,
+} from "./key-value-types.ts";
 
 /**
  * A value for the option `machine`: the key-value map with its entries in the peers' stores, not in their memory. It
@@ -20,6 +28,8 @@ const ENTRY = "e";
 const SIZE = "n";
 /** The key of {@link WritableCells.deletedVersion}. Commands of the first edition do not write it. */
 const DELETED_VERSION = "deleted-version";
+
+type EntryRecord = readonly [value: unknown, version: number];
 
 /**
  * The key-value map with its entries in the peer's store: for maps that are larger than the memory, or that must be
@@ -45,7 +55,7 @@ export default class DurableKeyValueMap
   }
 
   apply(command: KeyValueCommand, { index }: Pick<ApplyContext, "index">, state: StateWriter): KeyValueResult {
-    return execute(new StoredWritableCells(state, index), command, index, this.#history);
+    return execute(new StoredWritableCells(state, index, hasAppend(command)), command, index, this.#history);
   }
 
   query(query: KeyValueQuery, state: StateReader): KeyValueAnswer {
@@ -81,14 +91,20 @@ class StoredCells implements Cells {
 class StoredWritableCells extends StoredCells implements WritableCells {
   readonly #writer: StateWriter;
   readonly #index: number;
-  /** The last key that was found. Most commands read a key and then write it, so this saves a second lookup. */
-  #found: string | undefined;
+  readonly #hasAppend: boolean;
+  /** Whether each key that this command has read or written exists now. It saves `set` a second lookup. */
+  readonly #exists = new Map<string, boolean>();
 
-  /** @param index the index of the command's log entry. */
-  constructor(state: StateWriter, index: number) {
+  /**
+   * @param index the index of the command's log entry.
+   * @param hasAppend whether the command appends. Its strings then stay decoded until the next write-back, so that the
+   * next append costs only what it adds.
+   */
+  constructor(state: StateWriter, index: number, hasAppend: boolean) {
     super(state);
     this.#writer = state;
     this.#index = index;
+    this.#hasAppend = hasAppend;
   }
 
   /** The first read fixes it. It precedes the first entry, unless commands of the first edition have made entries. */
@@ -105,25 +121,74 @@ class StoredWritableCells extends StoredCells implements WritableCells {
   }
 
   override get(key: string): Cell | undefined {
-    const cell = super.get(key);
-    if (cell !== undefined) this.#found = key;
-    return cell;
+    const stored = getStored(this.#writer, ENTRY + key);
+    this.#exists.set(key, stored !== undefined);
+    return stored && new LazyCell(key, stored);
   }
 
   set(key: string, cell: Cell | undefined): void {
     const state = this.#writer;
+    const exists = this.#exists.get(key) ?? this.get(key) !== undefined;
+    this.#exists.set(key, cell !== undefined);
     if (cell === undefined) {
-      this.#found = undefined;
-      if (state.delete(ENTRY + key)) state.put(SIZE, this.size - 1);
+      if (!exists) return;
+      blindDelete(state, ENTRY + key);
+      state.put(SIZE, this.size - 1);
       return;
     }
-    if (key !== this.#found && state.get(ENTRY + key) === undefined) state.put(SIZE, this.size + 1);
-    state.put(ENTRY + key, [cell.value, cell.version]);
+    if (!exists) state.put(SIZE, this.size + 1);
+    const { value, version } = cell;
+    const record: EntryRecord = [value, version];
+    // Such a string can be encoded later: it is short enough, and its parts were decoded, so they are well-formed.
+    if (this.#hasAppend && typeof value === "string" && value.length <= MAX_STRING_LENGTH) {
+      putDecoded(state, ENTRY + key, record, value.length);
+    } else state.put(ENTRY + key, record);
   }
+}
+
+/** An entry whose value is decoded only if it is read. A put needs only the version. */
+class LazyCell implements Cell {
+  readonly key: string;
+  readonly #stored: StoredValue;
+  #record: EntryRecord | undefined;
+  #version: number | undefined;
+
+  constructor(key: string, stored: StoredValue) {
+    this.key = key;
+    this.#stored = stored;
+  }
+
+  get value(): unknown {
+    return this.#decoded()[0];
+  }
+
+  get version(): number {
+    this.#version ??= this.#record?.[1] ?? versionIn(this.#stored) ?? this.#decoded()[1];
+    return this.#version;
+  }
+
+  #decoded(): EntryRecord {
+    this.#record ??= this.#stored.decode() as EntryRecord;
+    return this.#record;
+  }
+}
+
+/** The version in an encoded record; undefined if only decoding finds it. */
+function versionIn({ bytes }: StoredValue): number | undefined {
+  if (bytes === undefined) return undefined;
+  // The value follows the array's header of one byte.
+  const end = endOfValue(bytes, 1);
+  return end > 0 ? uintAt(bytes, end) : undefined;
+}
+
+/** Whether a command, which may be invalid, appends to a string. */
+function hasAppend(command: KeyValueCommand): boolean {
+  if (command?.op !== "txn") return command?.op === "append";
+  return Array.isArray(command.commands) && command.commands.some((inner) => inner?.op === "append");
 }
 
 function cellOf(key: string, stored: unknown): Cell | undefined {
   if (stored === undefined) return undefined;
-  const [value, version] = stored as readonly [value: unknown, version: number];
+  const [value, version] = stored as EntryRecord;
   return { key, value, version };
 }
