@@ -86,9 +86,14 @@ export interface Position {
 /** Compares the bytes `a[aFrom..aTo]` and `b[bFrom..bTo]`. The result is negative if the first come first. */
 export type KeyOrder = (a: Buffer, aFrom: number, aTo: number, b: Buffer, bFrom: number, bTo: number) => number;
 
-/** The order of all tables. For short keys, this loop is several times as fast as `Buffer.compare`. */
+/** Up to this many bytes, a loop is faster than a call of `Buffer.compare`. */
+const SHORT_KEY_BYTES = 64;
+
+/** The order of all tables. */
 export const byBytes: KeyOrder = (a, aFrom, aTo, b, bFrom, bTo) => {
   const length = Math.min(aTo - aFrom, bTo - bFrom);
+  // `Buffer.compare` would throw for a damaged key that ends beyond its page.
+  if (length > SHORT_KEY_BYTES && aTo <= a.length && bTo <= b.length) return a.compare(b, bFrom, bTo, aFrom, aTo);
   for (let at = 0; at < length; at++) {
     const difference = (a[aFrom + at] as number) - (b[bFrom + at] as number);
     if (difference !== 0) return difference;
