@@ -30,6 +30,7 @@ export function crc32(data: Uint8Array | string, initial = 0): number {
 
 /** Equals `crc32(value.subarray(from), crc32(key, initial))`. */
 export function keyedChecksum(initial: number, key: string, value: Uint8Array, from = 0): number {
+  if (key.length > MAX_BYTES) return checksumOfRange(crc32(key, initial), value, from, value.length);
   let state = ~initial;
   let units = 0;
   for (let at = 0; at < key.length; at++) {
