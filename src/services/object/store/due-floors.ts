@@ -13,8 +13,8 @@ export type Floors = Map<string, string>;
 const MAX_FLOORS = 1 << 16;
 
 /**
- * Where a replica starts to read the indexes of due timers. An index is a queue, and a range read steps over every
- * removed key that is not yet written back, so reading from the start takes longer with each timer that has run.
+ * Where a replica starts to read the indexes of due timers. An index is a queue, and a range read may step over the
+ * removed keys that the store still buffers, so reading from the start can take longer with each timer that has run.
  *
  * It is a cache in memory for one version of the state, and starts empty for any other.
  */
