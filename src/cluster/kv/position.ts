@@ -16,6 +16,11 @@ export function placeWithin(index: number, told: number): WatchProgress {
   return told === 0 ? { after: index, told } : { after: index - 1, told };
 }
 
+/** Whether `one` is less progress than `other`. */
+export function isBefore(one: WatchProgress, other: WatchProgress): boolean {
+  return one.after < other.after || (one.after === other.after && one.told < other.told);
+}
+
 /*
  * A position is a string that apps save. It encodes a watch's progress and its cluster: 18 bytes in base64url, with
  * big-endian numbers.

@@ -4,6 +4,8 @@ import { RaftError, type RaftErrorCode } from "../../../src/base/errors.ts";
 import { peerIdOf } from "../../../src/base/peer-ref.ts";
 import type { QueryOptions } from "../../../src/cluster/client/call-options.ts";
 import { LaterWrites } from "../../../src/cluster/client/later-writes.ts";
+import { Restarts } from "../../../src/cluster/client/restarts.ts";
+import { KeyFeeds } from "../../../src/cluster/kv/key-feed.ts";
 import { ChangeHistory } from "../../../src/cluster/kv/map/change-history.ts";
 import type { KeyValueChanges } from "../../../src/cluster/kv/map/key-value-types.ts";
 import { Positions } from "../../../src/cluster/kv/position.ts";
@@ -39,7 +41,7 @@ function watcherOf(
       });
     },
   };
-  return { session, via: () => VIA, positions, stopped };
+  return { session, via: () => VIA, positions, stopped, feeds: new KeyFeeds(), route: "" };
 }
 
 function changesFrom(firstIndex: number, changes: KeyValueChanges["changes"] = []): Reply {
@@ -178,6 +180,21 @@ describe("a watch", () => {
     expect(error).toMatchObject({ code: "ERR_UNKNOWN_POSITION", message: expect.stringContaining(foreign) });
   });
 
+  it("that shares a feed fails only if a host's restart has lost its own progress", async () => {
+    const restarts = new Restarts();
+    let log = 10;
+    const watcher = watcherOf((_, after) => {
+      if (after < 0) return { answer: 0, index: log };
+      return after < log && restarts.count > 0 ? changesFrom(1, [change(after + 1)]) : "ERR_TIMEOUT";
+    });
+    const [, kept, lost] = [5, 5, 9].map((after) => watchChanges({ ...watcher, restarts }, { after }).next());
+    await nextIteration();
+    log = 7;
+    restarts.add(log);
+    expect(await raftError(lost as Promise<unknown>)).toMatchObject({ code: "ERR_UNKNOWN_POSITION" });
+    expect((await kept)?.value).toEqual(told(6));
+  });
+
   describe("that was ended within an entry", () => {
     const keys = ["a", "b", "c", "d"];
     /** Entry 5 has written all keys, and entry 6 has written them again. */
@@ -192,7 +209,7 @@ describe("a watch", () => {
           return { answer: history.part(after, told, (key) => key.startsWith(prefix)) as Answer, index: 6 };
         },
       };
-      return { session, via: () => VIA, positions, stopped };
+      return { session, via: () => VIA, positions, stopped, feeds: new KeyFeeds(), route: "" };
     };
     const read = async (watcher: Watcher, options: KvWatchOptions, count: number) => {
       const found: KvChange[] = [];

@@ -2,6 +2,7 @@ import { inspect } from "node:util";
 import { RaftError } from "../../../base/errors.ts";
 import { isObject } from "../../../base/is-object.ts";
 import { type OptionNames, strictOptions } from "../../../base/option-names.ts";
+import { isWellFormed } from "../../../machine/well-formed.ts";
 import {
   type KeyValueCommand,
   type KeyValueQuery,
@@ -32,7 +33,7 @@ const QUERY_FIELDS: Readonly<Record<KeyValueQuery["op"], OptionNames>> = {
   entry: strictOptions("entry: ", KEYED),
   keys: strictOptions("keys: ", { op: true, prefix: true }),
   scan: strictOptions("scan: ", { op: true, prefix: true, from: true, to: true, pageSize: true }),
-  changes: strictOptions("changes: ", { ...KEYED, prefix: true, after: true, told: true }),
+  changes: strictOptions("changes: ", { ...KEYED, prefix: true, after: true, told: true, withoutValues: true }),
   size: strictOptions("size: ", { op: true }),
   digest: strictOptions("digest: ", { op: true }),
 };
@@ -61,6 +62,11 @@ export function checkQuery(query: unknown): void {
   if (!isObject(query)) return;
   const { op } = query as KeyValueQuery;
   if (typeof op === "string" && Object.hasOwn(QUERY_FIELDS, op)) QUERY_FIELDS[op].checkNames(query);
+}
+
+/** Whether the text can be encoded, and has no more characters than a key may have. */
+export function isSendable(text: string): boolean {
+  return text.length <= MAX_KEY_BYTES && isWellFormed(text);
 }
 
 /** @throws RaftError `ERR_INVALID_COMMAND`, as all the following functions do. */

@@ -146,7 +146,9 @@ export function answer(cells: Cells, query: KeyValueQuery, history: ChangeHistor
       checkText("changes", "key", key);
       checkText("changes", "prefix", prefix);
       const fits = key === undefined ? (other: string) => other.startsWith(prefix) : (other: string) => other === key;
-      return replicaLocal(told === undefined ? history.since(after, fits, MAX_PAGE) : history.part(after, told, fits));
+      const found = told === undefined ? history.since(after, fits, MAX_PAGE) : history.part(after, told, fits);
+      if (query.withoutValues !== true) return replicaLocal(found);
+      return replicaLocal({ ...found, changes: found.changes.map((change) => ({ ...change, value: undefined })) });
     }
     case "size":
       return cells.size;

@@ -106,6 +106,8 @@ export type KeyValueQuery =
       readonly told?: number | undefined;
       readonly key?: string | undefined;
       readonly prefix?: string | undefined;
+      /** Whether to leave the `value` of each change undefined. Default false. */
+      readonly withoutValues?: boolean | undefined;
     }
   /** The number of keys. */
   | { readonly op: "size" }
