@@ -3,7 +3,9 @@ import { append } from "../../../base/group.ts";
 import { isObject } from "../../../base/is-object.ts";
 import type { Classes } from "../values/classes.ts";
 import { Encoder } from "../values/encoder.ts";
+import type { Json } from "../values/format.ts";
 import { Refusal } from "../values/refusal.ts";
+import { BlockEncoder, type BlockStamp, type EncodingInBlocks, type Pass } from "./blocks.ts";
 import { isImmutable, refuseOverlap } from "./exact-copy.ts";
 import { Field } from "./fields.ts";
 import type { Graph } from "./graph.ts";
@@ -16,7 +18,7 @@ import { observerOf } from "./tracked-collection.ts";
 const TABLE_SIZE = 128;
 
 /** An encoding in progress. */
-interface Draft extends Encoding, Stamp {
+interface Draft extends EncodingInBlocks, Stamp {
   readonly pass: number;
   text: string;
   refs: readonly Node[];
@@ -34,6 +36,10 @@ export class Capture extends Encoder {
   /** The rows that this pass has reached, in order. */
   readonly #drafts: Draft[] = [];
   #draft: Draft | undefined;
+  /** Undefined until a long container is found in that row. */
+  #long: BlockEncoder | undefined;
+  /** Within a block, the stamp that objects get instead of the draft. */
+  #blockStamp: BlockStamp | undefined;
   /** For each touched node, the number of references from touched rows before the call. Reached nodes are removed. */
   readonly #unreached = new Map<Node, number>();
   /** The touched entries of tables that are not reached yet. */
@@ -84,7 +90,8 @@ export class Capture extends Encoder {
   }
 
   #enqueue(row: Row): void {
-    this.#drafts.push({ row, text: "", refs: NO_REFS, owner: this.#graph.stamps, pass: this.#pass });
+    const owner = this.#graph.stamps;
+    this.#drafts.push({ row, text: "", refs: NO_REFS, blocks: undefined, owner, pass: this.#pass });
   }
 
   #reach(node: Node): void {
@@ -103,18 +110,55 @@ export class Capture extends Encoder {
   #encodeRow(draft: Draft): void {
     const { row } = draft;
     this.#draft = draft;
+    this.#long = undefined;
+    this.#blockStamp = undefined;
     if (row instanceof Entry) {
       draft.text = this.#entryText(row);
     } else if (row instanceof Field) {
-      draft.text = JSON.stringify(this.encode(row.value, 0, canBeTable(row.value)));
+      draft.text = this.#stringify(this.encode(row.value, 0, canBeTable(row.value)));
     } else if (row instanceof Table) {
       draft.text = tableText(row.isMap ? "Map" : "Set");
     } else if (row instanceof Node) {
       // A frozen object cannot be given new children by an undo, so they are changed in place.
-      draft.text = JSON.stringify(this.encodeBody(row.value, 0, !Object.isExtensible(row.value)));
+      draft.text = this.#stringify(this.encodeBody(row.value, 0, !Object.isExtensible(row.value)));
     } else {
       draft.text = JSON.stringify(this.#graph.root.shape);
     }
+  }
+
+  #stringify(json: Json): string {
+    const long = this.#long;
+    this.#long = undefined;
+    return long ? long.stringify(json) : JSON.stringify(json);
+  }
+
+  protected override encodeLong(
+    keys: readonly string[] | undefined,
+    values: readonly unknown[],
+    depth: number,
+  ): object {
+    const draft = this.#draft as Draft;
+    this.#long ??= new BlockEncoder(this.#passOver(draft));
+    draft.blocks = this.#long.blocks;
+    return this.#long.encode({ keys, values, depth });
+  }
+
+  #passOver(encoding: Draft): Pass {
+    const [graph, classes] = [this.#graph, this.#classes];
+    return {
+      number: this.#pass,
+      stamps: graph.stamps,
+      encoding,
+      encode: (values, depth, stamp) => {
+        const outer = this.#blockStamp;
+        this.#blockStamp = stamp;
+        const encoded = values.map((value) => this.encode(value, depth));
+        this.#blockStamp = outer;
+        return encoded;
+      },
+      isInPlace: (value) =>
+        value !== graph.root.instance && !graph.nodeOf(value) && !(classes.hasCodecs && classes.codecOf(value, false)),
+    };
   }
 
   #entryText(entry: Entry): string {
@@ -123,7 +167,7 @@ export class Capture extends Encoder {
     if (!isObject(item) && !isObject(value)) return entry.textWith(value);
     // An object as a key keeps its identity when the entry is decoded again.
     const key = this.encode(item, 0, true);
-    return JSON.stringify(table.isMap ? [key, this.encode(value)] : [key]);
+    return this.#stringify(table.isMap ? [key, this.encode(value)] : [key]);
   }
 
   protected link(value: object, isForced: boolean): number | undefined {
@@ -132,10 +176,15 @@ export class Capture extends Encoder {
     const draft = this.#draft as Draft;
     let node = graph.nodeOf(value);
     if (node === undefined) {
-      const before = graph.stamps.set(value, draft, isImmutable(value, this.#classes)) as Draft | undefined;
+      const stamp = this.#blockStamp ?? draft;
+      const before = graph.stamps.set(value, stamp, isImmutable(value, this.#classes)) as
+        | Draft
+        | BlockStamp
+        | undefined;
+      const holder = before && "encoding" in before ? leaveBlock(before) : before;
       const isShared = before?.pass === this.#pass;
       // The call got the object from outside the state, such as a module-level constant, and another row holds it too.
-      if (before !== undefined && before.row.stored === before) this.#include(before.row);
+      if (holder !== undefined && holder.row.stored === holder) this.#include(holder.row);
       if (!isShared && !isForced && !this.#isLarge(value)) return undefined;
       this.#mustRepeat ||= isShared;
       node = this.#promote(value);
@@ -177,6 +226,12 @@ export class Capture extends Encoder {
     }
     return node;
   }
+}
+
+/** Records that an object has lost the stamp of its block. @returns the encoding that it was a part of. */
+function leaveBlock(stamp: BlockStamp): Encoding {
+  stamp.isIntact = false;
+  return stamp.encoding;
 }
 
 /** Whether this is a plain Map or Set, from any realm. */

@@ -1,6 +1,6 @@
 import { isObject } from "../../../base/is-object.ts";
-import { hasSymbols } from "../values/encoder.ts";
-import { isPlain, lockedInstance, notAField, removeProperties } from "./properties.ts";
+import { hasSymbols, isPlainProperty } from "../values/encoder.ts";
+import { lockedInstance, notAField, removeProperties } from "./properties.ts";
 import { type Declaration, FIELD_PREFIX, ROOT_KEY, Row, type Shape, type Tracker } from "./rows.ts";
 import { observerOf } from "./tracked-collection.ts";
 
@@ -92,7 +92,8 @@ export class Root extends Row {
       const found = Object.getOwnPropertyDescriptor(this.instance, name) as PropertyDescriptor;
       const known = typeof name === "string" ? before.get(name) : undefined;
       const isOurs = known !== undefined && found.get === known.get;
-      if (typeof name === "symbol" || !isPlain(isOurs ? { ...found, writable: true } : found)) throw notAField(name);
+      if (typeof name === "symbol" || !isPlainProperty(isOurs ? { ...found, writable: true } : found))
+        throw notAField(name);
       before.delete(name);
       const field = known?.field ?? new Field(tracker.newId());
       if (!isOurs) this.#write(field, found.value);

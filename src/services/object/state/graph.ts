@@ -1,6 +1,7 @@
 import { invariant } from "../../../base/errors.ts";
 import { isObject } from "../../../base/is-object.ts";
 import { Misuse } from "../values/refusal.ts";
+import { blockBytesOf } from "./blocks.ts";
 import { objectsIn } from "./detach.ts";
 import { Field, Root } from "./fields.ts";
 import {
@@ -43,6 +44,8 @@ export class Graph implements Tracker {
   nextId = INSTANCE_ID + 1;
   /** The total {@link lengthOf} of the stored rows. */
   length = 0;
+  /** The memory of their blocks, in bytes. */
+  blockBytes = 0;
 
   constructor(instance: object) {
     this.root = new Root(this, instance);
@@ -55,6 +58,7 @@ export class Graph implements Tracker {
   /** Replaces the encoding of a row. */
   store(row: Row, encoding: Encoding | undefined): void {
     this.length += lengthOf(encoding) - lengthOf(row.stored);
+    this.blockBytes += blockBytesOf(encoding) - blockBytesOf(row.stored);
     row.store(encoding);
     invariant(this.length >= 0, () => `the rows have ${this.length} characters after ${row.key} was stored`);
   }

@@ -95,7 +95,8 @@ export class LargeState implements State {
   }
 
   get bytes(): number {
-    return STATE_BYTES + this.declared.length * FIELD_BYTES + this.length * BYTES_PER_CHARACTER;
+    const rows = this.length * BYTES_PER_CHARACTER + this.#graph.blockBytes;
+    return STATE_BYTES + this.declared.length * FIELD_BYTES + rows;
   }
 
   /** Between transactions: the text of each row, by its key. */

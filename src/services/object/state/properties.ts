@@ -1,6 +1,6 @@
 import { isObject } from "../../../base/is-object.ts";
 import { defineField } from "../values/decoder.ts";
-import { hasSymbols } from "../values/encoder.ts";
+import { hasSymbols, isPlainProperty } from "../values/encoder.ts";
 import { Misuse } from "../values/refusal.ts";
 
 // The own properties of an instance, which are its fields.
@@ -24,17 +24,12 @@ export function notAField(key: string | symbol): Misuse {
   return new Misuse(`${String(key)}: ${what} cannot be a part of a replicated object`);
 }
 
-/** Whether a property is like one that an assignment creates. */
-export function isPlain({ writable, enumerable, configurable }: PropertyDescriptor): boolean {
-  return writable === true && enumerable === true && configurable === true;
-}
-
 /** The names of the properties, if all are plain and more can be added. Otherwise undefined. */
 export function plainNamesOf(instance: object): string[] | undefined {
   if (!Object.isExtensible(instance) || hasSymbols(instance)) return undefined;
   const names = Object.getOwnPropertyNames(instance);
   for (const name of names) {
-    if (!isPlain(Object.getOwnPropertyDescriptor(instance, name) as PropertyDescriptor)) return undefined;
+    if (!isPlainProperty(Object.getOwnPropertyDescriptor(instance, name) as PropertyDescriptor)) return undefined;
   }
   return names;
 }
@@ -44,7 +39,7 @@ export function fieldNamesOf(instance: object): string[] {
   const names = plainNamesOf(instance);
   if (names !== undefined) return names;
   const isField = (key: string | symbol) =>
-    typeof key === "string" && isPlain(Object.getOwnPropertyDescriptor(instance, key) as PropertyDescriptor);
+    typeof key === "string" && isPlainProperty(Object.getOwnPropertyDescriptor(instance, key) as PropertyDescriptor);
   const other = Object.isExtensible(instance) ? Reflect.ownKeys(instance).find((key) => !isField(key)) : undefined;
   throw other === undefined ? lockedInstance() : notAField(other);
 }

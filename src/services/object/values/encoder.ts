@@ -11,6 +11,8 @@ import { watches } from "./watched.ts";
 const MAX_DEPTH = 256;
 /** Listing the keys of a longer array is slower than comparing it with a copy. */
 const SHORT_ARRAY = 32;
+/** An array or a plain object with at least this many members is long. */
+export const LONG_CONTAINER = 64;
 
 const UNDEFINED: Tagged = { $: "undefined" };
 /** The classes of typed arrays that can be encoded. */
@@ -40,6 +42,12 @@ export abstract class Encoder {
 
   /** Called for each typed array that is encoded. */
   protected onBytes(_view: NodeJS.TypedArray): void {}
+
+  /**
+   * Takes over the encoding of the members of a long container whose JSON is a bare array or object.
+   * @param keys undefined for an array.
+   */
+  protected encodeLong?(keys: readonly string[] | undefined, values: readonly unknown[], depth: number): object;
 
   /**
    * The result may be the value itself or share parts with it, so stringify it at once.
@@ -109,8 +117,11 @@ export abstract class Encoder {
 
   /** @param isPlain whether `JSON.stringify` may be given the object itself. */
   #fields(value: object, depth: number, links: boolean, isPlain: boolean): Fields {
-    const keys = Object.keys(value);
-    if (this.#isExact) checkProperties(value, keys);
+    const keys = this.#isExact ? checkedKeys(value) : Object.keys(value);
+    if (this.encodeLong && isPlain && isLong(value, keys.length) && !Object.hasOwn(value, "$")) {
+      const values = keys.map((key) => (value as Fields)[key]);
+      return this.encodeLong(keys, values, depth) as Fields;
+    }
     let fields = (isPlain && this.#isExact ? value : { ...value }) as Fields;
     for (const key of keys) {
       const inner = fields[key];
@@ -126,6 +137,7 @@ export abstract class Encoder {
     if (hasHoles(value) || (this.#isExact && hasNamedProperties(value))) {
       return { $: "sparse", length: value.length, of: this.#fields(value, depth, links, false) };
     }
+    if (this.encodeLong && isLong(value, value.length)) return this.encodeLong(undefined, value, depth);
     let items = this.#isExact ? value : Array.from(value);
     for (let at = 0; at < items.length; at++) {
       const json = this.encode(items[at], depth, links);
@@ -229,6 +241,25 @@ function isEmptyChain(prototype: object | null): boolean {
   );
 }
 
+function isLong(container: object, members: number): boolean {
+  return members >= LONG_CONTAINER && Object.isExtensible(container);
+}
+
+/** Whether a property is like one that an assignment creates. */
+export function isPlainProperty({ writable, enumerable, configurable }: PropertyDescriptor): boolean {
+  return writable === true && enumerable === true && configurable === true;
+}
+
+/** `Object.keys` after `checkProperties`. The usual object is listed only once, which is dear if it has many keys. */
+function checkedKeys(value: object): readonly string[] {
+  const names = Object.getOwnPropertyNames(value);
+  const isUsual = (name: string) => isPlainProperty(Object.getOwnPropertyDescriptor(value, name) as PropertyDescriptor);
+  if (names.every(isUsual) && !hasSymbols(value)) return names;
+  const keys = Object.keys(value);
+  checkProperties(value, keys);
+  return keys;
+}
+
 /** Refuses properties that would not be restored as they are. */
 function checkProperties(value: object, keys: readonly string[]): void {
   if (Object.getOwnPropertyNames(value).length !== keys.length + (Array.isArray(value) ? 1 : 0) || hasSymbols(value)) {
@@ -254,7 +285,7 @@ function hasHoles(items: readonly unknown[]): boolean {
 }
 
 /** Whether an array without holes has properties besides its elements, as the result of `match` has. */
-function hasNamedProperties(items: readonly unknown[]): boolean {
+export function hasNamedProperties(items: readonly unknown[]): boolean {
   if (items.length > SHORT_ARRAY) return !isDeepStrictEqual(items, items.slice());
   return Object.keys(items).length !== items.length || hasSymbols(items);
 }
