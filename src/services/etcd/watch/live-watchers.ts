@@ -1,11 +1,12 @@
 import type { Batch } from "./batch.ts";
+import { ByPrefix } from "./by-prefix.ts";
 import type { Interest } from "./interest.ts";
 
-/** The watchers that are up to date. Single-key watchers cost nothing while their keys do not change. */
+/** The watchers that are up to date. Those of a key or a prefix cost nothing while their keys do not change. */
 export class LiveWatchers<Watcher extends { readonly interest: Interest }> {
   readonly all = new Set<Watcher>();
   readonly #ofKeys = new Map<string, Set<Watcher>>();
-  readonly #ofRanges = new Set<Watcher>();
+  readonly #ofRanges = new ByPrefix<Watcher>();
   #withPrevious = 0;
 
   /** Whether any wants previous values. */
@@ -34,8 +35,9 @@ export class LiveWatchers<Watcher extends { readonly interest: Interest }> {
   /** The watchers that a batch may match. */
   of({ changes }: Batch): Watcher[] {
     if (changes.length === 0) return [];
-    const watchers = [...this.#ofRanges];
-    for (const key of new Set(changes.map(({ key }) => key))) {
+    const keys = new Set(changes.map(({ key }) => key));
+    const watchers = this.#ofRanges.candidates(keys);
+    for (const key of keys) {
       for (const watcher of this.#ofKeys.get(key) ?? []) watchers.push(watcher);
     }
     return watchers;

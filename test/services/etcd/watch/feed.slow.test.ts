@@ -103,6 +103,8 @@ const spans = fc.constantFrom(
   { key: "a", range_end: "" },
   { key: "b0007", range_end: "" },
   { key: "b", range_end: "c" },
+  { key: "b000", range_end: "b001" },
+  { key: "b0007", range_end: "b1" },
   { key: "b1", range_end: "\0" },
   { key: "\0", range_end: "\0" },
 );
@@ -196,6 +198,15 @@ describe("the feed", () => {
     for (const watch of watches) expect(await watch.responses()).toHaveLength(1);
     // One pass has 11 batches.
     expect(bench.reads).toBeLessThan(30);
+  });
+
+  it("offers a change to no watcher of another prefix", async () => {
+    const bench = new Bench();
+    const watches = Array.from({ length: 200 }, (_, at) => bench.watch({ key: `k${at}/`, range_end: `k${at}0` }));
+    const sends = watches.map(({ watcher }) => vi.spyOn(watcher, "send"));
+    bench.write([put("k7/a"), put("k70"), put("other")]);
+    await bench.reached(watches);
+    expect(sends.flatMap((send, at) => send.mock.calls.map(() => at))).toEqual([7]);
   });
 
   it("delays a purge for a watcher that reads, and only briefly for one that does not", async () => {
