@@ -17,6 +17,9 @@ const BUDGET_MS = 2;
  */
 const PAUSE_FACTOR = 4;
 
+/** The most chunks that `hurry` puts into one save. */
+const MAX_HURRIED_CHUNKS = 16;
+
 const NOTHING = new Uint8Array();
 /** The initial capacity of the first chunk: enough for a small state. */
 const FIRST_BYTES = 512;
@@ -44,6 +47,8 @@ export class Snapshotter {
    * state.
    */
   #chunk: Uint8Array;
+  /** The buffers of the chunks that `hurry` has staged. Each is free again at its next call. */
+  readonly #staged: Uint8Array[] = [];
   readonly #chunkBytes: number;
   #filled = 0;
   /** The bytes of the state machine's last piece that did not fit into the chunk. */
@@ -107,6 +112,22 @@ export class Snapshotter {
     const start = now();
     this.#hasWorked = start >= this.#pausedUntil;
     return this.#hasWorked && this.#encodeChunk(taker, now, start + BUDGET_MS);
+  }
+
+  /** Like `step`, for a peer without commands to delay: there is no pause, and the chunks of one budget share a save. */
+  hurry(taker: ChunkSink, now: () => number): boolean {
+    this.#hasWorked = false;
+    this.#pausedUntil = Number.NEGATIVE_INFINITY;
+    const deadline = now() + BUDGET_MS;
+    for (let at = 0; at < MAX_HURRIED_CHUNKS; at++) {
+      const number = this.#chunks;
+      if (this.#encodeChunk(taker, now, deadline)) return true;
+      if (this.#chunks === number) break;
+      const free = this.#staged[at] ?? new Uint8Array(this.#chunkBytes);
+      this.#staged[at] = this.#chunk;
+      this.#chunk = free;
+    }
+    return false;
   }
 
   /** Fills the chunk until `deadline`, and stages it if it is full or the last one. @returns whether the snapshot has ended. */

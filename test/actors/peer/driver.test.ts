@@ -449,6 +449,20 @@ describe("snapshots", () => {
     expect([first, second]).toEqual([[{ index: 3, snapshotIndex: 3 }], [{ index: 4, snapshotIndex: 4 }]]);
   });
 
+  it.each([
+    { isAwaited: true, hasCommand: false, chunks: 3 },
+    { isAwaited: true, hasCommand: true, chunks: 1 },
+    { isAwaited: false, hasCommand: false, chunks: 1 },
+  ])("share a save only for a waiting caller, until a command arrives: %o", ({ isAwaited, hasCommand, chunks }) => {
+    const peer = applying(["x".repeat(300_000)], 0);
+    if (isAwaited) peer.requestSnapshot();
+    else peer.driver.requestSnapshot();
+    peer.driver.iterate();
+    if (hasCommand) peer.driver.request(CLIENT, propose(2, "y"));
+    peer.driver.iterate();
+    expect(peer.saves.at(-1)?.chunks).toHaveLength(chunks);
+  });
+
   it("fail a request if the machine throws", () => {
     const peer = applying(["no snapshots"], 0);
     const answers = peer.requestSnapshot();
@@ -477,8 +491,10 @@ describe("snapshots", () => {
     const { lastApplied, raft } = peer.driver;
     const { currentTerm: term, log } = raft;
     const answers = peer.requestSnapshot();
-    // The snapshot starts, and the first of its three chunks is staged.
-    for (let turn = 0; turn < 2; turn++) peer.driver.iterate();
+    // The snapshot starts. A command arrives, so only the first of its three chunks is staged.
+    peer.driver.iterate();
+    peer.driver.request(CLIENT, propose(2, "y"));
+    peer.driver.iterate();
     expect(peer.saves.at(-1)?.chunks).toHaveLength(1);
     const info = {
       index: 9,

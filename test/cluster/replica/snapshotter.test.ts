@@ -61,3 +61,20 @@ it("pauses four times as long as a working iteration took, and iterations during
   expect(turn(156, 1)).toBe(2);
   expect(snapshotter.wakeAt).toBe(161);
 });
+
+it("in a hurry, puts 16 chunks into a save, does not pause, and overwrites no chunk before it is saved", () => {
+  const pieces = Array.from({ length: 60 }, (_, at) => new Uint8Array(10).fill(at));
+  const snapshotter = new Snapshotter(machineOf(pieces), HEAD, 10);
+  const unsaved: Uint8Array[] = [];
+  const saves: Uint8Array[][] = [];
+  const to = { stageChunk: (_: number, data: Uint8Array) => unsaved.push(data) > 0, completeSnapshot() {} };
+  for (const how of ["step", "hurry", "hurry", "step", "hurry", "hurry"] as const) {
+    snapshotter[how](to, () => 0);
+    snapshotter.rest(0, 10);
+    saves.push(unsaved.splice(0).map((data) => data.slice()));
+    expect(snapshotter.wakeAt).toBe(how === "step" ? 40 : Number.NEGATIVE_INFINITY);
+  }
+  expect(saves.map(({ length }) => length)).toEqual([1, 16, 16, 1, 16, 11]);
+  expect(Buffer.concat(saves.flat())).toEqual(Buffer.concat(pieces));
+  expect(snapshotter.isComplete).toBe(true);
+});
