@@ -25,6 +25,7 @@ test.for([
   },
   { name: "simulator", flags: "--seeds 1 --warm 0 --for 1000", figure: "virtual s a CPU s" },
   { name: "checker", flags: "--quick", figure: "steps" },
+  { name: "features", flags: "--scale 0.001 --rounds 1", figure: "CPU ms", isSkipped: !isLinux },
 ])(
   "the script $name writes its figures",
   { timeout: 300_000 },
