@@ -5,12 +5,15 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
+import { CASES } from "../../../bench/features/cases.ts";
 import type { BenchDocument } from "../../../src/tools/bench/harness/document.ts";
 import { subfolder } from "../../../src/tools/bench/harness/folder.ts";
 import { isInstalled } from "../../fixtures/programs.ts";
 
 const isLinux = process.platform === "linux";
 const SHORT = "--warm-up 0 --seconds 0.1 --rounds 1";
+/** All cases of features.ts in four parts, since each case starts clusters. */
+const FEATURES = [0, 1, 2, 3].map((part) => Object.keys(CASES).filter((_, at) => at % 4 === part));
 
 test.for([
   { name: "watches", flags: `--watches 10 --outstanding 4 ${SHORT}`, figure: "calls/s" },
@@ -25,7 +28,12 @@ test.for([
   },
   { name: "simulator", flags: "--seeds 1 --warm 0 --for 1000", figure: "virtual s a CPU s" },
   { name: "checker", flags: "--quick", figure: "steps" },
-  { name: "features", flags: "--scale 0.001 --rounds 1", figure: "CPU ms", isSkipped: !isLinux },
+  ...FEATURES.map((cases) => ({
+    name: "features",
+    flags: `--cases ${cases} --scale 0.001 --rounds 1`,
+    figure: "CPU ms",
+    isSkipped: !isLinux,
+  })),
 ])(
   "the script $name writes its figures",
   { timeout: 300_000 },
