@@ -37,6 +37,14 @@ interface Sent {
   isPlaced: boolean;
 }
 
+/** The watches that began between the same two messages. Each reply visits every start, so they share one. */
+interface Start {
+  readonly clients: readonly LaterWrites[];
+  seen: number;
+  readonly sent: Sent[];
+  watches: number;
+}
+
 /** Identifies a real cluster. A copy of a directory has the same id. */
 export interface ClusterIdentity {
   readonly id: string;
@@ -50,7 +58,9 @@ const running = new Set<LaterWrites>();
 /** Finds an entry that precedes all commands that this process sends from some moment on. */
 export class LaterWrites {
   readonly #cluster: (() => ClusterIdentity) | undefined;
-  readonly #starts = new Set<{ seen: number; readonly sent: Sent[] }>();
+  readonly #starts = new Set<Start>();
+  /** The latest start that this client has made, until it ends. */
+  #latest: Start | undefined;
   /**
    * An entry that precedes all future commands: the latest that a peer has applied, or the end of the leader's log.
    * After a restart only the latter is of use, since no peer knows yet what is committed.
@@ -65,12 +75,11 @@ export class LaterWrites {
     if (cluster !== undefined) running.add(this);
   }
 
-  /** Follows the commands that are sent until `end` is called. */
+  /** Follows the commands that are sent until `end` is called, which must happen once. */
   follow() {
     const others = [...running].filter((other) => other !== this && isSame(this.#cluster?.(), other.#cluster?.()));
-    const clients = [this, ...others];
-    const start = { seen: Math.max(...clients.map((client) => client.#seen)), sent: [] as Sent[] };
-    for (const client of clients) client.#starts.add(start);
+    const start = this.#startFor([this, ...others]);
+    start.watches++;
     return {
       /**
        * The latest entry up to `index` that precedes all those commands. Undefined while the leader has a message whose
@@ -82,9 +91,22 @@ export class LaterWrites {
         return start.sent.reduce((least, { after }) => Math.min(least, after), index);
       },
       end: () => {
-        for (const client of clients) client.#starts.delete(start);
+        if (--start.watches > 0) return;
+        for (const client of start.clients) client.#starts.delete(start);
+        if (this.#latest === start) this.#latest = undefined;
       },
     };
+  }
+
+  /** The latest start if a new one would equal it, and otherwise a new one. */
+  #startFor(clients: readonly LaterWrites[]): Start {
+    const seen = Math.max(...clients.map((client) => client.#seen));
+    const latest = this.#latest;
+    const isUnused = latest?.seen === seen && latest.sent.length === 0;
+    if (isUnused && clients.every((client) => latest.clients.includes(client))) return latest;
+    this.#latest = { clients, seen, sent: [], watches: 0 };
+    for (const client of clients) client.#starts.add(this.#latest);
+    return this.#latest;
   }
 
   /** Whether messages with commands must be passed to {@link onSend}, and must ask for the reply `appended`. */

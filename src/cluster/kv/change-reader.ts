@@ -26,7 +26,7 @@ const FATAL_CODES: readonly RaftErrorCode[] = [
 
 /** What a reader needs from its client. */
 export interface ChangeSource {
-  readonly session: Pick<Session, "read" | "lastSeen" | "writes" | "reachesLeader" | "generation">;
+  readonly session: Pick<Session, "read" | "peek" | "observe" | "lastSeen" | "writes" | "reachesLeader" | "generation">;
   /** The restarts of a host's replica. */
   readonly restarts?: Restarts | undefined;
   /** The peers that the watch may query now. */
@@ -36,13 +36,15 @@ export interface ChangeSource {
 }
 
 /** The changes that a query asks for. */
-export type Wanted = Pick<Extract<KeyValueQuery, { op: "changes" }>, "key" | "prefix" | "withoutValues">;
+export type Wanted = Pick<Extract<KeyValueQuery, { op: "changes" }>, "key" | "prefix" | "smallValues">;
 
 /** An answer that lacks no changes. */
 export interface Found {
   readonly answer: KeyValueChanges;
   /** The progress after all its changes. */
   readonly end: WatchProgress;
+  /** The latest log entry that the answer reflects. */
+  readonly index: number;
 }
 
 /**
@@ -75,6 +77,10 @@ export class ChangeReader {
   /** Ends the watch. It is a property and not a method because it also serves as a listener. */
   readonly end = (): void => this.#ended.abort();
 
+  get session(): ChangeSource["session"] {
+    return this.#source.session;
+  }
+
   get isOver(): boolean {
     return this.#ended.signal.aborted || this.#signal?.aborted === true;
   }
@@ -97,6 +103,7 @@ export class ChangeReader {
   /**
    * A reader of the same log that ends on its own, to read for several watches. Its `find` resolves with undefined as
    * soon as a peer lacks changes or a host's replica has restarted, since what follows depends on each watch's progress.
+   * It may outlive this watch, so its answers do not advance the session.
    */
   fork(): ChangeReader {
     const fork = new ChangeReader(this.#source, undefined);
@@ -214,7 +221,7 @@ export class ChangeReader {
           if (typeof found !== "object") return found;
           const { answer, index } = found;
           const end = { after: answer.upTo ?? Math.max(after, index), told: answer.told ?? 0 };
-          if (answer.firstIndex <= after + 1) complete = { answer, end };
+          if (answer.firstIndex <= after + 1) complete = { answer, end, index };
           else if (peer === undefined) leaderLacks = true;
           else lacking.set(peer, answer.firstIndex);
           if (complete !== undefined && asked.length > 1) endRace();
@@ -245,7 +252,7 @@ export class ChangeReader {
     whenAborted(signal, end);
     try {
       if (this.#generation.endReason !== undefined) throw this.#generation.endReason;
-      return await this.#source.session.read<Answer>(query, { ...options, signal: cancel });
+      return await this.session[this.#isFork ? "peek" : "read"]<Answer>(query, { ...options, signal: cancel });
     } catch (error) {
       if (!(error instanceof RaftError) || (!this.isOver && FATAL_CODES.includes(error.code))) throw error;
       if (!this.isOver && !cancel.aborted) await this.#pause(cancel);

@@ -24,7 +24,7 @@ export class KeyIndex<Item extends { readonly wanted: Wanted }> {
     if (byText?.size === 0) this.#items.delete(length);
   }
 
-  /** Calls `visit` for each item that watches the key. It may delete that item. */
+  /** Calls `visit` for each item that watches the key. */
   forEachMatch(key: string, visit: (item: Item) => void): void {
     for (const [length, byText] of this.#items) byText.get(key.slice(0, length))?.forEach(visit);
   }

@@ -66,8 +66,8 @@ export function watchChanges(watcher: Watcher, options: KvWatchOptions): AsyncGe
 }
 
 /**
- * Returns the changes that its reader finds. While it is idle, a shared feed moves its progress past the changes of
- * other keys. All its changes and errors come from its own queries.
+ * Returns the changes that its reader finds. While it is idle, a shared feed reads for it. All its errors come from its
+ * own queries.
  */
 class Watch {
   readonly #watcher: Watcher;
@@ -102,7 +102,7 @@ class Watch {
           yield { index, key, value, version, position: this.#watcher.positions.write(place) };
         }
         place = found.end;
-        // The feed would add a round trip to each answer of a busy watch.
+        // The feed leaves out large values, which would add a round trip to each answer of a busy watch.
         isIdle = changes.length === 0;
       }
     } finally {

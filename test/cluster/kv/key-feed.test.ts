@@ -7,14 +7,16 @@ import { simulateCluster } from "../../../src/tools/testing/index.ts";
 import { raftError } from "../../actors/fixtures/cluster.ts";
 import { seeds } from "../../built/seed.ts";
 
-function spyOnReads() {
-  const read = vi.spyOn(Session.prototype, "read");
+type Simulated = Awaited<ReturnType<typeof simulateCluster>>;
+
+function spyOn(method: "read" | "peek") {
+  const read = vi.spyOn(Session.prototype, method);
   onTestFinished(() => read.mockRestore());
   return read;
 }
 
 describe("idle watches", () => {
-  it("of many clients cost one query for each put, which carries no values", async () => {
+  it("of many clients cost one query for each put, which carries no large values", async () => {
     await using cluster = await simulateCluster({ peers: 3, seed: 1 });
     const kv = new KvClient(cluster);
     const end = new AbortController();
@@ -27,10 +29,10 @@ describe("idle watches", () => {
       await kv.put("other", value);
     }
     await cluster.clock.advance(100);
-    const read = spyOnReads();
-    for (let at = 0; at < 10; at++) await kv.put("other", "unwatched");
+    const [own, read] = [spyOn("read"), spyOn("peek")];
+    for (let at = 0; at < 10; at++) await kv.put("other", "unwatched".repeat(1_000));
     await cluster.clock.advance(100);
-    expect(read.mock.calls.length).toBeLessThanOrEqual(10);
+    expect(own.mock.calls.length + read.mock.calls.length).toBeLessThanOrEqual(10);
     const answers = JSON.stringify(read.mock.settledResults);
     expect([answers.includes("other"), answers.includes("unwatched")]).toEqual([true, false]);
     await kv.put("7/a", "watched");
@@ -39,9 +41,63 @@ describe("idle watches", () => {
     expect((await Promise.all(firsts)).filter(({ done }) => done)).toHaveLength(49);
     expect(getEventListeners(signal, "abort")).toEqual([]);
     read.mockClear();
+    own.mockClear();
     await kv.put("other", 3);
     await cluster.clock.advance(5_000);
     expect(read).not.toHaveBeenCalled();
+    expect(own).not.toHaveBeenCalled();
+  });
+
+  /** Starts watches, and returns the first result of each once all of them sleep. */
+  async function asleep(cluster: Simulated, watches: readonly ReturnType<KvClient["watch"]>[]) {
+    const firsts = watches.map((watch) => watch.next());
+    for (const first of firsts) first.catch(() => {});
+    for (const value of [1, 2]) {
+      await cluster.clock.advance(100);
+      await new KvClient(cluster).put("other", value);
+    }
+    await cluster.clock.advance(100);
+    return firsts;
+  }
+
+  it("get a change without a query that could come too late, each with a value of its own", async () => {
+    await using cluster = await simulateCluster({ peers: 1, seed: 1 });
+    const kv = new KvClient(cluster);
+    const firsts = await asleep(cluster, [kv.watch({ key: "k" }), kv.watch({ prefix: "k" })]);
+    const value = { bytes: Uint8Array.of(1), list: [1n, new Date(0)] };
+    const own = spyOn("read");
+    await kv.put("k", value);
+    const [one, other] = (await Promise.all(firsts)).map((first) => first.value?.value);
+    expect(own).not.toHaveBeenCalled();
+    expect([one, other]).toStrictEqual([value, value]);
+    expect(one).not.toBe(other);
+  });
+
+  it("advance their own clients, and none whose watches have ended", async () => {
+    await using cluster = await simulateCluster({ peers: 3, seed: 1 });
+    const clients = Array.from({ length: 4 }, () => new KvClient(cluster));
+    const watches = clients.map((kv) => kv.watch({ key: "idle" }));
+    await asleep(cluster, watches);
+    // The second watch has started the feed.
+    for (const watch of watches.slice(0, 2)) await watch.return();
+    const before = clients.slice(0, 2).map(({ lastSeen }) => lastSeen);
+    const writer = new KvClient(cluster);
+    await writer.put("other", 3);
+    await cluster.clock.advance(100);
+    expect(clients.map(({ lastSeen }) => lastSeen)).toEqual([...before, writer.lastSeen, writer.lastSeen]);
+  });
+
+  it("keep up with large values of other keys", async () => {
+    await using cluster = await simulateCluster({ peers: 1, seed: 1 });
+    const kv = new KvClient(cluster);
+    const firsts = await asleep(cluster, [kv.watch({ key: "k" }), kv.watch({ key: "k" })]);
+    const large = "x".repeat(300_000);
+    const read = spyOn("peek");
+    await Promise.all(Array.from({ length: 12 }, () => kv.put("other", large)));
+    await kv.put("k", large);
+    for (const first of firsts) expect((await first).value?.value === large).toBe(true);
+    const cut = read.mock.settledResults.filter(({ value }) => value.answer?.upTo !== undefined);
+    expect(cut).toHaveLength(0);
   });
 
   it("do not depend on the faults of another client", async () => {
@@ -112,7 +168,7 @@ describe("idle watches", () => {
       if (round % 3 === 0) watches.push(follow(new KvClient(cluster, { name: "reader" }), { ...wanted, after }));
       const commands = keys
         .slice(0, pick([1, 1, 3]))
-        .map(() => ({ op: "put", key: pick(keys), value: round }) as const);
+        .map(() => ({ op: "put", key: pick(keys), value: pick([round, [round], "x".repeat(5_000)]) }) as const);
       await writer.txn(commands, { timeoutMs: 60_000 });
       indices.push(writer.lastSeen);
       await cluster.clock.advance(pick([0, 0, 20, 200]));
@@ -123,6 +179,12 @@ describe("idle watches", () => {
     end.abort();
     await Promise.all([all, ...watches].map(({ ended }) => ended));
     expect(all.told.at(-1)?.index).toBe(writer.lastSeen);
+    // A watch that is alone on its route uses no feed.
+    for (const [at, { options, told }] of watches.entries()) {
+      const alone = new KvClient(cluster, { name: `alone ${at}` }).watch(options);
+      for (const { position } of told) expect((await alone.next()).value?.position).toBe(position);
+      await alone.return();
+    }
     const plain = ({ position: _, ...change }: KvChange) => change;
     for (const { options, told } of watches) {
       const fits = (key: string) =>

@@ -18,7 +18,15 @@ const VIA = ["p1", "p2", "p3"];
 
 type Reply = { readonly answer: unknown; readonly index: number } | RaftErrorCode;
 
-const NO_LEADER = { reachesLeader: false, writes: new LaterWrites(undefined), generation: { endReason: undefined } };
+const NO_LEADER = {
+  reachesLeader: false,
+  writes: new LaterWrites(undefined),
+  generation: { endReason: undefined },
+  observe() {},
+  peek<Answer>(this: Watcher["session"], query: unknown, options: QueryOptions) {
+    return this.read<Answer>(query, options);
+  },
+};
 
 const positions = new Positions("a cluster");
 

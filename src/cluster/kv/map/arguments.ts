@@ -33,7 +33,7 @@ const QUERY_FIELDS: Readonly<Record<KeyValueQuery["op"], OptionNames>> = {
   entry: strictOptions("entry: ", KEYED),
   keys: strictOptions("keys: ", { op: true, prefix: true }),
   scan: strictOptions("scan: ", { op: true, prefix: true, from: true, to: true, pageSize: true }),
-  changes: strictOptions("changes: ", { ...KEYED, prefix: true, after: true, told: true, withoutValues: true }),
+  changes: strictOptions("changes: ", { ...KEYED, prefix: true, after: true, told: true, smallValues: true }),
   size: strictOptions("size: ", { op: true }),
   digest: strictOptions("digest: ", { op: true }),
 };

@@ -12,6 +12,8 @@ const MAX_BYTES = 8 << 20;
 const CHANGE_BYTES = 128;
 /** The approximate size limit of a result of `part`, unless a single change is larger. */
 const MAX_PART_BYTES = 4 << 20;
+/** The size up to which a change keeps its value in a result of `part` with only small values. */
+const MAX_SMALL_BYTES = 4 << 10;
 /** The maximum number of changes, matching or not, that one call of `part` examines. This takes a few milliseconds. */
 const MAX_PART_CHANGES = 1 << 15;
 /** The fraction by which the history may exceed its limits between reads. Dropping changes in bulk is cheaper. */
@@ -187,8 +189,10 @@ export class ChangeHistory {
   /**
    * Like {@link since}, but skips the first `told` changes of log entry `after + 1`. The result has as many changes as
    * fit into a message, and may end within a log entry.
+   * @param smallValues whether to leave out large values, and those that do not fit. Only keys then fill the result, so
+   * that its reader keeps up with writes of any size.
    */
-  part(after: number, told: number, fits: (key: string) => boolean): KeyValueChanges {
+  part(after: number, told: number, fits: (key: string) => boolean, smallValues = false): KeyValueChanges {
     this.#trim();
     const changes: KeyValueChange[] = [];
     const places: number[] = [];
@@ -198,20 +202,24 @@ export class ChangeHistory {
     const first = Math.min(this.#firstAfter(after) + told, this.#firstAfter(after + 1));
     let entry = first < this.#next ? this.#firstOfEntry(first) : first;
     let bytes = 0;
+    let keyBytes = 0;
     for (let number = first; number < this.#next; number++) {
       const index = this.#indexOf(number);
       if (index !== this.#indexOf(entry)) {
         entry = number;
         if (places.length > 0) places[places.length - 1] = 0;
       }
-      if (bytes >= MAX_PART_BYTES || number - first >= MAX_PART_CHANGES) {
+      if ((smallValues ? keyBytes : bytes) >= MAX_PART_BYTES || number - first >= MAX_PART_CHANGES) {
         return { ...found, upTo: index - 1, told: number - entry };
       }
       const change = this.#changeAt(number, fits);
       if (change === undefined) continue;
-      changes.push(change);
+      const size = this.#bytesBefore(number + 1) - this.#bytesBefore(number);
+      const hasValue = !smallValues || (size <= MAX_SMALL_BYTES && bytes < MAX_PART_BYTES);
+      changes.push(hasValue ? change : { ...change, value: undefined });
       places.push(number - entry + 1);
-      bytes += this.#bytesBefore(number + 1) - this.#bytesBefore(number);
+      keyBytes += change.key.length;
+      if (hasValue) bytes += size;
     }
     if (places.length > 0) places[places.length - 1] = 0;
     return found;

@@ -146,9 +146,8 @@ export function answer(cells: Cells, query: KeyValueQuery, history: ChangeHistor
       checkText("changes", "key", key);
       checkText("changes", "prefix", prefix);
       const fits = key === undefined ? (other: string) => other.startsWith(prefix) : (other: string) => other === key;
-      const found = told === undefined ? history.since(after, fits, MAX_PAGE) : history.part(after, told, fits);
-      if (query.withoutValues !== true) return replicaLocal(found);
-      return replicaLocal({ ...found, changes: found.changes.map((change) => ({ ...change, value: undefined })) });
+      if (told === undefined) return replicaLocal(history.since(after, fits, MAX_PAGE));
+      return replicaLocal(history.part(after, told, fits, query.smallValues === true));
     }
     case "size":
       return cells.size;

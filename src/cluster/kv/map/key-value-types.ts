@@ -106,8 +106,11 @@ export type KeyValueQuery =
       readonly told?: number | undefined;
       readonly key?: string | undefined;
       readonly prefix?: string | undefined;
-      /** Whether to leave the `value` of each change undefined. Default false. */
-      readonly withoutValues?: boolean | undefined;
+      /**
+       * With `told`: whether to leave out the `value` of changes above about 4 KiB, and of those that no longer fit
+       * into the answer. Unlike a deletion, such a change has a `version` above 0. Default false.
+       */
+      readonly smallValues?: boolean | undefined;
     }
   /** The number of keys. */
   | { readonly op: "size" }
