@@ -114,7 +114,7 @@ export class Snapshotter {
     return this.#hasWorked && this.#encodeChunk(taker, now, start + BUDGET_MS);
   }
 
-  /** Like `step`, for a peer without commands to delay: there is no pause, and the chunks of one budget share a save. */
+  /** Like `step`, for an idle peer: there is no pause, and the chunks of one budget share a save. */
   hurry(taker: ChunkSink, now: () => number): boolean {
     this.#hasWorked = false;
     this.#pausedUntil = Number.NEGATIVE_INFINITY;

@@ -463,6 +463,20 @@ describe("snapshots", () => {
     expect(peer.saves.at(-1)?.chunks).toHaveLength(chunks);
   });
 
+  it.each([
+    { queryAt: "before", chunks: 3 },
+    { queryAt: "during", chunks: 1 },
+  ])("keep their saves short once a query has arrived: %o", ({ queryAt, chunks }) => {
+    const peer = applying(["x".repeat(300_000)], 0);
+    const ask = () => peer.driver.request(CLIENT, query(2, ["all"], { consistency: "local" }));
+    if (queryAt === "before") ask();
+    peer.requestSnapshot();
+    peer.driver.iterate();
+    if (queryAt === "during") ask();
+    peer.driver.iterate();
+    expect(peer.saves.at(-1)?.chunks).toHaveLength(chunks);
+  });
+
   it("fail a request if the machine throws", () => {
     const peer = applying(["no snapshots"], 0);
     const answers = peer.requestSnapshot();
