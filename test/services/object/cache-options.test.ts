@@ -1,7 +1,8 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { parseOptions } from "../../../src/cluster/options/supervisor-options.ts";
 import { open, replicate, Supervisor } from "../../../src/index.ts";
 import { parseObjectOptions } from "../../../src/services/object/serving/options.ts";
+import { LargeState } from "../../../src/services/object/state/large-state.ts";
 import { openInMemory } from "../../../src/tools/testing/memory/open-in-memory.ts";
 
 test.each([
@@ -32,6 +33,34 @@ test.each([
   const before = loads;
   await app.Counter.get("a").add();
   expect(loads > before).toBe(isEvicted);
+});
+
+test.each([
+  [1 << 20, true],
+  [4 << 20, false],
+])("the blocks of long arrays evict no object from a cache of %i bytes", async (objectCacheBytes, areDropped) => {
+  let loads = 0;
+  class List {
+    items: object[] = [];
+    constructor() {
+      loads++;
+    }
+    add(count: number) {
+      for (let id = 0; id < count; id++) this.items.push({ id, isDone: false });
+    }
+  }
+  const drop = vi.spyOn(LargeState.prototype, "dropBlocks");
+  onTestFinished(() => drop.mockRestore());
+  await using app = await openInMemory({ List }, { objectCacheBytes });
+  const addToAll = async (count: number) => {
+    for (const id of "abcdefgh") await app.List.get(id).add(count);
+  };
+  await addToAll(1_000);
+  await addToAll(1);
+  const before = loads;
+  await addToAll(1);
+  await addToAll(1);
+  expect([loads, drop.mock.calls.length > 0]).toEqual([before, areDropped]);
 });
 
 test.each<[string, string, (options: never) => Promise<unknown>]>([

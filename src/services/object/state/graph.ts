@@ -1,7 +1,7 @@
 import { invariant } from "../../../base/errors.ts";
 import { isObject } from "../../../base/is-object.ts";
 import { Misuse } from "../values/refusal.ts";
-import { blockBytesOf } from "./blocks.ts";
+import { blockBytesOf, type EncodingInBlocks } from "./blocks.ts";
 import { objectsIn } from "./detach.ts";
 import { Field, Root } from "./fields.ts";
 import {
@@ -46,6 +46,8 @@ export class Graph implements Tracker {
   length = 0;
   /** The memory of their blocks, in bytes. */
   blockBytes = 0;
+  /** The stored encodings that have blocks. */
+  #inBlocks: Set<EncodingInBlocks> | undefined;
 
   constructor(instance: object) {
     this.root = new Root(this, instance);
@@ -58,9 +60,22 @@ export class Graph implements Tracker {
   /** Replaces the encoding of a row. */
   store(row: Row, encoding: Encoding | undefined): void {
     this.length += lengthOf(encoding) - lengthOf(row.stored);
-    this.blockBytes += blockBytesOf(encoding) - blockBytesOf(row.stored);
+    if (row.stored && this.#inBlocks?.delete(row.stored)) this.blockBytes -= blockBytesOf(row.stored);
+    const blockBytes = blockBytesOf(encoding);
+    if (encoding && blockBytes > 0) {
+      this.#inBlocks ??= new Set();
+      this.#inBlocks.add(encoding);
+      this.blockBytes += blockBytes;
+    }
     row.store(encoding);
     invariant(this.length >= 0, () => `the rows have ${this.length} characters after ${row.key} was stored`);
+  }
+
+  /** Frees the blocks of all rows. */
+  dropBlocks(): void {
+    for (const encoding of this.#inBlocks ?? []) encoding.blocks = undefined;
+    this.#inBlocks = undefined;
+    this.blockBytes = 0;
   }
 
   touch(row: Row): void {

@@ -95,8 +95,15 @@ export class LargeState implements State {
   }
 
   get bytes(): number {
-    const rows = this.length * BYTES_PER_CHARACTER + this.#graph.blockBytes;
-    return STATE_BYTES + this.declared.length * FIELD_BYTES + rows;
+    return STATE_BYTES + this.declared.length * FIELD_BYTES + this.length * BYTES_PER_CHARACTER;
+  }
+
+  get blockBytes(): number {
+    return this.#graph.blockBytes;
+  }
+
+  dropBlocks(): void {
+    this.#graph.dropBlocks();
   }
 
   /** Between transactions: the text of each row, by its key. */

@@ -35,6 +35,10 @@ export interface State {
   readonly length: number;
   /** An estimate of its memory, in bytes. The heap of common shapes measures 0.4 to 2 times as much. */
   readonly bytes: number;
+  /** The further memory that only makes the next encoding cheaper, in bytes; see blocks.ts. */
+  readonly blockBytes?: number;
+  /** Between transactions: frees that memory. */
+  dropBlocks?(): void;
   /** Between transactions: whether the batch may have changed it. */
   readonly isChanged: boolean;
   /** About how many characters its transactions have added to the batch. The reader resets it. */

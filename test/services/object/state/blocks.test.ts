@@ -93,11 +93,15 @@ test("a member that a later call gets from outside the state stays shared with a
   expect(copy.other).toBe(copy.list[0].inner);
 });
 
-test("the memory of a state includes its blocks", () => {
+test("a state counts the memory of its blocks, until they are dropped", () => {
   const { state, run } = stateOf(2_000);
-  const { bytes } = state;
+  const { blockBytes } = state;
   expect(() => run((self) => self.list.push(() => {}))).toThrow("a function");
-  expect(state.bytes).toBeLessThan(bytes - 2_000 * 100);
+  expect(state.blockBytes).toBeLessThan(blockBytes - 2_000 * 100);
+  state.dropBlocks();
+  expect(state.blockBytes).toBe(0);
+  run((self) => [self.list.length, self.nested.byKey.k0, self.numbers.length, self.frozen.length]);
+  expect(state.blockBytes).toBe(blockBytes);
 });
 
 /** Each gets a row of a long container, a position, and the instance. */
@@ -142,6 +146,7 @@ test.each([1, 2, 3, 4])("the rows equal a plain instance after random changes an
       const row = where === 0 ? self.list[position] : where === 1 ? self.frozen[position] : self.nested.byKey.k101;
       change?.(row, at, self);
     };
+    if (draw(16) === 0) state.dropBlocks();
     if (draw(8) === 0) {
       const failing: Step = (self) => [step(self), self.list.push(Symbol())];
       expect(() => run(failing)).toThrow("a symbol");
