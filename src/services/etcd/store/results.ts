@@ -35,7 +35,7 @@ export function resultsOf(
   const cost = bytes + versions.length * OVERHEAD_BYTES;
   if (cost <= view.inlineBytes) {
     view.inlineBytes -= cost;
-    return messagesOf(view, versions, keysOnly);
+    return versions.map((version) => messageOf(view, version, keysOnly));
   }
   const gap = new Gap(bytes);
   view.gaps ??= [];
@@ -67,7 +67,7 @@ export function* rangePage(view: View, request: Message<"RangePageRequest">): St
     offset: offset + page.length,
   };
   const next = rest.bytes > 0 ? encode("RangePageRequest", { ...request, ...rest }) : EMPTY;
-  const messages = messagesOf(view, page, range.keys_only);
+  const messages = page.map((version) => messageOf(view, version, range.keys_only));
   writer.begin();
   writer.reserve(bytes);
   for (const message of messages.reverse()) writer.bytes(tag, message);
@@ -84,17 +84,8 @@ function bytesOf(version: Version, keysOnly: boolean): number {
   return fieldBytes(keysOnly ? withoutValue(version).length : version.bytes);
 }
 
-/** The versions are read in the order of the store, so that each of its records and pages is read only once. */
-function messagesOf(view: View, versions: readonly Version[], keysOnly: boolean): Uint8Array[] {
-  if (keysOnly) return versions.map(withoutValue);
-  const messages = new Array<Uint8Array>(versions.length);
-  const revisionAt = (at: number) => (versions[at] as Version).mod_revision;
-  const changeAt = (at: number) => (versions[at] as Version).change;
-  const order = [...versions.keys()].sort(
-    (one, other) => revisionAt(one) - revisionAt(other) || changeAt(one) - changeAt(other),
-  );
-  for (const at of order) messages[at] = view.message(versions[at] as Version);
-  return messages;
+function messageOf(view: View, version: Version, keysOnly: boolean): Uint8Array {
+  return keysOnly ? withoutValue(version) : view.message(version);
 }
 
 function withoutValue({ key, create_revision, mod_revision, version, lease }: Version): Uint8Array {
