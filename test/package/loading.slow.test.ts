@@ -127,6 +127,19 @@ test("a simulated cluster starts no thread, and loads no objects", async () => {
     expectLean(thread, 20, ["cli/", "tools/page/", "services/etcd/", "services/object/", "tools/lab/"]);
 });
 
+test("the lab's grader loads neither the simulator nor objects", async () => {
+  await project.write("raft.js", "export default class {}");
+  const { threads } = await run(`
+    process.argv.push("lab", "--raft", "raft.js", "BasicAgree3B");
+    await import("./node_modules/flotilla/dist/cli/main.js");
+    process.exitCode = 0;`);
+  const graders = threadsOf(threads, "tools/lab/grader/sandbox");
+  // The command's thread, and that of its pool.
+  expect(graders).toHaveLength(2);
+  const isUnwanted = (module: string) => module.startsWith("services/") || module === "tools/testing/simulator/world";
+  expect(graders.flatMap(({ modules }) => modules.filter(isUnwanted))).toEqual([]);
+});
+
 const MACHINE = "apply() {} query() {} snapshot() { return new Uint8Array(); } restore() {}";
 
 test.each([
