@@ -154,7 +154,13 @@ export class BlockEncoder {
     const { depth } = members;
     const keys = members.keys?.slice(start, end);
     const values = members.values.slice(start, end);
-    const stamp = { owner: pass.stamps, pass: pass.number, encoding: pass.encoding, isIntact: true };
+    const stamp = {
+      owner: pass.stamps,
+      pass: pass.number,
+      encoding: pass.encoding,
+      isIntact: true,
+      tally: { count: 0 },
+    };
     const encoded = pass.encode(values, depth, stamp);
     const text = this.stringify(keys ? recordOf(keys, encoded) : encoded).slice(1, -1);
     // If a short end were kept, each added member would become a block.

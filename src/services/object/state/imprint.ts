@@ -1,6 +1,6 @@
 import { types } from "node:util";
 import { isObject } from "../../../base/is-object.ts";
-import { hasNamedProperties, isPlainProperty, LONG_CONTAINER } from "../values/encoder.ts";
+import { hasNamedProperties, hasSymbols, isPlainProperty, LONG_CONTAINER } from "../values/encoder.ts";
 
 /**
  * All that the encoding of some objects depends on. For each of them, and for each object within them, it has a part:
@@ -86,10 +86,10 @@ function hasElements(part: readonly unknown[], imprint: Imprint, at: number): bo
 }
 
 function hasProperties(part: object, imprint: Imprint, at: number): boolean {
-  const keys = Reflect.ownKeys(part);
-  if (keys.length !== imprint[at + 2]) return false;
+  const keys = Object.getOwnPropertyNames(part);
+  if (keys.length !== imprint[at + 2] || hasSymbols(part)) return false;
   for (let index = 0, next = at + HEADER; index < keys.length; index++, next += 2) {
-    const key = keys[index] as string | symbol;
+    const key = keys[index] as string;
     if (key !== imprint[next]) return false;
     const property = Object.getOwnPropertyDescriptor(part, key) as PropertyDescriptor;
     if (!isPlainProperty(property) || !Object.is(property.value, imprint[next + 1])) return false;

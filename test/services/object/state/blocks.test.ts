@@ -2,6 +2,7 @@ import { expect, test, vi } from "vitest";
 import { below, seededRandom } from "../../../../src/base/random.ts";
 import { Capture } from "../../../../src/services/object/state/capture.ts";
 import { LargeState } from "../../../../src/services/object/state/large-state.ts";
+import { MAX_TALLIED } from "../../../../src/services/object/state/stamp.ts";
 import { NO_CLASSES } from "../../../../src/services/object/values/classes.ts";
 
 // biome-ignore lint/suspicious/noExplicitAny: the steps treat the fields in any way.
@@ -93,6 +94,22 @@ test("a member that a later call gets from outside the state stays shared with a
   expect(copy.other).toBe(copy.list[0].inner);
 });
 
+test.each<[string, (row: Any) => unknown]>([
+  ["in a field", (row) => row],
+  ["in a long array", (row) => [row, ...listOf(100, rowOf)]],
+])("another state that takes a member and changes it %s gets a copy, and the owner keeps its own", (_, hold) => {
+  const [owner, borrower] = [stateOf(200), stateOf(200)];
+  let lent: Any;
+  owner.run((self) => (lent = self.list[70]));
+  borrower.run((self) => {
+    lent.id = -1;
+    self.other = hold(lent);
+  });
+  lent.id = -2;
+  owner.run((self) => expect(self.list[70].id).toBe(70));
+  borrower.run((self) => expect([self.other].flat()[0].id).toBe(-1));
+});
+
 test("a state counts the memory of its blocks, until they are dropped", () => {
   const { state, run } = stateOf(2_000);
   const { blockBytes } = state;
@@ -156,4 +173,13 @@ test.each([1, 2, 3, 4])("the rows equal a plain instance after random changes an
     }
     expect(describeValue(loaded(state)) === describeValue(model), `after change ${count}`).toBe(true);
   }
+});
+
+test("members are found to be shared on both sides of the limit of stamps that are set aside", () => {
+  const { state, run } = stateOf(0);
+  run((self) => (self.list = listOf(MAX_TALLIED + 1_000, () => ({}))));
+  run((self) => (self.other = [self.list[0], self.list.at(-100)]));
+  const { list, other } = loaded(state);
+  expect(other[0]).toBe(list[0]);
+  expect(other[1]).toBe(list.at(-100));
 });
