@@ -96,12 +96,16 @@ export class BlockEncoder {
   /** @returns JSON that only `stringify` understands. @throws Refusal */
   encode(members: Members): object {
     const texts = [members.keys ? "{" : "["];
+    const isReplaced = this.#old.length > 0 && !members.values.some((_, at) => this.#heads.has(headOf(members, at)));
+    const middle = members.values.length >> 1;
     for (let start = 0; start < members.values.length; ) {
       const old = this.#oldAt(members, start);
       const isValid = old !== undefined && this.#reuse(old);
       const end = old ? start + old.values.length : this.#endOfNew(members, start);
-      // Members that have just changed may do so in every call, and their imprint would then be wasted.
-      texts.push(isValid ? old.text : this.#encodeNew(members, start, end, old === undefined), ",");
+      // Members that have just changed may do so in every call, and their imprint would then be wasted. The same holds
+      // if a call has replaced them all, as `map` does. Only the middle block is then kept, to show if they stay.
+      const mayStay = !isReplaced || (start <= middle && middle < end);
+      texts.push(isValid ? old.text : this.#encodeNew(members, start, end, mayStay, old === undefined), ",");
       start = end;
     }
     texts[texts.length - 1] = members.keys ? "}" : "]";
@@ -149,22 +153,17 @@ export class BlockEncoder {
     return Math.min(length, start + BLOCK_SIZE);
   }
 
-  #encodeNew(members: Members, start: number, end: number, mayKeep: boolean): string {
+  #encodeNew(members: Members, start: number, end: number, mayStay: boolean, isNew: boolean): string {
     const pass = this.#pass;
     const { depth } = members;
     const keys = members.keys?.slice(start, end);
     const values = members.values.slice(start, end);
-    const stamp = {
-      owner: pass.stamps,
-      pass: pass.number,
-      encoding: pass.encoding,
-      isIntact: true,
-      tally: { count: 0 },
-    };
+    const tally = mayStay ? { count: 0 } : undefined;
+    const stamp = { owner: pass.stamps, pass: pass.number, encoding: pass.encoding, isIntact: true, tally };
     const encoded = pass.encode(values, depth, stamp);
     const text = this.stringify(keys ? recordOf(keys, encoded) : encoded).slice(1, -1);
     // If a short end were kept, each added member would become a block.
-    if (!mayKeep || values.length < BLOCK_SIZE / 2) return text;
+    if (!mayStay || !isNew || values.length < BLOCK_SIZE / 2) return text;
     const imprint = imprintOf(values, pass.isInPlace);
     if (imprint !== undefined) this.blocks.push({ keys, values, depth, imprint, stamp, text });
     return text;

@@ -9,7 +9,7 @@
 export interface Stamp {
   readonly owner: Stamps;
   /** Only in the stamp of a block: how many extensible objects it has been set aside for. */
-  readonly tally?: Tally;
+  readonly tally?: Tally | undefined;
 }
 
 export interface Tally {

@@ -110,6 +110,18 @@ test.each<[string, (row: Any) => unknown]>([
   borrower.run((self) => expect([self.other].flat()[0].id).toBe(-1));
 });
 
+test("an array whose members each call replaces keeps one block, and all again once they stay", () => {
+  const { state, run } = stateOf(0);
+  run((self) => (self.list = listOf(2_000, rowOf)));
+  const { blockBytes } = state;
+  for (let count = 0; count < 3; count++) {
+    run((self) => (self.list = listOf(2_000, rowOf)));
+    expect(state.blockBytes).toBeLessThan(blockBytes / 20);
+  }
+  run((self) => self.list.shift());
+  expect(state.blockBytes).toBeGreaterThan(blockBytes * 0.9);
+});
+
 test("a state counts the memory of its blocks, until they are dropped", () => {
   const { state, run } = stateOf(2_000);
   const { blockBytes } = state;
@@ -143,6 +155,7 @@ const CHANGES: readonly ((row: Any, at: number, self: Any) => unknown)[] = [
   (_row, at, self) => (self.other = self.list.splice(at, 1, rowOf(at))),
   (_row, at, self) => (self.other = at % 2 ? self.list.slice(at, at + 70) : null),
   (_row, _at, self) => self.list.reverse(),
+  (_row, _at, self) => (self.list = self.list.map((row: Any) => ({ ...row }))),
   (_row, at, self) => self.numbers.splice(at, at % 2, at % 4 ? 1 : -0),
   (_row, at, self) => delete self.nested.byKey[`k${at}`],
   (_row, at, self) => {
