@@ -1,4 +1,4 @@
-// A complete driver of flotilla/raft: a replicated list of lines. docs/guides/algorithm.md explains it.
+// A complete driver of flotilla/raft: a replicated list of lines. docs/runtime/algorithm.md explains it.
 import { deserialize, serialize } from "node:v8";
 import {
   type Appended,

@@ -1,4 +1,4 @@
-// The releases of one class, for docs/reference/migrations.md. In an app, each of them is simply `Order`.
+// The releases of one class, for docs/objects/migrations.md. In an app, each of them is simply `Order`.
 
 export class Original {
   static reads = ["due"] as const;

@@ -44,7 +44,7 @@ export function checkHome(): void {
   throw new RaftError(
     "ERR_BUNDLED",
     `flotilla ${VERSION} is part of the bundle ${here}, and its threads start from the files of the package, but ${problem}. ` +
-      "Leave flotilla out of the bundle, and install it there: see docs/guides/installing.md in the package",
+      "Leave flotilla out of the bundle, and install it there: see docs/runtime/installing.md in the package",
   );
 }
 

@@ -49,7 +49,7 @@ test("the README shows four examples, which other tests run", async () => {
 });
 
 test("the README shows the first command of the guide to benchmarks", async () => {
-  const [first] = codeBlocks(await read("docs/guides/benchmarking.md"), /^sh$/);
+  const [first] = codeBlocks(await read("docs/runtime/benchmarking.md"), /^sh$/);
   expect(codeBlocks(await read("README.md"), /^sh$/)).toContain(first);
 });
 
@@ -80,14 +80,14 @@ test("the path from a state machine to production has at most 8,000 words", asyn
 });
 
 test.each(["leader-lost.ts", "lost-reply.ts", "test-a-deploy.ts"])(
-  "docs/guides/testing.md shows %s, which a test runs",
+  "docs/runtime/testing.md shows %s, which a test runs",
   async (file) => {
-    expect(codeBlocks(await read("docs/guides/testing.md"))).toContain(await read(`examples/${file}`));
+    expect(codeBlocks(await read("docs/runtime/testing.md"))).toContain(await read(`examples/${file}`));
   },
 );
 
-test("docs/guides/testing.md begins with a suite that runs here, and shows its state machine", async () => {
-  const [suite, machine] = codeBlocks(await read("docs/guides/testing.md"));
+test("docs/runtime/testing.md begins with a suite that runs here, and shows its state machine", async () => {
+  const [suite, machine] = codeBlocks(await read("docs/runtime/testing.md"));
   const asUser = async (path: string) =>
     (await read(`test/tools/testing/${path}`))
       .replace("../../../src/tools/testing/index.ts", "flotilla/testing")
@@ -99,21 +99,21 @@ test("docs/guides/testing.md begins with a suite that runs here, and shows its s
 });
 
 test("the guide to state machines shows examples that other tests run, and overloads that one compiles", async () => {
-  const [counter, overloads, ...others] = codeBlocks(await read("docs/guides/state-machines.md"));
+  const [counter, overloads, ...others] = codeBlocks(await read("docs/runtime/state-machines.md"));
   const shown = await Promise.all(["counter", "ledger", "wallet"].map((name) => read(`examples/${name}-machine.ts`)));
   expect([counter, ...others]).toEqual(shown);
   expect((await read("test/package/types/overloads.test-d.ts")).replace(/^ {2}/gm, "")).toContain(overloads);
 });
 
 test("the API page of flotilla/raft begins with examples/raft-by-hand.ts, which another test runs", async () => {
-  const [first] = codeBlocks(await read("docs/reference/api/flotilla.raft.md"));
+  const [first] = codeBlocks(await read("docs/api/flotilla.raft.md"));
   expect(first).toBe(await read("examples/raft-by-hand.ts"));
 });
 
 test("the code in the guide to the algorithm is a part of its examples, which other tests run", async () => {
   const examples = (await read("examples/raft-driver.ts")) + (await read("examples/raft-on-disk.ts"));
   const unindented = (code: string) => code.replace(/^ +/gm, "");
-  const blocks = codeBlocks(await read("docs/guides/algorithm.md"));
+  const blocks = codeBlocks(await read("docs/runtime/algorithm.md"));
   expect(blocks.length).toBeGreaterThan(0);
   for (const block of blocks) expect(unindented(examples)).toContain(unindented(block));
 });
@@ -125,7 +125,7 @@ test("the archive's recipe is a part of examples/take-back.ts, which another tes
 });
 
 test("the recipes for migrations are parts of examples/rename-field.ts, which another test runs", async () => {
-  const blocks = codeBlocks(await read("docs/reference/migrations.md"));
+  const blocks = codeBlocks(await read("docs/objects/migrations.md"));
   expect(blocks).toHaveLength(4);
   for (const block of blocks) expect(await read("examples/rename-field.ts")).toContain(block);
 });
@@ -138,21 +138,21 @@ test("the recipes for history are parts of examples/history, which other tests r
 });
 
 test("the table of options has every option, and no other", async () => {
-  const table = (await read("docs/reference/options.md")).split("\n## ")[0] ?? "";
+  const table = (await read("docs/api/SupervisorOptions.md")).split("\n## ")[0] ?? "";
   const named = [...table.matchAll(/^\| `(\w+)` +\|/gm)].map(([, name]) => name);
   const { optionsSchema } = await import("../src/cluster/options/schema.ts");
   expect(named.sort()).toEqual(Object.keys(optionsSchema.entries).sort());
 });
 
 test("the table of entry points has every one, and no other", async () => {
-  const rows = (await read("docs/reference/entry-points.md")).matchAll(/^\| `flotilla(.*?)`/gm);
+  const rows = (await read("docs/runtime/installing.md")).matchAll(/^\| `flotilla(.*?)`/gm);
   const named = Array.from(rows, ([, path]) => `.${path}`);
   const { exports } = JSON.parse(await read("package.json"));
   expect(new Set([...named, "./package.json"])).toEqual(new Set(Object.keys(exports)));
 });
 
 test("the table of errors has every code, and no other", async () => {
-  const table = await read("docs/reference/errors.md");
+  const table = await read("docs/runtime/errors.md");
   const firstCells = table.split("\n").map((line) => line.split("|")[1] ?? "");
   const named = firstCells.flatMap((cell) => [...cell.matchAll(/`(ERR_\w+)`/g)].map(([, code]) => code));
   const union = (await read("src/base/errors.ts")).split("export type RaftErrorCode")[1]?.split("\n\n")[0] ?? "";
@@ -161,17 +161,17 @@ test("the table of errors has every code, and no other", async () => {
 });
 
 test.each([
-  ["guides/deploying.md", ["deploying.ts"]],
-  ["guides/etcd.md", ["etcd.ts"]],
-  ["guides/going-live.md", ["going-live.ts"]],
-  ["guides/lab.md", ["lab-rejoin.ts"]],
-  ["guides/page.md", ["live-page.ts"]],
-  ["guides/simulating.md", ["simulate.ts"]],
-  ["guides/tutorial.md", ["tutorial/order.ts", "tutorial/order.test.ts", "tutorial/server.ts"]],
-  ["guides/objects.md", ["many-objects.ts"]],
-  ["guides/tasks.md", ["tasks.ts"]],
-  ["guides/checking.md", ["check-history.ts"]],
-  ["guides/recording.md", ["recording.ts"]],
+  ["runtime/deploying.md", ["deploying.ts"]],
+  ["etcd/server.md", ["etcd.ts"]],
+  ["runtime/deploying.md", ["going-live.ts"]],
+  ["lab/tests.md", ["lab-rejoin.ts"]],
+  ["runtime/page.md", ["live-page.ts"]],
+  ["runtime/simulating.md", ["simulate.ts"]],
+  ["objects/tutorial.md", ["tutorial/order.ts", "tutorial/order.test.ts", "tutorial/server.ts"]],
+  ["objects/objects.md", ["many-objects.ts"]],
+  ["objects/tasks.md", ["tasks.ts"]],
+  ["runtime/checking.md", ["check-history.ts"]],
+  ["runtime/recording.md", ["recording.ts"]],
 ])("docs/%s shows the examples %j, which other tests run", async (page, examples) => {
   const shown = await Promise.all(examples.map((example) => read(`examples/${example}`)));
   expect(codeBlocks(await read(`docs/${page}`))).toEqual(shown);
@@ -223,13 +223,13 @@ test("all metrics that the pages name exist", async () => {
   }
 });
 
-test("docs/guides/benchmarking.md begins with examples/latency-under-loss.ts, which another test runs", async () => {
-  const [first] = codeBlocks(await read("docs/guides/benchmarking.md"));
+test("docs/runtime/benchmarking.md begins with examples/latency-under-loss.ts, which another test runs", async () => {
+  const [first] = codeBlocks(await read("docs/runtime/benchmarking.md"));
   expect(first).toBe(await read("examples/latency-under-loss.ts"));
 });
 
-test("docs/reference/bench-command.md names every benchmark, and no other", async () => {
-  const page = await read("docs/reference/bench-command.md");
+test("docs/runtime/benchmarking.md names every benchmark, and no other", async () => {
+  const page = await read("docs/runtime/benchmarking.md");
   const named = [...page.matchAll(/^\| `(\w+)` +\|/gm)].map(([, name]) => name);
   const { BENCHES } = await import("../src/tools/bench/benches.ts");
   expect(named).toEqual(BENCHES.map(({ name }) => name));

@@ -1,4 +1,4 @@
-// Generates docs/reference/api from the doc comments. Fails if an export has no doc comment, a link is broken, or a
+// Generates docs/api from the doc comments. Fails if an export has no doc comment, a link is broken, or a
 // signature shows a type that only serves the compiler. With --check it writes nothing, and also fails if the committed
 // pages are stale.
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -10,7 +10,7 @@ import { writePages } from "./markdown.mjs";
 import { readApi } from "./read.mjs";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-const FOLDER = join(ROOT, "docs/reference/api");
+const FOLDER = join(ROOT, "docs/api");
 const { values: args } = parseArgs({ options: { check: { type: "boolean" } } });
 const manifest = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
 
@@ -34,6 +34,6 @@ if (!args.check) {
 for (const name of new Set([...pages.keys(), ...readdirSync(FOLDER)])) {
   const file = join(FOLDER, name);
   if (existsSync(file) && readFileSync(file, "utf8").replaceAll("\r\n", "\n") === pages.get(name)) continue;
-  console.error(`docs/reference/api/${name} is stale: run \`npm run docs\``);
+  console.error(`docs/api/${name} is stale: run \`npm run docs\``);
   process.exitCode = 1;
 }

@@ -17,7 +17,7 @@ import { asPath } from "./values.ts";
 const DETAILS = `If the cluster has several directories, one is enough, unless they have moved since it last ran.
 
 The cluster or the hosts may be running, since their data is only read. With "-" as the file the backup goes to stdout;
-with --etcd it then passes through the temporary folder. docs/guides/backups.md has the details.
+with --etcd it then passes through the temporary folder. docs/runtime/backups.md has the details.
 
 Exit codes: 0 the backup was written, 1 it failed and no backup was written, 2 wrong usage, 130 interrupted.`;
 

@@ -21,7 +21,7 @@ import { isAllWritten, stderr, stdout } from "./output.ts";
 import { asPath } from "./values.ts";
 
 const SUMMARY = "Checks whether a history of a key-value map is linearizable.";
-const DETAILS = `The file has a JSON object for each call, or is Jepsen's history of registers. docs/guides/checking.md describes the formats.
+const DETAILS = `The file has a JSON object for each call, or is Jepsen's history of registers. docs/runtime/checking.md describes the formats.
 The first line of the output is one word: ok, illegal or undecided.
 
 Exit codes: 0 ok, 1 illegal, 2 undecided, 3 wrong usage, an invalid file or no call that is ok, 130 interrupted.`;

@@ -27,7 +27,7 @@ const DETAILS = `A name selects every test whose name contains it, such as "3B".
 2A to 2D are the older names of 3A to 3D. MIT's spelling, such as TestInitialElection3A, works too.
 
 With --raft or --kv, the tests run in virtual time: a seed repeats a run exactly, and --times runs the seeds that follow it.
-In docs/guides, write-your-own-raft.md and write-your-own-kv.md describe them. On flotilla itself, timing varies.
+docs/lab/raft.md and docs/lab/key-value.md describe them. On flotilla itself, timing varies.
 
 Tests:
 ${TESTS.map((line) => `  ${line.trimEnd()}`).join("\n")}

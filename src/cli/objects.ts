@@ -24,7 +24,7 @@ const DETAILS = `With --index, a value is JSON, a time such as 2026-01 or 2026-0
 As the last --where, a time finds its whole period. With --history, a value is a time, written as for --at.
 
 The command needs none of the app's code, and only reads, so the cluster may be running. In place of the directory you may
-give a backup file, "-" for a backup on stdin, or an archive. docs/guides/object-data.md has the details.
+give a backup file, "-" for a backup on stdin, or an archive. docs/objects/data.md has the details.
 The output holds everything that was acknowledged before the command began. As with a backup, it may also hold calls that
 were never acknowledged, and that later vanish from the cluster.
 

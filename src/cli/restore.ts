@@ -21,7 +21,7 @@ With "-" as the source a backup is read from stdin. If a restore was interrupted
 A cluster that is restored from an archive is a copy, which cannot write to that archive. With --take-over it becomes the
 archive's writer instead. If the old writer is still running, it stops, and its calls that were not archived are lost.
 
-In docs/guides, backups.md, archive.md and etcd.md describe the three kinds of source.
+docs/runtime/backups.md, docs/runtime/archive.md and docs/etcd/server.md describe the three kinds of source.
 
 Exit codes: 0 the cluster is ready, 1 it failed and no cluster was created, 2 wrong usage, 130 interrupted.`;
 

@@ -41,7 +41,7 @@ class Shop {
 const KEY = { idempotencyKey: "first order" };
 const { signal } = new AbortController();
 const hasJq = isInstalled("jq");
-const manual = readFileSync(new URL("../../docs/reference/object-data.md", import.meta.url), "utf8");
+const manual = readFileSync(new URL("../../docs/objects/data.md", import.meta.url), "utf8");
 
 const importText = (text: string, directory: string) =>
   importLines(Readable.from([Buffer.from(text)]), directory, { peers: undefined, signal, onLine() {} });

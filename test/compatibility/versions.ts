@@ -71,7 +71,7 @@ const PROMISES = {
     "the old format, with a test",
   backup:
     "a backup that it has made can be restored. Give a changed format a higher number, and still read the old format; " +
-    "docs/reference/backup-format.md has what users were told",
+    "docs/internals/formats.md has what users were told",
   recorded:
     "its recordings can be read. If the algorithm must behave differently from now on, `replay` may throw a ReplayError: then " +
     "expect that error here",

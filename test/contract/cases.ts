@@ -73,14 +73,14 @@ function isRefused(machine: Variant, earlier: Variant, text: string): Case {
 function cannotLoad(machine: Variant, earlier: Variant, text: string): Case {
   const failed = { code: expect.stringMatching(/^ERR_MACHINE_(THREW|MODULE)$/), message: saying(text) };
   const attached = {
-    page: "reference/state-machines.md",
+    page: "runtime/state-machines.md",
     sentence: "Its `restore` and `migrate` run only when it takes over.",
     outcome: { failed: { code: "ERR_STOPPED", cause: failed }, count: 2 },
   };
   return { machine, script: deployOver(earlier, "snapshot"), outcome: { failed, count: 2 }, except: { attached } };
 }
 
-/** The cases for each row of "Mistakes" in docs/reference/state-machines.md. */
+/** The cases for each row of "Mistakes" in docs/runtime/state-machines.md. */
 export const MISTAKES: Record<string, readonly Case[]> = {
   "the class lacks a required method": [
     isRefused("a misspelt restore", "a counter", "restor has no effect; did you mean restore?"),
@@ -104,12 +104,12 @@ export const MISTAKES: Record<string, readonly Case[]> = {
       outcome: { failed: OTHER_CODE, count: 2 },
       except: {
         attached: {
-          page: "reference/state-machines.md",
+          page: "runtime/state-machines.md",
           sentence: "**A process that attaches** may have other code.",
           outcome: { failed: { code: "ERR_STOPPED", cause: OTHER_CODE }, count: 2 },
         },
         hosts: {
-          page: "reference/state-machines.md",
+          page: "runtime/state-machines.md",
           sentence: "**Hosts on etcd** record the hash, but do not check it.",
           outcome: { failed: undefined, count: 2 },
         },
@@ -148,7 +148,7 @@ export const MISTAKES: Record<string, readonly Case[]> = {
       outcome: { second: "serves" },
       except: {
         hosts: {
-          page: "reference/hosts.md",
+          page: "etcd/hosts.md",
           sentence:
             "If two hosts return different results for a command, the one that joined later stops with `ERR_MACHINE_MODULE`.",
           outcome: { second: { code: "ERR_STOPPED", cause: { code: "ERR_MACHINE_MODULE" } } },

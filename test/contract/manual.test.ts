@@ -8,7 +8,7 @@ function pageOf(path: string): string {
 
 /** The cells of the table in a section of the rules, without its head. */
 function rowsOf(heading: string): string[][] {
-  const sections = pageOf("reference/state-machines.md").split(/^## /m);
+  const sections = pageOf("runtime/state-machines.md").split(/^## /m);
   const lines = sections.find((section) => section.startsWith(heading))?.split("\n") ?? [];
   const rows = lines.filter((line) => line.startsWith("|")).slice(2);
   return rows.map((row) => row.split(/\s*\|\s*/).slice(1, -1));

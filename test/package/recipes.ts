@@ -5,11 +5,11 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
-// What the scripts that check docs/guides/installing.md share. They install the latest version of each tool, since a
+// What the scripts that check docs/runtime/installing.md share. They install the latest version of each tool, since a
 // recipe must work with that. So they need a registry and a Node that those support, and are not part of the test suite.
 
 export const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-export const MANUAL = await readFile(join(ROOT, "docs/guides/installing.md"), "utf8");
+export const MANUAL = await readFile(join(ROOT, "docs/runtime/installing.md"), "utf8");
 export const QUICKSTART = await readFile(join(ROOT, "examples/quickstart.js"), "utf8");
 export const NPM_INSTALL = ["install", "--no-audit", "--no-fund"];
 

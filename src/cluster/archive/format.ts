@@ -8,7 +8,7 @@ import type { Batch } from "../../raft/entry.ts";
 import type { BackupHeader } from "../../storage/backup/backup-format.ts";
 
 /*
- * The format of an archive. docs/reference/archive-format.md describes it to users.
+ * The format of an archive. docs/internals/formats.md describes it to users.
  *
  *     log/<number>                 a `Segment`. They are numbered from 1, and each is created only if it is absent
  *     data/<id>.<piece>            the pieces of a base, numbered from 1. Piece 0 is its `Manifest`

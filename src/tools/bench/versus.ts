@@ -42,7 +42,7 @@ const FLOTILLA: Rival = {
 
 export const versus = defineBench({
   name: "versus",
-  summary: "the same closed loop for other Raft implementations that are installed; see docs/reference/comparison.md",
+  summary: "the same closed loop for other Raft implementations that are installed; see docs/runtime/figures.md",
   options: {
     rivals: option(
       someOf(Object.keys(FINDERS)),

@@ -37,7 +37,7 @@ type Fields = Readonly<Partial<Record<CallField, unknown>>>;
  * are dropped.
  *
  * Also parses Jepsen histories of one register or of independent registers: as EDN, as JSON, or as logged by
- * `jepsen.util`. See "Files that are read" in docs/guides/checking.md.
+ * `jepsen.util`. See "Files that are read" in docs/runtime/checking.md.
  *
  * @param input text, or the bytes of a file in UTF-8 or, with a byte order mark, UTF-16, optionally gzipped.
  * @throws RaftError `ERR_INVALID_HISTORY`, with the line number, if the text is malformed or truncated, a field is

@@ -16,7 +16,7 @@ const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
 const START = Date.UTC(2030, 0, 7);
 const logger = { debug() {}, info() {}, warn() {}, error() {} };
 
-const BLOCKS = ["guides/timers", "reference/timers", "guides/migrations", "reference/migrations"].flatMap((page) =>
+const BLOCKS = ["objects/timers", "objects/migrations"].flatMap((page) =>
   codeBlocks(readFileSync(new URL(`../../../docs/${page}.md`, import.meta.url), "utf8"), /.*/),
 );
 const covered = new Set<string | undefined>();

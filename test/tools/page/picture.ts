@@ -4,9 +4,9 @@ import { Supervisor } from "../../../src/actors/supervisor.ts";
 import { openPage } from "../../../src/tools/page/index.ts";
 import { Browser } from "./browser.ts";
 
-// Makes docs/guides/page.webp, the picture of the page in the README: npx tsx test/tools/page/picture.ts [file]
+// Makes docs/runtime/page.webp, the picture of the page in the README: npx tsx test/tools/page/picture.ts [file]
 
-const [file = "docs/guides/page.webp"] = process.argv.slice(2);
+const [file = "docs/runtime/page.webp"] = process.argv.slice(2);
 
 const supervisor = await Supervisor.start({ peers: 5 });
 const page = await openPage(supervisor);

@@ -51,7 +51,7 @@ test("the manual shows the test that its clicks give", async () => {
     ...marksOf({ kind: "command", literal }, seen("p3", 2)),
     ...marksOf({ kind: "pause", peer: "p3" }, seen("p3", 2), paused),
   ];
-  const guide = await readFile(new URL("../../../docs/guides/page.md", import.meta.url), "utf8");
+  const guide = await readFile(new URL("../../../docs/runtime/page.md", import.meta.url), "utf8");
   expect(guide).toContain(testFileOf(marks, paused, parseOptions(), false));
 });
 

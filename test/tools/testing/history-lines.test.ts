@@ -102,7 +102,7 @@ describe("parseHistory", () => {
   });
 
   test("reads the lines that the guide shows", async () => {
-    const guide = await readFile(new URL("../../../docs/guides/checking.md", import.meta.url), "utf8");
+    const guide = await readFile(new URL("../../../docs/runtime/checking.md", import.meta.url), "utf8");
     const lines = /^```json\n(.*?)^```$/ms.exec(guide)?.[1] ?? "";
     const history = parseHistory(lines);
     expect(history.map(({ outcome }) => outcome)).toEqual(["ok", "unknown", "ok", "ok", "failed", "ok", "ok"]);

@@ -104,5 +104,5 @@ test.each<[string, (state: MemoryState) => unknown]>([
 test("the manual shows the test in ledger.test.ts", async () => {
   const read = (path: string) => readFile(new URL(path, import.meta.url), "utf8");
   const [, body] = (await read("ledger.test.ts")).split(/^(?=test\()/m);
-  expect(await read("../../../docs/reference/testing.md")).toContain(body);
+  expect(await read("../../../docs/runtime/testing.md")).toContain(body);
 });

@@ -7,7 +7,7 @@ import type { Task, Timer } from "../store/protocol.ts";
 import type { Handout } from "../store/rates.ts";
 import type { Json } from "../values/format.ts";
 
-// The lines of an export. docs/reference/export-format.md describes them to users. This is a stored format: add, never change.
+// The lines of an export. docs/internals/formats.md describes them to users. This is a stored format: add, never change.
 
 /**
  * Format 11 lacks `isCallback`, format 10 also the `version` and `obstacle` of entries, format 9 also pauses,

@@ -75,7 +75,7 @@ export function skeletonFor(fileName: string): string {
     : `// @ts-check\n${TYPES.map((type) => `/** @typedef {import("flotilla/testing").${type}} ${type} */`).join("\n")}`;
   const isCommonJs = /\.cjs$/i.test(fileName);
   return `// Your Raft. Figures and sections are those of the extended paper, https://raft.github.io/raft.pdf.
-// The guide is node_modules/flotilla/docs/guides/write-your-own-raft.md.
+// The guide is node_modules/flotilla/docs/lab/raft.md.
 //
 //   npx flotilla lab --raft ${basename(fileName)} 3A
 //

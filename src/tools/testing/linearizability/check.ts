@@ -107,7 +107,7 @@ const SLICE_MS = 10;
  * outcome may have taken effect at any time after its call, or never. A failed operation never took effect.
  *
  * The search is that of Wing & Gong with Lowe's memoisation, one partition at a time. It can take exponential time, so
- * set a limit if anything waits for the verdict. "Undecided" in docs/guides/checking.md says what makes a history
+ * set a limit if anything waits for the verdict. "Undecided" in docs/runtime/checking.md says what makes a history
  * easier to decide.
  *
  * @throws RaftError `ERR_INVALID_HISTORY` for a malformed operation, or one that a built-in model lacks, whatever its

@@ -28,11 +28,11 @@ function untestedMigrations(simulated: Undeployed): string[] {
   if ("object" in simulated) {
     return [...simulated.object.catalog.values()]
       .filter(({ Class, version }) => version > 0 && "migrate" in Class.prototype)
-      .map(({ Class }) => neverCalled(Class.name, "docs/guides/testing-objects.md"));
+      .map(({ Class }) => neverCalled(Class.name, "docs/objects/testing.md"));
   }
   const machine = simulated.createMachine();
   if (!isDurable(machine) || typeof machine.migrate !== "function") return [];
-  return [neverCalled("the state machine", '"Simulating a deploy" in docs/guides/simulating.md')];
+  return [neverCalled("the state machine", '"Simulating a deploy" in docs/runtime/simulating.md')];
 }
 
 function neverCalled(owner: string, guide: string): string {

@@ -10,7 +10,7 @@ export interface Row extends Settings {
   readonly observe?: (server: Server) => Promise<unknown>;
   /** What `observe` returns with etcd, or {@link NO_START}. */
   readonly expected: unknown;
-  /** What it returns with flotilla, if that differs. Each difference is listed in docs/reference/etcd.md. */
+  /** What it returns with flotilla, if that differs. Each difference is listed in docs/etcd/server.md. */
   readonly flotilla?: unknown;
 }
 

@@ -89,7 +89,7 @@ describe.skipIf(!isInstalled("sqlite3"))("beside SQLite", () => {
     for (const [at, id] of ["ada", 'b"o|\tb', "ada"].entries())
       await app.Ticket.get(`${at}`).set({ assignee: { id }, minutes: 5, customer: "two\nlines\x1f" });
     writeFileSync(join(cwd, "data.jsonl"), `${(await exportOf(directory)).join("\n")}\n`);
-    const guide = readFileSync(new URL("../../../../docs/reference/indexes.md", import.meta.url), "utf8");
+    const guide = readFileSync(new URL("../../../../docs/objects/indexes.md", import.meta.url), "utf8");
     const [recipe = ""] = /^sqlite3 .*?^SQL$/ms.exec(guide) ?? [];
     expect(execFileSync("sh", ["-c", recipe], { cwd }).toString()).toBe('ada|2|10\nb"o|\tb|1|5\n');
   });

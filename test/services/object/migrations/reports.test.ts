@@ -155,7 +155,7 @@ test("the manual's rename keeps the amount in a later migration", async () => {
 });
 
 test("the manual's migrations give no warning", async () => {
-  const page = readFileSync(new URL("../../../../docs/guides/migrations.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../../../docs/objects/migrations.md", import.meta.url), "utf8");
   const sources = page.match(/^class \w+ \{$.*?^\}$/gms) ?? [];
   const stored: Record<string, object> = {
     Warehouse: { items: new Map([["bolt", 7]]) },

@@ -75,7 +75,7 @@ const JAVASCRIPT_HEAD = [
 export function kvSkeleton(isTypeScript: boolean): string {
   const file = isTypeScript ? "kv.ts" : "kv.js";
   return `// Your key-value service. Sections are those of the extended Raft paper, https://raft.github.io/raft.pdf: see §7 and §8.
-// The guide is node_modules/flotilla/docs/guides/write-your-own-kv.md.
+// The guide is node_modules/flotilla/docs/lab/key-value.md.
 //
 //   npx flotilla lab --kv ${file} 4A
 //

@@ -1,6 +1,6 @@
 import { printed } from "../../../../base/thrown.ts";
 
-/** The names of the simulator's checks. docs/reference/simulator.md describes what is checked. */
+/** The names of the simulator's checks. docs/runtime/simulating.md describes what is checked. */
 export type CheckName =
   | "election safety"
   | "one vote a term"
