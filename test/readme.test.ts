@@ -16,6 +16,8 @@ async function pagesIn(folder: string): Promise<string[]> {
 const PAGES = [
   "README.md",
   "CHANGELOG.md",
+  "CONTRIBUTING.md",
+  "SECURITY.md",
   "bench/README.md",
   "src/README.md",
   ...(await pagesIn("docs")),
@@ -60,7 +62,7 @@ test("the README says how many checks the grader runs", async () => {
 
 test("the index of the manual links to each of its pages", async () => {
   const index = await read("docs/README.md");
-  const pages = PAGES.filter((page) => /^docs\/(guides|reference)\/[^/]+$/.test(page));
+  const pages = PAGES.filter((page) => /^docs\/(?!api|internals|README)/.test(page));
   expect(pages.filter((page) => !index.includes(`(${page.slice("docs/".length)})`))).toEqual([]);
 });
 
@@ -71,12 +73,29 @@ test("the index of the examples names each of them, and no other", async () => {
   expect(named.map((name) => `/examples/${name}`).sort()).toEqual(files.sort());
 });
 
-test("the path from a state machine to production has at most 8,000 words", async () => {
-  const steps = (await read("docs/README.md")).matchAll(/^\d\. \[.*?\]\((.*?)\)/gm);
-  const guides = Array.from(steps, ([, page]) => `docs/${page}`);
-  expect(guides).toHaveLength(5);
-  const pages = await Promise.all(["README.md", "docs/README.md", ...guides].map(read));
-  expect(pages.join("\n").match(/\S+/g)?.length).toBeLessThanOrEqual(8_000);
+async function wordsOf(pages: string[]): Promise<number> {
+  const texts = await Promise.all(pages.map(read));
+  return texts.join("\n").match(/\S+/g)?.length ?? 0;
+}
+
+test("the README and the manual have at most 60,000 words, and the generated reference 75,000", async () => {
+  const written = PAGES.filter((page) => /^(README|docs\/(?!api\/))/.test(page));
+  const generated = PAGES.filter((page) => page.startsWith("docs/api/"));
+  expect(await wordsOf(written)).toBeLessThanOrEqual(60_000);
+  expect(await wordsOf(generated)).toBeLessThanOrEqual(75_000);
+});
+
+test("the pages of the runtime do not send their reader to those of objects", async () => {
+  for (const page of await pagesIn("docs/runtime")) expect(await read(page), page).not.toContain("](../objects/");
+});
+
+test("the pages that errors, help texts and comments name exist", async () => {
+  const sources = await Promise.all(
+    MODULES.filter((path) => /^\/src\/.*\.ts$/.test(path)).map((path) => read(`.${path}`)),
+  );
+  const named = new Set(sources.join("\n").match(/\bdocs\/[\w/-]+\.md/g));
+  expect(named.size).toBeGreaterThan(0);
+  expect([...named].filter((page) => !PAGES.includes(page))).toEqual([]);
 });
 
 test.each(["leader-lost.ts", "lost-reply.ts", "test-a-deploy.ts"])(
