@@ -124,6 +124,14 @@ test("the guide to state machines shows examples that other tests run, and overl
   expect((await read("test/package/types/overloads.test-d.ts")).replace(/^ {2}/gm, "")).toContain(overloads);
 });
 
+test("the guide to deploying shows examples that other tests run", async () => {
+  const [program, counter, migration, ...others] = codeBlocks(await read("docs/runtime/deploying.md"));
+  expect(program).toBe(await read("examples/deploying.ts"));
+  expect(counter).toBe(await read("examples/counter-v2.ts"));
+  expect(await read("examples/ledger-in-cents.ts")).toContain(migration);
+  expect(others).toEqual([]);
+});
+
 test("the API page of flotilla/raft begins with examples/raft-by-hand.ts, which another test runs", async () => {
   const [first] = codeBlocks(await read("docs/api/flotilla.raft.md"));
   expect(first).toBe(await read("examples/raft-by-hand.ts"));
@@ -180,9 +188,7 @@ test("the table of errors has every code, and no other", async () => {
 });
 
 test.each([
-  ["runtime/deploying.md", ["deploying.ts"]],
   ["etcd/server.md", ["etcd.ts"]],
-  ["runtime/deploying.md", ["going-live.ts"]],
   ["lab/tests.md", ["lab-rejoin.ts"]],
   ["runtime/page.md", ["live-page.ts"]],
   ["runtime/simulating.md", ["simulate.ts"]],

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { hasConfigurationFile, isAtLeast } from "./launchers.ts";
 import { makeProject, type Project } from "./project.ts";
 
-// The table "Flags of Node.js" in docs/runtime/deploying.md, for each way to give a flag. One run of an app serves many
+// The threads to which a flag of Node.js applies (docs/runtime/deploying.md), for each way to give it. One run of an app serves many
 // rows. launchers.slow.test.ts has `--watch` and `--test`.
 
 type Flags = Readonly<Record<string, true | number | string | readonly string[]>>;

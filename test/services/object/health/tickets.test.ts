@@ -3,7 +3,7 @@ import { emit, enqueue, PermanentError, RetryLater, schedule } from "../../../..
 import { openInMemory } from "../../../../src/tools/testing/index.ts";
 import { numbers, QUIET } from "../work/common.ts";
 
-// The tickets of docs/runtime/healing.md that need no cluster, and the days on which nobody may be called. The archive, the disks and
+// The tickets of an operator that need no cluster, and the days on which nobody may be called. The archive, the disks and
 // the peers are in on-clusters.test.ts and cluster-problems.test.ts.
 
 const TICK_MS = 30_000;
