@@ -65,7 +65,10 @@ export interface PageOptions<Where = readonly IndexValue[], Next = IndexValue, S
   readonly reverse?: boolean | undefined;
   /** The most items in a page, from 1 to 1,000. Default 100. Outside a method, a page also ends after about 1 MiB, and with a `filter` after 1,000 entries, even if it is empty. */
   readonly limit?: number | undefined;
-  /** Only items after this cursor: the `next` of the previous page of the same query. */
+  /**
+   * Only items after this cursor: the `next` of the previous page, with the same index, `where` and `reverse`. It stays valid
+   * across restarts, backups and imports.
+   */
   readonly after?: string | undefined;
   /** The fields to copy. Default: all. */
   readonly select?: readonly Selected[] | undefined;

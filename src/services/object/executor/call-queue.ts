@@ -22,7 +22,8 @@ export interface ObjectCallOptions extends Pick<WaitOptions, "signal" | "timeout
   /**
    * Names the request, in up to 256 bytes. If a call to the same method of the same object has succeeded with this key
    * within `idempotencyMs`, in any process, this one has no effect and resolves with the same result. If its arguments
-   * differ, it fails with `ERR_IDEMPOTENCY_CONFLICT`. Methods in `reads` ignore it. Null means no key.
+   * differ, it fails with `ERR_IDEMPOTENCY_CONFLICT`. The order of properties does not count, but that of a Map or Set does.
+   * Methods in `reads` ignore it. Null means no key.
    */
   readonly idempotencyKey?: string | null | undefined;
   /** Who makes the call, in 1 to 256 bytes. It is stored in the history of the objects that the call changes, and outlives their erasure. */

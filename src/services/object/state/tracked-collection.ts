@@ -3,6 +3,7 @@ import { isObject } from "../../../base/is-object.ts";
 
 // Intercepts the methods of one Map or Set through non-enumerable own properties. Its prototype and contents are
 // unchanged, so `instanceof`, `structuredClone`, deep comparisons and debuggers see an ordinary collection.
+// An access through the prototype, such as `Map.prototype.get.call(map, key)`, bypasses them and is not tracked.
 
 /** Notified before a collection is used. */
 export interface Observer {

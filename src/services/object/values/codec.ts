@@ -22,6 +22,10 @@ import { Misuse, Refusal } from "./refusal.ts";
  *
  * Both functions must be synchronous and free of side effects, since they may run any number of times. A new value is
  * decoded once before it is accepted. If either function throws, the call fails and changes nothing.
+ *
+ * Encoded instances may be nested 8 deep, and the path of an index cannot lead into one. A release that lacks the entry keeps
+ * them, and throws when a method uses one. Instances from before a class got `encode` remain stored field by field, so replace
+ * them in `migrate` if it now has `#private` fields.
  */
 export interface ClassCodec<Instance extends object = object, Encoded = unknown> {
   /** The class. A subclass needs an entry of its own. */

@@ -19,7 +19,8 @@ export interface ObjectWorkload<Instance> {
   };
   /**
    * The sequential specification of the methods. If given, the history of all calls except local reads must be
-   * linearizable. Default: none.
+   * linearizable. Timers are not in that history. A check that is undecided after 20 million steps fails, so give the model a
+   * `partition`. Default: none.
    */
   readonly model?: Model<unknown, ObjectCall<Instance>, ObjectOutput>;
   /**
