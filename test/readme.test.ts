@@ -119,7 +119,7 @@ test("docs/runtime/testing.md begins with a suite that runs here, and shows its 
 
 test("the guide to state machines shows examples that other tests run, and overloads that one compiles", async () => {
   const [counter, overloads, ...others] = codeBlocks(await read("docs/runtime/state-machines.md"));
-  const shown = await Promise.all(["counter", "ledger", "wallet"].map((name) => read(`examples/${name}-machine.ts`)));
+  const shown = await Promise.all(["counter", "wallet", "ledger"].map((name) => read(`examples/${name}-machine.ts`)));
   expect([counter, ...others]).toEqual(shown);
   expect((await read("test/package/types/overloads.test-d.ts")).replace(/^ {2}/gm, "")).toContain(overloads);
 });
@@ -164,9 +164,9 @@ test("the recipes for history are parts of examples/history, which other tests r
   for (const [at, block] of blocks.entries()) expect(await read(`examples/history/${files[at]}.ts`)).toContain(block);
 });
 
-test("the table of options has every option, and no other", async () => {
+test("docs/api/SupervisorOptions.md describes every option of the schema, and no other", async () => {
   const table = (await read("docs/api/SupervisorOptions.md")).split("\n## ")[0] ?? "";
-  const named = [...table.matchAll(/^\| `(\w+)` +\|/gm)].map(([, name]) => name);
+  const named = [...table.matchAll(/^\| `(\w+)\?` \|.* \| \w[^|]+ \|$/gm)].map(([, name]) => name);
   const { optionsSchema } = await import("../src/cluster/options/schema.ts");
   expect(named.sort()).toEqual(Object.keys(optionsSchema.entries).sort());
 });

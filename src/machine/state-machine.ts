@@ -8,7 +8,8 @@ export interface ApplyContext {
   readonly term: number;
   /**
    * The leader's wall clock in milliseconds when it appended the command. It never decreases. `Date.now()` returns
-   * the same value while the command is applied.
+   * the same value while the command is applied, and throws after 1,000,000 readings in one command. If the wall clock is
+   * set back, this time advances at 90% of its speed until that has caught up.
    */
   readonly time: number;
   /**

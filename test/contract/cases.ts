@@ -80,7 +80,7 @@ function cannotLoad(machine: Variant, earlier: Variant, text: string): Case {
   return { machine, script: deployOver(earlier, "snapshot"), outcome: { failed, count: 2 }, except: { attached } };
 }
 
-/** The cases for each row of "Mistakes" in docs/runtime/state-machines.md. */
+/** The cases for each mistake. "Mistakes" in docs/runtime/state-machines.md lists those that `simulate` must find. */
 export const MISTAKES: Record<string, readonly Case[]> = {
   "the class lacks a required method": [
     isRefused("a misspelt restore", "a counter", "restor has no effect; did you mean restore?"),
@@ -105,12 +105,12 @@ export const MISTAKES: Record<string, readonly Case[]> = {
       except: {
         attached: {
           page: "runtime/state-machines.md",
-          sentence: "**A process that attaches** may have other code.",
+          sentence: "[A process that attaches](processes.md) may have other code.",
           outcome: { failed: { code: "ERR_STOPPED", cause: OTHER_CODE }, count: 2 },
         },
         hosts: {
           page: "runtime/state-machines.md",
-          sentence: "**Hosts on etcd** record the hash, but do not check it.",
+          sentence: "[Hosts on etcd](../etcd/hosts.md) do not check whether the file has changed.",
           outcome: { failed: undefined, count: 2 },
         },
       },

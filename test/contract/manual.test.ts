@@ -6,27 +6,22 @@ function pageOf(path: string): string {
   return readFileSync(new URL(`../../docs/${path}`, import.meta.url), "utf8");
 }
 
-/** The cells of the table in a section of the rules, without its head. */
-function rowsOf(heading: string): string[][] {
+/** The lines of a section of the page on state machines. */
+function linesOf(heading: string): string[] {
   const sections = pageOf("runtime/state-machines.md").split(/^## /m);
-  const lines = sections.find((section) => section.startsWith(heading))?.split("\n") ?? [];
-  const rows = lines.filter((line) => line.startsWith("|")).slice(2);
-  return rows.map((row) => row.split(/\s*\|\s*/).slice(1, -1));
+  return sections.find((section) => section.startsWith(heading))?.split("\n") ?? [];
 }
 
 it("every row of Errors has cases", () => {
-  expect(new Set(Object.keys(ERRORS))).toEqual(new Set(rowsOf("Errors").map(([what]) => what)));
+  const rows = linesOf("Errors").filter((line) => line.startsWith("|"));
+  const named = rows.slice(2).map((row) => row.split(/\s*\|\s*/)[1]);
+  expect(new Set(Object.keys(ERRORS))).toEqual(new Set(named));
 });
 
-it("every row of Mistakes has cases, which are simulated if the row says so", () => {
-  const rows: Record<string, boolean> = {};
-  let member = "";
-  for (const [named, mistake, outcome = ""] of rowsOf("Mistakes")) {
-    member = named || member;
-    rows[`${member} ${mistake}`] = outcome.includes("`simulate`");
-  }
-  const rules = Object.entries(MISTAKES).map(([rule, cases]) => [rule, cases.some(({ isSimulated }) => isSimulated)]);
-  expect(Object.fromEntries(rules)).toEqual(rows);
+it("Mistakes lists the mistakes whose cases are simulated, and no other", () => {
+  const listed = linesOf("Mistakes").flatMap((line) => /^- (.*)\.$/.exec(line)?.[1] ?? []);
+  const simulated = Object.entries(MISTAKES).filter(([, cases]) => cases.some(({ isSimulated }) => isSimulated));
+  expect(new Set(listed)).toEqual(new Set(simulated.map(([mistake]) => mistake)));
 });
 
 it("the manual states every difference between the engines", () => {

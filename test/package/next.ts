@@ -12,7 +12,7 @@ import { parseArgs } from "node:util";
 import { check, fileOf, NPM_INSTALL, pack, run, temporaryFolder, writeProject } from "./recipes.ts";
 
 /*
- * Checks the manual's recipe for Next.js; see recipes.ts. With `next start` and from the standalone output, a production
+ * Checks the recipe in examples/next.md; see recipes.ts. With `next start` and from the standalone output, a production
  * build must open the app once and without a request, serve a page, a route and the dashboard, and stop cleanly.
  *
  *     npx tsx test/package/next.ts [--tarball <file>] [--manager npm,pnpm] [--webpack]

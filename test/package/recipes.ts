@@ -5,11 +5,13 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
-// What the scripts that check docs/runtime/installing.md share. They install the latest version of each tool, since a
-// recipe must work with that. So they need a registry and a Node that those support, and are not part of the test suite.
+// What the scripts that check docs/runtime/installing.md and examples/next.md share. They install the latest version of
+// each tool, since a recipe must work with that. So they need a registry and a Node that those support, and are not part
+// of the test suite.
 
 export const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-export const MANUAL = await readFile(join(ROOT, "docs/runtime/installing.md"), "utf8");
+const PAGES = ["docs/runtime/installing.md", "examples/next.md"];
+export const MANUAL = (await Promise.all(PAGES.map((page) => readFile(join(ROOT, page), "utf8")))).join("\n");
 export const QUICKSTART = await readFile(join(ROOT, "examples/quickstart.js"), "utf8");
 export const NPM_INSTALL = ["install", "--no-audit", "--no-fund"];
 

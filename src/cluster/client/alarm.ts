@@ -20,7 +20,10 @@ const NEVER = Number.POSITIVE_INFINITY;
 
 /** The options of `alarm`. */
 export interface AlarmOptions<Result = unknown> extends WatchOptions {
-  /** Whether the command's result says that more of a backlog is due, so that no backoff follows. Default: never. */
+  /**
+   * Whether the command's result says that more of a backlog is due, so that no backoff follows. It must be false for a
+   * command that made no progress, or that is proposed without end. Default: never.
+   */
   hasMore?(result: Result): boolean;
 }
 
