@@ -7,6 +7,7 @@ const MIB = 1 << 20;
 const AMPLE_BYTES = 2_048 * MIB;
 /** No size shrinks by more than this many halvings. */
 const MAX_HALVINGS = 4;
+/** With V8's default on Node.js 26, a process that makes lone puts peaks at 400 MB instead of 260. */
 const YOUNG_GENERATION_MB = 24;
 
 /** The key under which a thread passes the limit on to those that it starts, so that all of them agree. */

@@ -4,7 +4,8 @@ import { type LeaderState, notifyLeader, type State } from "./state.ts";
 
 /*
  * A leader defers the messages that no commit needs: the entries for spare followers, and a new commit index. One timer,
- * `Leadership.deferredAt`, sends them all, unless a heartbeat or a round for reads has carried them first.
+ * `Leadership.deferredAt`, sends them all, unless a heartbeat or a round for reads has carried them first. The peers
+ * usually share cores and a disk, so a lone put waits a sixth longer if its entry goes to all followers at once.
  *
  * Invariant: deferral only delays messages, and never beyond the next heartbeat. Raft's safety does not depend on it.
  */

@@ -49,7 +49,8 @@ const guarded = new Set<Int32Array>();
 
 /**
  * Takes all gates when this thread exits, so that no peer is terminated in native code, which could hang or abort the
- * process. A thread has one exit listener for all its supervisors.
+ * process. A thread has one exit listener for all its supervisors. The wait is limited, so a wedged peer can still hang
+ * the exit. The listener does not run if the app calls `terminate()` on a worker thread that holds a supervisor.
  * @returns a function that removes the guard.
  */
 export function guardExit(gates: Int32Array): () => void {

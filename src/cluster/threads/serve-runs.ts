@@ -6,6 +6,10 @@ import { Parent } from "./parent.ts";
 
 // A run is what a thread does for one cluster. Usually a thread has one run, and is then terminated. A reusable thread
 // has one after another; this is its side of the protocol, and idle-threads.ts is the parent's.
+//
+// Invariant: a thread becomes idle only if it has no timer, handle or request left, and is terminated otherwise. So a
+// forgotten timer costs speed, but cannot act in a later cluster. That check sees neither file descriptors nor
+// variables. A run must close the former, and set any variable of a module that describes its cluster.
 
 /** How long a thread waits for its next run. */
 const IDLE_MS = 5_000;

@@ -19,6 +19,17 @@ import type { Kinds } from "../../machine/kind-rules.ts";
  *
  * A prefix is empty when its log is created, but other keys may appear later, such as those of "shop/log/eu/" under
  * "shop/". So a range that is deleted ends at a known generation, and readers skip what is not a batch.
+ *
+ * These bugs from the track record of etcd's robustness tests affect hosts, each up to the release that has fixed it:
+ *
+ *     3.5.5    a single member loses a write in a crash            an acknowledged call is lost, as in a restore
+ *     3.5.6    members disagree after a crash, or with auth        acknowledged calls can be lost
+ *     3.5.13   a slow watch skips compacted changes                the gap is detected; see log-position.ts
+ *     3.5.14   a crash in a compaction lowers the revision         a host may take that for a restore, and reload
+ *     3.5.28   a paused member serves stale reads                  a linearizable query can be stale
+ *
+ * The others have no effect, since hosts ignore repeated puts, deletions and progress notifications in a watch, and
+ * their transactions read only current keys.
  */
 
 /**

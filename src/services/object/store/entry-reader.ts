@@ -35,7 +35,8 @@ export class EntryReader {
   valueAt(path: string): unknown {
     const index = this.#index;
     if (!isInKey(index, path)) return this.object.valueAt(path);
-    // The key has one element, and the path stands for the whole list.
+    // An index with `each` has an entry for every element of the list at that path. The caller asks for the list itself,
+    // so the one element in this key would be the wrong answer. Like any list, it is `OPAQUE`.
     return path === index.each ? OPAQUE : valueInKey(this.#entry, index.fields.indexOf(path));
   }
 
