@@ -23,6 +23,9 @@ export function createFence(): SharedArrayBuffer {
  * The fence is a deadline in memory shared by all threads of the supervisor. The thread that renews the directory's
  * lock extends it for as long as it is certain to hold the lock (see lock-renewer.ts). After the deadline, `awaitFence`
  * blocks.
+ *
+ * It cannot recall a write that is already on its way to a file server. A virtual machine that resumes from a pause without
+ * its clocks having advanced also passes it, for up to a second.
  */
 export class Fence {
   readonly #words: Int32Array;
