@@ -98,15 +98,15 @@ test("the pages that errors, help texts and comments name exist", async () => {
   expect([...named].filter((page) => !PAGES.includes(page))).toEqual([]);
 });
 
-test.each(["leader-lost.ts", "lost-reply.ts", "test-a-deploy.ts"])(
+test.each(["crash-and-partition.ts", "lost-reply.ts", "test-a-deploy.ts"])(
   "docs/runtime/testing.md shows %s, which a test runs",
   async (file) => {
     expect(codeBlocks(await read("docs/runtime/testing.md"))).toContain(await read(`examples/${file}`));
   },
 );
 
-test("docs/runtime/testing.md begins with a suite that runs here, and shows its state machine", async () => {
-  const [suite, machine] = codeBlocks(await read("docs/runtime/testing.md"));
+test("docs/runtime/testing.md shows a suite that runs here, and shows its state machine", async () => {
+  const [, suite, machine] = codeBlocks(await read("docs/runtime/testing.md"));
   const asUser = async (path: string) =>
     (await read(`test/tools/testing/${path}`))
       .replace("../../../src/tools/testing/index.ts", "flotilla/testing")

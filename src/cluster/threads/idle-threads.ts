@@ -12,6 +12,11 @@ import { withTimeout } from "../../base/with-timeout.ts";
 import type { RunReport, RunRequest } from "./serve-runs.ts";
 
 // The parent's side of the option `reuseThreads`; see serve-runs.ts.
+//
+// An idle thread fits a run with the same module, Node.js flags, memory limits and `TZ`, and gets the current `process.env`
+// and working directory. A change to the module's own file is noticed, but not one to a file that it imports. File
+// descriptors, listeners on `process`, the values of `getEnvironmentData`, and unreferenced workers, channels and
+// immediates stay with the thread. The extra threads of `directories` and `attach` are not reused.
 
 /** How long a thread may take to answer the end of its run. */
 const RELEASE_TIMEOUT_MS = 5_000;

@@ -79,7 +79,11 @@ async function runOnce(context: RunContext, setting: Setting): Promise<Run> {
   return { whole, effects: new Map(episodes.map((one) => [one.faultCase, { figures: figuresOf(one, calls) }])) };
 }
 
-/** Runs the schedule on a new cluster under load, and stops the cluster. */
+/**
+ * Runs the schedule on a new cluster under load, and stops the cluster. Half of the calls are linearizable queries. The
+ * others are commands without a session, which are not resent if their outcome is unknown. A partition cuts a peer off
+ * from the others, but not from the clients.
+ */
 async function observe(context: RunContext, setting: Setting) {
   const { signal } = context;
   const { peers, rate, cases, seed } = setting;

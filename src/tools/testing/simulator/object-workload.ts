@@ -25,7 +25,8 @@ export interface ObjectWorkload<Instance> {
   readonly model?: Model<unknown, ObjectCall<Instance>, ObjectOutput>;
   /**
    * For each queue, a synchronous handler of its tasks. Simulated workers call it after a delay, or fail or hang
-   * instead. Default: none, so tasks stay in their queues.
+   * instead. Before `check`, all tasks have ended, except those that are not due within ten seconds.
+   * Default: none, so tasks stay in their queues.
    */
   readonly queues?: Readonly<Record<string, (input: never, context: TaskContext) => unknown>>;
   /**

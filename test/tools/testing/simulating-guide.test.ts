@@ -1,0 +1,32 @@
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { simulate } from "../../../src/tools/testing/index.ts";
+import { codeBlocks } from "../../code-blocks.ts";
+
+const guide = await readFile(new URL("../../../docs/runtime/simulating.md", import.meta.url), "utf8");
+const [account = "", , model = ""] = codeBlocks(guide, /^js$/);
+
+async function failuresOf(source: string) {
+  const folder = await mkdtemp(join(tmpdir(), "flotilla-guide-"));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const machine = join(folder, "account.mjs");
+  await writeFile(machine, source);
+  return (await simulate({ machine, seeds: [1, 2], solo: true, threads: 0 })).failures;
+}
+
+test("the guide's account fails as the guide shows", async () => {
+  const [failure] = await failuresOf(account);
+  expect(failure?.result.violation?.check).toBe("invariant");
+  expect(guide).toContain(failure?.result.violation?.message);
+  expect(guide).toContain(failure?.trace.at(-1));
+});
+
+test("the guide's model refuses that account, and accepts one that checks the balance", async () => {
+  const [failure] = await failuresOf(`${account}${model}delete simulation.invariant;`);
+  expect(failure?.result.violation?.message).toContain("model");
+
+  const check = 'if (op === "withdraw" && amount > this.balance) throw new Error("no funds");';
+  expect(await failuresOf(account.replace("return (this.balance", `${check} $&`) + model)).toEqual([]);
+});
