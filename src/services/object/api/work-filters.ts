@@ -29,7 +29,10 @@ export interface WorkConditions {
   readonly errorInAnyCase?: string | undefined;
   /** The last error is this one, but for its numbers, ids and addresses. Give a whole `error`, or a `group` from a count. */
   readonly errorGroup?: string | undefined;
-  /** The `asOf` of a count's details. It leaves out the work that was added since then, or has failed in a new way. */
+  /**
+   * The `asOf` of a count's details. It leaves out the work that was added since then, or has failed in a new way. It means
+   * nothing after a restore or an import.
+   */
   readonly asOf?: number | undefined;
   /** The last failure was at or after this time: a date, milliseconds since 1970, or a text with a zone. */
   readonly from?: Date | string | number | undefined;

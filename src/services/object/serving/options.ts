@@ -22,7 +22,7 @@ export interface CommonObjectOptions {
    * Whether this process leaves the stored state as it is, for a script, a canary or a restored copy. It migrates objects
    * only in memory, defines no index, and ignores `runTimers` and `eventRetentionMs`. Whatever would change anything
    * rejects with `ERR_READ_ONLY`. So does the start, if the directory or prefix is empty or has an earlier format.
-   * It never restores from `archive`, and ignores that option without `attach`. Default false.
+   * It never restores from `archive`, and ignores that option without `attach` or `wait: "all"`. Default false.
    */
   readonly readOnly?: boolean | undefined;
 }
