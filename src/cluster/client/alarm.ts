@@ -22,7 +22,7 @@ const NEVER = Number.POSITIVE_INFINITY;
 export interface AlarmOptions<Result = unknown> extends WatchOptions {
   /**
    * Whether the command's result says that more of a backlog is due, so that no backoff follows. It must be false for a
-   * command that made no progress, or that is proposed without end. Default: never.
+   * command that made no progress. Otherwise that command is proposed without end. Default: never.
    */
   hasMore?(result: Result): boolean;
 }
