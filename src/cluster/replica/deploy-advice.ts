@@ -11,3 +11,7 @@ const ACCEPT_NEW_CODE =
 export const OTHER_CODE_ADVICE =
   `${ACCEPT_NEW_CODE}. Otherwise start the previous code, and end it with stop(), which leaves nothing to replay ` +
   "(with snapshotEvery: 0, call snapshot() first)";
+
+/** For a state that a higher version of the state machine has written. */
+export const FOR_NEWER_STATE =
+  "run the state machine and the release that wrote it, or a later one. To go back, restore a backup or the archive from before its deploy";
